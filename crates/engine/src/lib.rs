@@ -491,6 +491,7 @@ impl Engine {
 }
 
 /// Ends what holds for one command only, and takes replies back that CLIENT REPLY silenced.
+#[inline]
 pub fn after_command(
     session: &mut Session,
     reply: &mut Reply,

@@ -235,7 +235,15 @@ impl Keyspace {
         Some(&database.slots[slot.index()])
     }
 
-    /// Prefetches the cache line in which the key's table entry is: the first stage of a batch.
+    /// Prefetches the root of the key's table: the first stage of a batch.
+    #[inline]
+    pub fn prefetch_root(&self, db: u16, at: Place) {
+        if let Some(table) = self.table(db, at.slot) {
+            crate::table::prefetch(std::ptr::from_ref(table).cast());
+        }
+    }
+
+    /// Prefetches the cache line in which the key's table entry is: the second stage of a batch.
     #[inline]
     pub fn prefetch_entry(&self, db: u16, at: Place) {
         if let Some(table) = self.table(db, at.slot) {
@@ -251,7 +259,7 @@ impl Keyspace {
         }
     }
 
-    /// Prefetches the key's record: the second stage of a batch, once the entries had time to arrive.
+    /// Prefetches the key's record: the third stage of a batch, once the entries had time to arrive.
     #[inline]
     pub fn prefetch_record(&self, db: u16, at: Place) {
         if let Some(table) = self.table(db, at.slot) {
@@ -260,7 +268,7 @@ impl Keyspace {
     }
 
     /// Prefetches what a large collection keeps of these members (or fields), which are about to be looked up: the
-    /// third stage, for several commands in a row on one key.
+    /// fourth stage, for several commands in a row on one key.
     pub fn prefetch_members<'m>(&self, db: u16, key: Key<'_>, members: impl Iterator<Item = &'m [u8]>) {
         let Some(record) = self.find_record(db, key.place, key.bytes) else { return };
         let dict = match record.value() {

@@ -649,10 +649,11 @@ impl Record {
         )
     }
 
-    /// Prefetches the first two cache lines of the record.
+    /// Prefetches the first 96 bytes of the record, which have all of a usual key and a short value.
     #[inline]
     pub(crate) fn prefetch(self) {
-        crate::table::prefetch(self.0.as_ptr());
-        crate::table::prefetch(self.0.as_ptr().wrapping_add(40));
+        for offset in [0, 48, 95] {
+            crate::table::prefetch(self.0.as_ptr().wrapping_add(offset));
+        }
     }
 }

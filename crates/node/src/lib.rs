@@ -17,6 +17,7 @@ pub mod locks;
 pub mod message;
 mod output;
 pub mod plan;
+mod prefetch;
 pub mod share;
 mod spare;
 pub mod waiters;

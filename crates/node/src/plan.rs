@@ -58,7 +58,7 @@ pub struct Facts<'a> {
     /// The gates that count for this command.
     pub gates: Gates,
     /// The core of each slot.
-    pub homes: &'a [u8],
+    pub homes: &'a slot::Homes,
     /// Locks of this core's slots.
     pub locks: &'a Locks,
     /// Keys of this core whose writes wait.
@@ -207,7 +207,7 @@ impl Facts<'_> {
 
     #[inline]
     fn one_slot(&self, slot: Slot) -> Plan {
-        let home = self.homes[slot.index()];
+        let home = self.homes.of(slot);
         if self.all_held {
             Plan::Run
         } else if home != self.here() {
@@ -236,12 +236,12 @@ impl Facts<'_> {
         if self.all_held || self.is_alone() && self.locks.are_free() {
             return Plan::Run;
         }
-        let home = self.homes[first.index()];
+        let home = self.homes.of(first);
         let (mut one_core, mut one_slot, mut blocked) = (true, true, false);
         keys(&mut |key| {
             let slot = slot::slot_of(key);
             one_slot &= slot == first;
-            one_core &= self.homes[slot.index()] == home;
+            one_core &= self.homes.of(slot) == home;
             blocked |= self.blocks(slot);
         });
         match () {

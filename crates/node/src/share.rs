@@ -50,6 +50,8 @@ pub struct Commands {
     pub pieces: Vec<Piece>,
     /// The clients of the commands, in order.
     pub sections: Vec<Section>,
+    /// The first command whose key has not been brought into the cache.
+    pub prefetched: usize,
     /// How many cores seal a part of the entry's number, if this one does.
     pub parts: u8,
     /// The replies, in order.
@@ -69,7 +71,7 @@ pub struct Commands {
 impl Commands {
     /// Forgets everything but its memory.
     pub fn clear(&mut self) {
-        self.batch.clear();
+        self.batch.clear_for_reuse();
         self.reply.clear();
         self.pieces.clear();
         self.ends.clear();
@@ -77,7 +79,7 @@ impl Commands {
         self.late.clear();
         self.splits.clear();
         self.slow.clear();
-        (self.parts, self.highest) = (0, 0);
+        (self.parts, self.highest, self.prefetched) = (0, 0, 0);
     }
 
     /// Bytes of its memory, about.

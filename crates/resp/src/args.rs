@@ -240,9 +240,22 @@ impl OwnedBatch {
     /// Removes the commands, and keeps the memory for others unless it is a lot.
     pub fn clear(&mut self) {
         const KEPT: usize = 64 * 1024;
+        self.clear_for_reuse();
+        self.bytes.shrink_to(KEPT);
+    }
+
+    /// Removes the commands, and keeps all memory for others.
+    pub fn clear_for_reuse(&mut self) {
         self.batch.clear();
         self.bytes.clear();
-        self.bytes.shrink_to(KEPT);
+    }
+
+    /// Returns the address and the length of each block of memory that [`OwnedBatch::args`] reads, for prefetching.
+    pub fn blocks(&self) -> [(*const u8, usize); 3] {
+        fn block<T>(list: &[T]) -> (*const u8, usize) {
+            (list.as_ptr().cast(), size_of_val(list))
+        }
+        [block(&self.batch.frames), block(&self.batch.args), block(&self.bytes)]
     }
 
     /// Returns the bytes and the commands that refer to them.

@@ -132,6 +132,23 @@ pub fn home_of(slot: Slot, cores: u8) -> u8 {
     (slot.index() / SLOTS_IN_A_ROW % usize::from(cores)) as u8
 }
 
+/// The results of [`home_of`] for one number of cores. A look-up needs no division, and the table has two cache lines.
+#[derive(Clone, Debug)]
+pub struct Homes([u8; SLOT_COUNT / SLOTS_IN_A_ROW]);
+
+impl Homes {
+    /// Makes the table of a node with this number of cores.
+    pub fn new(cores: u8) -> Homes {
+        Homes(std::array::from_fn(|row| home_of(Slot((row * SLOTS_IN_A_ROW) as u16), cores)))
+    }
+
+    /// Returns the home core of a slot.
+    #[inline]
+    pub fn of(&self, slot: Slot) -> u8 {
+        self.0[slot.index() / SLOTS_IN_A_ROW]
+    }
+}
+
 /// Returns the part of a key that is hashed: its tag if it has one, and otherwise the whole key.
 #[inline]
 pub fn hashed_part(key: &[u8]) -> &[u8] {

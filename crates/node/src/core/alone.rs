@@ -162,7 +162,7 @@ impl Core {
             return false;
         };
         let mut cores = 0_u64;
-        let _ = row.for_each_key(args, |at| cores |= 1 << self.homes[slot::slot_of(args.get(at)).index()]);
+        let _ = row.for_each_key(args, |at| cores |= 1 << self.homes.of(slot::slot_of(args.get(at))));
         cores.count_ones() > 1 || self.engine.reaches_further(call, args)
     }
 

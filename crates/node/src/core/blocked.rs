@@ -75,7 +75,7 @@ impl Core {
             old.is_parked = true;
             let id = WaitId { conn: batch.conn, number: old.number };
             for (slot, key) in &old.keys {
-                match self.homes[slot.index()] {
+                match self.homes.of(*slot) {
                     home if home == self.id => self.trial_over(*slot, key, id),
                     home => self.send(home, Message::Tried(Box::new((*slot, key.clone(), id)))),
                 }
@@ -103,7 +103,7 @@ impl Core {
             }
         }
         for (slot, key) in &keys {
-            match self.homes[slot.index()] {
+            match self.homes.of(*slot) {
                 home if home == self.id => self.register(*slot, key.clone(), ticket),
                 home => self.send(home, Message::Register(Box::new((*slot, key.clone(), ticket)))),
             }
@@ -121,7 +121,7 @@ impl Core {
     pub(super) fn leave_queues(&mut self, conn: ConnId, wait: &KeyWait) {
         let id = WaitId { conn, number: wait.number };
         for (slot, key) in &wait.keys {
-            match self.homes[slot.index()] {
+            match self.homes.of(*slot) {
                 home if home == self.id => self.forget_ticket(*slot, key, id),
                 home => self.send(home, Message::Forget(Box::new((*slot, key.clone(), id)))),
             }
@@ -297,7 +297,7 @@ impl Core {
         self.calm = false;
         loop {
             let (id, homes) = (self.id, &self.homes);
-            for touched in self.engine.keyspace.take_touched(|slot| homes[slot.index()] == id) {
+            for touched in self.engine.keyspace.take_touched(|slot| homes.of(slot) == id) {
                 self.waiting.waiters.touch(touched.slot, WaitedKey { db: touched.db, key: touched.key });
             }
             let (locks, trials) = (&self.locks, &self.waiting.trials);

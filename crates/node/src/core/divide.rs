@@ -19,6 +19,7 @@ use super::{Core, Found};
 use crate::connection::{Connection, Whereabouts};
 use crate::message::Batch;
 use crate::plan::Plan;
+use crate::prefetch;
 use crate::share::{Commands, Member, Piece, Section, Share, Task};
 use commands::joined::join;
 use commands::table::Joined;
@@ -30,11 +31,9 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Entries whose shares are kept for others, if they are small. Each core gets its own again, which may still be in its
+/// Bytes of shares that a core keeps for its next entries. Each core gets its own share again, which may still be in its
 /// cache.
-const SPARE: usize = 64;
-/// Bytes that a small share has at most.
-const SMALL: usize = 24 << 10;
+const SPARE_BYTES: usize = 2 << 20;
 /// Entries of one turn: for so many shares there is room where a core is not crowded.
 const ENTRIES_A_TURN: usize = 128;
 /// Bytes of commands that one entry has at most, about: what is larger travels.
@@ -67,6 +66,8 @@ struct Entry {
     left: usize,
     /// Shares that are out.
     out: usize,
+    /// Bytes of its shares while it is free.
+    spare_bytes: usize,
 }
 
 /// The entries that this core has made.
@@ -74,6 +75,8 @@ struct Entry {
 pub(super) struct Entries {
     entries: Vec<Entry>,
     free: Vec<u32>,
+    /// Bytes of the shares of all free entries.
+    spare_bytes: usize,
     /// The one to which this turn's pipelines are added.
     current: Option<u32>,
     /// Entries that have no place yet, and whether they write.
@@ -131,7 +134,7 @@ impl Core {
             if !is_free && !may_run(self.look_closely(session, args, found)) {
                 return (homes, i);
             }
-            homes |= 1 << self.homes[place.slot.index()];
+            homes |= 1 << self.homes.of(place.slot);
             if !is_single {
                 let _ = row.for_each_key(args, |at| homes |= 1 << self.home_of_key(args.get(at)));
             }
@@ -140,7 +143,7 @@ impl Core {
     }
 
     fn home_of_key(&self, key: &[u8]) -> u8 {
-        self.homes[slot::slot_of(key).index()]
+        self.homes.of(slot::slot_of(key))
     }
 
     /// Divides a connection's commands from the `from`-th on among the cores of their keys. If that is of no use, since they
@@ -180,7 +183,7 @@ impl Core {
                 self.join(&mut entry, args, found);
                 continue;
             }
-            let home = self.homes[place.slot.index()];
+            let home = self.homes.of(place.slot);
             let share = entry.shares[usize::from(home)].as_mut().expect("just made");
             share.batch.push_from(&scratch.batch, bytes, i);
             let tag = entry.sources.len() as u32 + 1;
@@ -229,12 +232,14 @@ impl Core {
     /// The entry to which pipelines of this turn are added.
     fn current_entry(&mut self) -> u32 {
         let cores = usize::from(self.cores);
-        let Entries { entries, free, current, .. } = &mut self.entries;
+        let Entries { entries, free, current, spare_bytes, .. } = &mut self.entries;
         *current.get_or_insert_with(|| {
-            free.pop().unwrap_or_else(|| {
+            let number = free.pop().unwrap_or_else(|| {
                 entries.push(Entry { shares: (0..cores).map(|_| None).collect(), ..Entry::default() });
                 (entries.len() - 1) as u32
-            })
+            });
+            *spare_bytes -= std::mem::take(&mut entries[number as usize].spare_bytes);
+            number
         })
     }
 
@@ -308,10 +313,12 @@ impl Core {
     /// [`Core::catch_up`] is to be called; none if there are no new ones.
     pub fn enter(&mut self, order: &Order) -> Option<u64> {
         let mut last = None;
-        for (stamp, writes) in std::mem::take(&mut self.entries.new) {
+        let mut new = std::mem::take(&mut self.entries.new);
+        for (stamp, writes) in new.drain(..) {
             let place = stamp.enter(order, writes, |lost| self.give_up_number(lost));
             last = last.max(Some(place.number()));
         }
+        self.entries.new = new;
         last
     }
 
@@ -323,6 +330,7 @@ impl Core {
 
     /// A share of this core's has come back from a core, with the replies.
     pub(super) fn share_answered(&mut self, core: u8, mut commands: Box<Commands>) {
+        prefetch::replies(&commands);
         let number = commands.entry;
         let mut entry = std::mem::take(&mut self.entries.entries[number as usize]);
         for (command, slow_entry) in std::mem::take(&mut commands.slow) {
@@ -344,17 +352,19 @@ impl Core {
             }
         }
         if entry.left == 0 && entry.out == 0 {
-            let keeps = self.entries.free.len() < SPARE;
             for place in &mut entry.shares {
                 let Some(share) = place else { continue };
                 for big in share.batch.take_bigs() {
                     self.engine.keyspace.discard_buffer(big);
                 }
                 share.clear();
-                if !keeps || share.memory() > SMALL {
-                    *place = None;
+                let with_share = entry.spare_bytes + share.memory();
+                match self.entries.spare_bytes + with_share <= SPARE_BYTES {
+                    true => entry.spare_bytes = with_share,
+                    false => *place = None,
                 }
             }
+            self.entries.spare_bytes += entry.spare_bytes;
             entry.members.clear();
             entry.sources.clear();
             entry.key_cores.clear();
@@ -410,6 +420,7 @@ struct Replies<'a> {
 
 impl<'a> Replies<'a> {
     /// The reply to its next command on a core.
+    #[inline(always)]
     fn next(&mut self, core: u8) -> (&'a Reply, Range<Mark>) {
         let share = self.entry.shares[usize::from(core)].as_ref().expect("all of them are here");
         let next = &mut self.next[usize::from(core)];

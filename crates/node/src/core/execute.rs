@@ -50,7 +50,7 @@ impl Core {
                 self.cores == 1 || !row.has(Trait::Publishes)
             }
             (Some((_, row @ Command { run: Run::Keys(_) | Run::Script(_), .. })), Some((_, place))) => {
-                let is_home = || self.homes[place.slot.index()] == self.id;
+                let is_home = || self.homes.of(place.slot) == self.id;
                 let is_here = self.cores == 1 || row.reach.is_none() && row.is_single_key(args) && is_home();
                 is_here && self.is_served(row, args, place.slot)
             }

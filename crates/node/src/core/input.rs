@@ -3,7 +3,7 @@
 //! A chunk of commands is parsed, all are looked up, then the places of all keys are prefetched, then
 //! all run: independent misses of the cache overlap.
 //!
-//!     bytes -> parse up to CHUNK -> look up, hash, prefetch entries -> prefetch records, then members -> run
+//!     bytes -> parse up to CHUNK -> look up, hash, prefetch tables -> prefetch entries, records, members -> run
 //!                                                              first that cannot run here: the rest departs
 //!
 //! 1. A connection runs at most COMMANDS_A_TURN commands a turn, and none after ARGS_A_TURN; what is left makes it
@@ -257,8 +257,6 @@ impl Core {
                 Some(next) => divisible = next,
                 None => return,
             }
-            let places = scratch.runs.iter().filter_map(|&start| scratch.found[start].first);
-            places.for_each(|(_, place)| self.engine.keyspace.prefetch_entry(connection.session.db, place));
         }
         if scratch.found.len() > 1 {
             self.prefetch_values(connection.session.db, bytes, scratch);
@@ -318,7 +316,7 @@ impl Core {
         }
     }
 
-    /// Finds the rows of all commands and the places of their first keys, whose entries it prefetches. What is as in the
+    /// Finds the rows of all commands and the places of their first keys, whose tables it prefetches. What is as in the
     /// command before is not looked up again: pipelines repeat commands, and keys, more than they mix them.
     fn look_up(&self, db: u16, bytes: &[u8], scratch: &mut Scratch) {
         let Scratch { batch, found, runs } = scratch;
@@ -346,7 +344,7 @@ impl Core {
                 if place.is_none() || !are_equal(key_before, key) {
                     let new = self.engine.keyspace.locate(key);
                     if self.cores == 1 {
-                        self.engine.keyspace.prefetch_entry(db, new);
+                        self.engine.keyspace.prefetch_root(db, new);
                     }
                     (key_before, place) = (key, Some(new));
                     runs.push(i);
@@ -357,11 +355,15 @@ impl Core {
         }
     }
 
-    /// Prefetches the records, and then, where commands in a row have the same key, the members that they look up there.
+    /// Prefetches the entries, then the records, and then, where commands in a row have the same key, the members that they
+    /// look up there.
     fn prefetch_values(&self, db: u16, bytes: &[u8], scratch: &Scratch) {
         let Scratch { batch, found, runs } = scratch;
-        for (_, place) in runs.iter().filter_map(|&start| found[start].first) {
-            self.engine.keyspace.prefetch_record(db, place);
+        let places = || runs.iter().filter_map(|&start| found[start].first);
+        places().for_each(|(_, place)| self.engine.keyspace.prefetch_entry(db, place));
+        places().for_each(|(_, place)| self.engine.keyspace.prefetch_record(db, place));
+        if runs.len() == found.len() {
+            return;
         }
         for (i, &start) in runs.iter().enumerate() {
             let end = runs.get(i + 1).map_or(found.len(), |&next| next);

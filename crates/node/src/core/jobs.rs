@@ -43,7 +43,7 @@ impl Core {
     /// Begins to read a value in steps: until the end of it, writes of its key wait. None if there is no such key,
     /// or if its value is small and to be read at once. The key's slot must be this core's, and free.
     pub(super) fn begin_reading(&mut self, db: u16, key: &Key<'_>) -> Option<Reading> {
-        debug_assert!(self.homes[key.place.slot.index()] == self.id && !self.locks.is_held(key.place.slot));
+        debug_assert!(self.homes.of(key.place.slot) == self.id && !self.locks.is_held(key.place.slot));
         let pin = self.engine.keyspace.pin(db, key)?;
         Some(Reading { pin, hold: self.busy.hold(db, key.bytes) })
     }
@@ -87,7 +87,7 @@ impl Core {
     fn begin_dump(&mut self, mut batch: Box<Batch>) {
         let args = batch.commands.args(batch.next);
         let (at, place) = self.engine.find(args).first.expect("it has a key");
-        let home = self.homes[place.slot.index()];
+        let home = self.homes.of(place.slot);
         if home != self.id || self.locks.blocks(place.slot) {
             batch.work = Some(Box::new(Work::Begin(Steps::Dump)));
             return match home == self.id {

@@ -186,7 +186,7 @@ impl Core {
         for i in batch.next..last {
             let args = batch.commands.args(i);
             let found = self.engine.find(args);
-            let mut want = |slot: Slot| slots.push((self.homes[slot.index()], slot));
+            let mut want = |slot: Slot| slots.push((self.homes.of(slot), slot));
             match found.row.map(|(_, row)| (row, row.run)) {
                 Some((row, Run::Here(_))) if i > batch.next && row.name == "multi" => is_queued = true,
                 None | Some((_, Run::Here(_) | Run::Container)) => {}
@@ -220,7 +220,7 @@ impl Core {
             }
         }
         if let Some(reach) = &batch.reach {
-            slots.extend(reach.iter().map(|slot| (self.homes[slot.index()], slot)));
+            slots.extend(reach.iter().map(|slot| (self.homes.of(slot), slot)));
         }
         slots.sort_unstable();
         slots.dedup();
@@ -254,7 +254,7 @@ impl Core {
         // A batch may run here on borrowed slots while this core's own keys are away.
         let has_keys = !self.tours.has_lent_keys;
         let is_here = |slot: Slot| {
-            let home = self.homes[slot.index()];
+            let home = self.homes.of(slot);
             (home == self.id && has_keys && !self.locks.is_held(slot))
                 || held.binary_search(&(home, slot)).is_ok()
         };
@@ -289,7 +289,7 @@ impl Core {
 
     fn lend_now(&mut self, loan: Arc<Loan>) {
         let is_busy = |(slot, db, key): &(Slot, Option<u16>, Vec<u8>)| {
-            self.homes[slot.index()] == self.id && self.busy.held(*db, key).is_some()
+            self.homes.of(*slot) == self.id && self.busy.held(*db, key).is_some()
         };
         if !self.busy.is_empty() && loan.changed.iter().any(is_busy) {
             self.locks.release(loan.slots_of(self.id));
@@ -397,7 +397,7 @@ impl Core {
     fn give_back(&mut self, loan: &Loan, lent: Vec<(Slot, LentSlot)>, has_own: bool) {
         let mut returns: Vec<(u8, Vec<(Slot, LentSlot)>)> = Vec::new();
         for (slot, content) in lent {
-            let home = self.homes[slot.index()];
+            let home = self.homes.of(slot);
             match returns.last_mut() {
                 Some((to, group)) if *to == home => group.push((slot, content)),
                 _ => returns.push((home, vec![(slot, content)])),

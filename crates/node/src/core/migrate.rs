@@ -119,7 +119,7 @@ impl Core {
         let mut keys = Vec::new();
         let _ = row.for_each_key(args, |at| {
             let slot = slot::slot_of(args.get(at));
-            keys.push((self.homes[slot.index()], slot, at));
+            keys.push((self.homes.of(slot), slot, at));
         });
         keys.sort_by_key(|&(home, slot, at)| (home, slot, args.get(at)));
         let moving = Moving {

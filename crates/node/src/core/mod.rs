@@ -106,7 +106,7 @@ pub struct Core {
     engine: Engine,
     /// How often [`Core::run_runnable`] ran: what a connection may run is counted from one to the next.
     round: u64,
-    homes: Box<[u8]>,
+    homes: slot::Homes,
     /// In a cluster: the slots of which clients are served here without a closer look.
     served: Option<Box<slot::SlotSet>>,
     locks: Locks,
@@ -183,7 +183,6 @@ impl Core {
             true => 1,
             false => u16::try_from(setup.config.databases()).unwrap_or(u16::MAX),
         };
-        let homes = slot::Slot::all().map(|slot| slot::home_of(slot, setup.cores)).collect();
         let facts = CoreFacts {
             node: setup.node,
             active_expire: true,
@@ -209,7 +208,7 @@ impl Core {
             served: facts.routing.as_deref().map(|map| Box::new(map.served())),
             engine: Engine::new(setup.config, keyspace, facts, setup.seed, now),
             round: 1,
-            homes,
+            homes: slot::Homes::new(setup.cores),
             locks: Locks::default(),
             paused: VecDeque::new(),
             order: order::Order::default(),

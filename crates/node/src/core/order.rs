@@ -16,6 +16,7 @@ use super::Core;
 use crate::locks::{Delayed, Waiter};
 use crate::message::Message;
 use crate::plan::Plan;
+use crate::prefetch;
 use crate::share::{Commands, Piece, Share, Task};
 use commands::joined::join;
 use commands::{CommandError, Session};
@@ -24,10 +25,6 @@ use order::Place;
 use resp::{Args, Mark, OwnedBatch, Reply};
 use slot::Slot;
 use std::collections::{HashMap, VecDeque};
-use std::ops::Range;
-
-/// Commands whose keys are brought into the cache together.
-const PREFETCHED: usize = 32;
 
 /// Why a command is late.
 enum Late {
@@ -71,6 +68,9 @@ impl Order {
 impl Core {
     /// A share of an entry has come. [`Core::catch_up`] does it at its place.
     pub fn handle_share(&mut self, share: Share) {
+        if let Task::Commands(commands) = &share.task {
+            prefetch::commands(commands);
+        }
         self.order.waiting.push_back((None, share));
     }
 
@@ -115,18 +115,13 @@ impl Core {
         }
     }
 
-    /// Brings what some commands of a share will look at into the cache. `next` is the first section behind the one of the
-    /// first of them.
-    fn prefetch_some(&self, commands: &Commands, range: Range<usize>, next: usize) {
-        for touch in [keyspace::Keyspace::prefetch_entry, keyspace::Keyspace::prefetch_record] {
-            let mut next = next;
-            for i in range.clone() {
-                while commands.sections.get(next).is_some_and(|section| section.first <= i) {
-                    next += 1;
-                }
-                touch(&self.engine.keyspace, commands.sections[next - 1].db(), commands.pieces[i].place());
-            }
-        }
+    /// Brings the next keys of a share into the cache, and those of the shares behind it if they are few.
+    fn prefetch_keys(&mut self, commands: &mut Commands) {
+        let behind = self.order.waiting.iter_mut().map_while(|(_, share)| match &mut share.task {
+            Task::Commands(commands) => Some(&mut **commands),
+            _ => None,
+        });
+        prefetch::keys(&self.engine.keyspace, std::iter::once(commands).chain(behind));
     }
 
     fn do_share(&mut self, place: Place, task: Task) {
@@ -158,8 +153,8 @@ impl Core {
                 commands.reply.set_protocol(guest.protocol);
                 next += 1;
             }
-            if i % PREFETCHED == 0 {
-                self.prefetch_some(&commands, i..commands.pieces.len().min(i + PREFETCHED), next);
+            if i == commands.prefetched {
+                self.prefetch_keys(&mut commands);
             }
             let Commands { batch, pieces, sections, reply, .. } = &mut *commands;
             // Another client's command is measured apart.

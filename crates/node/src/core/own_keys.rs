@@ -57,7 +57,7 @@ impl Core {
             }
         });
         for (slot, key) in noted {
-            match self.homes[slot.index()] {
+            match self.homes.of(slot) {
                 home if home == self.id => drop(self.roles.own_keys.insert(key)),
                 home => self.send(home, Message::OwnKey(Box::new(key))),
             }

@@ -256,7 +256,7 @@ impl Core {
         self.engine.look_at_audience();
         let access = self.engine.access();
         let (here, homes, locks) = (self.id, &self.homes, &self.locks);
-        let owns_slot = |slot: slot::Slot| holder.unwrap_or(homes[slot.index()]) == here;
+        let owns_slot = |slot: slot::Slot| holder.unwrap_or(homes.of(slot)) == here;
         let logs = here == holder.unwrap_or(0);
         let (random, mut ended) = (&mut self.engine.random, Vec::new());
         let mut clients = ClientsHere {
@@ -282,7 +282,7 @@ impl Core {
             owns_slot: &owns_slot,
             next_core: match holder {
                 Some(_) => None,
-                None => slot::Slot::all().find(|slot| homes[slot.index()] == here + 1),
+                None => slot::Slot::all().find(|&slot| homes.of(slot) == here + 1),
             },
             may_use_slot: &|slot| owns_slot(slot) && !locks.is_held(slot),
             logs,
