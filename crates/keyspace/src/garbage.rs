@@ -13,6 +13,8 @@ use std::sync::Arc;
 pub(crate) const HUGE: usize = 1 << 20;
 /// Collections up to this size are freed at once.
 const FREE_AT_ONCE: usize = 64 << 10;
+/// Streams of more nodes are not: each node is a block of its own, however small. Redis has the same limit.
+const NODES_AT_ONCE: usize = 64;
 /// Pieces of a collection that one step frees.
 const DISMANTLE_STEPS: usize = 512;
 /// Bytes of a huge buffer that one step gives back: some 0.1 ms of the kernel's time.
@@ -30,13 +32,18 @@ pub(crate) struct Garbage {
     pub freed: u64,
 }
 
+fn takes_long_to_free(large: &Large) -> bool {
+    large.memory() > FREE_AT_ONCE
+        || matches!(large, Large::Stream(stream) if stream.nodes().len() > NODES_AT_ONCE)
+}
+
 impl Garbage {
     /// Frees a value: at once if that is quick, else step by step.
     #[inline]
     pub fn discard(&mut self, boxed: Option<Boxed>) {
         match boxed {
             Some(Boxed::Buffer(buffer)) if buffer.capacity() > HUGE => self.buffers.push(buffer),
-            Some(Boxed::Large(large)) if large.memory() > FREE_AT_ONCE => self.collections.push(large),
+            Some(Boxed::Large(large)) if takes_long_to_free(&large) => self.collections.push(large),
             _ => {}
         }
     }
