@@ -19,8 +19,10 @@ const SHORT_US: u64 = 100;
 const PIPELINING: u32 = 24;
 const PART: u32 = 3;
 const PIPELINE_US: u64 = 400;
-/// The longest wait for more requests while other cores ask and answer.
-const SHARED_US: u64 = 60;
+/// While other cores ask and answer, these have clients, too, so fewer are enough here.
+const SHARED_PIPELINING: u32 = PIPELINING / 2;
+/// A divided pipeline may wait three times: here, on another core, and here again.
+const SHARED_US: u64 = PIPELINE_US / 3;
 /// No turn waits for more.
 const MOST: u32 = 64;
 
@@ -80,11 +82,11 @@ impl Gather {
     /// Whether to sleep for more than the first request.
     pub fn patience(&self) -> Option<Patience> {
         let pipelining = self.pipelining.max(self.before);
+        let is_alone = self.period.wrapping_sub(self.heard) > 1;
+        let (enough, us) = if is_alone { (PIPELINING, PIPELINE_US) } else { (SHARED_PIPELINING, SHARED_US) };
         if self.short >= SHORT {
             Some(Patience { requests: self.short.min(MOST), us: SHORT_US })
-        } else if pipelining >= PIPELINING {
-            let is_alone = self.period.wrapping_sub(self.heard) > 1;
-            let us = if is_alone { PIPELINE_US } else { SHARED_US };
+        } else if pipelining >= enough {
             Some(Patience { requests: (pipelining / PART).min(MOST), us })
         } else {
             None
