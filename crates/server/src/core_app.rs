@@ -330,11 +330,13 @@ impl App {
             self.send_safe_replies(io);
         }
         if self.lines.is_strict() {
-            let number = self.order.now();
+            let (number, mut new) = (self.order.now(), 0);
             while let Some((conn, segments, awaited)) = self.core.poll_send() {
                 self.state.unsafe_replies.push_back((number, conn, segments, awaited));
+                new += 1;
             }
-            return self.send_safe_replies(io);
+            self.send_safe_replies(io);
+            return self.lines.add_held_replies(io.core(), self.state.unsafe_replies.len().min(new));
         }
         while let Some((conn, segments, awaited)) = self.core.poll_send() {
             send(io, shell(conn), segments, awaited);

@@ -26,6 +26,8 @@ struct Line {
     greediest_client: AtomicI64,
     /// Whether replies of the core wait for a safe number.
     awaits_safe: AtomicBool,
+    /// How many replies of the core have had to wait for the disk.
+    held_replies: AtomicU64,
 }
 
 /// The lines of all cores, and what the replication hub shows them.
@@ -99,6 +101,16 @@ impl Lines {
         self.lines[core].awaits_safe.store(true, Ordering::SeqCst);
         // The number may have changed before the other thread could see that this core waits.
         self.safe.load(Ordering::SeqCst)
+    }
+
+    /// Counts replies of a core that have to wait for the disk.
+    pub fn add_held_replies(&self, core: usize, replies: usize) {
+        self.lines[core].held_replies.fetch_add(replies as u64, Ordering::Relaxed);
+    }
+
+    /// Returns how many replies of all cores have had to wait for the disk.
+    pub fn held_replies(&self) -> u64 {
+        self.lines.iter().map(|line| line.held_replies.load(Ordering::Relaxed)).sum()
     }
 
     /// Sets how many connections a core has.

@@ -13,6 +13,9 @@ use std::io::{self, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+/// To free a file of more bytes takes the kernel milliseconds, and tenths of a second for each gigabyte.
+const FREED_AT_ONCE: u64 = 16 << 20;
+
 /// An open file.
 #[derive(Debug)]
 pub struct DataFile {
@@ -145,12 +148,19 @@ pub fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
     File::open(to)?.sync_all()
 }
 
-/// Deletes a file.
+/// Deletes a file. Its name is gone at once, and the space of a large one a moment later.
 pub fn remove_file(path: &Path) -> io::Result<()> {
-    match simulated::here() {
-        Some(here) => here.disk(|disk| disk.remove(path)),
-        None => std::fs::remove_file(path),
+    if let Some(here) = simulated::here() {
+        return here.disk(|disk| disk.remove(path));
     }
+    let is_large = std::fs::metadata(path).is_ok_and(|about| about.len() > FREED_AT_ONCE);
+    let kept_open = is_large.then(|| File::open(path));
+    std::fs::remove_file(path)?;
+    if let Some(file) = kept_open {
+        // The kernel frees the space when the file is closed. If there is no thread for that, it is closed here.
+        let _ = std::thread::Builder::new().name("delete".into()).spawn(move || drop(file));
+    }
+    Ok(())
 }
 
 /// Makes a directory, unless it is there. Its name survives a power cut.

@@ -18,6 +18,7 @@
 mod data_file;
 mod executor;
 mod files;
+mod worker;
 
 use crate::clock;
 use std::io;
@@ -28,6 +29,7 @@ pub use executor::{
     spawn_executor, Ctx, Executor, ReadHalf, Socket, Task, TcpListener, TcpStream, WriteHalf,
 };
 pub use files::{lock_file, read_file, replace_file, Durability, FileLock, SYNCED};
+pub use worker::Worker;
 
 /// A task ended by a panic.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

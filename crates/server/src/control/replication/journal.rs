@@ -334,7 +334,8 @@ impl Hub {
             let manifest = manifest.unwrap_or_else(|| journal::Manifest::new(journal_prefix(&config)));
             JournalFiles::begin(&config, manifest, id, offset, false)
         };
-        match self.cx.spawn_io(begin).await {
+        // The last write of an earlier journal may still be under way on this thread.
+        match self.journal_worker.run(&self.cx, begin).await.map_err(io::Error::other).flatten() {
             Ok(files) => self.start_journal(Journal { is_single, ..Journal::new(false, 0) }, files),
             Err(error) => {
                 tracing::error!(

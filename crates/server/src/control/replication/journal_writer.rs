@@ -6,6 +6,7 @@
 //!
 //! Everything that has come during one write is the next one.
 
+use super::group_commit::{GroupCommit, Wait};
 use super::journal::{Journal, JournalStage, Record};
 use super::journal_files::JournalFiles;
 use super::Hub;
@@ -117,8 +118,12 @@ impl Hub {
     /// Writes the journal until it is turned off.
     pub async fn write_journal(self: Rc<Self>, writer: u64, mut files: JournalFiles) {
         let (mut synced_ms, mut since) = (runtime::clock::unix_ms(), files.last_number());
+        let mut group = GroupCommit::default();
         loop {
-            let batch = match self.next_batch(writer, synced_ms, files.is_synced()) {
+            self.merge_waiting();
+            let next = self.next_batch(writer, synced_ms, files.is_synced());
+            self.set_journal_busy(matches!(next, Next::Write(_)));
+            let batch = match next {
                 Next::End => return,
                 Next::Write(batch) => batch,
                 rest => {
@@ -129,18 +134,17 @@ impl Hub {
                         let pause = Duration::from_millis(SYNC_EVERY_MS);
                         self.cx.timeout(pause, self.stream_written.changed()).await;
                     }
-                    if self.config().appendfsync() != AppendFsync::Always {
-                        self.cx.sleep(COLLECTED).await;
-                    }
+                    self.collect_changes().await;
                     continue;
                 }
             };
+            group.begin_sync(self.lines.held_replies());
             let write = move || {
                 let mut since = since;
                 let written = write_batch(files, batch, &mut since);
                 (written, since)
             };
-            let Ok((written, last)) = self.cx.spawn_blocking(write).await else { return };
+            let Ok((written, last)) = self.journal_worker.run(&self.cx, write).await else { return };
             since = last;
             if written.rest.syncs && written.error.is_none() {
                 synced_ms = runtime::clock::unix_ms();
@@ -149,7 +153,15 @@ impl Hub {
             self.note_times(took_us);
             files = back;
             match self.note_written(&files, rest, rewritten, error, is_unknown) {
-                Outcome::Usual => self.tell_safe(),
+                Outcome::Usual => {
+                    let wait = group.end_sync(self.lines.held_replies(), took_us.1);
+                    self.tell_safe();
+                    if let Some(wait) = wait {
+                        self.await_clients(wait).await;
+                        group.end_wait(wait, self.lines.held_replies());
+                    }
+                    self.collect_changes().await;
+                }
                 Outcome::Failed(error, is_first) => self.journal_failed(&error, is_first).await,
                 Outcome::Changed { has_recovered } => {
                     if has_recovered {
@@ -161,6 +173,38 @@ impl Hub {
                     self.consider_snapshot();
                 }
             }
+        }
+    }
+
+    /// Tells the merge whether this task will soon take the log by itself.
+    fn set_journal_busy(&self, is_busy: bool) {
+        if self.is_journal_busy.replace(is_busy) && !is_busy {
+            self.journal_rests.notify();
+        }
+    }
+
+    /// Waits until the clients that have just got their replies have written again.
+    async fn await_clients(&self, wait: Wait) {
+        self.set_journal_busy(false);
+        let are_back = async {
+            while self.lines.held_replies() < wait.held {
+                self.stream_written.changed().await;
+            }
+        };
+        self.cx.timeout(Duration::from_micros(wait.longest_us), are_back).await;
+    }
+
+    /// Waits for more changes to write, unless somebody waits for the disk or there are many already.
+    async fn collect_changes(&self) {
+        let is_urgent = self
+            .state
+            .borrow()
+            .journal
+            .as_ref()
+            .is_none_or(|journal| journal.is_syncing() || !journal.records.is_empty());
+        if !is_urgent && self.config().appendfsync() != AppendFsync::Always {
+            self.set_journal_busy(true);
+            self.cx.sleep(COLLECTED).await;
         }
     }
 
@@ -331,7 +375,8 @@ impl Hub {
 
     /// Brings everything that is in the stream to the disk, if there is a journal that works. Does not wait for what comes
     /// meanwhile: clients may write all the time.
-    pub async fn sync_journal(&self) {
+    pub async fn sync_journal(self: &Rc<Self>) {
+        self.merge_waiting();
         if let Some(journal) = &mut self.state.borrow_mut().journal {
             journal.sync_to = journal.passed.1;
         }

@@ -23,6 +23,7 @@ mod cluster;
 mod failover;
 mod feed;
 mod follow;
+mod group_commit;
 mod journal;
 pub mod journal_files;
 mod journal_load;
@@ -52,11 +53,12 @@ use node::{ToReplication, WritesHeld};
 use outbox::Outbox;
 use replication::log::Sealed;
 use replication::Merge;
-use runtime::control::Ctx;
+use runtime::control::{Ctx, Worker};
 use runtime::mailbox::{mailbox, Notify, Receiver, Refused, Sender};
 use signal::Signal;
 use state::State;
 use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,6 +67,8 @@ use std::time::Duration;
 const OPERATIONS: usize = 1024;
 /// Batches of the log that are merged before other tasks can run.
 const MERGED_AT_ONCE: usize = 256;
+/// How long the log waits at most for a writer of the journal that is busy.
+const MERGED_LATEST: Duration = Duration::from_millis(5);
 /// Bytes of the log that may wait for a busy core. When there are more, writes wait as well.
 const LOG_WAITING: usize = 256 << 20;
 /// How often the hub checks limits and timeouts, and tells the cores what INFO shows.
@@ -112,6 +116,14 @@ struct Hub {
     stream: Signal,
     /// Wakes the writer of the journal.
     stream_written: Signal,
+    /// Everything that the cores have changed, until it is merged.
+    log: RefCell<Receiver<Sealed>>,
+    /// Whether the writer of the journal is busy with a batch. It takes the log by itself after that.
+    is_journal_busy: Cell<bool>,
+    /// Wakes the merge when the writer of the journal has nothing to write.
+    journal_rests: Signal,
+    /// The thread that writes the files of the journal.
+    journal_worker: Worker,
     events: Sender<ToHub>,
     operations: Sender<operations::Operation>,
     next_id: Cell<u64>,
@@ -133,12 +145,16 @@ pub async fn run(cx: Ctx, parts: Parts) {
         changed: Signal::default(),
         stream: Signal::default(),
         stream_written: Signal::default(),
+        log: RefCell::new(log),
+        is_journal_busy: Cell::new(false),
+        journal_rests: Signal::default(),
+        journal_worker: Worker::new("journal"),
         events: sender,
         operations,
         next_id: Cell::new(1),
         lines,
     });
-    cx.spawn_kept(Rc::clone(&hub).merge_log(log));
+    cx.spawn_kept(Rc::clone(&hub).merge_log());
     cx.spawn_kept(Rc::clone(&hub).run_operations(queued));
     cx.spawn_kept(tick(Rc::clone(&hub)));
     let primary = hub.config().replicaof().map(|(host, port)| (host.to_vec(), port));
@@ -267,21 +283,37 @@ impl Hub {
     }
 
     /// Puts the log of all cores into one order, and appends it to the stream.
-    async fn merge_log(self: Rc<Self>, mut log: Receiver<Sealed>) {
-        while let Some(first) = log.recv().await {
-            let mut next = Some(first);
-            for _ in 0..MERGED_AT_ONCE {
-                let Some(sealed) = next else { break };
-                self.state.borrow_mut().merge(sealed);
-                next = log.try_pop();
+    async fn merge_log(self: Rc<Self>) {
+        while let Some(first) = poll_fn(|cx| self.log.borrow_mut().poll_recv(cx)).await {
+            let is_all = self.merge_from(first);
+            // To be woken for each turn of each core costs more than the merge. Only replicas need changes so soon.
+            if is_all && self.is_journal_busy.get() && self.state.borrow().replicas.is_empty() {
+                self.cx.timeout(MERGED_LATEST, self.journal_rests.changed()).await;
+            } else {
+                self.cx.yield_now().await;
             }
-            if let Some(sealed) = next {
-                self.state.borrow_mut().merge(sealed);
-            }
-            self.advance_stream();
-            self.update_log_behind();
-            self.cx.yield_now().await;
         }
+    }
+
+    /// Merges the batches of the log that have come, if there are any.
+    fn merge_waiting(self: &Rc<Self>) {
+        let first = self.log.borrow_mut().try_pop();
+        if let Some(first) = first {
+            self.merge_from(first);
+        }
+    }
+
+    /// Merges a batch of the log and some behind it. Returns whether these were all that had come.
+    fn merge_from(self: &Rc<Self>, first: Sealed) -> bool {
+        let behind = std::iter::from_fn(|| self.log.borrow_mut().try_pop());
+        let mut merged = 0;
+        for sealed in std::iter::once(first).chain(behind).take(MERGED_AT_ONCE) {
+            self.state.borrow_mut().merge(sealed);
+            merged += 1;
+        }
+        self.advance_stream();
+        self.update_log_behind();
+        merged < MERGED_AT_ONCE
     }
 
     /// Tells the cores whether too much of the log waits for a busy core. Then writes wait as well.

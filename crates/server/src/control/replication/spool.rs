@@ -13,8 +13,8 @@ use std::sync::Arc;
 /// Bytes read from or written to a file at once.
 pub const BLOCK: usize = 1 << 20;
 /// How many bytes may be written before they are brought to the disk. Otherwise the system collects gigabytes, and other
-/// writes to the disk wait for all of them.
-const UNSYNCED: u64 = 32 << 20;
+/// writes to the disk wait for all of them. Redis has the same limit.
+const UNSYNCED: u64 = 4 << 20;
 
 /// Writes the items of a snapshot to a file. Returns `None` if the snapshot is given up before its end. Fails if the file
 /// cannot be written.

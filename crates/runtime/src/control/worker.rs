@@ -1,0 +1,76 @@
+//! A thread for the blocking calls of one job.
+//!
+//! All calls of `Ctx::spawn_blocking` share one thread, so each waits for the earlier ones: for an fsync of a snapshot, or
+//! for a name server. A job that clients wait for has a worker of its own.
+
+use super::{Ctx, TaskPanic};
+use crate::data::panic_message;
+use crate::mailbox::{mailbox, Notify};
+use crate::simulated;
+use std::cell::OnceCell;
+use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::sync::mpsc;
+
+type Call = Box<dyn FnOnce() + Send>;
+
+/// Runs calls one after the other. The thread starts with the first call, and ends when the worker is dropped.
+pub struct Worker {
+    name: &'static str,
+    /// `None` on a simulated host, and if the system has refused a thread. The shared thread runs the calls then.
+    calls: OnceCell<Option<mpsc::Sender<Call>>>,
+}
+
+impl Worker {
+    /// Makes a worker whose thread will have this name.
+    pub fn new(name: &'static str) -> Worker {
+        Worker { name, calls: OnceCell::new() }
+    }
+
+    /// Runs a call behind the earlier ones of this worker, and returns its result. Fails if the call panics.
+    pub async fn run<T: Send + 'static>(
+        &self,
+        cx: &Ctx,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, TaskPanic> {
+        let Some(calls) = self.calls.get_or_init(|| self.start()) else {
+            return cx.spawn_blocking(work).await;
+        };
+        let (sender, mut result) = mailbox(1, Notify::Task);
+        let call = move || drop(sender.try_push(catch_unwind(AssertUnwindSafe(work))));
+        calls.send(Box::new(call)).expect("the thread lives as long as the worker");
+        let result = result.recv().await.expect("each call sends its result");
+        result.map_err(|panic| TaskPanic(panic_message(&*panic)))
+    }
+
+    fn start(&self) -> Option<mpsc::Sender<Call>> {
+        if simulated::here().is_some() {
+            return None;
+        }
+        let (sender, calls) = mpsc::channel::<Call>();
+        // The thread inherits the processors of its executor (rule R12).
+        let thread = std::thread::Builder::new().name(self.name.into());
+        thread.spawn(move || calls.into_iter().for_each(|call| call())).ok().map(|_| sender)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::spawn_executor;
+    use futures_lite::future::zip;
+    use std::time::Duration;
+
+    #[test]
+    fn a_worker_goes_on_while_the_shared_thread_is_blocked_and_after_a_panic() {
+        let main = |cx: Ctx| async move {
+            let (worker, (release, released)) = (Worker::new("test"), mpsc::channel());
+            assert_eq!(
+                worker.run(&cx, || panic!("planned")).await,
+                Err::<(), _>(TaskPanic("planned".into()))
+            );
+            let blocked = cx.spawn_blocking(move || released.recv_timeout(Duration::from_secs(60)));
+            assert_eq!(zip(blocked, worker.run(&cx, move || release.send(7))).await, (Ok(Ok(7)), Ok(Ok(()))));
+        };
+        assert_eq!(spawn_executor("test", &[], main).expect("an executor").join(), Ok(()));
+    }
+}
