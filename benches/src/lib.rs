@@ -10,5 +10,6 @@
 pub mod alone;
 pub mod huge;
 pub mod memory;
+pub mod numbers;
 pub mod open_loop;
 pub mod prober;

@@ -12,10 +12,21 @@ use rustix::process::{
 /// Returns the resident memory of a process in bytes.
 #[track_caller]
 pub fn resident_bytes(pid: u32) -> u64 {
+    status_bytes(pid, "VmRSS:")
+}
+
+/// Returns the most bytes that a process has ever had in memory.
+#[track_caller]
+pub fn peak_resident_bytes(pid: u32) -> u64 {
+    status_bytes(pid, "VmHWM:")
+}
+
+#[track_caller]
+fn status_bytes(pid: u32, field: &str) -> u64 {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).expect("the process lives");
-    let line = status.lines().find(|l| l.starts_with("VmRSS:")).expect("VmRSS is always there");
-    let kib: u64 = line.split_whitespace().nth(1).and_then(|n| n.parse().ok()).expect("a number of KiB");
-    kib * 1024
+    let line =
+        status.lines().find_map(|line| line.strip_prefix(field)).expect("a live process has this field");
+    line.trim().trim_end_matches(" kB").parse::<u64>().expect("kilobytes") * 1024
 }
 
 /// Returns how many files a process has open.

@@ -7,8 +7,8 @@
 //! The program prints the processor time of the whole server for each message, of Ringslot and of Redis in turn, and the
 //! median of the ratios.
 
+use ringslot_benches::numbers::{median, options};
 use ringslot_tests::client::Client;
-use ringslot_tests::options::from_command_line;
 use ringslot_tests::process;
 use ringslot_tests::program::Program;
 use ringslot_tests::reply::Value;
@@ -16,8 +16,6 @@ use ringslot_tests::server::{Server, Setup};
 use std::io::Read;
 use std::net::TcpStream;
 use std::time::Duration;
-
-const USAGE: &str = "publish [--subscribers N] [--messages N] [--rounds N]";
 
 const TEXT: usize = 100;
 /// How many clients publish at the same time.
@@ -31,22 +29,6 @@ struct Options {
     subscribers: usize,
     messages: usize,
     rounds: usize,
-}
-
-fn parse(mut args: impl Iterator<Item = String>) -> Result<Options, String> {
-    let mut options = Options { subscribers: 1000, messages: 2000, rounds: 5 };
-    while let Some(arg) = args.next() {
-        let value = args.next().ok_or(format!("{arg} needs a value"))?;
-        let number = value.parse().ok().filter(|&number| number > 0);
-        let number = number.ok_or(format!("{arg} {value}: no number above 0"))?;
-        match arg.as_str() {
-            "--subscribers" => options.subscribers = number,
-            "--messages" => options.messages = number.next_multiple_of(READ * PUBLISHERS[1]),
-            "--rounds" => options.rounds = number,
-            _ => return Err(format!("unknown option {arg}")),
-        }
-    }
-    Ok(options)
 }
 
 fn subscribe(server: &Server) -> TcpStream {
@@ -82,7 +64,9 @@ fn measure(server: &Server, publishers: usize, options: &Options) -> Duration {
 }
 
 fn main() {
-    let options = from_command_line(parse, USAGE);
+    let [subscribers, messages, rounds] =
+        options("publish", [("--subscribers", 1000), ("--messages", 2000), ("--rounds", 5)]);
+    let options = Options { subscribers, messages: messages.next_multiple_of(READ * PUBLISHERS[1]), rounds };
     process::raise_open_files(options.subscribers as u64 + OTHER_FILES).unwrap_or_else(|why| panic!("{why}"));
     let (ours, theirs) = (Program::subject(), Program::reference());
     let start = |program: &Program, cores| {
@@ -96,11 +80,7 @@ fn main() {
         let round =
             |_| servers.each_ref().map(|server| measure(server, publishers, &options).as_secs_f64() * 1e6);
         let rounds: Vec<[f64; 3]> = (0..options.rounds).map(round).collect();
-        let median = |value: fn(&[f64; 3]) -> f64| {
-            let mut values: Vec<f64> = rounds.iter().map(value).collect();
-            values.sort_by(f64::total_cmp);
-            values[values.len() / 2]
-        };
+        let median = |value: fn(&[f64; 3]) -> f64| median(rounds.iter().map(value));
         println!(
             "| {publishers} | {:.0} | {:.0} | **{:.2}** | {:.0} | **{:.2}** |",
             median(|round| round[0]),

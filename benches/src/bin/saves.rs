@@ -11,9 +11,9 @@
 //! median of the rounds.
 
 use ringslot_benches::memory::with_child;
+use ringslot_benches::numbers::{median, options};
 use ringslot_benches::open_loop::{capacity, percentile, waits, Requests};
 use ringslot_tests::client::Client;
-use ringslot_tests::options::from_command_line;
 use ringslot_tests::program::{Kind, Program};
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::{count, server};
@@ -21,8 +21,6 @@ use ringslot_tests::server::Server;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-
-const USAGE: &str = "saves [--megabytes N] [--rounds N] [--cores N]";
 
 /// The bytes of a value, and the values of one pipeline while the server is filled.
 const VALUE: usize = 1000;
@@ -35,28 +33,6 @@ const P999: f64 = 0.999;
 /// The bounds: by which factor the percentile may grow, and how much more memory may be taken, as a part of the data.
 const MOST_TIMES: f64 = 1.5;
 const MOST_MEMORY: f64 = 0.05;
-
-struct Options {
-    megabytes: usize,
-    rounds: usize,
-    cores: usize,
-}
-
-fn parse(mut args: impl Iterator<Item = String>) -> Result<Options, String> {
-    let mut options = Options { megabytes: 2048, rounds: 3, cores: 2 };
-    while let Some(arg) = args.next() {
-        let value = args.next().ok_or(format!("{arg} needs a value"))?;
-        let number = value.parse().ok().filter(|&number| number > 0);
-        let number = number.ok_or(format!("{arg} {value}: no number above 0"))?;
-        match arg.as_str() {
-            "--megabytes" => options.megabytes = number,
-            "--rounds" => options.rounds = number,
-            "--cores" => options.cores = number,
-            _ => return Err(format!("unknown option {arg}")),
-        }
-    }
-    Ok(options)
-}
 
 /// Reads and writes of random keys, in turn.
 struct Mixed {
@@ -100,18 +76,38 @@ fn fill(client: &mut Client, mixed: &Mixed) {
     }
 }
 
+/// The 99.9th percentile of waits, in milliseconds.
+struct Tail {
+    whole: f64,
+    /// The median of the percentiles of single seconds. The pauses of a virtual machine decide `whole`, and not this one.
+    usual: f64,
+}
+
+impl Tail {
+    fn of(waits: &[Duration], rate: f64) -> Tail {
+        let ms = |waits: &[Duration]| percentile(waits, P999).as_secs_f64() * 1000.0;
+        Tail { whole: ms(waits), usual: median(waits.chunks(rate as usize).map(ms)) }
+    }
+}
+
+impl std::fmt::Display for Tail {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{:.1} ({:.1})", self.whole, self.usual)
+    }
+}
+
 /// The measurements of one BGSAVE.
 struct Cost {
     rate: f64,
     took: Duration,
-    alone: Duration,
-    during: Duration,
+    alone: Tail,
+    during: Tail,
     more_memory: f64,
 }
 
 impl Cost {
     fn times(&self) -> f64 {
-        self.during.as_secs_f64() / self.alone.as_secs_f64()
+        self.during.whole / self.alone.whole
     }
 }
 
@@ -120,7 +116,7 @@ fn measure(server: &Server, keys: usize) -> Cost {
     fill(&mut client, &mixed);
     let rate = capacity(server, &mixed) / 2.0;
     let start = Instant::now();
-    let alone = percentile(&waits(server, &mixed, rate, || start.elapsed() > ALONE), P999);
+    let alone = Tail::of(&waits(server, &mixed, rate, || start.elapsed() > ALONE), rate);
 
     let (before, start, is_over) = (with_child(server, &mut client), Instant::now(), AtomicBool::new(false));
     client.call(&["BGSAVE"]);
@@ -134,35 +130,30 @@ fn measure(server: &Server, keys: usize) -> Cost {
             is_over.store(true, Ordering::Relaxed);
             (most, start.elapsed())
         });
-        let during = percentile(&waits(server, &mixed, rate, || is_over.load(Ordering::Relaxed)), P999);
+        let during = Tail::of(&waits(server, &mixed, rate, || is_over.load(Ordering::Relaxed)), rate);
         let (most, took) = watcher.join().expect("it does not panic");
         let more_memory = (most - before) as f64 / (keys * VALUE) as f64;
         Cost { rate, took, alone, during, more_memory }
     })
 }
 
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_unstable_by(f64::total_cmp);
-    values[values.len() / 2]
-}
-
 fn main() -> ExitCode {
-    let options = from_command_line(parse, USAGE);
-    let keys = (options.megabytes << 20) / VALUE / PIPELINE * PIPELINE;
-    println!("{keys} values of {VALUE} bytes. Waits in ms, {} cores.\n", options.cores);
+    let [megabytes, rounds, cores] =
+        options("saves", [("--megabytes", 2048), ("--rounds", 3), ("--cores", 2)]);
+    let keys = (megabytes << 20) / VALUE / PIPELINE * PIPELINE;
+    println!("{keys} values of {VALUE} bytes. Waits in ms, {cores} cores. In parentheses: those of the median second.\n");
     println!("| server | requests a second | p99.9 before | p99.9 during | times | seconds | more memory |");
     println!("|---|---:|---:|---:|---:|---:|---:|");
     let mut ours = Vec::new();
-    for _ in 0..options.rounds {
+    for _ in 0..rounds {
         for program in [Program::subject(), Program::reference()] {
-            let (kind, server) = (program.kind, server(program, options.cores, &[]));
+            let (kind, server) = (program.kind, server(program, cores, &[]));
             let cost = measure(&server, keys);
-            let ms = |wait: Duration| wait.as_secs_f64() * 1000.0;
             println!(
-                "| {kind:?} | {:.0} | {:.2} | {:.2} | {:.2} | {:.1} | {:.1} % |",
+                "| {kind:?} | {:.0} | {} | {} | {:.2} | {:.1} | {:.1} % |",
                 cost.rate,
-                ms(cost.alone),
-                ms(cost.during),
+                cost.alone,
+                cost.during,
                 cost.times(),
                 cost.took.as_secs_f64(),
                 cost.more_memory * 100.0
@@ -172,8 +163,8 @@ fn main() -> ExitCode {
             }
         }
     }
-    let times = median(ours.iter().map(Cost::times).collect());
-    let more_memory = median(ours.iter().map(|cost| cost.more_memory).collect());
+    let times = median(ours.iter().map(Cost::times));
+    let more_memory = median(ours.iter().map(|cost| cost.more_memory));
     match times <= MOST_TIMES && more_memory <= MOST_MEMORY {
         true => ExitCode::SUCCESS,
         false => {

@@ -1,0 +1,45 @@
+//! How many writes a second do 50 clients get that wait for each reply, with each policy of the journal?
+//!
+//! ```text
+//!     fsyncs [--rounds N] [--cores N]
+//! ```
+//!
+//! The files lie in the temporary directory, so `TMPDIR` chooses the disk.
+
+use ringslot_benches::numbers::{median, options};
+use ringslot_benches::open_loop::{capacity, Requests};
+use ringslot_tests::program::Program;
+use ringslot_tests::random::Random;
+use ringslot_tests::replicas::server;
+use ringslot_tests::reply::encode;
+
+const KEYS: usize = 100_000;
+const VALUE: &[u8] = &[b'x'; 64];
+
+struct Writes;
+
+impl Requests for Writes {
+    fn request(&self, number: u64) -> (Vec<u8>, usize) {
+        let key = format!("key:{}", Random::new(number).below(KEYS));
+        (encode(&[b"SET", key.as_bytes(), VALUE]), b"+OK\r\n".len())
+    }
+}
+
+fn main() {
+    let [rounds, cores] = options("fsyncs", [("--rounds", 5), ("--cores", 1)]);
+    println!("| journal | Ringslot, writes/s | Redis, writes/s | ratio |\n|---|---:|---:|---:|");
+    for policy in [None, Some("everysec"), Some("always")] {
+        let directives =
+            policy.map_or(Vec::new(), |policy| vec![("appendonly", "yes"), ("appendfsync", policy)]);
+        let measure = |program| capacity(&server(program, cores, &directives), &Writes);
+        let rates: Vec<_> =
+            (0..rounds).map(|_| [Program::subject(), Program::reference()].map(measure)).collect();
+        println!(
+            "| {} | {:.0} | {:.0} | **{:.2}** |",
+            policy.unwrap_or("none"),
+            median(rates.iter().map(|[ours, _]| *ours)),
+            median(rates.iter().map(|[_, theirs]| *theirs)),
+            median(rates.iter().map(|[ours, theirs]| ours / theirs)),
+        );
+    }
+}
