@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use ringslot_tests::client::Client;
 use ringslot_tests::program::Program;
-use ringslot_tests::replicas::info;
+use ringslot_tests::replicas::{count, info};
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
@@ -247,5 +247,20 @@ fn replicas_get_scripts_and_functions() {
         assert!(wait::until(LONG, has_all).is_some(), "the script's changes came with the stream");
         assert_eq!(reader.call(&["GET", "a"]).text(), "2");
         assert_eq!(reader.call(&["LRANGE", "b", "0", "-1"]).items().len(), 2);
+    }
+}
+
+#[test]
+fn the_memory_of_lua_does_not_count_the_garbage_of_calls() {
+    let server = Setup::subject(1).start();
+    let mut client = client(&server);
+    let library = "#!lua name=l\nredis.register_function('f', function() return 1 end)";
+    assert_eq!(client.call(&["FUNCTION", "LOAD", library]).text(), "l");
+    assert_eq!(count(&mut client, "memory", "used_memory_vm_eval"), 0);
+    assert!(count(&mut client, "memory", "used_memory_vm_functions") > 0);
+    let calls = vec![vec!["EVAL", "return redis.call('incr', KEYS[1])", "1", "x"]; 150];
+    for _ in 0..10 {
+        client.pipeline(&calls);
+        assert!((1..80 << 10).contains(&count(&mut client, "memory", "used_memory_lua")));
     }
 }

@@ -292,7 +292,6 @@ fn memory(text: &mut Text, cx: &mut Exec<'_>, totals: &Totals) {
     text.field("allocator_active", figures.active());
     text.field("allocator_resident", figures.active());
     text.bytes("total_system_memory", process.system_memory);
-    // Scripts and functions run in the same memory.
     text.field("used_memory_lua", figures.lua);
     text.field("used_memory_vm_eval", figures.lua);
     text.field("used_memory_lua_human", human(figures.lua));
@@ -301,8 +300,8 @@ fn memory(text: &mut Text, cx: &mut Exec<'_>, totals: &Totals) {
     let libraries = cx.facts.node.functions.all().0;
     text.field("number_of_functions", libraries.iter().map(|library| library.functions).sum::<usize>());
     text.field("number_of_libraries", libraries.len());
-    text.field("used_memory_vm_functions", 0);
-    text.bytes("used_memory_vm_total", figures.lua);
+    text.field("used_memory_vm_functions", figures.lua_of_functions);
+    text.bytes("used_memory_vm_total", figures.lua + figures.lua_of_functions);
     text.field("used_memory_functions", figures.functions);
     text.bytes("used_memory_scripts", figures.scripts + figures.functions);
     text.bytes("maxmemory", cx.config.maxmemory());

@@ -193,7 +193,6 @@ impl Engine {
             _ => None,
         };
         self.samples.in_whole = is_part;
-        self.facts.totals.script_memory = scripting.used_memory() as u64;
         self.scripts.scripting = Some(scripting);
         self.stopwatch.go_back(begun_at);
         if let Some(stop) = stop {
@@ -261,8 +260,18 @@ impl Engine {
         if self.scripts.scripting.is_none() {
             self.scripts.libraries = None;
         }
-        let used = self.scripts.scripting.as_ref().map_or(0, |scripting| scripting.used_memory());
-        self.facts.totals.script_memory = used as u64;
+    }
+
+    /// Brings the memory of Lua up to date in the core's counters. Scripts and functions share it, and it counts for functions
+    /// unless there are scripts.
+    pub fn measure_scripts(&mut self) {
+        self.forget_flushed_scripts();
+        let totals = &mut self.facts.totals;
+        (totals.script_memory, totals.function_memory) = match &self.scripts.scripting {
+            None => (0, 0),
+            Some(scripting) if scripting.is_empty() => (0, scripting.memory() as u64),
+            Some(scripting) => (scripting.memory() as u64, 0),
+        };
     }
 
     fn scripting(&mut self) -> Box<Scripting> {

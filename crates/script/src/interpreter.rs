@@ -94,15 +94,10 @@ impl Interpreter {
 
     /// Returns how many bytes of memory Lua uses. As long as that is little, its garbage does not count.
     pub fn memory(&self) -> usize {
-        const LITTLE: usize = 1 << 20;
+        const LITTLE: usize = 256 << 10;
         if self.lua.used_memory() < LITTLE && !self.is_busy() {
             self.collect_garbage();
         }
-        self.lua.used_memory()
-    }
-
-    /// Returns how many bytes Lua has, with its garbage.
-    pub fn used_memory(&self) -> usize {
         self.lua.used_memory()
     }
 

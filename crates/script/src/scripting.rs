@@ -128,11 +128,6 @@ impl Scripting {
         self.interpreter.memory()
     }
 
-    /// Returns how many bytes Lua has, with its garbage. This is quick.
-    pub fn used_memory(&self) -> usize {
-        self.interpreter.used_memory()
-    }
-
     /// Frees memory of Lua if there may be too little for the next script.
     fn make_room(&mut self) {
         if self.is_running() || !self.interpreter.is_short_of_memory() {

@@ -141,6 +141,8 @@ pub struct Totals {
     pub unused_memory: i64,
     /// Bytes that scripts and functions use.
     pub script_memory: u64,
+    /// Bytes that Lua uses on cores that have functions and no scripts.
+    pub function_memory: u64,
     /// For each database: the number of keys, the number of keys with an expiry, and the sum of their remaining
     /// times in milliseconds.
     pub databases: Vec<(u64, u64, u64)>,
@@ -174,7 +176,6 @@ impl Totals {
             used_memory: self.used_memory,
             table_memory: self.table_memory,
             mapped_memory: self.mapped_memory,
-            script_memory: self.script_memory,
             databases: std::mem::take(&mut self.databases),
             by_command: vec![CommandCounters::default(); self.by_command.len()],
             ..Totals::default()
@@ -235,6 +236,7 @@ impl Totals {
         self.mapped_memory += other.mapped_memory;
         self.unused_memory += other.unused_memory;
         self.script_memory += other.script_memory;
+        self.function_memory += other.function_memory;
         add_each(&mut self.databases, &other.databases, |a, b| {
             *a = (a.0 + b.0, a.1 + b.1, a.2.saturating_add(b.2))
         });

@@ -44,6 +44,8 @@ pub(crate) struct Figures {
     pub functions: u64,
     /// The memory in which scripts and functions run.
     pub lua: u64,
+    /// The memory of Lua on cores that have functions and no scripts.
+    pub lua_of_functions: u64,
 }
 
 /// Turns a sum over all cores into a number of bytes. The sum can be negative only for a moment.
@@ -89,6 +91,7 @@ impl Figures {
             script_count,
             functions: libraries.iter().map(|library| library.code.len() as u64).sum(),
             lua: totals.script_memory,
+            lua_of_functions: totals.function_memory,
         }
     }
 

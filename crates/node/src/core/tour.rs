@@ -252,7 +252,10 @@ impl Core {
         let Some((_, row)) = table().find(args) else { unreachable!("a tour's command has a row") };
         let Run::EveryCore(EveryCore { visit, .. }) = row.run else { unreachable!("{} tours", row.name) };
         self.engine.stopwatch.begin();
-        self.refresh_totals();
+        // This looks at every client, which SCAN and DBSIZE must not pay for.
+        if !row.categories.has(commands::table::Categories::KEYSPACE) {
+            self.refresh_totals();
+        }
         self.engine.look_at_audience();
         let access = self.engine.access();
         let (here, homes, locks) = (self.id, &self.homes, &self.locks);
