@@ -183,6 +183,12 @@ impl Engine {
         slot::home_of(slot, setup.cores) == setup.core
     }
 
+    /// Whether a cluster's node has a key that has not expired. The key's slot must be on this core.
+    pub fn has_key(&self, place: Place, key: &[u8]) -> bool {
+        let found = self.keyspace.find(0, place, key);
+        found.is_some_and(|entry| entry.expiry().is_none_or(|at| at >= self.now.unix_ms()))
+    }
+
     /// Looks a command up and finds where its first key is.
     pub fn find(&self, args: Args<'_>) -> Found {
         let row = Table::standard().find(args);
@@ -466,7 +472,6 @@ impl Engine {
         if let Some(index) = row.map(|(index, _)| index).or_else(|| Some(arity()? as u16)) {
             self.counters(index).rejected += 1;
         }
-        session.asking &= session.transaction.is_some();
         session.spent_ns = 0;
         // A refused EXEC ends the transaction, as in Redis; without MULTI, watched keys stay watched.
         let ends = row.is_some_and(|(_, row)| row.has(Trait::EndsTransaction));
@@ -478,6 +483,7 @@ impl Engine {
         } else if let Some(transaction) = &mut session.transaction {
             transaction.has_failed = true;
         }
+        session.asking &= session.transaction.is_some();
         if mode != ReplyMode::On {
             silence(session, reply, mark, mode);
         }

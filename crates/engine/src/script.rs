@@ -31,6 +31,7 @@ const SLICE: u32 = 20;
 const COMMANDS: u32 = 2_000;
 /// Lines for the log that a script writes before they are taken.
 const LINES: usize = 100;
+const NOT_LOCAL: &[u8] = b"Script attempted to access a non local key in a cluster node";
 
 /// The scripts of a core.
 #[derive(Default)]
@@ -565,10 +566,7 @@ impl Engine {
             return Err(Stop::Refused(text.to_vec()));
         };
         if let Err(text) = self.may_call(running, row, args) {
-            self.counters(index).rejected += 1;
-            let code = text.strip_prefix(b"-").and_then(|text| text.split(|&byte| byte == b' ').next());
-            self.count_error_code(String::from_utf8_lossy(code.unwrap_or(b"ERR")).into_owned());
-            return Err(Stop::Refused(text));
+            return Err(self.refuse_call(index, text));
         }
         let db = running.session.db;
         if !self.has_all_keys() && !row.has(Trait::WaitsForReplicas) {
@@ -584,6 +582,9 @@ impl Engine {
             if !is_kept {
                 return Err(Stop::Elsewhere);
             }
+        }
+        if running.session.stream.is_none() && self.lacks_moving_key(row, args) {
+            return Err(self.refuse_call(index, NOT_LOCAL.to_vec()));
         }
         if row.has(Trait::WaitsForReplicas) {
             // What the script writes leaves this node when it has ended, so no replica has it.
@@ -602,6 +603,34 @@ impl Engine {
             false => self.visit_alone(&mut running.session, &mut running.reply, args, &found),
         }
         Ok(())
+    }
+
+    /// Counts a command of a script that is refused with this text.
+    fn refuse_call(&mut self, index: u16, text: Vec<u8>) -> Stop {
+        self.counters(index).rejected += 1;
+        let code = text.strip_prefix(b"-").and_then(|text| text.split(|&byte| byte == b' ').next());
+        self.count_error_code(String::from_utf8_lossy(code.unwrap_or(b"ERR")).into_owned());
+        Stop::Refused(text)
+    }
+
+    /// Whether a key of a command may be on the other node of a slot that is moving. A script that took such a key for
+    /// missing would make a second one. The slots of the command must be on this core.
+    fn lacks_moving_key(&self, row: &Command, args: Args<'_>) -> bool {
+        let Some(routing) = self.facts.routing.as_deref() else { return false };
+        if routing.migrating.is_empty() && routing.importing.is_empty() || !matches!(row.run, Run::Keys(_)) {
+            return false;
+        }
+        let (mut first, mut are_several) = (None, false);
+        let (mut may_have_left, mut may_come) = (false, false);
+        let _ = row.for_each_key(args, |at| {
+            let (key, place) = (args.get(at), self.keyspace.locate(args.get(at)));
+            are_several |= *first.get_or_insert(key) != key;
+            if !self.has_key(place, key) {
+                may_have_left |= routing.migrating.contains_key(&place.slot);
+                may_come |= routing.importing.contains_key(&place.slot);
+            }
+        });
+        may_have_left || may_come && are_several
     }
 
     /// Why a script must not call a command, if it must not.
@@ -671,7 +700,7 @@ impl Engine {
             }
         }
         if !is_served || !is_one && !self.settings.cross_slot {
-            return error(b"Script attempted to access a non local key in a cluster node");
+            return error(NOT_LOCAL);
         }
         if !running.crosses_slots && *running.slot.get_or_insert(first) != first {
             return error(b"Script attempted to access keys that do not hash to the same slot");

@@ -342,9 +342,7 @@ impl Facts<'_> {
         let mut first: Option<Vec<u8>> = None;
         keys(&mut |key| {
             let place = self.engine.keyspace.locate(key);
-            let found = self.engine.keyspace.find(0, place, key);
-            let is_here =
-                found.is_some_and(|entry| entry.expiry().is_none_or(|at| at >= self.engine.now.unix_ms()));
+            let is_here = self.engine.has_key(place, key);
             // A key that is missing in a slot that stays does not exist.
             let stays = matches!(open, Open::Migrating(_)) && !routing.migrating.contains_key(&place.slot);
             missing |= !is_here && !stays;

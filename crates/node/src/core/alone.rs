@@ -172,12 +172,10 @@ impl Core {
             // Since the script was planned, writes may have been held, or the node may have lost its role.
             batch.session.in_exec = false;
             let args = batch.commands.args(batch.next);
-            if !matches!(self.plan_locked(&batch.session, args, &self.engine.find(args)), Plan::Run) {
-                batch.transaction = None;
-                self.give_all_keys_back();
-                return self.departures.push_back(batch);
+            match self.plan_locked(&batch.session, args, &self.engine.find(args)) {
+                Plan::Run => batch.session.in_exec = true,
+                plan => return self.may_not_begin(batch, plan),
             }
-            batch.session.in_exec = true;
         }
         if let Some(running) = &mut batch.transaction {
             // It goes on where it was interrupted.
@@ -191,12 +189,21 @@ impl Core {
                 self.engine.log.begin_transaction();
                 self.unroll(batch, true)
             }
-            // Something has changed since it was planned.
-            _ => {
-                self.give_all_keys_back();
-                self.departures.push_back(batch);
-            }
+            plan => self.may_not_begin(batch, plan),
         }
+    }
+
+    /// A script or a transaction has got all keys and may not run. It is refused, or planned again.
+    fn may_not_begin(&mut self, mut batch: Box<Batch>, plan: Plan) {
+        batch.transaction = None;
+        // Without all keys, the next plan would not see that one of them has moved to another node.
+        if let Plan::Refuse(error) = plan {
+            let found = self.engine.find(batch.commands.args(batch.next));
+            self.engine.refuse(&mut batch.session, &mut batch.reply, found.row, &error);
+            self.command_ended(&mut batch);
+        }
+        self.give_all_keys_back();
+        self.departures.push_back(batch);
     }
 
     /// Puts the commands of a transaction in the place of EXEC, and answers it with the length of its reply.
@@ -207,6 +214,8 @@ impl Core {
         let have_changed = watched.is_some_and(|watched| watched.have_changed(&self.engine.keyspace, now_ms));
         let count = if have_changed { 0 } else { queued.len() };
         let is_silent = batch.session.reply_mode == ReplyMode::SkipNext;
+        // ASKING and CLIENT CACHING hold beyond the reply of EXEC, for all commands.
+        batch.session.in_exec = true;
         self.answer(&mut batch, |_, reply| {
             match have_changed {
                 true => reply.null_array(),
@@ -217,7 +226,6 @@ impl Core {
         let mut commands = if have_changed { OwnedBatch::new() } else { queued.into_commands() };
         (batch.next..batch.commands.len()).for_each(|at| commands.push(batch.commands.args(at)));
         (batch.commands, batch.next) = (commands, 0);
-        batch.session.in_exec = true;
         if is_silent {
             batch.session.reply_mode = ReplyMode::Off;
         }
@@ -245,7 +253,7 @@ impl Core {
             (true, _) => {
                 let Running { has_all_keys, is_silent, .. } = **running;
                 batch.transaction = None;
-                batch.session.in_exec = false;
+                (batch.session.in_exec, batch.session.asking, batch.session.caching) = (false, false, false);
                 if is_silent && batch.session.reply_mode == ReplyMode::Off {
                     batch.session.reply_mode = ReplyMode::On;
                 }

@@ -25,18 +25,27 @@ impl Facts<'_> {
         }
         match (row.run, first, self.routing()) {
             (Run::Cluster(_), _, None) => return Plan::Refuse(CommandError::not_a_cluster()),
-            (Run::Keys(_), Some(first), Some(routing)) => {
+            (Run::Shard(_), Some(first), _) => {
+                if let Some(error) = self.refuse_channels(row, session, first.slot, &each_key(row, args)) {
+                    return Plan::Refuse(error);
+                }
+            }
+            (Run::Keys(_) | Run::Script(_), Some(first), Some(routing)) => {
                 let keys = each_key(row, args);
                 let request = Request::of_command(row, args, &keys);
                 let open = match self.redirect(routing, &request, session, first.slot) {
                     Ok(open) => open,
                     Err(error) => return Plan::Refuse(error),
                 };
-                // If the keys are on another core, EXEC will look for them.
-                if let (Some(open), Plan::Run) = (open, self.several_slots(&keys, first.slot)) {
-                    if let Err(error) = self.look_for_keys(open, &keys, session) {
-                        return Plan::Refuse(error);
+                match open.map(|open| (open, self.several_slots(&keys, first.slot))) {
+                    Some((_, elsewhere @ Plan::Travel(_))) => return elsewhere,
+                    Some((open, Plan::Run)) => {
+                        if let Err(error) = self.look_for_keys(open, &keys, session) {
+                            return Plan::Refuse(error);
+                        }
                     }
+                    // If the slot is locked, EXEC will look for the keys.
+                    _ => {}
                 }
             }
             _ => {}
@@ -59,10 +68,12 @@ impl Facts<'_> {
         };
         let (flags, watched) = (transaction.flags(exec.flags), session.watched.as_deref());
         let keys = |f: &mut dyn FnMut(&[u8])| for_each_key(transaction, f);
+        let names = |f: &mut dyn FnMut(&[u8])| for_each_key_and_channel(transaction, f);
         let mut open = None;
-        if let Some((routing, first)) = self.routing().and_then(|routing| Some((routing, first_slot(&keys)?)))
+        if let Some((routing, first)) =
+            self.routing().and_then(|routing| Some((routing, first_slot(&names)?)))
         {
-            let request = Request { flags, moves_keys: false, is_single: false, keys: &keys };
+            let request = Request { flags, moves_keys: false, is_single: false, keys: &names };
             match self.redirect(routing, &request, session, first) {
                 Ok(slots) => open = slots,
                 Err(error) => return Plan::Refuse(error),
@@ -77,8 +88,16 @@ impl Facts<'_> {
             return Plan::Refuse(CommandError::exec_aborted());
         }
         let listens = transaction.publishes && self.listens(session);
+        let if_keys_are_here = |plan: Plan| {
+            let found = open.map_or(Ok(()), |open| self.look_for_keys(open, &keys, session));
+            found.map_or_else(Plan::Refuse, |()| plan)
+        };
         if transaction.runs_at(watched, self.is_alone()) != RunsAt::Keys {
-            return if listens { Plan::Listen } else { Plan::Home };
+            return match () {
+                () if listens => Plan::Listen,
+                () if self.all_held => if_keys_are_here(Plan::Home),
+                () => Plan::Home,
+            };
         }
         let all = |f: &mut dyn FnMut(&[u8])| {
             for_each_key(transaction, f);
@@ -93,10 +112,7 @@ impl Facts<'_> {
             // With locks it waits for busy keys before its first command. Without a key it has nothing to lock. One of the
             // keys may be on its way to another node, and is looked for when the locks are there.
             Plan::Run if !self.busy.is_empty() && !self.all_held && first_slot(&all).is_some() => Plan::Lock,
-            Plan::Run if open.is_some() => {
-                let found = open.map_or(Ok(()), |open| self.look_for_keys(open, &keys, session));
-                found.map_or_else(Plan::Refuse, |()| Plan::Run)
-            }
+            Plan::Run => if_keys_are_here(Plan::Run),
             plan => plan,
         }
     }
@@ -121,8 +137,13 @@ fn first_slot(keys: &EachKey<'_>) -> Option<Slot> {
 /// Calls `f` with all keys of a transaction's commands.
 fn for_each_key(transaction: &Transaction, f: &mut dyn FnMut(&[u8])) {
     transaction.for_each(0, |_, row, args| {
-        if matches!(row.run, Run::Keys(_)) {
+        if matches!(row.run, Run::Keys(_) | Run::Script(_)) {
             let _ = row.for_each_key(args, |at| f(args.get(at)));
         }
     });
+}
+
+/// Calls `f` with everything in a transaction that has a slot.
+fn for_each_key_and_channel(transaction: &Transaction, f: &mut dyn FnMut(&[u8])) {
+    transaction.for_each(0, |_, row, args| each_key(row, args)(f));
 }
