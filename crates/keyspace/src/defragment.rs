@@ -125,6 +125,11 @@ impl Defragmenter {
         }
     }
 
+    /// Forgets that earlier rounds have gained little.
+    pub fn skip_none(&mut self) {
+        (self.skipped, self.skips) = (0, 0);
+    }
+
     /// Goes on with the round, as [`crate::Keyspace::defragment`] describes it.
     pub fn step(
         &mut self,
@@ -189,7 +194,12 @@ impl Defragmenter {
         // A round that ran while keys were being deleted left more behind than it had to. So `left` shrinks little by
         // little, and another round comes within seconds.
         self.left = unused.min(self.left - self.left / 512);
-        if !grown || unused * 8 < resident {
+        // A round for large records walks over all keys anyway, so a smaller gain is worth it.
+        let has_gain = match memory.sparse {
+            Some(_) => unused > LEAST_UNUSED.max(resident / 32),
+            None => grown && unused * 8 >= resident,
+        };
+        if !has_gain {
             if memory.sparse.is_some() {
                 self.next = NextStep::MoveBlocks { db: 0, slot: 0, at: 0 };
                 return true;

@@ -4,7 +4,7 @@
 //! or a removed key leaves is put aside here, and [`Keyspace::background`](crate::Keyspace::background) frees it.
 
 use crate::chunk::give_back_within;
-use crate::record::Boxed;
+use crate::record::{Boxed, MOST_GATHERED};
 use crate::table::Table;
 use datatypes::collection::Large;
 use std::sync::Arc;
@@ -30,6 +30,9 @@ pub(crate) struct Garbage {
     going: Option<(Vec<u8>, usize)>,
     /// How many values were freed step by step.
     pub freed: u64,
+    /// Whether the pages of a long buffer go back to the system when it is freed. Defragmentation does not move such buffers,
+    /// and the allocator keeps their pages as long as one of their neighbours lives.
+    pub is_thrifty: bool,
 }
 
 fn takes_long_to_free(large: &Large) -> bool {
@@ -43,6 +46,12 @@ impl Garbage {
     pub fn discard(&mut self, boxed: Option<Boxed>) {
         match boxed {
             Some(Boxed::Buffer(buffer)) if buffer.capacity() > HUGE => self.buffers.push(buffer),
+            Some(Boxed::Buffer(buffer)) if self.is_thrifty && buffer.len() > MOST_GATHERED => {
+                if let Some(mut buffer) = Arc::into_inner(buffer) {
+                    buffer.clear();
+                    give_back_within(&mut buffer, 0, HUGE);
+                }
+            }
             Some(Boxed::Large(large)) if takes_long_to_free(&large) => self.collections.push(large),
             _ => {}
         }

@@ -777,6 +777,17 @@ impl Keyspace {
         self.defragmenter.gather(is_sparse);
     }
 
+    /// Sets whether the memory of long strings goes back to the system as soon as they are removed. That makes the next ones
+    /// slower.
+    pub fn set_thrifty(&mut self, is_thrifty: bool) {
+        self.garbage.is_thrifty = is_thrifty;
+    }
+
+    /// Makes the next [`Keyspace::gather_large`] count although earlier rounds have gained little: the waste has grown.
+    pub fn expect_sparse_pages(&mut self) {
+        self.defragmenter.skip_none();
+    }
+
     /// Returns whether [`Keyspace::defragment`] has begun something that it has not ended.
     pub fn is_defragmenting(&self) -> bool {
         self.defragmenter.is_busy()

@@ -49,7 +49,7 @@ const BOXED_FRONT: usize = 16;
 const EXPIRY: usize = 8;
 
 /// Boxed values of more bytes stay in the pages where they are.
-const MOST_GATHERED: usize = 64 << 10;
+pub(crate) const MOST_GATHERED: usize = 64 << 10;
 
 /// The offsets and lengths of a record's parts.
 struct Offsets {

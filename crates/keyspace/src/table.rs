@@ -23,7 +23,7 @@
 mod segment;
 
 use crate::keyspace::Moves;
-use crate::memory::{Memory, GRANULE};
+use crate::memory::{Memory, GRANULE, MAX_SLAB};
 use crate::place::are_equal;
 use crate::record::Record;
 use segment::{granules_for, limit_of, pointer_of, tag_of, Segment, MOST_GRANULES};
@@ -549,14 +549,15 @@ impl Table {
                 continue;
             }
             let record = Record::from_bits(pointer_of(entry));
-            let mut gathered = 0;
-            if let Some(is_sparse) = memory.sparse {
+            let (mut gathered, is_large) = (0, record.is_boxed() || record.size() > MAX_SLAB);
+            if let Some(is_sparse) = memory.sparse.filter(|_| is_large) {
                 gathered = record.gather_value(memory, is_sparse);
                 steps += STEPS_FOR_VALUE + gathered / GATHERED_IN_A_STEP;
             }
             let moved = record.relocate(memory);
             moves.count_key(moved.is_some() || gathered > 0);
             if let Some(new) = moved {
+                steps += new.size() / GATHERED_IN_A_STEP;
                 segment.set(at, u64::from(tag_of(entry)) << 48 | new.to_bits());
             }
         }

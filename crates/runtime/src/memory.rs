@@ -6,6 +6,8 @@ use crate::thread;
 use std::io;
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::OnceLock;
+use std::thread::Thread;
 use std::time::Duration;
 
 /// Makes the pages of a mapping present and writable now, without changing what they hold.
@@ -36,13 +38,19 @@ const LARGE: usize = 1 << 20;
 /// How often free pages are given back. What is freed is often soon used again, and a page that was given back costs a
 /// fault then.
 const GIVE_BACK: Duration = Duration::from_secs(1);
+/// How often they are given back at most, when somebody asks for it.
+const GIVE_BACK_ASKED: Duration = Duration::from_millis(50);
 
 /// Whether the system's allocator shall give its free pages back, too. This belongs to the process, as the allocators do.
 static IS_ASKED: AtomicBool = AtomicBool::new(false);
 
-/// Asks for all free pages to be given back within [`GIVE_BACK`], also those between large blocks in use. Returns at once.
+/// The thread that gives pages back.
+static GIVER: OnceLock<Thread> = OnceLock::new();
+
+/// Asks for all free pages to be given back within [`GIVE_BACK_ASKED`], also those between large blocks in use. Returns at once.
 pub fn give_back_all() {
     IS_ASKED.store(true, Ordering::Relaxed);
+    GIVER.get().into_iter().for_each(Thread::unpark);
 }
 
 /// Returns what mimalloc tells of itself, as text.
@@ -64,14 +72,16 @@ pub fn give_back_aside(avoid: Vec<usize>) -> io::Result<()> {
         // Where it may not choose its processors it runs on any.
         let _ = thread::keep_off(&avoid, &allowed);
         loop {
-            std::thread::sleep(GIVE_BACK);
+            std::thread::sleep(GIVE_BACK_ASKED);
+            std::thread::park_timeout(GIVE_BACK - GIVE_BACK_ASKED);
             purging::collect();
             if IS_ASKED.swap(false, Ordering::Relaxed) {
                 purging::trim();
             }
         }
     };
-    std::thread::Builder::new().name("memory".into()).spawn(run)?;
+    let giver = std::thread::Builder::new().name("memory".into()).spawn(run)?;
+    GIVER.get_or_init(|| giver.thread().clone());
     // Longer than that thread ever takes from one time to the next.
     purging::delay(u32::MAX);
     Ok(())

@@ -109,7 +109,8 @@ fn waited_ns() -> Option<u64> {
     std::str::from_utf8(&text[..length]).ok()?.split(' ').nth(1)?.parse().ok()
 }
 
-fn rss_bytes() -> Option<u64> {
+/// Returns how many bytes of memory the process takes, or `None` if the system does not tell.
+pub fn rss_bytes() -> Option<u64> {
     let statm = fs::read_to_string("/proc/self/statm").ok()?;
     let pages: u64 = statm.split(' ').nth(1)?.parse().ok()?;
     Some(pages * sys::page_size() as u64)

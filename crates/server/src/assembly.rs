@@ -187,6 +187,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         shell: Shell {
             allocator_statistics: runtime::memory::statistics,
             give_memory_back: runtime::memory::give_back_all,
+            resident_bytes: || runtime::thread::rss_bytes().unwrap_or(0),
             is_sparse: runtime::memory::is_sparse,
             log: |text| tracing::warn!("{text}"),
             crash: || std::process::abort(),

@@ -7,6 +7,8 @@ pub struct Shell {
     pub allocator_statistics: fn() -> String,
     /// Lets another thread give free memory of the allocator back to the system.
     pub give_memory_back: fn(),
+    /// Returns how many bytes of memory the process takes.
+    pub resident_bytes: fn() -> u64,
     /// Tells whether a block of the allocator lies in a page of which much is free.
     pub is_sparse: datatypes::gather::IsSparse,
     /// Writes a warning to the server's log.
@@ -20,6 +22,7 @@ impl Default for Shell {
         Shell {
             allocator_statistics: String::new,
             give_memory_back: || (),
+            resident_bytes: || 0,
             is_sparse: |_| false,
             log: |_| (),
             crash: || (),

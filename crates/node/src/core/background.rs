@@ -113,11 +113,8 @@ impl Core {
         }
         self.trim_caches();
         if !self.locks.exclusive() {
-            let locks = &self.locks;
             self.engine.keyspace.look_for_big();
-            self.engine.stopwatch.begin();
-            self.engine.keyspace.defragment(DEFRAGMENT_STEPS, |slot| !locks.is_held(slot));
-            self.note_event(LatencyEvent::DefragmentCycle);
+            self.defragment(DEFRAGMENT_STEPS);
         }
         self.run_ready();
     }
@@ -135,7 +132,7 @@ impl Core {
         let works = self.go_on_with_script() || self.do_some_job();
         // The next command finds room, and its client has heard of what was evicted.
         self.look_at_memory();
-        let frees = self.engine.keyspace.background(FREE_STEPS);
+        let frees = self.engine.keyspace.background(FREE_STEPS) | self.pay_for_eviction();
         if !self.engine.unread.is_empty() {
             self.end_unread();
         }

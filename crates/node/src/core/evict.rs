@@ -11,6 +11,7 @@
 //! As in Redis, a node may be above its limit for a while: eviction that takes long is done in steps, beside the commands.
 
 use super::background::CORE_BYTES;
+use super::waste::PROCESS_BYTES;
 use super::Core;
 use commands::{write_command, LatencyEvent, Removal};
 use engine::Engine;
@@ -24,10 +25,6 @@ const FAR_ABOVE: i64 = 64;
 /// For how long it does in each turn, microseconds.
 const FAR_ABOVE_US: usize = 5_000;
 
-/// Memory that the process may take beyond a tenth more than `maxmemory`: its program, threads and tables.
-const PROCESS_BYTES: i64 = 64 << 20;
-/// Records are moved together when more than this part of the used memory comes on top of it.
-const MUCH_UNUSED: i64 = 16;
 /// Keys make room for what nobody uses up to this part of `maxmemory`.
 const MOST_UNUSED: i64 = 5;
 
@@ -85,10 +82,12 @@ impl Core {
     pub(super) fn look_at_process(&mut self) {
         let (resident, limit) = (self.engine.facts.process.rss as i64, self.engine.settings.maxmemory as i64);
         self.fullness.unused = unused(self.fullness.unused, resident, limit);
-        let used = self.used_memory() + self.fullness.elsewhere.used;
-        if resident - used - PROCESS_BYTES > used / MUCH_UNUSED {
-            self.engine.keyspace.gather_large(self.engine.facts.node.shell.is_sparse);
-        }
+        self.look_at_waste(resident);
+    }
+
+    /// Returns how many bytes all cores use, as far as they count for `maxmemory`.
+    pub(super) fn used_by_node(&self) -> i64 {
+        self.used_memory() + self.fullness.elsewhere.used
     }
 
     /// Returns how many bytes the core uses, as far as they count for `maxmemory`.
@@ -125,7 +124,7 @@ impl Core {
             return;
         }
         let unused = self.engine.settings.victims.map_or(0, |_| self.fullness.unused);
-        let excess = self.used_memory() + self.fullness.elsewhere.used + unused - limit as i64;
+        let excess = self.used_by_node() + unused - limit as i64;
         if excess <= 0 {
             // Keys that come from here on may be such that can go.
             self.fullness.has_no_victims = false;
@@ -175,13 +174,15 @@ impl Core {
             },
         );
         facts.totals.evicted += evicted.keys;
-        let is_enough = before - keyspace.memory().used >= wanted;
+        let freed = before - keyspace.memory().used;
+        let is_enough = freed >= wanted;
         fullness.waits_for = (is_enough && wanted < excess).then_some(elsewhere.used);
         fullness.has_no_victims = evicted.found_none;
         fullness.is_evicting = !is_enough && !evicted.found_none;
         let is_left_to_others = !is_enough && evicted.found_none && elsewhere.has_victims;
         fullness.needs_others = fullness.waits_for.is_some() || is_left_to_others;
         self.note_event(LatencyEvent::EvictionCycle);
+        self.note_evicted(freed);
         // Clients that keep these keys in their caches hear of it before they get any later reply.
         self.pass_on(0);
         is_enough || !evicted.found_none || is_left_to_others && !is_far

@@ -50,6 +50,7 @@ mod roles;
 mod scripts;
 mod tour;
 mod travel;
+mod waste;
 
 use crate::busy::Busy;
 use crate::connection::Connection;
@@ -146,6 +147,7 @@ pub struct Core {
     migrations: migrate::Room,
     system_is_short: bool,
     fullness: evict::Fullness,
+    waste: waste::Waste,
     clients: client_memory::ClientLimit,
     /// [`Core::is_calm`], as found before the commands that run now.
     calm: bool,
@@ -240,6 +242,7 @@ impl Core {
             migrations: migrate::Room::default(),
             system_is_short: false,
             fullness: evict::Fullness::default(),
+            waste: waste::Waste::default(),
             clients: client_memory::ClientLimit::default(),
             calm: false,
             roles: roles::Roles::default(),
