@@ -55,6 +55,9 @@ impl Cluster {
         if self.given_slots.slots.is_empty() || self.ticks < self.given_slots.until {
             return;
         }
+        if self.has_unheard_primary() && !self.me().is_replica() {
+            return;
+        }
         let slots = std::mem::take(&mut self.given_slots.slots);
         if self.me().is_replica() {
             return;
@@ -83,6 +86,15 @@ impl Cluster {
         self.todo.membership();
         self.todo.save_first();
         self.todo.announce = true;
+    }
+
+    /// Returns whether a live replica follows a node whose claim we do not know. That node may have replaced the new owner of
+    /// a slot, and would delete the keys if we took the slot back.
+    fn has_unheard_primary(&self) -> bool {
+        let is_silent = |node: &Node| node.is_suspected() || node.has_failed();
+        let live = self.nodes.iter().filter(|(_, node)| !is_silent(node));
+        let mut followed = live.filter_map(|(_, node)| self.nodes.get(node.replica_of()?));
+        followed.any(|primary| primary.is_replica() || is_silent(primary) && !primary.is_voter())
     }
 
     /// Returns whether the node that got the slot does not claim it, or has been replaced by one that does not.

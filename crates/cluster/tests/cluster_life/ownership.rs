@@ -1,5 +1,5 @@
 use crate::world::{share, World, NODE_TIMEOUT};
-use cluster::{Settings, UNASSIGNED};
+use cluster::{FailoverKind, Settings, UNASSIGNED};
 use slot::Slot;
 use std::collections::BTreeSet;
 
@@ -161,6 +161,34 @@ fn a_slot_given_up_is_not_claimed_for_its_former_owner_after_a_restart() {
         "{slots}, and {}",
         world.slots_of(2, &giver)
     );
+}
+
+/// The successor would delete the keys of the slot if the giver took it back.
+#[test]
+fn a_moved_slot_is_not_taken_back_from_a_successor_that_the_giver_cannot_hear() {
+    let (mut world, [giver, taker, successor]) = (World::with_replicas(3, 1), [0, 1, 4]);
+    let (moved, taker_id, successor_id) = (share(giver, 3)[7], world.id(taker), world.id(successor));
+    // Nobody replaces the giver, and the giver never hears the claim of the taker.
+    world.kill(3);
+    world.cut(&[giver], &[taker, 2, successor, 5]);
+    for index in [taker, giver] {
+        world.with_node(index, |cluster, now| {
+            cluster.set_slot_owner(now, moved, taker_id.as_bytes(), 0).unwrap()
+        });
+    }
+    world.with_node(taker, |cluster, now| cluster.bump_epoch(now));
+    world.run_for(2000);
+    world.with_node(successor, |cluster, now| cluster.failover(now, FailoverKind::TakeOver).unwrap());
+    world.run_until(5000, "the taker is replaced", |world| world.primary_of(taker) == Some(successor));
+    world.heal();
+    world.cut(&[giver], &[successor]);
+    world.run_while(4 * NODE_TIMEOUT + 4000, "the successor keeps the slot", |world| {
+        world.slots_of(successor, &successor_id).starts_with(&format!("{moved} "))
+    });
+    world.heal();
+    world.start(3);
+    world.run_until(5000, "all agree", |world| world.agree(&[0, 1, 2, 3, 4, 5]));
+    assert!(world.slots_of(giver, &successor_id).starts_with(&format!("{moved} ")));
 }
 
 #[test]
