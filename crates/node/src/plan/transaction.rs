@@ -39,12 +39,13 @@ impl Facts<'_> {
                 };
                 match open.map(|open| (open, self.several_slots(&keys, first.slot))) {
                     Some((_, elsewhere @ Plan::Travel(_))) => return elsewhere,
+                    Some((_, later @ Plan::Blocked(_))) if self.gates.busy_script.is_none() => return later,
                     Some((open, Plan::Run)) => {
                         if let Err(error) = self.look_for_keys(open, &keys, session) {
                             return Plan::Refuse(error);
                         }
                     }
-                    // If the slot is locked, EXEC will look for the keys.
+                    // EXEC will look for keys of several slots.
                     _ => {}
                 }
             }
