@@ -27,9 +27,32 @@ impl Signal {
             if self.given.get() != seen {
                 return Poll::Ready(());
             }
-            self.waiting.borrow_mut().push(cx.waker().clone());
+            // A task whose waits time out comes again and again. `will_wake` may not know a clone of its waker.
+            let mut waiting = self.waiting.borrow_mut();
+            if !waiting.iter().any(|waker| waker.data() == cx.waker().data()) {
+                waiting.push(cx.waker().clone());
+            }
             Poll::Pending
         })
         .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use runtime::control::{spawn_executor, Ctx};
+    use std::time::Duration;
+
+    #[test]
+    fn waits_that_time_out_do_not_heap_up() {
+        let main = |cx: Ctx| async move {
+            let signal = Signal::default();
+            for _ in 0..10 {
+                assert_eq!(cx.timeout(Duration::from_millis(1), signal.changed()).await, None);
+            }
+            assert_eq!(signal.waiting.borrow().len(), 1);
+        };
+        assert_eq!(spawn_executor("test", &[], main).expect("an executor").join(), Ok(()));
     }
 }
