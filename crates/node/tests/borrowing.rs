@@ -50,3 +50,15 @@ fn transactions_of_a_pipeline_wait_once() {
     let ten: Vec<String> = (0..10).flat_map(|_| one.clone()).collect();
     assert_eq!(turns(&[&ten]), turns(&[&one]));
 }
+
+#[test]
+fn a_client_that_begins_to_wait_gets_what_the_next_one_pushes_with_the_same_slots() {
+    let (here, empty, there) = (key_of(0, "a"), key_of(0, "b"), key_of(1, "c"));
+    let [here, empty, there] = [&here, &empty, &there].map(|key| key.as_bytes());
+    let mut node = Node::new(2, None);
+    node.run(0, &[b"RPUSH", here, b"job"]);
+    let waits: &[&[u8]] = &[b"BLMOVE", there, empty, b"LEFT", b"RIGHT", b"0"];
+    node.send_together(0, &[(0, waits), (2, &[b"LMOVE", here, there, b"LEFT", b"RIGHT"])]);
+    node.settle();
+    assert_eq!([0, 2].map(|client| common::brief(&node.replies(client))), ["$3 job", "$3 job"]);
+}

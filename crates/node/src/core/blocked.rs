@@ -103,6 +103,8 @@ impl Core {
             }
         }
         for (slot, key) in &keys {
+            // A borrowed slot may serve other clients here before its home has the ticket.
+            self.engine.keyspace.watch_slot(*slot, true);
             match self.homes.of(*slot) {
                 home if home == self.id => self.register(*slot, key.clone(), ticket),
                 home => self.send(home, Message::Register(Box::new((*slot, key.clone(), ticket)))),
