@@ -117,6 +117,42 @@ fn mset_over_both_cores_is_seen_whole() {
 }
 
 #[test]
+fn an_mset_that_meets_a_change_of_the_role_is_done_whole_or_refused_whole() {
+    let server = &two_cores();
+    let silent_primary = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let port = silent_primary.local_addr().expect("it is bound").port().to_string();
+    let (low, high) = keys_of_both_cores(8);
+    let (done, refused) = (&AtomicU64::new(0), &AtomicU64::new(0));
+    let mut workers: Vec<Worker<'_>> = vec![Box::new(|stop| {
+        let mut operator = client(server);
+        while !stop.load(Ordering::Relaxed) {
+            operator.call(&["REPLICAOF", "127.0.0.1", &port]).ok();
+            operator.call(&["REPLICAOF", "NO", "ONE"]).ok();
+        }
+    })];
+    for (a, b) in low.iter().zip(&high) {
+        client(server).call(&["MSET", a, "0", b, "0"]).ok();
+        workers.push(Box::new(move |stop| {
+            let (mut client, mut written) = (client(server), "0".to_owned());
+            for round in (1..).take_while(|_| !stop.load(Ordering::Relaxed)) {
+                let value = round.to_string();
+                let replies = client.pipeline(&[vec!["MSET", a, &value, b, &value], vec!["MGET", a, b]]);
+                if replies[0].is_error() {
+                    assert!(replies[0].text().starts_with("READONLY"), "{replies:?}");
+                    refused.fetch_add(1, Ordering::Relaxed);
+                } else {
+                    written = value;
+                    done.fetch_add(1, Ordering::Relaxed);
+                }
+                assert!(replies[1].items().iter().all(|seen| seen.text() == written), "{replies:?}");
+            }
+        }));
+    }
+    together(RUN, workers);
+    assert!(done.load(Ordering::Relaxed) > 0 && refused.load(Ordering::Relaxed) > 0, "both roles were met");
+}
+
+#[test]
 fn sort_finds_the_keys_of_its_patterns_on_all_cores_at_one_moment() {
     let server = two_cores();
     let (low, high) = keys_of_both_cores(3);

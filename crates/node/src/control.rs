@@ -73,8 +73,10 @@ pub enum FromControl {
     Load(Box<LoadPart>),
     /// Whom the node follows and who follows it, with a number to acknowledge.
     Role(u64, Arc<ReplicationFacts>),
-    /// Hold all writes back from now on, or no longer; with a number to acknowledge.
-    HoldWrites(u64, bool),
+    /// Hold all writes back for this holder; with a number to acknowledge.
+    HoldWrites(HeldBy, u64),
+    /// This holder lets writes run again. They do so unless the other one holds them, too.
+    ReleaseWrites(HeldBy),
     /// Tell under this number how many keys the core holds, in one slot or in all. While all cores hold writes back,
     /// the sum is what there is.
     CountKeys(u64, Option<Slot>),
@@ -117,7 +119,7 @@ pub enum ToCluster {
     RoutingApplied(u64),
     /// Clients have published these.
     Publish(Vec<Published>),
-    /// Writes are held back here, or let in again.
+    /// Writes are held back here.
     WritesHeld(WritesHeld),
     /// The core has so many keys.
     KeysCounted {
@@ -178,8 +180,17 @@ pub enum ToReplication {
         /// This core's last log number: what clients write from here on has a higher one.
         highest: u64,
     },
-    /// Writes are held back here, or let in again.
+    /// Writes are held back here.
     WritesHeld(WritesHeld),
+}
+
+/// A part of the control plane that holds writes back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum HeldBy {
+    /// The cluster, which gets [`ToCluster::WritesHeld`].
+    Cluster,
+    /// Replication, which gets [`ToReplication::WritesHeld`].
+    Replication,
 }
 
 /// The answer to [`FromControl::HoldWrites`].

@@ -23,7 +23,7 @@ mod spare;
 pub mod waiters;
 
 pub use crate::control::{
-    ControlRequest, FromControl, ToAdmin, ToCluster, ToControl, ToReplication, WritesHeld,
+    ControlRequest, FromControl, HeldBy, ToAdmin, ToCluster, ToControl, ToReplication, WritesHeld,
 };
 pub use crate::core::{
     ClientMemory, Core, Elsewhere, Errand, KeysHere, LoadError, LoadFormat, LoadPart, LoadState, Loaded,

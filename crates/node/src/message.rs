@@ -4,6 +4,7 @@
 //! room, since the core that asked has reserved it (rule R6). Everything large is behind a `Box`, so that a
 //! message is a few words.
 
+use crate::control::HeldBy;
 use crate::core::alone::Running;
 use crate::core::migrate::Moving;
 use crate::core::own_keys::OwnKey;
@@ -59,6 +60,8 @@ pub enum Message {
     Read(u64),
     /// Answer: what had come is read.
     HasRead(u64),
+    /// The sender holds writes for this demand, and all that it has put into the order are answered.
+    WritesDone(HeldBy, u64),
     /// To its home: a client has written this key to a replica, and it will expire.
     OwnKey(Box<OwnKey>),
     /// Answer, to a client's own core: a key that it waits for is ready.
@@ -142,6 +145,7 @@ impl Message {
             | Message::Forget(_)
             | Message::Tried(_)
             | Message::Look(_)
+            | Message::WritesDone(..)
             | Message::Read(_)
             | Message::HasRead(_)
             | Message::OwnKey(_)

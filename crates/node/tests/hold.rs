@@ -2,7 +2,7 @@
 
 use commands::facts::NodeFacts;
 use commands::Now;
-use node::{ConnId, Core, FromControl, Setup, ToCluster, ToControl, WritesHeld};
+use node::{ConnId, Core, FromControl, HeldBy, Setup, ToCluster, ToControl, WritesHeld};
 use std::sync::Arc;
 
 const CONN: ConnId = ConnId(1);
@@ -83,11 +83,11 @@ impl config::Sources for NoFiles {
 fn held_writes_meet_the_routing_that_they_were_held_for() {
     let mut node = Node::new();
     assert_eq!(node.send("SET a 1\r\nSET b 1\r\n"), "+OK\r\n+OK\r\n");
-    let (answers, _) = node.order(FromControl::HoldWrites(5, true));
+    let (answers, _) = node.order(FromControl::HoldWrites(HeldBy::Cluster, 5));
     assert!(
         matches!(
             answers[..],
-            [ToControl::Cluster(ToCluster::WritesHeld(WritesHeld { version: 5, highest: 1 })), _]
+            [ToControl::Cluster(ToCluster::WritesHeld(WritesHeld { version: 5, highest: 1 }))]
         ),
         "{answers:?}"
     );
@@ -106,7 +106,7 @@ fn held_writes_meet_the_routing_that_they_were_held_for() {
 
     node.cluster.del_slots(9_000, &[slot::slot_of(b"a")]).expect("it is ours");
     node.order(FromControl::Routing(node.cluster.routing_map()));
-    let (_, replies) = node.order(FromControl::HoldWrites(9, false));
+    let (_, replies) = node.order(FromControl::ReleaseWrites(HeldBy::Cluster));
     let refused = "-CLUSTERDOWN Hash slot not served\r\n";
     assert_eq!(replies, format!("{refused}{refused}"));
     assert_eq!(node.send("SET b 2\r\n"), "+OK\r\n");
@@ -116,18 +116,30 @@ fn held_writes_meet_the_routing_that_they_were_held_for() {
 fn client_pause_and_a_hold_do_not_end_each_other() {
     let mut node = Node::new();
     assert_eq!(node.send("CLIENT PAUSE 1000 WRITE\r\n"), "+OK\r\n");
-    node.order(FromControl::HoldWrites(1, true));
+    node.order(FromControl::HoldWrites(HeldBy::Cluster, 1));
     assert_eq!(node.send("CLIENT UNPAUSE\r\n"), "+OK\r\n");
     assert_eq!(node.send("SET a 1\r\n"), "", "the hold goes on");
-    let (_, replies) = node.order(FromControl::HoldWrites(9, false));
+    let (_, replies) = node.order(FromControl::ReleaseWrites(HeldBy::Cluster));
     assert_eq!(replies, "+OK\r\n");
 
     assert_eq!(node.send("CLIENT PAUSE 1000 WRITE\r\n"), "+OK\r\n");
-    node.order(FromControl::HoldWrites(2, true));
+    node.order(FromControl::HoldWrites(HeldBy::Cluster, 2));
     assert_eq!(node.send("SET a 1\r\n"), "");
-    let (_, replies) = node.order(FromControl::HoldWrites(9, false));
+    let (_, replies) = node.order(FromControl::ReleaseWrites(HeldBy::Cluster));
     assert_eq!(replies, "", "the pause goes on");
     node.now_us += 1_000_000;
     let (_, replies) = node.turn(|_| ());
     assert_eq!(replies, "+OK\r\n");
+}
+
+#[test]
+fn the_cluster_and_replication_do_not_end_the_hold_of_the_other() {
+    for (first, last) in [(HeldBy::Cluster, HeldBy::Replication), (HeldBy::Replication, HeldBy::Cluster)] {
+        let mut node = Node::new();
+        node.order(FromControl::HoldWrites(first, 1));
+        node.order(FromControl::HoldWrites(last, 1));
+        assert_eq!(node.send("SET a 1\r\n"), "");
+        assert_eq!(node.order(FromControl::ReleaseWrites(first)).1, "");
+        assert_eq!(node.order(FromControl::ReleaseWrites(last)).1, "+OK\r\n");
+    }
 }

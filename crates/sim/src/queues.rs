@@ -22,7 +22,7 @@ pub fn run(seed: u64) -> Result<(), Failure> {
         |what: String, world: &World| Failure { seed, what: format!("{what}\n{}", world.described()) };
     let mut rest = 0;
     // The world has to be quiet twice, with a turn of each core between: one turn may leave work for the next.
-    while rest < 2 {
+    while rest < 2 || !world.is_quiet() {
         world.count_step().map_err(|what| failure(what, &world))?;
         if world.is_quiet() {
             rest += 1;

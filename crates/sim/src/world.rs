@@ -4,8 +4,10 @@
 //! 2. A ring has room for a few messages. Further messages wait at their sender, in order (rule R6).
 //! 3. As in production, messages and replies leave a core only after its seal (rule R1).
 //!
-//! `workload` makes the commands of the clients. `replay` compares the log with the keys in the end.
+//! `workload` makes the commands of the clients. `hold` holds their writes for a while. `replay` compares the log with
+//! the keys in the end.
 
+mod hold;
 pub(crate) mod replay;
 mod workload;
 
@@ -16,6 +18,7 @@ use crate::model::{Key, Op};
 use crate::queues;
 use commands::facts::NodeFacts;
 use commands::Now;
+use hold::Hold;
 use node::{
     ConnId, Core, FromControl, Message, Newcomer, Output, Random, Sealed, Setup, Share, Shipment, ToAdmin,
     ToControl, ToReplication,
@@ -68,6 +71,7 @@ pub(crate) struct World {
     /// The step at which the cut begins, if there is one.
     cut_at: Option<u64>,
     snapshot: cut::Snapshot,
+    hold: Hold,
     /// Keys on their way to another server.
     shipments: VecDeque<Shipment>,
     /// Keys with their values that have arrived at another server, and how many times.
@@ -190,6 +194,10 @@ impl World {
             let plan = world.plan(op);
             world.connect(core, plan);
         }
+        // Half of the runs of each workload have a hold.
+        if seed % 8 < 4 {
+            world.hold = Hold::Planned(world.random.below(100));
+        }
         world
     }
 
@@ -218,6 +226,7 @@ impl World {
             log: BTreeMap::new(),
             cut_at: None,
             snapshot: cut::Snapshot::default(),
+            hold: Hold::Over,
             shipments: VecDeque::new(),
             away: BTreeMap::new(),
             random,
@@ -248,6 +257,7 @@ impl World {
             && self.shares.iter().flatten().all(VecDeque::is_empty)
             && !self.cores.iter().any(Core::has_shares)
             && self.shipments.is_empty()
+            && !self.hold.is_under_way()
             && !self.clients.iter().any(|client| client.moves)
     }
 
@@ -289,6 +299,7 @@ impl World {
             let core = self.random.below(count as u64) as usize;
             return self.turn(core, |core| core.handle_control(FromControl::Cut(CUT)));
         }
+        self.advance_hold();
         if !self.shipments.is_empty() && self.random.below(10) == 0 {
             let shipment = self.shipments.pop_front().expect("just seen");
             return self.ship(shipment);
@@ -491,6 +502,7 @@ impl World {
                     | ToReplication::SnapshotBegins { .. },
                 ) => {}
                 ToControl::Replication(ToReplication::Snapshot(part)) => self.snapshot.push(part),
+                ToControl::Replication(ToReplication::WritesHeld(held)) => self.writes_are_held(held),
                 ToControl::Admin(ToAdmin::Ship(shipment)) => self.shipments.push_back(*shipment),
                 _ => panic!("the workload asks nothing else of the control plane: {request:?}"),
             }

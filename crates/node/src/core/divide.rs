@@ -66,6 +66,8 @@ struct Entry {
     left: usize,
     /// Shares that are out.
     out: usize,
+    /// Whether shares are out, and one of the commands is a write.
+    writes: bool,
     /// Bytes of its shares while it is free.
     spare_bytes: usize,
 }
@@ -93,6 +95,11 @@ impl Entries {
     /// Whether an entry for several cores has to wait for a later turn.
     pub fn must_wait(&self) -> bool {
         self.crowded != 0 || self.new.len() >= ENTRIES_A_TURN
+    }
+
+    /// Whether commands are divided and not answered, among which there may be a write.
+    pub fn may_write(&self) -> bool {
+        self.current.is_some() || self.entries.iter().any(|entry| entry.writes)
     }
 
     /// Whether no share is out.
@@ -290,7 +297,7 @@ impl Core {
         let parts =
             entry.shares.iter().enumerate().filter(|(core, share)| writers(*core, share)).count() as u8;
         let writes = entry.shares.iter().flatten().any(|share| share.parts > 0);
-        entry.left = entry.members.len();
+        (entry.left, entry.writes) = (entry.members.len(), writes);
         let stamp = Arc::new(Stamp::default());
         for core in 0..entry.shares.len() {
             let seals = writes && writers(core, &entry.shares[core]);
@@ -368,7 +375,7 @@ impl Core {
             entry.members.clear();
             entry.sources.clear();
             entry.key_cores.clear();
-            entry.bytes = 0;
+            (entry.bytes, entry.writes) = (0, false);
             self.entries.free.push(number);
         }
         self.entries.entries[number as usize] = entry;

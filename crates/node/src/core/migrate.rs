@@ -318,7 +318,7 @@ impl Core {
     /// Core after core: deletes what has arrived, and lets go of the rest.
     fn finish_migration(&mut self, mut batch: Box<Batch>, mut moving: Box<Moving>) {
         let deletes = !moving.migration.copy && moving.held.iter().any(|held| held.has_arrived);
-        if deletes && self.engine.gates.hold_writes() {
+        if deletes && (self.roles.holds.are_answered() || self.engine.gates.pause.until_ms != 0) {
             batch.work = Some(Box::new(Work::Migrate(moving)));
             return self.paused.push_back(batch);
         }

@@ -36,6 +36,7 @@ mod half_closed;
 mod hand_over;
 mod hearing;
 mod held;
+mod holds;
 mod huge;
 mod input;
 mod jobs;
@@ -476,6 +477,7 @@ impl Core {
             Message::Claimed(claimed) => self.claim_answered(*claimed),
             Message::Read(number) => self.is_asked_to_read(from, number),
             Message::HasRead(number) => self.has_read(from, number),
+            Message::WritesDone(by, version) => self.roles.holds.count_done(by, version),
             Message::Newcomer(newcomer) => self.outputs.push_back(Output::Adopt(newcomer)),
         }
         self.run_ready();
@@ -510,7 +512,8 @@ impl Core {
             FromControl::EndSnapshot(id) => self.engine.end_snapshot(id),
             FromControl::Load(part) => self.load(*part),
             FromControl::Role(version, facts) => self.take_role(version, facts),
-            FromControl::HoldWrites(version, on) => self.hold_writes(version, on),
+            FromControl::HoldWrites(by, version) => self.roles.pending.holds.push((by, Some(version))),
+            FromControl::ReleaseWrites(by) => self.roles.pending.holds.push((by, None)),
             FromControl::CountKeys(version, slot) => self.count_keys(version, slot),
             FromControl::Push(pushes) => self.deliver(&pushes),
             FromControl::SlotsMove(notice) => self.tell_of_moves(&notice),
@@ -553,7 +556,8 @@ impl Core {
         self.publish();
         self.pass_on_requests();
         self.highest = self.engine.log.seal(number);
-        self.answer_applied();
+        self.answer_roles();
+        self.answer_holds();
         if let Some(all) = self.engine.flushed.take() {
             self.tell(ToReplication::Flushed { all });
         }

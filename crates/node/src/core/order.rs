@@ -228,6 +228,8 @@ impl Core {
                 planning.gates.out_of_memory = false;
                 planning.gates.no_replicas = false;
                 planning.gates.disk = None;
+                planning.gates.read_only = false;
+                planning.gates.stale = false;
                 if planning.gates.busy_script.is_some() && row.is_write() {
                     return Plan::Blocked(place.slot);
                 }

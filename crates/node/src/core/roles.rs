@@ -1,19 +1,20 @@
-//! Requests of replication to a core: to be a replica or a primary, to hold writes back, and to take cuts.
+//! Requests of replication to a core: to be a replica or a primary, and to take cuts.
 //!
 //! ```text
 //!     Role(replica)  --> no lease is out, no tour inside --> writes refused --> seal --> RoleApplied { highest }
-//!     HoldWrites     --> the same                        --> writes wait    --> seal --> WritesHeld { highest }
 //!     Cut            --> all cores are closed: log and snapshot begin at one number (R2)
 //! ```
 //!
 //! 1. An answer tells the core's last log number. No client's write of this core has a higher one afterwards, so
 //!    a receiver of all cores' answers, and the log up to the highest of them, has everything (rule R3).
+//!    The role changes while writes are held (`holds.rs`), so no write meets two roles.
 //! 2. Facts that change no rule (who is connected, how far replicas are) apply at once.
 
+use super::holds::Holds;
 use super::own_keys::OwnKeys;
 use super::Core;
 use crate::connection::Whereabouts;
-use crate::control::{ToCluster, ToReplication, WritesHeld};
+use crate::control::{HeldBy, ToCluster, ToReplication};
 use crate::message::Cut;
 use commands::facts::ReplicationFacts;
 use commands::CommandError;
@@ -31,7 +32,8 @@ const SHORT_LOAD_MS: u64 = 200;
 #[derive(Debug, Default)]
 pub(super) struct Pending {
     role: Option<(u64, Arc<ReplicationFacts>)>,
-    hold: Option<(u64, bool)>,
+    /// Holds of writes with the numbers of their demands, and releases, in order.
+    pub holds: Vec<(HeldBy, Option<u64>)>,
     /// Questions for the number of keys.
     counts: Vec<(u64, Option<Slot>)>,
     /// A new routing map.
@@ -42,7 +44,7 @@ pub(super) struct Pending {
 
 impl Pending {
     pub fn is_empty(&self) -> bool {
-        (self.role.is_none() && self.hold.is_none() && self.counts.is_empty())
+        (self.role.is_none() && self.holds.is_empty() && self.counts.is_empty())
             && (self.routing.is_none() && self.drops.is_empty())
     }
 }
@@ -51,9 +53,9 @@ impl Pending {
 #[derive(Debug, Default)]
 pub(super) struct Roles {
     pub pending: Pending,
-    applied: Vec<Applied>,
-    /// Writes are held back because the control plane says so.
-    holding: bool,
+    /// Versions of the facts that are answered at the end of this turn.
+    applied: Vec<u64>,
+    pub holds: Holds,
     /// Writes are held back because the log is not read fast enough: this core's, or that of all cores.
     log_is_long: bool,
     log_is_behind: bool,
@@ -62,27 +64,15 @@ pub(super) struct Roles {
     pub own_keys: OwnKeys,
 }
 
-/// Something that takes effect with the end of this turn, and is then answered with the last number.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Applied {
-    Role(u64),
-    Hold(u64),
-}
-
 impl Core {
     /// New facts of replication.
     pub(super) fn take_role(&mut self, version: u64, facts: Arc<ReplicationFacts>) {
         if facts.is_replica == self.engine.facts.replication.is_replica && self.roles.pending.role.is_none() {
             self.engine.facts.replication = facts;
-            self.roles.applied.push(Applied::Role(version));
+            self.roles.applied.push(version);
             return self.set_gates();
         }
         self.roles.pending.role = Some((version, facts));
-    }
-
-    /// Writes wait from now on, or no longer.
-    pub(super) fn hold_writes(&mut self, version: u64, on: bool) {
-        self.roles.pending.hold = Some((version, on));
     }
 
     /// How many keys are here, once no slot is lent.
@@ -95,16 +85,14 @@ impl Core {
         if let Some((version, facts)) = self.roles.pending.role.take() {
             let demoted = facts.is_replica && !self.engine.facts.replication.is_replica;
             self.engine.facts.replication = facts;
-            self.roles.applied.push(Applied::Role(version));
+            self.roles.applied.push(version);
             self.set_gates();
             if demoted {
                 self.end_waits_of_a_primary();
             }
         }
-        if let Some((version, on)) = self.roles.pending.hold.take() {
-            self.roles.holding = on;
-            self.roles.applied.push(Applied::Hold(version));
-            self.set_gates();
+        for (by, demand) in std::mem::take(&mut self.roles.pending.holds) {
+            self.set_hold(by, demand);
         }
         for (version, slot) in std::mem::take(&mut self.roles.pending.counts) {
             let keys = match slot {
@@ -116,23 +104,9 @@ impl Core {
     }
 
     /// At the seal: answers with the number that was drawn, or the last one.
-    pub(super) fn answer_applied(&mut self) {
-        let highest = self.highest;
-        let in_cluster = self.engine.facts.routing.is_some();
-        for applied in self.roles.applied.drain(..) {
-            match applied {
-                Applied::Role(version) => {
-                    self.control.push_back(ToReplication::RoleApplied { version, highest }.into());
-                }
-                Applied::Hold(version) => {
-                    let held = WritesHeld { version, highest };
-                    if in_cluster {
-                        // Both hold writes there, and each knows its own numbers.
-                        self.control.push_back(ToCluster::WritesHeld(held).into());
-                    }
-                    self.control.push_back(ToReplication::WritesHeld(held).into());
-                }
-            }
+    pub(super) fn answer_roles(&mut self) {
+        for version in self.roles.applied.drain(..) {
+            self.control.push_back(ToReplication::RoleApplied { version, highest: self.highest }.into());
         }
     }
 
@@ -155,7 +129,7 @@ impl Core {
                 }
                 Loading::Since(_) | Loading::Long => Loading::Long,
             },
-            writes_held: self.roles.holding || self.roles.log_is_long,
+            writes_held: self.roles.holds.are_in_force() || self.roles.log_is_long,
             ..before
         };
         self.roles.takes_own_keys = facts.is_replica && !settings.replica_read_only;

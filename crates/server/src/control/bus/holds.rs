@@ -1,11 +1,11 @@
-//! Holds writes on all cores, and asks the cores questions that each of them has to answer (`core/roles.rs` in `node`).
+//! Holds writes on all cores, and asks the cores questions that each of them has to answer (`core/holds.rs` in `node`).
 //!
 //! An operator's request and a manual failover may hold writes at the same time. Writes run again when both have
 //! released them.
 
 use super::Driver;
 use commands::exec::ToCount;
-use node::{FromControl, ToCluster, WritesHeld};
+use node::{FromControl, HeldBy, ToCluster, WritesHeld};
 
 /// How many holders writes have, and how many questions there have been.
 #[derive(Default)]
@@ -54,7 +54,7 @@ impl Driver {
     pub(super) async fn hold_writes(&mut self) -> Question {
         self.holds.holders += 1;
         let question = self.question(false);
-        self.to_all_cores(|| FromControl::HoldWrites(question.version, true)).await;
+        self.to_all_cores(|| FromControl::HoldWrites(HeldBy::Cluster, question.version)).await;
         question
     }
 
@@ -62,8 +62,7 @@ impl Driver {
     pub(super) async fn release_writes(&mut self) {
         self.holds.holders -= 1;
         if self.holds.holders == 0 {
-            let question = self.question(false);
-            self.to_all_cores(|| FromControl::HoldWrites(question.version, false)).await;
+            self.to_all_cores(|| FromControl::ReleaseWrites(HeldBy::Cluster)).await;
         }
     }
 

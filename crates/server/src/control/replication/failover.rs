@@ -12,7 +12,7 @@
 //! FAILOVER is an operation like any other change of the role, so no other change comes between its steps. Afterwards, the
 //! writes that have waited are refused as on any replica. If no replica has taken over, they run.
 
-use super::cluster::Held;
+use super::holds::HeldFor;
 use super::primary::Primary;
 use super::requests::Attach;
 use super::state::{Client, State};
@@ -20,13 +20,9 @@ use super::Hub;
 use crate::messages::ToAdmin;
 use commands::facts::{FailoverState, LinkState};
 use config::Shutdown;
-use node::FromControl;
 use replication::{ReplicaStage, GET_ACK};
 use std::rc::Rc;
 use std::time::Duration;
-
-/// The lowest number with which the hub has the cores hold writes.
-const HOLDS: u64 = 1 << 62;
 
 /// The arguments of FAILOVER.
 #[derive(Clone, Debug)]
@@ -43,7 +39,7 @@ impl Hub {
     /// Lets a replica take this node's place. If that fails, the node is a primary again. The caller has set the state
     /// of the failover before.
     pub async fn hand_over(self: &Rc<Self>, handover: Handover) {
-        self.hold_writes(true).await;
+        self.hold_writes(HeldFor::Failover).await;
         match self.successor(&handover).await {
             Ok((host, port)) => {
                 tracing::info!("Failover target {host}:{port} is synced, failing over.");
@@ -60,7 +56,7 @@ impl Hub {
         }
         self.state.borrow_mut().end_failover();
         self.tell_cores();
-        self.hold_writes(false).await;
+        self.release_writes(HeldFor::Failover);
     }
 
     /// Waits for a replica that has acknowledged everything, and returns its address and port. Fails if the failover is
@@ -79,23 +75,6 @@ impl Hub {
             Some((host, port)) => Ok((host, u16::try_from(port).map_err(|_| "its port is none")?)),
             None if self.state.borrow().is_failover_aborted => Err("Failover manually aborted"),
             None => Err("Replica never caught up before timeout"),
-        }
-    }
-
-    /// Has all cores hold writes, or run them again. Returns when all cores do so. If writes are held, the stream has
-    /// all earlier ones then, and does not grow.
-    pub async fn hold_writes(&self, on: bool) {
-        // The cluster holds writes, too, and its numbers are low.
-        let version = HOLDS + self.new_number();
-        self.cores.send_all(|| FromControl::HoldWrites(version, on));
-        let cores = usize::from(self.cores.cores());
-        self.until(|state| state.holds.values().filter(|(held, _)| *held == version).count() == cores).await;
-        if on {
-            let highest = self.state.borrow().holds.values().map(|(_, highest)| *highest).max().unwrap_or(0);
-            self.until(|state| state.merge.is_none() || state.passed >= highest).await;
-            self.state.borrow_mut().held = Held::Told;
-        } else {
-            self.state.borrow_mut().held = Held::No;
         }
     }
 
@@ -120,12 +99,12 @@ impl Hub {
             (state.journal.is_some() || is_awaited && state.journal_orders > 0, is_awaited)
         };
         if has_journal {
-            self.hold_writes(true).await;
+            self.hold_writes(HeldFor::Stop).await;
             if is_awaited && !how.now && !self.complete_journal().await && !how.force {
                 tracing::error!(
                     "Writing initial AOF, can't exit. SHUTDOWN FORCE ends the node without its last writes."
                 );
-                self.hold_writes(false).await;
+                self.release_writes(HeldFor::Stop);
                 let _ = self.admin.push(ToAdmin::StopFailed).await;
                 return;
             }
@@ -138,7 +117,7 @@ impl Hub {
             tracing::error!(
                 "Error trying to save the DB, can't exit. SHUTDOWN NOSAVE ends the node without a snapshot."
             );
-            self.hold_writes(false).await;
+            self.release_writes(HeldFor::Stop);
             let _ = self.admin.push(ToAdmin::StopFailed).await;
             return;
         }
@@ -148,7 +127,7 @@ impl Hub {
     /// Holds writes and writes a snapshot. Returns whether it is complete.
     async fn save_last(self: &Rc<Self>) -> bool {
         tracing::info!("Saving the final RDB snapshot before exiting.");
-        self.hold_writes(true).await;
+        self.hold_writes(HeldFor::Stop).await;
         // A snapshot that is under way lacks the last writes.
         self.want_save(None);
         self.until(|state| !state.saves.is_busy()).await;
@@ -158,7 +137,7 @@ impl Hub {
 
     /// Holds writes, and waits until all online replicas have acknowledged everything.
     async fn feed_all(self: &Rc<Self>) {
-        self.hold_writes(true).await;
+        self.hold_writes(HeldFor::Stop).await;
         let offset = self.state.borrow().history.offset();
         // Without this request, replicas acknowledge only once a second.
         self.state.borrow_mut().history.append(GET_ACK);
@@ -199,7 +178,7 @@ impl State {
     }
 
     fn end_failover(&mut self) {
-        (self.failover, self.is_failover_aborted, self.held) = (FailoverState::None, false, Held::No);
+        (self.failover, self.is_failover_aborted) = (FailoverState::None, false);
     }
 
     /// Returns whether the failover has failed: it was aborted, or the replica has refused.

@@ -24,6 +24,7 @@ mod failover;
 mod feed;
 mod follow;
 mod group_commit;
+mod holds;
 mod journal;
 pub mod journal_files;
 mod journal_load;
@@ -49,7 +50,7 @@ use crate::lines::Lines;
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use commands::facts::NodeFacts;
 use config::Config;
-use node::{ToReplication, WritesHeld};
+use node::ToReplication;
 use outbox::Outbox;
 use replication::log::Sealed;
 use replication::Merge;
@@ -273,8 +274,8 @@ impl Hub {
             ToReplication::Flushed { all } => self.handle_flushed(all),
             ToReplication::Snapshot(part) => self.handle_snapshot_part(part),
             ToReplication::CutTaken(cut) => self.state.borrow_mut().cut_taken = cut,
-            ToReplication::WritesHeld(WritesHeld { version, highest }) => {
-                self.state.borrow_mut().holds.insert(core, (version, highest));
+            ToReplication::WritesHeld(held) => {
+                self.state.borrow_mut().holds.answers.insert(core, held);
             }
             ToReplication::RoleApplied { version, highest } => {
                 self.state.borrow_mut().roles.insert(core, (version, highest));

@@ -1,14 +1,15 @@
 //! Operations: changes that take several steps on all cores. They run one after the other.
 //!
 //! ```text
-//!     follow: no writes any more --> all of them in the stream --> the log ends --> a link to the primary
-//!     lead:   all of the stream applied --> a new id --> the log begins --> writes
+//!     follow: writes wait --> all earlier ones in the stream --> writes are refused --> the log ends --> a link
+//!     lead:   writes wait --> all of the stream applied --> a new id --> the log begins --> writes run
 //! ```
 //!
 //! So a node that was a primary knows exactly where its history ends, and can continue from there as a replica. A node
 //! that becomes a primary has all of its writes in the stream, from the first one.
 
 use super::failover::Handover;
+use super::holds::HeldFor;
 use super::primary::Primary;
 use super::requests::{Answer, Attach};
 use super::restart::Stored;
@@ -92,11 +93,6 @@ impl Hub {
                     answer
                 }
                 Operation::Lead { keeps_data, answer } => {
-                    if answer.is_some() {
-                        // The command may be part of a transaction that has closed all cores. This opens them.
-                        self.hold_writes(true).await;
-                        self.hold_writes(false).await;
-                    }
                     self.become_primary(keeps_data).await;
                     self.tell_bus(ToBus::Led);
                     answer
@@ -135,6 +131,8 @@ impl Hub {
             // The link has to end first, so that nothing more comes.
             drop(old);
             self.drain_received().await;
+        } else {
+            self.hold_writes(HeldFor::Role).await;
         }
         let was_primary = self.state.borrow_mut().primary.replace(primary).is_none();
         if was_primary {
@@ -166,6 +164,7 @@ impl Hub {
     async fn end_primary(self: &Rc<Self>) {
         let version = self.tell_cores();
         let highest = self.roles_applied(version).await;
+        self.release_writes(HeldFor::Role);
         self.give_up_snapshot("this node follows another now");
         let waits = self.state.borrow_mut().waits.remove(|_| true);
         waits.iter().for_each(|wait| self.refuse_wait(wait, &CommandError::no_longer_primary()));
@@ -179,6 +178,13 @@ impl Hub {
 
     /// Makes this node a primary, if it is a replica. Its history gets a new id, and its log begins.
     pub async fn become_primary(self: &Rc<Self>, keeps_data: bool) {
+        // If REPLICAOF is part of a transaction that has closed all cores, this also opens them.
+        self.hold_writes(HeldFor::Role).await;
+        self.end_replica(keeps_data).await;
+        self.release_writes(HeldFor::Role);
+    }
+
+    async fn end_replica(self: &Rc<Self>, keeps_data: bool) {
         if keeps_data {
             self.wait_for_load().await;
         }

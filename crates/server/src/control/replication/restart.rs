@@ -9,6 +9,7 @@
 //!    next snapshot would replace the file.
 //! 3. With a journal, no client is let in before its files are there.
 
+use super::holds::HeldFor;
 use super::journal::Journal;
 use super::journal_files::{find_manifest, journal_directory, journal_prefix, JournalFiles};
 use super::places::{in_directory, path};
@@ -209,7 +210,7 @@ impl Hub {
         // Nothing may be written between the end of the file and the moment from which the cores refuse clients. What the
         // primary sends waits until the data is there again.
         self.wait_for_load().await;
-        self.hold_writes(true).await;
+        self.hold_writes(HeldFor::Reload).await;
         self.state.borrow_mut().is_stream_held = true;
         self.until(State::is_applied).await;
         let answer = self.reload_held(what, answer).await;
@@ -225,7 +226,7 @@ impl Hub {
             Loads::Journal => None,
         };
         if reload.is_some_and(|reload| reload.saves) && !self.save_within_operation().await {
-            self.hold_writes(false).await;
+            self.release_writes(HeldFor::Reload);
             return answer.with_error(&CommandError::save_failed());
         }
         // What is loaded is in the log of changes already.
@@ -236,7 +237,7 @@ impl Hub {
         self.sync_journal().await;
         let length = Stored::find(&self.config()).ok().flatten().unwrap_or_default().length;
         self.begin_load(length).await;
-        self.hold_writes(false).await;
+        self.release_writes(HeldFor::Reload);
         if has_log {
             self.cut(Cut { id: self.new_number(), keep_log: false, snapshot: None }).await;
             self.state.borrow_mut().merge = None;

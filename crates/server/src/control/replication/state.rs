@@ -2,6 +2,7 @@
 
 use super::cluster::Held;
 use super::feed::Replica;
+use super::holds::Holds;
 use super::journal::Journal;
 use super::loading::Load;
 use super::primary::Primary;
@@ -73,8 +74,7 @@ pub struct State {
     pub role_version: u64,
     /// The facts that the cores were told last.
     pub told: Option<Arc<ReplicationFacts>>,
-    /// For each core the last demand to hold writes that it has answered, and its last log number then.
-    pub holds: HashMap<u8, (u64, u64)>,
+    pub holds: Holds,
     /// The state of the command FAILOVER.
     pub failover: FailoverState,
     pub is_failover_aborted: bool,
@@ -123,7 +123,7 @@ impl State {
             roles: HashMap::new(),
             role_version: 0,
             told: None,
-            holds: HashMap::new(),
+            holds: Holds::default(),
             failover: FailoverState::None,
             is_failover_aborted: false,
             held: Held::No,
