@@ -3,7 +3,7 @@
 mod common;
 
 use cluster::{ClusterState, NodeId, RoutingMap, RoutingNode};
-use common::{brief, Node};
+use common::{brief, key_of, Node};
 use node::FromControl;
 use slot::{Slot, SlotSet, SLOT_COUNT};
 use std::sync::Arc;
@@ -41,6 +41,7 @@ fn map(change: impl FnOnce(&mut RoutingMap)) -> Arc<RoutingMap> {
         nodes: vec![other(7000), other(7001), other(7002)],
     };
     change(&mut map);
+    map.mine = Slot::all().filter(|slot| map.owners[slot.index()] == 0).collect();
     Arc::new(map)
 }
 
@@ -121,6 +122,31 @@ fn a_write_waits_for_a_key_on_its_way() {
         let late = brief(&node.replies(1));
         let expected = if write[0][0] == b"MSET" { "-TRYAGAIN" } else { "-ASK 15495 10.0.0.1:7001" };
         assert!(late.starts_with(expected), "{late} from {cores} cores to {write:?}");
+    }
+}
+
+#[test]
+fn a_pipelined_mset_that_is_refused_for_a_key_on_its_way_changes_no_other() {
+    let mut node = Node::new(2, Some(map(|_| ())));
+    assert_eq!(node.say(0, &[b"MSET", b"{a}k", b"1", b"{a}l", b"1"]), "+OK");
+    let open = map(|map| assert!(map.migrating.insert(slot_of_a(), 1).is_none()));
+    node.tell(|| FromControl::Routing(Arc::clone(&open)));
+    node.send(1, &[&[b"MIGRATE", b"host", b"1", b"{a}k", b"0", b"1000"]]);
+    node.settle();
+    let shipment = node.take_shipment();
+    let (here, there) = (key_of(0, "other"), key_of(1, "other"));
+    for client in [0, 3] {
+        let write: &[&[u8]] = &[b"MSET", b"{a}k", b"2", b"{a}l", b"2"];
+        node.send(client, &[&[b"GET", there.as_bytes()], &[b"GET", here.as_bytes()], write]);
+        node.settle();
+    }
+    node.arrive(shipment);
+    assert_eq!(node.say(2, &[b"GET", b"{a}l"]), "$1 1");
+    for client in [0, 3] {
+        assert_eq!(
+            brief(&node.replies(client)),
+            "$-1 $-1 -TRYAGAIN Multiple keys request during rehashing of slot"
+        );
     }
 }
 

@@ -23,9 +23,10 @@ use crate::prefetch;
 use crate::share::{Commands, Member, Piece, Section, Share, Task};
 use commands::joined::join;
 use commands::table::Joined;
-use commands::{ReplyMode, Session};
+use commands::{Command, ReplyMode, Session};
 use order::{Order, Stamp};
 use resp::{Args, Mark, Reply};
+use slot::Slot;
 use smallvec::SmallVec;
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -138,7 +139,11 @@ impl Core {
             }
             let may_run = |plan: Plan| matches!(plan, Plan::Run | Plan::Travel(_) | Plan::Lock);
             let is_free = is_calm && self.is_served(row, args, place.slot);
-            if !is_free && !may_run(self.look_closely(session, args, found)) {
+            let passes = || {
+                self.may_divide_in_cluster(row, args, place.slot)
+                    && may_run(self.look_closely(session, args, found))
+            };
+            if !is_free && !passes() {
                 return (homes, i);
             }
             homes |= 1 << self.homes.of(place.slot);
@@ -147,6 +152,15 @@ impl Core {
             }
         }
         (homes, scratch.found.len())
+    }
+
+    /// Whether the cluster cannot refuse one part of this command and let another run. It could if the keys of a write are
+    /// in several slots, or in one that is moving. `first` is the slot of the first key.
+    fn may_divide_in_cluster(&self, row: &Command, args: Args<'_>, first: Slot) -> bool {
+        let Some(served) = self.served.as_ref().filter(|_| row.is_write()) else { return true };
+        let mut is_one_slot = true;
+        let _ = row.for_each_key(args, |at| is_one_slot &= slot::slot_of(args.get(at)) == first);
+        is_one_slot && served.contains(first)
     }
 
     fn home_of_key(&self, key: &[u8]) -> u8 {
