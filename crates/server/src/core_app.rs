@@ -172,10 +172,10 @@ impl App {
     }
 
     /// Hands over what this turn has to say to clients of several cores. It stands in the order behind what the turn has
-    /// changed. Whether the core itself has a part of it left to do.
-    fn post(&mut self) -> bool {
+    /// changed.
+    fn post(&mut self) {
         let App { core, mesh, order, .. } = self;
-        let Some(post) = core.take_post() else { return false };
+        let Some(post) = core.take_post() else { return };
         for (to, share) in post.shares() {
             match to == core.id() {
                 true => core.handle_share(share),
@@ -184,7 +184,6 @@ impl App {
         }
         mesh.publish_shares();
         post.enter(order, core);
-        core.has_shares()
     }
 
     fn read_mail(&mut self, io: &mut dyn Io) {
@@ -529,9 +528,9 @@ impl CoreApp for App {
         if self.mesh.cores() > 1 {
             self.enter(io);
         }
-        let more = self.core.work_some() || runnable || self.core.has_shares();
+        let more = self.core.work_some() || runnable;
         self.seal();
-        let more = self.post() || more;
+        self.post();
         self.lines.set_connections(io.core(), self.core.connections() as u64);
         self.lines.set_changes(io.core(), self.core.changes());
         let was_behind = self.is_control_behind();
@@ -558,7 +557,7 @@ impl CoreApp for App {
         self.state.turn_begun = false;
         match self.state.stopping_since_us {
             Some(since_us) => self.stop_turn(io, since_us, runnable),
-            None if self.core.has_pushes() => Turn::MoreWork,
+            None if self.core.has_pushes() || self.core.is_due_in_order() => Turn::MoreWork,
             None if more || writes || sleeps || was_behind && !self.is_control_behind() => Turn::MoreWork,
             None => Turn::Idle { deadline: self.next_wait(io) },
         }

@@ -255,7 +255,7 @@ impl World {
             && empty(&self.answers)
             && empty(&self.waiting)
             && self.shares.iter().flatten().all(VecDeque::is_empty)
-            && !self.cores.iter().any(Core::has_shares)
+            && !self.cores.iter().any(Core::is_due_in_order)
             && self.shipments.is_empty()
             && !self.hold.is_under_way()
             && !self.clients.iter().any(|client| client.moves)

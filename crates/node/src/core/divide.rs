@@ -292,6 +292,11 @@ impl Core {
         }
     }
 
+    /// Whether the order has work left for this core at the end of a turn. Nothing else would wake the core for it.
+    pub fn is_due_in_order(&self) -> bool {
+        self.has_shares() || self.entries.current.is_some() || !self.entries.new.is_empty()
+    }
+
     /// The next share for another core. All of them must be published before [`Core::enter`] is called.
     pub fn poll_share(&mut self) -> Option<(u8, Share)> {
         self.borrow_gathered();
