@@ -72,6 +72,8 @@ pub(crate) struct World {
     cut_at: Option<u64>,
     snapshot: cut::Snapshot,
     hold: Hold,
+    /// Whether a turn takes everything that has come for the core, as under load. Otherwise it takes one thing.
+    has_full_turns: bool,
     /// Keys on their way to another server.
     shipments: VecDeque<Shipment>,
     /// Keys with their values that have arrived at another server, and how many times.
@@ -189,8 +191,12 @@ impl World {
         let mut world = World::of(count, random);
         world.cut_at = (world.random.below(2) == 0).then(|| 1 + world.random.below(100));
         let clients = 2 + world.random.below(2) as usize;
+        world.has_full_turns = seed % 16 >= 8;
         for _ in 0..clients {
-            let core = world.random.below(count as u64) as usize;
+            let mut core = world.random.below(count as u64) as usize;
+            if world.has_full_turns && world.random.below(2) == 0 {
+                core = world.clients.first().map_or(core, |first| first.core);
+            }
             let plan = world.plan(op);
             world.connect(core, plan);
         }
@@ -227,6 +233,7 @@ impl World {
             cut_at: None,
             snapshot: cut::Snapshot::default(),
             hold: Hold::Over,
+            has_full_turns: false,
             shipments: VecDeque::new(),
             away: BTreeMap::new(),
             random,
@@ -347,12 +354,35 @@ impl World {
         if written == 0 || self.clients[number].moves {
             return;
         }
+        if self.has_full_turns {
+            return self.full_turn(self.clients[number].core);
+        }
         let len = match self.random.below(3) {
             0 => 1 + self.random.below(written as u64) as usize,
             _ => written,
         };
         let bytes: Vec<u8> = self.clients[number].outbox.drain(..len).collect();
         self.turn(self.clients[number].core, |core| core.handle_received(conn(number), &bytes));
+    }
+
+    /// Gives a core the bytes of all its clients and all its messages in one turn, so that clients share entries and loans.
+    fn full_turn(&mut self, to: usize) {
+        let clients = self.clients.iter_mut().enumerate();
+        let received: Vec<(ConnId, Vec<u8>)> = clients
+            .filter(|(_, client)| client.core == to && !client.moves && !client.outbox.is_empty())
+            .map(|(number, client)| (conn(number), client.outbox.drain(..).collect()))
+            .collect();
+        let mut messages = Vec::new();
+        for lane in [&mut self.answers, &mut self.requests] {
+            for (from, rings) in lane.iter_mut().enumerate() {
+                messages.extend(rings[to].drain(..).map(|message| (from as u8, message)));
+            }
+        }
+        self.turn(to, |core| {
+            received.iter().for_each(|(conn, bytes)| core.handle_received(*conn, bytes));
+            messages.into_iter().for_each(|(from, message)| core.handle_message(from, message));
+        });
+        (0..self.cores.len()).for_each(|from| self.fill_rings(from));
     }
 
     /// Lets a client disconnect, even if it has commands under way.
@@ -365,6 +395,9 @@ impl World {
     fn deliver(&mut self, from: usize, to: usize) {
         if self.busy == Some(to) {
             return;
+        }
+        if self.has_full_turns && self.random.below(4) == 0 {
+            return self.full_turn(to);
         }
         let many = 1 + self.random.below(2);
         for _ in 0..many {
