@@ -19,12 +19,14 @@ use crate::locks::Waiter;
 use commands::Command;
 use engine::{BusyKey, Hold};
 use resp::Args;
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 
 #[derive(Debug, Default)]
 struct Held {
     holds: usize,
     waiting: VecDeque<Waiter>,
+    /// The MIGRATE that has the key, if one has.
+    migration: Option<u64>,
 }
 
 /// The busy keys of one core.
@@ -33,6 +35,9 @@ pub struct Busy {
     keys: HashMap<Vec<u8>, Vec<(u16, Held)>>,
     holds: HashMap<u64, (u16, Vec<u8>)>,
     last: u64,
+    /// The migrations for whose end a command of the node's order waits. What comes behind that command must not find
+    /// their other keys either.
+    awaited: HashSet<u64>,
     /// Until this time, unix milliseconds, no command may begin to hold a key, because a transaction or a script waits until no
     /// key of the core is busy.
     wanted_until_ms: u64,
@@ -119,21 +124,27 @@ impl Busy {
         self.keys.iter().flat_map(of_name).collect()
     }
 
-    /// Whether a command that stands in the node's order waits for this key, or `anybody`.
+    /// Whether a command that stands in the node's order waits for this key or its migration, or `anybody` for this key.
     fn is_behind(&self, db: u16, key: &[u8], anybody: bool) -> bool {
         let of_db = self.keys.get(key).and_then(|of_name| of_name.iter().find(|(of, _)| *of == db));
         of_db.is_some_and(|(_, held)| {
             held.waiting.iter().any(|waiter| anybody || matches!(waiter, Waiter::Command(_)))
+                || held.migration.is_some_and(|migration| self.awaited.contains(&migration))
         })
     }
 
     /// Makes a key busy.
     pub fn hold(&mut self, db: u16, key: &[u8]) -> Hold {
+        self.hold_for(None, db, key)
+    }
+
+    /// Makes a key busy. A migration takes only keys that are not, and releases all that it has on a core at once.
+    pub fn hold_for(&mut self, migration: Option<u64>, db: u16, key: &[u8]) -> Hold {
         self.last += 1;
         self.holds.insert(self.last, (db, key.to_vec()));
         let of_name = self.keys.entry(key.to_vec()).or_default();
         let at = of_name.iter().position(|(of, _)| *of == db).unwrap_or_else(|| {
-            of_name.push((db, Held::default()));
+            of_name.push((db, Held { migration, ..Held::default() }));
             of_name.len() - 1
         });
         of_name[at].1.holds += 1;
@@ -150,6 +161,7 @@ impl Busy {
     pub fn wait(&mut self, db: u16, key: &[u8], waiter: Waiter) {
         let of_name = self.keys.get_mut(key).expect("the key is busy");
         let (_, held) = of_name.iter_mut().find(|(of, _)| *of == db).expect("the key is busy");
+        self.awaited.extend(held.migration.filter(|_| matches!(waiter, Waiter::Command(_))));
         held.waiting.push_back(waiter);
     }
 
@@ -166,11 +178,15 @@ impl Busy {
         if of_name.is_empty() {
             self.keys.remove(&key);
         }
+        if let Some(migration) = held.migration {
+            self.awaited.remove(&migration);
+        }
         held.waiting
     }
 
     /// Takes everybody out who waits: what they wait for may have become another's business.
     pub fn take_waiting(&mut self) -> VecDeque<Waiter> {
+        self.awaited.clear();
         let held = self.keys.values_mut().flatten();
         held.flat_map(|(_, held)| std::mem::take(&mut held.waiting)).collect()
     }

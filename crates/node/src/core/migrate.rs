@@ -58,6 +58,8 @@ pub struct Shipped {
 
 /// How far a MIGRATE is.
 pub struct Moving {
+    /// Unique in the node.
+    name: u64,
     migration: Migration,
     /// The keys in the order of holding: home, slot, and which arguments they are.
     keys: Vec<(u8, Slot, usize)>,
@@ -123,6 +125,7 @@ impl Core {
         });
         keys.sort_by_key(|&(home, slot, at)| (home, slot, args.get(at)));
         let moving = Moving {
+            name: self.next_name(),
             migration,
             keys,
             held: Vec::new(),
@@ -217,7 +220,9 @@ impl Core {
                     batch.work = Some(Box::new(Work::Migrate(moving)));
                     return self.busy.wait(db, &name, Waiter::Batch(batch));
                 }
-                None => (Some(self.busy.hold(db, key.bytes)), self.parcel_of(db, &key)),
+                None => {
+                    (Some(self.busy.hold_for(Some(moving.name), db, key.bytes)), self.parcel_of(db, &key))
+                }
             };
             if let Some(parcel) = &parcel {
                 let bytes: usize = parcel.payload.iter().map(|piece| piece.len()).sum();
