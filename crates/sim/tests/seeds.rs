@@ -10,11 +10,12 @@ fn first_failure<T>(
     seeds.into_iter().find_map(|seed| run(seed).err())
 }
 
-/// The last two seeds have found a read that overtook the end of a MIGRATE, and SORT without keys that another core had.
+/// The last three seeds have found a read that overtook the end of a MIGRATE, half of an MSET in borrowed slots, and SORT
+/// without keys that another core had.
 #[cfg(not(feature = "canary"))]
 #[test]
 fn a_nodes_cores_agree() {
-    if let Some(failure) = first_failure((0..3_000).chain([12_697, 905_892]), sim::run) {
+    if let Some(failure) = first_failure((0..3_000).chain([12_697, 151_530, 905_892]), sim::run) {
         panic!("seed {} fails: {}", failure.seed, failure.what);
     }
 }

@@ -12,10 +12,12 @@
 //! 3. A command may read keys that only the content of others tells (SORT's patterns). Their slots are found where
 //!    that content is, and asked for. Should the runner see that the content has changed meanwhile and some slot is
 //!    missing, all slots of the node are asked for, and the next try is the last.
-//! 4. All batches that need slots of others in a turn borrow them together. While slots are on their way to this core, others
-//!    of it that need no others wait for the same loan. All of them run when it is here.
+//! 4. All batches that need slots of others in a turn borrow them together. While slots are on their way to this core, batches
+//!    that need the same ones wait, and share the next loan.
 //! 5. A home that lends nothing now, or has a busy key that would be changed, refuses. The runner gives back what it
 //!    has got, and the batch waits at that home, where it holds nothing.
+//! 6. Borrowed slots are as they were at the entry's place, and later writes may wait for them. So only batches that were
+//!    there before the entry use a loan, and they read no other slot: they could see one half of such a write.
 
 use super::{Core, Found};
 use crate::locks::{Delayed, Waiter};
@@ -28,7 +30,7 @@ use engine::How;
 use keyspace::LentSlot;
 use resp::Args;
 use slot::{Slot, SlotSet};
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 
 /// Commands that one loan covers.
@@ -52,6 +54,8 @@ pub(super) struct Gathered {
 pub(super) struct Borrowed {
     loan: Arc<Loan>,
     batches: Batches,
+    /// Batches that came too late for this loan, and need no other slots.
+    followers: Vec<(Box<Batch>, Wanted)>,
     /// Cores that have not answered.
     missing: usize,
     lent: Vec<(Slot, LentSlot)>,
@@ -84,7 +88,7 @@ struct Wanted {
 pub(super) struct Loans {
     last_name: u64,
     pub takers: HashMap<u64, Taker>,
-    pub borrowed: HashMap<u64, Borrowed>,
+    pub borrowed: BTreeMap<u64, Borrowed>,
     pub gathered: Gathered,
 }
 
@@ -98,7 +102,8 @@ impl Loans {
 impl Core {
     /// Borrows all slots that the next commands of the batch need, and runs them here.
     pub(super) fn ask_locks(&mut self, batch: Box<Batch>) {
-        let Wanted { slots, changed, until } = self.wanted_slots(&batch);
+        let wanted = self.wanted_slots(&batch);
+        let Wanted { slots, changed, until } = &wanted;
         let busy = changed.iter().find_map(|(_, db, key)| Some((self.busy.held(*db, key)?, key)));
         if let Some((db, key)) = busy {
             return self.busy.wait(db, key, Waiter::Batch(batch));
@@ -107,22 +112,23 @@ impl Core {
         if self.locks.is_closed() || self.locks.is_shut() {
             return self.locks.wait_for_core(Waiter::Batch(batch));
         }
-        let shares = !batch.atomic && batch.reach.is_none();
-        let loans = self.loans.borrowed.values_mut();
-        let has_all = |borrowed: &&mut Borrowed| {
-            borrowed.batches.len() < SHARED
-                && slots.iter().all(|slot| borrowed.loan.slots.binary_search(slot).is_ok())
-                && changed.iter().all(|key| borrowed.loan.changed.contains(key))
-        };
-        if let Some(borrowed) = loans.filter(|_| shares).find(has_all) {
-            return borrowed.batches.push_back((batch, until));
-        }
         if !are_all_here && self.entries.must_wait() {
             return self.entries.postponed.push_back(batch);
         }
-        if are_all_here || !shares {
-            return self.borrow_for([(batch, until)].into(), slots, changed);
+        if are_all_here || batch.atomic || batch.reach.is_some() {
+            return self.borrow_for([(batch, *until)].into(), wanted.slots, wanted.changed);
         }
+        let has_all = |borrowed: &&mut Borrowed| {
+            slots.iter().all(|slot| borrowed.loan.slots.binary_search(slot).is_ok())
+        };
+        match self.loans.borrowed.values_mut().find(has_all) {
+            Some(borrowed) => borrowed.followers.push((batch, wanted)),
+            None => self.gather(batch, wanted),
+        }
+    }
+
+    /// Adds a batch to the loan of this turn.
+    fn gather(&mut self, batch: Box<Batch>, Wanted { slots, changed, until }: Wanted) {
         let gathered = &mut self.loans.gathered;
         gathered.slots.extend(slots);
         gathered.changed.extend(changed);
@@ -154,6 +160,7 @@ impl Core {
         let borrowed = Borrowed {
             loan: Arc::clone(&loan),
             batches,
+            followers: Vec::new(),
             missing,
             lent: Vec::new(),
             refused: None,
@@ -251,12 +258,12 @@ impl Core {
         let Some(look) = found.row.and_then(|(_, row)| row.reach) else { return true };
         let mut slots = Box::new(SlotSet::new());
         self.engine.with_exec(session, found, How::default(), |cx| look(cx, args, &mut slots));
-        // A batch may run here on borrowed slots while this core's own keys are away.
-        let has_keys = !self.tours.has_lent_keys;
         let is_here = |slot: Slot| {
             let home = self.homes.of(slot);
-            (home == self.id && has_keys && !self.locks.is_held(slot))
-                || held.binary_search(&(home, slot)).is_ok()
+            match held {
+                [] => home == self.id && !self.locks.is_held(slot),
+                _ => held.binary_search(&(home, slot)).is_ok(),
+            }
         };
         let has_all = slots.iter().all(is_here);
         if !has_all {
@@ -326,7 +333,8 @@ impl Core {
         if borrowed.missing > 0 {
             return;
         }
-        let borrowed = self.loans.borrowed.remove(&lent.loan).expect("just seen");
+        let mut borrowed = self.loans.borrowed.remove(&lent.loan).expect("just seen");
+        borrowed.followers.drain(..).for_each(|(batch, wanted)| self.gather(batch, wanted));
         match borrowed.refused {
             None => self.run_borrowed(borrowed),
             Some(home) => {
