@@ -111,6 +111,12 @@ impl Busy {
         first
     }
 
+    /// Returns the keys, with their databases, that may not be read because a command of the node's order waits for them.
+    pub fn outdated(&self) -> impl Iterator<Item = (u16, &[u8])> {
+        let all = self.keys.iter().flat_map(|(key, of_name)| of_name.iter().map(|(db, _)| (*db, &key[..])));
+        all.filter(|(db, key)| self.is_behind(*db, key, false))
+    }
+
     /// Returns all busy keys. Nearly always there are none, and nothing is allocated.
     pub fn all(&self) -> Vec<BusyKey> {
         let of_name = |(key, of_name): (&Vec<u8>, &Vec<(u16, Held)>)| -> Vec<BusyKey> {

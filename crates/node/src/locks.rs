@@ -42,6 +42,8 @@ pub enum Waiter {
 pub enum Ready {
     /// A batch, command or taker that waited for slots or for the core.
     Waiter(Waiter),
+    /// A command of a share whose key was busy. The key's slot is here, and all who hold it or wait for it came later.
+    Freed(Delayed),
     /// A tour that has this core.
     Tour(Closing),
 }
@@ -57,6 +59,8 @@ pub struct Locks {
     entering: Option<Slot>,
     /// Takers that wait for so many more slots.
     missing: HashMap<u64, usize>,
+    /// Commands of shares whose keys are not busy any more.
+    freed: VecDeque<Delayed>,
     gate: Gate,
 }
 
@@ -137,6 +141,7 @@ impl Locks {
             && !self.is_shut()
             && self.gate.queue.is_empty()
             && self.gate.late.is_empty()
+            && self.freed.is_empty()
     }
 
     /// Whether somebody holds this slot.
@@ -164,6 +169,16 @@ impl Locks {
             Waiter::Command(delayed) => self.gate.late.push_back(delayed),
             waiter => self.gate.queue.push_back(waiter),
         }
+    }
+
+    /// The key for which a command of a share has waited is free. The command goes on before all others.
+    pub fn free(&mut self, delayed: Delayed) {
+        self.freed.push_back(delayed);
+    }
+
+    /// Whether such commands have not gone on, because a script or a tour has the core. No slot may be lent until they have.
+    pub fn has_freed(&self) -> bool {
+        !self.freed.is_empty()
     }
 
     /// Locks slots for somebody. Whether he has them all; if not, [`Locks::next_ready`] tells when he has.
@@ -247,6 +262,9 @@ impl Locks {
     /// other command of this core is looked at. `may_enter`: those who wait for the core, too.
     pub fn next_ready(&mut self, may_enter: bool) -> Option<Ready> {
         self.entering = None;
+        if let Some(delayed) = self.freed.pop_front_if(|_| self.gate.holder.is_none()) {
+            return Some(Ready::Freed(delayed));
+        }
         while let Some((slot, mut queue)) = self.released.pop_front() {
             if let Some(later) = self.held.get_mut(&slot) {
                 // Taken meanwhile by one of the queue: the rest waits on, before newcomers.

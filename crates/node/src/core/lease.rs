@@ -14,8 +14,8 @@
 //!    missing, all slots of the node are asked for, and the next try is the last.
 //! 4. All batches that need slots of others in a turn borrow them together. While slots are on their way to this core, batches
 //!    that need the same ones wait, and share the next loan.
-//! 5. A home that lends nothing now, or has a busy key that would be changed, refuses. The runner gives back what it
-//!    has got, and the batch waits at that home, where it holds nothing.
+//! 5. A home that lends nothing now, or has a busy key for which the loan has to wait, refuses. The runner gives back
+//!    what it has got, and the batch waits at that home, where it holds nothing.
 //! 6. Borrowed slots are as they were at the entry's place, and later writes may wait for them. So only batches that were
 //!    there before the entry use a loan, and they read no other slot: they could see one half of such a write.
 
@@ -104,9 +104,8 @@ impl Core {
     pub(super) fn ask_locks(&mut self, batch: Box<Batch>) {
         let wanted = self.wanted_slots(&batch);
         let Wanted { slots, changed, until } = &wanted;
-        let busy = changed.iter().find_map(|(_, db, key)| Some((self.busy.held(*db, key)?, key)));
-        if let Some((db, key)) = busy {
-            return self.busy.wait(db, key, Waiter::Batch(batch));
+        if let Some((db, key)) = self.busy_key_of(slots, changed) {
+            return self.busy.wait(db, &key, Waiter::Batch(batch));
         }
         let are_all_here = slots.iter().all(|(home, _)| *home == self.id);
         if self.locks.is_closed() || self.locks.is_shut() {
@@ -265,7 +264,9 @@ impl Core {
                 _ => held.binary_search(&(home, slot)).is_ok(),
             }
         };
-        let has_all = slots.iter().all(is_here);
+        // A loan waits for such a key.
+        let is_outdated = || self.busy.outdated().any(|(_, key)| slots.contains(slot::slot_of(key)));
+        let has_all = slots.iter().all(is_here) && !(held.is_empty() && is_outdated());
         if !has_all {
             *reach = Some(if reach.is_some() { Box::new(SlotSet::full()) } else { slots });
         }
@@ -288,17 +289,26 @@ impl Core {
         match self.loans.takers.remove(&taker).expect("he has waited") {
             Taker::Loan(loan) => self.lend_now(loan),
             Taker::Command(delayed, slots) => {
-                self.run_delayed(delayed, &slots);
+                self.run_delayed(delayed, true);
                 self.locks.release(slots.into_iter());
             }
         }
     }
 
+    /// Returns a busy key of this core for which a loan has to wait, with its database: one that the loan may change, or one in
+    /// its slots that an earlier command of the order has yet to change.
+    fn busy_key_of(&self, slots: &[(u8, Slot)], changed: &[ChangedKey]) -> Option<(u16, Vec<u8>)> {
+        if self.busy.is_empty() {
+            return None;
+        }
+        let is_lent = |key: &[u8]| slots.binary_search(&(self.id, slot::slot_of(key))).is_ok();
+        let outdated = || self.busy.outdated().filter(|(_, key)| is_lent(key)).min();
+        let found = changed.iter().find_map(|(_, db, key)| Some((self.busy.held(*db, key)?, &key[..])));
+        found.or_else(outdated).map(|(db, key)| (db, key.to_vec()))
+    }
+
     fn lend_now(&mut self, loan: Arc<Loan>) {
-        let is_busy = |(slot, db, key): &(Slot, Option<u16>, Vec<u8>)| {
-            self.homes.of(*slot) == self.id && self.busy.held(*db, key).is_some()
-        };
-        if !self.busy.is_empty() && loan.changed.iter().any(is_busy) {
+        if self.locks.has_freed() || self.busy_key_of(&loan.slots, &loan.changed).is_some() {
             self.locks.release(loan.slots_of(self.id));
             return self.answer_loan(&loan, Vec::new(), true);
         }

@@ -630,7 +630,8 @@ impl Core {
             if let Some(ready) = self.locks.next_ready(!self.order.holds_gate) {
                 match ready {
                     Ready::Waiter(Waiter::Batch(batch)) => self.travel(batch),
-                    Ready::Waiter(Waiter::Command(delayed)) => self.run_delayed(delayed, &[]),
+                    Ready::Waiter(Waiter::Command(delayed)) => self.run_delayed(delayed, false),
+                    Ready::Freed(delayed) => self.run_delayed(delayed, true),
                     Ready::Waiter(Waiter::Taker(taker)) => self.has_taken(taker),
                     Ready::Tour(closing) => self.core_is_closed(closing),
                 }
@@ -693,7 +694,8 @@ impl Core {
         for waiter in waiting {
             match waiter {
                 Waiter::Batch(batch) => self.departures.push_back(batch),
-                waiter => self.locks.wait_for_core(waiter),
+                Waiter::Command(delayed) => self.locks.free(delayed),
+                Waiter::Taker(_) => unreachable!("a taker waits for slots only"),
             }
         }
     }

@@ -23,7 +23,6 @@ use commands::{CommandError, Session};
 use engine::{How, Loading, Pause};
 use order::Place;
 use resp::{Args, Mark, OwnedBatch, Reply};
-use slot::Slot;
 use std::collections::{HashMap, VecDeque};
 
 /// Why a command is late.
@@ -162,9 +161,9 @@ impl Core {
             let behind = pieces.get(i + 1).filter(|_| !is_last).map(Piece::found);
             let goes_with_next = self.engine.goes_with(&pieces[i].found(), behind.as_ref());
             let how = How { is_counted: pieces[i].is_counted, goes_with_next, ..How::default() };
-            if let Err(why) = self.run_numbered(&mut guest, reply, batch.args(i), &pieces[i], how, &[]) {
+            if let Err(why) = self.run_numbered(&mut guest, reply, batch.args(i), &pieces[i], how, false) {
                 // At once: a later command on the same key has to wait behind it.
-                let parts = self.delay(&mut commands, &mut guest, Delayed { share, command: i }, why);
+                let parts = self.delay(&mut commands, &mut guest, Delayed { share, command: i }, why, false);
                 late += parts;
                 if commands.parts > 0 && commands.pieces[i].row().joined.is_some() {
                     self.engine.log.delay(parts as u32);
@@ -185,7 +184,7 @@ impl Core {
         self.order.kept.insert(share, (commands, late));
     }
 
-    /// Runs or refuses a command of a share, or tells for what it has to wait. The slots of `held` are locked for it.
+    /// Runs or refuses a command of a share, or tells for what it has to wait. If it `has_slots`, no lock concerns it.
     #[inline]
     fn run_numbered(
         &mut self,
@@ -194,11 +193,11 @@ impl Core {
         args: Args<'_>,
         piece: &Piece,
         how: How,
-        held: &[Slot],
+        has_slots: bool,
     ) -> Result<(), Late> {
         if !(self.calm && self.is_served(piece.row(), args, piece.place().slot)) {
             self.engine.measure_unread();
-            match self.plan_numbered(session, args, piece, held) {
+            match self.plan_numbered(session, args, piece, has_slots) {
                 Plan::Run => {}
                 Plan::Refuse(error) => {
                     self.engine.refuse(session, reply, piece.found().row, &error);
@@ -216,13 +215,13 @@ impl Core {
 
     /// Decides about a command that stands in the order.
     #[cold]
-    fn plan_numbered(&mut self, session: &Session, args: Args<'_>, piece: &Piece, held: &[Slot]) -> Plan {
+    fn plan_numbered(&mut self, session: &Session, args: Args<'_>, piece: &Piece, has_slots: bool) -> Plan {
         let (row, place) = (piece.row(), piece.place());
         let plan = |core: &Core| {
             let mut planning = core.planning();
             planning.gates.pause = Pause::default();
             planning.gates.writes_held = false;
-            planning.all_held = !held.is_empty();
+            planning.all_held = has_slots;
             if row.joined.is_some() {
                 // One core must not refuse its part of a command that others do.
                 planning.gates.out_of_memory = false;
@@ -250,12 +249,19 @@ impl Core {
 
     /// Puts a command that could not run where it waits. How many commands of the share wait for that.
     #[cold]
-    fn delay(&mut self, commands: &mut Commands, guest: &mut Session, delayed: Delayed, why: Late) -> usize {
+    fn delay(
+        &mut self,
+        commands: &mut Commands,
+        guest: &mut Session,
+        delayed: Delayed,
+        why: Late,
+        has_slots: bool,
+    ) -> usize {
         let args = commands.batch.args(delayed.command);
         if let Late::Busy(at, db) = why {
             let row = commands.pieces[delayed.command].row();
             if row.joined.is_some() && !row.is_single_key(args) {
-                return self.split(commands, guest, delayed);
+                return self.split(commands, guest, delayed, has_slots);
             }
             self.busy.wait(db, args.get(at), Waiter::Command(delayed));
             return 1;
@@ -278,7 +284,13 @@ impl Core {
 
     /// Does a command key by key, so that only the busy ones are late: later commands may need the others. How many of the
     /// parts wait.
-    fn split(&mut self, commands: &mut Commands, guest: &mut Session, whole: Delayed) -> usize {
+    fn split(
+        &mut self,
+        commands: &mut Commands,
+        guest: &mut Session,
+        whole: Delayed,
+        has_slots: bool,
+    ) -> usize {
         let mut command = OwnedBatch::new();
         command.push(commands.batch.args(whole.command));
         let (args, piece, from) = (command.args(0), commands.pieces[whole.command], commands.batch.len());
@@ -296,16 +308,18 @@ impl Core {
             let mut reply = Reply::new(guest.protocol);
             let (args, piece) = (commands.batch.args(part), commands.pieces[part]);
             let how = How { is_counted: piece.is_counted, ..How::default() };
-            match self.run_numbered(guest, &mut reply, args, &piece, how, &[]) {
+            match self.run_numbered(guest, &mut reply, args, &piece, how, has_slots) {
                 Ok(()) => commands.late.push((part, reply)),
-                Err(why) => late += self.delay(commands, guest, Delayed { command: part, ..whole }, why),
+                Err(why) => {
+                    late += self.delay(commands, guest, Delayed { command: part, ..whole }, why, has_slots)
+                }
             }
         }
         late
     }
 
-    /// Runs a command of a kept share, whose turn has come. The slots of `held` are locked for it.
-    pub(super) fn run_delayed(&mut self, delayed: Delayed, held: &[Slot]) {
+    /// Runs a command of a kept share, whose turn has come. If it `has_slots`, no lock concerns it.
+    pub(super) fn run_delayed(&mut self, delayed: Delayed, has_slots: bool) {
         let (mut commands, mut missing) =
             self.order.kept.remove(&delayed.share).expect("it is kept for this");
         let mut guest = self.order.guest.take().unwrap_or_else(|| Box::new(Session::nobody()));
@@ -318,13 +332,13 @@ impl Core {
         let how = How { is_counted: piece.is_counted, ..How::default() };
         self.engine.stopwatch.begin();
         self.engine.slow_entry = None;
-        let result = self.run_numbered(&mut guest, &mut reply, args, &piece, how, held);
+        let result = self.run_numbered(&mut guest, &mut reply, args, &piece, how, has_slots);
         commands.slow.extend(self.engine.slow_entry.take().map(|entry| (delayed.command, entry)));
         missing -= 1;
         let is_joined = commands.parts > 0 && piece.row().joined.is_some();
         match result {
             Err(why) => {
-                let parts = self.delay(&mut commands, &mut guest, delayed, why);
+                let parts = self.delay(&mut commands, &mut guest, delayed, why, has_slots);
                 missing += parts;
                 match parts.checked_sub(1) {
                     Some(more) if is_joined => self.engine.log.delay(more as u32),
