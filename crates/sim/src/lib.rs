@@ -14,6 +14,7 @@
 
 pub mod busy;
 pub mod client;
+pub mod crowd;
 pub mod cut;
 pub mod fleet;
 pub mod history;

@@ -44,6 +44,7 @@ fn main() -> ExitCode {
         let cores = match seed % 100 {
             _ if has("clusters") => Ok(()),
             0 => sim::run(seed).and_then(|()| sim::busy::run(seed)),
+            1..=20 => sim::run(seed).and_then(|()| sim::crowd::run(seed)),
             _ => sim::run(seed),
         };
         let length = value("--length").unwrap_or(LENGTH);

@@ -102,46 +102,19 @@ fn interleave(seed: u64) -> Result<(), Failure> {
         return queues::run(seed);
     }
     let mut world = World::new(seed, if seed % 4 == 1 { World::leaving_op } else { World::op });
-    let failure =
-        |what: String, world: &World| Failure { seed, what: format!("{what}\n{}", world.described()) };
-    while !world.is_at_rest() {
-        world.count_step().map_err(|what| failure(what, &world))?;
-        world.one_step();
-    }
-    while world.log_has_cut() && world.snapshot.ended() < world.cores.len() {
-        world.count_step().map_err(|what| failure(what, &world))?;
-        world.run_all_cores();
-    }
-    for _ in 0..TICKS {
-        // Work of clients that are gone may wait for the next tick.
-        if !world.cores.iter().all(Core::is_settled) {
-            world.tick_all_cores();
-        }
-    }
-    if !world.cores.iter().all(Core::is_settled) {
-        let left: Vec<_> = world.cores.iter().map(Core::under_way).collect();
-        return Err(failure(format!("the cores are left with {left:?}"), &world));
-    }
+    let checked = world.run_to_rest().and_then(|()| check_history(&world)).and_then(|()| world.check_log());
+    checked.map_err(|what| Failure { seed, what: format!("{what}\n{}", world.described()) })
+}
+
+/// Fails unless one order of all commands explains the answers and the node's keys.
+fn check_history(world: &World) -> Result<(), String> {
     let history = world.clients.iter().map(|client| client.events.clone()).collect();
-    let Some(ends) = linearize(&history) else {
-        return Err(failure("no order explains the answers".into(), &world));
-    };
+    let ends = linearize(&history).ok_or("no order explains the answers")?;
     let held = world.final_state();
-    if !ends.contains(&held) {
-        return Err(failure(format!("the node holds {held:?}, which no order leaves behind"), &world));
+    match ends.contains(&held) {
+        true => Ok(()),
+        false => Err(format!("the node holds {held:?}, which no order leaves behind")),
     }
-    let checks = [world.replay(), world.replay_from_cut()];
-    for (replayed, from) in checks.into_iter().zip(["the log", "the snapshot with the log behind it"]) {
-        match replayed {
-            // Only the databases are compared: the log does not have the keys that went to other servers.
-            Ok(Some(state)) if state.databases != held.databases => {
-                return Err(failure(format!("{from} gives {state:?}, the node holds {held:?}"), &world))
-            }
-            Ok(_) => {}
-            Err(what) => return Err(failure(what, &world)),
-        }
-    }
-    Ok(())
 }
 
 fn describe(number: usize, client: &Client) -> String {
@@ -248,6 +221,36 @@ impl World {
             let peer: Arc<str> = Arc::from(format!("sim:{number}"));
             core.handle_accepted(conn(number), Arc::clone(&peer), peer, true, None);
         });
+    }
+
+    /// Plans a cut and a hold for a long run, and lets turns take everything that has come.
+    pub(crate) fn disturb_under_load(&mut self) {
+        self.cut_at = Some(1 + self.random.below(1_000));
+        self.hold = Hold::Planned(self.random.below(1_000));
+        self.has_full_turns = true;
+    }
+
+    /// Runs until all commands are answered and the snapshot is written. Fails if some work does not end.
+    pub(crate) fn run_to_rest(&mut self) -> Result<(), String> {
+        while !self.is_at_rest() {
+            self.count_step()?;
+            self.one_step();
+        }
+        for _ in 0..TICKS {
+            // A cut, and work of clients that are gone, may wait for the next tick.
+            if !self.cores.iter().all(Core::is_settled) {
+                self.tick_all_cores();
+            }
+        }
+        while self.log_has_cut() && self.snapshot.ended() < self.cores.len() {
+            self.count_step()?;
+            self.run_all_cores();
+        }
+        let left: Vec<_> = self.cores.iter().map(Core::under_way).collect();
+        match left.iter().all(Vec::is_empty) {
+            true => Ok(()),
+            false => Err(format!("the cores are left with {left:?}")),
+        }
     }
 
     fn is_at_rest(&self) -> bool {

@@ -10,6 +10,18 @@ use replication::join;
 use std::sync::Arc;
 
 impl World {
+    /// Fails unless the log gives the node's keys, from its beginning and from the snapshot.
+    pub(crate) fn check_log(&self) -> Result<(), String> {
+        let (held, checks) = (self.final_state(), [self.replay(), self.replay_from_cut()]);
+        for (replayed, from) in checks.into_iter().zip(["the log", "the snapshot with the log behind it"]) {
+            // Only the databases are compared: the log does not have the keys that went to other servers.
+            if let Some(state) = replayed?.filter(|state| state.databases != held.databases) {
+                return Err(format!("{from} gives {state:?}, the node holds {held:?}"));
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the elements that are still in the queues.
     pub(crate) fn elements_left(&self) -> Vec<String> {
         let mut all = Vec::new();
