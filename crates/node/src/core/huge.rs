@@ -62,6 +62,7 @@ impl Core {
                 _ => self.end_reading(reading),
             }
         }
+        self.run_ready();
     }
 
     /// Whether a snapshot is being made whose receiver takes more.
@@ -81,7 +82,8 @@ impl Core {
                 Written::Some => true,
                 Written::Nothing => false,
                 Written::All(reading) => {
-                    self.end_reading(reading);
+                    // The turn is sealed, so the writes that have waited run in the next one.
+                    self.engine.unread.push(reading);
                     true
                 }
             };
