@@ -6,7 +6,7 @@
 //!     slot   free ----- one holds ------ others wait, first come first served
 //!     core   open ----- a tour is coming: nobody is let in ----- no slot is held: it has the core
 //!
-//! 1. A slot's queue is not empty only while the slot is held (between two calls of
+//! 1. A slot's queue is not empty only while the slot is held or a script has the core (between two calls of
 //!    [`Locks::next_ready`], that is: releases are followed by it until it has nothing).
 //! 2. Commands that need only free slots of this core pass without a lock: they run to completion.
 //! 3. A lock covers the slot in all databases.
@@ -91,7 +91,7 @@ impl Locks {
     /// Whether a command on this slot must wait.
     #[inline]
     pub fn blocks(&self, slot: Slot) -> bool {
-        self.is_shut() || self.is_held(slot) || (!self.released.is_empty() && self.has_waiters(slot))
+        self.is_shut() || self.is_taken(slot)
     }
 
     /// Whether others wait for a slot that was released.
@@ -150,9 +150,15 @@ impl Locks {
         !self.held.is_empty() && self.held.contains_key(&slot)
     }
 
-    /// How many slots are held.
-    pub fn held(&self) -> usize {
-        self.held.len()
+    /// Whether any slot is held or waited for.
+    pub fn has_taken_slots(&self) -> bool {
+        !self.held.is_empty() || self.released.iter().any(|(_, queue)| !queue.is_empty())
+    }
+
+    /// Whether a slot is held, or was released and is still waited for.
+    #[inline]
+    pub fn is_taken(&self, slot: Slot) -> bool {
+        self.is_held(slot) || (!self.released.is_empty() && self.has_waiters(slot))
     }
 
     /// Parks a batch whose next command wants `slot`, which [`Locks::blocks`].
@@ -174,11 +180,6 @@ impl Locks {
     /// The key for which a command of a share has waited is free. The command goes on before all others.
     pub fn free(&mut self, delayed: Delayed) {
         self.freed.push_back(delayed);
-    }
-
-    /// Whether such commands have not gone on, because a script or a tour has the core. No slot may be lent until they have.
-    pub fn has_freed(&self) -> bool {
-        !self.freed.is_empty()
     }
 
     /// Locks slots for somebody. Whether he has them all; if not, [`Locks::next_ready`] tells when he has.
@@ -258,10 +259,21 @@ impl Locks {
         }
     }
 
+    /// Takes a batch out of the queues of released slots. While a script has the core, no taker gets a slot: the script may be
+    /// using it. A batch goes on, to wait for the core or to be answered with BUSY.
+    fn next_batch(&mut self) -> Option<Waiter> {
+        self.released.iter_mut().find_map(|(_, queue)| {
+            queue.remove(queue.iter().position(|waiter| matches!(waiter, Waiter::Batch(_)))?)
+        })
+    }
+
     /// The next one whose turn has come after a release. To be called until it has none, before any
     /// other command of this core is looked at. `may_enter`: those who wait for the core, too.
     pub fn next_ready(&mut self, may_enter: bool) -> Option<Ready> {
         self.entering = None;
+        if self.has_core(Holder::Script) {
+            return self.next_batch().map(Ready::Waiter);
+        }
         if let Some(delayed) = self.freed.pop_front_if(|_| self.gate.holder.is_none()) {
             return Some(Ready::Freed(delayed));
         }

@@ -202,7 +202,7 @@ impl Facts<'_> {
 
     #[inline]
     fn blocks(&self, slot: Slot) -> bool {
-        self.locks.blocks(slot) && self.claimed != Some(slot)
+        self.locks.blocks(slot) && (self.claimed != Some(slot) || self.locks.exclusive())
     }
 
     #[inline]

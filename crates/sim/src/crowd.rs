@@ -15,7 +15,7 @@ use node::Random;
 const TWINS: [Key; 3] = ["a", "b", "e"];
 const FIRST: Key = "i";
 const SECOND: Key = "m";
-/// The target of copies, which are made for the sake of their loans.
+/// The target of copies, which are made for the sake of their loans, and of appends, whose order the log has to keep.
 const SCRATCH: Key = "e{a}";
 
 const CLIENTS: usize = 8;
@@ -49,7 +49,8 @@ fn commands(random: &mut Random) -> Vec<Op> {
     let twin = TWINS[random.below(3) as usize];
     let any = [twin, FIRST, SECOND][random.below(3) as usize];
     let (twins, counters) = (Op::MGet(TWINS.into()), Op::MGet(vec![SECOND, FIRST]));
-    match random.below(32) {
+    let mark = Op::Append(SCRATCH, value[..1].into());
+    match random.below(40) {
         0..=3 => vec![Op::MSet(TWINS.map(|key| (key, value.clone())).into())],
         4 => vec![Op::Transaction(TWINS.map(|key| Op::Set(key, value.clone())).into())],
         5 => vec![Op::Del(TWINS.into())],
@@ -62,7 +63,10 @@ fn commands(random: &mut Random) -> Vec<Op> {
         21 => vec![Op::Script(vec![twins, counters])],
         22..=26 => vec![Op::Copy(any, SCRATCH)],
         27..=28 => vec![Op::AddName(twin), Op::SortGet],
-        29 => vec![Op::Keys],
+        29..=32 => vec![mark],
+        33..=35 => vec![Op::Transaction(vec![mark, Op::Incr(FIRST)])],
+        36 => vec![Op::SlowScript(FIRST, vec![Op::Incr(FIRST), Op::Get(any)])],
+        37 => vec![Op::Keys],
         _ => vec![Op::Migrate(Outcome::Copied, vec![any])],
     }
 }
@@ -93,7 +97,7 @@ fn check(world: &World) -> Result<(), String> {
 fn is_possible(op: &Op, answer: &Answer, counts: &mut Counts) -> bool {
     match (op, answer) {
         (_, Answer::Error(_)) => false,
-        (Op::Transaction(ops) | Op::Script(ops), Answer::Array(items)) => {
+        (Op::Transaction(ops) | Op::Script(ops) | Op::SlowScript(_, ops), Answer::Array(items)) => {
             ops.iter().zip(items).all(|(op, item)| is_possible(op, item, counts))
         }
         (Op::MGet(keys), Answer::Array(items)) if *keys == TWINS => {

@@ -68,6 +68,8 @@ pub enum Op {
     Transaction(Vec<Op>),
     /// A script that calls these commands and names none of their keys.
     Script(Vec<Op>),
+    /// A script that names this key, calls the first command, takes several turns, and calls the others.
+    SlowScript(Key, Vec<Op>),
     // The next commands belong to the workload of `queues.rs`. Their timeouts are in milliseconds.
     RPush(Key, String),
     LPop(Key),
@@ -182,10 +184,11 @@ impl Op {
                 put(&["MULTI"]);
                 ops.iter().for_each(|op| put(&[&format!("({})", op.arguments().join(" "))]));
             }
-            Op::Script(ops) => {
-                let call = |op: &Op| format!("redis.pcall('{}')", op.arguments().join("','"));
-                let calls: Vec<String> = ops.iter().map(call).collect();
-                put(&["EVAL", &format!("return {{{}}}", calls.join(", ")), "0"]);
+            Op::Script(ops) => put(&["EVAL", &format!("return {{{}}}", calls(ops)), "0"]),
+            Op::SlowScript(key, ops) => {
+                let (first, others) = (calls(&ops[..1]), calls(&ops[1..]));
+                let text = format!("local first = {first} for _ = 1, 4e5 do end return {{first, {others}}}");
+                put(&["EVAL", &text, "1", key]);
             }
             Op::RPush(key, value) => put(&["RPUSH", key, value]),
             Op::LPop(key) => put(&["LPOP", key]),
@@ -199,6 +202,12 @@ impl Op {
         }
         arguments
     }
+}
+
+/// Returns commands as calls in Lua, with commas between them.
+fn calls(ops: &[Op]) -> String {
+    let call = |op: &Op| format!("redis.pcall('{}')", op.arguments().join("','"));
+    ops.iter().map(call).collect::<Vec<_>>().join(", ")
 }
 
 fn seconds(ms: u64) -> String {
@@ -229,7 +238,7 @@ impl State {
         if let Op::Transaction(ops) = op {
             return Answer::Array(ops.iter().map(|op| self.apply(db, op)).collect());
         }
-        if let Op::Script(ops) = op {
+        if let Op::Script(ops) | Op::SlowScript(_, ops) = op {
             // What a script selects holds for the script only.
             let mut db = *db;
             return Answer::Array(ops.iter().map(|op| self.apply(&mut db, op)).collect());
@@ -357,7 +366,9 @@ impl State {
                     _ => ok(),
                 }
             }
-            Op::Transaction(_) | Op::Script(_) => unreachable!("its commands were applied"),
+            Op::Transaction(_) | Op::Script(_) | Op::SlowScript(..) => {
+                unreachable!("its commands were applied")
+            }
             Op::RPush(..) | Op::LPop(_) | Op::LLen(_) | Op::BlPop(..) | Op::BlMove(..) => {
                 unreachable!("queues are not replayed")
             }

@@ -81,7 +81,7 @@ pub(crate) struct World {
 }
 
 /// Ticks that a node may need to end the work of clients that are gone.
-const TICKS: usize = 20;
+const TICKS: usize = 200;
 
 /// Runs a seed, and fails if a checker finds something wrong.
 pub fn run(seed: u64) -> Result<(), Failure> {

@@ -112,7 +112,7 @@ impl Core {
         let is_script = found.row.is_some_and(|(_, row)| matches!(row.run, Run::Script(_)));
         if is_script && !self.engine.has_script() {
             self.engine.scripts.core_is_free =
-                self.busy.is_empty() && self.locks.held() == 0 && !self.tours.has_lent_keys;
+                self.busy.is_empty() && !self.locks.has_taken_slots() && !self.tours.has_lent_keys;
             self.engine.scripts.busy = self.busy.all();
         }
         let is_answered = self.engine.run(session, reply, args, found, how);

@@ -260,7 +260,7 @@ impl Core {
         let is_here = |slot: Slot| {
             let home = self.homes.of(slot);
             match held {
-                [] => home == self.id && !self.locks.is_held(slot),
+                [] => home == self.id && !self.locks.is_taken(slot),
                 _ => held.binary_search(&(home, slot)).is_ok(),
             }
         };
@@ -308,7 +308,7 @@ impl Core {
     }
 
     fn lend_now(&mut self, loan: Arc<Loan>) {
-        if self.locks.has_freed() || self.busy_key_of(&loan.slots, &loan.changed).is_some() {
+        if self.busy_key_of(&loan.slots, &loan.changed).is_some() {
             self.locks.release(loan.slots_of(self.id));
             return self.answer_loan(&loan, Vec::new(), true);
         }
@@ -345,7 +345,8 @@ impl Core {
         }
         let mut borrowed = self.loans.borrowed.remove(&lent.loan).expect("just seen");
         borrowed.followers.drain(..).for_each(|(batch, wanted)| self.gather(batch, wanted));
-        match borrowed.refused {
+        // In the middle of a script, changes would be logged as the script's, and be dropped if that is undone.
+        match borrowed.refused.or(self.engine.has_script().then_some(self.id)) {
             None => self.run_borrowed(borrowed),
             Some(home) => {
                 let Borrowed { loan, batches, lent, has_own, .. } = borrowed;
