@@ -228,7 +228,10 @@ impl State {
     pub fn rebuilding(&self, db: usize) -> impl Iterator<Item = Vec<String>> + '_ {
         self.databases[db].iter().map(|(key, value)| match key.as_str() {
             NAMES => ["SADD", key].into_iter().chain(value.split(',')).map(String::from).collect(),
-            SORTED => ["RPUSH", key].into_iter().chain(value.split(',')).map(String::from).collect(),
+            // Strings are numbers, and the elements of queues begin with a letter.
+            _ if key == SORTED || value.starts_with('e') => {
+                ["RPUSH", key].into_iter().chain(value.split(',')).map(String::from).collect()
+            }
             _ => ["SET", key, value].map(String::from).into(),
         })
     }

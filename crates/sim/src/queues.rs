@@ -6,25 +6,33 @@
 //! 1. Every element that was pushed is popped once, or is still there in the end.
 //! 2. When all messages have arrived, no client waits for a key that has an element.
 //! 3. When the waiting clients have disconnected, no lock, ticket or batch is left.
+//! 4. The log gives the same queues.
 
 use crate::history::Event;
-use crate::model::{Answer, Key, Op};
+use crate::model::{Answer, Key, Op, Outcome};
 use crate::world::{conn, Failure, World};
+use node::Core;
 use std::collections::{BTreeMap, VecDeque};
 
 /// The keys of the queues. They are on different cores.
 pub const QUEUES: [Key; 4] = ["a", "e", "i", "m"];
 
+/// The clients that a quarter of the runs have beside the usual ones.
+const MORE_CLIENTS: usize = 8;
+
 /// Runs a seed, and fails if one of the checks does.
 pub fn run(seed: u64) -> Result<(), Failure> {
     let mut world = World::new(seed, World::queue_op);
+    if seed % 32 >= 24 {
+        (0..MORE_CLIENTS).for_each(|_| world.connect_anywhere(World::disturbing_op));
+    }
     let failure =
         |what: String, world: &World| Failure { seed, what: format!("{what}\n{}", world.described()) };
     let mut rest = 0;
     // The world has to be quiet twice, with a turn of each core between: one turn may leave work for the next.
-    while rest < 2 || !world.is_quiet() {
+    while rest < 2 || !world.is_settled() {
         world.count_step().map_err(|what| failure(what, &world))?;
-        if world.is_quiet() {
+        if world.is_settled() {
             rest += 1;
             world.run_all_cores();
         } else {
@@ -48,33 +56,41 @@ pub fn run(seed: u64) -> Result<(), Failure> {
         return Err(failure(format!("{element} is lost"), &world));
     }
     world.hang_up_all();
-    while !world.is_quiet() {
-        world.count_step().map_err(|what| failure(what, &world))?;
-        world.one_step();
-    }
-    world.run_all_cores();
-    match world.core_with_work_left() {
-        Some(core) => Err(failure(format!("core {core} is left with locks, tickets or batches"), &world)),
-        None => Ok(()),
-    }
+    world.run_to_rest().and_then(|()| world.check_log()).map_err(|what| failure(what, &world))
 }
 
 impl World {
     /// Returns a random command of this workload.
     pub(crate) fn queue_op(&mut self) -> Op {
-        let queue = |world: &mut World| QUEUES[world.random.below(QUEUES.len() as u64) as usize];
         match self.random.below(20) {
             0..=6 => {
                 self.next_element += 1;
-                Op::RPush(queue(self), format!("e{}", self.next_element))
+                Op::RPush(self.queue(), format!("e{}", self.next_element))
             }
-            7..=12 => Op::BlPop((0..1 + self.random.below(3)).map(|_| queue(self)).collect(), self.timeout()),
-            13..=14 => Op::BlMove(queue(self), queue(self), self.timeout()),
-            15 => Op::LPop(queue(self)),
-            16 => Op::RenameNx(queue(self), queue(self)),
-            17 => Op::LLen(queue(self)),
+            7..=12 => {
+                Op::BlPop((0..1 + self.random.below(3)).map(|_| self.queue()).collect(), self.timeout())
+            }
+            13..=14 => Op::BlMove(self.queue(), self.queue(), self.timeout()),
+            15 => Op::LPop(self.queue()),
+            16 => Op::RenameNx(self.queue(), self.queue()),
+            17 => Op::LLen(self.queue()),
             _ => Op::Ping,
         }
+    }
+
+    /// Returns a command of this workload, or one that keeps a key or a core for a while.
+    fn disturbing_op(&mut self) -> Op {
+        let (key, other) = (self.queue(), self.queue());
+        match self.random.below(24) {
+            0 => Op::SlowScript(key, vec![Op::LLen(key), Op::LLen(other)]),
+            1 => Op::Migrate(Outcome::Copied, vec![key]),
+            2 => Op::Transaction(vec![Op::RenameNx(key, other), Op::Keys]),
+            _ => self.queue_op(),
+        }
+    }
+
+    fn queue(&mut self) -> Key {
+        QUEUES[self.random.below(QUEUES.len() as u64) as usize]
     }
 
     /// Returns a timeout in milliseconds; 0 is for ever. A run takes about twenty milliseconds.
@@ -141,8 +157,8 @@ impl World {
         })
     }
 
-    fn core_with_work_left(&self) -> Option<usize> {
-        self.cores.iter().position(|core| !core.is_settled())
+    fn is_settled(&self) -> bool {
+        self.is_quiet() && self.cores.iter().all(Core::is_settled)
     }
 
     /// Disconnects a client, if it is still connected.

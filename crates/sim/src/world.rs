@@ -165,14 +165,7 @@ impl World {
         world.cut_at = (world.random.below(2) == 0).then(|| 1 + world.random.below(100));
         let clients = 2 + world.random.below(2) as usize;
         world.has_full_turns = seed % 16 >= 8;
-        for _ in 0..clients {
-            let mut core = world.random.below(count as u64) as usize;
-            if world.has_full_turns && world.random.below(2) == 0 {
-                core = world.clients.first().map_or(core, |first| first.core);
-            }
-            let plan = world.plan(op);
-            world.connect(core, plan);
-        }
+        (0..clients).for_each(|_| world.connect_anywhere(op));
         // Half of the runs of each workload have a hold.
         if seed % 8 < 4 {
             world.hold = Hold::Planned(world.random.below(100));
@@ -211,6 +204,16 @@ impl World {
             away: BTreeMap::new(),
             random,
         }
+    }
+
+    /// Connects a client whose commands `op` makes to a random core.
+    pub(crate) fn connect_anywhere(&mut self, op: fn(&mut World) -> Op) {
+        let mut core = self.random.below(self.cores.len() as u64) as usize;
+        if self.has_full_turns && self.random.below(2) == 0 {
+            core = self.clients.first().map_or(core, |first| first.core);
+        }
+        let plan = self.plan(op);
+        self.connect(core, plan);
     }
 
     /// Connects a client to a core. The client is going to send the pipelines in `plan`.
