@@ -27,6 +27,16 @@ pub struct Sealed {
     pub bytes: Vec<u8>,
 }
 
+impl Sealed {
+    /// Returns each unit with its commands, in order.
+    pub fn units_with_bytes(&self) -> impl Iterator<Item = (Unit, &[u8])> {
+        let mut rest = &self.bytes[..];
+        self.units
+            .iter()
+            .map(move |unit| (*unit, rest.split_off(..unit.len).expect("the bytes of all units")))
+    }
+}
+
 /// Commands that take effect together, or a cut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Unit {

@@ -10,14 +10,19 @@
 //! 2. The stream begins at a cut, which is the moment at which a snapshot was taken. The snapshot has the changes
 //!    before it: those with lower numbers than the cut's, and those before the cut in its own batch.
 //! 3. After every cut the stream names the database again, for replicas that begin to read there.
+//! 4. A core may be late with its part of an MSET. Then everything from the first part to the last becomes one
+//!    transaction, so that no replica shows or keeps a half. The wait is bounded by [`SPAN_BYTES`] and by two ticks.
 
 use crate::log::{Sealed, Unit};
-use resp::format_integer;
+use resp::{format_integer, write_command};
 use std::collections::BTreeMap;
 
 /// These two enclose commands that take effect together.
 const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
 const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
+
+/// Bytes that are kept back for a late part at most, about.
+const SPAN_BYTES: usize = 1 << 20;
 
 /// The point that the merge has just passed. The bytes before it have been written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,12 +50,26 @@ pub struct Merge {
     db: Option<u16>,
     /// How many parts of entries that were passed are still to come.
     missing_parts: u32,
+    /// Whether batches wait for these parts.
+    awaits_parts: bool,
+    /// The batches that wait so, as one, and how many ticks they have seen.
+    span: Option<(Sealed, u32)>,
 }
 
 impl Merge {
     /// Returns a merge whose stream begins with this cut.
     pub fn starting_at(cut: u64) -> Merge {
         Merge { begin: Some(cut), ..Merge::default() }
+    }
+
+    /// Sets whether batches wait for late parts. The transactions that result have keys of any slots.
+    pub fn awaiting_parts(self, awaits_parts: bool) -> Merge {
+        Merge { awaits_parts, ..self }
+    }
+
+    /// Notes that some time has passed. Returns whether [`Merge::poll`] may have more to write because of that.
+    pub fn handle_tick(&mut self) -> bool {
+        self.span.as_mut().map(|(_, ticks)| *ticks += 1).is_some()
     }
 
     /// Adds a batch, or a part of one, that a core has sealed.
@@ -97,10 +116,9 @@ impl Merge {
         loop {
             let (sealed, mut unit, mut at) = match self.current.take() {
                 Some(current) => current,
-                None => (self.take_next()?, 0, 0),
+                None => (self.take_span()?, 0, 0),
             };
             let Some(&next) = sealed.units.get(unit) else {
-                self.next += 1;
                 return Some(Passed::Number(sealed.number));
             };
             unit += 1;
@@ -120,6 +138,22 @@ impl Merge {
         }
     }
 
+    /// Takes the next batch, together with those that bring its late parts.
+    fn take_span(&mut self) -> Option<Sealed> {
+        while let Some(sealed) = self.take_next() {
+            if self.span.is_none() && (self.is_whole() || !self.awaits_parts) {
+                return Some(sealed);
+            }
+            let (span, _) = self.span.get_or_insert_default();
+            extend_span(span, &sealed);
+            let has_cut = sealed.units.iter().any(|unit| unit.cut.is_some());
+            if span.bytes.len() >= SPAN_BYTES || has_cut || self.is_whole() {
+                return self.span.take().map(|(span, _)| span);
+            }
+        }
+        self.span.take_if(|(_, ticks)| *ticks >= 2).map(|(span, _)| span)
+    }
+
     /// Takes the next batch, if all of its parts are there.
     fn take_next(&mut self) -> Option<Sealed> {
         let parts = self.early.get(&self.next)?;
@@ -127,6 +161,7 @@ impl Merge {
             return None;
         }
         let mut parts = self.early.remove(&self.next)?;
+        self.next += 1;
         for part in &parts {
             self.missing_parts = (self.missing_parts + part.late).saturating_sub(part.completes);
         }
@@ -160,18 +195,31 @@ impl Merge {
     }
 }
 
+/// Adds the next batch to a span. All commands between two cuts are one unit there.
+fn extend_span(span: &mut Sealed, next: &Sealed) {
+    span.number = next.number;
+    for (unit, bytes) in next.units_with_bytes() {
+        let before = span.bytes.len();
+        match span.units.last_mut().filter(|last| last.cut.is_none() && unit.cut.is_none()) {
+            Some(last) => {
+                if last.last_db != unit.db {
+                    write_command(&mut span.bytes, [&b"SELECT"[..], &format_integer(unit.db.into())]);
+                    last.commands += 1;
+                }
+                last.commands += unit.commands;
+                last.len += span.bytes.len() - before + unit.len;
+                last.last_db = unit.last_db;
+            }
+            None => span.units.push(unit),
+        }
+        span.bytes.extend_from_slice(bytes);
+    }
+}
+
 /// Joins the parts of an entry to one batch: first the changes that each core made before the entry, then the effects
 /// of the entry's commands, in their order. The effects of one command on several cores become one unit.
 pub fn join(parts: &[Sealed]) -> Sealed {
-    let mut units: Vec<(Unit, &[u8])> = Vec::new();
-    for part in parts {
-        let mut rest = &part.bytes[..];
-        for unit in &part.units {
-            let (bytes, others) = rest.split_at(unit.len);
-            rest = others;
-            units.push((*unit, bytes));
-        }
-    }
+    let mut units: Vec<(Unit, &[u8])> = parts.iter().flat_map(Sealed::units_with_bytes).collect();
     units.sort_by_key(|(unit, _)| unit.tag);
     let mut whole = Sealed { number: parts[0].number, parts: 1, ..Sealed::default() };
     for (unit, bytes) in units {
@@ -309,6 +357,47 @@ mod tests {
         merge.push(Sealed { completes: 1, ..sealed(4, &[commands(0, &["rest "])]) });
         drain(&mut merge);
         assert!(merge.is_whole());
+    }
+
+    /// Returns a merge that keeps one half of a command back, in database 0.
+    fn with_half() -> Merge {
+        let mut merge = Merge::starting_at(1).awaiting_parts(true);
+        merge.push(sealed(1, &[cut(1), commands(0, &["first "])]));
+        drain(&mut merge);
+        merge.push(Sealed { parts: 2, ..sealed(2, &[commands(0, &["half "])]) });
+        merge.push(Sealed { parts: 2, late: 1, ..sealed(2, &[]) });
+        assert_eq!(drain(&mut merge), "");
+        merge
+    }
+
+    #[test]
+    fn everything_up_to_a_late_part_is_one_transaction() {
+        let mut merge = with_half();
+        merge.push(sealed(3, &[commands(1, &["x ", "y "])]));
+        merge.push(Sealed { completes: 1, ..sealed(4, &[commands(0, &["rest "])]) });
+        merge.push(sealed(5, &[commands(0, &["behind "])]));
+        assert_eq!(
+            drain(&mut merge).replace("\r\n", " "),
+            "*1 $5 MULTI half *2 $6 SELECT $1 1 x y *2 $6 SELECT $1 0 rest *1 $4 EXEC {4}behind {5}"
+        );
+    }
+
+    #[test]
+    fn the_wait_for_a_late_part_ends_with_time_size_or_a_cut() {
+        let mut merge = with_half();
+        for written in ["", "half {2}"] {
+            assert!(merge.handle_tick());
+            assert_eq!(drain(&mut merge), written);
+        }
+        assert!(!merge.handle_tick() && !merge.is_whole());
+
+        let mut merge = with_half();
+        merge.push(sealed(3, &[commands(0, &[&"x".repeat(SPAN_BYTES)])]));
+        assert!(drain(&mut merge).ends_with("EXEC\r\n{3}"));
+
+        let mut merge = with_half();
+        merge.push(sealed(3, &[cut(2)]));
+        assert_eq!(drain(&mut merge), "half {cut 2}{3}");
     }
 
     proptest! {

@@ -63,14 +63,9 @@ impl Snapshot {
 
 /// Returns the units of a sealed turn, each with its database. With `since`, returns only the units after the cut.
 pub fn units(sealed: &Sealed, since: bool) -> impl Iterator<Item = (u16, &[u8])> {
-    let mut rest = &sealed.bytes[..];
     let cut = sealed.units.iter().position(|unit| unit.cut.is_some());
     let from = if since { cut.unwrap_or(0) } else { 0 };
-    sealed.units.iter().enumerate().filter_map(move |(number, unit)| {
-        let (commands, others) = rest.split_at(unit.len);
-        rest = others;
-        (number >= from).then_some((unit.db, commands))
-    })
+    sealed.units_with_bytes().skip(from).map(|(unit, commands)| (unit.db, commands))
 }
 
 /// Returns the log number of the turn that has the cut.

@@ -180,6 +180,9 @@ async fn tick(hub: Rc<Hub>) {
     let mut interval = hub.cx.interval(TICK);
     loop {
         interval.tick(&hub.cx).await;
+        if hub.state.borrow_mut().merge.as_mut().is_some_and(Merge::handle_tick) {
+            hub.advance_stream();
+        }
         hub.check_replicas();
         hub.look_at_save_points();
         hub.look_at_journal();
@@ -281,6 +284,11 @@ impl Hub {
                 self.state.borrow_mut().roles.insert(core, (version, highest));
             }
         }
+    }
+
+    /// Returns a merge that begins at this cut. In a cluster it makes no transactions of unrelated slots.
+    fn new_merge(&self, cut: u64) -> Merge {
+        Merge::starting_at(cut).awaiting_parts(!self.config().cluster_enabled())
     }
 
     /// Puts the log of all cores into one order, and appends it to the stream.

@@ -19,7 +19,7 @@ use crate::messages::{ToAdmin, ToBus};
 use commands::debug::Loads;
 use commands::CommandError;
 use node::{Cut, FromControl};
-use replication::{History, Merge, Offsets};
+use replication::{History, Offsets};
 use runtime::mailbox::Receiver;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -231,7 +231,7 @@ impl Hub {
         state.rename_journal();
         // The replicas would count further bytes to the old id.
         state.replicas.values_mut().for_each(|replica| replica.is_outdated = true);
-        state.merge = Some(Merge::starting_at(cut));
+        state.merge = Some(self.new_merge(cut));
         // These offsets of log numbers are from an earlier time as a primary, and belong to another stream.
         state.offsets = Offsets::default();
         tracing::info!("New replication ID is {}; the former is valid up to here", state.history.id());

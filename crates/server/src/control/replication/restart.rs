@@ -26,7 +26,7 @@ use commands::CommandError;
 use config::Config;
 use node::{Cut, KeysHere};
 use persistence::rdb::{FileWriter, Origin};
-use replication::{Merge, ReplicationId};
+use replication::ReplicationId;
 use runtime::control::{copy_file, file_length, DataFile};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -267,7 +267,7 @@ impl Hub {
         }
         if has_log {
             let cut = self.new_number();
-            self.state.borrow_mut().merge = Some(Merge::starting_at(cut));
+            self.state.borrow_mut().merge = Some(self.new_merge(cut));
             self.cut(Cut { id: cut, keep_log: true, snapshot: None }).await;
         }
         let has_other_data = reload.is_some_and(|reload| !reload.saves || !reload.flushes) || loaded.is_err();

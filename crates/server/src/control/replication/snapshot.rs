@@ -25,7 +25,7 @@ use futures_lite::AsyncWriteExt;
 use node::core::SnapshotPart;
 use node::{Cut, FromControl, SnapshotFormat};
 use persistence::rdb::{Origin, FIELD_EXPIRY};
-use replication::{Merge, ReplicaStage, Without, PING};
+use replication::{ReplicaStage, Without, PING};
 use runtime::control::{Ctx, DataFile, WriteHalf};
 use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
 use std::collections::BTreeMap;
@@ -290,7 +290,7 @@ impl Hub {
             state.history.append(PING);
         }
         state.rename_journal();
-        state.merge = Some(Merge::starting_at(cut));
+        state.merge = Some(self.new_merge(cut));
         tracing::info!("Replication backlog created, my new replication ID is '{}'", state.history.id());
     }
 
