@@ -138,8 +138,8 @@ impl Message {
             },
             Message::Newcomer(newcomer) => Some(&mut newcomer.connection.highest),
             Message::Reopen(reopened) => Some(&mut reopened.highest),
-            Message::Lent(_)
-            | Message::Closed(_)
+            Message::Lent(lent) => Some(&mut lent.highest),
+            Message::Closed(_)
             | Message::Frees(_)
             | Message::Register(_)
             | Message::Forget(_)
@@ -231,6 +231,8 @@ pub struct Lent {
     pub slots: Vec<(Slot, LentSlot)>,
     /// The core lends nothing at present. The batch is to wait there.
     pub refused: bool,
+    /// No change of these slots has a higher log number.
+    pub highest: u64,
 }
 
 /// Slots that were lent.

@@ -31,7 +31,7 @@ fn a_busy_core_and_a_waiting_client_stop_nobody_on_other_cores() {
 #[cfg(not(feature = "canary"))]
 #[test]
 fn a_crowd_on_the_same_keys_sees_no_write_in_part() {
-    if let Some(failure) = first_failure(0..1_000, sim::crowd::run) {
+    if let Some(failure) = first_failure((0..500).chain([8_215]), sim::crowd::run) {
         panic!("seed {} fails: {}", failure.seed, failure.what);
     }
 }

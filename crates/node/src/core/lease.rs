@@ -324,7 +324,7 @@ impl Core {
     }
 
     fn answer_loan(&mut self, loan: &Loan, slots: Vec<(Slot, LentSlot)>, refused: bool) {
-        let lent = Lent { loan: loan.id, slots, refused };
+        let lent = Lent { loan: loan.id, slots, refused, highest: 0 };
         match loan.runner {
             runner if runner == self.id => self.borrow(self.id, lent),
             runner => self.send(runner, Message::Lent(Box::new(lent))),
@@ -333,6 +333,8 @@ impl Core {
 
     /// A core has lent its slots for one of this core's batches, or refuses.
     pub(super) fn borrow(&mut self, home: u8, lent: Lent) {
+        // Otherwise changes of the slots could go with this core's part of an older entry.
+        self.engine.log.raise(lent.highest);
         let borrowed = self.loans.borrowed.get_mut(&lent.loan).expect("it waits for this");
         borrowed.missing -= 1;
         borrowed.lent.extend(lent.slots);
