@@ -153,6 +153,30 @@ fn an_mset_that_meets_a_change_of_the_role_is_done_whole_or_refused_whole() {
 }
 
 #[test]
+fn commands_for_all_cores_that_never_cease_let_other_clients_in() {
+    let server = &two_cores();
+    let tours = &AtomicU64::new(0);
+    let mut workers: Vec<Worker<'_>> = vec![Box::new(|stop| {
+        let mut client = client(server);
+        while tours.load(Ordering::Relaxed) < 100 && !stop.load(Ordering::Relaxed) {
+            std::thread::yield_now();
+        }
+        (0..100).for_each(|number| client.call(&["SET", &format!("key:{number}"), "v"]).ok());
+        assert!(!stop.load(Ordering::Relaxed), "the writes were answered only when the tours had ceased");
+    })];
+    for _ in 0..8 {
+        workers.push(Box::new(|stop| {
+            let mut client = client(server);
+            while !stop.load(Ordering::Relaxed) {
+                client.pipeline(&vec![vec!["KEYS", "none"]; 10]);
+                tours.fetch_add(10, Ordering::Relaxed);
+            }
+        }));
+    }
+    together(2 * HANG, workers);
+}
+
+#[test]
 fn sort_finds_the_keys_of_its_patterns_on_all_cores_at_one_moment() {
     let server = two_cores();
     let (low, high) = keys_of_both_cores(3);

@@ -73,6 +73,18 @@ pub enum Holder {
     Tour(u64),
 }
 
+/// Which of those who wait for the core as a whole may go on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Admits {
+    /// The core has done its shares.
+    #[default]
+    All,
+    /// The core has done the shares that were there at [`Locks::mark_overdue`].
+    Overdue,
+    /// Shares come first.
+    Nobody,
+}
+
 #[derive(Default)]
 struct Gate {
     /// A tour waits until no slot is held.
@@ -83,6 +95,8 @@ struct Gate {
     closed: bool,
     /// Waiters for the core as a whole.
     queue: VecDeque<Waiter>,
+    /// How many at the front of the queue have waited for a whole tour.
+    overdue: usize,
     /// Commands of shares that may go on: before any later share.
     late: VecDeque<Delayed>,
 }
@@ -211,6 +225,7 @@ impl Locks {
     /// Takes out the batches that wait for the core.
     pub fn take_waiting(&mut self) -> Vec<Box<Batch>> {
         let mut batches = Vec::new();
+        self.gate.overdue = 0;
         for waiter in std::mem::take(&mut self.gate.queue) {
             match waiter {
                 Waiter::Batch(batch) => batches.push(batch),
@@ -218,6 +233,15 @@ impl Locks {
             }
         }
         batches
+    }
+
+    /// Marks all who wait for the core as overdue, unless some still are. Returns whether it did.
+    pub fn mark_overdue(&mut self) -> bool {
+        let marks = self.gate.overdue == 0;
+        if marks {
+            self.gate.overdue = self.gate.queue.len();
+        }
+        marks
     }
 
     /// A tour is coming: nobody else is let in. [`Locks::next_ready`] tells when it has the core.
@@ -268,8 +292,8 @@ impl Locks {
     }
 
     /// The next one whose turn has come after a release. To be called until it has none, before any
-    /// other command of this core is looked at. `may_enter`: those who wait for the core, too.
-    pub fn next_ready(&mut self, may_enter: bool) -> Option<Ready> {
+    /// other command of this core is looked at.
+    pub fn next_ready(&mut self, admits: Admits) -> Option<Ready> {
         self.entering = None;
         if self.has_core(Holder::Script) {
             return self.next_batch().map(Ready::Waiter);
@@ -308,9 +332,11 @@ impl Locks {
         if let Some(delayed) = self.gate.late.pop_front_if(|_| !is_shut) {
             return Some(Ready::Waiter(Waiter::Command(delayed)));
         }
-        match may_enter && !self.is_shut() && !self.gate.closed {
-            false => None,
-            true => self.gate.queue.pop_front().map(Ready::Waiter),
+        let may_enter = admits == Admits::All || admits == Admits::Overdue && self.gate.overdue > 0;
+        if !may_enter || is_shut || self.gate.closed {
+            return None;
         }
+        self.gate.overdue = self.gate.overdue.saturating_sub(1);
+        self.gate.queue.pop_front().map(Ready::Waiter)
     }
 }

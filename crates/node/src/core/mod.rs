@@ -56,7 +56,7 @@ mod waste;
 use crate::busy::Busy;
 use crate::connection::Connection;
 use crate::control::{FromControl, ToAdmin, ToCluster, ToControl, ToReplication};
-use crate::locks::{Locks, Ready, Waiter};
+use crate::locks::{Admits, Locks, Ready, Waiter};
 use crate::message::{Batch, ConnId, Message};
 use crate::output::Output;
 use crate::spare::SpareBuffers;
@@ -369,7 +369,7 @@ impl Core {
         }
         if std::mem::take(&mut self.order.is_visited) {
             self.open_core();
-            self.order.holds_gate = true;
+            self.order.admits = Admits::Nobody;
         }
         self.look_at_memory();
         self.look_at_clients();
@@ -627,7 +627,7 @@ impl Core {
         loop {
             // Clients that wait for a key that was touched are served before all others.
             self.wake_waiters();
-            if let Some(ready) = self.locks.next_ready(!self.order.holds_gate) {
+            if let Some(ready) = self.locks.next_ready(self.order.admits) {
                 match ready {
                     Ready::Waiter(Waiter::Batch(batch)) => self.travel(batch),
                     Ready::Waiter(Waiter::Command(delayed)) => self.run_delayed(delayed, false),

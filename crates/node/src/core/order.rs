@@ -13,7 +13,7 @@
 
 use super::lease::Taker;
 use super::Core;
-use crate::locks::{Delayed, Waiter};
+use crate::locks::{Admits, Delayed, Waiter};
 use crate::message::Message;
 use crate::plan::Plan;
 use crate::prefetch;
@@ -46,7 +46,9 @@ pub(super) struct Order {
     /// A tour has visited this core, which opens with the next turn. Whoever waited for that comes after the shares that
     /// stood in the order before.
     pub is_visited: bool,
-    pub holds_gate: bool,
+    pub admits: Admits,
+    /// The last number when the overdue waiters were marked. They need not wait for later entries.
+    overdue_since: u64,
     /// The planted bug: the first look of a turn is not heeded.
     #[cfg(feature = "canary")]
     pub listens_first: bool,
@@ -56,6 +58,11 @@ impl Order {
     /// Whether commands of shares wait although their place has passed.
     pub fn has_late_commands(&self) -> bool {
         !self.kept.is_empty()
+    }
+
+    /// Whether the next share stands behind everything that the overdue waiters may have seen.
+    fn is_past_overdue(&self) -> bool {
+        self.waiting.front().is_some_and(|(place, _)| *place > Some(Place::behind(self.overdue_since)))
     }
 
     /// Whether nothing waits.
@@ -78,13 +85,14 @@ impl Core {
         !self.order.waiting.is_empty() && !self.locks.is_shut()
             || !self.loans.gathered.batches.is_empty()
             || self.order.is_visited
-            || self.order.holds_gate
+            || self.order.admits != Admits::All
     }
 
     /// Does this core's shares of all entries up to this number, which was the last one before the rings were looked at.
     pub fn catch_up(&mut self, now: u64) {
         let end = Place::behind(now);
-        if self.order.waiting.is_empty() && !self.order.holds_gate {
+        let has_opened = self.order.admits != Admits::All;
+        if self.order.waiting.is_empty() && !has_opened {
             return;
         }
         #[cfg(feature = "canary")]
@@ -96,7 +104,10 @@ impl Core {
                 *place = share.stamp.place();
             }
         }
-        if self.order.holds_gate {
+        if has_opened {
+            if self.locks.mark_overdue() {
+                self.order.overdue_since = now;
+            }
             // Commands of earlier shares may have waited for the core.
             self.run_ready();
         }
@@ -104,12 +115,19 @@ impl Core {
         self.order.waiting.make_contiguous().sort_by_key(|(place, _)| (place.is_none(), *place));
         // While a script takes long, commands are refused at their places.
         while !self.locks.is_shut() || self.engine.gates.busy_script.is_some() {
+            if self.order.admits == Admits::Nobody && self.order.is_past_overdue() {
+                // Tours that follow each other without a gap would keep them waiting for ever.
+                self.order.admits = Admits::Overdue;
+                self.run_ready();
+                continue;
+            }
             let is_due = |(place, _): &mut (Option<Place>, Share)| place.is_some_and(|place| place <= end);
             let Some((Some(place), share)) = self.order.waiting.pop_front_if(is_due) else { break };
             self.do_share(place, share.task);
             self.run_ready();
         }
-        if std::mem::take(&mut self.order.holds_gate) {
+        if has_opened {
+            self.order.admits = Admits::All;
             self.run_ready();
         }
     }
