@@ -18,6 +18,8 @@ const SECOND: Key = "m";
 /// The target of copies, which are made for the sake of their loans, and of appends, whose order the log has to keep.
 const SCRATCH: Key = "e{a}";
 
+/// The numbers by which [`commands`] chooses.
+const KINDS: u64 = 40;
 const CLIENTS: usize = 8;
 const PIPELINES: usize = 6;
 
@@ -28,8 +30,13 @@ pub fn run(seed: u64) -> Result<(), Failure> {
         let cores = 2 + random.below(3);
         let mut world = World::of(cores as usize, random);
         world.disturb_under_load();
+        // Every other run has a few kinds of commands only, which then meet more often.
+        let kinds: Vec<u64> = match seed % 2 {
+            0 => (0..8).map(|_| world.random.below(KINDS)).collect(),
+            _ => (0..KINDS).collect(),
+        };
         for _ in 0..CLIENTS {
-            let plan = (0..PIPELINES).map(|_| pipeline(&mut world.random)).collect();
+            let plan = (0..PIPELINES).map(|_| pipeline(&mut world.random, &kinds)).collect();
             let core = world.random.below(cores) as usize;
             world.connect(core, plan);
         }
@@ -39,18 +46,18 @@ pub fn run(seed: u64) -> Result<(), Failure> {
     checked.flatten().map_err(|what| Failure { seed, what })
 }
 
-fn pipeline(random: &mut Random) -> Vec<Op> {
-    (0..1 + random.below(3)).flat_map(|_| commands(random)).collect()
+fn pipeline(random: &mut Random, kinds: &[u64]) -> Vec<Op> {
+    (0..1 + random.below(3)).flat_map(|_| commands(random, kinds)).collect()
 }
 
 /// Returns a command, or two that belong together.
-fn commands(random: &mut Random) -> Vec<Op> {
+fn commands(random: &mut Random, kinds: &[u64]) -> Vec<Op> {
     let value = random.bits().to_string();
     let twin = TWINS[random.below(3) as usize];
     let any = [twin, FIRST, SECOND][random.below(3) as usize];
     let (twins, counters) = (Op::MGet(TWINS.into()), Op::MGet(vec![SECOND, FIRST]));
     let mark = Op::Append(SCRATCH, value[..1].into());
-    match random.below(40) {
+    match kinds[random.below(kinds.len() as u64) as usize] {
         0..=3 => vec![Op::MSet(TWINS.map(|key| (key, value.clone())).into())],
         4 => vec![Op::Transaction(TWINS.map(|key| Op::Set(key, value.clone())).into())],
         5 => vec![Op::Del(TWINS.into())],

@@ -1,8 +1,9 @@
-//! `sim [cores|clusters] [--seed SEED] [--from SEED] [--seeds N] [--hours H] [--length S] [--log]`: runs seeds until
+//! `sim [cores|crowds|clusters] [--seed SEED] [--from SEED] [--seeds N] [--hours H] [--length S] [--log]`: runs seeds until
 //! one fails, and prints that failure.
 //!
 //! For each seed, the program runs the cores of one node and then a whole cluster, unless the arguments ask for only
-//! one of the two. A cluster runs for `--length` seconds of simulated time; the default is ten minutes. With `--log`,
+//! one of the two. Every fifth run of cores also has a crowd on the same keys, and `crowds` runs only those.
+//! A cluster runs for `--length` seconds of simulated time; the default is ten minutes. With `--log`,
 //! the log of its nodes is printed.
 
 use std::process::ExitCode;
@@ -11,8 +12,8 @@ use std::time::{Duration, Instant};
 /// The default length of a cluster's run, seconds of simulated time.
 const LENGTH: u64 = 600;
 
-const ARGUMENTS: [&str; 8] =
-    ["cores", "clusters", "--seed", "--from", "--seeds", "--hours", "--length", "--log"];
+const ARGUMENTS: [&str; 9] =
+    ["cores", "crowds", "clusters", "--seed", "--from", "--seeds", "--hours", "--length", "--log"];
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
@@ -43,12 +44,13 @@ fn main() -> ExitCode {
         }
         let cores = match seed % 100 {
             _ if has("clusters") => Ok(()),
+            _ if has("crowds") => sim::crowd::run(seed),
             0 => sim::run(seed).and_then(|()| sim::busy::run(seed)),
             1..=20 => sim::run(seed).and_then(|()| sim::crowd::run(seed)),
             _ => sim::run(seed),
         };
         let length = value("--length").unwrap_or(LENGTH);
-        let cluster = cores.and_then(|()| match has("cores") {
+        let cluster = cores.and_then(|()| match has("cores") || has("crowds") {
             true => Ok(()),
             false => sim::fleet::run_load(seed)
                 .and_then(|_| sim::fleet::run(seed, length))
