@@ -28,11 +28,12 @@ fn a_busy_core_and_a_waiting_client_stop_nobody_on_other_cores() {
     }
 }
 
-/// The last two seeds have found a loan that was logged too early, and tours that let nobody else in.
+/// The last three seeds have found a loan that was logged too early, tours that let nobody else in, and a held write that
+/// overtook a share.
 #[cfg(not(feature = "canary"))]
 #[test]
 fn a_crowd_on_the_same_keys_sees_no_write_in_part() {
-    if let Some(failure) = first_failure((0..500).chain([8_215, 81_307]), sim::crowd::run) {
+    if let Some(failure) = first_failure((0..500).chain([8_215, 81_307, 506_672]), sim::crowd::run) {
         panic!("seed {} fails: {}", failure.seed, failure.what);
     }
 }

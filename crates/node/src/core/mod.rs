@@ -635,7 +635,8 @@ impl Core {
                     Ready::Waiter(Waiter::Taker(taker)) => self.has_taken(taker),
                     Ready::Tour(closing) => self.core_is_closed(closing),
                 }
-            } else if let Some(batch) = self.departures.pop_front() {
+            } else if let Some(batch) = self.departures.pop_front_if(|_| self.order.admits == Admits::All) {
+                // A batch that was paused may have come while the core was closed, behind shares that are not done yet.
                 self.travel(batch);
             } else if self.cores == 1 && self.has_shares() {
                 self.catch_up(0);
