@@ -3,8 +3,8 @@
 //!
 //! For each seed, the program runs the cores of one node and then a whole cluster, unless the arguments ask for only
 //! one of the two. Every fifth run of cores also has a crowd on the same keys, and `crowds` runs only those.
-//! A cluster runs for `--length` seconds of simulated time; the default is ten minutes. With `--log`,
-//! the log of its nodes is printed.
+//! A cluster runs for `--length` seconds of simulated time; the default is ten minutes. With `--log`, the log of its
+//! nodes is printed.
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};

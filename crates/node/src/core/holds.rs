@@ -43,6 +43,11 @@ impl Holds {
         self.stages != [Stage::Released; 2]
     }
 
+    /// Whether the control plane waits for the answer to a hold.
+    pub fn are_awaited(&self) -> bool {
+        self.stages.iter().any(|stage| matches!(stage, Stage::Begun(_)))
+    }
+
     /// Whether the control plane relies on it that no key changes.
     pub fn are_answered(&self) -> bool {
         self.stages.contains(&Stage::Answered)

@@ -649,11 +649,13 @@ impl Core {
     /// Applies a new routing map or role, and drops lost slots, once no slot is lent or locked (rule R3). Until
     /// then nobody new is let in, so that steady traffic cannot put it off. Whether it did.
     fn apply_changes(&mut self) -> bool {
-        if self.roles.pending.is_empty() {
-            return false;
-        }
-        if !self.locks.close() {
-            if self.locks.exclusive() && !self.order.is_visited {
+        let is_pending = !self.roles.pending.is_empty();
+        if !is_pending || !self.locks.close() {
+            // A hold waits for shares, which may stand behind the transaction that has the core.
+            if self.locks.exclusive()
+                && !self.order.is_visited
+                && (is_pending || self.roles.holds.are_awaited())
+            {
                 self.open_for_control();
             }
             return false;

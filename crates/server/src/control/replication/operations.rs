@@ -132,6 +132,8 @@ impl Hub {
             drop(old);
             self.drain_received().await;
         } else {
+            // The hold waits for writes, which may wait for a value that a slow replica is getting.
+            self.give_up_snapshot("this node follows another now");
             self.hold_writes(HeldFor::Role).await;
         }
         let was_primary = self.state.borrow_mut().primary.replace(primary).is_none();
@@ -165,7 +167,6 @@ impl Hub {
         let version = self.tell_cores();
         let highest = self.roles_applied(version).await;
         self.release_writes(HeldFor::Role);
-        self.give_up_snapshot("this node follows another now");
         let waits = self.state.borrow_mut().waits.remove(|_| true);
         waits.iter().for_each(|wait| self.refuse_wait(wait, &CommandError::no_longer_primary()));
         if self.state.borrow().merge.is_some() {
