@@ -108,17 +108,26 @@ pub(crate) fn parse_id(line: &[u8]) -> Option<(ReplicationId, u64)> {
 /// Returns the offset of the replication stream after the last whole frame, or at the last id line after it. `tail` is the
 /// end of a file. Returns `None` if there is neither.
 pub fn last_offset(tail: &[u8]) -> Option<u64> {
-    let starts = (0..tail.len()).rev().filter(|&at| tail[at] == b'#');
-    starts.into_iter().find_map(|at| {
-        let rest = &tail[at..];
-        let frame = rest.get(..FRAME_LINE).and_then(Frame::parse);
-        let is_whole = |frame: &Frame| {
-            let end = FRAME_LINE + frame.length as usize;
-            rest.get(FRAME_LINE..end).is_some_and(|body| frame.fits(body))
-        };
-        let of_frame = frame.filter(is_whole).map(|frame| frame.offset);
+    comments_backwards(tail).find_map(|rest| {
+        let of_frame = whole_frame(rest).map(|frame| frame.offset);
         of_frame.or_else(|| rest.get(..ID_LINE).and_then(parse_id).map(|(_, offset)| offset))
     })
+}
+
+/// Returns how many bytes of a file were safe on the disk when its last whole frame was written. `tail` is the end of the
+/// file. Behind these bytes a power cut may have lost one frame and kept the next.
+pub fn last_synced(tail: &[u8]) -> Option<u64> {
+    comments_backwards(tail).find_map(whole_frame).map(|frame| frame.synced)
+}
+
+/// Returns the bytes from each place on where one of our lines may begin, the last place first.
+fn comments_backwards(tail: &[u8]) -> impl Iterator<Item = &[u8]> {
+    memchr::memrchr_iter(b'#', tail).map(|at| &tail[at..])
+}
+
+fn whole_frame(bytes: &[u8]) -> Option<Frame> {
+    let frame = Frame::parse(bytes.get(..FRAME_LINE)?)?;
+    frame.fits(bytes.get(FRAME_LINE..FRAME_LINE + frame.length as usize)?).then_some(frame)
 }
 
 /// Returns whether a comment is one of our lines with a damaged name: Redis would pass over it, and so would we.

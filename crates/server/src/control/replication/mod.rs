@@ -26,6 +26,7 @@ mod follow;
 mod group_commit;
 mod holds;
 mod journal;
+mod journal_end;
 pub mod journal_files;
 mod journal_load;
 mod journal_rewrite;

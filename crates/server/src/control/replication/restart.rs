@@ -11,6 +11,7 @@
 
 use super::holds::HeldFor;
 use super::journal::Journal;
+use super::journal_end::loadable_offset;
 use super::journal_files::{find_manifest, journal_directory, journal_prefix, JournalFiles};
 use super::places::{in_directory, path};
 use super::requests::Answer;
@@ -18,7 +19,6 @@ use super::save::dump_path;
 use super::state::State;
 use super::Hub;
 use crate::messages::ToAdmin;
-use ::journal::frames::last_offset;
 use ::journal::Manifest;
 use commands::debug::{Loads, Reload};
 use commands::facts::REDIS_VERSION;
@@ -35,8 +35,6 @@ use transfer::load::Facts;
 
 /// How many bytes at the beginning of a snapshot are read at once to learn its replication offset.
 const HEAD: usize = 4096;
-/// How many bytes at the end of a journal are read for that. A frame has about a megabyte at most.
-const TAIL: usize = 4 << 20;
 /// The version of RDB in which an empty base is written.
 const VERSION: u16 = 11;
 
@@ -47,7 +45,7 @@ pub struct Stored {
     manifest: Option<Manifest>,
     /// How many bytes there are to load.
     pub length: u64,
-    /// The replication offset of the data; 0 if the files do not tell it, and `None` if there is no data.
+    /// The replication offset of the data, for the cluster; 0 if it is not known, and `None` if there is no data.
     pub offset: Option<u64>,
 }
 
@@ -61,7 +59,8 @@ impl Stored {
                 let files = manifest.files().map(|file| directory.join(path(&file.name)));
                 let length = files.map(|file| measure(&file)).sum::<Result<u64, String>>()?;
                 let last = manifest.increments().last().map(|file| directory.join(path(&file.name)));
-                let offset = last.map_or(Ok(None), |last| read_end(&last, last_offset))?;
+                let offset =
+                    last.filter(|_| config.cluster_enabled()).map_or(Ok(None), |last| read_end(&last))?;
                 return Ok(Some(Stored {
                     manifest: Some(manifest),
                     length,
@@ -102,13 +101,9 @@ fn read_start(path: &Path) -> Result<Facts, String> {
     read().map_err(|error| unreadable(path, &error))
 }
 
-/// Gives the end of a file to `find`.
-fn read_end<T>(path: &Path, find: impl FnOnce(&[u8]) -> T) -> Result<T, String> {
-    let read = || {
-        let file = DataFile::open(path)?;
-        file.read_at(file.length().saturating_sub(TAIL as u64), TAIL)
-    };
-    read().map(|bytes| find(&bytes)).map_err(|error| unreadable(path, &error))
+/// Returns the replication offset that the last file of a journal reaches.
+fn read_end(path: &Path) -> Result<Option<u64>, String> {
+    DataFile::open(path).and_then(|file| loadable_offset(&file)).map_err(|error| unreadable(path, &error))
 }
 
 impl Hub {
