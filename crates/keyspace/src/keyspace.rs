@@ -894,9 +894,10 @@ impl Keyspace {
         self.memory.usage()
     }
 
-    /// Returns how many chunks a control thread should populate and supply, if any.
-    pub fn poll_chunk_request(&mut self) -> Option<usize> {
-        self.memory.needs_chunk_soon().then_some(1)
+    /// Returns whether a control thread should populate a chunk. There is no further request until
+    /// [`Keyspace::supply_chunk`] has brought it.
+    pub fn poll_chunk_request(&mut self) -> bool {
+        self.memory.poll_chunk_request()
     }
 
     /// Keeps a chunk for later use.

@@ -64,6 +64,8 @@ pub(crate) struct Memory {
     pub(crate) grown: i64,
     /// A populated chunk for the next need.
     spare: Option<Chunk>,
+    /// A chunk has been asked for, and has not come yet.
+    is_chunk_asked: bool,
     /// Blocks of other cores that were freed here, a chain for each owner.
     foreign: Vec<FreeChain>,
     /// Blocks of this core that others freed and that are not taken back yet.
@@ -95,6 +97,7 @@ impl Memory {
             large: 0,
             grown: 0,
             spare: None,
+            is_chunk_asked: false,
             foreign: Vec::new(),
             returned: Vec::new(),
             trim_at: 0,
@@ -128,17 +131,17 @@ impl Memory {
         }
     }
 
-    /// Returns whether a populated chunk will be needed soon. A small keyspace gets no huge pages, so that it stays
-    /// small.
-    pub(crate) fn needs_chunk_soon(&self) -> bool {
+    /// Returns whether to ask for a populated chunk: one will be needed soon, and none is on its way. A small keyspace gets no
+    /// huge pages, so that it stays small.
+    pub(crate) fn poll_chunk_request(&mut self) -> bool {
         let chunks = self.slab.chunks() + self.heap.chunks();
-        self.spare.is_none() && self.slab.free_pages < PAGES / 8 && chunks >= 3
+        let is_needed = self.spare.is_none() && self.slab.free_pages < PAGES / 8 && chunks >= 3;
+        is_needed && !std::mem::replace(&mut self.is_chunk_asked, true)
     }
 
-    /// Keeps a populated chunk for the next need. A second spare chunk would be memory held for nothing, so it goes
-    /// back to the system.
+    /// Keeps the populated chunk that was asked for, until the next need.
     pub(crate) fn supply(&mut self, chunk: Chunk) {
-        self.spare.get_or_insert(chunk);
+        (self.spare, self.is_chunk_asked) = (Some(chunk), false);
     }
 
     /// Counts bytes outside the slab that a value or a record takes.
@@ -301,6 +304,25 @@ mod tests {
         *state ^= *state >> 7;
         *state ^= *state << 17;
         *state
+    }
+
+    #[test]
+    #[cfg_attr(miri, ignore = "it fills megabytes")]
+    fn each_chunk_is_asked_for_once() {
+        let mut memory = Memory::new(0);
+        let requests_until = |memory: &mut Memory, chunks: usize| {
+            let mut requests = 0;
+            while memory.slab.chunks() < chunks {
+                memory.alloc_record(MAX_SLAB);
+                requests += usize::from(memory.poll_chunk_request());
+            }
+            requests
+        };
+        assert_eq!(requests_until(&mut memory, 3), 0, "a small keyspace stays in small pages");
+        assert_eq!(requests_until(&mut memory, 6), 1, "the chunk is late");
+        memory.supply(Chunk::plain());
+        assert_eq!(requests_until(&mut memory, 7), 0, "the spare chunk is taken");
+        assert_eq!(requests_until(&mut memory, 8), 1);
     }
 
     #[test]

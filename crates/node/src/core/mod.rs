@@ -572,7 +572,7 @@ impl Core {
         for chain in self.engine.keyspace.take_foreign_frees() {
             self.messages.push_back((chain.owner(), Message::Frees(chain)));
         }
-        if self.engine.keyspace.poll_chunk_request().is_some() {
+        if self.engine.keyspace.poll_chunk_request() {
             self.tell(ToAdmin::ChunkNeeded);
         }
     }

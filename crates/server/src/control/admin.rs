@@ -139,7 +139,7 @@ async fn run(cx: Ctx, parts: Parts) {
                 admin.applied(version).await
             }
             ToAdmin::Core { core, message: node::ToAdmin::ChunkNeeded } => {
-                admin.supply_chunk(&cx, core).await
+                cx.spawn_kept(supply_chunk(cx.clone(), admin.cores[usize::from(core)].clone()))
             }
             ToAdmin::BusConfigApplied(version) => admin.applied(version).await,
             ToAdmin::Follows(primary) => {
@@ -424,13 +424,6 @@ impl Admin {
         cx.spawn_io(write).await.map_err(|error| error.to_string())
     }
 
-    /// Gets a chunk of memory for a core, if there is memory.
-    async fn supply_chunk(&self, cx: &Ctx, core: u8) {
-        if let Ok(Some(chunk)) = cx.spawn_blocking(keyspace::Chunk::populate).await {
-            let _ = self.cores[usize::from(core)].push(Inbound::Node(FromControl::Chunk(chunk))).await;
-        }
-    }
-
     /// Tells all cores how much memory and processor time the process has used.
     async fn tell_process_facts(&self) {
         let usage = runtime::thread::usage();
@@ -444,6 +437,16 @@ impl Admin {
         for core in &self.cores {
             let _ = core.push(Inbound::Node(FromControl::Process(facts))).await;
         }
+    }
+}
+
+/// Gets a chunk of memory for a core, as soon as the system has one. The core does not ask again meanwhile.
+async fn supply_chunk(cx: Ctx, core: Sender<Inbound>) {
+    loop {
+        if let Ok(Some(chunk)) = cx.spawn_blocking(keyspace::Chunk::populate).await {
+            return drop(core.push(Inbound::Node(FromControl::Chunk(chunk))).await);
+        }
+        cx.sleep(Duration::from_secs(1)).await;
     }
 }
 
