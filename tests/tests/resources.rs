@@ -46,6 +46,20 @@ fn client_field(client: &mut Client, name: &str, field: &str) -> Option<u64> {
 // --- memory ---------------------------------------------------------------------------------------
 
 #[test]
+fn an_idle_core_costs_less_than_five_mib() {
+    const CORES: u64 = 16;
+    let resident = |cores: u64| {
+        let server = Setup::subject(cores as usize).start();
+        // Each core takes part in this command, so all have started.
+        server.client().call(&["FLUSHALL"]).ok();
+        process::resident_bytes(server.pid())
+    };
+    let each = resident(CORES).saturating_sub(resident(1)) / (CORES - 1);
+    println!("{each} resident bytes a core");
+    assert!(each < 5 * MIB, "{each} resident bytes a core");
+}
+
+#[test]
 fn ten_thousand_idle_connections_cost_less_than_four_kib_each() {
     const CONNECTIONS: usize = 10_000;
     process::raise_open_files(CONNECTIONS as u64 + 500).unwrap_or_else(|why| panic!("{why}"));

@@ -11,6 +11,7 @@
 use crate::data::outgoing::Outgoing;
 use crate::data::ring::Ring;
 use crate::data::target::Target;
+use crate::sys;
 use io_uring::{cqueue, squeue};
 use std::io::Read;
 use std::mem::MaybeUninit;
@@ -23,6 +24,10 @@ pub(super) const FLAGS: i32 = libc::MSG_DONTWAIT | libc::MSG_WAITALL | libc::MSG
 /// Tries, on a new ring with nothing in flight.
 pub(super) fn works(ring: &mut Ring) -> bool {
     let Ok((from, mut to)) = UnixStream::pair() else { return false };
+    // With the smallest buffer, a few bytes are more than fits. Megabytes would stay with the allocator of each core's thread.
+    if sys::set_option(&from, libc::SOL_SOCKET, libc::SO_SNDBUF, 0).is_err() {
+        return false;
+    }
     let mut send = |size: usize| -> Option<Vec<i32>> {
         let mut outgoing = Outgoing::bytes(vec![7; size]);
         let target = Target::descriptor(from.as_raw_fd());
@@ -34,7 +39,7 @@ pub(super) fn works(ring: &mut Ring) -> bool {
         outgoing.completed(0);
         Some(results)
     };
-    const MORE_THAN_FITS: usize = 16 << 20;
+    const MORE_THAN_FITS: usize = 32 << 10;
     // 1. A send that goes out whole is not told.
     let small = send(100);
     // 2. One that goes out in part tells how far it came.
@@ -56,4 +61,14 @@ fn push(ring: &mut Ring, entry: &squeue::Entry) {
     // SAFETY: the bytes belong to `outgoing`, which outlives the enter that ends the send (DONTWAIT: it is
     // never left pending), and is leaked if dropped before.
     assert!(unsafe { ring.push(entry) }, "a new ring has room");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_kernels_that_we_support_send_quietly() {
+        assert!(works(&mut Ring::new(8, 16).expect("a ring")));
+    }
 }
