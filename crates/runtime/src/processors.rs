@@ -11,7 +11,7 @@
 //!    (rule R12). Where processors have several hardware threads, the other threads are left.
 //! 3. Cores are pinned, to different physical processors first, where the node takes all that it may use. With a quota or
 //!    fewer cores the processors are also there for others. Several nodes would all choose the first ones: so the kernel
-//!    chooses.
+//!    chooses. A core that has to share its processor may leave it for that of another core (`data/contention.rs`).
 
 use crate::thread;
 use std::collections::{BTreeMap, BTreeSet};

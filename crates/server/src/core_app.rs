@@ -494,6 +494,7 @@ impl CoreApp for App {
         // A turn's own deadline (`next_wait`) may have passed, and not that of the tick.
         if now.mono_us >= self.state.tick_at_us {
             let awake = runtime::thread::awake();
+            io.note_awake(awake);
             self.core.set_awake(awake.ran_us, awake.waited_us);
             self.core.set_in_kernel(awake.system_us);
             self.core.handle_timer();

@@ -23,6 +23,8 @@ const PIPELINE_US: u64 = 400;
 const SHARED_PIPELINING: u32 = PIPELINING / 2;
 /// A divided pipeline may wait three times: here, on another core, and here again.
 const SHARED_US: u64 = PIPELINE_US / 3;
+/// Other cores are heard only when they end a sleep, and a core under load may not sleep for some periods.
+const COMPANY_PERIODS: u32 = 15;
 /// No turn waits for more.
 const MOST: u32 = 64;
 
@@ -77,6 +79,11 @@ impl Gather {
     pub fn heard_other_core(&mut self) {
         self.short = 0;
         self.heard = self.period;
+    }
+
+    /// Returns whether another core has been heard in the last 30 milliseconds, about.
+    pub fn has_company(&self) -> bool {
+        self.period.wrapping_sub(self.heard) <= COMPANY_PERIODS
     }
 
     /// Whether to sleep for more than the first request.
@@ -153,6 +160,18 @@ mod tests {
         send_pipelines(&mut gather, &mut clients, &mut now, 1);
         gather.begin_turn(now + 1_000_000);
         assert_eq!(gather.patience(), None);
+    }
+
+    #[test]
+    fn a_core_has_company_for_a_while_after_it_has_heard_another() {
+        let mut gather = Gather::default();
+        gather.begin_turn(START_US);
+        assert!(!gather.has_company());
+        gather.heard_other_core();
+        gather.begin_turn(START_US + 10_000);
+        assert!(gather.has_company());
+        gather.begin_turn(START_US + 100_000);
+        assert!(!gather.has_company());
     }
 
     #[test]

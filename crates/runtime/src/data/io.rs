@@ -24,6 +24,7 @@ use crate::clock::Now;
 use crate::control::Socket;
 use crate::data::bell::Bell;
 use crate::data::buffers::{self, Buffers};
+use crate::data::contention::Contention;
 use crate::data::gather::{Gather, LastPipeline, Patience};
 use crate::data::outgoing::{Incoming, Outgoing};
 use crate::data::ring::{Entered, Ring};
@@ -34,6 +35,7 @@ use crate::data::{
 };
 use crate::processors::MOST_CORES;
 use crate::sys;
+use crate::thread::Awake;
 pub(super) use event_loop::Loop;
 use io_uring::{opcode, squeue, types};
 use std::collections::VecDeque;
@@ -154,6 +156,8 @@ pub(super) struct Peers {
     pub(super) bells: Vec<Bell>,
     /// By core: the clock of the processor time of its thread.
     pub(super) clocks: Vec<OnceLock<libc::clockid_t>>,
+    /// The processors to which cores are pinned.
+    pub(super) cpus: Vec<usize>,
 }
 
 impl Peers {
@@ -198,6 +202,9 @@ pub struct RingIo {
     /// The application takes no new connections for now.
     accept_paused: bool,
     gather: Gather,
+    contention: Contention,
+    /// The processor to which the thread is pinned while it need not share it.
+    cpu: Option<usize>,
     /// The core does not step aside before this time.
     stays_until: u64,
     stopping: bool,
@@ -372,6 +379,16 @@ impl Io for RingIo {
         if self.has_unsubmitted() {
             // A ring that does not work any more says so again when the turn ends.
             let _ = self.enter(0, None);
+        }
+    }
+
+    fn note_awake(&mut self, awake: Awake) {
+        if let (true, Some(cpu)) = (self.contention.look(self.now.mono_us, awake), self.cpu) {
+            // The processors of the control threads stay free (rule R12). If the system refuses, the thread stays where it is.
+            let _ = match self.contention.is_contended() {
+                true => sys::set_affinity(&self.peers.cpus),
+                false => sys::set_affinity(&[cpu]),
+            };
         }
     }
 

@@ -22,6 +22,7 @@
 
 mod bell;
 mod buffers;
+mod contention;
 mod gather;
 mod io;
 mod listen;
@@ -243,6 +244,10 @@ pub trait Io {
     /// Lets everything begun so far leave now, and not only when the turn ends: for an application that has work to do
     /// for which no reply should wait.
     fn submit(&mut self);
+
+    /// Tells how long this core's thread has run and waited so far. To be called some times a second: the loop behaves
+    /// differently while it has to share its processor.
+    fn note_awake(&mut self, awake: crate::thread::Awake);
 
     /// Whether something has happened of which the next turn will tell. Costs no system call.
     fn has_news(&mut self) -> bool;

@@ -134,6 +134,7 @@ impl DataPlane {
             rings: cores.iter().map(|_| AtomicI32::new(-1)).collect(),
             bells: cores.iter().map(|core| core.config.bell()).collect(),
             clocks: cores.iter().map(|_| OnceLock::new()).collect(),
+            cpus: cores.iter().filter_map(|core| core.config.cpu).collect(),
         });
         let (report, reports) = mpsc::channel();
         let (end, ended) = mpsc::channel();

@@ -178,6 +178,8 @@ impl Io for SimulatedIo {
 
     fn submit(&mut self) {}
 
+    fn note_awake(&mut self, _: crate::thread::Awake) {}
+
     /// Time stands still during a turn, so whoever goes on until there are news would never end.
     fn has_news(&mut self) -> bool {
         true

@@ -84,6 +84,8 @@ impl<A: CoreApp> Loop<A> {
             msg_ring_works: crate::thread::kernel_version() >= (6, 3),
             accept_paused: false,
             gather: Gather::default(),
+            contention: Contention::default(),
+            cpu: config.cpu,
             stays_until: 0,
             stopping: false,
         };
@@ -140,7 +142,7 @@ impl<A: CoreApp> Loop<A> {
     }
 
     fn sleep(&mut self) -> std::io::Result<()> {
-        if self.io.peers.rings.len() > 1 && self.step_aside()? {
+        if self.step_aside()? {
             return self.enter_without_waiting();
         }
         if std::mem::take(&mut self.io.must_not_sleep) || !self.app.may_sleep() {
@@ -162,12 +164,18 @@ impl<A: CoreApp> Loop<A> {
 
     /// Lets other threads run that wait for this processor, another core's or a client's, before this core sleeps: they often
     /// have something for it at once, and a sleep with its waking costs several times as much. Whether they had.
+    ///
+    /// On a contended processor they go first even if this core has new work, so that its next turn has more to do. A core of
+    /// which other cores want nothing saves the system calls.
     fn step_aside(&mut self) -> std::io::Result<bool> {
-        if self.io.must_not_sleep || self.io.now.mono_us < self.io.stays_until {
+        if !self.io.gather.has_company()
+            || self.io.must_not_sleep
+            || self.io.now.mono_us < self.io.stays_until
+        {
             return Ok(false);
         }
         self.enter_without_waiting()?;
-        if !self.io.has_news() {
+        if self.io.contention.is_contended() || !self.io.has_news() {
             let before = clock::mono_us();
             std::thread::yield_now();
             let after = clock::mono_us();
