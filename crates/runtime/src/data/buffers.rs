@@ -5,7 +5,8 @@
 //!
 //! Where the kernel can (6.12), buffers are consumed in steps: short requests fill one buffer one after the
 //! other, so that the same few lines of memory are used again and again instead of the start of every
-//! buffer in turn.
+//! buffer in turn. The same memory is then divided into a few large buffers, because the end of a buffer cuts a pipeline in
+//! two. On several cores, each half would pass through the order, and have its replies sent, by itself.
 //!
 //! 1. A buffer belongs to the kernel from `publish` until a completion names it without "more to come".
 //! 2. The part that a completion names is not written again before the buffer has been given back.
@@ -23,10 +24,14 @@ const INCREMENTAL: u16 = 2;
 /// The only buffer group of a ring.
 pub(super) const GROUP: u16 = 0;
 
+/// How many buffers there are at most where they are consumed in steps.
+const LARGE_BUFFERS: usize = 8;
+
 pub(super) struct Buffers {
     /// The ring of entries that the kernel reads. Never unmapped while the io_uring lives: see `drop` there.
     entries: ManuallyDrop<Pages>,
     memory: ManuallyDrop<Pages>,
+    /// How many entries the ring has.
     count: u16,
     size: usize,
     tail: u16,
@@ -63,9 +68,9 @@ impl Buffers {
             // until the io_uring is gone.
             unsafe { submitter.register_buf_ring_with_flags(address, count, GROUP, flags) }
         };
-        buffers.incremental = incremental && register(INCREMENTAL).is_ok();
-        if !buffers.incremental {
-            register(0)?;
+        match incremental && register(INCREMENTAL).is_ok() {
+            true => buffers.make_incremental(),
+            false => register(0)?,
         }
         buffers.offer_all();
         Ok(buffers)
@@ -85,8 +90,16 @@ impl Buffers {
         })
     }
 
+    /// Notes that the kernel consumes buffers in steps, and makes a few large ones of the same memory.
+    fn make_incremental(&mut self) {
+        self.incremental = true;
+        let joined = self.used.len().div_ceil(LARGE_BUFFERS);
+        self.used.truncate(self.used.len() / joined);
+        self.size *= joined;
+    }
+
     fn offer_all(&mut self) {
-        (0..self.count).for_each(|id| self.give_back(id));
+        (0..self.used.len() as u16).for_each(|id| self.give_back(id));
         self.publish();
     }
 
@@ -198,9 +211,13 @@ mod tests {
 
     #[test]
     fn buffers_go_round_and_nothing_is_overwritten_while_it_is_read() {
-        for incremental in [false, true] {
-            let mut buffers = Buffers::of(4, 100).unwrap();
-            buffers.incremental = incremental;
+        for (incremental, count, size, offered) in
+            [(false, 4, 100, 4), (true, 4, 100, 4), (true, 32, 25, LARGE_BUFFERS)]
+        {
+            let mut buffers = Buffers::of(count, size).unwrap();
+            if incremental {
+                buffers.make_incremental();
+            }
             buffers.offer_all();
             let mut kernel = Kernel { head: 0, used: 0 };
             for turn in 0..60u8 {
@@ -217,7 +234,7 @@ mod tests {
                 buffers.publish();
             }
             let left = std::iter::from_fn(|| kernel.receive(&buffers, 100 - kernel.used, 0)).count();
-            assert_eq!(left, 4, "none is lost");
+            assert_eq!(left, offered, "none is lost");
             // SAFETY: no kernel knows them.
             unsafe { buffers.release() };
         }

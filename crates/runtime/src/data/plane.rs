@@ -25,7 +25,7 @@ pub struct RingSizes {
     pub receive_buffers: u16,
     /// Bytes of each.
     pub receive_buffer_bytes: usize,
-    /// Fill buffers step by step where the kernel can.
+    /// Fill buffers step by step where the kernel can. Their memory is then divided into fewer and larger ones.
     pub incremental_buffers: bool,
 }
 
