@@ -511,6 +511,13 @@ impl Command {
         keys == 1
     }
 
+    /// Whether the command has one key, whatever its arguments are.
+    #[inline]
+    pub fn has_always_one_key(&self) -> bool {
+        let KeyRange { first, last, .. } = self.range;
+        first != 0 && i32::from(first) == i32::from(last) && !self.flags.has(Flags::MOVABLEKEYS)
+    }
+
     /// Whether each key is followed by all its values: none is missing in the last group.
     #[inline]
     pub fn has_whole_groups(&self, args: Args<'_>) -> bool {

@@ -46,7 +46,7 @@ pub use notes::{Note, Noted};
 pub use pin::{Pin, Pinned};
 pub use place::{are_equal, hash, locate_in, Key, Place};
 pub use spot::Spot;
-pub use table::prefetch;
+pub use table::{prefetch, prefetch_for_write};
 pub use value::{
     AccessClock, Form, NewValue, OwnedRecord, OwnedValue, Progress, Readable, Replaced, StrRef, ValueRef,
     ValueType, INLINE_MAX,

@@ -60,6 +60,18 @@ pub fn prefetch(at: *const u8) {
     let _ = at;
 }
 
+/// Prefetches the cache line at an address in order to write it: other processors give up their copies. Any address is allowed.
+#[inline]
+pub fn prefetch_for_write(at: *const u8) {
+    #[cfg(all(target_arch = "x86_64", not(miri)))]
+    // SAFETY: a prefetch of any address is harmless. Processors without this instruction skip it.
+    unsafe {
+        std::arch::asm!("prefetchw [{}]", in(reg) at, options(nostack, readonly, preserves_flags));
+    }
+    #[cfg(not(all(target_arch = "x86_64", not(miri))))]
+    let _ = at;
+}
+
 /// Moves a block of the heap if its chunk is being evacuated or belongs to another core. Returns the new block if it
 /// was moved.
 fn relocate_block(memory: &mut Memory, block: NonNull<u8>, granules: usize) -> Option<NonNull<u8>> {

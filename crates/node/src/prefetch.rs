@@ -4,8 +4,9 @@
 //! own misses of the cache, these would take longer than the commands. So the keys of several shares are fetched together,
 //! stage by stage.
 
-use crate::share::Commands;
+use crate::share::{Commands, Piece};
 use keyspace::{Keyspace, Place};
+use resp::{Arg, CommandFrame, Mark};
 use smallvec::SmallVec;
 
 /// Commands whose keys are brought into the cache together.
@@ -13,26 +14,54 @@ const TOGETHER: usize = 64;
 const CACHE_LINE: usize = 64;
 /// Bytes that are fetched of a list. The processor fetches the rest of a longer one by itself while it is read.
 const START: usize = 16 * CACHE_LINE;
+/// Bytes that are fetched behind the end of a list that grows.
+const ROOM: usize = 8 * CACHE_LINE;
+/// The arguments of a usual command, with its name.
+const USUAL_ARGS: usize = 3;
 
-fn start_of<T>(list: &[T]) {
-    start(list.as_ptr().cast(), size_of_val(list));
+/// Returns the address and the bytes of a list.
+fn block<T>(list: &[T]) -> (*const u8, usize) {
+    (list.as_ptr().cast(), size_of_val(list))
 }
 
-fn start(address: *const u8, bytes: usize) {
+/// Prefetches the start of a block of memory.
+fn start((address, bytes): (*const u8, usize)) {
     (0..bytes.min(START)).step_by(CACHE_LINE).for_each(|at| keyspace::prefetch(address.wrapping_add(at)));
+}
+
+/// Prefetches so many bytes behind a block of memory in order to write them. Another processor has read them last.
+fn behind((address, used): (*const u8, usize), bytes: usize) {
+    let room = used..used + bytes.min(ROOM);
+    room.step_by(CACHE_LINE).for_each(|at| keyspace::prefetch_for_write(address.wrapping_add(at)));
+}
+
+/// Prefetches the memory into which about so many commands of so many bytes will be added to a share.
+pub fn room_for_commands(share: &Commands, commands: usize, bytes: usize) {
+    let [frames, args, text] = share.batch.blocks();
+    behind(block(&share.pieces), commands * size_of::<Piece>());
+    behind(frames, commands * size_of::<CommandFrame>());
+    behind(args, commands * USUAL_ARGS * size_of::<Arg>());
+    behind(text, bytes);
+}
+
+/// Prefetches the memory for the replies to those commands of a share whose keys have just been prefetched.
+pub fn room_for_replies(share: &Commands) {
+    let commands = share.prefetched - share.ends.len();
+    behind(block(&share.ends), commands * size_of::<Mark>());
+    behind(block(share.reply.as_bytes().unwrap_or_default()), commands * CACHE_LINE);
 }
 
 /// Prefetches the commands of a share that has come.
 pub fn commands(share: &Commands) {
-    start_of(&share.sections);
-    start_of(&share.pieces);
-    share.batch.blocks().into_iter().for_each(|(address, bytes)| start(address, bytes));
+    start(block(&share.sections));
+    start(block(&share.pieces));
+    share.batch.blocks().into_iter().for_each(start);
 }
 
 /// Prefetches the replies of a share that has come back.
 pub fn replies(share: &Commands) {
-    start_of(&share.ends);
-    start_of(share.reply.as_bytes().unwrap_or_default());
+    start(block(&share.ends));
+    start(block(share.reply.as_bytes().unwrap_or_default()));
 }
 
 /// Prefetches the keys of the next commands of these shares, from [`Commands::prefetched`] on.

@@ -103,6 +103,19 @@ impl Entries {
         self.current.is_some() || self.entries.iter().any(|entry| entry.writes)
     }
 
+    /// Keeps the shares of free entries within [`SPARE_BYTES`]. The entries that were freed last are used next, so they keep
+    /// theirs.
+    fn drop_oldest_spares(&mut self) {
+        for &number in &self.free {
+            if self.spare_bytes <= SPARE_BYTES {
+                return;
+            }
+            let entry = &mut self.entries[number as usize];
+            self.spare_bytes -= std::mem::take(&mut entry.spare_bytes);
+            entry.shares.fill_with(|| None);
+        }
+    }
+
     /// Whether no share is out.
     pub fn is_empty(&self) -> bool {
         self.entries.len() == self.free.len() && self.new.is_empty() && self.postponed.is_empty()
@@ -132,6 +145,13 @@ impl Core {
             if at > usize::from(u16::MAX) {
                 return (homes, i);
             }
+            let home = 1 << self.homes.of(place.slot);
+            let is_served = self.served.as_ref().is_none_or(|served| served.contains(place.slot));
+            // Most commands need no look at their arguments.
+            if is_calm && is_served && row.has_always_one_key() && row.ends_at_once() {
+                homes |= home;
+                continue;
+            }
             let args = scratch.batch.args(bytes, i);
             let is_single = row.is_single_key(args);
             if !row.ends_at_once() || !is_single && (row.joined.is_none() || !row.has_whole_groups(args)) {
@@ -146,7 +166,7 @@ impl Core {
             if !is_free && !passes() {
                 return (homes, i);
             }
-            homes |= 1 << self.homes.of(place.slot);
+            homes |= home;
             if !is_single {
                 let _ = row.for_each_key(args, |at| homes |= 1 << self.home_of_key(args.get(at)));
             }
@@ -190,18 +210,20 @@ impl Core {
         let mut entry = std::mem::take(&mut self.entries.entries[number as usize]);
         entry.bytes += size;
         let (member, first) = (entry.members.len() as u32, entry.sources.len());
+        let shares = homes.count_ones() as usize;
         for home in (0..self.cores).filter(|home| homes & 1 << home != 0) {
             let share = entry.shares[usize::from(home)].get_or_insert_default();
             (share.owner, share.entry) = (self.id, number);
+            prefetch::room_for_commands(share, frames.len().div_ceil(shares), size / shares);
             share.sections.push(Section::new(member, share.pieces.len(), &connection.session));
         }
         for (i, found) in scratch.found[..until].iter().enumerate().skip(from) {
             let (Some((index, row)), Some((at, place))) = (found.row, found.first) else {
                 unreachable!("it has a key")
             };
-            let args = scratch.batch.args(bytes, i);
-            if !row.is_single_key(args) {
-                self.join(&mut entry, args, found);
+            let args = || scratch.batch.args(bytes, i);
+            if !row.has_always_one_key() && !row.is_single_key(args()) {
+                self.join(&mut entry, args(), found);
                 continue;
             }
             let home = self.homes.of(place.slot);
@@ -378,17 +400,12 @@ impl Core {
             }
         }
         if entry.left == 0 && entry.out == 0 {
-            for place in &mut entry.shares {
-                let Some(share) = place else { continue };
+            for share in entry.shares.iter_mut().flatten() {
                 for big in share.batch.take_bigs() {
                     self.engine.keyspace.discard_buffer(big);
                 }
                 share.clear();
-                let with_share = entry.spare_bytes + share.memory();
-                match self.entries.spare_bytes + with_share <= SPARE_BYTES {
-                    true => entry.spare_bytes = with_share,
-                    false => *place = None,
-                }
+                entry.spare_bytes += share.memory();
             }
             self.entries.spare_bytes += entry.spare_bytes;
             entry.members.clear();
@@ -398,6 +415,7 @@ impl Core {
             self.entries.free.push(number);
         }
         self.entries.entries[number as usize] = entry;
+        self.entries.drop_oldest_spares();
     }
 
     /// Puts the replies of a connection together, and lets it go on.

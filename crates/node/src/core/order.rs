@@ -12,7 +12,7 @@
 //!    command that this core refuses for itself (moved, out of memory, read only) takes no other with it.
 
 use super::lease::Taker;
-use super::Core;
+use super::{Core, Found};
 use crate::locks::{Admits, Delayed, Waiter};
 use crate::message::Message;
 use crate::plan::Plan;
@@ -163,8 +163,9 @@ impl Core {
         let (share, mut late) = (self.order.last_kept + 1, 0);
         self.engine.stopwatch.begin();
         self.engine.slow_entry = None;
-        let mut next = 0;
-        for i in 0..commands.batch.len() {
+        let (count, mut next) = (commands.batch.len(), 0);
+        let mut behind = commands.pieces.first().map(Piece::found);
+        for i in 0..count {
             if let Some(section) = commands.sections.get(next).filter(|section| section.first == i) {
                 section.apply(&mut guest);
                 commands.reply.set_protocol(guest.protocol);
@@ -172,14 +173,18 @@ impl Core {
             }
             if i == commands.prefetched {
                 self.prefetch_keys(&mut commands);
+                prefetch::room_for_replies(&commands);
             }
             let Commands { batch, pieces, sections, reply, .. } = &mut *commands;
+            let piece = &pieces[i];
+            let found =
+                std::mem::replace(&mut behind, pieces.get(i + 1).map(Piece::found)).expect("it has a piece");
             // Another client's command is measured apart.
-            let is_last = sections.get(next).is_some_and(|section| section.first == i + 1);
-            let behind = pieces.get(i + 1).filter(|_| !is_last).map(Piece::found);
-            let goes_with_next = self.engine.goes_with(&pieces[i].found(), behind.as_ref());
-            let how = How { is_counted: pieces[i].is_counted, goes_with_next, ..How::default() };
-            if let Err(why) = self.run_numbered(&mut guest, reply, batch.args(i), &pieces[i], how, false) {
+            let is_last = sections.get(next).map_or(count, |section| section.first) == i + 1;
+            let goes_with_next = !is_last && self.engine.goes_with(&found, behind.as_ref());
+            let how = How { is_counted: piece.is_counted, goes_with_next, ..How::default() };
+            if let Err(why) = self.run_numbered(&mut guest, reply, batch.args(i), (piece, &found), how, false)
+            {
                 // At once: a later command on the same key has to wait behind it.
                 let parts = self.delay(&mut commands, &mut guest, Delayed { share, command: i }, why, false);
                 late += parts;
@@ -187,7 +192,9 @@ impl Core {
                     self.engine.log.delay(parts as u32);
                 }
             }
-            commands.slow.extend(self.engine.slow_entry.take().map(|entry| (i, entry)));
+            if let Some(entry) = self.engine.slow_entry.take() {
+                commands.slow.push((i, entry));
+            }
             commands.ends.push(commands.reply.mark());
         }
         self.engine.log.set_tag(0);
@@ -203,22 +210,22 @@ impl Core {
     }
 
     /// Runs or refuses a command of a share, or tells for what it has to wait. If it `has_slots`, no lock concerns it.
-    #[inline]
+    #[inline(always)]
     fn run_numbered(
         &mut self,
         session: &mut Session,
         reply: &mut Reply,
         args: Args<'_>,
-        piece: &Piece,
+        (piece, found): (&Piece, &Found),
         how: How,
         has_slots: bool,
     ) -> Result<(), Late> {
-        if !(self.calm && self.is_served(piece.row(), args, piece.place().slot)) {
+        if !(self.calm && found.row.is_some_and(|(_, row)| self.is_served(row, args, piece.place().slot))) {
             self.engine.measure_unread();
             match self.plan_numbered(session, args, piece, has_slots) {
                 Plan::Run => {}
                 Plan::Refuse(error) => {
-                    self.engine.refuse(session, reply, piece.found().row, &error);
+                    self.engine.refuse(session, reply, found.row, &error);
                     return Ok(());
                 }
                 Plan::Busy(at, db) => return Err(Late::Busy(at, db)),
@@ -226,7 +233,7 @@ impl Core {
             }
         }
         self.engine.log.set_tag(piece.tag);
-        let is_answered = self.execute(session, reply, args, &piece.found(), how);
+        let is_answered = self.execute(session, reply, args, found, how);
         debug_assert!(is_answered, "it ends at once");
         Ok(())
     }
@@ -326,7 +333,7 @@ impl Core {
             let mut reply = Reply::new(guest.protocol);
             let (args, piece) = (commands.batch.args(part), commands.pieces[part]);
             let how = How { is_counted: piece.is_counted, ..How::default() };
-            match self.run_numbered(guest, &mut reply, args, &piece, how, has_slots) {
+            match self.run_numbered(guest, &mut reply, args, (&piece, &piece.found()), how, has_slots) {
                 Ok(()) => commands.late.push((part, reply)),
                 Err(why) => {
                     late += self.delay(commands, guest, Delayed { command: part, ..whole }, why, has_slots)
@@ -350,7 +357,8 @@ impl Core {
         let how = How { is_counted: piece.is_counted, ..How::default() };
         self.engine.stopwatch.begin();
         self.engine.slow_entry = None;
-        let result = self.run_numbered(&mut guest, &mut reply, args, &piece, how, has_slots);
+        let result =
+            self.run_numbered(&mut guest, &mut reply, args, (&piece, &piece.found()), how, has_slots);
         commands.slow.extend(self.engine.slow_entry.take().map(|entry| (delayed.command, entry)));
         missing -= 1;
         let is_joined = commands.parts > 0 && piece.row().joined.is_some();
