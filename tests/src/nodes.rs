@@ -52,6 +52,17 @@ pub fn own_all_slots(server: &Server) {
     });
 }
 
+/// Returns how many commands the cores of a node have run, and how many of these came from other cores.
+#[track_caller]
+pub fn commands_of_cores(client: &mut Client) -> (u64, u64) {
+    let cores = client.call(&["INFO", "cores"]).text();
+    let sum = |field: &str| -> u64 {
+        let values = cores.split([',', '\n', ':']).filter_map(|part| part.trim().strip_prefix(field));
+        values.map(|value| value.parse::<u64>().expect("a number")).sum()
+    };
+    (sum("commands="), sum("commands_from_cores="))
+}
+
 /// Returns a field of CLUSTER INFO.
 pub fn info(client: &mut Client, field: &str) -> Result<String, ClientError> {
     let text = client.try_call(&["CLUSTER", "INFO"])?.text();

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use ringslot_tests::client::Client;
 use ringslot_tests::launcher::free_row;
-use ringslot_tests::nodes::{add_replica, await_synchronization, own_all_slots, slots, AGREE};
+use ringslot_tests::nodes::{
+    add_replica, await_synchronization, commands_of_cores, own_all_slots, slots, AGREE,
+};
 use ringslot_tests::proxy::Proxy;
 use ringslot_tests::reply::{Framer, Value};
 use ringslot_tests::scripts::{ioredis, redis_py};
@@ -60,13 +62,8 @@ fn reaches_each_key_at_its_core(prefix: &str, mut script: Command) {
     assert!(output.status.success(), "{}\n{}", output.status, String::from_utf8_lossy(&text));
 
     let mut client = server.client();
-    let cores = client.call(&["INFO", "cores"]).text();
-    let sum = |field: &str| -> u64 {
-        let values = cores.split([',', '\n', ':']).filter_map(|part| part.trim().strip_prefix(field));
-        values.map(|value| value.parse::<u64>().expect("a number")).sum()
-    };
-    let (all, crossed) = (sum("commands="), sum("commands_from_cores="));
-    assert!(all > 30_000 && crossed * 100 < all, "{crossed} of {all} commands crossed cores\n{cores}");
+    let (all, crossed) = commands_of_cores(&mut client);
+    assert!(all > 30_000 && crossed * 100 < all, "{crossed} of {all} commands crossed cores");
     let mut keyed = |wire: &Proxy| -> Vec<i64> {
         let commands = wire.asked().iter().flat_map(|bytes| commands(bytes)).collect::<Vec<_>>();
         let keys = commands
