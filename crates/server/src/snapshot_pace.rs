@@ -5,10 +5,13 @@
 //! ```
 //!
 //! A thread that always wants to run often has to wait for a processor, and its clients wait with it. So a core that has
-//! clients rests between the bursts, and one without clients does not.
+//! clients rests between the bursts, and one without clients does not. Where threads wait for processors already, the bursts
+//! are shorter.
 
 /// How long a burst takes, in microseconds: clients who send something meanwhile wait for its end.
-pub const BURST_US: u64 = 150;
+const BURST_US: u64 = 150;
+/// The same for a core that has clients and shares its processor.
+const CONTENDED_BURST_US: u64 = 50;
 /// The steps of a burst at most, so that it also ends where time stands still (in the simulator).
 pub const STEPS: usize = 32;
 /// How long a core rests after a burst.
@@ -34,19 +37,37 @@ impl SnapshotPace {
         Some(self.rests_until_us).filter(|&until_us| until_us > now_us)
     }
 
+    /// Returns when a burst ends that begins now. `is_contended` tells whether the core shares its processor.
+    pub fn burst_ends(&self, now_us: u64, is_contended: bool) -> u64 {
+        now_us + if is_contended && self.has_clients(now_us) { CONTENDED_BURST_US } else { BURST_US }
+    }
+
     /// Begins a rest after a burst, if the core has clients. Returns whether it has.
     pub fn rest(&mut self, now_us: u64) -> bool {
-        let has_clients = now_us < self.received_at_us + CLIENTS_US;
+        let has_clients = self.has_clients(now_us);
         if has_clients {
             self.rests_until_us = now_us + REST_US;
         }
         has_clients
+    }
+
+    fn has_clients(&self, now_us: u64) -> bool {
+        now_us < self.received_at_us + CLIENTS_US
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn bursts_are_short_where_clients_wait_for_the_processor() {
+        let mut pace = SnapshotPace::default();
+        assert_eq!(pace.burst_ends(50_000, true), 50_000 + BURST_US, "there are no clients");
+        pace.note_received(50_000);
+        assert_eq!(pace.burst_ends(50_000, false), 50_000 + BURST_US);
+        assert_eq!(pace.burst_ends(50_000, true), 50_000 + CONTENDED_BURST_US);
+    }
 
     #[test]
     fn only_a_core_with_clients_rests() {

@@ -12,6 +12,8 @@ use std::sync::Arc;
 
 /// Bytes read from or written to a file at once.
 pub const BLOCK: usize = 1 << 20;
+/// Bytes of a snapshot that are written at once. Cores and clients may be waiting for the processor meanwhile.
+const WRITTEN: usize = 128 << 10;
 /// How many bytes may be written before they are brought to the disk. Otherwise the system collects gigabytes, and other
 /// writes to the disk wait for all of them. Redis has the same limit.
 const UNSYNCED: u64 = 4 << 20;
@@ -37,7 +39,7 @@ pub async fn write_items(
                 Item::File(_) | Item::SnapshotEnds { .. } => complete = true,
             }
             taken.push(item);
-            next = if block.len() < BLOCK && !complete { items.try_pop() } else { None };
+            next = if block.len() < WRITTEN && !complete { items.try_pop() } else { None };
         }
         let write = move || {
             file.append(&block)?;
