@@ -1,0 +1,51 @@
+//! A pinned core that has to wait for its processor may leave it.
+
+use runtime::clock::Now;
+use runtime::data::*;
+use runtime::thread::{allowed_cpus, Awake};
+use std::sync::mpsc;
+
+/// Claims a long wait, and reports on which processors it may run before and after that.
+struct Waiter(mpsc::Sender<[Vec<usize>; 2]>);
+
+impl CoreApp for Waiter {
+    fn on_accept(&mut self, _: &mut dyn Io, _: ConnId, _: Peer) {}
+    fn on_data(&mut self, _: &mut dyn Io, _: ConnId, _: &[u8]) {}
+    fn on_direct(&mut self, _: &mut dyn Io, _: ConnId, _: Vec<u8>) {}
+    fn on_sent(&mut self, _: &mut dyn Io, _: ConnId, _: Result<Sent, i32>) {}
+    fn on_closed(&mut self, _: &mut dyn Io, _: ConnId, _: CloseReason) {}
+    fn on_wake(&mut self, _: &mut dyn Io) {}
+    fn on_timer(&mut self, _: &mut dyn Io, _: Now) {}
+
+    fn end_of_turn(&mut self, io: &mut dyn Io) -> Turn {
+        let cpus = [0, 50_000].map(|waited_us| {
+            io.note_awake(Awake { waited_us, ..Awake::default() });
+            assert_eq!(io.is_contended(), waited_us > 0);
+            allowed_cpus().unwrap()
+        });
+        self.0.send(cpus).unwrap();
+        Turn::Stop
+    }
+}
+
+/// Pins a core to each of these processors. Each must be free to use all of them after its wait, and no other.
+fn check(cpus: &[usize]) {
+    let (report, reports) = mpsc::channel();
+    let core = |(core, &cpu): (usize, &usize)| {
+        let (mut config, report) = (LoopConfig::new(core).unwrap(), report.clone());
+        config.cpu = Some(cpu);
+        CoreSpec { config, app: move || Waiter(report) }
+    };
+    let plane = DataPlane::start(cpus.iter().enumerate().map(core).collect()).unwrap();
+    assert!(plane.join().iter().all(Result::is_ok));
+    let mut reports: Vec<_> = reports.try_iter().collect();
+    reports.sort();
+    assert_eq!(reports, cpus.iter().map(|&cpu| [vec![cpu], cpus.to_vec()]).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_contended_core_may_use_the_processors_of_all_cores_and_no_others() {
+    let allowed = allowed_cpus().unwrap();
+    check(&allowed[..1]);
+    check(&allowed[..allowed.len().min(2)]);
+}
