@@ -10,8 +10,9 @@
 
 /// How long a burst takes, in microseconds: clients who send something meanwhile wait for its end.
 const BURST_US: u64 = 150;
-/// The same for a core that has clients and shares its processor.
-const CONTENDED_BURST_US: u64 = 50;
+/// On a shared processor, a burst is so many times shorter than the time since the last one. So a core with long turns does not
+/// fall further behind.
+const CONTENDED_PART: u64 = 7;
 /// The steps of a burst at most, so that it also ends where time stands still (in the simulator).
 pub const STEPS: usize = 32;
 /// How long a core rests after a burst.
@@ -39,7 +40,11 @@ impl SnapshotPace {
 
     /// Returns when a burst ends that begins now. `is_contended` tells whether the core shares its processor.
     pub fn burst_ends(&self, now_us: u64, is_contended: bool) -> u64 {
-        now_us + if is_contended && self.has_clients(now_us) { CONTENDED_BURST_US } else { BURST_US }
+        let rested_us = REST_US + now_us.saturating_sub(self.rests_until_us);
+        match is_contended && self.has_clients(now_us) {
+            true => now_us + BURST_US.min(rested_us / CONTENDED_PART),
+            false => now_us + BURST_US,
+        }
     }
 
     /// Begins a rest after a burst, if the core has clients. Returns whether it has.
@@ -63,10 +68,21 @@ mod tests {
     #[test]
     fn bursts_are_short_where_clients_wait_for_the_processor() {
         let mut pace = SnapshotPace::default();
-        assert_eq!(pace.burst_ends(50_000, true), 50_000 + BURST_US, "there are no clients");
         pace.note_received(50_000);
-        assert_eq!(pace.burst_ends(50_000, false), 50_000 + BURST_US);
-        assert_eq!(pace.burst_ends(50_000, true), 50_000 + CONTENDED_BURST_US);
+        pace.rest(50_000);
+        let burst_us = |after_us: u64, is_contended| {
+            pace.burst_ends(50_000 + after_us, is_contended) - 50_000 - after_us
+        };
+        assert_eq!(burst_us(REST_US, false), BURST_US);
+        assert_eq!(burst_us(REST_US, true), 50);
+        assert_eq!(burst_us(2 * REST_US, true), 100, "a long turn has come between");
+        assert_eq!(burst_us(CLIENTS_US - 1, true), BURST_US);
+        pace.rest(50_000 + CLIENTS_US - REST_US);
+        assert_eq!(
+            pace.burst_ends(50_000 + CLIENTS_US, true),
+            50_000 + CLIENTS_US + BURST_US,
+            "the clients have gone"
+        );
     }
 
     #[test]
