@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_kernels_that_we_support_send_quietly() {
+    fn the_trial_finds_that_quiet_sends_work() {
         assert!(works(&mut Ring::new(8, 16).expect("a ring")));
     }
 }

@@ -230,6 +230,10 @@ impl<A: CoreApp> Loop<A> {
                     self.listen_to_bell();
                 }
                 self.bell.heard();
+                if !self.io.msg_ring_works && self.io.peers.rings.len() > 1 {
+                    // On this kernel other cores ring the bell, too.
+                    self.io.gather.heard_other_core();
+                }
                 self.wake_app();
             }
             Kind::Wake => {
