@@ -132,6 +132,16 @@ pub fn rename_file(from: &Path, to: &Path) -> io::Result<()> {
     sync_directory_of(to)
 }
 
+/// Brings a file and its name to the disk. A process that was killed may have left them in the system's memory only, where the
+/// next process finds them, and a power cut loses them.
+pub fn sync_file(path: &Path) -> io::Result<()> {
+    if let Some(here) = simulated::here() {
+        return here.disk(|disk| disk.sync(path));
+    }
+    File::open(path)?.sync_all()?;
+    sync_directory_of(path)
+}
+
 /// Copies a file. The copy is on the disk, and may share the contents with the file, which must not be changed then.
 pub fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
     if let Some(here) = simulated::here() {

@@ -24,7 +24,9 @@ use crate::clock;
 use std::io;
 use std::time::Duration;
 
-pub use data_file::{copy_file, file_length, list_files, make_directory, remove_file, rename_file, DataFile};
+pub use data_file::{
+    copy_file, file_length, list_files, make_directory, remove_file, rename_file, sync_file, DataFile,
+};
 pub use executor::{
     spawn_executor, Ctx, Executor, ReadHalf, Socket, Task, TcpListener, TcpStream, WriteHalf,
 };

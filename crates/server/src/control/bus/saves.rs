@@ -11,10 +11,11 @@
 //! 3. If a save has to survive the end of the process but not a power cut, the file is not synced. A power cut may
 //!    leave only a part of such a file. Then the node reads the last file that was synced: `replace_file` keeps it
 //!    beside.
+//! 4. The file is synced at the start. Other nodes hear of its contents from then on, and rely on them.
 
 use super::Driver;
 use crate::messages::ToBus;
-use runtime::control::{read_file, replace_file, Durability, SYNCED};
+use runtime::control::{read_file, replace_file, sync_file, Durability, SYNCED};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -77,8 +78,9 @@ impl Driver {
     }
 }
 
-/// Reads nodes.conf. If a power cut has left only a part of it, reads the last one that was synced.
+/// Brings nodes.conf to the disk, and reads it. If a power cut has left only a part of it, reads the last one that was synced.
 pub(super) fn read_nodes_conf(file: &Path) -> io::Result<Vec<u8>> {
+    sync_file(file)?;
     let text = read_file(file)?;
     let last_line = text.strip_suffix(b"\n").and_then(|text| text.rsplit(|&byte| byte == b'\n').next());
     let is_whole = last_line.is_some_and(|line| line.starts_with(b"vars ")) && !text.contains(&0);
@@ -96,6 +98,29 @@ pub(super) fn read_nodes_conf(file: &Path) -> io::Result<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use runtime::simulated::{Crash, World};
+
+    #[test]
+    fn what_a_start_has_read_survives_a_power_cut() {
+        let (file, new) = (Path::new("nodes.conf"), b"vars currentEpoch 8 lastVoteEpoch 0\n");
+        for seed in 0..20 {
+            let world = World::new(seed);
+            let host = world.add_host();
+            world.on(host, || {
+                replace_file(file, b"vars currentEpoch 7 lastVoteEpoch 0\n", Durability::PowerLoss)
+                    .expect("there is room");
+                replace_file(file, new, Durability::Process).expect("there is room");
+            });
+            for crash in [Crash::Killed, Crash::PowerLoss] {
+                world.crash(host, crash);
+                assert_eq!(
+                    world.on(host, || read_nodes_conf(file)).expect("it is there"),
+                    new,
+                    "seed {seed}"
+                );
+            }
+        }
+    }
 
     #[test]
     fn a_torn_file_is_passed_over_for_the_last_one_that_was_synced() {

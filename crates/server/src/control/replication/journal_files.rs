@@ -10,7 +10,9 @@ use config::{Config, Id};
 use journal::manifest::BaseFormat;
 use journal::{frames, Manifest};
 use replication::ReplicationId;
-use runtime::control::{file_length, make_directory, read_file, remove_file, rename_file, DataFile};
+use runtime::control::{
+    file_length, make_directory, read_file, remove_file, rename_file, sync_file, DataFile,
+};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -101,9 +103,12 @@ fn create_increment(
 }
 
 /// Opens the last increment, cuts off what is behind `length` (the torn tail of a crash), and brings the rest to the disk.
+/// So it does with the manifest: after a power cut, an older one would not name the file.
 pub fn cut_last_increment(config: &Config, manifest: &Manifest, length: u64) -> io::Result<DataFile> {
     let last = manifest.increments().last().ok_or(io::ErrorKind::NotFound)?;
-    let mut file = DataFile::open(&journal_directory(config).join(path(&last.name)))?;
+    let directory = journal_directory(config);
+    sync_file(&directory.join(path(&manifest.name())))?;
+    let mut file = DataFile::open(&directory.join(path(&last.name)))?;
     if length < file.length() {
         file.truncate(length)?;
     }
