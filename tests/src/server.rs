@@ -309,6 +309,16 @@ impl Server {
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&fs::read(log_path(self.dir())).unwrap_or_default()).into_owned()
     }
+
+    /// Returns the server's log as soon as it has this text. A thread of its own writes the log, so a line may come after the
+    /// reply of which it tells.
+    #[track_caller]
+    pub fn await_log(&self, text: &str) -> String {
+        wait::until_ok(text, Duration::from_secs(20), || match self.log() {
+            log if log.contains(text) => Ok(log),
+            log => Err(log),
+        })
+    }
 }
 
 impl Drop for Server {

@@ -169,8 +169,8 @@ fn a_full_disk_stops_the_journal_until_there_is_space() {
         );
         assert_eq!(info(&mut client, "persistence", "aof_last_write_status"), "err", "{appendfsync}");
         assert_scripts_cannot_write(&mut client, JOURNAL_REFUSAL);
-        let log = server.log();
-        assert!(log.contains("No space left") && log.contains("free some space"), "{appendfsync}: {log}");
+        let log = server.await_log("free some space");
+        assert!(log.contains("No space left"), "{appendfsync}: {log}");
 
         disk.free();
         await_writes(&mut client);
@@ -234,7 +234,7 @@ fn a_full_disk_stops_snapshots_until_there_is_space() {
     assert_eq!(fs::read(disk.path().join("dump.rdb")).ok(), Some(snapshot), "the last snapshot stays");
     let files = fs::read_dir(disk.path()).expect("it is mounted").count();
     assert_eq!(files, 2, "an unfinished snapshot does not stay");
-    assert!(server.log().contains("No space left"), "{}", server.log());
+    server.await_log("No space left");
 
     disk.free();
     client.call(&["SAVE"]).ok();

@@ -128,7 +128,9 @@ fn the_greediest_clients_of_all_cores_are_closed() {
             .expect("the greediest clients are closed");
         let stay = |client: &mut Client| client.send(&["EXEC"]).is_ok() && client.try_read().is_ok();
         assert_eq!(clients.iter_mut().map(stay).collect::<Vec<_>>(), expected, "protected: {is_protected}");
-        assert_eq!(server.log().matches("Evicting client: id=").count() as u64, closed);
+        let logged = || server.log().matches("Evicting client: id=").count() as u64;
+        wait::until(Duration::from_secs(20), || (logged() >= closed).then_some(()));
+        assert_eq!(logged(), closed);
     }
 }
 

@@ -56,7 +56,7 @@ fn writes_are_refused_before_the_last_memory_is_gone() {
     assert!(refusal.starts_with("OOM "), "{refusal}");
     assert_eq!(client.call(&[&b"GET"[..], &key(0)]), Value::Bulk(value));
     assert_eq!(client.call(&[&b"DEL"[..], &key(0)]), Value::Integer(1));
-    assert!(server.log().contains("The system has no memory left"));
+    server.await_log("The system has no memory left");
 }
 
 fn key(number: usize) -> Vec<u8> {

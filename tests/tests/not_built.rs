@@ -20,7 +20,7 @@ fn a_file_that_asks_for_more_than_there_is_starts_a_node_that_tells_the_truth() 
         assert_eq!(client.call(&["CONFIG", "GET", name]).items()[1].text(), in_force, "{name}");
     }
     for (name, value) in wishes {
-        assert!(server.log().contains(&format!("'{name} ")), "no warning about {name}: {}", server.log());
+        server.await_log(&format!("'{name} "));
         let refusal = client.call(&["CONFIG", "SET", name, value]);
         assert!(error_of(&refusal).contains("Ringslot does not have"), "{refusal:?}");
     }

@@ -282,7 +282,7 @@ fn a_torn_tail_is_cut_off() {
     let mut client = server.client();
     assert_eq!(client.call(&["DBSIZE"]), Value::Integer(99));
     assert_eq!(client.call(&["EXISTS", "key:99"]), Value::Integer(0));
-    let log = server.log();
+    let log = server.await_log("cut off");
     let name = file.file_name().expect("a file has a name").to_string_lossy();
     let line =
         log.lines().find(|line| line.contains("cut off")).unwrap_or_else(|| panic!("nothing of it: {log}"));
@@ -382,7 +382,7 @@ fn types_that_are_not_here_are_refused_by_name_or_skipped() {
     let server = stopped.with("rdb-unknown-types", "skip").start_again();
     assert_eq!(server.client().call(&["GET", "text"]).text(), "value");
     assert_eq!(server.client().call(&["DBSIZE"]).integer(), 2);
-    assert!(server.log().contains("keys left out: 1; the key 'filter' in database 0"), "{}", server.log());
+    server.await_log("keys left out: 1; the key 'filter' in database 0");
     server.client().call(&["SAVE"]).ok();
     assert_eq!(server.crash().start_again().client().call(&["DBSIZE"]).integer(), 2);
 }

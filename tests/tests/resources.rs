@@ -694,9 +694,5 @@ fn a_journal_that_is_not_loaded_is_told_of() {
     let stopped = subject().start().stop();
     std::fs::create_dir(stopped.dir().join("appendonlydir")).expect("it is made");
     let server = stopped.start_again();
-    assert!(
-        server.log().contains("appendonlydir is in the working directory and is NOT loaded"),
-        "{}",
-        server.log()
-    );
+    server.await_log("appendonlydir is in the working directory and is NOT loaded");
 }

@@ -93,7 +93,7 @@ fn a_client_that_sends_too_much_while_it_waits_is_closed_and_the_log_says_so() {
     client.write_all(&encode(&["BLPOP", "queue", "0"])).expect("it is taken");
     let set = encode(&[&b"SET"[..], b"page", &vec![b'x'; 100_000]]);
     client.write_all(&set.repeat(300)).expect_err("30 MB are more than it may send");
-    assert!(server.log().contains("Closing client that reached max query buffer length: id="));
+    server.await_log("Closing client that reached max query buffer length: id=");
     assert_eq!(server.client().call(&["EXISTS", "page"]), Value::Integer(0));
 }
 
