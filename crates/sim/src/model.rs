@@ -256,12 +256,12 @@ impl State {
                 ok()
             }
             Op::GetSet(key, value) => Answer::Bulk(keys.insert(key.to_string(), value.clone())),
-            Op::Incr(key) => match keys.get(*key).map_or(Ok(0), |value| value.parse::<i64>()) {
-                Ok(n) => {
+            Op::Incr(key) => match keys.get(*key).map_or(Some(0), |value| integer(value)) {
+                Some(n) => {
                     keys.insert(key.to_string(), (n + 1).to_string());
                     Answer::Integer(n + 1)
                 }
-                Err(_) => Answer::Error("ERR value is not an integer or out of range".into()),
+                None => Answer::Error("ERR value is not an integer or out of range".into()),
             },
             Op::Append(key, value) => {
                 let whole = keys.entry(key.to_string()).or_default();
@@ -377,4 +377,9 @@ impl State {
             }
         }
     }
+}
+
+/// Reads a number as Redis does: with a zero in front, as APPEND can make it, a text is none.
+fn integer(text: &str) -> Option<i64> {
+    text.parse().ok().filter(|number: &i64| number.to_string() == text)
 }

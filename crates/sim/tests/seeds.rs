@@ -15,7 +15,7 @@ fn first_failure<T>(
 #[cfg(not(feature = "canary"))]
 #[test]
 fn a_nodes_cores_agree() {
-    if let Some(failure) = first_failure((0..3_000).chain([12_697, 151_530, 905_892]), sim::run) {
+    if let Some(failure) = first_failure((0..3_000).chain([12_697, 151_530, 905_892, 2_124_157]), sim::run) {
         panic!("seed {} fails: {}", failure.seed, failure.what);
     }
 }

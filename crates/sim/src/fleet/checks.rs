@@ -151,9 +151,15 @@ impl Fleet {
         if leaders.clone().map(|line| line.epoch).collect::<BTreeSet<_>>().len() < leaders.count() {
             return Err(format!("two primaries have one epoch: {:#?}", views[0]));
         }
-        for host in 0..self.hosts.len() {
-            let info = self.text(host, &["INFO", "replication"])?;
-            if info.contains("role:slave") && !info.contains("master_link_status:up") {
+        let infos: Vec<String> = (0..self.hosts.len())
+            .map(|host| self.text(host, &["INFO", "replication"]))
+            .collect::<Result<_, _>>()?;
+        for (host, info) in infos.iter().enumerate().filter(|(_, info)| info.contains("role:slave")) {
+            // A replica takes its link for up until `repl-timeout`, although its primary has lost power and started again.
+            let history = info.lines().find(|line| line.starts_with("master_replid:")).unwrap_or_default();
+            let is_current =
+                infos.iter().any(|other| other.contains("role:master") && other.contains(history));
+            if !info.contains("master_link_status:up") || !is_current {
                 return Err(format!("host {host} has no link to its primary"));
             }
         }
