@@ -123,6 +123,32 @@ fn a_cache_hears_of_its_own_change_behind_the_reply() {
     }
 }
 
+/// No other command and no tick follows the one that waits.
+#[test]
+fn the_events_of_a_command_are_published_before_it_waits() {
+    let cases = [
+        ("keymiss", "DEL KEY", "XREAD BLOCK 0 STREAMS KEY 0"),
+        ("expired", "SET KEY x PX 1", "BLPOP KEY 0"),
+        (
+            "xgroup-createconsumer",
+            "XGROUP CREATE KEY g $ MKSTREAM",
+            "XREADGROUP GROUP g c BLOCK 0 STREAMS KEY >",
+        ),
+    ];
+    for (event, before, waits) in cases {
+        for (cores, home) in [(1, 0), (2, 0), (2, 1)] {
+            let mut node = Node::started_with(cores, None, &["--notify-keyspace-events", "KAm"]);
+            let key = key_of(home, "k");
+            say(&mut node, 0, &before.replace("KEY", &key));
+            say(&mut node, 1, &format!("SUBSCRIBE __keyspace@0__:{key}"));
+            node.pass_ms(2);
+            assert_eq!(say(&mut node, 0, &waits.replace("KEY", &key)), "", "{waits} waits");
+            let heard = String::from_utf8(node.replies(1)).expect("words");
+            assert!(heard.contains(event), "{heard:?} for {waits}, on core {home} of {cores}");
+        }
+    }
+}
+
 #[test]
 fn a_monitor_sees_commands_of_all_cores_in_their_order() {
     let mut node = Node::new(2, None);

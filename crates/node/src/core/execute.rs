@@ -119,17 +119,15 @@ impl Core {
         if is_script && !self.engine.scripts.lines.is_empty() {
             self.log_of_scripts();
         }
+        // A command without an answer has news, too. One that waits may have missed its key or made a consumer, and a script
+        // that begins again elsewhere has told caches of changes that were undone.
+        self.pass_on(session.id);
         if !is_answered {
-            if is_script {
-                // Caches have been told of changes that were undone, because the script begins again elsewhere.
-                self.pass_on(session.id);
-            }
             return false;
         }
         if self.roles.takes_own_keys && session.stream.is_none() {
             self.note_own_keys(session.db, found, args);
         }
-        self.pass_on(session.id);
         if self.engine.keyspace.has_touched() {
             self.wake_waiters();
         }

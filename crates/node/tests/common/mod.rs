@@ -58,9 +58,14 @@ pub struct Node {
 impl Node {
     /// With two clients a core: client 0 is core 0's, client 1 core 1's, and so on, round and round.
     pub fn new(cores: u8, routing: Option<Arc<cluster::RoutingMap>>) -> Node {
-        let facts = Arc::new(NodeFacts { cores, ..NodeFacts::default() });
         let mode = if routing.is_some() { "yes" } else { "no" };
-        let launch = config::from_command_line(&["--cluster-enabled", mode], &mut NoFiles);
+        Node::started_with(cores, routing, &["--cluster-enabled", mode])
+    }
+
+    /// As [`Node::new`], with the directives of a command line.
+    pub fn started_with(cores: u8, routing: Option<Arc<cluster::RoutingMap>>, directives: &[&str]) -> Node {
+        let facts = Arc::new(NodeFacts { cores, ..NodeFacts::default() });
+        let launch = config::from_command_line(directives, &mut NoFiles);
         let config = Arc::new(launch.expect("a directive").config);
         let core = |core| {
             let (config, node, routing) = (Arc::clone(&config), Arc::clone(&facts), routing.clone());
