@@ -161,7 +161,9 @@ fn waiting_ends_by_time_by_command_and_by_hanging_up() {
             assert_eq!(waiter.try_read().expect("it is unblocked"), expected);
             assert_eq!(other.call(&["CLIENT", "UNBLOCK", &id, with]), Value::Integer(0));
         }
-        drop(ask(server, &["BLPOP", "a", "b", "0"]));
+        let waiter = ask(server, &["BLPOP", "a", "b", "0"]);
+        blocked(server, 1);
+        drop(waiter);
         blocked(server, 0);
         assert_eq!(other.call(&["RPUSH", "a", "1"]), Value::Integer(1));
         assert_eq!(other.call(&["LLEN", "a"]), Value::Integer(1));
