@@ -21,8 +21,8 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Receive buffers of each core; each has 16 KiB. A turn empties them, and where the kernel can fill a buffer in steps,
-/// many small requests share one. More buffers would only be more memory to touch.
+/// Each core receives into so many times 16 KiB. A turn empties the buffers, and where the kernel can fill one in steps, many
+/// small requests share it. More would only be more memory to touch.
 const RECEIVE_BUFFERS: u16 = 128;
 /// Files that a process needs besides those of its clients.
 const FILES_BESIDES_CLIENTS: u64 = 128;

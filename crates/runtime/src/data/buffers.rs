@@ -31,8 +31,8 @@ pub(super) struct Buffers {
     /// The ring of entries that the kernel reads. Never unmapped while the io_uring lives: see `drop` there.
     entries: ManuallyDrop<Pages>,
     memory: ManuallyDrop<Pages>,
-    /// How many entries the ring has.
-    count: u16,
+    /// How many entries the ring has. There may be fewer buffers.
+    capacity: u16,
     size: usize,
     tail: u16,
     published: u16,
@@ -81,7 +81,7 @@ impl Buffers {
         Ok(Buffers {
             entries: ManuallyDrop::new(Pages::new(usize::from(count) * size_of::<BufRingEntry>())?),
             memory: ManuallyDrop::new(Pages::new(usize::from(count) * size)?),
-            count,
+            capacity: count,
             size,
             tail: 0,
             published: 0,
@@ -133,7 +133,7 @@ impl Buffers {
     /// Returns a buffer, to be offered to the kernel at the next `publish`.
     fn give_back(&mut self, id: u16) {
         self.used[usize::from(id)] = 0;
-        let at = usize::from(self.tail & (self.count - 1)) * size_of::<BufRingEntry>();
+        let at = usize::from(self.tail & (self.capacity - 1)) * size_of::<BufRingEntry>();
         debug_assert!(at < self.entries.len());
         // SAFETY: the entry is inside the mapping and beyond the tail, so the kernel does not read it. The
         // setters leave the tail alone, which shares the first entry's last two bytes.
@@ -188,14 +188,14 @@ mod tests {
         /// Writes so many bytes of this value; which buffer, and whether more is to come in it.
         fn receive(&mut self, buffers: &Buffers, length: usize, value: u8) -> Option<(u16, bool)> {
             let ring = buffers.entries.start().cast::<BufRingEntry>();
-            // SAFETY: the ring has `count` entries, of which those below the tail have been written; what an entry
+            // SAFETY: the ring has `capacity` entries, of which those below the tail have been written; what an entry
             // names is ours to write until a completion tells of it (invariant 1).
             unsafe {
                 let tail = (*BufRingEntry::tail(ring).cast::<AtomicU16>()).load(Ordering::Acquire);
                 if self.head == tail {
                     return None;
                 }
-                let entry = &*ring.add(usize::from(self.head & (buffers.count - 1)));
+                let entry = &*ring.add(usize::from(self.head & (buffers.capacity - 1)));
                 let at = std::ptr::with_exposed_provenance_mut::<u8>(entry.addr() as usize).add(self.used);
                 at.write_bytes(value, length);
                 self.used += length;
