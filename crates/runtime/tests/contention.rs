@@ -20,7 +20,6 @@ impl CoreApp for Waiter {
     fn end_of_turn(&mut self, io: &mut dyn Io) -> Turn {
         let cpus = [0, 50_000].map(|waited_us| {
             io.note_awake(Awake { waited_us, ..Awake::default() });
-            assert_eq!(io.is_contended(), waited_us > 0);
             allowed_cpus().unwrap()
         });
         self.0.send(cpus).unwrap();

@@ -366,11 +366,10 @@ impl App {
             return false;
         }
         io.submit();
-        let ends_us = self.state.snapshot_pace.burst_ends(since_us, io.is_contended());
         let mut more = true;
         for _ in 0..snapshot_pace::STEPS {
             more = self.core.write_snapshot();
-            if !more || mono_us() >= ends_us {
+            if !more || mono_us() >= since_us + snapshot_pace::BURST_US {
                 break;
             }
         }

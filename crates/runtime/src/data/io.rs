@@ -392,10 +392,6 @@ impl Io for RingIo {
         }
     }
 
-    fn is_contended(&self) -> bool {
-        self.contention.is_contended()
-    }
-
     fn has_news(&mut self) -> bool {
         self.ring.has_completions() || self.ring.has_hidden_work()
     }

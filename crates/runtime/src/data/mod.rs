@@ -249,9 +249,6 @@ pub trait Io {
     /// differently while it has to share its processor.
     fn note_awake(&mut self, awake: crate::thread::Awake);
 
-    /// Returns whether this core has lately had to wait for its processor.
-    fn is_contended(&self) -> bool;
-
     /// Whether something has happened of which the next turn will tell. Costs no system call.
     fn has_news(&mut self) -> bool;
 

@@ -180,10 +180,6 @@ impl Io for SimulatedIo {
 
     fn note_awake(&mut self, _: crate::thread::Awake) {}
 
-    fn is_contended(&self) -> bool {
-        false
-    }
-
     /// Time stands still during a turn, so whoever goes on until there are news would never end.
     fn has_news(&mut self) -> bool {
         true
