@@ -265,6 +265,23 @@ fn a_replica_that_takes_too_little_is_dropped_and_comes_again() {
 }
 
 #[test]
+fn a_snapshot_gets_more_time_before_the_writes_behind_it_reach_the_limit() {
+    let slow = ("rdb-key-save-delay", "100000000");
+    let limits = [SMALL_BACKLOG, ("client-output-buffer-limit", "replica 4mb 0 0"), slow];
+    let (one, other) = (server(Program::subject(), 2, &limits), server(Program::reference(), 1, &[]));
+    let (mut primary, mut replica) = (one.client(), other.client());
+    primary.call(&["SET", "old", "1"]).ok();
+    follow(&mut replica, one.port());
+    other.await_log("Full resync from");
+    primary.call(&["SET", "new", &"x".repeat(1 << 20)]).ok();
+    one.await_log("the snapshot gets more processor time");
+    primary.call(&["CONFIG", "SET", slow.0, "0"]).ok();
+    wait_in_sync(&mut primary, &mut replica);
+    assert!(differences(&mut primary, &mut replica).is_empty());
+    assert_eq!(count(&mut primary, "stats", "sync_full"), 1);
+}
+
+#[test]
 fn the_backlog_is_given_up_when_nobody_has_followed_for_its_time() {
     let one = server(Program::subject(), 2, &[("repl-backlog-ttl", "1")]);
     let other = server(Program::reference(), 1, &[]);

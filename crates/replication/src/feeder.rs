@@ -256,10 +256,7 @@ impl Feeder {
     /// stream.
     pub fn is_too_slow(&mut self, history: &History, queued: u64, limit: OutputLimit, now_ms: u64) -> bool {
         let pending = self.pending(history) + queued;
-        // The limit is at least the size of the backlog: otherwise it would end the link of a replica that has just
-        // been granted a partial synchronisation.
-        let kept = history.backlog().map_or(0, |backlog| backlog.size());
-        let reaches = |limit: u64| limit != 0 && pending >= limit.max(kept);
+        let reaches = |limit: u64| in_force(limit, history).is_some_and(|limit| pending >= limit);
         if !reaches(limit.soft) {
             self.above_soft_since_ms = None;
             return reaches(limit.hard);
@@ -267,6 +264,20 @@ impl Feeder {
         let since = *self.above_soft_since_ms.get_or_insert(now_ms);
         reaches(limit.hard) || now_ms.saturating_sub(since) > limit.soft_ms
     }
+
+    /// Returns whether so much of the stream waits behind the replica's snapshot that the snapshot has to end soon: the soft
+    /// limit, or a quarter of the hard one. More comes while the replica loads the snapshot.
+    pub fn is_snapshot_urgent(&self, history: &History, limit: OutputLimit) -> bool {
+        let marks = [in_force(limit.soft, history), in_force(limit.hard, history).map(|hard| hard / 4)];
+        self.stage == ReplicaStage::Snapshot
+            && marks.into_iter().flatten().any(|mark| self.pending(history) >= mark)
+    }
+}
+
+/// Returns the bytes that a limit of [`OutputLimit`] stands for, if it is one. They are at least the size of the backlog:
+/// otherwise it would end the link of a replica that has just been granted a partial synchronisation.
+fn in_force(limit: u64, history: &History) -> Option<u64> {
+    (limit != 0).then(|| limit.max(history.backlog().map_or(0, |backlog| backlog.size())))
 }
 
 /// A message of a replica.
@@ -352,6 +363,19 @@ mod tests {
         let mut old = Feeder::new(Arc::default(), true, 0);
         old.go_online(1, true, 0);
         assert!(!old.is_overdue(160_001, 60_000) && !old.awaits_ack);
+    }
+
+    #[test]
+    fn a_long_stream_makes_the_snapshot_urgent() {
+        let history = history(1000);
+        let limit = |hard, soft| OutputLimit { hard, soft, soft_ms: 10 };
+        let mut replica = feeder();
+        replica.begin_snapshot(500);
+        for (hard, soft, is_urgent) in [(2000, 0, true), (0, 500, true), (2004, 501, false), (0, 0, false)] {
+            assert_eq!(replica.is_snapshot_urgent(&history, limit(hard, soft)), is_urgent, "{hard}, {soft}");
+        }
+        replica.end_snapshot(true, 0);
+        assert!(!replica.is_snapshot_urgent(&history, limit(2000, 500)), "it has been sent");
     }
 
     #[test]

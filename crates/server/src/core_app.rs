@@ -374,7 +374,7 @@ impl App {
             }
         }
         self.push_control();
-        more && !self.state.snapshot_pace.rest(mono_us())
+        more && (self.lines.is_snapshot_urgent() || !self.state.snapshot_pace.rest(mono_us()))
     }
 
     /// Holds this core up, a turn after it was asked to: its word to the other cores is out by then, so that all of them

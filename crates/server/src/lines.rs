@@ -34,6 +34,7 @@ struct Line {
 pub struct Lines {
     lines: Box<[Line]>,
     is_log_behind: AtomicBool,
+    is_snapshot_urgent: AtomicBool,
     /// Whether replies wait until what they depend on is on the disk (rule R9).
     is_strict: AtomicBool,
     /// Whether the disk has failed, so that nobody knows when the replies that wait become true.
@@ -50,6 +51,7 @@ impl Lines {
         Lines {
             lines: (0..cores).map(|_| Line { unfinished: i64::MAX.into(), ..Line::default() }).collect(),
             is_log_behind: false.into(),
+            is_snapshot_urgent: false.into(),
             is_strict: false.into(),
             has_failed: false.into(),
             safe: 0.into(),
@@ -134,6 +136,16 @@ impl Lines {
     /// Returns whether too much of the log waits for a busy core. Then writes have to wait.
     pub fn is_log_behind(&self) -> bool {
         self.is_log_behind.load(Ordering::Relaxed)
+    }
+
+    /// Sets whether a replica may be dropped unless its snapshot ends soon. Returns whether that was so before.
+    pub fn set_snapshot_urgent(&self, is_urgent: bool) -> bool {
+        self.is_snapshot_urgent.swap(is_urgent, Ordering::Relaxed)
+    }
+
+    /// Returns whether a replica may be dropped unless its snapshot ends soon. Then cores write it without rests.
+    pub fn is_snapshot_urgent(&self) -> bool {
+        self.is_snapshot_urgent.load(Ordering::Relaxed)
     }
 
     /// Sets how many changes of keys a core has counted.

@@ -5,7 +5,8 @@
 //! ```
 //!
 //! A thread that always wants to run often has to wait for a processor, and its clients wait with it. So a core that has
-//! clients rests between the bursts, and one without clients does not.
+//! clients rests between the bursts, and one without clients does not. No core rests while a replica may be dropped unless
+//! its snapshot ends soon.
 
 /// How long a burst takes, in microseconds: clients who send something meanwhile wait for its end.
 pub const BURST_US: u64 = 150;

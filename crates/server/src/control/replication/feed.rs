@@ -335,6 +335,13 @@ impl Hub {
                 replica.queue(Item::text("\n".to_string()));
             }
         }
+        let is_urgent = replicas.values().any(|replica| replica.feeder.is_snapshot_urgent(history, limit));
+        if !self.lines.set_snapshot_urgent(is_urgent) && is_urgent {
+            tracing::info!(
+                "The writes behind a replica's snapshot approach client-output-buffer-limit: the snapshot gets more \
+                 processor time, and clients may wait longer"
+            );
+        }
         let ping_ms = config.number(Id::ReplPingReplicaPeriod) as u64 * 1000;
         // While this node is a replica itself, its stream has the pings of its primary.
         let may_grow = may_grow && merge.is_some();
