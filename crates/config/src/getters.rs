@@ -183,6 +183,10 @@ impl Config {
         cluster_allow_cross_slot = ClusterAllowCrossSlot;
         /// Ringslot only: whether each core has a port of its own, which clients are told for its slots.
         cluster_core_ports = ClusterCorePorts;
+        /// Whether the cluster bus runs over TLS.
+        tls_cluster = TlsCluster;
+        /// Whether this node connects to its primary by TLS.
+        tls_replication = TlsReplication;
         /// Whether there is a journal.
         appendonly = Appendonly;
         /// Whether strings in snapshots are compressed.
@@ -307,6 +311,10 @@ impl Config {
         masteruser = Masteruser;
         /// The password with which this node logs in at other nodes.
         masterauth = Masterauth;
+        /// Ringslot only: the secret that the nodes of a cluster share.
+        cluster_secret = ClusterSecret;
+        /// Ringslot only: a second secret that other nodes may have, while `cluster-secret` is being changed.
+        cluster_secret_also = ClusterSecretAlso;
         /// The path of the unix socket, if there is one.
         unixsocket = Unixsocket;
         /// The file for the process id, if there is one.
@@ -357,6 +365,11 @@ impl Config {
             Some(password) => user::are_equal(&user::digest(password), &given),
             None => true,
         }
+    }
+
+    /// Whether every link of the cluster bus is authenticated and encrypted.
+    pub fn has_private_bus(&self) -> bool {
+        self.tls_cluster() || self.cluster_secret().is_some()
     }
 
     /// The directory in which files are kept.

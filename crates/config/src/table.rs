@@ -54,6 +54,8 @@ table! {
     ReplayErrors => choice("replay-errors", &[("stop", 0), ("skip", 1)], "stop").used(),
     AofWriteBeforeReply => yes_no("aof-write-before-reply", true).used(),
     ScriptMemoryLimit => memory("script-memory-limit", 1048576, I64_MAX, 1073741824).used(),
+    ClusterSecret => text_or_unset("cluster-secret").sensitive().used(),
+    ClusterSecretAlso => text_or_unset("cluster-secret-also").sensitive().used(),
     ClusterAnnounceCoreBasePort => integer("cluster-announce-core-base-port", 0, 65535, 0).used(),
 
     // Yes or no.
@@ -312,10 +314,10 @@ table! {
     TlsSessionCaching => yes_no("tls-session-caching", true),
     TlsCertFile => text_or_unset("tls-cert-file"),
     TlsKeyFile => text_or_unset("tls-key-file"),
-    TlsKeyFilePass => text_or_unset("tls-key-file-pass"),
+    TlsKeyFilePass => text_or_unset("tls-key-file-pass").sensitive(),
     TlsClientCertFile => text_or_unset("tls-client-cert-file"),
     TlsClientKeyFile => text_or_unset("tls-client-key-file"),
-    TlsClientKeyFilePass => text_or_unset("tls-client-key-file-pass"),
+    TlsClientKeyFilePass => text_or_unset("tls-client-key-file-pass").sensitive(),
     TlsDhParamsFile => text_or_unset("tls-dh-params-file"),
     TlsCaCertFile => text_or_unset("tls-ca-cert-file"),
     TlsCaCertDir => text_or_unset("tls-ca-cert-dir"),

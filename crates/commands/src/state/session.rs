@@ -65,6 +65,8 @@ pub struct Session {
     pub local: Arc<str>,
     /// Whether the client is connected by a unix socket or the loopback (DEBUG local, protected mode).
     pub is_local: bool,
+    /// Whether the client is connected by TLS.
+    pub is_tls: bool,
     /// Where the client is connected.
     pub seat: Seat,
     /// What the client subscribes to, if anything.
@@ -152,6 +154,7 @@ impl Session {
             peer,
             local,
             is_local,
+            is_tls: false,
             seat: Seat::default(),
             subscriptions: None,
             monitor: None,

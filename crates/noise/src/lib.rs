@@ -1,0 +1,1 @@
+//! Links between holders of a shared secret.
