@@ -5,8 +5,12 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use rustls::{ClientConfig, ClientConnection, StreamOwned};
+
+use crate::certificates::Credentials;
 use crate::reply::{encode, quoted, Framer, Malformed, Value};
 
 /// How long a reply may take, unless a test sets another deadline.
@@ -23,6 +27,8 @@ pub enum ClientError {
     Malformed(Malformed, Vec<u8>),
     /// The socket failed.
     Io(ErrorKind),
+    /// The TLS session failed, for this reason.
+    Tls(String),
 }
 
 impl fmt::Display for ClientError {
@@ -32,6 +38,7 @@ impl fmt::Display for ClientError {
             ClientError::Timeout(rest) => write!(f, "no reply in time, only {}", quoted(rest, 200)),
             ClientError::Malformed(why, rest) => write!(f, "{why}: {}", quoted(rest, 200)),
             ClientError::Io(kind) => write!(f, "socket: {kind}"),
+            ClientError::Tls(why) => write!(f, "TLS: {why}"),
         }
     }
 }
@@ -43,6 +50,8 @@ impl std::error::Error for ClientError {}
 pub enum Address {
     /// A port of the loopback address.
     Port(u16),
+    /// A TLS port of the loopback address, and what the client needs for it.
+    Tls(u16, Credentials),
     /// A unix socket.
     Unix(PathBuf),
 }
@@ -50,8 +59,26 @@ pub enum Address {
 #[derive(Debug)]
 enum Stream {
     Tcp(TcpStream),
+    Tls(Box<StreamOwned<ClientConnection, TcpStream>>),
     Unix(UnixStream),
 }
+
+impl Stream {
+    /// Returns the stream, on which a read or a write waits so long at most.
+    fn within(&mut self, patience: Duration) -> std::io::Result<&mut dyn Duplex> {
+        let (timeout, both) = (Some(patience), |socket: &TcpStream| {
+            socket.set_read_timeout(Some(patience)).and(socket.set_write_timeout(Some(patience)))
+        });
+        match self {
+            Stream::Tcp(s) => both(s).map(|()| s as _),
+            Stream::Tls(s) => both(&s.sock).map(|()| s as _),
+            Stream::Unix(s) => s.set_read_timeout(timeout).and(s.set_write_timeout(timeout)).map(|()| s as _),
+        }
+    }
+}
+
+trait Duplex: Read + Write {}
+impl<S: Read + Write> Duplex for S {}
 
 /// A connection to a server.
 #[derive(Debug)]
@@ -72,9 +99,35 @@ impl Client {
                 stream.set_nodelay(true)?;
                 Stream::Tcp(stream)
             }
+            Address::Tls(port, credentials) => {
+                return Client::connect_tls(*port, Arc::new(credentials.config(rustls::ALL_VERSIONS)))
+            }
             Address::Unix(path) => Stream::Unix(UnixStream::connect(path)?),
         };
         Ok(Client { stream, received: Vec::new(), taken: 0, deadline: REPLY_DEADLINE })
+    }
+
+    /// Connects to a TLS port, and does the handshake. With TLS 1.3, a server's refusal shows only at the first reply.
+    pub fn connect_tls(port: u16, config: Arc<ClientConfig>) -> std::io::Result<Client> {
+        let mut socket = TcpStream::connect(("127.0.0.1", port))?;
+        socket.set_nodelay(true)?;
+        socket.set_read_timeout(Some(REPLY_DEADLINE))?;
+        let name = "localhost".try_into().expect("a host name");
+        let mut session = ClientConnection::new(config, name).map_err(std::io::Error::other)?;
+        while session.is_handshaking() {
+            session.complete_io(&mut socket)?;
+        }
+        let stream = Stream::Tls(Box::new(StreamOwned::new(session, socket)));
+        Ok(Client { stream, received: Vec::new(), taken: 0, deadline: REPLY_DEADLINE })
+    }
+
+    /// Returns the session and the socket of a TLS connection. Panics if the connection is another one.
+    #[track_caller]
+    pub fn tls(&mut self) -> &mut StreamOwned<ClientConnection, TcpStream> {
+        match &mut self.stream {
+            Stream::Tls(stream) => stream,
+            _ => panic!("the client is not connected by TLS"),
+        }
     }
 
     /// Connects to a port. Panics if no server listens there.
@@ -98,11 +151,8 @@ impl Client {
 
     /// Sends bytes unchanged, and reads nothing.
     pub fn send_raw(&mut self, bytes: &[u8]) -> Result<(), ClientError> {
-        let timeout = Some(self.deadline);
-        let result = match &mut self.stream {
-            Stream::Tcp(s) => s.set_write_timeout(timeout).and_then(|()| s.write_all(bytes)),
-            Stream::Unix(s) => s.set_write_timeout(timeout).and_then(|()| s.write_all(bytes)),
-        };
+        let result =
+            self.stream.within(self.deadline).and_then(|s| s.write_all(bytes).and_then(|()| s.flush()));
         result.map_err(|e| match e.kind() {
             ErrorKind::WouldBlock | ErrorKind::TimedOut => ClientError::Timeout(Vec::new()),
             ErrorKind::BrokenPipe | ErrorKind::ConnectionReset => ClientError::Closed(Vec::new()),
@@ -112,11 +162,7 @@ impl Client {
 
     /// Writes as many bytes as the socket takes, without waiting longer than `patience`. Returns how many were written.
     pub fn send_some(&mut self, bytes: &[u8], patience: Duration) -> Result<usize, ClientError> {
-        let result = match &mut self.stream {
-            Stream::Tcp(s) => s.set_write_timeout(Some(patience)).and_then(|()| s.write(bytes)),
-            Stream::Unix(s) => s.set_write_timeout(Some(patience)).and_then(|()| s.write(bytes)),
-        };
-        match result {
+        match self.stream.within(patience).and_then(|s| s.write(bytes)) {
             Ok(n) => Ok(n),
             Err(e) if matches!(e.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => Ok(0),
             Err(e) if matches!(e.kind(), ErrorKind::BrokenPipe | ErrorKind::ConnectionReset) => {
@@ -221,12 +267,7 @@ impl Client {
     /// Reads once from the socket. Returns 0 if the server has closed the connection.
     fn receive(&mut self, patience: Duration) -> Result<usize, ClientError> {
         let mut chunk = [0u8; 64 * 1024];
-        let timeout = Some(patience.max(Duration::from_millis(1)));
-        let result = match &mut self.stream {
-            Stream::Tcp(s) => s.set_read_timeout(timeout).and_then(|()| s.read(&mut chunk)),
-            Stream::Unix(s) => s.set_read_timeout(timeout).and_then(|()| s.read(&mut chunk)),
-        };
-        match result {
+        match self.stream.within(patience.max(Duration::from_millis(1))).and_then(|s| s.read(&mut chunk)) {
             Ok(n) => {
                 self.received.extend_from_slice(&chunk[..n]);
                 Ok(n)
@@ -235,7 +276,8 @@ impl Client {
             Err(e) if e.kind() == ErrorKind::Interrupted => self.receive(patience),
             Err(e) => Err(match e.kind() {
                 ErrorKind::WouldBlock | ErrorKind::TimedOut => ClientError::Timeout(Vec::new()),
-                ErrorKind::ConnectionReset | ErrorKind::BrokenPipe => {
+                ErrorKind::InvalidData => ClientError::Tls(e.to_string()),
+                ErrorKind::ConnectionReset | ErrorKind::BrokenPipe | ErrorKind::UnexpectedEof => {
                     ClientError::Closed(self.received[self.taken..].to_vec())
                 }
                 kind => ClientError::Io(kind),

@@ -22,6 +22,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::Mutex;
 use std::time::Duration;
 
+use crate::certificates::{Authority, Certificate, Credentials};
 use crate::client::{Address, Client};
 use crate::process;
 use crate::program::{Kind, Program};
@@ -72,6 +73,8 @@ pub struct Setup {
     cores: usize,
     cluster: bool,
     config_file: bool,
+    /// What clients need, if the server's port is its TLS port.
+    tls: Option<Credentials>,
     directives: Vec<(String, String)>,
     environment: Vec<(String, String)>,
 }
@@ -84,6 +87,7 @@ impl Setup {
             cores: 1,
             cluster: false,
             config_file: false,
+            tls: None,
             directives: Vec::new(),
             environment: Vec::new(),
         }
@@ -106,6 +110,19 @@ impl Setup {
     pub fn cluster(mut self) -> Setup {
         self.cluster = true;
         self
+    }
+
+    /// Makes the server's port its TLS port, with `port 0`. The server and its clients get certificates of this authority.
+    pub fn tls(mut self, authority: &Authority) -> Setup {
+        self.tls = Some(authority.trusted_by(Some(&authority.issue("client"))));
+        self.certified(authority, &authority.issue("server"))
+    }
+
+    /// Lets the server show a certificate and trust an authority. This alone opens no TLS port.
+    pub fn certified(self, trusted: &Authority, own: &Certificate) -> Setup {
+        self.with("tls-cert-file", &own.cert_file)
+            .with("tls-key-file", &own.key_file)
+            .with("tls-ca-cert-file", &trusted.cert_file)
     }
 
     /// Adds a directive.
@@ -156,6 +173,10 @@ impl Setup {
         ]
         .map(|(k, v)| (k.to_string(), v))
         .to_vec();
+        if self.tls.is_some() {
+            all[0].0 = "tls-port".into();
+            all.push(("port".into(), "0".into()));
+        }
         if self.cluster {
             all.push(("cluster-enabled".into(), "yes".into()));
         }
@@ -249,7 +270,10 @@ impl Server {
 
     /// Returns the server's address.
     pub fn address(&self) -> Address {
-        Address::Port(self.port)
+        match &self.setup.tls {
+            Some(credentials) => Address::Tls(self.port, credentials.clone()),
+            None => Address::Port(self.port),
+        }
     }
 
     /// Returns the server's process id.
@@ -270,7 +294,7 @@ impl Server {
     /// Opens a new connection.
     #[track_caller]
     pub fn client(&self) -> Client {
-        Client::to_port(self.port)
+        Client::connect(&self.address()).unwrap_or_else(|e| panic!("connect to port {}: {e}", self.port))
     }
 
     /// Returns whether the server still runs.

@@ -25,6 +25,24 @@ pub enum LogLevel {
     Nothing,
 }
 
+/// `tls-auth-clients`: whether clients need a certificate.
+#[allow(missing_docs, reason = "Redis's own words")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TlsAuthClients {
+    No,
+    Yes,
+    Optional,
+}
+
+/// `tls-auth-clients-user`: the field of a client's certificate that names its user.
+#[allow(missing_docs, reason = "Valkey's own words")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TlsUserField {
+    Off,
+    Cn,
+    Uri,
+}
+
 /// `maxmemory-policy`.
 #[allow(missing_docs, reason = "Redis's own words")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -187,6 +205,10 @@ impl Config {
         tls_cluster = TlsCluster;
         /// Whether this node connects to its primary by TLS.
         tls_replication = TlsReplication;
+        /// Whether the node's order of ciphers decides, and not the client's.
+        tls_prefer_server_ciphers = TlsPreferServerCiphers;
+        /// Whether TLS sessions can be resumed.
+        tls_session_caching = TlsSessionCaching;
         /// Whether there is a journal.
         appendonly = Appendonly;
         /// Whether strings in snapshots are compressed.
@@ -202,6 +224,14 @@ impl Config {
         port: u16 = Port;
         /// The TLS port; 0 means none.
         tls_port: u16 = TlsPort;
+        /// How many TLS sessions a listener keeps for resumption; 0 means as many as possible.
+        tls_session_cache_size: usize = TlsSessionCacheSize;
+        /// For how many seconds a TLS session can be resumed.
+        tls_session_cache_timeout: u64 = TlsSessionCacheTimeout;
+        /// After how many seconds the files of TLS are read again; 0 means never.
+        tls_auto_reload_interval: u64 = TlsAutoReloadInterval;
+        /// How many steps of TLS handshakes a core does in one turn.
+        max_new_tls_connections_per_cycle: usize = MaxNewTlsConnectionsPerCycle;
         /// The mode bits of the unix socket; 0 leaves them to the umask.
         unixsocketperm: u32 = Unixsocketperm;
         /// The backlog of the listening sockets.
@@ -339,6 +369,28 @@ impl Config {
         dbfilename = Dbfilename;
         /// The directory for the parts of the append-only file.
         appenddirname = Appenddirname;
+        /// The file with the node's certificate.
+        tls_cert_file = TlsCertFile;
+        /// The file with the key of that certificate.
+        tls_key_file = TlsKeyFile;
+        /// The passphrase of that key.
+        tls_key_file_pass = TlsKeyFilePass;
+        /// The file with the certificate for connections to other nodes.
+        tls_client_cert_file = TlsClientCertFile;
+        /// The file with the key of that certificate.
+        tls_client_key_file = TlsClientKeyFile;
+        /// The passphrase of that key.
+        tls_client_key_file_pass = TlsClientKeyFilePass;
+        /// The file with the certificates of trusted CAs.
+        tls_ca_cert_file = TlsCaCertFile;
+        /// A directory of such files.
+        tls_ca_cert_dir = TlsCaCertDir;
+        /// The versions of TLS.
+        tls_protocols = TlsProtocols;
+        /// The ciphers of TLS 1.2.
+        tls_ciphers = TlsCiphers;
+        /// The cipher suites of TLS 1.3.
+        tls_ciphersuites = TlsCiphersuites;
     }
 
     /// The primary to follow from the start: its host name or address, and its port.
@@ -437,6 +489,18 @@ impl Config {
     pub fn supervised(&self) -> Supervised {
         use Supervised::*;
         [Upstart, Systemd, Auto, No][self.choice(Id::Supervised) as usize]
+    }
+
+    /// Whether clients of the TLS port need a certificate.
+    pub fn tls_auth_clients(&self) -> TlsAuthClients {
+        use TlsAuthClients::*;
+        [No, Yes, Optional][self.choice(Id::TlsAuthClients) as usize]
+    }
+
+    /// The field of a client's certificate that names its user.
+    pub fn tls_auth_clients_user(&self) -> TlsUserField {
+        use TlsUserField::*;
+        [Off, Cn, Uri][self.choice(Id::TlsAuthClientsUser) as usize]
     }
 
     /// The level from which on lines are logged.

@@ -335,7 +335,7 @@ fn protected_and_loading_directives_ask_who_and_when() {
 
 #[test]
 fn what_would_be_dangerous_to_ignore_is_refused() {
-    for line in ["tls-port 6380", "tls-cluster yes", "aclfile users.acl"] {
+    for line in ["aclfile users.acl"] {
         let error = load(line).expect_err(line);
         assert!(error.contains("Ringslot does not have"), "{error}");
     }

@@ -6,6 +6,7 @@ use crate::control::{admin, bus, hub};
 use crate::core::lines::Lines;
 use crate::core::memory_watch::MemoryWatch;
 use crate::core::{App, State};
+use crate::encryption::{self, Loaded, Tls};
 use crate::listening;
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use commands::core_ports::CorePorts;
@@ -79,6 +80,10 @@ pub fn assemble(
     let (to_hub, hub_box) = mailbox::<ToHub>(MAILBOX, Notify::Task);
     let (log, log_box) = mailbox::<Sealed>(LOG, Notify::Task);
 
+    let tls = Arc::new(Tls::default());
+    if encryption::is_wanted(config) {
+        tls.replace(Loaded::read(config).map_err(|why| format!("Failed to configure TLS: {why}"))?);
+    }
     let stored = Stored::find(config)?;
     let loads = stored.is_some();
     let bus = match config.cluster_enabled() {
@@ -92,6 +97,7 @@ pub fn assemble(
             sender: to_bus.clone(),
             hub: to_hub.clone(),
             lines: Arc::clone(&lines),
+            tls: Arc::clone(&tls),
             loads,
             stored_offset: stored.as_ref().and_then(|stored| stored.offset),
             seed: random_u64()?,
@@ -109,6 +115,7 @@ pub fn assemble(
         sender: to_hub.clone(),
         log: log_box,
         lines: Arc::clone(&lines),
+        tls: Arc::clone(&tls),
         stored,
         first_primary: PrimaryFacts::at_start(config, bus.as_ref().map(|bus| &*bus.first_routing)),
     };
@@ -125,6 +132,7 @@ pub fn assemble(
         failure: Arc::clone(&failure),
         avoid: avoid.to_vec(),
         is_loading: loads,
+        tls: Arc::clone(&tls),
     })?;
 
     let order = Arc::new(Order::new(0));

@@ -3,6 +3,7 @@
 //!     cli            reads the command line and starts what it asks for
 //!     start          makes a running node of a configuration: files, sockets, threads; and ends it
 //!     listening      opens the sockets to which clients connect
+//!     encryption     has the certificates in force, for all threads
 //!     supervision    tells systemd or upstart about the state of the node
 //!     assembly       starts the executors and cores of a node, and joins them by mailboxes
 //!     core           runs one data core: the pure `node::Core` on the io_uring of its thread
@@ -20,6 +21,7 @@ pub mod cli;
 mod control;
 pub mod core;
 mod doctor_report;
+pub mod encryption;
 mod listening;
 mod local_cluster;
 mod logging;

@@ -81,7 +81,10 @@ pub enum ToHub {
         conn: ConnId,
         /// The socket of the connection.
         socket: Socket,
-        /// Bytes that the core has received and not read.
+        /// The TLS session, if the replica came by TLS. Its handshake is done, it has taken all bytes that the core has
+        /// received, and it may have output.
+        tls: Option<tls::Session>,
+        /// Plain text that the core has received and not read.
         received: Vec<u8>,
     },
     /// The configuration has changed.

@@ -14,6 +14,7 @@
 use super::migrate::Carrier;
 use super::storage::check_directory;
 use super::storage::places::path;
+use crate::encryption::Tls;
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use crate::supervision::Supervisor;
 use crate::{listening, start};
@@ -57,6 +58,8 @@ pub struct Parts {
     pub avoid: Vec<usize>,
     /// Whether the node has stored data, which is being loaded.
     pub is_loading: bool,
+    /// The certificates in force.
+    pub tls: Arc<Tls>,
 }
 
 /// Starts the executor, and on it the hub.
@@ -73,6 +76,7 @@ struct Admin {
     cores: Vec<Sender<Inbound>>,
     bus: Option<Sender<ToBus>>,
     hub: Sender<ToHub>,
+    tls: Arc<Tls>,
     /// The addresses at which the cores listen. `None` until [`ToAdmin::Started`] tells them, and on simulated hosts.
     addresses: Option<Vec<SocketAddr>>,
     /// The addresses at which they have listened, and which perhaps not all of them have left.
@@ -122,6 +126,7 @@ async fn run(cx: Ctx, parts: Parts) {
         cores,
         bus,
         hub: hub.0,
+        tls: parts.tls,
         addresses: None,
         former_addresses: Vec::new(),
         is_loading,
@@ -167,6 +172,7 @@ async fn run(cx: Ctx, parts: Parts) {
             ToAdmin::Second => {
                 carrier.close_idle().await;
                 admin.tell_process_facts().await;
+                admin.tls.log_counted_failures();
             }
             ToAdmin::HandedOver if admin.awaits_successor => admin.finish_stop().await,
             ToAdmin::HandedOver => {}

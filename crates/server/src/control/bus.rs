@@ -70,6 +70,8 @@ pub struct Parts {
     pub hub: Sender<ToHub>,
     /// The lines in which the cores count their ticks.
     pub lines: Arc<Lines>,
+    /// The certificates in force.
+    pub tls: Arc<crate::encryption::Tls>,
     /// Whether the hub loads stored data first. The bus rests until [`ToBus::Loaded`].
     pub loads: bool,
     /// The replication offset of the data that the node has stored, if there is any. A primary with older data than its

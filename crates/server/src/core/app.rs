@@ -486,7 +486,7 @@ impl CoreApp for App {
         };
         all.extend(received);
         let core = self.core.id();
-        self.state.given.push_back(ToHub::Replica { core, conn, socket, received: all });
+        self.state.given.push_back(ToHub::Replica { core, conn, socket, tls: None, received: all });
     }
 
     fn on_wake(&mut self, _io: &mut dyn Io) {

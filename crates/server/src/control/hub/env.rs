@@ -22,6 +22,7 @@ pub struct Env {
     pub cx: Ctx,
     pub node: Arc<NodeFacts>,
     pub lines: Arc<Lines>,
+    pub tls: Arc<crate::encryption::Tls>,
     pub admin: Sender<ToAdmin>,
     /// The mailbox of the cluster's executor, in cluster mode.
     pub bus: Option<Sender<ToBus>>,

@@ -69,6 +69,8 @@ pub struct Parts {
     pub log: Receiver<Sealed>,
     /// The lines by which the cores see the commit point, and whether too much of the log waits.
     pub lines: Arc<Lines>,
+    /// The certificates in force.
+    pub tls: Arc<crate::encryption::Tls>,
     /// The stored data that has to be loaded first, if there is any.
     pub stored: Option<Stored>,
     /// The primary that the node will follow, if it starts as a replica.
@@ -100,13 +102,24 @@ struct Hub {
 
 /// Runs the hub until the executor ends.
 pub async fn run(cx: Ctx, parts: Parts) {
-    let Parts { node, config, cores, admin, bus, mut inbox, sender, log, lines, stored, first_primary } =
+    let Parts { node, config, cores, admin, bus, mut inbox, sender, log, lines, tls, stored, first_primary } =
         parts;
     let follows = first_primary.is_some();
     let ((operations, queued), outbox) = (Operations::new(&cx), Outbox::new(&cx, cores));
     let (config, changed, last_number) = (RefCell::new(config), Default::default(), Default::default());
-    let env =
-        Env { cx: cx.clone(), node, lines, admin, bus, outbox, operations, changed, config, last_number };
+    let env = Env {
+        cx: cx.clone(),
+        node,
+        lines,
+        tls,
+        admin,
+        bus,
+        outbox,
+        operations,
+        changed,
+        config,
+        last_number,
+    };
     let hub = Rc::new(Hub::new(Rc::new(env), log, sender, first_primary));
     let merging = Rc::clone(&hub);
     cx.spawn_kept(async move { merging.log.merge().await });
@@ -168,7 +181,7 @@ impl Hub {
                 self.storage.handle_config();
                 self.replication.handle_config();
             }
-            ToHub::Replica { core, conn, socket, received } => {
+            ToHub::Replica { core, conn, socket, tls: _, received } => {
                 self.replication.replica_arrives((core, conn), socket, received)
             }
             ToHub::Cluster(request) => self.replication.handle_cluster(request),

@@ -1,0 +1,64 @@
+//! What all threads of a node share of TLS: the contexts in force, and the log of failed handshakes.
+//!
+//!     admin executor --replace--> Tls <--contexts, once for each connection-- cores, hub, bus
+//!
+//! 1. Only the admin executor replaces the contexts, and it does so before it publishes the configuration that goes with them.
+//! 2. Contexts stay when TLS is turned off, so a listener that is about to close always finds some.
+//!
+//! Not here: sessions of clients (`core::encrypted`) and of other nodes (`control`).
+
+mod settings;
+mod throttle;
+
+pub use settings::{is_wanted, Loaded};
+
+use std::fmt::Display;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use throttle::Throttle;
+use tls::Contexts;
+
+/// The TLS of a node.
+#[derive(Default)]
+pub struct Tls {
+    loaded: Mutex<Option<Arc<Loaded>>>,
+    failures: Mutex<Throttle>,
+}
+
+impl Tls {
+    /// Returns the contexts in force. There are some if `tls-port`, `tls-cluster` or `tls-replication` is set.
+    pub fn contexts(&self) -> Option<Contexts> {
+        self.loaded().map(|loaded| loaded.contexts.clone())
+    }
+
+    /// Returns the contexts in force, with what they were made of.
+    pub(crate) fn loaded(&self) -> Option<Arc<Loaded>> {
+        lock(&self.loaded).clone()
+    }
+
+    /// Puts new contexts in force for the connections that begin from now on.
+    pub(crate) fn replace(&self, loaded: Loaded) {
+        loaded.warnings(runtime::clock::unix_ms()).iter().for_each(|warning| tracing::warn!("{warning}"));
+        *lock(&self.loaded) = Some(Arc::new(loaded));
+    }
+
+    /// Logs "`what` (`peer`): `why`", such as "TLS handshake with a client failed (10.0.0.7:4711): the peer's certificate
+    /// has expired". Further failures with the same `what` and `why` are only counted for some seconds.
+    pub fn log_failure(&self, what: &str, peer: impl Display, why: impl Display) {
+        let why = why.to_string();
+        if lock(&self.failures).admit(format!("{what}: {why}"), runtime::clock::mono_us()) {
+            tracing::warn!("{what} ({peer}): {why}");
+        }
+    }
+
+    /// Logs how many failures were only counted. The admin executor calls this each second.
+    pub(crate) fn log_counted_failures(&self) {
+        let counted = lock(&self.failures).take_ended(runtime::clock::mono_us());
+        for (text, count) in counted {
+            tracing::warn!("{text} ({count} more in {} seconds)", throttle::QUIET_US / 1_000_000);
+        }
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
