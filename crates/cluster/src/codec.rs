@@ -132,10 +132,10 @@ pub struct Header {
     pub role: ClaimedRole,
     /// The address that the sender wants to be known by. If it is empty, use that of its socket.
     pub ip: Vec<u8>,
-    /// The sender's ordinary client port.
+    /// The sender's client port: that for TLS if the bus runs over TLS, and otherwise the plain one.
     pub port: u16,
-    /// The sender's TLS client port, or 0.
-    pub tls_port: u16,
+    /// The sender's other client port, or 0.
+    pub other_port: u16,
     /// The sender's bus port.
     pub bus_port: u16,
     /// The sender's flags.
@@ -244,14 +244,14 @@ pub struct GossipEntry {
     pub pong_received_s: u32,
     /// The node's address.
     pub ip: Vec<u8>,
-    /// The node's ordinary client port.
+    /// The node's client port, of the same kind as in the header.
     pub port: u16,
     /// The node's bus port.
     pub bus_port: u16,
     /// The node's flags, as the sender sees them.
     pub flags: NodeFlags,
-    /// The node's TLS client port, or 0.
-    pub tls_port: u16,
+    /// The node's other client port, or 0.
+    pub other_port: u16,
 }
 
 /// A fact about the sender for which the header has no field (1.5).

@@ -13,7 +13,7 @@
 use crate::codec::{GossipEntry, Heartbeat};
 use crate::machine::Cluster;
 use crate::nodes::{Health, Node, NodeKey, Role};
-use crate::{text, NodeFlags, NodeId, ShardId};
+use crate::{text, NodeFlags, NodeId, Settings, ShardId};
 use std::collections::BTreeSet;
 
 const MIN_ENTRIES: usize = 3;
@@ -40,12 +40,12 @@ impl Cluster {
                 continue;
             }
             if picked.insert(key) {
-                entries.push(gossip_about(node));
+                entries.push(gossip_about(node, &self.settings));
                 candidates -= 1;
             }
         }
         let suspected = self.nodes.iter().filter(|(_, node)| node.is_suspected() && !node.in_handshake);
-        entries.extend(suspected.map(|(_, node)| gossip_about(node)));
+        entries.extend(suspected.map(|(_, node)| gossip_about(node, &self.settings)));
         entries
     }
 
@@ -86,12 +86,13 @@ impl Cluster {
                 node.pong_received_ms = pong_ms;
             }
         }
+        let (port, tls_port) = self.settings.ports_from_bus(entry.port, entry.other_port);
         let is_elsewhere = node.ip != ip
-            || node.port != entry.port
-            || node.tls_port != entry.tls_port
+            || node.port != port
+            || node.tls_port != tls_port
             || node.bus_port != entry.bus_port;
         if node.health != Health::Online && !entry.flags.has(NodeFlags::NOADDR) && is_elsewhere {
-            self.set_address(key, ip, entry.port, entry.tls_port, entry.bus_port);
+            self.set_address(key, ip, port, tls_port, entry.bus_port);
         }
     }
 
@@ -122,8 +123,7 @@ impl Cluster {
         node.no_failover = entry.flags.has(NodeFlags::NOFAILOVER);
         node.migrate_to = entry.flags.has(NodeFlags::MIGRATE_TO);
         node.ip = ip;
-        node.port = entry.port;
-        node.tls_port = entry.tls_port;
+        (node.port, node.tls_port) = self.settings.ports_from_bus(entry.port, entry.other_port);
         node.bus_port = entry.bus_port;
         self.nodes.insert(node);
         self.todo.save();
@@ -148,16 +148,17 @@ impl Cluster {
     }
 }
 
-fn gossip_about(node: &Node) -> GossipEntry {
+fn gossip_about(node: &Node, settings: &Settings) -> GossipEntry {
+    let (port, other_port) = settings.ports_for_bus(node.port, node.tls_port);
     let seconds = |ms: u64| u32::try_from(ms / 1000).unwrap_or(u32::MAX);
     GossipEntry {
         node: node.id,
         ping_sent_s: seconds(node.ping_sent_ms),
         pong_received_s: seconds(node.pong_received_ms),
         ip: node.ip.clone().into_bytes(),
-        port: node.port,
+        port,
         bus_port: node.bus_port,
         flags: node.flags(),
-        tls_port: node.tls_port,
+        other_port,
     }
 }

@@ -41,7 +41,8 @@ impl Cluster {
 
     fn is_handshake_under_way(&self, ip: &str, port: u16, bus_port: u16) -> bool {
         self.nodes.iter().any(|(_, node)| {
-            node.in_handshake && node.ip == ip && node.port == port && node.bus_port == bus_port
+            let (its_port, _) = self.settings.ports_for_bus(node.port, node.tls_port);
+            node.in_handshake && node.ip == ip && its_port == port && node.bus_port == bus_port
         })
     }
 
@@ -56,7 +57,7 @@ impl Cluster {
         {
             return;
         }
-        self.add_handshake(now_ms, ip, header.port, header.tls_port, header.bus_port, false);
+        self.add_handshake(now_ms, ip, header.port, header.other_port, header.bus_port, false);
     }
 
     fn add_handshake(
@@ -64,7 +65,7 @@ impl Cluster {
         now_ms: u64,
         ip: String,
         port: u16,
-        tls_port: u16,
+        other_port: u16,
         bus_port: u16,
         meet: bool,
     ) -> bool {
@@ -76,8 +77,7 @@ impl Cluster {
         node.in_handshake = true;
         node.needs_meet = meet;
         node.ip = ip;
-        node.port = port;
-        node.tls_port = tls_port;
+        (node.port, node.tls_port) = self.settings.ports_from_bus(port, other_port);
         node.bus_port = bus_port;
         self.nodes.insert(node);
         true
@@ -147,15 +147,13 @@ impl Cluster {
         if node.outbound == Some(link) || ip.is_empty() {
             return;
         }
-        if node.ip == ip
-            && node.port == header.port
-            && node.tls_port == header.tls_port
-            && node.bus_port == header.bus_port
+        let (port, tls_port) = self.settings.ports_from_bus(header.port, header.other_port);
+        if node.ip == ip && node.port == port && node.tls_port == tls_port && node.bus_port == header.bus_port
         {
             return;
         }
         let text = format!("Address updated for node {}, now {ip}:{}", node.label(), header.port);
-        self.set_address(key, ip, header.port, header.tls_port, header.bus_port);
+        self.set_address(key, ip, port, tls_port, header.bus_port);
         self.log(LogLevel::Notice, text);
     }
 

@@ -161,7 +161,7 @@ impl Cluster {
         for owner in owners {
             let node = &self.nodes[owner];
             if !node.has_failed() && !node.no_address {
-                self.stage(Output::AskNodes { ip: node.ip.clone(), port: node.port });
+                self.stage(Output::AskNodes { ip: node.ip.clone(), port: self.settings.asking_port(node) });
             }
         }
     }

@@ -71,6 +71,7 @@ mod open_slots;
 mod output;
 pub mod packet_reader;
 mod ping;
+mod ports;
 mod publish;
 mod receive;
 mod replica_migration;

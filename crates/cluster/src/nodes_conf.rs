@@ -86,6 +86,7 @@ impl Cluster {
             rng: Rng::new(seed),
             nodes: Nodes::default(),
             now_ms,
+            tls_cluster: settings.tls_cluster,
             current_epoch: 0,
             last_vote_epoch: 0,
             elected_epoch: 0,
@@ -199,6 +200,7 @@ struct Loader {
     rng: Rng,
     nodes: Nodes,
     now_ms: u64,
+    tls_cluster: bool,
     current_epoch: u64,
     last_vote_epoch: u64,
     elected_epoch: u64,
@@ -246,7 +248,7 @@ impl Loader {
         let key = self.find_or_add(id(fields[0])?)?;
         let now_ms = self.now_ms;
         let node = self.nodes.get_mut(key).expect("it has just been found or added");
-        let has_shard = read_address(node, fields[1])?;
+        let has_shard = read_address(node, fields[1], self.tls_cluster)?;
         let is_myself = read_flags(node, fields[2], now_ms)?;
         let primary = if fields[3] == "-" { None } else { Some(id(fields[3])?) };
         node.ping_sent_ms = if fields[4] == "0" { 0 } else { now_ms };
@@ -296,7 +298,7 @@ impl Loader {
 }
 
 /// Reads `ip:port@bus-port,hostname,name=value...`. Returns whether it has a shard id.
-fn read_address(node: &mut Node, field: &str) -> Result<bool, LoadProblem> {
+fn read_address(node: &mut Node, field: &str, tls_cluster: bool) -> Result<bool, LoadProblem> {
     let mut parts = field.split(',');
     let address = parts.next().unwrap_or_default();
     let bad = || LoadProblem::Address(address.to_owned());
@@ -304,7 +306,7 @@ fn read_address(node: &mut Node, field: &str) -> Result<bool, LoadProblem> {
     node.hostname = text::accept(hostname.as_bytes(), text::is_hostname)
         .ok_or_else(|| LoadProblem::Auxiliary(hostname.to_owned()))?;
     let mut has_shard = false;
-    let mut tcp_port = None;
+    let (mut tcp_port, mut tls_port) = (None, None);
     for part in parts {
         let bad_field = || LoadProblem::Auxiliary(part.to_owned());
         let (name, value) = part.split_once('=').ok_or_else(bad_field)?;
@@ -317,7 +319,7 @@ fn read_address(node: &mut Node, field: &str) -> Result<bool, LoadProblem> {
                 node.human_nodename =
                     text::accept(value.as_bytes(), text::is_nodename).ok_or_else(bad_field)?;
             }
-            "tls-port" => node.tls_port = value.parse().map_err(|_| bad_field())?,
+            "tls-port" => tls_port = Some(value.parse::<u16>().map_err(|_| bad_field())?),
             "tcp-port" => tcp_port = Some(value.parse::<u16>().map_err(|_| bad_field())?),
             "client-ipv4" => node.client_addresses.set(Family::Ipv4, value.as_bytes()),
             "client-ipv6" => node.client_addresses.set(Family::Ipv6, value.as_bytes()),
@@ -331,11 +333,13 @@ fn read_address(node: &mut Node, field: &str) -> Result<bool, LoadProblem> {
         None => (ports, None),
     };
     let port: u16 = port.parse().map_err(|_| bad())?;
-    match tcp_port {
+    (node.port, node.tls_port) = match (tcp_port, tls_port) {
         // This is the file of a node whose cluster ran over TLS.
-        Some(tcp_port) => (node.port, node.tls_port) = (tcp_port, port),
-        None => node.port = port,
-    }
+        (Some(tcp_port), _) => (tcp_port, port),
+        // Redis 7.0 stores only the port of the kind that its bus has.
+        (None, None) if tls_cluster => (0, port),
+        (None, tls_port) => (port, tls_port.unwrap_or(0)),
+    };
     node.bus_port = match bus_port {
         Some(bus_port) => bus_port.parse().map_err(|_| bad())?,
         None => port.saturating_add(BUS_PORT_OFFSET),

@@ -32,7 +32,7 @@ pub enum Output {
     Follow {
         /// The address of the primary.
         ip: String,
-        /// The client port of the primary.
+        /// The client port of the primary: with `tls_replication`, that for TLS.
         port: u16,
         /// Whether the first full synchronisation may bring no keys although this node has some. If it may not, and for
         /// every later synchronisation, do not accept an empty data set, and call `handle_primary_is_empty` instead.
@@ -54,7 +54,7 @@ pub enum Output {
     AskFailover {
         /// The address of the replica.
         ip: String,
-        /// The client port of the replica.
+        /// The client port of the replica: that for TLS if `Settings::asks_by_tls`.
         port: u16,
         /// Whether the replica should take over without our help.
         force: bool,
@@ -63,7 +63,7 @@ pub enum Output {
     AskNodes {
         /// The address of the node.
         ip: String,
-        /// The client port of the node.
+        /// The client port of the node, as for `AskFailover`.
         port: u16,
     },
     /// Refuse replicas that want to synchronise from this node (`true`), or accept them again (`false`).

@@ -223,6 +223,7 @@ impl Cluster {
             (_, Some(_)) => MessageFlags::PAUSED,
             _ => MessageFlags::default(),
         };
+        let (port, other_port) = self.settings.ports_for_bus(myself.port, myself.tls_port);
         let header = Header {
             current_epoch: self.current_epoch,
             config_epoch: primary.config_epoch,
@@ -237,8 +238,8 @@ impl Cluster {
                 Some(_) => myself.ip.clone().into_bytes(),
                 None => Vec::new(),
             },
-            port: myself.port,
-            tls_port: myself.tls_port,
+            port,
+            other_port,
             bus_port: myself.bus_port,
             flags: myself.flags().with(NodeFlags::MYSELF).with(NodeFlags::LIGHT),
             state_is_fail: self.evaluation.is_fail(),

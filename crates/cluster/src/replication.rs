@@ -224,11 +224,12 @@ impl Cluster {
             return;
         }
         let Some(primary) = self.me().replica_of().map(|key| &self.nodes[key]) else { return };
-        let is_there = |(ip, port): &(String, u16)| *ip == primary.ip && *port == primary.port;
+        let port = self.settings.replication_port(primary);
+        let is_there = |(ip, at): &(String, u16)| *ip == primary.ip && *at == port;
         if primary.ip.is_empty() || self.replication_orders.following.as_ref().is_some_and(is_there) {
             return;
         }
-        let (ip, port) = (primary.ip.clone(), primary.port);
+        let ip = primary.ip.clone();
         self.replication_orders.following = Some((ip.clone(), port));
         self.stage(Output::Follow { ip, port, accepts_empty: self.replication_orders.accepts_empty });
     }

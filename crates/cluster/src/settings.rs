@@ -41,7 +41,12 @@ pub struct Settings {
     pub client_port: u16,
     /// The port of TLS clients; 0 if there is none.
     pub tls_port: u16,
-    /// The port on which we accept bus links (`cluster-port`); 0 means the client port + 10000.
+    /// Whether the bus runs over TLS.
+    pub tls_cluster: bool,
+    /// Whether a replica connects to the TLS port of its primary.
+    pub tls_replication: bool,
+    /// The port on which we accept bus links (`cluster-port`); 0 means the client port + 10000, or with `tls_cluster` the
+    /// TLS port + 10000.
     pub bus_port: u16,
     /// The address that other nodes shall use, if not the one that their sockets show.
     pub announce_ip: Option<String>,
@@ -80,6 +85,8 @@ impl Default for Settings {
             no_failover: false,
             client_port: 6379,
             tls_port: 0,
+            tls_cluster: false,
+            tls_replication: false,
             bus_port: 0,
             announce_ip: None,
             announce_port: 0,
@@ -102,7 +109,7 @@ impl Settings {
     /// Returns the bus port that we tell the other nodes. A client port above 55535 needs an explicit bus port.
     pub fn announced_bus_port(&self) -> u16 {
         match (self.announce_bus_port, self.bus_port) {
-            (0, 0) => self.client_port.saturating_add(BUS_PORT_OFFSET),
+            (0, 0) => self.ports_for_bus(self.client_port, self.tls_port).0.saturating_add(BUS_PORT_OFFSET),
             (0, bus_port) => bus_port,
             (announced, _) => announced,
         }

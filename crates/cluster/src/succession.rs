@@ -100,7 +100,7 @@ impl Cluster {
 
     /// Notes that the replica at this address did not accept the command of an `AskFailover`.
     pub fn handle_failover_refused(&mut self, now_ms: u64, ip: &str, port: u16) {
-        let is_there = |node: &Node| node.ip == ip && node.port == port;
+        let is_there = |node: &Node| node.ip == ip && self.settings.asking_port(node) == port;
         let key = self.nodes.replicas_of(self.myself).find(|(_, node)| is_there(node)).map(|(key, _)| key);
         if let (Some(key), Succession::Leaving { refused, ask_at, .. }) = (key, &mut self.succession) {
             refused.insert(key);
@@ -158,7 +158,7 @@ impl Cluster {
             *asked = Some(successor);
         }
         let node = &self.nodes[successor];
-        let (label, ip, port) = (node.label(), node.ip.clone(), node.port);
+        let (label, ip, port) = (node.label(), node.ip.clone(), self.settings.asking_port(node));
         let text = match &self.succession {
             Succession::CameBack { offset: None, .. } => format!(
                 "This node came back without data, and its replica {label} has some: asking it to take over. CLUSTER \

@@ -237,7 +237,7 @@ impl World {
             },
             ip: script.ip(),
             port: u16::from(script.byte()),
-            tls_port: 0,
+            other_port: 0,
             bus_port: u16::from(script.byte()),
             flags: NodeFlags(u16::from(script.byte())),
             state_is_fail: script.pick(2) == 0,
@@ -276,7 +276,7 @@ impl World {
                 port: u16::from(script.byte()),
                 bus_port: u16::from(script.byte()),
                 flags: NodeFlags(u16::from(script.byte())),
-                tls_port: 0,
+                other_port: 0,
             })
             .collect();
         let extensions = (0..script.pick(3))

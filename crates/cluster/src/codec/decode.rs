@@ -54,7 +54,7 @@ fn decode_header(frame: &[u8]) -> Header {
         role,
         ip: text(&frame[at::MYIP..at::MYIP + IP_LEN]).to_vec(),
         port: u16_at(frame, at::PORT),
-        tls_port: u16_at(frame, at::PPORT),
+        other_port: u16_at(frame, at::PPORT),
         bus_port: u16_at(frame, at::CPORT),
         flags: NodeFlags(u16_at(frame, at::FLAGS)),
         state_is_fail: frame[at::STATE] != 0,
@@ -153,7 +153,7 @@ fn decode_gossip(entry: &[u8]) -> Option<GossipEntry> {
         port: u16_at(entry, 94),
         bus_port: u16_at(entry, 96),
         flags: NodeFlags(u16_at(entry, 98)),
-        tls_port: u16_at(entry, 100),
+        other_port: u16_at(entry, 100),
     })
 }
 

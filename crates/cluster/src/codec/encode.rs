@@ -44,7 +44,7 @@ impl Message {
             },
         );
         put(&mut out, at::MYIP, &ip_bytes(&header.ip));
-        put(&mut out, at::PPORT, &header.tls_port.to_be_bytes());
+        put(&mut out, at::PPORT, &header.other_port.to_be_bytes());
         put(&mut out, at::CPORT, &header.bus_port.to_be_bytes());
         put(&mut out, at::FLAGS, &header.flags.0.to_be_bytes());
         put(&mut out, at::STATE, &[header.state_is_fail as u8]);
@@ -98,7 +98,7 @@ fn encode_heartbeat(out: &mut Vec<u8>, heartbeat: &Heartbeat) {
         out.extend_from_slice(&entry.port.to_be_bytes());
         out.extend_from_slice(&entry.bus_port.to_be_bytes());
         out.extend_from_slice(&entry.flags.0.to_be_bytes());
-        out.extend_from_slice(&entry.tls_port.to_be_bytes());
+        out.extend_from_slice(&entry.other_port.to_be_bytes());
         out.extend_from_slice(&[0; 2]);
     }
     for extension in &heartbeat.extensions {

@@ -49,7 +49,7 @@ fn message(body: Body) -> Message {
         role: ClaimedRole::Replica { of: Some(id("390f83e4e001f561dbf7158f7375ca4245232c26")) },
         ip: b"10.1.2.3".to_vec(),
         port: 6379,
-        tls_port: 6380,
+        other_port: 6380,
         bus_port: 16379,
         flags: NodeFlags::MYSELF.with(NodeFlags::SLAVE),
         state_is_fail: true,
@@ -80,7 +80,7 @@ fn the_ping_of_the_reference_is_read_and_written_back() {
     assert_eq!(header.sender.unwrap().as_str(), "58b084472198cd896a8bf6a590ae277df611b7bd");
     assert_eq!(header.slots.ranges().map(|(a, b)| (a.get(), b.get())).collect::<Vec<_>>(), [(5461, 10922)]);
     assert_eq!(header.role, ClaimedRole::Primary);
-    assert_eq!((header.port, header.tls_port, header.bus_port), (17202, 0, 27202));
+    assert_eq!((header.port, header.other_port, header.bus_port), (17202, 0, 27202));
     assert_eq!(header.flags, NodeFlags::MYSELF.with(NodeFlags::MASTER));
     assert!(header.state_is_fail && header.ip.is_empty());
     let Body::Ping(heartbeat) = &ping.body else { panic!("{:?}", ping.body) };
@@ -94,7 +94,7 @@ fn the_ping_of_the_reference_is_read_and_written_back() {
             port: 17201,
             bus_port: 27201,
             flags: NodeFlags::MASTER,
-            tls_port: 0,
+            other_port: 0,
         }]
     );
     assert_eq!(

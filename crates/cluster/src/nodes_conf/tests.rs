@@ -105,6 +105,26 @@ vars currentEpoch 1 lastVoteEpoch 0 someday 7\n";
 }
 
 #[test]
+fn a_port_without_a_name_is_that_of_tls_if_the_bus_runs_over_tls() {
+    let text = "\
+1111111111111111111111111111111111111111 127.0.0.1:7000@17000 myself,master - 0 0 3 connected
+2222222222222222222222222222222222222222 127.0.0.1:7001@17001 master - 0 0 4 connected
+3333333333333333333333333333333333333333 127.0.0.1:6002@17002,,tls-port=7002 master - 0 0 5 connected
+4444444444444444444444444444444444444444 127.0.0.1:7003@17003,,tcp-port=6003 master - 0 0 6 connected
+";
+    let settings = Settings { client_port: 0, tls_port: 7000, tls_cluster: true, ..Settings::default() };
+    let file = written(&Cluster::load(text.as_bytes(), settings, 1, NOW).unwrap());
+    for ports in [
+        ":0@17000,,tls-port=7000",
+        ":0@17001,,tls-port=7001",
+        ":6002@17002,,tls-port=7002",
+        ":6003@17003,,tls-port=7003",
+    ] {
+        assert!(file.contains(ports), "{ports}: {file}");
+    }
+}
+
+#[test]
 fn what_is_not_understood_stops_the_start_and_is_named() {
     let me = "1111111111111111111111111111111111111111 127.0.0.1:7000@17000 myself,master - 0 0 0 connected";
     let other = "2222222222222222222222222222222222222222 127.0.0.1:7001@17001";

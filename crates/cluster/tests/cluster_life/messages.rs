@@ -18,7 +18,7 @@ fn gossip(id: NodeId, flags: NodeFlags) -> GossipEntry {
         port: 7777,
         bus_port: 17777,
         flags,
-        tls_port: 0,
+        other_port: 0,
     }
 }
 
@@ -57,7 +57,7 @@ fn what_we_send_is_what_the_reference_wants() {
         NodeFlags::MYSELF.with(NodeFlags::MASTER).with(NodeFlags::LIGHT),
         "no bit that we do not implement"
     );
-    assert_eq!((header.port, header.bus_port, header.tls_port), (7000, 17000, 0));
+    assert_eq!((header.port, header.bus_port, header.other_port), (7000, 17000, 0));
     assert_eq!((header.current_epoch, header.config_epoch), (1, 1));
     assert_eq!(header.slots, slots(0..100));
     assert_eq!(header.message_flags, MessageFlags::EXT_DATA);
@@ -65,6 +65,20 @@ fn what_we_send_is_what_the_reference_wants() {
     let Body::Pong(beat) = &pong.body else { panic!() };
     assert_eq!(beat.extensions, [Extension::ShardId(machine.cluster.my_shard_id())]);
     assert!(beat.gossip.len() <= 1);
+}
+
+#[test]
+fn a_bus_over_tls_has_the_tls_port_first() {
+    let mut machine = TestMachine::new();
+    let settings =
+        cluster::Settings { tls_port: 7443, tls_cluster: true, ..machine.cluster.settings().clone() };
+    machine.cluster.set_settings(settings, machine.now);
+    let puppet = machine.join('a', |header| header.other_port = 6000);
+    let outputs = machine.say(&puppet, puppet.from, ping_about(vec![gossip(id('c'), NodeFlags::MASTER)]));
+    let header = &sent(&outputs)[0].1.header;
+    assert_eq!((header.port, header.other_port), (7443, 7000));
+    assert_eq!(machine.line(&id('a'))[1], "10.0.0.9:6000@17010");
+    assert!(machine.cluster.nodes_text().contains("10.0.0.77:0@17777"), "gossip names the TLS port, too");
 }
 
 #[test]

@@ -46,7 +46,7 @@ pub fn header(id: NodeId, port: u16) -> Header {
         role: ClaimedRole::Primary,
         ip: Vec::new(),
         port,
-        tls_port: 0,
+        other_port: 0,
         bus_port: port + 10_000,
         flags: NodeFlags::MYSELF.with(NodeFlags::MASTER),
         state_is_fail: false,

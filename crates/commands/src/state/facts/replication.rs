@@ -123,7 +123,10 @@ impl PrimaryFacts {
             Some(map) if !map.is_replica => return None,
             Some(map) => {
                 let primary = map.primary.and_then(|index| map.nodes.get(usize::from(index)));
-                primary.map(|node| (node.endpoint.clone(), node.port)).unwrap_or_default()
+                let by_tls = config.tls_replication();
+                primary
+                    .map(|node| (node.endpoint.clone(), if by_tls { node.tls_port } else { node.port }))
+                    .unwrap_or_default()
             }
         };
         Some(PrimaryFacts { host, port, ..PrimaryFacts::default() })
