@@ -121,6 +121,7 @@ pub enum Check {
     AppendDir,
     ShutdownFlags,
     NodeName,
+    ClusterSecret,
     HostName,
     Ipv4,
     Ipv6,

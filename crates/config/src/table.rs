@@ -54,8 +54,8 @@ table! {
     ReplayErrors => choice("replay-errors", &[("stop", 0), ("skip", 1)], "stop").used(),
     AofWriteBeforeReply => yes_no("aof-write-before-reply", true).used(),
     ScriptMemoryLimit => memory("script-memory-limit", 1048576, I64_MAX, 1073741824).used(),
-    ClusterSecret => text_or_unset("cluster-secret").sensitive().used(),
-    ClusterSecretAlso => text_or_unset("cluster-secret-also").sensitive().used(),
+    ClusterSecret => text_or_unset("cluster-secret").check(Check::ClusterSecret).sensitive().used(),
+    ClusterSecretAlso => text_or_unset("cluster-secret-also").check(Check::ClusterSecret).sensitive().used(),
     ClusterAnnounceCoreBasePort => integer("cluster-announce-core-base-port", 0, 65535, 0).used(),
 
     // Yes or no.

@@ -500,6 +500,10 @@ fn check(check: Check, value: &Value) -> Result<(), BadValue> {
         Check::NodeName if text.iter().any(|byte| b"!#$%&()*+:;<>?@[]^{|}~".contains(byte)) => {
             bad("Announced human node name contained invalid character")
         }
+        // One recorded handshake is enough to test guesses of the secret, without any further connection.
+        Check::ClusterSecret if (1..32).contains(&text.len()) => {
+            bad("the secret must have at least 32 random characters, such as those of 'openssl rand -hex 32'")
+        }
         Check::HostName if text.len() >= HOST_NAME_LIMIT => bad("Hostnames must be less than 256 characters"),
         Check::HostName
             if !text.iter().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.')) =>

@@ -29,11 +29,20 @@ pub mod thread;
 
 /// A number that nobody can guess.
 pub fn random_u64() -> std::io::Result<u64> {
+    random_bytes().map(u64::from_le_bytes)
+}
+
+/// Bytes that nobody can guess. On a simulated host they come from the seed.
+pub fn random_bytes<const N: usize>() -> std::io::Result<[u8; N]> {
     use std::io::Read;
-    if let Some(here) = simulated::here() {
-        return Ok(here.random());
+    let mut bytes = [0; N];
+    match simulated::here() {
+        Some(here) => {
+            for piece in bytes.chunks_mut(8) {
+                piece.copy_from_slice(&here.random().to_le_bytes()[..piece.len()]);
+            }
+        }
+        None => std::fs::File::open("/dev/urandom")?.read_exact(&mut bytes)?,
     }
-    let mut bytes = [0; 8];
-    std::fs::File::open("/dev/urandom")?.read_exact(&mut bytes)?;
-    Ok(u64::from_le_bytes(bytes))
+    Ok(bytes)
 }

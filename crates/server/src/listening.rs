@@ -64,10 +64,18 @@ pub fn addresses(
     Ok(found)
 }
 
-/// Returns the port of the cluster bus: `cluster-port`, or the clients' port + 10000. Fails if that is above 65535.
+/// Returns the port of the cluster bus: `cluster-port`, or the clients' port + 10000. With `tls-cluster`, that is the TLS
+/// port. Fails if there is none, or if the result is above 65535.
 pub fn bus_port(config: &Config) -> Result<u16, &'static str> {
+    let clients = match (config.tls_cluster(), config.tls_port()) {
+        (true, 0) => {
+            return Err("tls-cluster needs tls-port: the nodes of such a cluster know each other by it.")
+        }
+        (true, tls_port) => tls_port,
+        (false, _) => config.port(),
+    };
     match config.cluster_port() {
-        0 => config.port().checked_add(10_000).ok_or(
+        0 => clients.checked_add(10_000).ok_or(
             "Redis port number too high for cluster mode: the bus port would be above 65535. Set cluster-port.",
         ),
         port => Ok(port),

@@ -32,6 +32,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
+use tools::transport::TlsOptions;
 use view::{Role, Roles, View, SLOTS};
 
 /// The distance from a node's port to its bus port.
@@ -74,6 +75,32 @@ pub struct Options {
     /// The cluster-node-timeout of the nodes, in milliseconds
     #[arg(long, default_value_t = 5000, value_parser = clap::value_parser!(u32).range(100..))]
     node_timeout: u32,
+    #[command(flatten)]
+    tls: TlsOptions,
+}
+
+impl Options {
+    /// Returns the files of `--tls`, each with its directive and its option of redis-cli. The nodes and the launcher use
+    /// the same ones. Fails if one is missing that the nodes need.
+    fn tls_files(&self) -> Result<Vec<(&'static str, &'static str, String)>, Box<dyn Error>> {
+        let TlsOptions { tls, cacert, cacertdir, cert, key, .. } = &self.tls;
+        if *tls && (cert.is_none() || (cacert.is_none() && cacertdir.is_none())) {
+            return Err("The nodes need certificates: add --cert, --key, and --cacert or --cacertdir.".into());
+        }
+        let all = [
+            ("--tls-ca-cert-file", "--cacert", cacert),
+            ("--tls-ca-cert-dir", "--cacertdir", cacertdir),
+            ("--tls-cert-file", "--cert", cert),
+            ("--tls-key-file", "--key", key),
+        ];
+        let mut files = Vec::new();
+        for (directive, option, path) in all {
+            // Each node has a working directory of its own.
+            let path = path.as_ref().map(std::path::absolute).transpose()?;
+            files.extend(path.map(|path| (directive, option, path.display().to_string())));
+        }
+        Ok(files)
+    }
 }
 
 /// Why the nodes are to be stopped.
@@ -141,6 +168,7 @@ impl Cluster {
     /// Starts and joins the nodes, and watches them until the end.
     fn run(&mut self, options: &Options) -> Result<Infallible, End> {
         let directory = std::path::absolute(&options.dir)?;
+        let (files, transport) = (options.tls_files()?, options.tls.transport()?);
         let ports = ports(options, |port| node::is_known(&directory, port))?;
         ports
             .iter()
@@ -148,9 +176,14 @@ impl Cluster {
         say(&format!("Starting {} nodes in {} ...", ports.len(), directory.display()));
         let more = ["--cores", &options.cores.to_string()].map(String::from).into_iter();
         let timeout = ["--cluster-node-timeout", &options.node_timeout.to_string()].map(String::from);
-        let more: Vec<String> = more.chain(timeout).collect();
+        let mut more: Vec<String> = more.chain(timeout).collect();
+        let mut cli = String::from(if options.tls.tls { "redis-cli --tls" } else { "redis-cli" });
+        for (directive, option, path) in files {
+            cli += &format!(" {option} {}", quoted(&path));
+            more.extend([directive.to_owned(), path]);
+        }
         for port in ports {
-            self.nodes.push(Node::start(&directory, port, &more)?);
+            self.nodes.push(Node::start(&directory, port, &more, &transport)?);
         }
         self.until("answer", UP_WITHIN, |nodes| {
             Ok(nodes.iter().all(|node| node.ask(&["PING"], ANSWER_WITHIN).is_ok_and(|reply| reply == "PONG")))
@@ -158,7 +191,7 @@ impl Cluster {
         self.join(options, &directory)?;
         let agree_within = AGREE_WITHIN + Duration::from_millis(u64::from(options.node_timeout) * 2);
         self.until("agree on the cluster", agree_within, |nodes| Ok(agree(nodes)))?;
-        self.print_summary(&directory)?;
+        self.print_summary(&directory, &cli)?;
         loop {
             self.watch()?;
         }
@@ -222,8 +255,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Prints the nodes with their roles, and commands to try.
-    fn print_summary(&mut self, directory: &Path) -> Result<(), End> {
+    /// Prints the nodes with their roles, and commands to try. `cli` is redis-cli with the options that it needs.
+    fn print_summary(&mut self, directory: &Path, cli: &str) -> Result<(), End> {
         self.roles = views(&self.nodes)?.into_iter().flat_map(|view| view.roles).collect();
         say(&format!("\nThe cluster is up: {} nodes, {SLOTS} slots.\n", self.nodes.len()));
         for node in &self.nodes {
@@ -234,7 +267,7 @@ impl Cluster {
         let first = &self.nodes[0];
         let again = if self.hears_lines { ", Enter starts it again" } else { "" };
         let lines = [
-            (format!("redis-cli -c -p {}", first.port), "talks to it; -c follows keys to their nodes".into()),
+            (format!("{cli} -c -p {}", first.port), "talks to it; -c follows keys to their nodes".into()),
             (format!("kill -9 {}", first.pid()), format!("ends a node, to see what happens{again}")),
             ("Ctrl-C".into(), "stops all nodes; the same command starts them again, empty".into()),
             (
@@ -249,7 +282,7 @@ impl Cluster {
             let port = first.port;
             say(&format!(
                 "\nPrimaries without slots get some by\n  \
-                 redis-cli --cluster rebalance 127.0.0.1:{port} --cluster-use-empty-masters"
+                 {cli} --cluster rebalance 127.0.0.1:{port} --cluster-use-empty-masters"
             ));
         }
         say("");
@@ -455,6 +488,7 @@ mod tests {
             dir: "x".into(),
             cores: 1,
             node_timeout: 5000,
+            tls: TlsOptions::default(),
         };
         let (none, six) = (|_| false, |port| (7000..7006).contains(&port));
         assert_eq!(ports(&options(3, 0, 7000), none), Ok((7000..7003).collect()));

@@ -1,5 +1,6 @@
 //! A connection to a node: it sends commands and waits for their replies.
 
+use crate::transport::{Stream, TlsOptions, Transport};
 use resp::{read_response, write_command, Response};
 use std::error::Error;
 use std::ffi::OsString;
@@ -57,17 +58,20 @@ pub struct Access {
     /// A file whose first line is the password [default: the environment variable REDISCLI_AUTH]
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
+    #[command(flatten)]
+    tls: TlsOptions,
 }
 
-/// A user name and a password.
+/// A user name and a password, and the way to the nodes.
 #[derive(Clone)]
 pub struct Login {
     user: Option<String>,
     password: Option<Vec<u8>>,
+    transport: Transport,
 }
 
 impl Access {
-    /// Returns the login that the options describe. Fails if the password file cannot be read, or if a user has no password.
+    /// Returns the login that the options describe. Fails if one of their files cannot be used, or if a user has no password.
     pub fn login(&self) -> Result<Login, Box<dyn Error>> {
         let password = match &self.password_file {
             Some(path) => {
@@ -88,20 +92,21 @@ impl Access {
             )
             .into());
         }
-        Ok(Login { user: self.user.clone(), password })
+        Ok(Login { user: self.user.clone(), password, transport: self.tls.transport()? })
     }
 }
 
 /// A connection to a node.
 pub struct Client {
     address: Address,
-    stream: BufReader<TcpStream>,
+    stream: BufReader<Stream>,
 }
 
 impl Client {
     /// Connects and logs in.
     pub fn connect(address: &Address, login: &Login) -> Result<Client, Box<dyn Error>> {
-        let stream = open(address).map_err(|error| format!("cannot connect to {address}: {error}"))?;
+        let stream = open(address, &login.transport)
+            .map_err(|error| format!("cannot connect to {address}: {error}"))?;
         let mut client = Client { address: address.clone(), stream: BufReader::new(stream) };
         if let Some(password) = &login.password {
             let mut args = vec![&b"AUTH"[..]];
@@ -164,21 +169,24 @@ impl Client {
         format!("the connection to {} is lost: {why}", self.address).into()
     }
 
-    /// Returns the socket. All replies have been read.
-    pub fn into_stream(self) -> TcpStream {
+    /// Returns the connection. All replies have been read.
+    pub fn into_stream(self) -> Stream {
         self.stream.into_inner()
     }
 }
 
-fn open(address: &Address) -> io::Result<TcpStream> {
+fn open(address: &Address, transport: &Transport) -> io::Result<Stream> {
     let mut last = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
-    for address in (address.host.as_str(), address.port).to_socket_addrs()? {
-        match TcpStream::connect_timeout(&address, CONNECT_WITHIN) {
+    for found in (address.host.as_str(), address.port).to_socket_addrs()? {
+        match TcpStream::connect_timeout(&found, CONNECT_WITHIN) {
             Ok(stream) => {
                 stream.set_nodelay(true)?;
-                stream.set_read_timeout(Some(ANSWER_WITHIN))?;
                 stream.set_write_timeout(Some(ANSWER_WITHIN))?;
-                return Ok(stream);
+                // A plain port may take a handshake for the beginning of a command, and wait for its end.
+                stream.set_read_timeout(Some(CONNECT_WITHIN))?;
+                let ready = transport.begin(stream, &address.host)?;
+                ready.socket().set_read_timeout(Some(ANSWER_WITHIN))?;
+                return Ok(ready);
             }
             Err(error) => last = error,
         }

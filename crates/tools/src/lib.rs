@@ -24,3 +24,4 @@ mod progress;
 mod rdb_writer;
 pub mod restore;
 mod snapshot;
+pub mod transport;

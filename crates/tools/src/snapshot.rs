@@ -11,6 +11,7 @@
 
 use crate::client::{Address, Client, Login};
 use crate::key_reader::LONGEST_STRING;
+use crate::transport::Stream;
 use indicatif::ProgressBar;
 use rdb::file::{Inspector, LeftOut};
 use replication::{Event, Greeting, Link};
@@ -18,7 +19,6 @@ use sha2::{Digest, Sha256};
 use std::error::Error;
 use std::fs::File;
 use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
@@ -41,7 +41,7 @@ pub struct Snapshot {
     /// The offset of the replication stream whose state the snapshot has.
     pub offset: u64,
     address: Address,
-    stream: TcpStream,
+    stream: Stream,
     link: Link,
     /// Bytes that came with the beginning.
     received: Vec<u8>,
@@ -187,7 +187,7 @@ fn ask(client: Client, is_cancelled: &AtomicBool) -> Result<Snapshot, Box<dyn Er
 /// Waits for bytes. Fails if the connection ends, or when the work is cancelled.
 fn receive(
     address: &Address,
-    stream: &mut TcpStream,
+    stream: &mut Stream,
     into: &mut Vec<u8>,
     is_cancelled: &AtomicBool,
 ) -> Result<(), Box<dyn Error>> {

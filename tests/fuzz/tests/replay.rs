@@ -7,6 +7,8 @@
 mod bus_node;
 #[path = "../checks/bus_packet.rs"]
 mod bus_packet;
+#[path = "../checks/bus_secret.rs"]
+mod bus_secret;
 #[path = "../checks/config_file.rs"]
 mod config_file;
 #[path = "../../../crates/rdb/tests/support/mod.rs"]
@@ -40,6 +42,11 @@ fn resp_request() {
 #[test]
 fn bus_packet() {
     replay("bus_packet", bus_packet::check);
+}
+
+#[test]
+fn bus_secret() {
+    replay("bus_secret", bus_secret::check);
 }
 
 #[test]

@@ -148,7 +148,9 @@ async fn run(cx: Ctx, parts: Parts) {
             ToAdmin::Core { core, message: node::ToAdmin::Request(request) } => {
                 admin.request(&cx, core, *request).await
             }
-            ToAdmin::Core { message: node::ToAdmin::Ship(shipment), .. } => carrier.carry(*shipment),
+            ToAdmin::Core { message: node::ToAdmin::Ship(shipment), .. } => {
+                carrier.carry(*shipment, admin.config.tls_cluster().then(|| Arc::clone(&admin.tls)))
+            }
             ToAdmin::Core { message: node::ToAdmin::ConfigApplied(version), .. } => {
                 admin.applied(version).await
             }

@@ -11,10 +11,13 @@
 //! nodes.conf is saved, and until the replicas know of new slots.
 
 mod ask;
+mod handshakes;
 mod holds;
 mod keys;
 mod links;
 mod messages;
+mod opener;
+mod protection;
 mod replication;
 mod requests;
 mod saves;
@@ -29,9 +32,11 @@ use commands::Published;
 use config::Config;
 use holds::{Holds, Question};
 use keys::Purpose;
-use links::{Arrivals, Link};
+use links::Link;
 use messages::Arrived;
 use node::{FromControl, ToCluster};
+use opener::Opener;
+use protection::Demands;
 use requests::Requests;
 use runtime::control::{
     lock_file, replace_file, spawn_executor, Ctx, Durability, Executor, FileLock, ListenOptions,
@@ -39,11 +44,12 @@ use runtime::control::{
 use runtime::mailbox::{Receiver, Sender};
 use saves::Saves;
 use settings::settings;
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::error::Error;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 use watch::Watch;
@@ -190,8 +196,11 @@ struct Driver {
     cores: Vec<Sender<Inbound>>,
     admin: Sender<ToAdmin>,
     events: Sender<ToBus>,
-    arrivals: Arrivals,
+    tls: Arc<crate::encryption::Tls>,
+    opener: Rc<Opener>,
     links: HashMap<LinkId, Link>,
+    /// The links that are being made, and that the state machine still wants.
+    connecting: HashSet<LinkId>,
     next_inbound: u64,
     /// The version of the routing that each core uses.
     applied: Vec<u64>,
@@ -210,11 +219,11 @@ struct Driver {
 
 /// Handles events until the process ends.
 async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Output>), file: PathBuf) {
-    let Parts { config, facts, cores, admin, mut inbox, sender, hub, lines, listen, .. } = parts;
-    let arrivals = Arrivals::default();
+    let Parts { config, facts, cores, admin, mut inbox, sender, hub, lines, tls, listen, .. } = parts;
+    let opener = Opener::new(cx.clone(), sender.clone(), Arc::clone(&tls), Demands::of(&config));
     for address in listen {
         match cx.listen(address, ListenOptions::default()) {
-            Ok(listener) => cx.spawn_kept(links::accept(listener, arrivals.clone(), sender.clone())),
+            Ok(listener) => cx.spawn_kept(Rc::clone(&opener).accept(listener)),
             Err(error) => {
                 tracing::error!("Failed listening on port {} (cluster), aborting: {error}", address.port());
                 crate::logging::finish();
@@ -236,8 +245,10 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
         cores,
         admin,
         events: sender,
-        arrivals,
+        tls,
+        opener,
         links: HashMap::new(),
+        connecting: HashSet::new(),
         next_inbound: 0,
         requests: Requests::default(),
         holds: Holds::default(),
@@ -279,6 +290,8 @@ impl Driver {
                 self.cluster.handle_tick(now_ms);
             }
             ToBus::Config(number, config) => {
+                // This comes first: the state machine relies on the protection that its settings name.
+                self.protect_links(now_ms, &config);
                 self.cluster.set_settings(settings(&config, self.cluster.settings().bus_port), now_ms);
                 self.config = config;
                 let _ = self.admin.push(ToAdmin::BusConfigApplied(number)).await;
@@ -337,27 +350,13 @@ impl Driver {
                 Output::PauseWrites => self.pause_writes().await,
                 Output::ResumeWrites => self.resume_writes().await,
                 Output::AskFailover { ip, port, force } => {
-                    let (config, events) = (Arc::clone(&self.config), self.events.clone());
-                    self.cx.spawn_kept(ask::failover(self.cx.clone(), config, (ip, port), force, events));
+                    self.cx.spawn_kept(self.asker(ip, port).failover(force))
                 }
-                Output::AskNodes { ip, port } => {
-                    let (config, events) = (Arc::clone(&self.config), self.events.clone());
-                    self.cx.spawn_kept(ask::nodes(self.cx.clone(), config, (ip, port), events));
-                }
+                Output::AskNodes { ip, port } => self.cx.spawn_kept(self.asker(ip, port).nodes()),
                 Output::RefuseReplicas(refuses) => self.tell_hub(ForCluster::RefuseReplicas(refuses)).await,
-                Output::Connect { link, ip, port } => {
-                    let timeout = Duration::from_millis(self.config.cluster_node_timeout().clamp(100, 5_000));
-                    let to = (ip, port, timeout);
-                    self.cx.spawn_kept(links::connect(
-                        self.cx.clone(),
-                        link,
-                        to,
-                        self.arrivals.clone(),
-                        self.events.clone(),
-                    ));
-                }
+                Output::Connect { link, ip, port } => self.connect(link, ip, port),
                 Output::Send { link, bytes } => self.send(link, bytes),
-                Output::Close { link } => drop(self.links.remove(&link)),
+                Output::Close { link } => self.close(link),
                 Output::Publish { shard, channel, message } => {
                     self.arrived.add(&self.facts.audience, shard, &channel, &message)
                 }

@@ -10,21 +10,25 @@
 //!    move.
 //! 3. If the connection breaks before any answer, the task tries everything once more: the target may have closed an
 //!    idle connection. After a timeout there is no second try.
+//! 4. With `tls-cluster`, the connection uses TLS, also outside of a cluster. Redis does the same.
 //!
 //! `commands::migrate` makes the commands and reads the answers.
 
+use crate::control::stream::{tls_to, Stream};
+use crate::encryption::Tls;
 use crate::messages::Inbound;
 use commands::migrate::{Dialogue, Migration, Parcel};
 use commands::CommandError;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use node::{FromControl, Shipment, Shipped};
-use runtime::control::{Ctx, TcpStream};
+use runtime::control::Ctx;
 use runtime::mailbox::Sender;
 use std::cell::{Cell, RefCell};
 use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Idle connections that are kept for later use.
@@ -40,6 +44,8 @@ pub struct Carrier {
     cx: Ctx,
     cores: Vec<Sender<Inbound>>,
     in_cluster: bool,
+    /// The certificates, in the carrier of a task that sends by TLS.
+    tls: Option<Arc<Tls>>,
     idle: Rc<RefCell<Vec<Idle>>>,
     /// The number of idle connections that the cores were told last.
     told: Rc<Cell<usize>>,
@@ -49,7 +55,7 @@ pub struct Carrier {
 struct Idle {
     /// Host and port as clients write them.
     to: (Vec<u8>, Vec<u8>),
-    stream: TcpStream,
+    stream: Stream,
     /// The database that the connection has selected, or -1 if that is unknown.
     db: i64,
     since_ms: u64,
@@ -75,12 +81,13 @@ struct Try {
 impl Carrier {
     /// Makes a carrier without connections.
     pub fn new(cx: Ctx, cores: Vec<Sender<Inbound>>, in_cluster: bool) -> Carrier {
-        Carrier { cx, cores, in_cluster, idle: Rc::default(), told: Rc::default() }
+        Carrier { cx, cores, in_cluster, tls: None, idle: Rc::default(), told: Rc::default() }
     }
 
     /// Starts a task that sends keys to their target, and then tells the core which of them have arrived.
-    pub fn carry(&self, shipment: Shipment) {
-        let carrier = self.clone();
+    /// With `tls`, it connects by TLS.
+    pub fn carry(&self, shipment: Shipment, tls: Option<Arc<Tls>>) {
+        let carrier = Carrier { tls, ..self.clone() };
         self.cx.spawn_kept(async move {
             let Shipment { core, conn, migration, parcels } = shipment;
             let shipped = carrier.deliver(&migration, &parcels).await;
@@ -140,11 +147,13 @@ impl Carrier {
 
     /// Returns an idle connection with the database that it has selected, or a new connection. Fails if the target
     /// cannot be reached.
-    async fn connection(&self, migration: &Migration) -> io::Result<(TcpStream, Option<i64>)> {
+    async fn connection(&self, migration: &Migration) -> io::Result<(Stream, Option<i64>)> {
         let to = (&migration.host, &migration.port);
         let idle = {
             let mut idle = self.idle.borrow_mut();
-            let at = idle.iter().position(|idle| (&idle.to.0, &idle.to.1) == to);
+            let at = idle.iter().position(|idle| {
+                (&idle.to.0, &idle.to.1) == to && idle.stream.is_encrypted() == self.tls.is_some()
+            });
             at.map(|at| idle.swap_remove(at))
         };
         if let Some(idle) = idle {
@@ -152,11 +161,21 @@ impl Carrier {
         }
         let timeout = Duration::from_millis(migration.timeout_ms);
         let address = self.resolve(&migration.host, &migration.port).await?;
-        Ok((self.cx.connect(address, timeout).await?, None))
+        let host = String::from_utf8_lossy(&migration.host);
+        let session = self.tls.as_ref().map(|tls| tls_to(tls, &host)).transpose()?;
+        let stream = Stream::connect(&self.cx, address, session, timeout).await;
+        Ok((stream.inspect_err(|error| self.log_tls_failure(address, error))?, None))
+    }
+
+    /// Logs why a connection by TLS has failed. The client's error does not tell that.
+    fn log_tls_failure(&self, target: SocketAddr, error: &io::Error) {
+        if let Some(tls) = &self.tls {
+            tls.log_failure("MIGRATE by TLS failed", target, error);
+        }
     }
 
     /// Keeps a connection for later use. If there are too many, closes the oldest one.
-    fn keep(&self, migration: &Migration, stream: TcpStream, db: i64) {
+    fn keep(&self, migration: &Migration, stream: Stream, db: i64) {
         let to = (migration.host.clone(), migration.port.clone());
         let mut idle = self.idle.borrow_mut();
         if idle.len() == MOST_IDLE {
@@ -178,7 +197,7 @@ impl Carrier {
     /// Sends all keys, and once more those that the target may take in the form of Valkey.
     async fn try_once(
         &self,
-        stream: &mut TcpStream,
+        stream: &mut Stream,
         selected: Option<i64>,
         migration: &Migration,
         parcels: &[Parcel],
@@ -207,7 +226,7 @@ impl Carrier {
     /// that are to be sent in the form of Valkey.
     async fn exchange(
         &self,
-        stream: &mut TcpStream,
+        stream: &mut Stream,
         dialogue: &mut Dialogue<'_>,
         parcels: impl Iterator<Item = (usize, &Parcel)>,
         timeout: Duration,
@@ -247,7 +266,7 @@ impl Carrier {
         }
     }
 
-    async fn write(&self, stream: &mut TcpStream, bytes: &[u8], timeout: Duration) -> Result<(), Broken> {
+    async fn write(&self, stream: &mut Stream, bytes: &[u8], timeout: Duration) -> Result<(), Broken> {
         let mut rest = bytes;
         while !rest.is_empty() {
             match self.cx.timeout(timeout, stream.write(rest)).await {
@@ -263,7 +282,7 @@ impl Carrier {
     /// the timeout is over.
     async fn read_line(
         &self,
-        stream: &mut TcpStream,
+        stream: &mut Stream,
         buffer: &mut Vec<u8>,
         timeout: Duration,
     ) -> Result<Vec<u8>, Broken> {
@@ -278,6 +297,10 @@ impl Carrier {
             match self.cx.timeout(timeout, stream.read(&mut more)).await {
                 Some(Ok(count)) if count > 0 && buffer.len() < LONGEST_LINE => {
                     buffer.extend_from_slice(&more[..count]);
+                }
+                Some(Err(error)) if error.kind() == io::ErrorKind::InvalidData => {
+                    self.log_tls_failure(stream.peer_addr(), &error);
+                    return Err(broken(false));
                 }
                 Some(_) => return Err(broken(false)),
                 None => return Err(broken(true)),

@@ -8,6 +8,7 @@
 //!     storage      writes and loads RDB files and the AOF
 //!     snapshot     makes snapshots for replication and storage
 //!     migrate      sends keys to the targets of MIGRATE, on the thread of `admin`
+//!     stream       is a connection of any of these: plain, or encrypted
 //!
 //! `bus`, `admin` and `hub` have one mailbox each for messages from the cores and from each other (`messages.rs`).
 
@@ -19,3 +20,4 @@ mod migrate;
 mod replication;
 mod snapshot;
 pub mod storage;
+mod stream;

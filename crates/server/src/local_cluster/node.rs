@@ -15,6 +15,7 @@ use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
+use tools::transport::Transport;
 
 /// The file in which a node stores what it knows of the cluster.
 const CLUSTER_FILE: &str = "nodes.conf";
@@ -24,11 +25,11 @@ const LOG_LINES: usize = 20;
 const ASKED_TO_END: [i32; 3] = [2, 9, 15];
 
 /// A node that was started here, running or not.
-#[derive(Debug)]
 pub struct Node {
     pub port: u16,
     pub log: PathBuf,
     arguments: Vec<OsString>,
+    transport: Transport,
     child: Child,
     /// Whether [`Node::newly_ended`] has returned the end of this process.
     is_end_told: bool,
@@ -37,19 +38,31 @@ pub struct Node {
 impl Node {
     /// Starts a node. `more` are further arguments, beside those for its files and its port. Fails if the directory,
     /// the log or the process cannot be made.
-    pub fn start(directory: &Path, port: u16, more: &[String]) -> Result<Node, Box<dyn Error>> {
+    pub fn start(
+        directory: &Path,
+        port: u16,
+        more: &[String],
+        transport: &Transport,
+    ) -> Result<Node, Box<dyn Error>> {
         let directory = directory.join(port.to_string());
         fs::create_dir_all(&directory)
             .map_err(|error| format!("cannot make {}: {error}", directory.display()))?;
         let log = directory.join("ringslot.log");
         let port_text = port.to_string();
-        let fixed = ["--port", &port_text, "--bind", "127.0.0.1", "--cluster-enabled", "yes"];
+        let fixed = ["--bind", "127.0.0.1", "--cluster-enabled", "yes"];
         let mut arguments: Vec<OsString> = fixed.iter().map(OsString::from).collect();
+        let ports: &[&str] = match transport.is_tls() {
+            true => {
+                &["--port", "0", "--tls-port", &port_text, "--tls-cluster", "yes", "--tls-replication", "yes"]
+            }
+            false => &["--port", &port_text],
+        };
+        arguments.splice(0..0, ports.iter().map(OsString::from));
         arguments.extend(["--cluster-config-file", CLUSTER_FILE].map(OsString::from));
         arguments.extend(more.iter().map(OsString::from));
         arguments.extend(["--dir".into(), directory.into(), "--logfile".into(), log.clone().into()]);
         let child = spawn(&arguments, &log)?;
-        Ok(Node { port, log, arguments, child, is_end_told: false })
+        Ok(Node { port, log, arguments, transport: transport.clone(), child, is_end_told: false })
     }
 
     /// Starts a node again after its end.
@@ -134,9 +147,10 @@ impl Node {
     /// a new connection: calls are rare, and so a restarted node is no special case.
     pub fn ask(&self, command: &[&str], within: Duration) -> Result<String, Box<dyn Error>> {
         let address = (Ipv4Addr::LOCALHOST, self.port);
-        let mut stream = TcpStream::connect_timeout(&address.into(), within)?;
+        let stream = TcpStream::connect_timeout(&address.into(), within)?;
         stream.set_read_timeout(Some(within))?;
         stream.set_write_timeout(Some(within))?;
+        let mut stream = self.transport.begin(stream, "127.0.0.1")?;
         let mut request = Vec::new();
         write_command(&mut request, command);
         stream.write_all(&request)?;

@@ -5,6 +5,9 @@
 //!
 //! The state machine sees a failover on the bus, so it gets an event only if the replica refuses.
 
+use super::Driver;
+use crate::control::stream::{tls_to, Stream};
+use crate::encryption::Tls;
 use crate::messages::ToBus;
 use config::Config;
 use futures_lite::io::BufReader;
@@ -21,54 +24,81 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// Bytes that the answers of a connection may have. CLUSTER NODES of the largest cluster has less.
 const MOST_BYTES: u64 = 8 << 20;
 
-/// Sends CLUSTER FAILOVER to the replica at this address, and tells the driver if the replica refuses.
-pub(super) async fn failover(
+/// What a task needs to ask one node.
+pub(super) struct Asker {
     cx: Ctx,
     config: Arc<Config>,
-    (ip, port): (String, u16),
-    force: bool,
+    /// The certificates, if `port` is one for TLS.
+    tls: Option<Arc<Tls>>,
+    ip: String,
+    port: u16,
     events: Sender<ToBus>,
-) {
-    let command: &[&[u8]] =
-        if force { &[b"CLUSTER", b"FAILOVER", b"FORCE"] } else { &[b"CLUSTER", b"FAILOVER"] };
-    match ask(&cx, &config, &ip, port, command).await {
-        Ok(_) => tracing::info!("{ip}:{port} accepted CLUSTER FAILOVER"),
-        Err(error) => {
-            tracing::warn!("{ip}:{port} did not accept CLUSTER FAILOVER: {error}");
-            let _ = events.push(ToBus::FailoverRefused(ip, port)).await;
+}
+
+impl Driver {
+    /// Returns an asker of the node at this address.
+    pub(super) fn asker(&self, ip: String, port: u16) -> Asker {
+        let tls = self.cluster.settings().asks_by_tls().then(|| Arc::clone(&self.tls));
+        Asker {
+            cx: self.cx.clone(),
+            config: Arc::clone(&self.config),
+            tls,
+            ip,
+            port,
+            events: self.events.clone(),
         }
     }
 }
 
-/// Sends CLUSTER NODES to the node at this address, and gives the driver its reply.
-pub(super) async fn nodes(cx: Ctx, config: Arc<Config>, (ip, port): (String, u16), events: Sender<ToBus>) {
-    match ask(&cx, &config, &ip, port, &[b"CLUSTER", b"NODES"]).await {
-        Ok(text) => drop(events.push(ToBus::NodesTold(text)).await),
-        // The state machine asks again.
-        Err(error) => tracing::debug!("{ip}:{port} did not answer CLUSTER NODES: {error}"),
+impl Asker {
+    /// Sends CLUSTER FAILOVER to a replica, and tells the driver if the replica refuses.
+    pub async fn failover(self, force: bool) {
+        let command: &[&[u8]] =
+            if force { &[b"CLUSTER", b"FAILOVER", b"FORCE"] } else { &[b"CLUSTER", b"FAILOVER"] };
+        let answer = self.ask(command).await;
+        let Asker { ip, port, events, .. } = self;
+        match answer {
+            Ok(_) => tracing::info!("{ip}:{port} accepted CLUSTER FAILOVER"),
+            Err(error) => {
+                tracing::warn!("{ip}:{port} did not accept CLUSTER FAILOVER: {error}");
+                let _ = events.push(ToBus::FailoverRefused(ip, port)).await;
+            }
+        }
     }
-}
 
-/// Logs in as a replica would, sends a command, and returns the text of its reply. Fails if one of the two is refused, or
-/// if there is no answer in time.
-async fn ask(cx: &Ctx, config: &Config, ip: &str, port: u16, command: &[&[u8]]) -> io::Result<String> {
-    let address = ip.parse().map_err(|_| io::Error::other("it has no address"))?;
-    let stream = cx.connect(SocketAddr::new(address, port), TIMEOUT).await?;
-    let (reader, mut writer) = stream.split();
-    let mut reader = BufReader::new(reader.take(MOST_BYTES));
-    let login = |password| [&b"AUTH"[..]].into_iter().chain(config.masteruser()).chain([password]).collect();
-    let mut text = String::new();
-    for command in config.masterauth().map(login).into_iter().chain([command.to_vec()]) {
-        let mut bytes = Vec::new();
-        resp::write_command(&mut bytes, command);
-        writer.write_all(&bytes).await?;
-        let timeout = async {
-            cx.sleep(TIMEOUT).await;
-            Err(io::ErrorKind::TimedOut.into())
-        };
-        text = futures_lite::future::or(read_text(&mut reader), timeout).await?;
+    /// Sends CLUSTER NODES, and gives the driver the reply.
+    pub async fn nodes(self) {
+        match self.ask(&[b"CLUSTER", b"NODES"]).await {
+            Ok(text) => drop(self.events.push(ToBus::NodesTold(text)).await),
+            // The state machine asks again.
+            Err(error) => tracing::debug!("{}:{} did not answer CLUSTER NODES: {error}", self.ip, self.port),
+        }
     }
-    Ok(text)
+
+    /// Logs in as a replica would, sends a command, and returns the text of its reply. Fails if one of the two is
+    /// refused, or if there is no answer in time.
+    async fn ask(&self, command: &[&[u8]]) -> io::Result<String> {
+        let Asker { cx, config, ip, port, .. } = self;
+        let address = ip.parse().map_err(|_| io::Error::other("it has no address"))?;
+        let tls = self.tls.as_ref().map(|tls| tls_to(tls, ip)).transpose()?;
+        let stream = Stream::connect(cx, SocketAddr::new(address, *port), tls, TIMEOUT).await?;
+        let (reader, mut writer) = stream.split();
+        let mut reader = BufReader::new(reader.take(MOST_BYTES));
+        let login =
+            |password| [&b"AUTH"[..]].into_iter().chain(config.masteruser()).chain([password]).collect();
+        let mut text = String::new();
+        for command in config.masterauth().map(login).into_iter().chain([command.to_vec()]) {
+            let mut bytes = Vec::new();
+            resp::write_command(&mut bytes, command);
+            writer.write_all(&bytes).await?;
+            let timeout = async {
+                cx.sleep(TIMEOUT).await;
+                Err(io::ErrorKind::TimedOut.into())
+            };
+            text = futures_lite::future::or(read_text(&mut reader), timeout).await?;
+        }
+        Ok(text)
+    }
 }
 
 /// Reads a status or a bulk string. Fails with any other reply, and with one that is cut short.

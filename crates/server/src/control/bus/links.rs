@@ -2,15 +2,20 @@
 //!
 //! All tasks send events to the driver. What waits on one link is bounded by `cluster-link-sendbuf-limit` and by
 //! [`MOST_QUEUED`].
+//!
+//! Every link that the state machine knows has the protection that the configuration demands. A new link is checked before
+//! the machine hears of it, and the others when the configuration changes.
 
+use super::opener::{Opened, Opener};
+use super::protection::{lacking, Demands, Protection};
 use super::Driver;
+use crate::control::stream::{ReadHalf, WriteHalf};
 use crate::messages::{LinkEvent, ToBus};
 use cluster::LinkId;
+use config::Config;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
-use runtime::control::{Ctx, ReadHalf, Task, TcpListener, TcpStream, WriteHalf};
+use runtime::control::Task;
 use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
-use std::cell::RefCell;
-use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -22,30 +27,12 @@ const MOST_QUEUED: usize = 10_000;
 /// Bytes read from a link at once.
 const READ: usize = 64 * 1024;
 
-/// New streams that the driver has not taken yet. An event only has a stream's number: a stream cannot leave its
-/// thread, and the queue of events is for all threads.
-#[derive(Clone, Default)]
-pub(super) struct Arrivals(Rc<RefCell<(u64, HashMap<u64, TcpStream>)>>);
-
-impl Arrivals {
-    /// Keeps a stream, and returns its number.
-    fn put(&self, stream: TcpStream) -> u64 {
-        let (next, streams) = &mut *self.0.borrow_mut();
-        *next += 1;
-        streams.insert(*next, stream);
-        *next
-    }
-
-    fn take(&self, number: u64) -> Option<TcpStream> {
-        self.0.borrow_mut().1.remove(&number)
-    }
-}
-
 /// An open link.
 pub(super) struct Link {
     /// Messages for the task that writes.
     queue: Sender<Arc<[u8]>>,
     queued_bytes: usize,
+    protection: Protection,
     /// The tasks that read and write. They end when the link is dropped, and that closes the socket.
     _tasks: [Task<()>; 2],
 }
@@ -58,24 +45,62 @@ impl Link {
 }
 
 impl Driver {
+    /// Begins to make a link that the state machine has asked for.
+    pub(super) fn connect(&mut self, link: LinkId, ip: String, port: u16) {
+        let timeout = Duration::from_millis(self.config.cluster_node_timeout().clamp(100, 5_000));
+        self.connecting.insert(link);
+        self.cx.spawn_kept(Rc::clone(&self.opener).connect(link, (ip, port), timeout));
+    }
+
+    /// Closes a link that the state machine has forgotten. One that is being made is closed when it is ready.
+    pub(super) fn close(&mut self, link: LinkId) {
+        self.connecting.remove(&link);
+        self.links.remove(&link);
+    }
+
+    /// Closes the links that a new configuration does not allow. The state machine makes its own again at the next tick.
+    pub(super) fn protect_links(&mut self, now_ms: u64, config: &Config) {
+        self.opener.demand(Demands::of(config));
+        let unfit = self.links.iter().filter(|(_, link)| !self.opener.allows(&link.protection));
+        let mut closed: Vec<LinkId> = unfit.map(|(&id, _)| id).collect();
+        // The order of a hash table would differ between two runs of a simulator's seed.
+        closed.sort();
+        for &link in &closed {
+            self.links.remove(&link);
+            self.cluster.handle_link_closed(now_ms, link);
+        }
+        if !closed.is_empty() {
+            tracing::info!(
+                "cluster-secret or tls-cluster has changed: {} cluster bus links are closed",
+                closed.len()
+            );
+        }
+    }
+
     /// Tells the state machine what has happened on a link.
     pub(super) fn handle_link_event(&mut self, now_ms: u64, event: LinkEvent) {
         match event {
             LinkEvent::Accepted(number) => {
-                let Some(stream) = self.arrivals.take(number) else { return };
+                let Some(opened) = self.opener.take(number) else { return };
                 self.next_inbound += 1;
                 let link = LinkId::inbound(self.next_inbound);
-                let (peer, local) = (address_text(stream.peer_addr()), address_text(stream.local_addr()));
-                self.open(link, stream);
+                let (peer, local) = (address_text(opened.0.peer_addr()), address_text(opened.0.local_addr()));
+                self.open(link, opened);
                 self.cluster.handle_inbound(now_ms, link, &peer, &local);
             }
             LinkEvent::Connected(link, number) => {
-                let Some(stream) = self.arrivals.take(number) else { return };
-                let local = address_text(stream.local_addr());
-                self.open(link, stream);
+                let is_wanted = self.connecting.remove(&link);
+                let Some(opened) = self.opener.take(number).filter(|_| is_wanted) else {
+                    return self.cluster.handle_connect_failed(now_ms, link);
+                };
+                let local = address_text(opened.0.local_addr());
+                self.open(link, opened);
                 self.cluster.handle_connected(now_ms, link, &local);
             }
-            LinkEvent::ConnectFailed(link) => self.cluster.handle_connect_failed(now_ms, link),
+            LinkEvent::ConnectFailed(link) => {
+                self.connecting.remove(&link);
+                self.cluster.handle_connect_failed(now_ms, link);
+            }
             LinkEvent::Bytes(link, bytes) => {
                 if self.links.contains_key(&link) {
                     self.cluster.handle_bytes(now_ms, link, &bytes);
@@ -96,14 +121,15 @@ impl Driver {
     }
 
     /// Starts the two tasks of a new link.
-    fn open(&mut self, link: LinkId, stream: TcpStream) {
+    fn open(&mut self, link: LinkId, (stream, protection): Opened) {
         let (queue, outbound) = mailbox(MOST_QUEUED, Notify::Task);
+        let peer = stream.peer_addr();
         let (reader, writer) = stream.split();
         let tasks = [
             self.cx.spawn(write(link, writer, outbound, self.events.clone())),
-            self.cx.spawn(read(link, reader, self.events.clone())),
+            self.cx.spawn(read(link, peer, reader, Rc::clone(&self.opener))),
         ];
-        self.links.insert(link, Link { queue, queued_bytes: 0, _tasks: tasks });
+        self.links.insert(link, Link { queue, queued_bytes: 0, protection, _tasks: tasks });
     }
 
     /// Queues a message on a link, if it is open. Closes the link if too many messages wait.
@@ -121,55 +147,29 @@ impl Driver {
     }
 }
 
-/// Accepts the connections of other nodes, and tells the driver of each.
-pub(super) async fn accept(listener: TcpListener, arrivals: Arrivals, events: Sender<ToBus>) {
+/// Gives the driver what comes on a link. Ends the link if the other node uses a protection that this one lacks.
+async fn read(link: LinkId, peer: SocketAddr, mut stream: ReadHalf, opener: Rc<Opener>) {
+    let (mut buffer, mut is_first) = (vec![0; READ], true);
     loop {
-        match listener.accept().await {
-            Ok(stream) => {
-                if events.push(ToBus::Link(LinkEvent::Accepted(arrivals.put(stream)))).await.is_err() {
-                    return;
+        let bytes = match stream.read(&mut buffer).await {
+            Ok(0) => break,
+            Ok(count) => &buffer[..count],
+            Err(error) => {
+                if error.kind() == io::ErrorKind::InvalidData {
+                    opener.log_refusal(peer, error);
                 }
+                break;
             }
-            Err(error) => tracing::warn!("accepting a cluster link failed: {error}"),
-        }
-    }
-}
-
-/// Connects to another node, and tells the driver whether that worked. `to` is the node's address and the timeout.
-pub(super) async fn connect(
-    cx: Ctx,
-    link: LinkId,
-    to: (String, u16, Duration),
-    arrivals: Arrivals,
-    events: Sender<ToBus>,
-) {
-    let (ip, port, timeout) = to;
-    let connected = match ip.parse() {
-        Ok(ip) => cx.connect(SocketAddr::new(ip, port), timeout).await,
-        Err(_) => Err(io::Error::other("it is no address")),
-    };
-    let event = match connected {
-        Ok(stream) => LinkEvent::Connected(link, arrivals.put(stream)),
-        Err(error) => {
-            tracing::debug!("Connection with cluster node at {ip}:{port} failed: {error}");
-            LinkEvent::ConnectFailed(link)
-        }
-    };
-    let _ = events.push(ToBus::Link(event)).await;
-}
-
-async fn read(link: LinkId, mut stream: ReadHalf, events: Sender<ToBus>) {
-    let mut buffer = vec![0; READ];
-    loop {
-        let event = match stream.read(&mut buffer).await {
-            Ok(0) | Err(_) => LinkEvent::Closed(link),
-            Ok(count) => LinkEvent::Bytes(link, buffer[..count].to_vec()),
         };
-        let last = matches!(event, LinkEvent::Closed(_));
-        if events.push(ToBus::Link(event)).await.is_err() || last {
+        if let Some(why) = std::mem::take(&mut is_first).then(|| lacking(bytes)).flatten() {
+            opener.log_refusal(peer, why);
+            break;
+        }
+        if !opener.tell(LinkEvent::Bytes(link, bytes.to_vec())).await {
             return;
         }
     }
+    opener.tell(LinkEvent::Closed(link)).await;
 }
 
 async fn write(link: LinkId, mut stream: WriteHalf, mut queue: Receiver<Arc<[u8]>>, events: Sender<ToBus>) {

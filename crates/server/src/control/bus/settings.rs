@@ -20,6 +20,8 @@ pub(super) fn settings(config: &Config, bus_port: u16) -> Settings {
         no_failover: config.cluster_replica_no_failover(),
         client_port: config.port(),
         tls_port: config.tls_port(),
+        tls_cluster: config.tls_cluster(),
+        tls_replication: config.tls_replication(),
         bus_port,
         announce_ip: text(config.cluster_announce_ip()),
         announce_port: config.cluster_announce_port(),

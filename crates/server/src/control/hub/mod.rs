@@ -181,8 +181,8 @@ impl Hub {
                 self.storage.handle_config();
                 self.replication.handle_config();
             }
-            ToHub::Replica { core, conn, socket, tls: _, received } => {
-                self.replication.replica_arrives((core, conn), socket, received)
+            ToHub::Replica { core, conn, socket, tls, received } => {
+                self.replication.replica_arrives((core, conn), socket, tls, received)
             }
             ToHub::Cluster(request) => self.replication.handle_cluster(request),
             ToHub::ReplicaEnded(id, why) => self.replication.replica_ended(id, &why),

@@ -12,6 +12,7 @@ use super::{Downstream, Replication};
 use crate::control::hub::operations::Operation;
 use crate::control::hub::outbox::{Answer, Client};
 use crate::control::snapshot::Item;
+use crate::control::stream::{ReadHalf, Stream, WriteHalf};
 use crate::messages::ToHub;
 use commands::facts::{LinkClient, Traffic};
 use commands::{CommandError, Session};
@@ -21,7 +22,7 @@ use node::core::SNAPSHOT_AHEAD;
 use node::FromControl;
 use replication::{Feeder, FullSyncNeeded, Hold, OutputLimit, ReplicaFacts, ReplicaStage, PING};
 use resp::{write_command, Args};
-use runtime::control::{ReadHalf, Socket, Task, TcpStream, WriteHalf};
+use runtime::control::{Socket, Task};
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -173,11 +174,18 @@ impl Replication {
 
     /// Takes the connection of a replica from its core. If the history has what the replica lacks, continues with the
     /// stream. Otherwise the replica waits for a snapshot.
-    pub fn replica_arrives(self: &Rc<Self>, client: Client, socket: Socket, received: Vec<u8>) {
+    pub fn replica_arrives(
+        self: &Rc<Self>,
+        client: Client,
+        socket: Socket,
+        tls: Option<tls::Session>,
+        received: Vec<u8>,
+    ) {
         let Some(attach) = self.downstream.borrow_mut().arriving.remove(&client) else { return };
-        let stream = match self.env.cx.adopt(socket) {
-            Ok(stream) => stream,
-            Err(error) => return tracing::warn!("A replica's connection cannot be used: {error}"),
+        let stream = match (self.env.cx.adopt(socket).map(Stream::from), tls) {
+            (Ok(stream), Some(session)) => stream.resume_tls(session),
+            (Ok(stream), None) => stream,
+            (Err(error), _) => return tracing::warn!("A replica's connection cannot be used: {error}"),
         };
         let now_ms = runtime::clock::unix_ms();
         let id = self.env.new_number();
@@ -241,7 +249,7 @@ impl Replication {
     }
 
     /// Starts the tasks that read and write on a replica's connection.
-    fn serve(self: &Rc<Self>, id: u64, stream: TcpStream) -> Vec<Task<()>> {
+    fn serve(self: &Rc<Self>, id: u64, stream: Stream) -> Vec<Task<()>> {
         let (reader, writer) = stream.split();
         let (reading, writing) = (Rc::clone(self), Rc::clone(self));
         let ended = move |this: &Replication, why: String| {

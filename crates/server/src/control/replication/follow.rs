@@ -14,13 +14,13 @@
 
 use super::replace::Payload;
 use super::Replication;
+use crate::control::stream::{tls_to, Stream, WriteHalf};
 use crate::messages::ToBus;
 use commands::facts::LinkState;
 use config::{Config, Id};
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use node::{FromControl, Ran};
 use replication::{acknowledgement, Event, Greeting, Link, LinkError, ReplicationId};
-use runtime::control::WriteHalf;
 use runtime::mailbox::{mailbox, Notify, Receiver};
 use std::future::Future;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -111,8 +111,11 @@ impl Replication {
         });
         tracing::info!("Connecting to MASTER {host}:{port}");
         let timeout = Duration::from_secs(config.number(Id::ReplTimeout) as u64).min(CONNECTING);
+        let tls = config.tls_replication().then(|| tls_to(&self.env.tls, &host)).transpose();
+        let tls = tls.map_err(|error| error.to_string())?;
         let address = self.resolve(host, port).await?;
-        let stream = self.env.cx.connect(address, timeout).await.map_err(|error| error.to_string())?;
+        let stream =
+            Stream::connect(&self.env.cx, address, tls, timeout).await.map_err(|error| error.to_string())?;
         self.note_connected(&stream);
         let (mut reader, writer) = stream.split();
         let (outgoing, outbox) = mailbox(UNSENT, Notify::Task);
@@ -189,6 +192,7 @@ impl Replication {
     fn greeting(&self, config: &Config) -> Greeting {
         let history = self.log.history();
         let port = match config.number(Id::ReplicaAnnouncePort) {
+            0 if config.tls_replication() && config.tls_port() != 0 => config.tls_port(),
             0 => config.port(),
             port => port as u16,
         };

@@ -1,8 +1,9 @@
 //! The primary that this node follows: the state of its link and of its stream.
 
 use super::Replication;
+use crate::control::stream::Stream;
 use commands::facts::{LinkClient, LinkState, PrimaryFacts};
-use runtime::control::{Task, TcpStream};
+use runtime::control::Task;
 use runtime::mailbox::Sender;
 use transfer::apply::Applier;
 
@@ -117,7 +118,7 @@ impl Replication {
     }
 
     /// Makes a new connection to the primary a client.
-    pub(super) fn note_connected(&self, stream: &TcpStream) {
+    pub(super) fn note_connected(&self, stream: &Stream) {
         let client = LinkClient {
             id: LinkClient::FIRST_OWN_ID + self.env.new_number(),
             peer: stream.peer_addr().to_string().into(),

@@ -2,9 +2,10 @@
 
 use super::spool::send_file;
 use crate::control::hub::env::Env;
+use crate::control::stream::WriteHalf;
 use futures_lite::AsyncWriteExt;
 use node::FromControl;
-use runtime::control::{Ctx, DataFile, WriteHalf};
+use runtime::control::{Ctx, DataFile};
 use std::io;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;

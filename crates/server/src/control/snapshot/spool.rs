@@ -3,8 +3,9 @@
 use super::Item;
 use crate::control::hub::env::Env;
 use crate::control::storage::{places::in_directory, temporary};
+use crate::control::stream::WriteHalf;
 use futures_lite::AsyncWriteExt;
-use runtime::control::{Ctx, DataFile, WriteHalf};
+use runtime::control::{Ctx, DataFile};
 use runtime::mailbox::Receiver;
 use std::io;
 use std::path::PathBuf;

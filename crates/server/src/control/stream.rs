@@ -1,0 +1,222 @@
+//! A connection of the control plane: plain TCP, or layers of encryption over it.
+//!
+//! ```text
+//!     Stream = TCP | a session over a Stream          TCP, TLS over TCP, Noise over TCP, Noise over TLS over TCP
+//! ```
+//!
+//! 1. A layer exists only after its handshake, so whoever has a [`Stream`] has an authenticated one.
+//! 2. A write is done when the socket has all of its bytes, so there is nothing to flush. A write that is pending has to
+//!    be repeated with the same bytes, as `write_all` does, or the stream has to be dropped.
+//! 3. A read never writes to the socket. So two tasks can use the two halves without waking each other.
+//!
+//! Not here: the protocols (`sessions.rs` joins the crates `tls` and `noise`).
+
+mod sessions;
+
+pub use sessions::{tls_for_bus, tls_to};
+
+use futures_lite::io::{AsyncRead, AsyncWrite};
+use futures_lite::{ready, AsyncReadExt, AsyncWriteExt};
+use runtime::control::{Ctx, TcpStream};
+use sessions::Session;
+use std::io;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+/// Bytes read at once during a handshake.
+const HANDSHAKE_READ: usize = 2048;
+/// The most plain text that one write encrypts.
+const MOST_WRITTEN: usize = 256 << 10;
+
+/// The reading half of a stream.
+pub type ReadHalf = futures_lite::io::ReadHalf<Stream>;
+/// The writing half of a stream.
+pub type WriteHalf = futures_lite::io::WriteHalf<Stream>;
+
+/// A connection.
+pub enum Stream {
+    Plain(Box<TcpStream>),
+    Encrypted(Box<Layer>),
+}
+
+/// An established session, and the stream that carries it.
+pub struct Layer {
+    below: Stream,
+    session: Box<dyn Session>,
+    /// Plain text that has arrived, and how much of it has been read.
+    received: (Vec<u8>, usize),
+    /// The encrypted bytes of the pending write, and how many of them have been written.
+    unsent: (Vec<u8>, usize),
+    /// How much plain text the pending write has; 0 if there is none.
+    pending: usize,
+}
+
+impl From<TcpStream> for Stream {
+    fn from(stream: TcpStream) -> Stream {
+        Stream::Plain(Box::new(stream))
+    }
+}
+
+impl Stream {
+    /// Connects to another server, by TLS if there is a session for that. `timeout` holds for the connection, and again
+    /// for the handshake.
+    pub async fn connect(
+        cx: &Ctx,
+        to: SocketAddr,
+        tls: Option<tls::Session>,
+        timeout: Duration,
+    ) -> io::Result<Stream> {
+        let stream = Stream::from(cx.connect(to, timeout).await?);
+        let Some(session) = tls else { return Ok(stream) };
+        let late = || Err(io::Error::new(io::ErrorKind::TimedOut, "it does not answer the TLS handshake"));
+        cx.timeout(timeout, stream.with_tls(session)).await.unwrap_or_else(late)
+    }
+
+    /// Does the handshake of TLS, and returns the encrypted stream. Fails if a side refuses the other.
+    pub async fn with_tls(mut self, mut session: tls::Session) -> io::Result<Stream> {
+        let received = self.shake_hands(&mut session).await?;
+        Ok(self.under(Box::new(session), received))
+    }
+
+    /// Does the handshake of `cluster-secret`, and returns the encrypted stream with the key that both sides have. Fails
+    /// if a side refuses the other.
+    pub async fn with_secret(mut self, mut session: noise::Session) -> io::Result<(Stream, noise::Key)> {
+        let received = self.shake_hands(&mut session).await?;
+        let key = session.proven_key().cloned().ok_or(io::ErrorKind::NotConnected)?;
+        Ok((self.under(Box::new(session), received), key))
+    }
+
+    /// Goes on with a TLS session that a core has had so far.
+    pub fn resume_tls(self, session: tls::Session) -> Stream {
+        self.under(Box::new(session), Vec::new())
+    }
+
+    /// Returns whether the stream is encrypted.
+    pub fn is_encrypted(&self) -> bool {
+        matches!(self, Stream::Encrypted(_))
+    }
+
+    /// Returns our address.
+    pub fn local_addr(&self) -> SocketAddr {
+        self.socket().local_addr()
+    }
+
+    /// Returns the address of the other side.
+    pub fn peer_addr(&self) -> SocketAddr {
+        self.socket().peer_addr()
+    }
+
+    /// Returns halves for two tasks of the same executor.
+    pub fn split(self) -> (ReadHalf, WriteHalf) {
+        futures_lite::io::split(self)
+    }
+
+    fn socket(&self) -> &TcpStream {
+        match self {
+            Stream::Plain(socket) => socket,
+            Stream::Encrypted(layer) => layer.below.socket(),
+        }
+    }
+
+    fn under(self, session: Box<dyn Session>, received: Vec<u8>) -> Stream {
+        let (received, unsent) = ((received, 0), (Vec::new(), 0));
+        Stream::Encrypted(Box::new(Layer { below: self, session, received, unsent, pending: 0 }))
+    }
+
+    /// Exchanges bytes until the session is established. Returns the plain text that has come with the last of them.
+    /// The session bounds the bytes that it takes.
+    async fn shake_hands(&mut self, session: &mut dyn Session) -> io::Result<Vec<u8>> {
+        let (mut buffer, mut plain) = (vec![0; HANDSHAKE_READ], Vec::new());
+        loop {
+            self.write_all(&session.encrypt(&[])?).await?;
+            if session.is_established() {
+                return Ok(plain);
+            }
+            if session.is_closed() {
+                return Err(session.error_at_end());
+            }
+            let length = match self.read(&mut buffer).await {
+                Ok(0) => return Err(session.error_at_end()),
+                Err(error) if error.kind() == io::ErrorKind::ConnectionReset => {
+                    return Err(session.error_at_end())
+                }
+                other => other?,
+            };
+            if let Err(error) = session.handle_bytes(&buffer[..length], &mut plain) {
+                // The output tells the other side why.
+                let _ = self.write_all(&session.encrypt(&[])?).await;
+                return Err(error);
+            }
+        }
+    }
+}
+
+impl Layer {
+    fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
+        let (plain, read) = &mut self.received;
+        while *read == plain.len() {
+            plain.clear();
+            *read = 0;
+            if self.session.is_closed() {
+                return Poll::Ready(Ok(0));
+            }
+            // The caller's buffer holds the encrypted bytes for a moment.
+            match ready!(Pin::new(&mut self.below).poll_read(cx, buffer))? {
+                0 => return Poll::Ready(Ok(0)),
+                length => self.session.handle_bytes(&buffer[..length], plain)?,
+            }
+        }
+        let length = buffer.len().min(plain.len() - *read);
+        buffer[..length].copy_from_slice(&plain[*read..*read + length]);
+        *read += length;
+        Poll::Ready(Ok(length))
+    }
+
+    fn poll_write(&mut self, cx: &mut Context<'_>, plain: &[u8]) -> Poll<io::Result<usize>> {
+        if self.pending == 0 {
+            let plain = &plain[..plain.len().min(MOST_WRITTEN)];
+            (self.unsent, self.pending) = ((self.session.encrypt(plain)?, 0), plain.len());
+        }
+        let (bytes, written) = &mut self.unsent;
+        while *written < bytes.len() {
+            match ready!(Pin::new(&mut self.below).poll_write(cx, &bytes[*written..]))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                length => *written += length,
+            }
+        }
+        self.unsent = (Vec::new(), 0);
+        Poll::Ready(Ok(std::mem::take(&mut self.pending)))
+    }
+}
+
+impl AsyncRead for Stream {
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
+        match self.get_mut() {
+            Stream::Plain(socket) => Pin::new(socket).poll_read(cx, buffer),
+            Stream::Encrypted(layer) => layer.poll_read(cx, buffer),
+        }
+    }
+}
+
+impl AsyncWrite for Stream {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        match self.get_mut() {
+            Stream::Plain(socket) => Pin::new(socket).poll_write(cx, bytes),
+            Stream::Encrypted(_) if bytes.is_empty() => Poll::Ready(Ok(0)),
+            Stream::Encrypted(layer) => layer.poll_write(cx, bytes),
+        }
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_close(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            Stream::Plain(socket) => Pin::new(socket).poll_close(cx),
+            Stream::Encrypted(layer) => Pin::new(&mut layer.below).poll_close(cx),
+        }
+    }
+}
