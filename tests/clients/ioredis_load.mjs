@@ -1,9 +1,10 @@
 // Reads and writes all the time with the Cluster class of ioredis. Lines of standard input are orders: node
-// ioredis_load.mjs PORT KEYS.
+// ioredis_load.mjs PORT KEYS [CA CERT KEY].
 //
 // The orders and the answers are those of redis_py_load.py. Here WORKERS keys are read and written at a time, and the
 // gap is the longest one of a single worker. RINGSLOT_NODE_MODULES is the node_modules directory that has ioredis.
 
+import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
@@ -16,7 +17,9 @@ const KEYS = Number(process.argv[3]);
 const WORKERS = 16;
 const IN_A_ROW = 1_000;
 
-const cluster = new Redis.Cluster([{ host: "127.0.0.1", port: PORT }]);
+const [ca, cert, key] = process.argv.slice(4).map((file) => readFileSync(file));
+const redisOptions = ca ? { tls: { ca, cert, key } } : {};
+const cluster = new Redis.Cluster([{ host: "127.0.0.1", port: PORT }], { redisOptions });
 // This event also reports connection errors. Errors of commands reach the code that sent them.
 cluster.on("error", () => {});
 

@@ -1,6 +1,6 @@
-"""Reads and writes all the time with the RedisCluster class of redis-py: redis_py_load.py PORT KEYS.
+"""Reads and writes all the time with the RedisCluster class of redis-py: redis_py_load.py PORT KEYS [CA CERT KEY].
 
-Each line of standard input is an order:
+With the three files, it connects by TLS. Each line of standard input is an order:
 
     fill     write every key once
     run      read a key and write it, key after key, until the next order
@@ -22,6 +22,7 @@ from redis.cluster import RedisCluster
 from redis.exceptions import RedisError
 
 PORT, KEYS = int(sys.argv[1]), int(sys.argv[2])
+TLS = dict(zip(("ssl_ca_certs", "ssl_certfile", "ssl_keyfile"), sys.argv[3:]))
 IN_A_ROW = 1_000
 BATCH = 500
 
@@ -36,7 +37,7 @@ def listen():
 
 class Load:
     def __init__(self):
-        self.cluster = RedisCluster(host="127.0.0.1", port=PORT)
+        self.cluster = RedisCluster(host="127.0.0.1", port=PORT, ssl=bool(TLS), **TLS)
         # For each key the last acknowledged write, and the last one that was tried.
         self.acknowledged = [0] * KEYS
         self.tried = [0] * KEYS

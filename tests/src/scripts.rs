@@ -10,6 +10,7 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{channel, Receiver};
 use std::time::Duration;
 
+use crate::certificates::Credentials;
 use crate::program::installed;
 
 fn manifest_dir() -> &'static Path {
@@ -91,14 +92,32 @@ impl Load {
     /// Starts both clients, each with `keys` keys of its own.
     #[track_caller]
     pub fn both(port: u16, keys: usize) -> [Load; 2] {
-        let scripts = [("redis-py", redis_py("redis_py_load.py")), ("ioredis", ioredis("ioredis_load.mjs"))];
-        scripts.map(|(name, command)| Load::start(name, command, port, keys))
+        Load::both_with(&[&port.to_string(), &keys.to_string()])
+    }
+
+    /// Starts both clients for a TLS port. The credentials need a certificate.
+    #[track_caller]
+    pub fn both_by_tls(port: u16, keys: usize, credentials: &Credentials) -> [Load; 2] {
+        let own = credentials.own.as_ref().expect("a certificate");
+        Load::both_with(&[
+            &port.to_string(),
+            &keys.to_string(),
+            &credentials.ca_file,
+            &own.cert_file,
+            &own.key_file,
+        ])
     }
 
     #[track_caller]
-    fn start(name: &'static str, mut command: Command, port: u16, keys: usize) -> Load {
+    fn both_with(args: &[&str]) -> [Load; 2] {
+        let scripts = [("redis-py", redis_py("redis_py_load.py")), ("ioredis", ioredis("ioredis_load.mjs"))];
+        scripts.map(|(name, command)| Load::start(name, command, args))
+    }
+
+    #[track_caller]
+    fn start(name: &'static str, mut command: Command, args: &[&str]) -> Load {
         let mut child = command
-            .args([port.to_string(), keys.to_string()])
+            .args(args)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()

@@ -9,6 +9,7 @@ mod check;
 mod clients;
 mod cluster;
 mod cluster_commands;
+mod cluster_secret;
 mod compatibility;
 mod configuration;
 mod core_ports;

@@ -30,6 +30,7 @@ mod process;
 mod promises;
 mod request;
 mod rivals;
+mod secrets;
 mod settings;
 mod votes;
 mod writer;
@@ -118,6 +119,11 @@ pub fn run_impossible_command(seed: u64) -> Result<Summary, Failure> {
 /// Sends a replica an atomic slot migration that fails, and checks that none of its keys is seen or stays.
 pub fn run_failed_import(seed: u64) -> Result<Summary, Failure> {
     Fleet::cluster(seed).run_scenario(Fleet::send_import_that_fails)
+}
+
+/// Runs a cluster with `cluster-secret` and faults for this number of simulated seconds, and changes the secret all the time.
+pub fn run_secret(seed: u64, seconds: u64) -> Result<Summary, Failure> {
+    Fleet::cluster(seed).run_scenario(|fleet| fleet.live_with_secret(seconds))
 }
 
 /// Kills a standalone node again and again, and checks that its AOF has all acknowledged writes.
@@ -333,7 +339,10 @@ impl Fleet {
             return Ok(());
         }
         (0..self.hosts.len()).for_each(|host| self.forget_dropped_keys(host));
-        self.watch_votes()?;
+        match self.settings.secret.is_empty() {
+            true => self.watch_votes()?,
+            false => self.watch_secrecy()?,
+        }
         self.watch_holdings()?;
         self.watch_epochs()
     }

@@ -9,6 +9,9 @@ use std::time::{Duration, Instant};
 /// A standalone node with a failing disk runs for this part of `--length`: its writers and faults are so much faster.
 const DISK_PART: u64 = 20;
 
+/// A cluster with a secret runs for this part of `--length`: its handshakes take much CPU time.
+const SECRET_PART: u64 = 5;
+
 /// What a seed runs.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
@@ -18,7 +21,7 @@ enum Part {
     Crowds,
     /// A standalone node that is killed, and whose disk fails
     Disks,
-    /// A whole cluster
+    /// A whole cluster; in every fifth seed also one with a secret
     Clusters,
 }
 
@@ -96,6 +99,9 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Clusters => {
             for scenario in [fleet::run_load, fleet::run_lost_target, fleet::run_lost_slots] {
                 scenario(seed)?;
+            }
+            if seed % 5 == 0 {
+                fleet::run_secret(seed, options.length / SECRET_PART)?;
             }
             fleet::run(seed, options.length).map(print)
         }

@@ -101,6 +101,13 @@ fn no_key_of_an_import_that_fails_is_seen_or_stays() {
 }
 
 #[test]
+fn a_cluster_with_a_secret_survives_faults_and_changes_of_the_secret() {
+    let runs = run_all([0, 1, 1], |seed| fleet::run_secret(seed, 25));
+    assert!(runs.iter().all(|run| run.faults > 0 && run.acknowledged > 0), "{runs:#?}");
+    assert_eq!(runs[1], runs[2], "a seed replays its run, handshakes included");
+}
+
+#[test]
 fn a_seed_replays_a_run_exactly() {
     let run = || (run_all(1..3, |seed| fleet::run(seed, 30)), run_all(1..3, |seed| fleet::run_disk(seed, 5)));
     assert_eq!(run(), run());

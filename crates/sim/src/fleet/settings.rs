@@ -17,6 +17,9 @@ pub(super) struct Settings {
     /// `auto-aof-rewrite-min-size`
     rewrite_size: &'static str,
     diskless_sync: &'static str,
+    /// `cluster-secret` and `cluster-secret-also`; empty if there is none.
+    pub secret: String,
+    pub secret_also: String,
 }
 
 impl Settings {
@@ -30,6 +33,8 @@ impl Settings {
             snapshot_format: choose(&["rdb", "native"]),
             rewrite_size: choose(&["16kb", "128kb"]),
             diskless_sync: choose(&["yes", "no"]),
+            secret: String::new(),
+            secret_also: String::new(),
         }
     }
 
@@ -47,6 +52,8 @@ impl Settings {
             ("protected-mode", "no"),
             ("cluster-enabled", yes(self.is_cluster)),
             ("cluster-node-timeout", &NODE_TIMEOUT_MS.to_string()),
+            ("cluster-secret", &self.secret),
+            ("cluster-secret-also", &self.secret_also),
             ("repl-diskless-sync", self.diskless_sync),
             ("repl-diskless-sync-delay", "0"),
             ("enable-debug-command", "yes"),
