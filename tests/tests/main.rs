@@ -59,6 +59,7 @@ mod sentinel;
 mod slot_keys;
 mod slow;
 mod supervised;
+mod tls;
 mod transactions;
 mod under_load;
 mod watch;

@@ -25,6 +25,33 @@ impl Family {
     }
 }
 
+/// How a client has come. It is told the addresses and ports at which it can come to other nodes in the same way.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ClientKind {
+    /// The kind of its address.
+    pub family: Family,
+    /// Whether it has come by TLS.
+    pub is_tls: bool,
+}
+
+impl ClientKind {
+    /// All kinds.
+    pub const ALL: [ClientKind; 4] = [
+        ClientKind { family: Family::Ipv4, is_tls: false },
+        ClientKind { family: Family::Ipv6, is_tls: false },
+        ClientKind { family: Family::Ipv4, is_tls: true },
+        ClientKind { family: Family::Ipv6, is_tls: true },
+    ];
+
+    /// Returns the one of a node's two ports that is for this kind. As in Redis, that is 0 if the node has no such port.
+    pub fn port(self, plain: u16, tls: u16) -> u16 {
+        match self.is_tls {
+            true => tls,
+            false => plain,
+        }
+    }
+}
+
 /// The addresses that a node announces to clients. A text is empty if the node announces none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClientAddresses {

@@ -89,7 +89,7 @@ mod verbs;
 mod views;
 mod voting;
 
-pub use client_address::{ClientAddresses, Family};
+pub use client_address::{ClientAddresses, ClientKind, Family};
 pub use error::ClusterError;
 pub use flags::{MessageFlags, NodeFlags};
 pub use links::LinkId;

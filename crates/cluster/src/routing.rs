@@ -14,7 +14,7 @@
 
 use crate::machine::Cluster;
 use crate::nodes::{Node, NodeKey};
-use crate::{Family, NodeId};
+use crate::{ClientKind, Family, NodeId};
 use slot::{Slot, SlotSet, SLOT_COUNT};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -83,6 +83,11 @@ pub struct RoutingNode {
 }
 
 impl RoutingNode {
+    /// Returns the port for this kind of client.
+    pub fn port_for(&self, client: ClientKind) -> u16 {
+        client.port(self.port, self.tls_port)
+    }
+
     /// Returns the address for a client that comes by this kind of address.
     pub fn endpoint_for(&self, family: Family) -> &str {
         match family {

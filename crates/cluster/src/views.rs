@@ -9,7 +9,7 @@
 use crate::codec::kind;
 use crate::machine::Cluster;
 use crate::nodes::{Node, NodeKey};
-use crate::{ClusterError, ClusterState, EndpointType, Family, NodeFlags, NodeId, ShardId};
+use crate::{ClientKind, ClusterError, ClusterState, EndpointType, Family, NodeFlags, NodeId, ShardId};
 use slot::{Slot, SlotRange, SLOTS};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -133,35 +133,35 @@ impl Direction {
 pub(crate) enum Reader {
     /// nodes.conf.
     File,
-    /// A client that came by this kind of address.
-    Client(Family),
+    /// A client of this kind.
+    Client(ClientKind),
 }
 
 impl Cluster {
-    /// CLUSTER NODES, for a client that came by IPv4.
+    /// CLUSTER NODES, for a client that came by IPv4 and without TLS.
     pub fn nodes_text(&self) -> String {
-        self.nodes_text_for(Family::Ipv4)
+        self.nodes_text_for(ClientKind::default())
     }
 
     /// CLUSTER NODES.
-    pub fn nodes_text_for(&self, family: Family) -> String {
+    pub fn nodes_text_for(&self, client: ClientKind) -> String {
         let mut out = String::new();
         for (key, node) in self.nodes.iter() {
-            self.describe(&mut out, key, node, Reader::Client(family));
+            self.describe(&mut out, key, node, Reader::Client(client));
             out.push('\n');
         }
         out
     }
 
     /// CLUSTER REPLICAS. Returns lines like those of CLUSTER NODES.
-    pub fn replicas(&self, id: &[u8], family: Family) -> Result<Vec<String>, ClusterError> {
+    pub fn replicas(&self, id: &[u8], client: ClientKind) -> Result<Vec<String>, ClusterError> {
         let key = self.node_of(id).ok_or_else(|| ClusterError::unknown_node(id))?;
         if self.nodes[key].is_replica() {
             return Err(ClusterError::NotAPrimary);
         }
         let describe = |(key, node): (NodeKey, &Node)| {
             let mut line = String::new();
-            self.describe(&mut line, key, node, Reader::Client(family));
+            self.describe(&mut line, key, node, Reader::Client(client));
             line
         };
         Ok(self.replicas_by_name(key).into_iter().map(describe).collect())
@@ -352,11 +352,14 @@ impl Cluster {
         let mut put = |text: std::fmt::Arguments| {
             out.write_fmt(text).expect("a String takes whatever is written to it");
         };
-        let ip = match reader {
-            Reader::File => &node.ip,
-            Reader::Client(family) => node.client_addresses.address(family, &node.ip),
+        let (ip, port) = match reader {
+            Reader::File => (&*node.ip, node.port),
+            Reader::Client(client) => (
+                node.client_addresses.address(client.family, &node.ip),
+                client.port(node.port, node.tls_port),
+            ),
         };
-        put(format_args!("{} {ip}:{}@{}", node.id, node.port, node.bus_port));
+        put(format_args!("{} {ip}:{}@{}", node.id, port, node.bus_port));
         if reader == Reader::File {
             put(format_args!(",{},tls-port={}", node.hostname, node.tls_port));
             if !node.human_nodename.is_empty() {

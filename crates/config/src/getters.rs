@@ -25,6 +25,11 @@ pub enum LogLevel {
     Nothing,
 }
 
+/// Whether CONFIG SET of the directive with this name reads the files of TLS again. It does so even if no value changes.
+pub fn is_about_tls(name: &[u8]) -> bool {
+    name.get(..4).is_some_and(|start| start.eq_ignore_ascii_case(b"tls-"))
+}
+
 /// `tls-auth-clients`: whether clients need a certificate.
 #[allow(missing_docs, reason = "Redis's own words")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

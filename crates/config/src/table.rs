@@ -258,7 +258,7 @@ table! {
     ClusterAnnounceClientPort => integer("cluster-announce-client-port", 0, 65535, 0).missing(CLIENT_PORT),
     ClusterAnnounceClientTlsPort => integer("cluster-announce-client-tls-port", 0, 65535, 0).missing(CLIENT_PORT),
     MaxNewConnectionsPerCycle => integer("max-new-connections-per-cycle", 1, 1000, 10),
-    MaxNewTlsConnectionsPerCycle => integer("max-new-tls-connections-per-cycle", 1, 1000, 1),
+    MaxNewTlsConnectionsPerCycle => integer("max-new-tls-connections-per-cycle", 1, 1000, 1).used(),
     CommandlogLargeRequestMaxLen => integer("commandlog-large-request-max-len", 0, I64_MAX, 128),
     CommandlogLargeReplyMaxLen => integer("commandlog-large-reply-max-len", 0, I64_MAX, 128),
     CommandlogRequestLargerThan => integer("commandlog-request-larger-than", -1, I64_MAX, 1048576),
@@ -324,7 +324,7 @@ table! {
     TlsProtocols => text_or_unset("tls-protocols").used(),
     TlsCiphers => text_or_unset("tls-ciphers").used(),
     TlsCiphersuites => text_or_unset("tls-ciphersuites").used(),
-    TlsAutoReloadInterval => integer("tls-auto-reload-interval", 0, I32_MAX, 0),
+    TlsAutoReloadInterval => integer("tls-auto-reload-interval", 0, I32_MAX, 0).used(),
 }
 
 const CLIENT_PORT: &str = "ports for clients alone";

@@ -160,13 +160,14 @@ pub struct Section {
     readonly: bool,
     no_touch: bool,
     family: Family,
+    is_tls: bool,
 }
 
 impl Section {
     /// Commands of a client in this state.
     pub fn new(member: u32, first: usize, session: &Session) -> Section {
-        let Session { db, protocol, readonly, no_touch, family, .. } = *session;
-        Section { member, first, db, protocol, readonly, no_touch, family }
+        let Session { db, protocol, readonly, no_touch, family, is_tls, .. } = *session;
+        Section { member, first, db, protocol, readonly, no_touch, family, is_tls }
     }
 
     /// The database that the client has selected.
@@ -181,6 +182,7 @@ impl Section {
         session.readonly = self.readonly;
         session.no_touch = self.no_touch;
         session.family = self.family;
+        session.is_tls = self.is_tls;
     }
 }
 

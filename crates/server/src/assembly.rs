@@ -3,11 +3,12 @@
 
 use crate::control::storage::Stored;
 use crate::control::{admin, bus, hub};
+use crate::core::encrypted::Handshakes;
 use crate::core::lines::Lines;
 use crate::core::memory_watch::MemoryWatch;
 use crate::core::{App, State};
 use crate::encryption::{self, Loaded, Tls};
-use crate::listening;
+use crate::listening::{self, PlainPorts};
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use commands::core_ports::CorePorts;
 use commands::facts::{NodeFacts, PrimaryFacts, Shell};
@@ -80,7 +81,7 @@ pub fn assemble(
     let (to_hub, hub_box) = mailbox::<ToHub>(MAILBOX, Notify::Task);
     let (log, log_box) = mailbox::<Sealed>(LOG, Notify::Task);
 
-    let tls = Arc::new(Tls::default());
+    let tls = Arc::new(Tls::new(Arc::clone(&facts.certificates)));
     if encryption::is_wanted(config) {
         tls.replace(Loaded::read(config).map_err(|why| format!("Failed to configure TLS: {why}"))?);
     }
@@ -157,6 +158,7 @@ pub fn assemble(
         let (hub, log) = (to_hub.clone(), log.clone());
         let clock = clock.clone();
         let memory = MemoryWatch::new(Arc::clone(&facts.fullness), config);
+        let (tls, plain_ports) = (Arc::clone(&tls), PlainPorts::of(config, &facts.core_ports));
         let make_core = || {
             let mut core = Core::new(setup, crate::core::commands_now());
             core.set_clock(clock);
@@ -174,6 +176,9 @@ pub fn assemble(
             lines,
             memory,
             bell,
+            handshakes: Handshakes::new(Arc::clone(&tls)),
+            tls,
+            plain_ports,
             state: State::default(),
         }));
     }
@@ -193,6 +198,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         fullness: Arc::default(),
         hub_counters: Arc::default(),
         stop: Arc::default(),
+        certificates: Arc::default(),
         debug: Arc::default(),
         shell: Shell {
             allocator_statistics: runtime::memory::statistics,

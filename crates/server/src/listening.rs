@@ -1,8 +1,8 @@
-//! Opens the sockets to which clients and other nodes connect, by `bind` and `port`: at the start, and after CONFIG
-//! SET.
+//! Opens the sockets to which clients and other nodes connect, by `bind`, `port` and `tls-port`: at the start, and
+//! after CONFIG SET.
 //!
 //! Every core listens on the same addresses. With `cluster-core-ports`, each core also listens on a port of its own, at
-//! the same IPs.
+//! the same IPs. These ports have TLS if the node starts with a `tls-port`.
 //!
 //! 1. The node checks that an address is free before it makes any socket. The sockets of the cores share their
 //!    addresses, so the kernel would let another node of the same user share them, too.
@@ -26,6 +26,74 @@ const UNTIL_CLOSED: Duration = Duration::from_secs(1);
 
 /// The distance from `port` to the first core's own port, unless `cluster-core-base-port` is set.
 const CORE_PORT_OFFSET: u16 = 11_000;
+
+/// The addresses on which all cores listen.
+#[derive(Clone, Debug, Default)]
+pub struct Addresses {
+    /// Those with `port`.
+    pub plain: Vec<SocketAddr>,
+    /// Those with `tls-port`.
+    pub tls: Vec<SocketAddr>,
+}
+
+impl Addresses {
+    /// Returns the addresses that a configuration asks for. The other arguments are those of [`addresses`]. Fails with the
+    /// kind and the number of the port that cannot be used, and the reason.
+    pub fn find(
+        config: &Config,
+        ours: &[SocketAddr],
+        patience: Duration,
+    ) -> Result<Addresses, (&'static str, u16, String)> {
+        let find = |name: &'static str, port: u16| match port {
+            0 => Ok(Vec::new()),
+            _ if config.port() == config.tls_port() => {
+                Err((name, port, "port and tls-port are the same".into()))
+            }
+            _ => addresses(config, port, ours, patience).map_err(|why| (name, port, why)),
+        };
+        Ok(Addresses { plain: find("tcp", config.port())?, tls: find("tls", config.tls_port())? })
+    }
+
+    /// Returns all of them.
+    pub fn all(&self) -> Vec<SocketAddr> {
+        [&self.plain[..], &self.tls].concat()
+    }
+
+    /// Returns the addresses with a core's own port: that port at all IPs of the shared port of its kind.
+    fn of_core(&self, ports: &CorePorts, core: u8) -> Vec<SocketAddr> {
+        let Some(port) = ports.of(core) else { return Vec::new() };
+        let shared = if ports.have_tls() { &self.tls } else { &self.plain };
+        shared.iter().map(|address| SocketAddr::new(address.ip(), port)).collect()
+    }
+}
+
+/// Tells a core which clients come without TLS. Once the node has had a TLS port, these are the clients of the listed ports only.
+/// So a connection that a TLS listener has accepted just before it was closed still needs its handshake.
+#[derive(Clone, Debug)]
+pub struct PlainPorts {
+    ports: Vec<u16>,
+    has_had_tls: bool,
+}
+
+impl PlainPorts {
+    /// Returns the ports without TLS of a configuration.
+    pub fn of(config: &Config, core_ports: &CorePorts) -> PlainPorts {
+        let of_cores = (0..=u8::MAX).map_while(|core| core_ports.of(core)).filter(|_| !core_ports.have_tls());
+        let ports = of_cores.chain([config.port()]).filter(|&port| port != config.tls_port()).collect();
+        PlainPorts { ports, has_had_tls: config.tls_port() != 0 }
+    }
+
+    /// Takes the ports of the next configuration.
+    pub fn change_to(&mut self, next: PlainPorts) {
+        self.ports = next.ports;
+        self.has_had_tls |= next.has_had_tls;
+    }
+
+    /// Whether clients of this port come without TLS.
+    pub fn has(&self, port: u16) -> bool {
+        !self.has_had_tls || self.ports.contains(&port)
+    }
+}
 
 /// Returns the addresses of `bind` with this port. This process already listens on those in `ours`. If another address
 /// is taken, waits for it as long as `patience`, and then fails.
@@ -92,20 +160,23 @@ pub fn bus_addresses(config: &Config) -> Result<Vec<SocketAddr>, String> {
 /// Returns the ports on which single cores listen. There are none unless the node is in a cluster, has a TCP port, and
 /// has `cluster-core-ports yes`. Fails if these ports include another port of the node or end above 65535.
 pub fn core_ports(config: &Config, cores: u8) -> Result<CorePorts, String> {
-    if !config.cluster_enabled() || !config.cluster_core_ports() || config.port() == 0 {
+    let have_tls = config.tls_port() != 0;
+    let shared = if have_tls { config.tls_port() } else { config.port() };
+    if !config.cluster_enabled() || !config.cluster_core_ports() || shared == 0 {
         return Ok(CorePorts::default());
     }
     let first = match config.cluster_core_base_port() {
-        0 => u32::from(config.port()) + u32::from(CORE_PORT_OFFSET),
+        0 => u32::from(shared) + u32::from(CORE_PORT_OFFSET),
         port => port.into(),
     };
     let last = first + u32::from(cores) - 1;
-    let others = [("port", config.port()), ("cluster-port", bus_port(config)?)];
+    let others =
+        [("port", config.port()), ("tls-port", config.tls_port()), ("cluster-port", bus_port(config)?)];
     let clash = others.iter().find(|(_, port)| (first..=last).contains(&(*port).into()));
     let why = match (u16::try_from(last), clash) {
         (Err(_), _) => "end above 65535".to_owned(),
         (_, Some((name, port))) => format!("include {port}, which is this node's {name}"),
-        _ => return Ok(CorePorts::new(first as u16, cores)),
+        _ => return Ok(CorePorts::new(first as u16, cores).with_tls(have_tls)),
     };
     Err(format!("The ports of the cores, {first} to {last}, {why}. Set cluster-core-base-port."))
 }
@@ -113,13 +184,13 @@ pub fn core_ports(config: &Config, cores: u8) -> Result<CorePorts, String> {
 /// Opens the listeners of each core at the start: one for each address, and those of the core's own port.
 pub fn open(
     config: &Config,
-    addresses: &[SocketAddr],
+    addresses: &Addresses,
     ports: &CorePorts,
     cores: u8,
 ) -> Result<Vec<Vec<Listener>>, String> {
     let open = |core: u8| {
-        let shared = addresses.iter().map(|&address| listen(config, address, Listener::tcp));
-        let own = own_addresses(addresses, ports, core).into_iter().map(|address| {
+        let shared = addresses.all().into_iter().map(|address| listen(config, address, Listener::tcp));
+        let own = addresses.of_core(ports, core).into_iter().map(|address| {
             wait_until_free(address, &[], AT_START)
                 .map_err(|error| not_created(address, &error))
                 .and_then(|()| listen(config, address, Listener::tcp_alone))
@@ -133,24 +204,23 @@ pub fn open(
     (0..cores).map(open).collect()
 }
 
-/// Opens the listeners that a new configuration asks for, while the cores listen on the addresses in `ours`, and close
+/// Opens the listeners that a new configuration asks for, while the cores listen on the addresses in `before`, and close
 /// those in `former`. Returns the new addresses, and for each core the change that it has to make. Each core keeps its own
 /// port, at the new IPs. Fails if an address cannot be used.
 pub fn change(
     config: &Config,
-    ours: &[SocketAddr],
+    before: &Addresses,
     former: &[SocketAddr],
     ports: &CorePorts,
     cores: u8,
-) -> Result<(Vec<SocketAddr>, Vec<ListenerChange>), String> {
-    let is_former = former.iter().any(|address| address.port() == config.port());
+) -> Result<(Addresses, Vec<ListenerChange>), String> {
+    let is_former = former.iter().any(|address| [config.port(), config.tls_port()].contains(&address.port()));
     let patience = if is_former { UNTIL_CLOSED } else { Duration::ZERO };
-    let wanted = match config.port() {
-        0 => Vec::new(),
-        port => addresses(config, port, ours, patience)?,
-    };
+    let ours = &before.all();
+    let next = Addresses::find(config, ours, patience).map_err(|(.., why)| why)?;
+    let wanted = next.all();
     let change = |core: u8| {
-        let (own, own_wanted) = (own_addresses(ours, ports, core), own_addresses(&wanted, ports, core));
+        let (own, own_wanted) = (before.of_core(ports, core), next.of_core(ports, core));
         let own_opened = missing_in(&own, &own_wanted);
         for &address in &own_opened {
             wait_until_free(address, &own, patience).map_err(|error| not_created(address, &error))?;
@@ -164,13 +234,7 @@ pub fn change(
         })
     };
     let changes = (0..cores).map(change).collect::<Result<_, String>>()?;
-    Ok((wanted, changes))
-}
-
-/// Returns the addresses with a core's own port: that port at all IPs in `shared`.
-fn own_addresses(shared: &[SocketAddr], ports: &CorePorts, core: u8) -> Vec<SocketAddr> {
-    let Some(port) = ports.of(core) else { return Vec::new() };
-    shared.iter().map(|address| SocketAddr::new(address.ip(), port)).collect()
+    Ok((next, changes))
 }
 
 fn missing_in(there: &[SocketAddr], from: &[SocketAddr]) -> Vec<SocketAddr> {

@@ -1,20 +1,20 @@
 //! The messages that the data cores and the parts of the control plane send each other.
 
+use crate::listening::{Addresses, PlainPorts};
 use crate::supervision::Supervisor;
 use cluster::LinkId;
 use node::{ConnId, FromControl};
 use runtime::control::Socket;
 use runtime::data::ListenerChange;
 use std::io;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// A message to a data core.
 pub enum Inbound {
     /// The core's node handles this message.
     Node(FromControl),
-    /// The core changes the addresses at which it listens for clients.
-    Listen(ListenerChange),
+    /// The core changes the addresses at which it listens for clients, and which of their ports are without TLS.
+    Listen(ListenerChange, PlainPorts),
     /// The node is about to stop because of this client's SHUTDOWN. The client gets no reply.
     HangUp(ConnId),
     /// The core looks at what other threads show it without a message.
@@ -39,7 +39,7 @@ pub enum ToAdmin {
     /// The node has started.
     Started {
         /// The addresses at which the cores listen.
-        addresses: Vec<SocketAddr>,
+        addresses: Addresses,
         /// The service manager that has to be told when the node stops.
         supervisor: Supervisor,
     },

@@ -7,6 +7,7 @@
 use crate::assembly::{assemble, node_facts};
 use crate::control::storage::places::path;
 use crate::control::storage::temporary;
+use crate::listening::Addresses;
 use crate::messages::ToAdmin;
 use crate::supervision::Supervisor;
 use crate::{doctor_report, listening};
@@ -17,7 +18,6 @@ use runtime::mailbox::Sender;
 use runtime::processors::{Processors, MOST_CORES};
 use runtime::thread;
 use std::error::Error;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -142,7 +142,7 @@ fn greet(config: &Config, facts: &NodeFacts, notes: &[String]) {
         facts.pid,
         facts.cores,
         if config.cluster_enabled() { "cluster" } else { "standalone" },
-        config.port()
+        if config.port() == 0 { config.tls_port() } else { config.port() }
     );
     notes.iter().for_each(|note| tracing::warn!("{note}"));
     let unused = config.accepted_but_unused();
@@ -167,7 +167,7 @@ fn loops(
     config: &Config,
     facts: &NodeFacts,
     cpus: &[usize],
-    addresses: &[SocketAddr],
+    addresses: &Addresses,
 ) -> Result<Vec<LoopConfig>, Box<dyn Error>> {
     let descriptors_only = std::env::var_os(REGISTERED_FILES).is_some_and(|value| value == "no");
     let mut loops = Vec::new();
@@ -191,13 +191,10 @@ fn loops(
 
 /// Returns the addresses at which clients can connect by TCP. Fails if one cannot be used, or if there is neither an
 /// address nor a unix socket.
-fn addresses(config: &Config) -> Result<Vec<SocketAddr>, String> {
-    let addresses = match config.port() {
-        0 => Vec::new(),
-        port => listening::addresses(config, port, &[], listening::AT_START)
-            .map_err(|why| format!("Failed listening on port {port} (tcp), aborting. {why}"))?,
-    };
-    match addresses.is_empty() && config.unixsocket().is_none() {
+fn addresses(config: &Config) -> Result<Addresses, String> {
+    let addresses = Addresses::find(config, &[], listening::AT_START)
+        .map_err(|(kind, port, why)| format!("Failed listening on port {port} ({kind}), aborting. {why}"))?;
+    match addresses.all().is_empty() && config.unixsocket().is_none() {
         true => Err("Configured to not listen anywhere, exiting.".into()),
         false => Ok(addresses),
     }

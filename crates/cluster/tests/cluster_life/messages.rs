@@ -3,7 +3,7 @@ use cluster::codec::{
     Body, ClaimedRole, Extension, GossipEntry, Heartbeat, Message, Packet, Publication, Recipients,
     HEADER_LEN,
 };
-use cluster::{Family, LinkId, MessageFlags, NodeFlags, NodeId, Output};
+use cluster::{ClientKind, LinkId, MessageFlags, NodeFlags, NodeId, Output};
 
 fn ping() -> Body {
     Body::Ping(Heartbeat::default())
@@ -250,10 +250,10 @@ fn roles_are_followed_and_a_primary_turned_replica_loses_its_slots() {
         header.offset = 77;
     });
     assert_eq!(machine.line(&two.id)[2..7], ["slave", one.id.as_str(), "0", &machine.now.to_string(), "5"]);
-    let replicas = machine.cluster.replicas(one.id.as_bytes(), Family::Ipv4).unwrap();
+    let replicas = machine.cluster.replicas(one.id.as_bytes(), ClientKind::default()).unwrap();
     assert!(replicas.len() == 1 && replicas[0].starts_with(two.id.as_str()));
     assert_eq!(
-        machine.cluster.replicas(two.id.as_bytes(), Family::Ipv4).unwrap_err().to_string(),
+        machine.cluster.replicas(two.id.as_bytes(), ClientKind::default()).unwrap_err().to_string(),
         "The specified node is not a master"
     );
 

@@ -183,7 +183,7 @@ fn clients_get_the_address_that_is_meant_for_them() {
         let shards = cluster.shards(family);
         let shown = shards.iter().flat_map(|shard| &shard.nodes).find(|node| node.id == id).unwrap();
         let line = cluster
-            .nodes_text_for(family)
+            .nodes_text_for(cluster::ClientKind { family, is_tls: false })
             .lines()
             .find(|line| line.starts_with(id.as_str()))
             .unwrap()

@@ -341,16 +341,14 @@ fn info(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
 
 /// CLUSTER NODES
 fn nodes(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    reply.verbatim("txt", cx.cluster.nodes_text_for(cx.session.family()).as_bytes());
+    reply.verbatim("txt", cx.cluster.nodes_text_for(cx.session.kind()).as_bytes());
     Ok(())
 }
 
 /// CLUSTER REPLICAS node-id, or by its older name CLUSTER SLAVES
 fn replicas(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
-    let lines = cx
-        .cluster
-        .replicas(args.get(2), cx.session.family())
-        .map_err(|error| CommandError::cluster(&error))?;
+    let lines =
+        cx.cluster.replicas(args.get(2), cx.session.kind()).map_err(|error| CommandError::cluster(&error))?;
     reply.array(lines.len());
     for line in lines {
         reply.bulk(line.as_bytes());
@@ -377,9 +375,12 @@ fn myshardid(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result
     Ok(())
 }
 
-/// Returns the ports of this node's cores, as clients reach them.
+/// Returns the ports of this node's cores, as this client reaches them. There are none if they do not fit its connection.
 fn core_ports(cx: &ClusterExec<'_>) -> CorePorts {
-    cx.node.core_ports.announced_from(cx.config.cluster_announce_core_base_port())
+    match cx.node.core_ports.have_tls() == cx.session.is_tls {
+        true => cx.node.core_ports.announced_from(cx.config.cluster_announce_core_base_port()),
+        false => CorePorts::default(),
+    }
 }
 
 /// CLUSTER SLOTS
@@ -391,18 +392,18 @@ fn slots(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
         reply.array(2 + view.nodes.len());
         reply.integer(view.range.first.get().into());
         reply.integer(view.range.last.get().into());
-        view.nodes.iter().for_each(|node| write_node(reply, node));
+        view.nodes.iter().for_each(|node| write_node(reply, node, cx.session.kind()));
     }
     Ok(())
 }
 
-fn write_node(reply: &mut Reply, node: &NodeView) {
+fn write_node(reply: &mut Reply, node: &NodeView, client: cluster::ClientKind) {
     reply.array(4);
     match &node.endpoint {
         Some(endpoint) => reply.bulk(endpoint.as_bytes()),
         None => reply.null(),
     }
-    reply.integer(node.port.into());
+    reply.integer(client.port(node.port, node.tls_port).into());
     reply.bulk(node.id.as_bytes());
     reply.map(node.metadata.len());
     for (name, value) in &node.metadata {

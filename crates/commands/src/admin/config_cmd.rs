@@ -55,7 +55,7 @@ fn set(cx: &mut ControlExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let pairs: Vec<(&[u8], &[u8])> = arguments.chunks_exact(2).map(|pair| (pair[0], pair[1])).collect();
     let context = SetContext { client_is_local: cx.session.is_local, loading: false, refuse_missing: true };
     let changed = cx.config.set(&pairs, context).map_err(|error| CommandError::config_set(&error))?;
-    if !changed.is_empty() {
+    if !changed.is_empty() || pairs.iter().any(|(name, _)| config::is_about_tls(name)) {
         cx.actions.push(ControlAction::PublishConfig);
     }
     reply.ok();

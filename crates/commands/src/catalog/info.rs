@@ -153,6 +153,7 @@ fn finish(cx: &mut Exec<'_>, args: Args<'_>, gathered: Gathered, reply: &mut Rep
     let latencystats = |text: &mut Text, cx: &mut Exec<'_>, _: &Totals| latencystats(text, cx, &latencies);
     let sections: &[(&str, &Section<'_>)] = &[
         ("server", &server),
+        ("tls", &tls),
         ("clients", &clients),
         ("memory", &memory),
         ("persistence", &persistence),
@@ -191,7 +192,7 @@ fn server(text: &mut Text, cx: &mut Exec<'_>, _: &Totals) {
     let supervisor = if node.supervisor.is_empty() { "no" } else { node.supervisor };
     text.field("process_supervised", supervisor);
     text.field("run_id", &node.run_id);
-    text.field("tcp_port", cx.config.port());
+    text.field("tcp_port", if cx.config.port() == 0 { cx.config.tls_port() } else { cx.config.port() });
     text.field("server_time_usec", cx.now.unix_us);
     text.field("uptime_in_seconds", uptime_s);
     text.field("uptime_in_days", uptime_s / 86400);
@@ -209,14 +210,26 @@ fn server(text: &mut Text, cx: &mut Exec<'_>, _: &Totals) {
     text.field("cores", node.cores);
 }
 
-/// Writes where the node listens, by TCP and on a Unix socket.
+/// Writes where the node listens, by TCP, on a Unix socket and by TLS. As in Redis, each kind has its own number.
 fn listeners(text: &mut Text, config: &Config) {
     let shown = |address: &[u8]| format!(",bind={}", String::from_utf8_lossy(address));
     let addresses: String = config.bind().iter().map(|address| shown(address)).collect();
     let tcp = (config.port() != 0).then(|| format!("name=tcp{addresses},port={}", config.port()));
     let unix = config.text(Id::Unixsocket).map(|path| format!("name=unix{}", shown(path)));
-    for (number, listener) in tcp.into_iter().chain(unix).enumerate() {
-        text.field(&format!("listener{number}"), listener);
+    let tls = (config.tls_port() != 0).then(|| format!("name=tls{addresses},port={}", config.tls_port()));
+    for (number, listener) in [tcp, unix, tls].into_iter().enumerate() {
+        listener.into_iter().for_each(|listener| text.field(&format!("listener{number}"), listener));
+    }
+}
+
+/// Writes the section that Valkey 9.1 has about its certificates.
+fn tls(text: &mut Text, cx: &mut Exec<'_>, _: &Totals) {
+    text.section("TLS");
+    let now_s = (cx.now.unix_ms() / 1000) as i64;
+    for (name, facts) in ["server", "client", "ca"].into_iter().zip(cx.facts.node.certificates.get()) {
+        let (serial, left_s) = facts.map_or(("none".into(), 0), |it| (it.serial, it.expires_s - now_s));
+        text.field(&format!("tls_{name}_cert_serial"), serial);
+        text.field(&format!("tls_{name}_cert_expires_in_seconds"), left_s.max(0));
     }
 }
 

@@ -394,15 +394,23 @@ impl CommandError {
     }
 
     /// Makes the MOVED error: node `to` serves the slot. The address is the one for clients of this
-    /// address family.
-    pub fn moved(slot: slot::Slot, to: &cluster::RoutingNode, family: cluster::Family) -> CommandError {
-        CommandError::Moved { slot, endpoint: to.endpoint_for(family).to_owned(), port: to.port }
+    /// kind.
+    pub fn moved(slot: slot::Slot, to: &cluster::RoutingNode, client: cluster::ClientKind) -> CommandError {
+        CommandError::Moved {
+            slot,
+            endpoint: to.endpoint_for(client.family).to_owned(),
+            port: to.port_for(client),
+        }
     }
 
     /// Makes the ASK error: node `of` is importing the slot. The address is the one for clients of
-    /// this address family.
-    pub fn ask(slot: slot::Slot, of: &cluster::RoutingNode, family: cluster::Family) -> CommandError {
-        CommandError::Ask { slot, endpoint: of.endpoint_for(family).to_owned(), port: of.port }
+    /// this kind.
+    pub fn ask(slot: slot::Slot, of: &cluster::RoutingNode, client: cluster::ClientKind) -> CommandError {
+        CommandError::Ask {
+            slot,
+            endpoint: of.endpoint_for(client.family).to_owned(),
+            port: of.port_for(client),
+        }
     }
 
     // Errors of CLUSTER. The texts of errors that the cluster itself finds are in

@@ -14,6 +14,7 @@
 //! 2. A replica names its own ports for the slots of its primary, where clients send reads to it.
 //! 3. Clients add up what DBSIZE, KEYS and SCAN answer at all addresses, so at the port of a core these commands
 //!    count only the keys of that core. All other commands mean the same at each port of the node.
+//! 4. The ports are either all with TLS or all without. Clients of the other kind are told the ordinary port.
 
 use crate::state::Session;
 use cluster::{NodeId, ShardView, SlotRangeView};
@@ -24,6 +25,7 @@ use slot::{Slot, SlotRange};
 pub struct CorePorts {
     first: u16,
     cores: u8,
+    have_tls: bool,
     /// All slots in order, as ranges that are at home on one core each.
     runs: Vec<(SlotRange, u8)>,
 }
@@ -39,7 +41,17 @@ impl CorePorts {
                 _ => runs.push((SlotRange::one(slot), home)),
             }
         }
-        CorePorts { first, cores, runs }
+        CorePorts { first, cores, have_tls: false, runs }
+    }
+
+    /// Returns the same ports, with or without TLS.
+    pub fn with_tls(self, have_tls: bool) -> CorePorts {
+        CorePorts { have_tls, ..self }
+    }
+
+    /// Whether clients of these ports come by TLS.
+    pub fn have_tls(&self) -> bool {
+        self.have_tls
     }
 
     /// Returns the port of a core, or `None` if cores have no ports of their own.
@@ -65,7 +77,8 @@ impl CorePorts {
                 let part = |&(run, core): &(SlotRange, u8)| {
                     let range = common(view.range, run)?;
                     let mut nodes = view.nodes.clone();
-                    nodes[at].port = self.of(core)?;
+                    let node = &mut nodes[at];
+                    *(if self.have_tls { &mut node.tls_port } else { &mut node.port }) = self.of(core)?;
                     Some(SlotRangeView { range, nodes })
                 };
                 self.runs.iter().filter_map(part).collect()
@@ -85,7 +98,8 @@ impl CorePorts {
                         runs.flat_map(|(run, _)| shard.slots.iter().filter_map(|&range| common(range, *run)));
                     let slots: Vec<SlotRange> = slots.collect();
                     let mut nodes = shard.nodes.clone();
-                    nodes[at].port = self.of(core)?;
+                    let node = &mut nodes[at];
+                    *(if self.have_tls { &mut node.tls_port } else { &mut node.port }) = self.of(core)?;
                     (!slots.is_empty()).then_some(ShardView { id: shard.id, slots, nodes })
                 };
                 (0..self.cores).filter_map(part).collect()

@@ -2,11 +2,13 @@
 //!
 //! Not here: the counters that they hold (`statistics.rs`).
 
+mod certificates;
 mod persistence;
 mod replication;
 mod shell;
 mod stop;
 
+pub use self::certificates::{CertificateFacts, Certificates};
 pub use self::persistence::{JournalFacts, PersistenceFacts, WriteFacts};
 pub use self::replication::{
     FailoverState, LinkClient, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, ReplicationFacts, Traffic,
@@ -59,6 +61,8 @@ pub struct NodeFacts {
     pub hub_counters: Arc<HubCounters>,
     /// Whether the node is about to stop.
     pub stop: Arc<StopDeadline>,
+    /// The certificates in force.
+    pub certificates: Arc<Certificates>,
     /// What commands can have the process do.
     pub shell: Shell,
     /// What DEBUG has set for the whole node.

@@ -126,6 +126,11 @@ impl Session {
         queued + (watched + subscriptions + prefixes) * NAME_BYTES
     }
 
+    /// Returns how the client has come, which decides the addresses and ports of nodes that it is told.
+    pub fn kind(&self) -> cluster::ClientKind {
+        cluster::ClientKind { family: self.family, is_tls: self.is_tls }
+    }
+
     /// Returns the address family of the client's address.
     #[inline]
     pub fn family(&self) -> cluster::Family {

@@ -14,7 +14,7 @@
 
 use crate::state::tracking::{Caches, Tracker};
 use crate::state::Session;
-use cluster::{Family, RoutingNode, SlotMove, SlotNotice};
+use cluster::{ClientKind, RoutingNode, SlotMove, SlotNotice};
 use resp::{Protocol, Reply};
 use slot::SlotSet;
 use std::collections::{BTreeSet, HashMap};
@@ -162,7 +162,7 @@ pub enum Notice {
     /// The line of a command, for MONITOR.
     Monitored(Vec<u8>),
     /// Slots move to other nodes (CLIENT MAINT_NOTIFICATIONS). The receivers come by this kind of address.
-    SlotsMove(Arc<SlotNotice>, Family),
+    SlotsMove(Arc<SlotNotice>, ClientKind),
 }
 
 impl Notice {
@@ -210,7 +210,7 @@ impl Notice {
                 reply.integer(*id as i64);
             }
             Notice::Monitored(line) => reply.raw(line),
-            Notice::SlotsMove(notice, family) => write_moves(notice, *family, reply),
+            Notice::SlotsMove(notice, client) => write_moves(notice, *client, reply),
         }
     }
 
@@ -248,7 +248,7 @@ impl Notice {
 }
 
 /// Writes a notice about slots, with the addresses of nodes as CLUSTER SLOTS shows them.
-fn write_moves(notice: &SlotNotice, family: Family, reply: &mut Reply) {
+fn write_moves(notice: &SlotNotice, client: ClientKind, reply: &mut Reply) {
     let text = |slots: &SlotSet| {
         let ranges = slots.ranges().map(|range| match (range.0.get(), range.1.get()) {
             (first, last) if first == last => first.to_string(),
@@ -258,7 +258,8 @@ fn write_moves(notice: &SlotNotice, family: Family, reply: &mut Reply) {
     };
     reply.push(3);
     if notice.is_over {
-        let address = |node: &RoutingNode| format!("{}:{}", node.endpoint_for(family), node.port);
+        let address =
+            |node: &RoutingNode| format!("{}:{}", node.endpoint_for(client.family), node.port_for(client));
         reply.bulk(b"SMIGRATED");
         reply.integer(notice.number as i64);
         reply.array(notice.moves.len());

@@ -65,9 +65,9 @@ impl Engine {
             () if is_down && writes => CommandError::ClusterDownReadsOnly,
             () if is_served(first) => return Ok(()),
             () if session.hears_of_moves && !are_channels && routing.given_lately.contains(first) => {
-                CommandError::ask(first, owner, session.family())
+                CommandError::ask(first, owner, session.kind())
             }
-            () => CommandError::moved(first, owner, session.family()),
+            () => CommandError::moved(first, owner, session.kind()),
         })
     }
 
@@ -122,7 +122,7 @@ impl Engine {
         });
         match has_left.map(|slot| (slot, routing.migrating_to(slot))) {
             Some(_) if is_any_here => Err(CommandError::TryAgain),
-            Some((slot, Some(node))) => Err(CommandError::ask(slot, node, session.family())),
+            Some((slot, Some(node))) => Err(CommandError::ask(slot, node, session.kind())),
             None if may_come && are_several && asks(session, request.row) => Err(CommandError::TryAgain),
             _ => Ok(()),
         }
@@ -138,7 +138,7 @@ impl Engine {
         let reads_here = session.readonly && !row.is_write() && routing.replicates(slot);
         match owner.is_myself || routing.importing_from(slot).is_some() || reads_here {
             true => Ok(()),
-            false => Err(CommandError::moved(slot, owner, session.family())),
+            false => Err(CommandError::moved(slot, owner, session.kind())),
         }
     }
 }

@@ -101,6 +101,18 @@ impl Clients for ClientsHere<'_> {
 }
 
 impl Core {
+    /// Returns the configuration in force on this core.
+    pub fn config(&self) -> &config::Config {
+        &self.engine.config
+    }
+
+    /// The client that has just been accepted has come by TLS.
+    pub fn handle_encrypted(&mut self, conn: ConnId) {
+        if let Some(connection) = self.connections.get_mut(&conn) {
+            connection.session.is_tls = true;
+        }
+    }
+
     /// Closes the connections that a visit ended.
     pub(super) fn end_clients(&mut self, ended: Vec<ConnId>) {
         for conn in ended {

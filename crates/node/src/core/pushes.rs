@@ -20,7 +20,7 @@ use crate::connection::Connection;
 use crate::control::ToCluster;
 use crate::message::ConnId;
 use crate::pushes::Post;
-use cluster::{Family, SlotNotice};
+use cluster::{ClientKind, SlotNotice};
 use commands::subscribers::{Kind, Notice, Push, Receivers};
 use order::Place;
 use resp::{Mark, Protocol, Reply};
@@ -200,13 +200,13 @@ impl Core {
 
     /// Tells clients that have asked for it about slots on their way.
     pub(super) fn tell_of_moves(&mut self, notice: &Arc<SlotNotice>) {
-        for family in [Family::Ipv4, Family::Ipv6] {
+        for kind in ClientKind::ALL {
             let connections = self.connections.values();
-            let hearing = connections.filter(|c| c.session.hears_of_moves && c.session.family() == family);
+            let hearing = connections.filter(|c| c.session.hears_of_moves && c.session.kind() == kind);
             let conns: Vec<u64> = hearing.map(|connection| connection.id.0).collect();
             if !conns.is_empty() {
                 let to = Receivers::several(self.id, conns);
-                let notice = Notice::SlotsMove(Arc::clone(notice), family);
+                let notice = Notice::SlotsMove(Arc::clone(notice), kind);
                 self.deliver(&[Arc::new(Push::new(to, notice, u64::MAX))]);
             }
         }

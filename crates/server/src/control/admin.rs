@@ -11,10 +11,12 @@
 //!    address.
 //! 4. New chunks of memory are populated on a thread of this executor, because that would delay a data core.
 
+use super::certificates;
 use super::migrate::Carrier;
 use super::storage::check_directory;
 use super::storage::places::path;
 use crate::encryption::Tls;
+use crate::listening::{Addresses, PlainPorts};
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use crate::supervision::Supervisor;
 use crate::{listening, start};
@@ -78,7 +80,7 @@ struct Admin {
     hub: Sender<ToHub>,
     tls: Arc<Tls>,
     /// The addresses at which the cores listen. `None` until [`ToAdmin::Started`] tells them, and on simulated hosts.
-    addresses: Option<Vec<SocketAddr>>,
+    addresses: Option<Addresses>,
     /// The addresses at which they have listened, and which perhaps not all of them have left.
     former_addresses: Vec<SocketAddr>,
     /// Whether the stored data is being loaded.
@@ -143,6 +145,7 @@ async fn run(cx: Ctx, parts: Parts) {
     };
     cx.spawn_kept(tick(cx.clone(), sender));
     let carrier = Carrier::new(cx.clone(), admin.cores.clone(), admin.config.cluster_enabled());
+    let certificate_watch = std::rc::Rc::<certificates::Watch>::default();
     while let Some(message) = inbox.recv().await {
         match message {
             ToAdmin::Core { core, message: node::ToAdmin::Request(request) } => {
@@ -175,6 +178,7 @@ async fn run(cx: Ctx, parts: Parts) {
                 carrier.close_idle().await;
                 admin.tell_process_facts().await;
                 admin.tls.log_counted_failures();
+                certificate_watch.handle_second(&cx, &admin.tls, &admin.config);
             }
             ToAdmin::HandedOver if admin.awaits_successor => admin.finish_stop().await,
             ToAdmin::HandedOver => {}
@@ -217,8 +221,10 @@ impl Admin {
     /// Tells the log and the service manager that clients are served, if the node has started and loaded its data.
     fn tell_if_ready(&self) {
         let Some(addresses) = self.addresses.as_ref().filter(|_| !self.is_loading) else { return };
-        if !addresses.is_empty() {
-            tracing::info!("Ready to accept connections tcp");
+        for (kind, addresses) in [("tcp", &addresses.plain), ("tls", &addresses.tls)] {
+            if !addresses.is_empty() {
+                tracing::info!("Ready to accept connections {kind}");
+            }
         }
         self.supervisor.ready(self.config.replicaof().is_some());
     }
@@ -318,13 +324,31 @@ impl Admin {
                 return Err(failed("appendonly", "Unable to turn on AOF. Check server logs.".into()));
             }
         }
-        let Some(ours) = self.addresses.clone() else { return Ok(()) };
-        if next.bind() == self.config.bind() && next.port() == self.config.port() {
-            if next.tcp_keepalive() != self.config.tcp_keepalive() {
-                let change = || ListenerChange { keepalive_s: next.tcp_keepalive(), ..Default::default() };
-                self.change_listeners(self.cores.iter().map(|_| change()).collect()).await;
-            }
-            return Ok(());
+        let certificates = certificates::read_for(cx, next, command).await?;
+        let changes = self.open_listeners(cx, next, command).await?;
+        // Nothing fails from here on. A new TLS listener needs its certificates first.
+        if let Some(certificates) = certificates {
+            self.tls.replace(certificates);
+        }
+        for (core, change) in self.cores.iter().zip(changes) {
+            let _ = core.push(Inbound::Listen(change, PlainPorts::of(next, &self.facts.core_ports))).await;
+        }
+        Ok(())
+    }
+
+    /// Opens the listeners that the next configuration needs. Returns the change that each core has to make, or none.
+    async fn open_listeners(
+        &mut self,
+        cx: &Ctx,
+        next: &Config,
+        command: Args<'_>,
+    ) -> Result<Vec<ListenerChange>, SetError> {
+        let Some(ours) = self.addresses.clone() else { return Ok(Vec::new()) };
+        let ports = |config: &Config| (config.port(), config.tls_port());
+        if next.bind() == self.config.bind() && ports(next) == ports(&self.config) {
+            let change = |_| ListenerChange { keepalive_s: next.tcp_keepalive(), ..Default::default() };
+            let has_changed = next.tcp_keepalive() != self.config.tcp_keepalive();
+            return Ok(self.cores.iter().filter(|_| has_changed).map(change).collect());
         }
         let (config, facts) = (next.clone(), Arc::clone(&self.facts));
         if self.waiting.is_empty() {
@@ -340,25 +364,17 @@ impl Admin {
             .await;
         let (addresses, changes) = opening.map_err(|panic| panic.to_string()).flatten().map_err(|why| {
             tracing::warn!("CONFIG SET: {why}");
-            let is_port = |name: &[u8]| name.eq_ignore_ascii_case(b"port");
-            let is_bind = |name: &[u8]| name.eq_ignore_ascii_case(b"bind");
-            match command.from(2).iter().step_by(2).find(|name| is_port(name) || is_bind(name)) {
-                Some(name) if is_port(name) => {
-                    failed("port", "Unable to listen on this port. Check server logs.".into())
-                }
-                _ => failed("bind", "Failed to bind to specified addresses.".into()),
-            }
+            let known = |name: &[u8]| {
+                ["port", "tls-port", "bind"].into_iter().find(|it| name.eq_ignore_ascii_case(it.as_bytes()))
+            };
+            let (name, why) = match command.from(2).iter().step_by(2).find_map(known) {
+                Some("bind") | None => ("bind", "Failed to bind to specified addresses."),
+                Some(port) => (port, "Unable to listen on this port. Check server logs."),
+            };
+            SetError::Failed { name: name.into(), why: why.into() }
         })?;
-        self.change_listeners(changes).await;
-        self.former_addresses.extend(self.addresses.replace(addresses).unwrap_or_default());
-        Ok(())
-    }
-
-    /// Sends each core its change of listeners.
-    async fn change_listeners(&self, changes: Vec<ListenerChange>) {
-        for (core, change) in self.cores.iter().zip(changes) {
-            let _ = core.push(Inbound::Listen(change)).await;
-        }
+        self.former_addresses.extend(self.addresses.replace(addresses).unwrap_or_default().all());
+        Ok(changes)
     }
 
     /// Begins the stop of the node: the bus lets a replica take over, the hub waits until the replicas have all writes, and

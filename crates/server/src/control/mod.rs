@@ -2,6 +2,7 @@
 //!
 //!     bus          runs the cluster and its bus, on a thread that does nothing else (rule R12)
 //!     admin        changes the configuration, writes files, gets memory for the cores, stops the node
+//!     certificates reads the files of TLS again, on the thread of `admin`
 //!     hub          starts the next four on the thread of `admin`, and has what they share
 //!     log          merges the changes of the cores into one stream, and has the commit point
 //!     replication  has the links to replicas and to a primary, and changes the role
@@ -14,6 +15,7 @@
 
 pub mod admin;
 pub mod bus;
+mod certificates;
 pub mod hub;
 mod log;
 mod migrate;

@@ -10,10 +10,16 @@
 //! 1. A request for which a ring has no room waits here, in order; there is at most one for each
 //!    connection (rule R8). What the control plane has no room for waits likewise.
 //! 2. The shared words are those of rule R11: the order's last number and one line a core.
+//! 3. A connection with TLS has a handshake or a link (`encrypted`), through which its bytes pass in both directions.
 
+mod encryption;
+
+use super::encrypted::{Handshakes, Link, Links};
 use super::lines::Lines;
 use super::memory_watch::MemoryWatch;
 use super::snapshot_pace::{self, SnapshotPace};
+use crate::encryption::Tls;
+use crate::listening::PlainPorts;
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use cluster::LogLevel;
 use node::core::TICK_MS;
@@ -63,6 +69,12 @@ pub struct App {
     pub memory: MemoryWatch,
     /// Rings the core when a mailbox has room again.
     pub bell: runtime::data::Bell,
+    /// The certificates in force.
+    pub tls: Arc<Tls>,
+    /// The ports whose clients come without TLS.
+    pub(crate) plain_ports: PlainPorts,
+    /// Clients of TLS ports that the node does not know yet.
+    pub(crate) handshakes: Handshakes,
     /// Things of the shell's own.
     pub state: State,
 }
@@ -82,6 +94,10 @@ pub struct State {
     leaving: HashMap<node::ConnId, Vec<u8>>,
     /// Replicas' connections for which the hub had no room yet.
     given: VecDeque<ToHub>,
+    /// The connections with TLS.
+    links: Links,
+    /// The buffer into which they decrypt.
+    plain: Vec<u8>,
     stopping_since_us: Option<u64>,
     /// When the next tick is due, on the monotonic clock; 0 before the first.
     tick_at_us: u64,
@@ -90,6 +106,9 @@ pub struct State {
     /// When this core goes on with a snapshot.
     snapshot_pace: SnapshotPace,
 }
+
+/// What a connection needs on the core to which it moves.
+type Luggage = (Socket, Option<Box<Link>>);
 
 impl App {
     fn begin(&mut self) {
@@ -197,7 +216,10 @@ impl App {
                     self.memory.handle_control(&message);
                     self.core.handle_control(message);
                 }
-                Inbound::Listen(change) => io.change_listeners(change),
+                Inbound::Listen(change, plain_ports) => {
+                    io.change_listeners(change);
+                    self.plain_ports.change_to(plain_ports);
+                }
                 Inbound::Wake => {}
                 Inbound::HangUp(conn) => {
                     self.core.handle_closed(conn);
@@ -293,16 +315,33 @@ impl App {
     fn do_outputs(&mut self, io: &mut dyn Io) {
         while let Some(output) = self.core.poll_output() {
             match output {
-                Output::PauseReceive(conn) => io.pause_receive(shell(conn)),
-                Output::ResumeReceive(conn) => io.resume_receive(shell(conn)),
-                Output::ReceiveBig { conn, received, whole } => {
-                    let from = received.len();
-                    io.receive_direct(shell(conn), received, from, whole - from);
-                }
+                Output::PauseReceive(conn) => match self.state.links.get(shell(conn)) {
+                    Some(link) => link.pause(io, shell(conn), true),
+                    None => io.pause_receive(shell(conn)),
+                },
+                Output::ResumeReceive(conn) => match self.state.links.get(shell(conn)) {
+                    Some(link) => link.pause(io, shell(conn), false),
+                    None => io.resume_receive(shell(conn)),
+                },
+                Output::ReceiveBig { conn, received, whole } => match self.state.links.get(shell(conn)) {
+                    Some(link) => link.receive_huge(io, shell(conn), received, whole),
+                    None => {
+                        let from = received.len();
+                        io.receive_direct(shell(conn), received, from, whole - from);
+                    }
+                },
                 Output::PauseAccept => io.pause_accept(),
                 Output::ResumeAccept => io.resume_accept(),
-                Output::EndWithSend(conn) => io.end_with_next_send(shell(conn)),
-                Output::Close(conn) => io.close(shell(conn)),
+                Output::EndWithSend(conn) => match self.state.links.get(shell(conn)) {
+                    Some(link) => link.end_with_next_send(),
+                    None => io.end_with_next_send(shell(conn)),
+                },
+                Output::Close(conn) => {
+                    if let Some(mut link) = self.state.links.remove(shell(conn)) {
+                        link.say_goodbye(io, shell(conn));
+                    }
+                    io.close(shell(conn));
+                }
                 Output::HandOver { conn, received } => {
                     self.state.leaving.insert(conn, received);
                     io.hand_over(shell(conn));
@@ -310,9 +349,12 @@ impl App {
                 Output::Detach(conn) => io.hand_over(shell(conn)),
                 Output::Adopt(newcomer) => {
                     let Newcomer { connection, socket } = *newcomer;
-                    let socket = socket.downcast().expect("cores give each other what `on_handed_over` got");
-                    let conn = io.adopt(*socket);
+                    let (socket, link): Luggage = *socket.downcast().expect("`on_handed_over` has packed it");
+                    let conn = io.adopt(socket);
                     self.core.handle_adopted(node_conn(conn), connection);
+                    if let Some(link) = link {
+                        self.adopt_link(io, conn, link);
+                    }
                 }
                 Output::AskMoved(conn) => {
                     let moved = io.bytes_moved(shell(conn));
@@ -334,7 +376,7 @@ impl App {
             let (number, mut new) = (self.order.now(), 0);
             while let Some((conn, segments, awaited)) = self.core.poll_send() {
                 if is_about_stuck_script(&segments) {
-                    send(io, shell(conn), segments, awaited);
+                    send(io, &mut self.state.links, shell(conn), segments, awaited);
                     continue;
                 }
                 self.state.held_replies.hold(number, (conn, segments, awaited));
@@ -344,7 +386,7 @@ impl App {
             return self.lines.add_held_replies(io.core(), self.state.held_replies.count().min(new));
         }
         while let Some((conn, segments, awaited)) = self.core.poll_send() {
-            send(io, shell(conn), segments, awaited);
+            send(io, &mut self.state.links, shell(conn), segments, awaited);
         }
     }
 
@@ -356,7 +398,7 @@ impl App {
         let Some(last) = held.awaited() else { return };
         let committed = self.lines.committed(io.core(), last);
         while let Some((conn, segments, awaited)) = held.poll_committed(committed) {
-            send(io, shell(conn), segments, awaited);
+            send(io, &mut self.state.links, shell(conn), segments, awaited);
         }
         if self.lines.is_given_up() {
             held.give_up().for_each(|(conn, ..)| self.core.handle_closed(conn));
@@ -424,10 +466,9 @@ impl App {
             false => Turn::Idle { deadline: Some(io.now().mono_us + 1_000) },
         }
     }
-}
 
-impl CoreApp for App {
-    fn on_accept(&mut self, io: &mut dyn Io, conn: ConnId, peer: Peer) {
+    /// Tells the node of a new client. Returns false if the client is refused.
+    fn welcome(&mut self, io: &mut dyn Io, conn: ConnId, peer: Peer) -> bool {
         self.begin();
         let address = |address: Option<std::net::SocketAddr>, none: &str| -> Arc<str> {
             address.map_or_else(|| Arc::from(none), |address| Arc::from(address.to_string()))
@@ -436,6 +477,7 @@ impl CoreApp for App {
             peer.unix || peer.remote.is_some_and(|remote| remote.ip().to_canonical().is_loopback());
         let path = self.lines.unix_path();
         let refusal = self.core.refusal(self.lines.connections(), is_local);
+        let is_served = refusal.is_none();
         self.core.handle_accepted(
             node_conn(conn),
             address(peer.remote, &format!("{path}:0")),
@@ -444,9 +486,11 @@ impl CoreApp for App {
             refusal,
         );
         self.lines.set_connections(io.core(), self.core.connections() as u64);
+        is_served
     }
 
-    fn on_data(&mut self, io: &mut dyn Io, conn: ConnId, bytes: &[u8]) {
+    #[inline]
+    fn on_plain(&mut self, io: &mut dyn Io, conn: ConnId, bytes: &[u8]) {
         if self.state.stopping_since_us.is_none() {
             self.state.snapshot_pace.note_received(io.now().mono_us);
             self.begin();
@@ -455,38 +499,70 @@ impl CoreApp for App {
         }
     }
 
-    fn on_direct(&mut self, _io: &mut dyn Io, conn: ConnId, buffer: Vec<u8>) {
+    fn on_huge(&mut self, conn: ConnId, value: Vec<u8>) {
         self.begin();
         self.follow();
-        self.core.handle_big_received(node_conn(conn), buffer);
+        self.core.handle_big_received(node_conn(conn), value);
+    }
+}
+
+impl CoreApp for App {
+    fn on_accept(&mut self, io: &mut dyn Io, conn: ConnId, peer: Peer) {
+        if self.handshakes.count() > 0 {
+            self.make_room_for_connection(io);
+        }
+        match peer.remote.zip(peer.local) {
+            Some((remote, local)) if !self.plain_ports.has(local.port()) => {
+                self.handshakes.handle_accepted(io, conn, peer, remote)
+            }
+            _ => drop(self.welcome(io, conn, peer)),
+        }
     }
 
-    fn on_sent(&mut self, _io: &mut dyn Io, conn: ConnId, result: Result<Sent, i32>) {
+    fn on_data(&mut self, io: &mut dyn Io, conn: ConnId, bytes: &[u8]) {
+        if self.state.links.get(conn).is_some() {
+            self.on_cipher(io, conn, bytes);
+        } else if self.handshakes.has(conn) {
+            self.handshakes.handle_received(io, conn, bytes);
+        } else {
+            self.on_plain(io, conn, bytes);
+        }
+    }
+
+    fn on_direct(&mut self, _io: &mut dyn Io, conn: ConnId, buffer: Vec<u8>) {
+        self.on_huge(conn, buffer);
+    }
+
+    fn on_sent(&mut self, io: &mut dyn Io, conn: ConnId, result: Result<Sent, i32>) {
         self.begin();
         match result {
+            Ok(sent) if self.state.links.get(conn).is_some() => self.on_cipher_sent(io, conn, sent),
+            Ok(_) if self.handshakes.has(conn) => self.on_handshake_sent(io, conn),
             Ok(Sent::Bytes(buffer)) => self.core.handle_sent(node_conn(conn), Some(buffer)),
             Ok(Sent::Segments(_)) => self.core.handle_sent(node_conn(conn), None),
             Err(_) => {} // on_closed follows
         }
     }
 
-    fn on_closed(&mut self, _io: &mut dyn Io, conn: ConnId, reason: CloseReason) {
+    fn on_closed(&mut self, io: &mut dyn Io, conn: ConnId, reason: CloseReason) {
         self.begin();
         match reason {
+            _ if self.handshakes.has(conn) => self.on_handshake_closed(io, conn, reason),
             CloseReason::PeerClosed => self.core.handle_half_closed(node_conn(conn)),
             CloseReason::Error(_) => self.core.handle_closed(node_conn(conn)),
         }
     }
 
-    fn on_handed_over(&mut self, _io: &mut dyn Io, conn: ConnId, socket: Socket, received: Vec<u8>) {
+    fn on_handed_over(&mut self, _io: &mut dyn Io, conn: ConnId, socket: Socket, mut received: Vec<u8>) {
+        let link = self.take_link(conn, &mut received);
         let conn = node_conn(conn);
         let Some(mut all) = self.state.leaving.remove(&conn) else {
             self.begin();
-            return self.core.handle_detached(conn, Box::new(socket), &received);
+            return self.core.handle_detached(conn, Box::<Luggage>::new((socket, link)), &received);
         };
         all.extend(received);
-        let core = self.core.id();
-        self.state.given.push_back(ToHub::Replica { core, conn, socket, tls: None, received: all });
+        let (core, tls) = (self.core.id(), link.map(|link| link.session));
+        self.state.given.push_back(ToHub::Replica { core, conn, socket, tls, received: all });
     }
 
     fn on_wake(&mut self, _io: &mut dyn Io) {
@@ -505,6 +581,8 @@ impl CoreApp for App {
             let used = self.exchange_memory();
             self.memory.note_tick(used);
             self.lines.beat(io.core());
+            self.handshakes.handle_timer(io);
+            self.lines.set_handshakes(io.core(), self.handshakes.count() as u64);
             self.set_tick(io);
         }
     }
@@ -518,6 +596,9 @@ impl CoreApp for App {
             self.set_tick(io);
         }
         self.read_mail(io);
+        if self.handshakes.has_steps() {
+            self.shake_hands(io);
+        }
         let mut taken = std::mem::take(&mut self.state.taken);
         self.mesh.drain(REQUESTS_A_TURN, |from, _lane, message| taken.push((from as u8, message)));
         self.follow();
@@ -533,7 +614,7 @@ impl CoreApp for App {
         if self.mesh.cores() > 1 {
             self.enter(io);
         }
-        let more = self.core.work_some() || runnable;
+        let more = self.core.work_some() || runnable || self.handshakes.has_steps();
         self.seal();
         self.post();
         self.lines.set_connections(io.core(), self.core.connections() as u64);
@@ -596,7 +677,10 @@ fn is_about_stuck_script(segments: &Segments) -> bool {
 }
 
 /// Sends replies. Where nobody waits for their end, the ring need not tell of it.
-fn send(io: &mut dyn Io, conn: ConnId, segments: Segments, awaited: bool) {
+fn send(io: &mut dyn Io, links: &mut Links, conn: ConnId, segments: Segments, awaited: bool) {
+    if links.get(conn).is_some() {
+        return links.send(io, conn, segments, awaited);
+    }
     let (bytes, splices) = segments.into_parts();
     if splices.is_empty() {
         return match awaited {

@@ -13,6 +13,8 @@ const MEMORY_STEP: u64 = 4 << 10;
 #[repr(align(128))]
 struct Line {
     connections: AtomicU64,
+    /// Connections whose TLS handshake is under way. The node does not know them yet.
+    handshakes: AtomicU64,
     beats: AtomicU64,
     changes: AtomicU64,
     /// How many clients have commands under way; `i64::MAX` while the core has other work.
@@ -112,6 +114,16 @@ impl Lines {
     /// Sets how many connections a core has.
     pub fn set_connections(&self, core: usize, connections: u64) {
         self.lines[core].connections.store(connections, Ordering::Relaxed);
+    }
+
+    /// Sets how many TLS handshakes a core has under way.
+    pub fn set_handshakes(&self, core: usize, handshakes: u64) {
+        self.lines[core].handshakes.store(handshakes, Ordering::Relaxed);
+    }
+
+    /// Returns how many TLS handshakes all cores have under way.
+    pub fn handshakes(&self) -> u64 {
+        self.lines.iter().map(|line| line.handshakes.load(Ordering::Relaxed)).sum()
     }
 
     /// Sets how many clients of a core have commands under way, less the commands that are held back there; `None` while the

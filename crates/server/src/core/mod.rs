@@ -1,6 +1,7 @@
 //! The shell of a data core: everything that runs on a core's thread around the pure `node::Core`.
 
 mod app;
+pub(crate) mod encrypted;
 pub(crate) mod lines;
 pub(crate) mod memory_watch;
 mod snapshot_pace;

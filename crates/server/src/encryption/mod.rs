@@ -12,19 +12,26 @@ mod throttle;
 
 pub use settings::{is_wanted, Loaded};
 
+use commands::facts::{CertificateFacts, Certificates};
 use std::fmt::Display;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use throttle::Throttle;
-use tls::Contexts;
+use tls::{Contexts, Summary};
 
 /// The TLS of a node.
-#[derive(Default)]
 pub struct Tls {
     loaded: Mutex<Option<Arc<Loaded>>>,
     failures: Mutex<Throttle>,
+    /// What INFO shows of the contexts.
+    shown: Arc<Certificates>,
 }
 
 impl Tls {
+    /// Makes the TLS of a node that has no contexts yet.
+    pub(crate) fn new(shown: Arc<Certificates>) -> Tls {
+        Tls { loaded: Mutex::default(), failures: Mutex::default(), shown }
+    }
+
     /// Returns the contexts in force. There are some if `tls-port`, `tls-cluster` or `tls-replication` is set.
     pub fn contexts(&self) -> Option<Contexts> {
         self.loaded().map(|loaded| loaded.contexts.clone())
@@ -38,6 +45,9 @@ impl Tls {
     /// Puts new contexts in force for the connections that begin from now on.
     pub(crate) fn replace(&self, loaded: Loaded) {
         loaded.warnings(runtime::clock::unix_ms()).iter().for_each(|warning| tracing::warn!("{warning}"));
+        let Contexts { own, as_client, ca, .. } = loaded.contexts.clone();
+        let facts = |it: Summary| CertificateFacts { serial: it.serial, expires_s: it.not_after_s };
+        self.shown.set([Some(own), as_client, ca].map(|summary| summary.map(facts)));
         *lock(&self.loaded) = Some(Arc::new(loaded));
     }
 

@@ -95,7 +95,7 @@ fn settings(config: &Config) -> Result<Settings, String> {
     if verifies && settings.ca_file.is_none() && settings.ca_dir.is_none() {
         return Err(
             "Either tls-ca-cert-file or tls-ca-cert-dir must be specified when tls-cluster, tls-replication \
-                    or tls-auth-clients are enabled!"
+             or tls-auth-clients are enabled!"
                 .into(),
         );
     }

@@ -1,0 +1,120 @@
+//! What a core does for connections with TLS: it tells the node of clients whose handshake is done, and gives it their plain
+//! text. The functions are never inlined, so that they stay out of the way of other connections.
+
+use super::{node_conn, App};
+use crate::core::encrypted::{Done, End, Link};
+use runtime::data::{CloseReason, ConnId, Io, Sent};
+
+/// By so many, clients and handshakes together may be more than `maxclients`: a client hears that the node is full only after
+/// its handshake. The limit on open files has room for them.
+const BEYOND_MAXCLIENTS: u64 = 32;
+/// A larger buffer for plain text is not kept.
+const PLAIN_KEPT: usize = 512 << 10;
+
+impl App {
+    /// Ends a handshake if a new connection would take a file that the node needs for its own work.
+    #[inline(never)]
+    pub(super) fn make_room_for_connection(&mut self, io: &mut dyn Io) {
+        self.lines.set_handshakes(io.core(), self.handshakes.count() as u64);
+        let most = u64::from(self.core.config().maxclients()) + BEYOND_MAXCLIENTS;
+        if self.lines.connections() + self.lines.handshakes() >= most {
+            self.handshakes.end_oldest(io);
+        }
+    }
+
+    /// Does the steps of handshakes that this turn has time for.
+    #[inline(never)]
+    pub(super) fn shake_hands(&mut self, io: &mut dyn Io) {
+        for _ in 0..self.core.config().max_new_tls_connections_per_cycle() {
+            if let Some(done) = self.handshakes.step(io) {
+                self.welcome_encrypted(io, done);
+            }
+        }
+    }
+
+    #[inline(never)]
+    pub(super) fn on_handshake_sent(&mut self, io: &mut dyn Io, conn: ConnId) {
+        if let Some(done) = self.handshakes.handle_sent(io, conn) {
+            self.welcome_encrypted(io, done);
+        }
+    }
+
+    #[inline(never)]
+    pub(super) fn on_handshake_closed(&mut self, io: &mut dyn Io, conn: ConnId, reason: CloseReason) {
+        match reason {
+            CloseReason::PeerClosed => self.handshakes.handle_half_closed(io, conn),
+            CloseReason::Error(_) => self.handshakes.handle_closed(io, conn),
+        }
+    }
+
+    fn welcome_encrypted(&mut self, io: &mut dyn Io, done: Done) {
+        let Done { conn, peer, remote, session, plain, cipher, is_closed } = done;
+        self.welcome(io, conn, peer);
+        self.lines.set_handshakes(io.core(), self.handshakes.count() as u64);
+        self.core.handle_encrypted(node_conn(conn));
+        self.state.links.insert(conn, Box::new(Link::new(session, remote)));
+        if !plain.is_empty() {
+            self.on_plain(io, conn, &plain);
+        }
+        self.on_cipher(io, conn, &cipher);
+        if is_closed {
+            self.core.handle_half_closed(node_conn(conn));
+        }
+    }
+
+    /// Bytes have come on a connection that has a link.
+    #[inline(never)]
+    pub(super) fn on_cipher(&mut self, io: &mut dyn Io, conn: ConnId, cipher: &[u8]) {
+        let Some(link) = self.state.links.get(conn).filter(|link| link.end.is_none()) else { return };
+        let mut plain = std::mem::take(&mut self.state.plain);
+        plain.clear();
+        if let Err(why) = link.receive(cipher, &mut plain) {
+            self.tls.log_failure("TLS connection of a client failed", link.remote, why);
+        }
+        let (end, mut commands) = (link.end, &plain[..]);
+        if let Some(value) = link.fill_huge(io, conn, &mut commands) {
+            self.on_huge(conn, value);
+        }
+        if !commands.is_empty() {
+            self.on_plain(io, conn, commands);
+        }
+        self.tell_end(conn, end);
+        if plain.capacity() <= PLAIN_KEPT {
+            self.state.plain = plain;
+        }
+    }
+
+    /// A send has ended on a connection that has a link.
+    #[inline(never)]
+    pub(super) fn on_cipher_sent(&mut self, io: &mut dyn Io, conn: ConnId, sent: Sent) {
+        let Sent::Bytes(cipher) = sent else { unreachable!("a link sends no segments") };
+        if let Some(replies) = self.state.links.handle_sent(io, conn, cipher) {
+            self.core.handle_sent(node_conn(conn), Some(replies));
+        }
+    }
+
+    /// Takes the link of a connection that has left the ring, if it has one, and turns what came last into plain text.
+    pub(super) fn take_link(&mut self, conn: ConnId, received: &mut Vec<u8>) -> Option<Box<Link>> {
+        let mut link = self.state.links.remove(conn)?;
+        // The session stays failed, and its next owner ends the connection.
+        let _ = link.receive(&std::mem::take(received), received);
+        Some(link)
+    }
+
+    /// Gives a connection that has come from another core its link again.
+    pub(super) fn adopt_link(&mut self, io: &mut dyn Io, conn: ConnId, mut link: Box<Link>) {
+        link.pause(io, conn, false);
+        let end = link.end;
+        self.state.links.insert(conn, link);
+        self.tell_end(conn, end);
+    }
+
+    fn tell_end(&mut self, conn: ConnId, end: Option<End>) {
+        let Some(end) = end else { return };
+        self.begin();
+        match end {
+            End::Closed => self.core.handle_half_closed(node_conn(conn)),
+            End::Broken => self.core.handle_closed(node_conn(conn)),
+        }
+    }
+}
