@@ -60,6 +60,7 @@ mod slot_keys;
 mod slow;
 mod supervised;
 mod tls;
+mod tls_between_nodes;
 mod transactions;
 mod under_load;
 mod watch;
