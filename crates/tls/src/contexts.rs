@@ -108,6 +108,11 @@ impl Basis {
         versions: Vec<&'static SupportedProtocolVersion>,
         cas: &[files::File],
     ) -> Result<Basis, LoadError> {
+        // The first random number of a process takes tens of milliseconds, which no data core should spend.
+        provider
+            .secure_random
+            .fill(&mut [0])
+            .map_err(|_| LoadError::Other("there are no random numbers".into()))?;
         let trust = Arc::new(Trust::new(cas, provider.signature_verification_algorithms)?);
         Ok(Basis { provider: Arc::new(provider), versions, trust })
     }

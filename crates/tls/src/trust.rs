@@ -325,3 +325,32 @@ fn translate(error: webpki::Error) -> CertificateError {
 fn unusable(why: impl std::error::Error + Send + Sync + 'static) -> CertificateError {
     CertificateError::Other(OtherError(Arc::new(why)))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file(pem: &[u8]) -> File {
+        File { path: "test".into(), bytes: pem.into() }
+    }
+
+    #[test]
+    fn a_certificate_that_is_cut_or_changed_in_its_signed_part_is_not_trusted() {
+        let algorithms = rustls::crypto::aws_lc_rs::default_provider().signature_verification_algorithms;
+        let trust = Trust::new(&[file(include_bytes!("../tests/data/ca.crt"))], algorithms).expect("a CA");
+        let is_trusted =
+            |der: &[u8]| trust.verify(&der.into(), &[], UnixTime::now(), KeyUsage::client_auth()).is_ok();
+        let good = certificate::all_in(&file(include_bytes!("../tests/data/version-1.crt")))
+            .expect("a file")
+            .remove(0);
+        assert!(is_trusted(&good));
+        assert!((0..good.len()).all(|length| !is_trusted(&good[..length])));
+        // The signed part follows the four bytes with which the certificate begins.
+        let signed = certificate::parse(&good).expect("a certificate").tbs_certificate.as_ref().len();
+        for (at, bit) in (4..4 + signed).flat_map(|at| [(at, 1), (at, 0x20), (at, 0x80)]) {
+            let mut changed = good.to_vec();
+            changed[at] ^= bit;
+            assert!(!is_trusted(&changed), "byte {at}, bit {bit}");
+        }
+    }
+}

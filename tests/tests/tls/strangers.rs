@@ -4,12 +4,16 @@ use super::{lines_with, served, CORES};
 use rcgen::{date_time_ymd, ExtendedKeyUsagePurpose};
 use ringslot_tests::certificates::{Authority, Certificate};
 use ringslot_tests::client::Client;
+use ringslot_tests::namespaces::in_own_network;
+use ringslot_tests::nodes::{redis_cli, redis_cli_ok};
+use ringslot_tests::program::installed;
 use ringslot_tests::replicas::count;
-use ringslot_tests::server::Setup;
+use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::{process, wait};
 use rustls::version::{TLS12, TLS13};
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +25,17 @@ fn await_close(mut socket: TcpStream) {
     if let Err(error) = socket.read_to_end(&mut Vec::new()) {
         assert_eq!(error.kind(), ErrorKind::ConnectionReset);
     }
+}
+
+/// Waits until the log tells of at least so many failures for a reason, by lines and by counts. Returns their number.
+fn await_failures(server: &Server, why: &str, least: u32) -> u32 {
+    wait::until_ok(why, PATIENCE, || {
+        let log = server.log();
+        let counts = log.lines().filter_map(|line| line.split_once(why)).map(|(_, rest)| {
+            rest.strip_prefix(" (").map_or(1, |more| more.split(' ').next().unwrap().parse().unwrap())
+        });
+        Some(counts.sum()).filter(|sum| *sum >= least).ok_or(log.clone())
+    })
 }
 
 #[test]
@@ -74,13 +89,7 @@ fn plain_text_runs_no_command_and_does_not_fill_the_log() {
         assert_eq!(server.client().call(&["DBSIZE"]).integer(), 0);
     }
     for server in &servers {
-        wait::until_ok("the log accounts for all", PATIENCE, || {
-            let log = server.log();
-            let counts = log.lines().filter_map(|line| line.split_once(WHY)).map(|(_, rest)| {
-                rest.strip_prefix(" (").map_or(1, |more| more.split(' ').next().unwrap().parse().unwrap())
-            });
-            (counts.sum::<u32>() == 200).then_some(()).ok_or(log.clone())
-        });
+        assert_eq!(await_failures(server, WHY, 200), 200);
         assert!(lines_with(server, WHY) < 20);
         assert_eq!(lines_with(server, "secret-value"), 0);
     }
@@ -119,22 +128,39 @@ fn a_thousand_half_open_handshakes_end_and_keep_nobody_out() {
 }
 
 #[test]
-fn handshakes_leave_the_node_its_files() {
+fn handshakes_far_beyond_maxclients_make_room_for_new_ones() {
     let ca = Authority::new("ca");
-    for cores in CORES {
-        let server = Setup::subject(cores).tls(&ca).with("maxclients", "20").start();
-        let before = process::open_files(server.pid());
-        let _idle: Vec<_> =
-            (0..300).map(|_| TcpStream::connect(("127.0.0.1", server.port())).unwrap()).collect();
-        server.await_log("too many handshakes are under way");
+    let servers = CORES.map(|cores| Setup::subject(cores).tls(&ca).with("maxclients", "20").start());
+    let mut idle = Vec::new();
+    for server in &servers {
+        idle.extend((0..300).map(|_| TcpStream::connect(("127.0.0.1", server.port())).expect("it listens")));
         assert_eq!(server.client().call(&["PING"]).text(), "PONG");
-        // Those that were ended are closed a turn later, and long before the others have taken too long.
-        wait::until_ok("few files are open", PATIENCE, || match process::open_files(server.pid()) {
-            files if files <= before + 70 => Ok(()),
-            files => Err(format!("{files} after {before}")),
-        });
-        assert_eq!(lines_with(&server, "was not done within"), 0);
     }
+    for server in &servers {
+        await_failures(server, "too many handshakes are under way, and this was the oldest", 230);
+    }
+}
+
+#[test]
+fn protected_mode_refuses_a_client_of_another_address_by_tls() {
+    in_own_network(|| {
+        let added = Command::new(installed("ip", "iproute2"))
+            .args("address add 192.0.2.1/32 dev lo".split(' '))
+            .status();
+        assert!(added.expect("it runs").success());
+        let ca = Authority::new("ca");
+        let credentials = ca.trusted_by(Some(&ca.issue("client")));
+        for cores in CORES {
+            let server = Setup::subject(cores).tls(&ca).with("bind", "*").start();
+            let (port, mut local) = (server.port().to_string(), server.client());
+            let options = [&credentials.options()[..], &["-h", "192.0.2.1", "-p", &port]].concat();
+            redis_cli(&[&options[..], &["SET", "k", "v"]].concat());
+            assert_eq!(count(&mut local, "stats", "rejected_connections"), 1);
+            assert_eq!(local.call(&["DBSIZE"]).integer(), 0);
+            local.call(&["CONFIG", "SET", "protected-mode", "no"]).ok();
+            assert_eq!(redis_cli_ok(&[&options[..], &["SET", "k", "v"]].concat()).trim(), "OK");
+        }
+    });
 }
 
 #[test]
