@@ -73,7 +73,7 @@ fn set_and_get_answer_as_redis_does(program: &Program) {
         "normal 1mb 1 1",
     ];
     // These change or depend on the machine or the connection, or 7.0 differs from 7.2 or knows fewer values.
-    const SKIPPED: [&str; 15] = [
+    const SKIPPED: [&str; 17] = [
         "bind",
         "port",
         "maxclients",
@@ -81,6 +81,8 @@ fn set_and_get_answer_as_redis_does(program: &Program) {
         "oom-score-adj",
         "oom-score-adj-values",
         "tls-port",
+        "tls-cluster",
+        "tls-replication",
         "activedefrag",
         "dir",
         "requirepass",
