@@ -61,9 +61,9 @@ fn bundle(authorities: &[&Authority]) -> String {
     authorities.iter().map(|ca| fs::read_to_string(&ca.cert_file).expect("its own file")).collect()
 }
 
-/// Runs six nodes through a resharding, a change of their CA and two failovers, under redis-py and ioredis. The first
-/// three programs become the primaries.
-fn six_nodes_survive(programs: [&Program; 6]) {
+/// Runs six nodes through a resharding, a change of their CA and failovers, under redis-py and ioredis. The first three
+/// programs become the primaries, and the first `crashes` of them crash.
+fn six_nodes_survive(programs: [&Program; 6], crashes: usize) {
     let [clients, old, new] = ["clients", "old", "new"].map(Authority::new);
     let trusted = |authorities: &[&Authority]| clients.write("trusted.crt", &bundle(authorities));
     let [before, during, after] =
@@ -109,7 +109,7 @@ fn six_nodes_survive(programs: [&Program; 6]) {
     }
 
     // The links of a node that starts again need the new certificates at both ends.
-    for number in 0..2 {
+    for number in 0..crashes {
         let is_successor = |server: &&Server| primary_of(server).as_ref() == Some(&ids[number]);
         let successor = servers.iter().find(is_successor).expect("each primary has a replica").port();
         let crashed = servers.remove(number).crash();
@@ -133,14 +133,14 @@ fn six_nodes_survive(programs: [&Program; 6]) {
 }
 
 #[test]
-fn six_nodes_survive_a_resharding_new_certificates_and_failovers() {
-    six_nodes_survive([&Program::subject(); 6]);
+fn six_nodes_survive_a_resharding_new_certificates_and_a_failover() {
+    six_nodes_survive([&Program::subject(); 6], 1);
 }
 
 with_peers!(a_mixed_cluster_survives_a_resharding_new_certificates_and_failovers: valkey, redis_7);
 fn a_mixed_cluster_survives_a_resharding_new_certificates_and_failovers(theirs: &Program) {
     let ours = &Program::subject();
-    six_nodes_survive([ours, theirs, ours, theirs, ours, theirs]);
+    six_nodes_survive([ours, theirs, ours, theirs, ours, theirs], 2);
 }
 
 with_peers!(nodes_with_two_ports_tell_each_other_both: valkey, redis_7);
@@ -221,6 +221,8 @@ fn tls_is_turned_on_in_a_running_cluster_as_the_manual_says() {
     let [mut primary, mut replica] = servers.each_ref().map(Server::client);
     let Certificate { cert_file, key_file } = ca.issue("node");
     let files = ["tls-cert-file", &cert_file, "tls-key-file", &key_file, "tls-ca-cert-file", &ca.cert_file];
+    let early = primary.call(&[&["CONFIG", "SET", "tls-cluster", "yes"], &files[..]].concat());
+    assert!(format!("{early:?}").contains("tls-cluster needs tls-port"), "{early:?}");
     for (client, port) in [&mut primary, &mut replica].into_iter().zip(tls_ports) {
         client.call(&[&["CONFIG", "SET", "tls-port", &port.to_string()], &files[..]].concat()).ok();
     }

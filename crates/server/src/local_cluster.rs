@@ -79,10 +79,13 @@ pub struct Options {
     tls: TlsOptions,
 }
 
+/// A file for TLS: the directive and the option of redis-cli that name it, and its path.
+type TlsFile = (&'static str, &'static str, String);
+
 impl Options {
-    /// Returns the files of `--tls`, each with its directive and its option of redis-cli. The nodes and the launcher use
-    /// the same ones. Fails if one is missing that the nodes need.
-    fn tls_files(&self) -> Result<Vec<(&'static str, &'static str, String)>, Box<dyn Error>> {
+    /// Returns the files of `--tls`. The nodes and the launcher use the same ones. Fails if one is missing that the nodes
+    /// need.
+    fn tls_files(&self) -> Result<Vec<TlsFile>, Box<dyn Error>> {
         let TlsOptions { tls, cacert, cacertdir, cert, key, .. } = &self.tls;
         if *tls && (cert.is_none() || (cacert.is_none() && cacertdir.is_none())) {
             return Err("The nodes need certificates: add --cert, --key, and --cacert or --cacertdir.".into());

@@ -100,7 +100,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
             for scenario in [fleet::run_load, fleet::run_lost_target, fleet::run_lost_slots] {
                 scenario(seed)?;
             }
-            if seed % 5 == 0 {
+            if seed.is_multiple_of(5) {
                 fleet::run_secret(seed, options.length / SECRET_PART)?;
             }
             fleet::run(seed, options.length).map(print)

@@ -324,6 +324,10 @@ impl Admin {
                 return Err(failed("appendonly", "Unable to turn on AOF. Check server logs.".into()));
             }
         }
+        if next.cluster_enabled() && next.tls_cluster() && next.tls_port() == 0 {
+            let name = if self.config.tls_cluster() { "tls-port" } else { "tls-cluster" };
+            return Err(failed(name, "tls-cluster needs tls-port".into()));
+        }
         let certificates = certificates::read_for(cx, next, command).await?;
         let changes = self.open_listeners(cx, next, command).await?;
         // Nothing fails from here on. A new TLS listener needs its certificates first.
