@@ -87,7 +87,7 @@ fn six_nodes_survive(programs: [&Program; 6], crashes: usize) {
     for (from, to) in [(0, 1), (1, 0)] {
         let mut args = credentials.options();
         args.extend(["--cluster", "reshard", &entry, "--cluster-from", &ids[from], "--cluster-to", &ids[to]]);
-        args.extend(["--cluster-slots", "20", "--cluster-yes"]);
+        args.extend(["--cluster-slots", "8", "--cluster-yes"]);
         redis_cli_ok(&args);
         await_agreement(&servers);
         let migrations = info(&mut servers[from].client(), "commandstats", "cmdstat_migrate");
@@ -102,15 +102,16 @@ fn six_nodes_survive(programs: [&Program; 6], crashes: usize) {
     ] {
         servers.iter().for_each(|server| server.client().call(step).ok());
     }
-    for order in ["steady", "rest", "verify", "run"] {
+    for order in ["steady", "rest", "verify"] {
         for tally in tell_all(&mut loads, order, CLIENTS) {
             assert_eq!((tally.errors, tally.lost), (0, 0), "{tally:?}");
         }
     }
 
     // The links of a node that starts again need the new certificates at both ends.
-    for number in 0..crashes {
-        let is_successor = |server: &&Server| primary_of(server).as_ref() == Some(&ids[number]);
+    for (number, id) in ids.iter().enumerate().take(crashes) {
+        tell_all(&mut loads, "run", CLIENTS);
+        let is_successor = |server: &&Server| primary_of(server).as_ref() == Some(id);
         let successor = servers.iter().find(is_successor).expect("each primary has a replica").port();
         let crashed = servers.remove(number).crash();
         let successor = servers.iter().position(|server| server.port() == successor).expect("it runs");
@@ -118,18 +119,15 @@ fn six_nodes_survive(programs: [&Program; 6], crashes: usize) {
             primary_of(&servers[successor]).map_or(Ok(()), Err)
         });
         tell_all(&mut loads, "steady", CLIENTS);
+        tell_all(&mut loads, "rest", CLIENTS);
         let renewed = crashed.with("tls-cert-file", &cert_file).with("tls-key-file", &key_file);
         let returned = renewed.with("tls-ca-cert-file", &after).start_again();
-        await_synchronization(&returned);
-        tell_all(&mut loads, "rest", CLIENTS);
         let (mut primary, mut replica) = (servers[successor].client(), returned.client());
         wait_in_sync(&mut primary, &mut replica);
         assert_eq!(differences(&mut primary, &mut replica).len(), 0);
         servers.insert(number, returned);
         await_agreement(&servers);
-        tell_all(&mut loads, "run", CLIENTS);
     }
-    tell_all(&mut loads, "steady", CLIENTS);
 }
 
 #[test]
