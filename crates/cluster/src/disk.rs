@@ -14,7 +14,7 @@
 
 use crate::codec::{kind, ClaimedRole, Header};
 use crate::machine::Cluster;
-use crate::{NodeFlags, NodeId, Output};
+use crate::{NodeFlags, NodeId, Output, ShardId};
 use slot::SlotSet;
 use std::collections::VecDeque;
 
@@ -39,7 +39,7 @@ pub(crate) struct Saves {
     held: VecDeque<(u64, Output)>,
 }
 
-/// The fields of a header that must be on disk before they are sent.
+/// The fields of a heartbeat that must be on disk before they are sent.
 #[derive(Clone, Debug)]
 struct HeaderFacts {
     sender: NodeId,
@@ -47,6 +47,7 @@ struct HeaderFacts {
     config_epoch: u64,
     role: ClaimedRole,
     slots: SlotSet,
+    shard: ShardId,
 }
 
 impl Saves {
@@ -125,8 +126,7 @@ impl Cluster {
 
     /// Changes a header to what is on disk, for a message that does not wait.
     pub(crate) fn replace_unsaved_facts(&self, header: &mut Header) {
-        let is_ahead = self.saves.is_due() || self.todo.fsync;
-        let Some(facts) = self.facts_on_disk().filter(|_| is_ahead) else { return };
+        let Some(facts) = self.older_facts() else { return };
         header.current_epoch = facts.current_epoch;
         header.config_epoch = facts.config_epoch;
         header.role = facts.role;
@@ -139,6 +139,17 @@ impl Cluster {
         let roles = NodeFlags::MASTER.with(NodeFlags::SLAVE);
         header.flags =
             header.flags.without(roles).with(if is_primary { NodeFlags::MASTER } else { NodeFlags::SLAVE });
+    }
+
+    /// Returns the shard id that goes with the role in our heartbeats. If Valkey hears of the new shard before the new
+    /// role, it takes the role for a stale message about a failover, and never accepts it.
+    pub(crate) fn shard_to_tell(&self) -> ShardId {
+        self.older_facts().map_or(self.me().shard, |facts| facts.shard)
+    }
+
+    /// Returns what is on disk, if the present state is ahead of it.
+    fn older_facts(&self) -> Option<&HeaderFacts> {
+        self.facts_on_disk().filter(|_| self.saves.is_due() || self.todo.fsync)
     }
 
     /// Returns what is on disk, unless this node has taken another name since.
@@ -159,6 +170,7 @@ impl Cluster {
                 ClaimedRole::Replica { of: Some(primary.id) }
             },
             slots: primary.slots.clone(),
+            shard: self.me().shard,
         }
     }
 }

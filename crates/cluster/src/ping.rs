@@ -268,7 +268,7 @@ impl Cluster {
         extensions.extend(
             blacklisted_nodes.into_iter().map(|(node, ttl_s)| Extension::ForgottenNode { node, ttl_s }),
         );
-        extensions.push(Extension::ShardId(myself.shard));
+        extensions.push(Extension::ShardId(self.shard_to_tell()));
         extensions
     }
 }

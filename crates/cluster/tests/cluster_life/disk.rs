@@ -1,7 +1,7 @@
 //! A slow disk: which messages wait for it, and which do not.
 
 use crate::puppet::{sent, slots, Puppet, TestMachine};
-use cluster::codec::{Body, ClaimedRole, Heartbeat, Message};
+use cluster::codec::{Body, ClaimedRole, Extension, Heartbeat, Message};
 use cluster::{MessageFlags, NodeFlags, Output};
 
 /// The machine's answer to a ping.
@@ -33,6 +33,27 @@ fn heartbeats_do_not_wait_for_the_disk_and_tell_only_what_is_there() {
     end_saves(&mut machine);
     let header = pong(&mut machine, &peer).header;
     assert_eq!((header.current_epoch, header.config_epoch), (8, 8));
+}
+
+#[test]
+fn a_new_replica_tells_its_new_shard_only_together_with_its_role() {
+    let mut machine = TestMachine::new();
+    let primary = machine.join('a', |_| {});
+    machine.cluster.flush_slots(machine.now, false).expect("it has no keys");
+    machine.outputs();
+    let told = |machine: &mut TestMachine| match pong(machine, &primary) {
+        Message { header, body: Body::Pong(beat) } => (header.role, beat.extensions),
+        other => panic!("{other:?}"),
+    };
+    let old = machine.cluster.my_shard_id();
+    machine.disk_hangs = true;
+    machine.cluster.replicate(machine.now, primary.id.as_str().as_bytes(), false).expect("it is empty");
+    assert_eq!(told(&mut machine), (ClaimedRole::Primary, vec![Extension::ShardId(old)]));
+
+    end_saves(&mut machine);
+    let (role, new) = (ClaimedRole::Replica { of: Some(primary.id) }, machine.cluster.my_shard_id());
+    assert_ne!(old, new);
+    assert_eq!(told(&mut machine), (role, vec![Extension::ShardId(new)]));
 }
 
 #[test]
