@@ -182,14 +182,14 @@ fn only_the_runtime_names_its_backends() {
         let backends: Vec<String> = dependencies(&read(&path))
             .into_iter()
             .map(|(name, _)| name)
-            .filter(|name| name == "glommio" || name == "io-uring")
+            .filter(|name| ["glommio", "io-uring", "tokio"].contains(&name.as_str()))
             .collect();
         if !backends.is_empty() {
             named.insert(path, backends.len());
         }
     }
     let runtime = root().join("crates/runtime/Cargo.toml");
-    assert_eq!(named, BTreeMap::from([(runtime, 2)]), "who names glommio or io-uring, and how many of them");
+    assert_eq!(named, BTreeMap::from([(runtime, 3)]), "who names a backend, and how many of them");
 }
 
 #[test]

@@ -4,6 +4,17 @@
 use crate::Kind;
 use crate::{table, user, Config, Id, OutputLimit, SavePoint, Value};
 
+/// `io-engine`: how the node waits for its sockets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IoEngine {
+    /// With io_uring where the machine allows that, and otherwise with epoll.
+    Auto,
+    /// With io_uring, or the node does not start.
+    Uring,
+    /// With epoll.
+    Epoll,
+}
+
 /// `supervised`: the service manager that is told when the node starts and ends.
 #[allow(missing_docs, reason = "Redis's own words")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -488,6 +499,11 @@ impl Config {
             Value::Percentiles(all) => all,
             _ => &[],
         }
+    }
+
+    /// How the node waits for its sockets.
+    pub fn io_engine(&self) -> IoEngine {
+        [IoEngine::Auto, IoEngine::Uring, IoEngine::Epoll][self.choice(Id::IoEngine) as usize]
     }
 
     /// The service manager that is told when the node starts and ends.

@@ -46,6 +46,7 @@ macro_rules! table {
 table! {
     // Ringslot only.
     Cores => integer("cores", 0, 1024, 0).immutable().used(),
+    IoEngine => choice("io-engine", &[("auto", 0), ("uring", 1), ("epoll", 2)], "auto").immutable().used(),
     ClusterAllowCrossSlot => yes_no("cluster-allow-cross-slot", false).used(),
     ClusterCorePorts => yes_no("cluster-core-ports", false).immutable().used(),
     ClusterCoreBasePort => integer("cluster-core-base-port", 0, 65535, 0).immutable().used(),

@@ -81,7 +81,7 @@ fn names_and_defaults_are_those_of_redis() {
     const NEW: &str =
         "cluster-allow-cross-slot no\ncluster-announce-core-base-port 0\ncluster-announce-human-nodename\n\
                        cluster-core-base-port 0\ncluster-core-ports no\ncluster-secret\ncluster-secret-also\ncores 0\n\
-                       hotkeys-sampling-percentage 1\nhotkeys-top-k 16\nhotkeys-window-seconds 1\n\
+                       hotkeys-sampling-percentage 1\nhotkeys-top-k 16\nhotkeys-window-seconds 1\nio-engine auto\n\
                        locale-collate\nset-max-listpack-entries 128\nset-max-listpack-value 64\nsnapshot-format rdb\n\
                        rdb-unknown-types refuse\nreplay-errors stop\naof-write-before-reply yes\nscript-memory-limit 1073741824\n";
     // Directives that 7.0 shows and later versions hide.

@@ -1,12 +1,13 @@
 //! What the loop itself costs: a server that answers +PONG to every command of `redis-benchmark -t
 //! ping_mbulk`, counted by their asterisks.
 //!
-//!     cargo run --release --example pong -- 7777 [told] [whole] [buffers=N] [bytes=N]
+//!     cargo run --release --example pong -- 7777 [epoll] [told] [whole] [buffers=N] [bytes=N]
 //!
-//! `told` makes every send a completion, `whole` gives a buffer to each receive.
+//! `epoll` takes the loop without io_uring, `told` makes every send a completion, `whole` gives a buffer to each receive.
 
 use runtime::clock::Now;
 use runtime::data::*;
+use runtime::Engine;
 
 #[derive(Default)]
 struct Client {
@@ -88,9 +89,10 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     if let Some(bytes) = number("bytes=") {
         config.ring.receive_buffer_bytes = bytes;
     }
+    let engine = if arguments.iter().any(|a| a == "epoll") { Engine::Epoll } else { Engine::Uring };
     let told = arguments.iter().any(|a| a == "told");
     let app = move || Pong { told, clients: Vec::new(), dirty: Vec::new() };
-    for result in DataPlane::start(vec![CoreSpec { config, app }])?.join() {
+    for result in DataPlane::start(engine, vec![CoreSpec { config, app }])?.join() {
         result?;
     }
     Ok(())

@@ -1,10 +1,10 @@
 //! Looks, before anything is started, for what this machine lacks, and tells the command that adds it.
 //!
-//! The node needs Linux 6.1 with io_uring allowed, memory that may be locked for its rings, and descriptors
-//! for its clients; it runs better with some kernel settings. Each probe asks the machine itself and reports
-//! what it found beside what is needed. Printing is the server's.
+//! The node needs descriptors for its clients, and runs better with some kernel settings. To use io_uring it needs Linux 6.1
+//! with io_uring allowed, and memory that may be locked for its rings. Each probe asks the machine itself and reports what
+//! it found beside what is needed. Printing is the server's, and so is the choice of an engine.
 
-use crate::processors::Processors;
+use crate::processors::{Processors, MOST_CORES};
 use crate::{sys, thread};
 use io_uring::{opcode, IoUring, Probe};
 use std::fs;
@@ -21,8 +21,15 @@ pub struct Finding {
     pub needed: String,
     /// A command or setting that mends it.
     pub mend: String,
-    /// Whether the node cannot run as it is.
-    pub fatal: bool,
+}
+
+/// What keeps a node from using io_uring.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Obstacle {
+    /// One word for programs: `refused`, `absent`, `too_old`, `locked_memory` or `failed`.
+    pub reason: &'static str,
+    /// The same for people.
+    pub finding: Finding,
 }
 
 /// The needs of the node.
@@ -81,6 +88,10 @@ const OPERATIONS: [(u8, &str); 15] = [
 
 /// Sets up a small ring and asks what it can do.
 pub fn try_io_uring() -> Result<(), IoUringRefused> {
+    small_ring().map(drop)
+}
+
+fn small_ring() -> Result<IoUring, IoUringRefused> {
     let ring = IoUring::new(2).map_err(|error| match error.raw_os_error() {
         Some(libc::EPERM | libc::EACCES) => IoUringRefused::Forbidden,
         Some(libc::ENOSYS) => IoUringRefused::Absent,
@@ -94,7 +105,7 @@ pub fn try_io_uring() -> Result<(), IoUringRefused> {
     let missing: Vec<&str> =
         OPERATIONS.iter().filter(|(code, _)| !probe.is_supported(*code)).map(|(_, name)| *name).collect();
     match missing.is_empty() {
-        true => Ok(()),
+        true => Ok(ring),
         false => Err(IoUringRefused::Lacks(missing.join(", "))),
     }
 }
@@ -102,8 +113,10 @@ pub fn try_io_uring() -> Result<(), IoUringRefused> {
 /// Descriptors that a node uses beside its clients: listeners, rings, files, the cluster's links.
 const OTHER_FILES: u64 = 1024;
 
-/// Memory that one executor of the control plane locks (measured: 215 KiB; it refuses to start below 512).
-const EXECUTOR_MEMLOCK: u64 = 512 << 10;
+/// Memory that one executor of the control plane locks (measured: 215 KiB).
+const EXECUTOR_MEMLOCK: u64 = 256 << 10;
+/// With a lower limit on locked memory glommio refuses to start, even for root.
+const LEAST_MEMLOCK: u64 = 512 << 10;
 
 /// Bytes of locked memory that one core's ring is charged with.
 pub fn core_memlock(ring: &crate::data::RingSizes) -> u64 {
@@ -114,15 +127,47 @@ pub fn core_memlock(ring: &crate::data::RingSizes) -> u64 {
         + page(u64::from(ring.receive_buffers) * 16)
 }
 
-/// Looks at everything.
+/// Returns what keeps this node from using io_uring, if anything does. It makes calls of io_uring to find out.
+pub fn io_uring_obstacle(needs: &Needs) -> Option<Obstacle> {
+    if let Some(obstacle) = kernel(thread::kernel_version()) {
+        return Some(obstacle);
+    }
+    let limit = sys::limit(libc::RLIMIT_MEMLOCK).map_or(u64::MAX, |(soft, _)| soft);
+    match small_ring() {
+        Ok(ring) if limit >= LEAST_MEMLOCK && can_lock(&ring, memlock(needs)) => None,
+        Ok(_) | Err(IoUringRefused::NoMemory) => Some(locked_memory(needs, limit)),
+        Err(refused) => {
+            let disabled = setting("/proc/sys/kernel/io_uring_disabled").is_some_and(|value| value != "0");
+            Some(io_uring_refused(&refused, disabled))
+        }
+    }
+}
+
+/// Returns how many bytes of locked memory a node with io_uring is charged with.
+fn memlock(needs: &Needs) -> u64 {
+    needs.cores.min(MOST_CORES) as u64 * core_memlock(&needs.ring) + needs.executors as u64 * EXECUTOR_MEMLOCK
+}
+
+/// Returns whether io_uring may lock so many bytes more. The limit alone does not tell: all processes of a user share it,
+/// and it does not hold for a process with CAP_IPC_LOCK.
+///
+/// Registered buffers are charged to the same account as rings, and unlike rings they are released at once. So this
+/// registers one page many times.
+#[allow(unsafe_code)]
+fn can_lock(ring: &IoUring, bytes: u64) -> bool {
+    let Ok(page) = sys::Pages::new(sys::page_size()) else { return false };
+    let buffer = libc::iovec { iov_base: page.start().cast(), iov_len: page.len() };
+    let buffers = vec![buffer; (bytes as usize).div_ceil(page.len())];
+    // SAFETY: no operation uses the buffers, and they are unregistered before the page is unmapped.
+    let registered = unsafe { ring.submitter().register_buffers(&buffers) };
+    let _ = ring.submitter().unregister_buffers();
+    registered.err().and_then(|error| error.raw_os_error()) != Some(libc::ENOMEM)
+}
+
+/// Returns what could be better on this machine, with either engine. A node runs in spite of it.
 pub fn examine(needs: &Needs) -> Vec<Finding> {
     let mut findings = Vec::new();
-    findings.extend(kernel(thread::kernel_version()));
-    findings.extend(io_uring());
     findings.extend(Processors::find().ok().and_then(|processors| too_many_cores(needs.cores, &processors)));
-    if let Ok((memlock, _)) = sys::limit(libc::RLIMIT_MEMLOCK) {
-        findings.extend(locked_memory(needs, memlock, sys::is_root()));
-    }
     if let Ok((soft, hard)) = sys::limit(libc::RLIMIT_NOFILE) {
         findings.extend(files(needs, soft, hard));
     }
@@ -137,39 +182,39 @@ fn setting(path: &str) -> Option<String> {
     fs::read_to_string(path).ok().map(|text| text.trim().to_string())
 }
 
-fn kernel(version: (u32, u32)) -> Option<Finding> {
-    (version < (6, 1)).then(|| Finding {
+fn kernel(version: (u32, u32)) -> Option<Obstacle> {
+    let finding = Finding {
         what: "kernel",
         found: format!("Linux {}.{}", version.0, version.1),
-        needed: "Linux 6.1 or newer".into(),
+        needed: "Linux 6.1 or newer for io_uring".into(),
         mend: "install a newer kernel".into(),
-        fatal: true,
-    })
+    };
+    (version < (6, 1)).then_some(Obstacle { reason: "too_old", finding })
 }
 
-fn io_uring() -> Option<Finding> {
-    let refused = try_io_uring().err()?;
-    let disabled = setting("/proc/sys/kernel/io_uring_disabled").is_some_and(|value| value != "0");
-    Some(io_uring_refused(&refused, disabled))
-}
-
-fn io_uring_refused(refused: &IoUringRefused, disabled: bool) -> Finding {
+fn io_uring_refused(refused: &IoUringRefused, disabled: bool) -> Obstacle {
     let mend = match (refused, disabled) {
         (IoUringRefused::Forbidden, true) => "sysctl -w kernel.io_uring_disabled=0",
         (IoUringRefused::Forbidden, false) => {
             "give the container a seccomp profile that allows io_uring, such as the one in Ringslot's source \
              (docker run --security-opt seccomp=deploy/seccomp.json)"
         }
-        (IoUringRefused::NoMemory, _) => "ulimit -l unlimited (systemd: LimitMEMLOCK=infinity)",
-        _ => "run a kernel of 6.1 or newer with CONFIG_IO_URING",
+        _ => "run a kernel of 6.1 or newer with CONFIG_IO_URING, and allow io_uring in a container's seccomp profile",
     };
-    Finding {
+    let reason = match refused {
+        IoUringRefused::Forbidden => "refused",
+        IoUringRefused::Absent => "absent",
+        IoUringRefused::NoMemory => "locked_memory",
+        IoUringRefused::Lacks(_) => "too_old",
+        IoUringRefused::Other(_) => "failed",
+    };
+    let finding = Finding {
         what: "io_uring",
         found: refused.to_string(),
         needed: "io_uring with all operations in use".into(),
         mend: mend.into(),
-        fatal: true,
-    }
+    };
+    Obstacle { reason, finding }
 }
 
 fn too_many_cores(cores: usize, processors: &Processors) -> Option<Finding> {
@@ -179,24 +224,18 @@ fn too_many_cores(cores: usize, processors: &Processors) -> Option<Finding> {
         found: format!("{cores} for {processors}"),
         needed: format!("{most} at most: cores that wait for a processor hold up the others"),
         mend: format!("cores {} (`cores 0` takes as many)", processors.best_cores()),
-        fatal: false,
     })
 }
 
-fn locked_memory(needs: &Needs, memlock: u64, root: bool) -> Option<Finding> {
-    // Root's rings are charged to nobody.
-    let needed = needs.cores as u64 * core_memlock(&needs.ring) + needs.executors as u64 * EXECUTOR_MEMLOCK;
-    (!root && memlock < needed).then(|| Finding {
+fn locked_memory(needs: &Needs, limit: u64) -> Obstacle {
+    let needed_kib = memlock(needs).max(LEAST_MEMLOCK).div_ceil(1024);
+    let finding = Finding {
         what: "locked memory",
-        found: format!("{} KiB", memlock / 1024),
-        needed: format!(
-            "{} KiB for {} cores; nodes of one user share it",
-            needed.div_ceil(1024),
-            needs.cores
-        ),
-        mend: format!("ulimit -l {} (systemd: LimitMEMLOCK=infinity)", needed.div_ceil(1024)),
-        fatal: true,
-    })
+        found: format!("a limit of {} KiB, which all processes of this user share", limit / 1024),
+        needed: format!("{needed_kib} KiB of it for io_uring"),
+        mend: format!("ulimit -l {} (systemd: LimitMEMLOCK=infinity)", limit / 1024 + needed_kib),
+    };
+    Obstacle { reason: "locked_memory", finding }
 }
 
 fn files(needs: &Needs, soft: u64, hard: u64) -> Option<Finding> {
@@ -207,7 +246,6 @@ fn files(needs: &Needs, soft: u64, hard: u64) -> Option<Finding> {
         found: format!("{soft}, at most {hard}"),
         needed: format!("{needed} for {} clients", needs.max_clients),
         mend: format!("ulimit -n {needed} (systemd: LimitNOFILE={needed}), or lower maxclients"),
-        fatal: false,
     })
 }
 
@@ -217,7 +255,6 @@ fn overcommit(value: &str) -> Option<Finding> {
         found: value.into(),
         needed: "0 or 1: room for huge values is reserved before it is used".into(),
         mend: "sysctl -w vm.overcommit_memory=1".into(),
-        fatal: false,
     })
 }
 
@@ -227,7 +264,6 @@ fn huge_pages(value: &str) -> Option<Finding> {
         found: value.into(),
         needed: "madvise: batched reads of many keys are a fifth faster".into(),
         mend: "echo madvise > /sys/kernel/mm/transparent_hugepage/enabled".into(),
-        fatal: false,
     })
 }
 
@@ -238,7 +274,6 @@ fn backlog(needs: &Needs, value: &str) -> Option<Finding> {
         found: value.into(),
         needed: format!("{} as tcp-backlog has it", needs.backlog),
         mend: format!("sysctl -w net.core.somaxconn={}", needs.backlog),
-        fatal: false,
     })
 }
 
@@ -254,24 +289,24 @@ mod tests {
     #[test]
     fn this_machine_has_io_uring() {
         assert_eq!(try_io_uring(), Ok(()));
-        assert!(examine(&needs()).iter().all(|finding| !finding.fatal));
+        assert_eq!(io_uring_obstacle(&needs()), None);
     }
 
     #[test]
     fn the_seccomp_profile_that_is_named_exists_and_allows_io_uring() {
-        let mend = io_uring_refused(&IoUringRefused::Forbidden, false).mend;
+        let mend = io_uring_refused(&IoUringRefused::Forbidden, false).finding.mend;
         let (_, name) = mend.split_once("seccomp=").expect("a profile is named");
         let source = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let profile = fs::read_to_string(source.join(name.trim_end_matches(')'))).expect("it is there");
         assert!(profile.contains(r#""defaultAction": "SCMP_ACT_ALLOW""#) && !profile.contains("io_uring"));
-        assert!(io_uring_refused(&IoUringRefused::Forbidden, true).mend.contains("sysctl"));
+        assert!(io_uring_refused(&IoUringRefused::Forbidden, true).finding.mend.contains("sysctl"));
     }
 
     #[test]
-    fn old_kernels_are_refused() {
+    fn the_io_uring_of_old_kernels_is_not_used() {
         assert_eq!(kernel((6, 1)), None);
         assert_eq!(kernel((7, 0)), None);
-        assert!(kernel((5, 19)).unwrap().fatal);
+        assert_eq!(kernel((5, 19)).unwrap().reason, "too_old");
     }
 
     #[test]
@@ -279,21 +314,16 @@ mod tests {
         let here = Processors::find().unwrap();
         assert_eq!(too_many_cores(here.at_a_time(), &here), None);
         let finding = too_many_cores(here.at_a_time() + 1, &here).unwrap();
-        assert!(
-            !finding.fatal && finding.mend.starts_with(&format!("cores {} ", here.best_cores())),
-            "{finding:?}"
-        );
+        assert!(finding.mend.starts_with(&format!("cores {} ", here.best_cores())), "{finding:?}");
     }
 
     #[test]
     fn locked_memory_counts_cores_and_executors() {
         // 1024 submissions of 64, 4096 completions of 16 with the index array, 512 buffers of 16 bytes.
         assert_eq!(core_memlock(&needs().ring), 65_536 + 69_632 + 8_192);
-        let enough = 4 * core_memlock(&needs().ring) + 2 * (512 << 10);
-        assert_eq!(locked_memory(&needs(), enough, false), None);
-        assert_eq!(locked_memory(&needs(), 0, true), None);
-        let finding = locked_memory(&needs(), enough - 1, false).unwrap();
-        assert!(finding.fatal && finding.mend.contains("ulimit -l 1584"), "{finding:?}");
+        assert_eq!(memlock(&needs()), (4 * 140 + 2 * 256) << 10);
+        let finding = locked_memory(&needs(), 64 << 10).finding;
+        assert!(finding.mend.contains("ulimit -l 1136"), "{finding:?}");
     }
 
     #[test]

@@ -1,6 +1,6 @@
-//! Threads, rings, files and timers: the only crate that names io-uring and glommio.
+//! Threads, rings, files and timers: the only crate that names io-uring, glommio and tokio.
 //!
-//!     data       one thread a core, each with a raw io_uring: client connections
+//!     data       one thread a core, each with a raw io_uring or with epoll: client connections
 //!     spsc       rings of messages between the cores, and who must be woken
 //!     mailbox    bounded queues between the cores and the control plane, both ways
 //!     control    executors of async tasks for everything that may take milliseconds
@@ -26,6 +26,15 @@ pub mod simulated;
 pub mod spsc;
 mod sys;
 pub mod thread;
+
+/// How the data cores and the executors of a node wait for their sockets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Engine {
+    /// With io_uring. [`doctor::try_io_uring`] tells whether the machine allows that.
+    Uring,
+    /// With epoll, and without any call of io_uring.
+    Epoll,
+}
 
 /// A number that nobody can guess.
 pub fn random_u64() -> std::io::Result<u64> {

@@ -54,6 +54,11 @@ pub(crate) fn check(result: libc::c_int) -> io::Result<libc::c_int> {
     Ok(result)
 }
 
+/// Does the same as `check` for a call that returns a count.
+pub(crate) fn check_count(result: isize) -> io::Result<usize> {
+    usize::try_from(result).map_err(|_| io::Error::last_os_error())
+}
+
 pub(crate) fn clock_ns(clock: libc::clockid_t) -> u64 {
     let mut at = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: `at` is ours and outlives the call. The clocks in use exist on every Linux, so it cannot fail.
@@ -231,6 +236,89 @@ pub(crate) fn listen(fd: &impl AsRawFd, backlog: i32) -> io::Result<()> {
 pub(crate) fn eventfd() -> io::Result<OwnedFd> {
     // SAFETY: no pointers; the descriptor is new.
     unsafe { Ok(OwnedFd::from_raw_fd(check(libc::eventfd(0, libc::EFD_CLOEXEC | libc::EFD_NONBLOCK))?)) }
+}
+
+pub(crate) fn epoll() -> io::Result<OwnedFd> {
+    // SAFETY: no pointers; the descriptor is new.
+    unsafe { Ok(OwnedFd::from_raw_fd(check(libc::epoll_create1(libc::EPOLL_CLOEXEC))?)) }
+}
+
+/// Adds, changes or removes the watch of a descriptor. Its events will carry `token`.
+pub(crate) fn epoll_control(
+    epoll: &OwnedFd,
+    operation: i32,
+    fd: RawFd,
+    events: i32,
+    token: u64,
+) -> io::Result<()> {
+    let mut event = libc::epoll_event { events: events as u32, u64: token };
+    // SAFETY: `event` is live.
+    check(unsafe { libc::epoll_ctl(epoll.as_raw_fd(), operation, fd, &mut event) }).map(drop)
+}
+
+/// Waits for events, without end if the timeout is negative. Returns how many of `events` it has filled.
+pub(crate) fn epoll_wait(
+    epoll: &OwnedFd,
+    events: &mut [libc::epoll_event],
+    timeout_ms: i32,
+) -> io::Result<usize> {
+    // SAFETY: `events` is ours and outlives the call, which writes to as many as there are at most.
+    let count =
+        unsafe { libc::epoll_wait(epoll.as_raw_fd(), events.as_mut_ptr(), events.len() as i32, timeout_ms) };
+    check_count(count as isize)
+}
+
+/// Makes a timer of the monotonic clock, which is readable when it has expired.
+pub(crate) fn timer() -> io::Result<OwnedFd> {
+    let flags = libc::TFD_CLOEXEC | libc::TFD_NONBLOCK;
+    // SAFETY: no pointers; the descriptor is new.
+    unsafe { Ok(OwnedFd::from_raw_fd(check(libc::timerfd_create(libc::CLOCK_MONOTONIC, flags))?)) }
+}
+
+/// Lets a timer expire once, at a time of its clock that is not 0.
+pub(crate) fn set_timer(timer: &OwnedFd, at_us: u64) -> io::Result<()> {
+    let time =
+        |us: u64| libc::timespec { tv_sec: (us / 1_000_000) as _, tv_nsec: (us % 1_000_000 * 1_000) as _ };
+    let value = libc::itimerspec { it_interval: time(0), it_value: time(at_us) };
+    // SAFETY: `value` is live; the old value is not wanted.
+    check(unsafe {
+        libc::timerfd_settime(timer.as_raw_fd(), libc::TFD_TIMER_ABSTIME, &value, std::ptr::null_mut())
+    })
+    .map(drop)
+}
+
+/// Sets by how much the kernel may lengthen the sleeps of the calling thread.
+pub(crate) fn set_timer_slack(ns: u64) -> io::Result<()> {
+    // SAFETY: no pointers.
+    check(unsafe { libc::prctl(libc::PR_SET_TIMERSLACK, ns as libc::c_ulong) }).map(drop)
+}
+
+pub(crate) fn set_nonblocking(fd: &OwnedFd) -> io::Result<()> {
+    let on: libc::c_int = 1;
+    // SAFETY: this request reads one int, which is live.
+    check(unsafe { libc::ioctl(fd.as_raw_fd(), libc::FIONBIO, &raw const on) }).map(drop)
+}
+
+/// Takes a connection from a listener. The new socket is in blocking mode, whatever the listener's is.
+pub(crate) fn accept(listener: &OwnedFd) -> io::Result<OwnedFd> {
+    let (address, length) = (std::ptr::null_mut(), std::ptr::null_mut());
+    // SAFETY: the address is not wanted; the descriptor is new.
+    unsafe {
+        Ok(OwnedFd::from_raw_fd(check(libc::accept4(
+            listener.as_raw_fd(),
+            address,
+            length,
+            libc::SOCK_CLOEXEC,
+        ))?))
+    }
+}
+
+/// Reads what a socket has, without waiting.
+pub(crate) fn receive(socket: &OwnedFd, buffer: &mut [u8]) -> io::Result<usize> {
+    // SAFETY: `buffer` is ours and outlives the call, which writes to its length at most.
+    check_count(unsafe {
+        libc::recv(socket.as_raw_fd(), buffer.as_mut_ptr().cast(), buffer.len(), libc::MSG_DONTWAIT)
+    })
 }
 
 /// Makes a file that is in memory only.

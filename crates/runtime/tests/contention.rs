@@ -1,8 +1,10 @@
 //! A pinned core that has to wait for its processor may leave it.
 
+use crate::support::ENGINES;
 use runtime::clock::Now;
 use runtime::data::*;
 use runtime::thread::{allowed_cpus, Awake};
+use runtime::Engine;
 use std::sync::mpsc;
 
 /// Claims a long wait, and reports on which processors it may run before and after that.
@@ -28,14 +30,14 @@ impl CoreApp for Waiter {
 }
 
 /// Pins a core to each of these processors. Each must be free to use all of them after its wait, and no other.
-fn check(cpus: &[usize]) {
+fn check(engine: Engine, cpus: &[usize]) {
     let (report, reports) = mpsc::channel();
     let core = |(core, &cpu): (usize, &usize)| {
         let (mut config, report) = (LoopConfig::new(core).unwrap(), report.clone());
         config.cpu = Some(cpu);
         CoreSpec { config, app: move || Waiter(report) }
     };
-    let plane = DataPlane::start(cpus.iter().enumerate().map(core).collect()).unwrap();
+    let plane = DataPlane::start(engine, cpus.iter().enumerate().map(core).collect()).unwrap();
     assert!(plane.join().iter().all(Result::is_ok));
     let mut reports: Vec<_> = reports.try_iter().collect();
     reports.sort();
@@ -44,7 +46,9 @@ fn check(cpus: &[usize]) {
 
 #[test]
 fn a_contended_core_may_use_the_processors_of_all_cores_and_no_others() {
-    let allowed = allowed_cpus().unwrap();
-    check(&allowed[..1]);
-    check(&allowed[..allowed.len().min(2)]);
+    for engine in ENGINES {
+        let allowed = allowed_cpus().unwrap();
+        check(engine, &allowed[..1]);
+        check(engine, &allowed[..allowed.len().min(2)]);
+    }
 }

@@ -1,6 +1,6 @@
 //! The data loop over real sockets: every way of setting it up serves the same bytes.
 
-use crate::support::{all_ways, pattern, Event, Options, Server};
+use crate::support::{all_ways, pattern, Event, Options, Server, ENGINES};
 use runtime::data::*;
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -87,14 +87,16 @@ fn a_value_is_received_straight_into_its_place() {
 
 #[test]
 fn a_direct_receive_ends_with_its_connection() {
-    let server = Server::start(Options::default());
-    let mut stream = server.connect();
-    stream.write_all(b"d").unwrap();
-    stream.write_all(&(100u64 << 20).to_be_bytes()).unwrap();
-    stream.write_all(&pattern(3 << 20)).unwrap();
-    drop(stream);
-    server.wait_for(|event| matches!(event, Event::Closed(_, _)));
-    server.wait_for(|event| *event == Event::Empty);
+    for engine in ENGINES {
+        let server = Server::start(Options::of(engine));
+        let mut stream = server.connect();
+        stream.write_all(b"d").unwrap();
+        stream.write_all(&(100u64 << 20).to_be_bytes()).unwrap();
+        stream.write_all(&pattern(3 << 20)).unwrap();
+        drop(stream);
+        server.wait_for(|event| matches!(event, Event::Closed(_, _)));
+        server.wait_for(|event| *event == Event::Empty);
+    }
 }
 
 #[test]
@@ -113,6 +115,44 @@ fn the_application_can_end_a_connection() {
         stream.write_all(b"x").unwrap();
         while stream.write_all(&[0; 65536]).is_ok() {}
         server.wait_for(|event| *event == Event::Empty);
+    }
+}
+
+#[test]
+fn the_stream_to_a_client_ends_while_its_connection_stays() {
+    for engine in ENGINES {
+        let server = Server::start(Options::of(engine));
+        for mode in [b"l", b"s"] {
+            let (mut stream, mut back) = (server.connect(), Vec::new());
+            stream.write_all(mode).unwrap();
+            stream.read_to_end(&mut back).unwrap();
+            assert_eq!(back, b"!", "{engine:?}");
+            drop(stream);
+            server.wait_for(|event| matches!(event, Event::Closed(_, CloseReason::PeerClosed)));
+        }
+    }
+}
+
+/// There are more clients than a turn takes events, and together they send much more than a turn reads.
+#[test]
+fn what_a_turn_leaves_unread_is_served_by_later_turns() {
+    runtime::thread::raise_nofile(4096).unwrap();
+    for engine in ENGINES {
+        let sizes = RingSizes { receive_buffers: 16, ..RingSizes::default() };
+        let server = Server::start(Options { sizes, ..Options::of(engine) });
+        let mut loud: Vec<_> = (0..600).map(|_| server.connect()).collect();
+        let bytes = pattern(30_000);
+        for stream in &mut loud {
+            stream.write_all(&[b"e", &bytes[..]].concat()).unwrap();
+        }
+        let mut quiet = server.connect();
+        quiet.write_all(b"e").unwrap();
+        echo(&mut quiet, b"and me?");
+        let mut back = vec![0; bytes.len()];
+        for stream in loud.iter_mut().rev() {
+            stream.read_exact(&mut back).unwrap();
+            assert!(back == bytes, "{engine:?}");
+        }
     }
 }
 
@@ -187,81 +227,89 @@ fn replies_do_not_wait_for_work_that_ends_when_more_comes() {
 
 #[test]
 fn a_slot_is_used_again_under_another_name() {
-    let server = Server::start(Options::default());
-    let mut seen = Vec::new();
-    for _ in 0..20 {
-        let mut stream = server.connect();
-        stream.write_all(b"e").unwrap();
-        echo(&mut stream, b"hello");
-        let Event::Accepted(conn, peer) = server.wait_for(|e| matches!(e, Event::Accepted(..))) else {
-            unreachable!()
-        };
-        assert_eq!(peer.remote, Some(stream.local_addr().unwrap()));
-        assert_eq!(peer.local, Some(server.addr));
-        assert_eq!((peer.unix, peer.listener), (false, 0));
-        assert_eq!(conn.slot(), 0);
-        assert_eq!(ConnId::from_u64(conn.to_u64()), conn);
-        assert!(!seen.contains(&conn));
-        seen.push(conn);
-        drop(stream);
-        server.wait_for(|event| *event == Event::Closed(conn, CloseReason::PeerClosed));
-        server.wait_for(|event| *event == Event::Empty);
+    for engine in ENGINES {
+        let server = Server::start(Options::of(engine));
+        let mut seen = Vec::new();
+        for _ in 0..20 {
+            let mut stream = server.connect();
+            stream.write_all(b"e").unwrap();
+            echo(&mut stream, b"hello");
+            let Event::Accepted(conn, peer) = server.wait_for(|e| matches!(e, Event::Accepted(..))) else {
+                unreachable!()
+            };
+            assert_eq!(peer.remote, Some(stream.local_addr().unwrap()));
+            assert_eq!(peer.local, Some(server.addr));
+            assert_eq!((peer.unix, peer.listener), (false, 0));
+            assert_eq!(conn.slot(), 0);
+            assert_eq!(ConnId::from_u64(conn.to_u64()), conn);
+            assert!(!seen.contains(&conn));
+            seen.push(conn);
+            drop(stream);
+            server.wait_for(|event| *event == Event::Closed(conn, CloseReason::PeerClosed));
+            server.wait_for(|event| *event == Event::Empty);
+        }
     }
 }
 
 #[test]
 fn clients_beyond_the_table_wait_for_a_place() {
-    let server = Server::start(Options { max_connections: 4, ..Options::default() });
-    let mut streams: Vec<_> = (0..12).map(|_| server.connect()).collect();
-    streams.iter_mut().for_each(|stream| stream.write_all(b"e").unwrap());
-    for mut stream in streams {
-        echo(&mut stream, b"my turn");
+    for engine in ENGINES {
+        let server = Server::start(Options { max_connections: 4, ..Options::of(engine) });
+        let mut streams: Vec<_> = (0..12).map(|_| server.connect()).collect();
+        streams.iter_mut().for_each(|stream| stream.write_all(b"e").unwrap());
+        for mut stream in streams {
+            echo(&mut stream, b"my turn");
+        }
     }
 }
 
 #[test]
 fn while_accepting_is_paused_clients_wait_in_the_backlog() {
-    let server = Server::start(Options::default());
-    let mut gate = server.connect();
-    for _ in 0..3 {
-        gate.write_all(b"p").unwrap();
-        server.wait_for(|event| *event == Event::Paused);
-        // The cancellation leaves with the turn's enter, after the event.
-        std::thread::sleep(Duration::from_millis(50));
-        let mut late = server.connect();
-        late.write_all(b"e").unwrap();
-        late.write_all(b"hello").unwrap();
-        late.set_read_timeout(Some(Duration::from_millis(100))).unwrap();
-        let mut back = [0; 5];
-        assert!(late.read(&mut back).is_err(), "an answer although nothing is accepted");
-        gate.write_all(b"go on").unwrap();
-        late.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
-        late.read_exact(&mut back).unwrap();
-        assert_eq!(&back, b"hello");
-        gate = server.connect();
+    for engine in ENGINES {
+        let server = Server::start(Options::of(engine));
+        let mut gate = server.connect();
+        for _ in 0..3 {
+            gate.write_all(b"p").unwrap();
+            server.wait_for(|event| *event == Event::Paused);
+            // The cancellation leaves with the turn's enter, after the event.
+            std::thread::sleep(Duration::from_millis(50));
+            let mut late = server.connect();
+            late.write_all(b"e").unwrap();
+            late.write_all(b"hello").unwrap();
+            late.set_read_timeout(Some(Duration::from_millis(100))).unwrap();
+            let mut back = [0; 5];
+            assert!(late.read(&mut back).is_err(), "an answer although nothing is accepted");
+            gate.write_all(b"go on").unwrap();
+            late.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+            late.read_exact(&mut back).unwrap();
+            assert_eq!(&back, b"hello");
+            gate = server.connect();
+        }
     }
 }
 
 #[test]
 fn a_unix_socket_is_served_with_its_permissions() {
-    use std::os::unix::fs::PermissionsExt;
-    let path = std::env::temp_dir().join(format!("ringslot-test-{}.sock", std::process::id()));
-    // What an earlier run left behind is replaced.
-    drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
-    let listener = Listener::unix(&path, Some(0o700), 16).unwrap();
-    assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o700);
-    let server = Server::start_with(Options::default(), vec![listener]);
-    let mut stream = UnixStream::connect(&path).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
-    stream.write_all(b"ehello").unwrap();
-    let mut back = [0; 5];
-    stream.read_exact(&mut back).unwrap();
-    assert_eq!(&back, b"hello");
-    let Event::Accepted(_, peer) = server.wait_for(|e| matches!(e, Event::Accepted(..))) else {
-        unreachable!()
-    };
-    assert_eq!(peer, Peer { remote: None, local: None, unix: true, listener: 1 });
-    std::fs::remove_file(&path).unwrap();
+    for engine in ENGINES {
+        use std::os::unix::fs::PermissionsExt;
+        let path = std::env::temp_dir().join(format!("ringslot-test-{}.sock", std::process::id()));
+        // What an earlier run left behind is replaced.
+        drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
+        let listener = Listener::unix(&path, Some(0o700), 16).unwrap();
+        assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o700);
+        let server = Server::start_with(Options::of(engine), vec![listener]);
+        let mut stream = UnixStream::connect(&path).unwrap();
+        stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        stream.write_all(b"ehello").unwrap();
+        let mut back = [0; 5];
+        stream.read_exact(&mut back).unwrap();
+        assert_eq!(&back, b"hello");
+        let Event::Accepted(_, peer) = server.wait_for(|e| matches!(e, Event::Accepted(..))) else {
+            unreachable!()
+        };
+        assert_eq!(peer, Peer { remote: None, local: None, unix: true, listener: 1 });
+        std::fs::remove_file(&path).unwrap();
+    }
 }
 
 /// Asks how much has moved on the first connection until that is wanted.
@@ -300,14 +348,16 @@ fn check_moved(server: &Server, mut stream: impl Read + Write) {
 
 #[test]
 fn bytes_that_move_are_seen_before_an_operation_ends() {
-    let server = Server::start(Options::default());
-    check_moved(&server, server.connect());
-    let path = std::env::temp_dir().join(format!("ringslot-test-moved-{}.sock", std::process::id()));
-    let server = Server::start_with(Options::default(), vec![Listener::unix(&path, None, 16).unwrap()]);
-    let stream = UnixStream::connect(&path).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
-    std::fs::remove_file(&path).unwrap();
-    check_moved(&server, stream);
+    for engine in ENGINES {
+        let server = Server::start(Options::of(engine));
+        check_moved(&server, server.connect());
+        let path = std::env::temp_dir().join(format!("ringslot-test-moved-{}.sock", std::process::id()));
+        let server = Server::start_with(Options::of(engine), vec![Listener::unix(&path, None, 16).unwrap()]);
+        let stream = UnixStream::connect(&path).unwrap();
+        stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        std::fs::remove_file(&path).unwrap();
+        check_moved(&server, stream);
+    }
 }
 
 /// The server sends far more than sockets hold, and a client that reads a part of it moves that.
@@ -335,15 +385,17 @@ fn check_taken<S: Read + Write + Send + 'static>(server: &Server, mut stream: S,
 
 #[test]
 fn bytes_that_a_slow_reader_takes_have_moved() {
-    let server = Server::start(Options::default());
-    let stream = server.connect();
-    check_taken(&server, stream.try_clone().unwrap(), stream);
-    let path = std::env::temp_dir().join(format!("ringslot-test-taken-{}.sock", std::process::id()));
-    let server = Server::start_with(Options::default(), vec![Listener::unix(&path, None, 16).unwrap()]);
-    let stream = UnixStream::connect(&path).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
-    std::fs::remove_file(&path).unwrap();
-    check_taken(&server, stream.try_clone().unwrap(), stream);
+    for engine in ENGINES {
+        let server = Server::start(Options::of(engine));
+        let stream = server.connect();
+        check_taken(&server, stream.try_clone().unwrap(), stream);
+        let path = std::env::temp_dir().join(format!("ringslot-test-taken-{}.sock", std::process::id()));
+        let server = Server::start_with(Options::of(engine), vec![Listener::unix(&path, None, 16).unwrap()]);
+        let stream = UnixStream::connect(&path).unwrap();
+        stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        std::fs::remove_file(&path).unwrap();
+        check_taken(&server, stream.try_clone().unwrap(), stream);
+    }
 }
 
 #[test]

@@ -3,8 +3,9 @@
 
 mod support;
 
+use runtime::Engine;
 use std::io::{Read, Write};
-use support::{pattern, Event, Options, Server};
+use support::{pattern, Event, Options, Server, ENGINES};
 
 fn descriptors() -> usize {
     std::fs::read_dir("/proc/self/fd").unwrap().count()
@@ -12,10 +13,18 @@ fn descriptors() -> usize {
 
 #[test]
 fn nothing_stays_behind() {
+    for engine in ENGINES {
+        ended_connections_leave_nothing(engine);
+        idle_connections_are_cheap(engine);
+        clients_wait_while_descriptors_are_used_up(engine);
+    }
+}
+
+fn ended_connections_leave_nothing(engine: Engine) {
     let before_all = descriptors();
     let bytes = pattern(300_000);
     for (quiet_sends, registered_files) in [(true, true), (false, true), (true, false), (false, false)] {
-        let server = Server::start(Options { quiet_sends, registered_files, ..Options::default() });
+        let server = Server::start(Options { quiet_sends, registered_files, ..Options::of(engine) });
         let before = descriptors();
         let (mut slots, mut accepted) = (0, 0);
         for round in 0..30 {
@@ -51,14 +60,32 @@ fn nothing_stays_behind() {
         assert_eq!(descriptors(), before);
     }
     assert_eq!(descriptors(), before_all);
-    idle_connections_are_cheap();
+}
+
+fn clients_wait_while_descriptors_are_used_up(engine: Engine) {
+    let server = Server::start(Options::of(engine));
+    let mut first = server.connect();
+    first.write_all(b"e!").unwrap();
+    first.read_exact(&mut [0]).unwrap();
+    let mut files: Vec<_> = std::iter::from_fn(|| first.try_clone().ok()).collect();
+    files.pop();
+    let mut late = server.connect();
+    late.write_all(b"e?").unwrap();
+    // The core has met the listener in one of these turns, and goes on serving.
+    for _ in 0..10 {
+        first.write_all(b"!").unwrap();
+        first.read_exact(&mut [0]).unwrap();
+    }
+    assert_eq!(server.events.try_iter().filter(|event| matches!(event, Event::Accepted(..))).count(), 1);
+    drop(files);
+    late.read_exact(&mut [0]).unwrap();
 }
 
 /// Memory of this process, not the kernel's: which holds the sockets.
-fn idle_connections_are_cheap() {
+fn idle_connections_are_cheap(engine: Engine) {
     const IDLE: usize = 4000;
     runtime::thread::raise_nofile(3 * IDLE as u64).unwrap();
-    let server = Server::start(Options { max_connections: IDLE as u32, ..Options::default() });
+    let server = Server::start(Options { max_connections: IDLE as u32, ..Options::of(engine) });
     let before = runtime::thread::usage().rss_bytes;
     let mut streams: Vec<_> = (0..IDLE).map(|_| server.connect()).collect();
     for stream in &mut streams {

@@ -1,5 +1,6 @@
 //! Two data cores that talk by the mesh, sleep, wake each other, and hear mailboxes.
 
+use crate::support::ENGINES;
 use runtime::clock::Now;
 use runtime::data::*;
 use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
@@ -113,55 +114,57 @@ impl CoreApp for Pinger {
 
 #[test]
 fn cores_sleep_and_wake_each_other_without_losing_a_message() {
-    let mut mesh = Mesh::new(2, 64);
-    let (report, reports) = mpsc::channel();
-    let mut orders: Vec<Sender<Order>> = Vec::new();
-    let mut cores = Vec::new();
-    for core in 0..2 {
-        let config = LoopConfig::new(core).unwrap();
-        let (order, control) = mailbox(8, Notify::Core(config.bell()));
-        orders.push(order);
-        let (ends, report) = (mesh.take(core), report.clone());
-        let app = move || Pinger {
-            ends,
-            control,
-            report,
-            window: 0,
-            to_send: 0,
-            sent: 0,
-            answered: 0,
-            served: 0,
-            told: false,
-            stop: false,
-            timers: None,
-        };
-        cores.push(CoreSpec { config, app });
-    }
-    let plane = DataPlane::start(cores).unwrap();
-    let in_time = Duration::from_secs(30);
+    for engine in ENGINES {
+        let mut mesh = Mesh::new(2, 64);
+        let (report, reports) = mpsc::channel();
+        let mut orders: Vec<Sender<Order>> = Vec::new();
+        let mut cores = Vec::new();
+        for core in 0..2 {
+            let config = LoopConfig::new(core).unwrap();
+            let (order, control) = mailbox(8, Notify::Core(config.bell()));
+            orders.push(order);
+            let (ends, report) = (mesh.take(core), report.clone());
+            let app = move || Pinger {
+                ends,
+                control,
+                report,
+                window: 0,
+                to_send: 0,
+                sent: 0,
+                answered: 0,
+                served: 0,
+                told: false,
+                stop: false,
+                timers: None,
+            };
+            cores.push(CoreSpec { config, app });
+        }
+        let plane = DataPlane::start(engine, cores).unwrap();
+        let in_time = Duration::from_secs(30);
 
-    // One at a time: both sleep between any two messages.
-    orders[0].try_push(Order::Send { count: 20_000, window: 1 }).ok().unwrap();
-    assert_eq!(reports.recv_timeout(in_time).unwrap().0, 0);
-    // Both at once, more than the rings hold.
-    for order in &orders {
-        order.try_push(Order::Send { count: 200_000, window: MORE_THAN_A_RING }).ok().unwrap();
-    }
-    let mut done: Vec<_> = (0..2).map(|_| reports.recv_timeout(in_time).unwrap().0).collect();
-    done.sort();
-    assert_eq!(done, [0, 1]);
+        // One at a time: both sleep between any two messages.
+        orders[0].try_push(Order::Send { count: 20_000, window: 1 }).ok().unwrap();
+        assert_eq!(reports.recv_timeout(in_time).unwrap().0, 0);
+        // Both at once, more than the rings hold.
+        for order in &orders {
+            order.try_push(Order::Send { count: 200_000, window: MORE_THAN_A_RING }).ok().unwrap();
+        }
+        let mut done: Vec<_> = (0..2).map(|_| reports.recv_timeout(in_time).unwrap().0).collect();
+        done.sort();
+        assert_eq!(done, [0, 1]);
 
-    // A deadline wakes a core that has nothing else to do, and never early.
-    let (tell, told) = mpsc::channel();
-    let at = runtime::clock::mono_us() + 3_000;
-    orders[1].try_push(Order::Timer { at, tell }).ok().unwrap();
-    assert!(told.recv_timeout(in_time).unwrap() >= at);
+        // A deadline wakes a core that has nothing else to do, and never early.
+        let (tell, told) = mpsc::channel();
+        let at = runtime::clock::mono_us() + 3_000;
+        orders[1].try_push(Order::Timer { at, tell }).ok().unwrap();
+        assert!(told.recv_timeout(in_time).unwrap() >= at);
 
-    for order in &orders {
-        order.try_push(Order::Stop).ok().unwrap();
+        for order in &orders {
+            order.try_push(Order::Stop).ok().unwrap();
+        }
+        assert!(plane.wait_any().is_some());
+        assert!(plane.join().into_iter().all(|result| result.is_ok()));
     }
-    assert!(plane.wait_any().is_some());
-    assert!(plane.join().into_iter().all(|result| result.is_ok()));
 }
 
 /// What ends by itself, or in a panic, is told.
@@ -182,23 +185,27 @@ impl CoreApp for Fails {
 
 #[test]
 fn a_core_that_panics_is_reported() {
-    let config = LoopConfig::new(0).unwrap();
-    let plane = DataPlane::start(vec![CoreSpec { config, app: || Fails }]).unwrap();
-    assert_eq!(plane.wait_any(), Some(0));
-    let message = plane.join().remove(0).unwrap_err().to_string();
-    assert_eq!(message, "core 0 panicked: the application failed");
+    for engine in ENGINES {
+        let config = LoopConfig::new(0).unwrap();
+        let plane = DataPlane::start(engine, vec![CoreSpec { config, app: || Fails }]).unwrap();
+        assert_eq!(plane.wait_any(), Some(0));
+        let message = plane.join().remove(0).unwrap_err().to_string();
+        assert_eq!(message, "core 0 panicked: the application failed");
+    }
 }
 
 #[test]
 fn a_plane_that_cannot_start_all_cores_starts_none() {
-    let cores = (0..2)
-        .map(|core| {
-            let mut config = LoopConfig::new(core).unwrap();
-            // There is no such processor.
-            config.cpu = (core == 1).then_some(1023);
-            CoreSpec { config, app: || Fails }
-        })
-        .collect();
-    let error = DataPlane::start(cores).err().unwrap();
-    assert!(matches!(error, StartError::Thread { core: 1, .. }), "{error}");
+    for engine in ENGINES {
+        let cores = (0..2)
+            .map(|core| {
+                let mut config = LoopConfig::new(core).unwrap();
+                // There is no such processor.
+                config.cpu = (core == 1).then_some(1023);
+                CoreSpec { config, app: || Fails }
+            })
+            .collect();
+        let error = DataPlane::start(engine, cores).err().unwrap();
+        assert!(matches!(error, StartError::Thread { core: 1, .. }), "{error}");
+    }
 }

@@ -19,8 +19,8 @@ use replication::log::Sealed;
 use runtime::control::Executor;
 use runtime::data::Bell;
 use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
-use runtime::random_u64;
 use runtime::spsc::Mesh;
+use runtime::{random_u64, Engine};
 use std::error::Error;
 use std::mem::ManuallyDrop;
 use std::path::{Path, PathBuf};
@@ -72,6 +72,7 @@ pub fn assemble(
     avoid: &[usize],
 ) -> Result<(ControlPlane, Vec<MakeApp>), Box<dyn Error>> {
     let cores = bells.len();
+    let engine = if facts.uses_epoll { Engine::Epoll } else { Engine::Uring };
     let unix_path = config.unixsocket().map(|path| String::from_utf8_lossy(path).into_owned());
     let lines = Arc::new(Lines::new(cores, unix_path.unwrap_or_default()));
     let (core_boxes, inboxes): (Vec<Sender<Inbound>>, Vec<Receiver<Inbound>>) =
@@ -103,6 +104,7 @@ pub fn assemble(
             stored_offset: stored.as_ref().and_then(|stored| stored.offset),
             seed: random_u64()?,
             listen: listening::bus_addresses(config)?,
+            engine,
             avoid: avoid.to_vec(),
         })?),
     };
@@ -131,6 +133,7 @@ pub fn assemble(
         inbox: admin_box,
         sender: to_admin.clone(),
         failure: Arc::clone(&failure),
+        engine,
         avoid: avoid.to_vec(),
         is_loading: loads,
         tls: Arc::clone(&tls),
@@ -215,6 +218,8 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         executable: std::env::current_exe().map(|exe| exe.display().to_string()).unwrap_or_default(),
         config_file: config_file.map(|file| file.display().to_string()).unwrap_or_default(),
         os: format!("Linux {major}.{minor} {}", std::env::consts::ARCH),
+        uses_epoll: false,
+        io_engine_reason: "",
         cores: cores as u8,
         core_ports: CorePorts::default(),
         supervisor: "",

@@ -6,7 +6,7 @@
 //!     encryption     has the certificates in force, for all threads
 //!     supervision    tells systemd or upstart about the state of the node
 //!     assembly       starts the executors and cores of a node, and joins them by mailboxes
-//!     core           runs one data core: the pure `node::Core` on the io_uring of its thread
+//!     core           runs one data core: the pure `node::Core` in the loop of its thread
 //!     control        runs beside the cores: the cluster bus, configuration, the log, replication, storage, MIGRATE
 //!     messages       has the messages between the cores and the parts of the control plane
 //!     logging        writes the log on a thread of its own

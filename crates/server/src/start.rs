@@ -16,7 +16,7 @@ use config::{Config, Launch};
 use runtime::data::{Bell, CoreSpec, DataPlane, Listener, LoopConfig};
 use runtime::mailbox::Sender;
 use runtime::processors::{Processors, MOST_CORES};
-use runtime::thread;
+use runtime::{thread, Engine};
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -69,9 +69,10 @@ fn run(
 ) -> Result<(), Box<dyn Error>> {
     let processors = Processors::find()?;
     let cores = how_many_cores(&config, &processors);
-    doctor_report::refuse_if_fatal(cores)?;
+    let io = doctor_report::check_at_start(config.io_engine(), cores)?;
     limit_clients(&mut config);
     let mut facts = node_facts(&config, config_file.as_deref(), cores);
+    (facts.uses_epoll, facts.io_engine_reason) = (io.engine == Engine::Epoll, io.reason);
     facts.supervisor = supervisor.name();
     facts.core_ports = listening::core_ports(&config, facts.cores)?;
     let facts = Arc::new(facts);
@@ -90,7 +91,7 @@ fn run(
     }
     let (control, apps) = assemble(&config, config_file, facts, bells, data_cpus)?;
     let specs = loops.into_iter().zip(apps).map(|(config, app)| CoreSpec { config, app }).collect();
-    let plane = DataPlane::start(specs)?;
+    let plane = DataPlane::start(io.engine, specs)?;
     let _ = control.admin().try_push(ToAdmin::Started { addresses, supervisor });
     stop_on_signal(control.admin());
     // Without one of its cores, the node could not serve all of its slots.

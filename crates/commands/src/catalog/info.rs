@@ -187,7 +187,7 @@ fn server(text: &mut Text, cx: &mut Exec<'_>, _: &Totals) {
     text.field("redis_mode", if cx.config.cluster_enabled() { "cluster" } else { "standalone" });
     text.field("os", &node.os);
     text.field("arch_bits", usize::BITS);
-    text.field("multiplexing_api", "io_uring");
+    text.field("multiplexing_api", if node.uses_epoll { "epoll" } else { "io_uring" });
     text.field("process_id", node.pid);
     let supervisor = if node.supervisor.is_empty() { "no" } else { node.supervisor };
     text.field("process_supervised", supervisor);
@@ -207,6 +207,7 @@ fn server(text: &mut Text, cx: &mut Exec<'_>, _: &Totals) {
     }
     listeners(text, cx.config);
     text.field("ringslot_version", env!("CARGO_PKG_VERSION"));
+    text.field("io_engine_reason", node.io_engine_reason);
     text.field("cores", node.cores);
 }
 

@@ -41,6 +41,10 @@ pub struct NodeFacts {
     pub config_file: String,
     /// Name and release of the operating system.
     pub os: String,
+    /// Whether the node waits for its sockets with epoll, and not with io_uring.
+    pub uses_epoll: bool,
+    /// One word that says why it does, or does not.
+    pub io_engine_reason: &'static str,
     /// Number of data cores.
     pub cores: u8,
     /// The ports that lead to single cores.

@@ -1,9 +1,12 @@
-//! The executor behind `Ctx`. The only file that names glommio.
+//! The executor behind `Ctx`. It has three backends: glommio, which only this file names; a portable one without io_uring
+//! (`executor/portable.rs`); and that of simulated hosts.
+
+mod portable;
 
 use crate::control::{ExecutorError, Interval, ListenOptions, TaskPanic};
 use crate::data::panic_message;
 use crate::simulated::{self, Here};
-use crate::{clock, doctor, sys, thread};
+use crate::{clock, doctor, sys, thread, Engine};
 use async_executor::LocalExecutor;
 use futures_lite::io::{AsyncRead, AsyncWrite};
 use futures_lite::{future, FutureExt};
@@ -11,9 +14,8 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
-use std::marker::PhantomData;
 use std::net::SocketAddr;
-use std::os::fd::{AsRawFd, FromRawFd, IntoRawFd, OwnedFd, RawFd};
+use std::os::fd::{FromRawFd, IntoRawFd, OwnedFd};
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::rc::{Rc, Weak};
@@ -21,7 +23,7 @@ use std::sync::mpsc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-/// Memory that the backend may lock for its own buffers. We give it no disk work that needs more.
+/// Memory that glommio may lock for its own buffers. We give it no disk work that needs more.
 const IO_MEMORY: usize = 64 << 10;
 
 /// How long an executor that ends waits for the blocking calls of its cancelled tasks.
@@ -35,8 +37,13 @@ pub struct Executor {
 }
 
 /// Starts an executor on a thread of its own, which runs `main` to its end. The thread keeps off the
-/// processors in `cpu_avoid` where there are others.
-pub fn spawn_executor<F, Fut>(name: &str, cpu_avoid: &[usize], main: F) -> Result<Executor, ExecutorError>
+/// processors in `cpu_avoid` where there are others. A simulated host has no engine, and ignores it.
+pub fn spawn_executor<F, Fut>(
+    name: &str,
+    engine: Engine,
+    cpu_avoid: &[usize],
+    main: F,
+) -> Result<Executor, ExecutorError>
 where
     F: FnOnce(Ctx) -> Fut + Send + 'static,
     Fut: Future<Output = ()> + 'static,
@@ -45,13 +52,15 @@ where
         start_simulated(here, main);
         return Ok(Executor { name: name.to_string(), thread: None });
     }
-    doctor::try_io_uring()?;
+    if engine == Engine::Uring {
+        doctor::try_io_uring()?;
+    }
     let failed = |error| ExecutorError::Start { name: name.to_string(), error };
     let allowed = thread::allowed_cpus().map_err(failed)?;
-    let avoid = cpu_avoid.to_vec();
+    let (avoid, own_name) = (cpu_avoid.to_vec(), name.to_string());
     let (report, reported) = mpsc::channel();
     let run = move || {
-        let made = thread::keep_off(&avoid, &allowed).and_then(|()| Ok(builder().make()?));
+        let made = thread::keep_off(&avoid, &allowed).and_then(|()| Runner::new(&own_name, engine));
         let executor = match made {
             Ok(executor) => executor,
             Err(error) => {
@@ -60,13 +69,18 @@ where
             }
         };
         let _ = report.send(Ok(()));
-        executor.run(async move {
-            let ctx = Ctx { kept: Rc::default(), next_kept: Rc::default(), simulated: None };
-            let result = run_main(ctx.clone(), main).await;
-            // The backend's thread for blocking calls panics if a call ends after the executor. This one is its last.
+        let run = |backend| async move {
+            let ctx = Ctx::new(backend);
+            // The box keeps the state of `main` off the stack, where a build without optimisation copies it many times.
+            let result = Box::pin(run_main(ctx.clone(), main)).await;
+            // The thread of glommio for blocking calls panics if a call ends after the executor. This one is its last.
             ctx.timeout(LAST_CALLS, ctx.spawn_blocking(|| ())).await;
             result
-        })
+        };
+        match executor {
+            Runner::Glommio(executor) => executor.run(run(Backend::Glommio)),
+            Runner::Portable(runtime) => runtime.run(run(Backend::Portable)),
+        }
     };
     let thread = std::thread::Builder::new().name(name.to_string()).spawn(run).map_err(failed)?;
     reported.recv().expect("the thread reports before anything else").map_err(failed)?;
@@ -93,15 +107,28 @@ where
     Fut: Future<Output = ()> + 'static,
 {
     let executor = here.new_executor();
-    let simulated = Some(Simulated { here, executor: Weak::clone(&executor) });
-    let ctx = Ctx { kept: Rc::default(), next_kept: Rc::default(), simulated };
+    let ctx = Ctx::new(Backend::Simulated(Simulated { here, executor: Weak::clone(&executor) }));
     let started = executor.upgrade().expect("the host has just made it");
     started.spawn(async move { drop(run_main(ctx, main).await) }).detach();
 }
 
-fn builder() -> glommio::LocalExecutorBuilder {
-    // Unbound: its own pinning would undo what `keep_off` has set.
-    glommio::LocalExecutorBuilder::new(glommio::Placement::Unbound).io_memory(IO_MEMORY).ring_depth(128)
+/// What runs the tasks on the thread of an executor.
+enum Runner {
+    Glommio(Box<glommio::LocalExecutor>),
+    Portable(portable::Runtime),
+}
+
+impl Runner {
+    fn new(name: &str, engine: Engine) -> io::Result<Runner> {
+        // Unbound: its own pinning would undo what `keep_off` has set.
+        let glommio = || glommio::LocalExecutorBuilder::new(glommio::Placement::Unbound);
+        Ok(match engine {
+            Engine::Uring => {
+                Runner::Glommio(Box::new(glommio().io_memory(IO_MEMORY).ring_depth(128).make()?))
+            }
+            Engine::Epoll => Runner::Portable(portable::Runtime::new(name)?),
+        })
+    }
 }
 
 impl Executor {
@@ -128,7 +155,14 @@ pub struct Ctx {
     /// Tasks that nobody holds a handle of: cancelled when `main` ends, because the backend would forget them.
     kept: Rc<RefCell<BTreeMap<u64, Task<()>>>>,
     next_kept: Rc<Cell<u64>>,
-    simulated: Option<Simulated>,
+    backend: Backend,
+}
+
+#[derive(Clone)]
+enum Backend {
+    Glommio,
+    Portable,
+    Simulated(Simulated),
 }
 
 /// Where an executor runs that has no thread.
@@ -140,13 +174,20 @@ struct Simulated {
 }
 
 impl Ctx {
+    fn new(backend: Backend) -> Ctx {
+        Ctx { kept: Rc::default(), next_kept: Rc::default(), backend }
+    }
+
     /// Runs a task beside this one. Dropping the handle cancels it.
     pub fn spawn<T: 'static>(&self, task: impl Future<Output = T> + 'static) -> Task<T> {
-        match &self.simulated {
-            None => Task(Handle::Real(glommio::spawn_local(caught(task)))),
-            Some(simulated) => {
+        // With the box, each backend is compiled once for each type of result, and not for each task.
+        let task: Pin<Box<dyn Future<Output = _>>> = Box::pin(caught(task));
+        match &self.backend {
+            Backend::Glommio => Task(Handle::Glommio(glommio::spawn_local(task))),
+            Backend::Portable => Task(Handle::Portable(portable::Task::spawn(task))),
+            Backend::Simulated(simulated) => {
                 let executor = simulated.executor.upgrade().expect("a task of it runs");
-                Task(Handle::Simulated(executor.spawn(caught(task))))
+                Task(Handle::Simulated(executor.spawn(task)))
             }
         }
     }
@@ -189,9 +230,10 @@ impl Ctx {
 
     /// Waits for a while.
     pub async fn sleep(&self, duration: Duration) {
-        match &self.simulated {
-            None => drop(glommio::timer::Timer::new(duration).await),
-            Some(Simulated { here, .. }) => {
+        match &self.backend {
+            Backend::Glommio => drop(glommio::timer::Timer::new(duration).await),
+            Backend::Portable => portable::sleep(duration).await,
+            Backend::Simulated(Simulated { here, .. }) => {
                 here.sleep_until(here.mono_us() + duration.as_micros() as u64).await
             }
         }
@@ -213,7 +255,10 @@ impl Ctx {
 
     /// Lets the other tasks run.
     pub async fn yield_now(&self) {
-        future::yield_now().await;
+        match self.backend {
+            Backend::Portable => portable::yield_now().await,
+            Backend::Glommio | Backend::Simulated(_) => future::yield_now().await,
+        }
     }
 
     /// Runs what computes or blocks on another thread.
@@ -223,9 +268,10 @@ impl Ctx {
     ) -> Result<T, TaskPanic> {
         // A panic there would leave the backend waiting for ever.
         let work = move || std::panic::catch_unwind(AssertUnwindSafe(work));
-        let result = match &self.simulated {
-            None => glommio::executor().spawn_blocking(work).await,
-            Some(Simulated { here, .. }) => {
+        let result = match &self.backend {
+            Backend::Glommio => glommio::executor().spawn_blocking(work).await,
+            Backend::Portable => portable::spawn_blocking(work).await,
+            Backend::Simulated(Simulated { here, .. }) => {
                 here.some_while().await;
                 work()
             }
@@ -243,27 +289,35 @@ impl Ctx {
 
     /// Connects, giving up after `timeout`.
     pub async fn connect(&self, addr: SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
-        match &self.simulated {
-            None => TcpStream::new(glommio::net::TcpStream::connect_timeout(addr, timeout).await?),
-            Some(Simulated { here, .. }) => Ok(TcpStream::simulated(here.connect(addr, timeout).await?)),
+        match &self.backend {
+            Backend::Glommio => {
+                TcpStream::glommio(glommio::net::TcpStream::connect_timeout(addr, timeout).await?)
+            }
+            Backend::Portable => TcpStream::portable(portable::Stream::connect(addr, timeout).await?),
+            Backend::Simulated(Simulated { here, .. }) => {
+                Ok(TcpStream::simulated(here.connect(addr, timeout).await?))
+            }
         }
     }
 
     /// Goes on with a TCP connection that another part of the process had so far.
     pub fn adopt(&self, socket: impl Into<Socket>) -> io::Result<TcpStream> {
-        match (socket.into(), &self.simulated) {
-            (Socket::Real(socket), _) => TcpStream::new(adopt_stream(socket)),
-            (Socket::Simulated(parked), Some(Simulated { here, .. })) => {
+        match (socket.into(), &self.backend) {
+            (Socket::Real(socket), Backend::Glommio) => TcpStream::glommio(adopt_stream(socket)),
+            (Socket::Real(socket), Backend::Portable) => {
+                TcpStream::portable(portable::Stream::adopt(socket)?)
+            }
+            (Socket::Simulated(parked), Backend::Simulated(Simulated { here, .. })) => {
                 let end = here.unpark(simulated::Parked(parked)).ok_or(io::ErrorKind::NotConnected)?;
                 Ok(TcpStream::simulated(end))
             }
-            (Socket::Simulated(_), None) => Err(io::ErrorKind::Unsupported.into()),
+            _ => Err(io::ErrorKind::Unsupported.into()),
         }
     }
 
     /// Listens.
     pub fn listen(&self, addr: SocketAddr, options: ListenOptions) -> io::Result<TcpListener> {
-        if let Some(Simulated { here, .. }) = &self.simulated {
+        if let Backend::Simulated(Simulated { here, .. }) = &self.backend {
             let listener = here.listen(addr)?;
             return Ok(TcpListener {
                 local: listener.local_addr(),
@@ -273,7 +327,11 @@ impl Ctx {
         let fd = sys::bind_tcp(addr, |fd| sys::set_option(fd, libc::SOL_SOCKET, libc::SO_REUSEADDR, 1))?;
         sys::listen(&fd, options.backlog.min(i32::MAX as u32) as i32)?;
         let local = std::net::TcpListener::from(fd.try_clone()?).local_addr()?;
-        Ok(TcpListener { listener: Listening::Real(adopt_listener(fd)), local })
+        let listener = match self.backend {
+            Backend::Portable => Listening::Portable(portable::Listener::adopt(fd)?),
+            _ => Listening::Glommio(adopt_listener(fd)),
+        };
+        Ok(TcpListener { listener, local })
     }
 }
 
@@ -324,7 +382,8 @@ fn task_panic(panic: &(dyn std::any::Any + Send)) -> TaskPanic {
 pub struct Task<T>(Handle<Result<T, TaskPanic>>);
 
 enum Handle<T> {
-    Real(glommio::Task<T>),
+    Glommio(glommio::Task<T>),
+    Portable(portable::Task<T>),
     Simulated(async_executor::Task<T>),
 }
 
@@ -332,7 +391,8 @@ impl<T> Task<T> {
     /// Cancels the task and waits until it is gone; its result, if it was quicker.
     pub async fn cancel(self) -> Option<Result<T, TaskPanic>> {
         match self.0 {
-            Handle::Real(task) => task.cancel().await,
+            Handle::Glommio(task) => task.cancel().await,
+            Handle::Portable(task) => task.cancel().await,
             Handle::Simulated(task) => task.cancel().await,
         }
     }
@@ -340,7 +400,8 @@ impl<T> Task<T> {
     /// Lets it run to its end.
     fn detach(self) {
         match self.0 {
-            Handle::Real(task) => drop(task.detach()),
+            Handle::Glommio(task) => drop(task.detach()),
+            Handle::Portable(task) => task.detach(),
             Handle::Simulated(task) => task.detach(),
         }
     }
@@ -351,7 +412,8 @@ impl<T> Future for Task<T> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         match &mut self.0 {
-            Handle::Real(task) => Pin::new(task).poll(cx),
+            Handle::Glommio(task) => Pin::new(task).poll(cx),
+            Handle::Portable(task) => task.poll(cx),
             Handle::Simulated(task) => Pin::new(task).poll(cx),
         }
     }
@@ -364,7 +426,8 @@ pub struct TcpListener {
 }
 
 enum Listening {
-    Real(glommio::net::TcpListener),
+    Glommio(glommio::net::TcpListener),
+    Portable(portable::Listener),
     Simulated(simulated::Listener),
 }
 
@@ -372,7 +435,8 @@ impl TcpListener {
     /// Waits for a connection.
     pub async fn accept(&self) -> io::Result<TcpStream> {
         match &self.listener {
-            Listening::Real(listener) => TcpStream::new(listener.accept().await?),
+            Listening::Glommio(listener) => TcpStream::glommio(listener.accept().await?),
+            Listening::Portable(listener) => TcpStream::portable(listener.accept().await?),
             Listening::Simulated(listener) => Ok(TcpStream::simulated(listener.accepting().await)),
         }
     }
@@ -391,7 +455,8 @@ pub struct TcpStream {
 }
 
 enum Stream {
-    Real(glommio::net::TcpStream),
+    Glommio(glommio::net::TcpStream),
+    Portable(portable::Stream),
     Simulated(simulated::End),
 }
 
@@ -401,10 +466,15 @@ pub type ReadHalf = futures_lite::io::ReadHalf<TcpStream>;
 pub type WriteHalf = futures_lite::io::WriteHalf<TcpStream>;
 
 impl TcpStream {
-    fn new(stream: glommio::net::TcpStream) -> io::Result<TcpStream> {
+    fn glommio(stream: glommio::net::TcpStream) -> io::Result<TcpStream> {
         stream.set_nodelay(true)?;
         let (local, peer) = (stream.local_addr()?, stream.peer_addr()?);
-        Ok(TcpStream { stream: Stream::Real(stream), local, peer })
+        Ok(TcpStream { stream: Stream::Glommio(stream), local, peer })
+    }
+
+    fn portable(stream: portable::Stream) -> io::Result<TcpStream> {
+        let (local, peer) = stream.prepare()?;
+        Ok(TcpStream { stream: Stream::Portable(stream), local, peer })
     }
 
     fn simulated(end: simulated::End) -> TcpStream {
@@ -425,9 +495,8 @@ impl TcpStream {
     /// Lets the kernel ask after so many seconds of silence whether the peer lives.
     pub fn set_keepalive(&self, seconds: u32) -> io::Result<()> {
         match &self.stream {
-            Stream::Real(stream) => {
-                sys::keepalive(&Fd(stream.as_raw_fd(), PhantomData::<&TcpStream>), seconds)
-            }
+            Stream::Glommio(stream) => sys::keepalive(stream, seconds),
+            Stream::Portable(stream) => sys::keepalive(stream, seconds),
             Stream::Simulated(_) => Ok(()),
         }
     }
@@ -438,19 +507,11 @@ impl TcpStream {
     }
 }
 
-/// A descriptor for as long as its owner is borrowed.
-struct Fd<T>(RawFd, PhantomData<T>);
-
-impl<T> AsRawFd for Fd<T> {
-    fn as_raw_fd(&self) -> RawFd {
-        self.0
-    }
-}
-
 impl AsyncRead for TcpStream {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut [u8]) -> Poll<io::Result<usize>> {
         match &mut self.stream {
-            Stream::Real(stream) => Pin::new(stream).poll_read(cx, buf),
+            Stream::Glommio(stream) => Pin::new(stream).poll_read(cx, buf),
+            Stream::Portable(stream) => stream.poll_read(cx, buf),
             Stream::Simulated(end) => end.poll_read(cx, buf),
         }
     }
@@ -459,21 +520,23 @@ impl AsyncRead for TcpStream {
 impl AsyncWrite for TcpStream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         match &mut self.stream {
-            Stream::Real(stream) => Pin::new(stream).poll_write(cx, buf),
+            Stream::Glommio(stream) => Pin::new(stream).poll_write(cx, buf),
+            Stream::Portable(stream) => stream.poll_write(cx, buf),
             Stream::Simulated(end) => end.poll_write(cx, buf),
         }
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match &mut self.stream {
-            Stream::Real(stream) => Pin::new(stream).poll_flush(cx),
-            Stream::Simulated(_) => Poll::Ready(Ok(())),
+            Stream::Glommio(stream) => Pin::new(stream).poll_flush(cx),
+            Stream::Portable(_) | Stream::Simulated(_) => Poll::Ready(Ok(())),
         }
     }
 
     fn poll_close(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match &mut self.stream {
-            Stream::Real(stream) => Pin::new(stream).poll_close(cx),
+            Stream::Glommio(stream) => Pin::new(stream).poll_close(cx),
+            Stream::Portable(stream) => stream.poll_close(cx),
             Stream::Simulated(end) => {
                 end.close();
                 Poll::Ready(Ok(()))

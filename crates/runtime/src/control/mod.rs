@@ -7,9 +7,9 @@
 //! An executor is one thread; its tasks never leave it and share its memory without locks. What computes for
 //! long, or waits for a disk in a call of its own, goes to `spawn_blocking`.
 //!
-//! 1. The backend (glommio) is named in `executor.rs` alone. Others see `Ctx`, and futures' own traits. It is
-//!    unmaintained: a second backend would fit behind the same file, as the simulated one does.
-//! 2. io_uring is tried before an executor is made: where it is refused the backend would end the process.
+//! 1. Only `executor.rs` knows the backend: glommio with io_uring, and a portable one with epoll. Others see `Ctx`, and futures'
+//!    own traits.
+//! 2. io_uring is tried before an executor of glommio is made: where it is refused, glommio would end the process.
 //! 3. A task that panics ends alone: its awaiter gets `TaskPanic`.
 //! 4. Control threads keep off the data cores' processors where there are others (R12).
 //!

@@ -61,6 +61,7 @@ impl Worker {
 mod tests {
     use super::*;
     use crate::control::spawn_executor;
+    use crate::Engine;
     use futures_lite::future::zip;
     use std::time::Duration;
 
@@ -75,6 +76,8 @@ mod tests {
             let blocked = cx.spawn_blocking(move || released.recv_timeout(Duration::from_secs(60)));
             assert_eq!(zip(blocked, worker.run(&cx, move || release.send(7))).await, (Ok(Ok(7)), Ok(Ok(()))));
         };
-        assert_eq!(spawn_executor("test", &[], main).expect("an executor").join(), Ok(()));
+        for engine in [Engine::Uring, Engine::Epoll] {
+            assert_eq!(spawn_executor("test", engine, &[], main).expect("an executor").join(), Ok(()));
+        }
     }
 }

@@ -1,6 +1,6 @@
-//! A core's bell: how threads that have no ring wake it.
+//! A core's bell: how other threads wake it.
 //!
-//! An eventfd that the core's ring polls. Nobody reads its counter: the poll is edge-triggered and each
+//! An eventfd that the core's ring or epoll instance watches. Nobody reads its counter: the poll is edge-triggered and each
 //! write is an edge. `rung` keeps a busy sender from writing more than once until the core has heard.
 
 use crate::{simulated, sys};

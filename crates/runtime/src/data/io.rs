@@ -1,4 +1,4 @@
-//! The connections of one core, and what the application may do with them. The loop beside this file
+//! The connections of one core with io_uring, and what the application may do with them. The loop beside this file
 //! (`io/event_loop.rs`) hears from the kernel and calls the application.
 //!
 //! A connection receives by a multishot receive that stays armed. A pause, a direct receive and the end of the connection
@@ -24,26 +24,25 @@ use crate::clock::Now;
 use crate::control::Socket;
 use crate::data::bell::Bell;
 use crate::data::buffers::{self, Buffers};
-use crate::data::contention::Contention;
+use crate::data::deadlines::Deadlines;
 use crate::data::gather::{Gather, LastPipeline, Patience};
 use crate::data::outgoing::{Incoming, Outgoing};
+use crate::data::peers::Peers;
+use crate::data::processor::Processor;
 use crate::data::ring::{Entered, Ring};
 use crate::data::target::{Target, MOST_REGISTERED};
 use crate::data::{
     listen, quiet, CloseReason, ConnId, CoreApp, Io, Listener, ListenerChange, LoopConfig, Moved, Peer,
     Segment, StartError, Turn,
 };
-use crate::processors::MOST_CORES;
 use crate::sys;
 use crate::thread::Awake;
-pub(super) use event_loop::Loop;
+pub(super) use event_loop::Prepared;
 use io_uring::{opcode, squeue, types};
 use std::collections::VecDeque;
 use std::mem::MaybeUninit;
-use std::net::{SocketAddr, TcpStream};
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
-use std::sync::atomic::{AtomicI32, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 /// What a completion is about: the top byte of its user data. Below it stand the slot (24 bits) and the
 /// generation (32).
@@ -151,25 +150,6 @@ struct Accepted {
     fd: OwnedFd,
 }
 
-/// How to reach the other cores of the data plane.
-pub(super) struct Peers {
-    /// By core: the descriptor of its ring; negative until it has one.
-    pub(super) rings: Vec<AtomicI32>,
-    pub(super) bells: Vec<Bell>,
-    /// By core: the clock of the processor time of its thread.
-    pub(super) clocks: Vec<OnceLock<libc::clockid_t>>,
-    /// The processors to which cores are pinned.
-    pub(super) cpus: Vec<usize>,
-}
-
-impl Peers {
-    /// Whether the thread of a core runs on a processor: its time then passes between two looks.
-    fn runs(&self, core: usize) -> bool {
-        let Some(&clock) = self.clocks[core].get() else { return false };
-        sys::clock_ns(clock) != sys::clock_ns(clock)
-    }
-}
-
 /// One core's sockets, as the application sees them.
 pub struct RingIo {
     ring: Ring,
@@ -193,9 +173,7 @@ pub struct RingIo {
     complete_already: Vec<ConnId>,
     /// Something is to be told that no completion will wake us for.
     must_not_sleep: bool,
-    /// Set by the application until it has passed; and given with the last turn, for one sleep.
-    deadline: Option<u64>,
-    turn_deadline: Option<u64>,
+    deadlines: Deadlines,
     now: Now,
     core: usize,
     peers: Arc<Peers>,
@@ -204,11 +182,7 @@ pub struct RingIo {
     /// The application takes no new connections for now.
     accept_paused: bool,
     gather: Gather,
-    contention: Contention,
-    /// The processor to which the thread is pinned while it need not share it.
-    cpu: Option<usize>,
-    /// The core does not step aside before this time.
-    stays_until: u64,
+    processor: Processor,
     stopping: bool,
 }
 
@@ -241,10 +215,7 @@ impl Io for RingIo {
             return Moved::default();
         }
         let state = &self.conns[conn.slot()];
-        match &state.socket {
-            Some(socket) if !state.unix => sys::tcp_bytes(socket).unwrap_or(state.moved),
-            _ => state.moved,
-        }
+        state.moved.or_of_tcp(state.socket.as_ref().filter(|_| !state.unix))
     }
 
     fn send(&mut self, conn: ConnId, bytes: Vec<u8>) {
@@ -307,10 +278,8 @@ impl Io for RingIo {
             let Some(fd) = self.listeners[place].fd.as_ref().filter(|_| !self.listeners[place].unix) else {
                 continue;
             };
-            match listen::local_addr(fd).is_ok_and(|address| change.closed.contains(&address)) {
-                true => self.close_listener(place),
-                // This cannot fail: the same option was set when the listener was made.
-                false => drop(sys::keepalive(fd, change.keepalive_s)),
+            if !change.keeps(fd) {
+                self.close_listener(place);
             }
         }
         for listener in change.opened {
@@ -369,13 +338,13 @@ impl Io for RingIo {
     }
 
     fn set_deadline(&mut self, deadline_us: Option<u64>) {
-        self.deadline = deadline_us;
+        self.deadlines.standing = deadline_us;
     }
 
     fn peer_wake(&mut self, core: usize) {
-        let ring = self.peers.rings[core].load(Ordering::Acquire);
+        let ring = self.peers.events_of(core);
         if !self.msg_ring_works || ring < 0 {
-            return self.peers.bells[core].ring();
+            return self.peers.ring_bell(core);
         }
         let wake = user_data(Kind::Wake, ConnId { slot: 0, generation: 0 });
         let failed = user_data(Kind::WakeFailed, ConnId { slot: core as u32, generation: 0 });
@@ -391,13 +360,7 @@ impl Io for RingIo {
     }
 
     fn note_awake(&mut self, awake: Awake) {
-        if let (true, Some(cpu)) = (self.contention.look(self.now.mono_us, awake), self.cpu) {
-            // The processors of the control threads stay free (rule R12). If the system refuses, the thread stays where it is.
-            let _ = match self.contention.is_contended() {
-                true => sys::set_affinity(&self.peers.cpus),
-                false => sys::set_affinity(&[cpu]),
-            };
-        }
+        self.processor.note_awake(self.now.mono_us, awake, &self.peers.cpus);
     }
 
     fn has_news(&mut self) -> bool {
@@ -405,26 +368,12 @@ impl Io for RingIo {
     }
 
     fn with_news(&self, cores: u64) -> u64 {
-        let mut files = [libc::pollfd { fd: -1, events: libc::POLLIN, revents: 0 }; MOST_CORES];
-        let files = &mut files[..self.peers.rings.len()];
-        for (core, ring) in self.peers.rings.iter().enumerate().filter(|(core, _)| cores & 1 << core != 0) {
-            files[core].fd = ring.load(Ordering::Acquire);
-        }
-        sys::poll_at_once(files);
-        // What the kernel is just receiving for a core that it has woken is not seen on the ring.
-        let is_quiet =
-            |core: usize| files[core].revents == 0 && (core == self.core || !self.peers.runs(core));
-        let with_news = (0..files.len()).filter(|&core| cores & 1 << core != 0 && !is_quiet(core));
-        with_news.fold(0, |cores, core| cores | 1 << core)
+        self.peers.with_news(self.core, cores)
     }
 }
 
 // The operations behind the methods of `Io`.
 impl RingIo {
-    pub(super) fn ring_fd(&self) -> RawFd {
-        self.ring.fd()
-    }
-
     fn push(&mut self, entry: squeue::Entry) {
         if !self.backlog.is_empty() || !push_entry(&mut self.ring, &entry) {
             self.backlog.push_back(entry);

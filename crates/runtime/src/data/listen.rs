@@ -12,6 +12,9 @@ use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::os::unix::net::UnixListener;
 use std::path::Path;
 
+/// How long a core leaves a listener alone that could not accept (no descriptors, no memory).
+pub(super) const ACCEPT_PAUSE_US: u64 = 20_000;
+
 /// How TCP connections are taken.
 #[derive(Debug, Clone, Copy)]
 pub struct TcpOptions {
@@ -43,6 +46,18 @@ pub struct ListenerChange {
     pub opened: Vec<Listener>,
     /// `TcpOptions::keepalive_s` of connections to come, by the listeners that stay.
     pub keepalive_s: u32,
+}
+
+impl ListenerChange {
+    /// Returns whether a TCP listener stays, and gives one that stays the new keepalive.
+    pub(super) fn keeps(&self, listener: &OwnedFd) -> bool {
+        let stays = !local_addr(listener).is_ok_and(|address| self.closed.contains(&address));
+        if stays {
+            // This cannot fail: the same option was set when the listener was made.
+            let _ = sys::keepalive(listener, self.keepalive_s);
+        }
+        stays
+    }
 }
 
 impl Listener {

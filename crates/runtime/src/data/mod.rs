@@ -1,7 +1,8 @@
-//! The data plane: one thread a core, each with a ring, its own listening sockets and connections.
+//! The data plane: one thread a core, each with its own listening sockets and connections. There are two loops behind
+//! `Io`: one on a ring of io_uring (`io.rs`), and one on epoll (`epoll.rs`).
 //!
 //! The application (`server` over the pure `node`) is a set of callbacks; it never waits and never sees a
-//! socket. A turn of the loop:
+//! socket. A turn of the ring's loop:
 //!
 //!     completions --> on_accept, on_data, on_direct, on_closed, on_wake
 //!                 --> on_sent for what this turn's look at the ring shows as gone
@@ -9,33 +10,38 @@
 //!                 --> end_of_turn: seal, then send (R1), push messages, wake peers
 //!                 --> may_sleep (R6), then one io_uring_enter: submits everything, waits for the next
 //!
-//! 1. One system call a turn. Accepting costs a few more; sending and receiving none.
+//! 1. With a ring, a turn is one system call, and accepting costs a few more. With epoll, each receive and each send is one, too.
 //! 2. A connection has at most one send under way. Short sends are continued here.
 //! 3. `on_closed` comes only while the application has not closed: once, or a second time where the peer had closed its
 //!    sending side and a send fails later. After `close` the application hears nothing more of the connection, and its
 //!    `ConnId` means nothing.
 //! 4. A slot is given to a new connection only when every operation of the old one has ended: stale
 //!    completions cannot be; stale `ConnId`s (a reply from another core) are known by their generation.
-//! 5. Bytes given to `on_data` are in the kernel's buffer and are valid for the call only.
+//! 5. Bytes given to `on_data` are in a buffer of the core and are valid for the call only.
 //!
 //! Not here: what bytes mean, who owns which slot, output limits (`node`); queues between cores (`spsc`).
 
 mod bell;
 mod buffers;
 mod contention;
+mod deadlines;
+mod epoll;
 mod gather;
 mod io;
 mod listen;
 mod outgoing;
+mod peers;
 mod plane;
+mod processor;
 mod quiet;
 mod ring;
 mod target;
 
 use crate::clock::Now;
 use crate::control::Socket;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpStream};
 use std::ops::Range;
+use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
 pub use bell::Bell;
@@ -82,6 +88,18 @@ pub struct Peer {
     pub listener: usize,
 }
 
+impl Peer {
+    /// Asks a socket that was just accepted for its addresses. Returns `None` if the client is gone already.
+    fn of(fd: OwnedFd, unix: bool, listener: usize) -> Option<(OwnedFd, Peer)> {
+        if unix {
+            return Some((fd, Peer { remote: None, local: None, unix, listener }));
+        }
+        let stream = TcpStream::from(fd);
+        let (remote, local) = (Some(stream.peer_addr().ok()?), stream.local_addr().ok());
+        Some((stream.into(), Peer { remote, local, unix, listener }))
+    }
+}
+
 /// A piece of a vectored send.
 #[derive(Debug)]
 pub enum Segment {
@@ -119,6 +137,13 @@ pub struct Moved {
     pub sent: u64,
 }
 
+impl Moved {
+    /// Returns the kernel's count if the connection has a TCP socket, and otherwise this one, which is the core's own.
+    fn or_of_tcp(self, socket: Option<&OwnedFd>) -> Moved {
+        socket.and_then(|socket| crate::sys::tcp_bytes(socket).ok()).unwrap_or(self)
+    }
+}
+
 /// Why a connection ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CloseReason {
@@ -126,6 +151,14 @@ pub enum CloseReason {
     PeerClosed,
     /// The socket failed, with this errno.
     Error(i32),
+}
+
+impl CloseReason {
+    /// Returns whether `on_closed` is called with this reason, if it was last called with `told`. Sends may go on behind the
+    /// end of what the peer sends, and fail.
+    fn is_news_after(self, told: Option<CloseReason>) -> bool {
+        told.is_none_or(|told| told == CloseReason::PeerClosed && self != CloseReason::PeerClosed)
+    }
 }
 
 /// Tells the loop how to go on after a turn.
@@ -136,13 +169,13 @@ pub enum Turn {
         /// When `on_timer` is wanted at the latest; `set_deadline` may ask for an earlier time.
         deadline: Option<u64>,
     },
-    /// Do not sleep: look at the ring and call again.
+    /// Do not sleep: look for events and call again.
     MoreWork,
     /// Close everything and end the thread.
     Stop,
 }
 
-/// One core's connections, as its application sees them: those of a ring, or simulated ones.
+/// One core's connections, as its application sees them: those of a ring, of epoll, or simulated ones.
 pub trait Io {
     /// The time, as read at the start of this turn.
     fn now(&self) -> Now;
@@ -242,7 +275,7 @@ pub trait Io {
     /// forgotten when it has been called.
     fn set_deadline(&mut self, deadline_us: Option<u64>);
 
-    /// Makes another core's `on_wake` run. It goes out with this turn's enter.
+    /// Makes another core's `on_wake` run. It goes out with this turn's sends.
     fn peer_wake(&mut self, core: usize);
 
     /// Lets everything begun so far leave now, and not only when the turn ends: for an application that has work to do
@@ -253,7 +286,7 @@ pub trait Io {
     /// differently while it has to share its processor.
     fn note_awake(&mut self, awake: crate::thread::Awake);
 
-    /// Whether something has happened of which the next turn will tell. Costs no system call.
+    /// Whether something has happened of which the next turn will tell. With a ring, this costs no system call.
     fn has_news(&mut self) -> bool;
 
     /// Returns those of the given cores, one bit each, to whom something has come that their next turn will tell. It looks
@@ -315,6 +348,9 @@ pub enum StartError {
     /// The receive buffers could not be registered.
     #[error("cannot register receive buffers: {0}")]
     Buffers(std::io::Error),
+    /// The kernel gave no epoll instance, or no timer for it.
+    #[error("cannot set up epoll: {0}")]
+    Epoll(std::io::Error),
     /// The thread could not be started or pinned.
     #[error("cannot start the thread of core {core}: {error}")]
     Thread {

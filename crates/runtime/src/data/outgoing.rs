@@ -2,13 +2,16 @@
 //!
 //! `Outgoing` and `Incoming` own their bytes. While an operation is under way they are `armed`; dropped in
 //! that state (a core that panics) they leak the bytes instead of freeing memory that the kernel may still
-//! touch.
+//! touch. A core with epoll uses `send_now` and `receive_now`, which are over when they return.
 #![allow(unsafe_code)]
 
 use crate::data::target::Target;
 use crate::data::{Segment, Sent};
+use crate::sys::check_count;
 use io_uring::{opcode, squeue};
+use std::io;
 use std::mem::ManuallyDrop;
+use std::os::fd::{AsRawFd, OwnedFd};
 
 /// One send: the buffers, and how far it has come.
 pub(super) struct Outgoing {
@@ -76,6 +79,26 @@ impl Outgoing {
             }
         };
         entry.flags(target.flags())
+    }
+
+    /// Sends as much as the socket takes without waiting, with these message flags. Returns how much that was.
+    pub(super) fn send_now(&mut self, socket: &OwnedFd, flags: i32) -> io::Result<usize> {
+        let (fd, flags) = (socket.as_raw_fd(), flags | libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL);
+        let count = check_count(match &mut *self.what {
+            _ if self.sent == self.total => 0,
+            What::Bytes(bytes) => {
+                let rest = &bytes[self.sent..];
+                // SAFETY: `rest` is live, and the call reads its length at most.
+                unsafe { libc::send(fd, rest.as_ptr().cast(), rest.len(), flags) }
+            }
+            What::Segments(vectored) => {
+                vectored.aim(self.sent);
+                // SAFETY: the header has just been pointed at the vectors, and those at the segments, which are live.
+                unsafe { libc::sendmsg(fd, &vectored.header, flags) }
+            }
+        })?;
+        self.completed(count);
+        Ok(count)
     }
 
     /// The operation ended with `count` bytes sent.
@@ -181,6 +204,17 @@ impl Incoming {
         let missing = (self.until - self.bytes.len()).min(MOST_RECEIVED) as u32;
         let place = self.bytes.spare_capacity_mut().as_mut_ptr().cast();
         opcode::Recv::new(target.fd(), place, missing).flags(flags).build().flags(target.flags())
+    }
+
+    /// Receives what the socket has of the missing bytes, `most` at most, without waiting. Returns how many came.
+    pub(super) fn receive_now(&mut self, socket: &OwnedFd, most: usize) -> io::Result<usize> {
+        let missing = (self.until - self.bytes.len()).min(most);
+        let place = self.bytes.spare_capacity_mut()[..missing].as_mut_ptr().cast();
+        // SAFETY: `place` has room for `missing` bytes.
+        let count =
+            check_count(unsafe { libc::recv(socket.as_raw_fd(), place, missing, libc::MSG_DONTWAIT) })?;
+        self.completed(count);
+        Ok(count)
     }
 
     /// The operation ended with `count` bytes received.

@@ -1,20 +1,20 @@
 //! Starting and ending the data cores.
 //!
-//! 1. Every core builds its ring on its own thread and reports.
+//! 1. Every core builds its ring or its epoll instance on its own thread and reports.
 //! 2. Only when all have, does any of them run: so each knows how to wake all others, and a node that cannot
 //!    start all of its cores starts none.
 
 use crate::data::bell::Bell;
-use crate::data::io::{Loop, Peers};
-use crate::data::{target, CoreApp, Listener, StartError};
-use crate::{sys, thread as threads};
+use crate::data::peers::Peers;
+use crate::data::{epoll, io as uring, target, CoreApp, Listener, StartError};
+use crate::{thread as threads, Engine};
 use std::any::Any;
 use std::io;
-use std::sync::atomic::{AtomicI32, Ordering};
-use std::sync::{mpsc, Arc, OnceLock};
+use std::os::fd::RawFd;
+use std::sync::{mpsc, Arc};
 use std::thread::JoinHandle;
 
-/// The sizes of a core's ring and receive buffers.
+/// The sizes of a core's ring and receive buffers. With epoll, a turn reads as much at most as these buffers would hold.
 #[derive(Debug, Clone, Copy)]
 pub struct RingSizes {
     /// Submission queue entries.
@@ -86,6 +86,23 @@ impl LoopConfig {
     pub fn bell(&self) -> Bell {
         self.bell.clone()
     }
+
+    /// Returns `max_connections`, as far as a core can name so many.
+    pub(super) fn most_connections(&self) -> u32 {
+        self.max_connections.clamp(1, uring::MOST_CONNECTIONS)
+    }
+}
+
+/// The loop of one core, on one of the engines.
+pub(super) trait EventLoop: Sized {
+    /// Sets everything up but the application, on the core's own thread.
+    fn prepare(config: &mut LoopConfig, peers: Arc<Peers>) -> Result<Self, StartError>;
+
+    /// Returns the descriptor that is readable while events wait for the core.
+    fn events(&self) -> RawFd;
+
+    /// Runs until the application says stop.
+    fn run(self, app: impl CoreApp) -> io::Result<()>;
 }
 
 /// A core and what makes its application, on the core's own thread.
@@ -99,9 +116,9 @@ pub struct CoreSpec<F> {
 /// How a core ended that did not stop when it was told to.
 #[derive(Debug, thiserror::Error)]
 pub enum CoreFailure {
-    /// The kernel refused to go on with the ring.
-    #[error("core {core}: io_uring failed: {error}")]
-    Ring {
+    /// The kernel refused to go on with the ring or the epoll instance.
+    #[error("core {core} cannot wait for events: {error}")]
+    Events {
         /// The number of the core.
         core: usize,
         /// The error of the kernel.
@@ -125,17 +142,17 @@ pub struct DataPlane {
 
 impl DataPlane {
     /// Starts all cores, or none.
-    pub fn start<A, F>(cores: Vec<CoreSpec<F>>) -> Result<DataPlane, StartError>
+    pub fn start<A, F>(engine: Engine, cores: Vec<CoreSpec<F>>) -> Result<DataPlane, StartError>
     where
         A: CoreApp,
         F: FnOnce() -> A + Send + 'static,
     {
-        let peers = Arc::new(Peers {
-            rings: cores.iter().map(|_| AtomicI32::new(-1)).collect(),
-            bells: cores.iter().map(|core| core.config.bell()).collect(),
-            clocks: cores.iter().map(|_| OnceLock::new()).collect(),
-            cpus: cores.iter().filter_map(|core| core.config.cpu).collect(),
-        });
+        let cpus = cores.iter().filter_map(|core| core.config.cpu).collect();
+        let peers = Arc::new(Peers::new(cores.iter().map(|core| core.config.bell()), cpus));
+        let run_core = match engine {
+            Engine::Uring => run_core::<uring::Prepared, A, F>,
+            Engine::Epoll => run_core::<epoll::Prepared, A, F>,
+        };
         let (report, reports) = mpsc::channel();
         let (end, ended) = mpsc::channel();
         let (mut threads, mut starts) = (Vec::new(), Vec::new());
@@ -185,7 +202,7 @@ impl DataPlane {
 fn join(core: usize, thread: JoinHandle<io::Result<()>>) -> Result<(), CoreFailure> {
     match thread.join() {
         Ok(Ok(())) => Ok(()),
-        Ok(Err(error)) => Err(CoreFailure::Ring { core, error }),
+        Ok(Err(error)) => Err(CoreFailure::Events { core, error }),
         Err(panic) => Err(CoreFailure::Panicked { core, message: panic_message(&*panic) }),
     }
 }
@@ -209,7 +226,7 @@ impl Drop for Ended {
     }
 }
 
-fn run_core<A: CoreApp, F: FnOnce() -> A>(
+fn run_core<L: EventLoop, A: CoreApp, F: FnOnce() -> A>(
     mut spec: CoreSpec<F>,
     peers: Arc<Peers>,
     report: mpsc::Sender<Result<(), StartError>>,
@@ -220,23 +237,21 @@ fn run_core<A: CoreApp, F: FnOnce() -> A>(
     let pinned = spec.config.cpu.map_or(Ok(()), threads::pin_to);
     let ready = pinned
         .map_err(|error| StartError::Thread { core, error })
-        .and_then(|()| Loop::<A>::prepare(&mut spec.config, peers.clone()));
-    let (io, buffers) = match ready {
+        .and_then(|()| L::prepare(&mut spec.config, peers.clone()));
+    let prepared = match ready {
         Ok(ready) => ready,
         Err(error) => {
             let _ = report.send(Err(error));
             return Ok(());
         }
     };
-    peers.rings[core].store(io.ring_fd(), Ordering::Release);
-    let _ = sys::own_clock().map(|clock| peers.clocks[core].set(clock));
+    peers.join(core, prepared.events());
     let _ = report.send(Ok(()));
     drop(report);
     if started.recv().is_err() {
         return Ok(());
     }
-    let bell = spec.config.bell();
-    let result = Loop::with_app(io, buffers, bell, (spec.app)()).run();
-    peers.rings[core].store(-1, Ordering::Release);
+    let result = prepared.run((spec.app)());
+    peers.leave(core);
     result
 }

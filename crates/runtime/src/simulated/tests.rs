@@ -50,7 +50,9 @@ fn conversation(seed: u64, disturb: impl FnOnce(&World, HostId, HostId)) -> (Vec
     let world = World::new(seed);
     let (server, client) = (world.add_host(), world.add_host());
     let address = SocketAddr::new(server.ip(), 7000);
-    world.on(server, || spawn_executor("echo", &[], move |cx| echo(cx, address)).expect("it starts"));
+    world.on(server, || {
+        spawn_executor("echo", crate::Engine::Uring, &[], move |cx| echo(cx, address)).expect("it starts")
+    });
     let notes = Notes::default();
     let told = Arc::clone(&notes);
     let main = move |cx: Ctx| async move {
@@ -58,7 +60,7 @@ fn conversation(seed: u64, disturb: impl FnOnce(&World, HostId, HostId)) -> (Vec
         note(&told, end.map_or_else(|error| error.kind().to_string(), |()| "done".into()));
     };
     while world.run_task() {}
-    world.on(client, || spawn_executor("ask", &[], main).expect("it starts"));
+    world.on(client, || spawn_executor("ask", crate::Engine::Uring, &[], main).expect("it starts"));
     run_until(&world, START_US + 5_000_000);
     disturb(&world, server, client);
     run_until(&world, START_US + 60_000_000);

@@ -5,15 +5,18 @@
 //! `p` no new connections until it sends more; `h` the socket is handed over; `a` the same, but the core adopts it again
 //! and echoes; `w` echo, and after each piece the core
 //! works until something else happens; `m` each further byte is answered with an event that says how many bytes have moved
-//! on the first connection.
+//! on the first connection; `l` one byte `!` as the last send, without a close; `s` the same by `shutdown_write`.
 #![allow(dead_code)]
 
 use runtime::clock::Now;
 use runtime::control::Socket;
 use runtime::data::*;
+use runtime::Engine;
 use std::net::{SocketAddr, TcpStream};
 use std::sync::mpsc;
 use std::time::Duration;
+
+pub const ENGINES: [Engine; 2] = [Engine::Uring, Engine::Epoll];
 
 /// Above this many bytes unsent, a connection is not read.
 pub const HIGH_WATER: usize = 1 << 20;
@@ -118,6 +121,14 @@ impl CoreApp for Echo {
                 client.out.push(b'!');
                 client.ending = true;
                 self.mark(conn);
+            }
+            Some(b'l') => {
+                io.end_with_next_send(conn);
+                io.send(conn, b"!".to_vec());
+            }
+            Some(b's') => {
+                io.send(conn, b"!".to_vec());
+                io.shutdown_write(conn);
             }
             Some(b'x') => self.end(io, conn),
             Some(b'h' | b'a') => {
@@ -251,6 +262,7 @@ impl CoreApp for Echo {
 
 #[derive(Debug, Clone, Copy)]
 pub struct Options {
+    pub engine: Engine,
     pub sizes: RingSizes,
     pub quiet_sends: bool,
     pub registered_files: bool,
@@ -258,9 +270,11 @@ pub struct Options {
     pub vectored: bool,
 }
 
-impl Default for Options {
-    fn default() -> Options {
+impl Options {
+    /// The default settings of an engine.
+    pub fn of(engine: Engine) -> Options {
         Options {
+            engine,
             sizes: RingSizes::default(),
             quiet_sends: true,
             registered_files: true,
@@ -281,6 +295,7 @@ pub fn all_ways() -> Vec<Options> {
     };
     let mut ways = Vec::new();
     for sizes in [RingSizes::default(), tiny] {
+        ways.extend([true, false].map(|vectored| Options { sizes, vectored, ..Options::of(Engine::Epoll) }));
         // As Linux 6.13, 6.12 and 6.1 have it.
         for (registered_files, incremental_buffers) in [(true, true), (false, true), (false, false)] {
             for quiet_sends in [true, false] {
@@ -291,7 +306,7 @@ pub fn all_ways() -> Vec<Options> {
                         quiet_sends,
                         registered_files,
                         vectored,
-                        ..Options::default()
+                        ..Options::of(Engine::Uring)
                     });
                 }
             }
@@ -339,7 +354,7 @@ impl Server {
             works: false,
             first: None,
         };
-        let plane = DataPlane::start(vec![CoreSpec { config, app }]).unwrap();
+        let plane = DataPlane::start(options.engine, vec![CoreSpec { config, app }]).unwrap();
         Server { addr, events, given, plane: Some(plane), stop }
     }
 

@@ -56,6 +56,8 @@ pub struct Parts {
     pub sender: Sender<ToAdmin>,
     /// Gets the reason if the node cannot go on.
     pub failure: Arc<OnceLock<String>>,
+    /// What the executor waits with.
+    pub engine: runtime::Engine,
     /// The processors of the data cores. The executor does not run there.
     pub avoid: Vec<usize>,
     /// Whether the node has stored data, which is being loaded.
@@ -67,7 +69,7 @@ pub struct Parts {
 /// Starts the executor, and on it the hub.
 pub fn start(parts: Parts) -> Result<Executor, ExecutorError> {
     let avoid = parts.avoid.clone();
-    spawn_executor("admin", &avoid, move |cx| run(cx, parts))
+    spawn_executor("admin", parts.engine, &avoid, move |cx| run(cx, parts))
 }
 
 /// The executor's state.

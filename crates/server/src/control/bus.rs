@@ -87,6 +87,8 @@ pub struct Parts {
     pub seed: u64,
     /// The addresses on which the bus listens.
     pub listen: Vec<SocketAddr>,
+    /// What the executor waits with.
+    pub engine: runtime::Engine,
     /// The processors of the data cores. The executor does not run there.
     pub avoid: Vec<usize>,
 }
@@ -124,7 +126,8 @@ pub fn start(parts: Parts) -> Result<Bus, Box<dyn Error>> {
     let avoid = parts.avoid.clone();
     // Its sets of slots are large, and a build without optimisation copies a task's state many times on the stack.
     let cluster = Box::new(cluster);
-    let executor = spawn_executor("bus", &avoid, move |cx| run(cx, parts, (cluster, later), file))?;
+    let executor =
+        spawn_executor("bus", parts.engine, &avoid, move |cx| run(cx, parts, (cluster, later), file))?;
     Ok(Bus { first_routing, _executor: executor, _lock: lock })
 }
 

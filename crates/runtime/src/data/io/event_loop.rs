@@ -1,9 +1,11 @@
-//! The loop of one core: it takes what the kernel has completed, calls the application, and sleeps.
+//! The loop of one core with io_uring: it takes what the kernel has completed, calls the application, and sleeps.
 //!
 //!     take_turn: completions --> on_data, on_sent, ..   end_of_turn: the application's requests   sleep: one enter submits and waits
 
 use super::*;
 use crate::clock;
+use crate::data::listen::ACCEPT_PAUSE_US;
+use crate::data::plane::EventLoop;
 use io_uring::cqueue;
 
 const KINDS: [Kind; 13] = [
@@ -22,32 +24,20 @@ const KINDS: [Kind; 13] = [
     Kind::WakeFailed,
 ];
 
-/// How long to leave a listener alone that could not accept (no descriptors, no memory).
-const ACCEPT_PAUSE_US: u64 = 20_000;
-
-/// After others have had the processor for so long when a core stepped aside, it does not do so for a while.
-const LONG_ASIDE_US: u64 = 2_500;
-const STAY_US: u64 = 20_000;
-
 /// How long stopping waits for the last operations.
 const STOP_US: u64 = 2_000_000;
 
-/// The loop of one core.
-pub(in crate::data) struct Loop<A> {
+/// A core that lacks only its application.
+pub(in crate::data) struct Prepared {
     io: RingIo,
     buffers: Buffers,
     bell: Bell,
-    app: A,
 }
 
-impl<A: CoreApp> Loop<A> {
-    /// Sets everything up but the application, on the core's own thread.
-    pub(in crate::data) fn prepare(
-        config: &mut LoopConfig,
-        peers: Arc<Peers>,
-    ) -> Result<(RingIo, Buffers), StartError> {
+impl EventLoop for Prepared {
+    fn prepare(config: &mut LoopConfig, peers: Arc<Peers>) -> Result<Prepared, StartError> {
         let mut ring = Ring::new(config.ring.submissions, config.ring.completions)?;
-        let max_connections = config.max_connections.clamp(1, MOST_CONNECTIONS);
+        let max_connections = config.most_connections();
         let registered = match config.registered_files {
             true => register_files(&ring, max_connections.min(MOST_REGISTERED)),
             false => 0,
@@ -76,38 +66,50 @@ impl<A: CoreApp> Loop<A> {
             quiet_taken: Vec::new(),
             complete_already: Vec::new(),
             must_not_sleep: false,
-            deadline: None,
-            turn_deadline: None,
+            deadlines: Deadlines::default(),
             now: clock::now(),
             core: config.core,
             peers,
             msg_ring_works: crate::thread::kernel_version() >= (6, 3),
             accept_paused: false,
             gather: Gather::default(),
-            contention: Contention::default(),
-            cpu: config.cpu,
-            stays_until: 0,
+            processor: Processor::new(config.cpu),
             stopping: false,
         };
-        Ok((io, buffers))
+        Ok(Prepared { io, buffers, bell: config.bell() })
     }
 
-    pub(in crate::data) fn with_app(io: RingIo, buffers: Buffers, bell: Bell, app: A) -> Loop<A> {
-        Loop { io, buffers, bell, app }
+    fn events(&self) -> RawFd {
+        self.io.ring.fd()
     }
 
+    fn run(self, app: impl CoreApp) -> std::io::Result<()> {
+        let Prepared { io, buffers, bell } = self;
+        Loop { io, buffers, bell, app }.run()
+    }
+}
+
+/// The loop of one core.
+struct Loop<A> {
+    io: RingIo,
+    buffers: Buffers,
+    bell: Bell,
+    app: A,
+}
+
+impl<A: CoreApp> Loop<A> {
     /// Runs until the application says stop.
-    pub(in crate::data) fn run(mut self) -> std::io::Result<()> {
+    fn run(mut self) -> std::io::Result<()> {
         self.listen_to_bell();
         self.io.accept_everywhere();
         loop {
             self.take_turn();
             let turn = self.app.end_of_turn(&mut self.io);
             self.buffers.publish();
-            self.io.turn_deadline = None;
+            self.io.deadlines.of_turn = None;
             match turn {
                 Turn::Idle { deadline } => {
-                    self.io.turn_deadline = deadline;
+                    self.io.deadlines.of_turn = deadline;
                     self.sleep()?;
                 }
                 Turn::MoreWork => self.enter_without_waiting()?,
@@ -134,9 +136,7 @@ impl<A: CoreApp> Loop<A> {
             self.io.accept_everywhere();
         }
         let now = self.io.now;
-        let passed = |deadline: Option<u64>| deadline.is_some_and(|at| at <= now.mono_us);
-        if passed(self.io.deadline) || passed(self.io.turn_deadline) {
-            self.io.deadline = self.io.deadline.filter(|at| *at > now.mono_us);
+        if self.io.deadlines.take_passed(now.mono_us) {
             self.app.on_timer(&mut self.io, now);
         }
     }
@@ -149,7 +149,7 @@ impl<A: CoreApp> Loop<A> {
             return self.enter_without_waiting();
         }
         let retry = self.io.listeners.iter().filter_map(|l| l.retry_at).min();
-        let deadline = [self.io.turn_deadline, self.io.deadline, retry].into_iter().flatten().min();
+        let deadline = self.io.deadlines.earliest(retry);
         // The turn may have been long: its own reading of the clock would let us sleep as much too long.
         let timeout = deadline.map(|at| at.saturating_sub(clock::mono_us()));
         let (wait, timeout) = match (timeout, self.io.gather.patience()) {
@@ -170,19 +170,13 @@ impl<A: CoreApp> Loop<A> {
     fn step_aside(&mut self) -> std::io::Result<bool> {
         if !self.io.gather.has_company()
             || self.io.must_not_sleep
-            || self.io.now.mono_us < self.io.stays_until
+            || !self.io.processor.may_step_aside(self.io.now.mono_us)
         {
             return Ok(false);
         }
         self.enter_without_waiting()?;
-        if self.io.contention.is_contended() || !self.io.has_news() {
-            let before = clock::mono_us();
-            std::thread::yield_now();
-            let after = clock::mono_us();
-            if after - before > LONG_ASIDE_US {
-                // Somebody had long work to do, and would have more.
-                self.io.stays_until = after + STAY_US;
-            }
+        if self.io.processor.is_contended() || !self.io.has_news() {
+            self.io.processor.step_aside();
         }
         Ok(self.io.has_news())
     }
@@ -229,9 +223,7 @@ impl<A: CoreApp> Loop<A> {
                 if !cqueue::more(flags) {
                     self.listen_to_bell();
                 }
-                self.bell.heard();
-                if !self.io.msg_ring_works && self.io.peers.rings.len() > 1 {
-                    // On this kernel other cores ring the bell, too.
+                if self.io.peers.hear_bell(self.io.core) {
                     self.io.gather.heard_other_core();
                 }
                 self.wake_app();
@@ -310,12 +302,7 @@ impl<A: CoreApp> Loop<A> {
     fn end_receiving(&mut self, conn: ConnId, reason: CloseReason) {
         let state = &mut self.io.conns[conn.slot()];
         state.ended = true;
-        let is_news = match state.told {
-            None => true,
-            // Sends may go on behind the end of what the peer sends, and fail.
-            Some(before) => before == CloseReason::PeerClosed && reason != CloseReason::PeerClosed,
-        };
-        if state.stage == ConnStage::Open && is_news {
+        if state.stage == ConnStage::Open && reason.is_news_after(state.told) {
             state.told = Some(reason);
             self.app.on_closed(&mut self.io, conn, reason);
         }
@@ -480,13 +467,9 @@ impl<A: CoreApp> Loop<A> {
     /// accept cannot save.
     fn welcome(&mut self, Accepted { listener, unix, fd }: Accepted) {
         let io = &mut self.io;
-        let (fd, remote, local) = if unix { (fd, None, None) } else { addresses(fd) };
-        if !unix && remote.is_none() {
-            // The client is gone already.
-            return;
-        }
+        let Some((fd, peer)) = Peer::of(fd, unix, listener) else { return };
         let conn = io.give_place(fd, unix);
-        self.app.on_accept(io, conn, Peer { remote, local, unix, listener });
+        self.app.on_accept(io, conn, peer);
         self.io.update_operations(conn);
     }
 
@@ -544,11 +527,4 @@ fn complete_direct(app: &mut impl CoreApp, io: &mut RingIo, conn: ConnId) -> boo
     app.on_direct(io, conn, incoming.into_bytes());
     io.update_operations(conn);
     true
-}
-
-/// Both addresses of a TCP socket; none where it is no longer connected.
-fn addresses(fd: OwnedFd) -> (OwnedFd, Option<SocketAddr>, Option<SocketAddr>) {
-    let stream = TcpStream::from(fd);
-    let (remote, local) = (stream.peer_addr().ok(), stream.local_addr().ok());
-    (stream.into(), remote, local)
 }

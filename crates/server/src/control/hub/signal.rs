@@ -53,6 +53,9 @@ mod tests {
             }
             assert_eq!(signal.waiting.borrow().len(), 1);
         };
-        assert_eq!(spawn_executor("test", &[], main).expect("an executor").join(), Ok(()));
+        assert_eq!(
+            spawn_executor("test", runtime::Engine::Uring, &[], main).expect("an executor").join(),
+            Ok(())
+        );
     }
 }

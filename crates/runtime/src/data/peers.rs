@@ -1,0 +1,84 @@
+//! What each core knows of the other cores: how to wake them, and how to see from outside that something has come for them.
+
+use crate::data::bell::Bell;
+use crate::processors::MOST_CORES;
+use crate::sys;
+use std::os::fd::RawFd;
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::sync::OnceLock;
+
+/// All cores of a data plane.
+pub(super) struct Peers {
+    cores: Vec<Core>,
+    /// The processors to which cores are pinned.
+    pub(super) cpus: Vec<usize>,
+}
+
+struct Core {
+    /// The descriptor of its ring or its epoll instance, which is readable while events wait. Negative while it has none.
+    events: AtomicI32,
+    bell: Bell,
+    /// Another core has rung the bell, and not only the control plane.
+    rung_by_peer: AtomicBool,
+    /// The clock of the processor time of its thread.
+    clock: OnceLock<libc::clockid_t>,
+}
+
+impl Peers {
+    /// There is one core for each bell.
+    pub(super) fn new(bells: impl Iterator<Item = Bell>, cpus: Vec<usize>) -> Peers {
+        let core = |bell| Core {
+            events: AtomicI32::new(-1),
+            bell,
+            rung_by_peer: false.into(),
+            clock: OnceLock::new(),
+        };
+        Peers { cores: bells.map(core).collect(), cpus }
+    }
+
+    /// Makes a core known to the others. It is called on the core's own thread.
+    pub(super) fn join(&self, core: usize, events: RawFd) {
+        self.cores[core].events.store(events, Ordering::Release);
+        let _ = sys::own_clock().map(|clock| self.cores[core].clock.set(clock));
+    }
+
+    /// Notes that the loop of a core has ended.
+    pub(super) fn leave(&self, core: usize) {
+        self.cores[core].events.store(-1, Ordering::Release);
+    }
+
+    /// Returns the descriptor of a core's ring or epoll instance, or a negative number if the core does not run.
+    pub(super) fn events_of(&self, core: usize) -> RawFd {
+        self.cores[core].events.load(Ordering::Acquire)
+    }
+
+    /// Wakes a core by its bell, for another core.
+    pub(super) fn ring_bell(&self, core: usize) {
+        self.cores[core].rung_by_peer.store(true, Ordering::Relaxed);
+        self.cores[core].bell.ring();
+    }
+
+    /// Takes the ring of a core's bell, so that it can ring again. Returns whether another core has rung it.
+    pub(super) fn hear_bell(&self, core: usize) -> bool {
+        self.cores[core].bell.heard();
+        self.cores[core].rung_by_peer.swap(false, Ordering::Relaxed)
+    }
+
+    /// Answers [`Io::with_news`](crate::data::Io::with_news) for the core `asking`.
+    pub(super) fn with_news(&self, asking: usize, cores: u64) -> u64 {
+        let asked = || (0..self.cores.len()).filter(|core| cores & 1 << core != 0);
+        let mut files = [libc::pollfd { fd: -1, events: libc::POLLIN, revents: 0 }; MOST_CORES];
+        let files = &mut files[..self.cores.len()];
+        asked().for_each(|core| files[core].fd = self.events_of(core));
+        sys::poll_at_once(files);
+        // What the kernel is just receiving for a core that it has woken is not seen on its descriptor.
+        let is_quiet = |core: usize| files[core].revents == 0 && (core == asking || !self.runs(core));
+        asked().filter(|&core| !is_quiet(core)).fold(0, |cores, core| cores | 1 << core)
+    }
+
+    /// Whether the thread of a core runs on a processor: its time then passes between two looks.
+    fn runs(&self, core: usize) -> bool {
+        let Some(&clock) = self.cores[core].clock.get() else { return false };
+        sys::clock_ns(clock) != sys::clock_ns(clock)
+    }
+}
