@@ -26,6 +26,7 @@
 pub mod certificates;
 pub mod client;
 pub mod compare;
+pub mod containers;
 pub mod counters;
 pub mod crashes;
 pub mod duel;

@@ -41,6 +41,7 @@ pub type Release = (u32, u32, u32);
 impl Program {
     /// Returns the server under test. If it is missing, panics and says what to do.
     pub fn subject() -> Program {
+        crate::containers::follow_the_run();
         Program::at(&subject_path())
     }
 

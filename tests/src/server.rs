@@ -24,6 +24,7 @@ use std::time::Duration;
 
 use crate::certificates::{Authority, Certificate, Credentials};
 use crate::client::{Address, Client};
+use crate::containers;
 use crate::process;
 use crate::program::{Kind, Program};
 use crate::random::Random;
@@ -182,6 +183,10 @@ impl Setup {
         }
         if self.program.kind == Kind::Ringslot {
             all.push(("cores".into(), self.cores.to_string()));
+            containers::follow_the_run();
+            if containers::suites_use_epoll() {
+                all.push(("io-engine".into(), "epoll".into()));
+            }
         }
         all.extend(self.directives.iter().cloned());
         let mut command = Command::new(&self.program.path);

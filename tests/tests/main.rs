@@ -25,6 +25,7 @@ mod fairness;
 mod fields;
 mod half_closed;
 mod hot_and_big;
+mod io_engine;
 mod keyspace;
 mod listening;
 mod local_cluster;
