@@ -1,6 +1,9 @@
 //! The black-box suites. They are one program, so that they are linked once.
 
 mod access_clocks;
+mod acl;
+mod acl_cluster;
+mod acl_rules;
 mod architecture;
 mod atomic_moves;
 mod backup;

@@ -1,7 +1,7 @@
-//! Bugs that a test can plant, to show that the simulator finds them, and a check, to show that admission holds on every path.
+//! Bugs that a test can plant, to show that the simulator finds them.
 //!
-//! Both are planted for one thread, which is all that a simulation has. In a build without debug assertions [`is_planted`] and
-//! [`is_forbidden`] are the constant `false`, so the server that users run has none of this code.
+//! A bug is planted for one thread, which is all that a simulation has. In a build without debug assertions [`is_planted`] is the
+//! constant `false`, so the server that users run has none of this code.
 
 use std::cell::Cell;
 
@@ -28,7 +28,6 @@ pub enum Bug {
 
 thread_local! {
     static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
-    static FORBIDDEN: Cell<Option<&'static str>> = const { Cell::new(None) };
 }
 
 /// Runs something with a bug on this thread.
@@ -43,15 +42,4 @@ pub fn with_bug<R>(bug: Bug, run: impl FnOnce() -> R) -> R {
 #[inline]
 pub fn is_planted(bug: Bug) -> bool {
     cfg!(debug_assertions) && PLANTED.get() == Some(bug)
-}
-
-/// Has the command with this name refused on this thread from here on, or none.
-pub fn forbid(command: Option<&'static str>) {
-    FORBIDDEN.set(command);
-}
-
-/// Returns whether admission has to refuse the command with this name.
-#[inline]
-pub fn is_forbidden(command: &str) -> bool {
-    cfg!(debug_assertions) && FORBIDDEN.get() == Some(command)
 }

@@ -85,6 +85,7 @@ mod stray_keys;
 mod stuck_cores;
 mod succession;
 mod text;
+mod users;
 mod verbs;
 mod views;
 mod voting;

@@ -395,6 +395,7 @@ impl Cluster {
                 | Output::Close { .. }
                 | Output::Publish { .. }
                 | Output::SlotsMove(_)
+                | Output::Users { .. }
                 | Output::FindKeys(_)
         );
         self.staged.push((output, !passes));

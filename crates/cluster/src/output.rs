@@ -100,6 +100,13 @@ pub enum Output {
     },
     /// Tell clients that have asked for it about slots on their way.
     SlotsMove(Arc<SlotNotice>),
+    /// Pass on a message of `acl-cluster`.
+    Users {
+        /// The node that has sent it.
+        from: crate::NodeId,
+        /// What it says.
+        payload: Vec<u8>,
+    },
     /// Write a line to the log.
     Log {
         /// How important the line is.

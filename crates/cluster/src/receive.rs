@@ -90,6 +90,9 @@ impl Cluster {
             (Body::Module { id: open_slots::MODULE, payload, .. }, Some(sender)) => {
                 self.receive_open_slots(sender, &payload)
             }
+            (Body::Module { id: crate::users::MODULE, payload, .. }, Some(sender)) => {
+                self.stage(Output::Users { from: self.nodes[sender].id, payload })
+            }
             (Body::Module { id, payload, .. }, Some(_)) => self.receive_notice(id, &payload),
         }
     }

@@ -1,8 +1,9 @@
 //! The table of all commands, and the commands that read this table.
 //!
 //! COMMAND shows the rows. INFO, LATENCY and CLIENT LIST name the commands that they count or that a client sent last, and EXEC
-//! finds the rows of what is queued. These families stand here so that no other folder needs the assembled table.
+//! finds the rows of what is queued. The rules of ACL name rows. These families stand here so that no other folder needs the assembled table.
 
+mod acl_cmd;
 pub(crate) mod client;
 pub(crate) mod command;
 pub(crate) mod info;
@@ -10,6 +11,7 @@ pub(crate) mod latency;
 pub mod problems;
 pub(crate) mod transaction;
 
+use crate::framework::table::Categories;
 use crate::framework::{Command, Table};
 use crate::{admin, application, data};
 use std::sync::LazyLock;
@@ -41,6 +43,7 @@ const FAMILIES: &[&[Command]] = &[
     info::TABLE,
     admin::config_cmd::TABLE,
     command::TABLE,
+    acl_cmd::TABLE,
     admin::debug::TABLE,
     admin::memory::TABLE,
     admin::module::TABLE,
@@ -57,6 +60,20 @@ const FAMILIES: &[&[Command]] = &[
 
 /// The table of all commands that this server has.
 pub static TABLE: LazyLock<Table> = LazyLock::new(|| Table::new(FAMILIES));
+
+/// Returns the commands and categories that the rules of users can name. Its indexes are those of the table.
+pub fn acl_catalog() -> &'static acl::Catalog {
+    static CATALOG: LazyLock<acl::Catalog> = LazyLock::new(|| {
+        let entry = |row: &Command| acl::Entry {
+            name: row.name,
+            categories: row.categories.0,
+            subcommands: row.subcommands.len(),
+        };
+        let categories = Categories::NAMES.iter().map(|(category, name)| (*name, category.0));
+        acl::Catalog::new(TABLE.rows().map(entry).collect(), categories.collect())
+    });
+    &CATALOG
+}
 
 impl Table {
     /// Returns the table of all commands that this server has. Keep the reference, because each call

@@ -12,6 +12,7 @@
 //! This file has the errors of the gates and of commands on keys and strings; `error/server.rs` has
 //! those of connections, the server and the cluster. The texts of protocol errors are in `resp`.
 
+mod access;
 mod bitmap;
 mod blocking;
 mod dump;
@@ -27,6 +28,7 @@ mod sorted_set;
 mod stream;
 mod tracking;
 
+pub use access::{Denial, Way};
 pub use persistence::DiskFault;
 
 use resp::{Args, Reply};
@@ -100,6 +102,8 @@ pub enum CommandError {
     WrongArity(&'static str),
     /// The client must authenticate first.
     NoAuth,
+    /// The client's user lacks a right.
+    Denied(Box<Denial>),
     /// Another node serves the slot (MOVED).
     Moved {
         /// The slot.
@@ -255,6 +259,7 @@ impl CommandError {
             }
             WrongArity(name) => return made(format!("ERR wrong number of arguments for '{name}' command")),
             NoAuth => "NOAUTH Authentication required.",
+            Denied(denial) => return Cow::Owned(denial.text()),
             Moved { slot, endpoint, port } => return made(format!("MOVED {slot} {endpoint}:{port}")),
             Ask { slot, endpoint, port } => return made(format!("ASK {slot} {endpoint}:{port}")),
             CrossSlot => "CROSSSLOT Keys in request don't hash to the same slot",

@@ -16,6 +16,7 @@ pub(crate) mod limits;
 pub(crate) mod lookup;
 pub(crate) mod notify;
 pub(crate) mod removal;
+pub mod rights;
 pub mod table;
 pub(crate) mod visit;
 

@@ -43,10 +43,10 @@ pub use admin::cluster::only_shows_cluster;
 pub use admin::{debug, monitor};
 pub use application::scripting;
 pub use catalog::info::{needs_hub, needs_no_counters};
-pub use catalog::{problems, TABLE};
+pub use catalog::{acl_catalog, problems, TABLE};
 pub use data::migrate;
 pub use error::{reason, CommandError};
-pub use framework::{blocking, dump, event, exec, joined, later, table};
+pub use framework::{blocking, dump, event, exec, joined, later, rights, table};
 pub use framework::{
     ClientRow, Clients, ClusterExec, Command, ControlAction, ControlExec, Effects, Event, Exec, Gathered,
     Happened, Later, NoClients, Now, RankedKey, Removal, ReplicationAction, ReplicationExec, Row, Run,
@@ -55,6 +55,6 @@ pub use framework::{
 pub use resp::write_command;
 pub use state::subscribers::Published;
 pub use state::transaction::{RunsAt, Transaction, Watched, WatchedKey};
-pub use state::{core_ports, facts, functions, subscribers, tracking};
+pub use state::{acl_log, core_ports, facts, functions, subscribers, tracking};
 pub use state::{script_name, ReplyMode, ScriptName, Scripts, Session, SlowLog, StreamErrors};
 pub use statistics::{LatencyEvent, LatencyEvents};

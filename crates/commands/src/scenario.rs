@@ -139,7 +139,7 @@ impl MiniNode {
             cores: CORES,
             ..NodeFacts::default()
         });
-        let authenticated = config.requirepass().is_none();
+        let authenticated = !config.users().need_login();
         let databases = config.databases() as u16;
         let cores = (0..CORES).map(|core| {
             let keyspace = Keyspace::new(Setup { core, cores: CORES, databases, hash_seed: 1 });

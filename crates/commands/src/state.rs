@@ -2,6 +2,7 @@
 //!
 //! Not here: the commands that read and change this state, and the contexts through which they reach it (`framework.rs`).
 
+pub mod acl_log;
 pub mod core_ports;
 pub mod facts;
 pub mod functions;

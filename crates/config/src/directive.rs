@@ -41,9 +41,6 @@ pub enum Effect {
     /// Another value than the default needs a feature that Ringslot does not have, which the text names. CONFIG SET
     /// refuses such a value. If a file has one, the node starts with the default and logs a warning.
     Missing(&'static str),
-    /// Only the default is accepted, also in a file, because it would be dangerous to ignore another value. The text
-    /// names the missing feature.
-    Refused(&'static str),
 }
 
 /// The kind of a directive's value.
@@ -193,10 +190,6 @@ impl Directive {
     }
     pub(crate) const fn missing(mut self, missing: &'static str) -> Self {
         self.effect = Effect::Missing(missing);
-        self
-    }
-    pub(crate) const fn refused(mut self, missing: &'static str) -> Self {
-        self.effect = Effect::Refused(missing);
         self
     }
 }

@@ -2,7 +2,7 @@
 
 #[cfg(test)]
 use crate::Kind;
-use crate::{table, user, Config, Id, OutputLimit, SavePoint, Value};
+use crate::{table, Config, Id, OutputLimit, SavePoint, Value};
 
 /// `io-engine`: how the node waits for its sockets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -215,6 +215,8 @@ impl Config {
         cluster_replica_no_failover = ClusterReplicaNoFailover;
         /// Ringslot only: whether a command may use several slots of this node, instead of failing with CROSSSLOT.
         cluster_allow_cross_slot = ClusterAllowCrossSlot;
+        /// Ringslot only: whether changes of users are shared with all nodes of the cluster.
+        acl_cluster = AclCluster;
         /// Ringslot only: whether each core has a port of its own, which clients are told for its slots.
         cluster_core_ports = ClusterCorePorts;
         /// Whether the cluster bus runs over TLS.
@@ -276,6 +278,12 @@ impl Config {
         slowlog_log_slower_than: i64 = SlowlogLogSlowerThan;
         /// The most keys that are remembered for the caches of clients; 0 is no limit.
         tracking_table_max_keys: usize = TrackingTableMaxKeys;
+        /// How many entries ACL LOG keeps.
+        acllog_max_len: usize = AcllogMaxLen;
+        /// Ringslot only: after how many seconds a client that has not logged in is closed; 0 means never.
+        auth_timeout: u32 = AuthTimeout;
+        /// Ringslot only: how many clients may stay connected without logging in.
+        max_unauthenticated_clients: u32 = MaxUnauthenticatedClients;
         /// How many entries the slow log keeps.
         slowlog_max_len: usize = SlowlogMaxLen;
         /// The latency monitor records events of at least this many milliseconds; 0 means none.
@@ -353,6 +361,10 @@ impl Config {
     }
 
     text_getters! {
+        /// The password that was last set for the user `default` by this directive. [`Config::users`] has those in force.
+        requirepass = Requirepass;
+        /// The file that has the users.
+        aclfile = Aclfile;
         /// The user name with which this node logs in at other nodes. Without one, it logs in as the default user.
         masteruser = Masteruser;
         /// The password with which this node logs in at other nodes.
@@ -417,22 +429,9 @@ impl Config {
         }
     }
 
-    /// Returns the password of the default user, if there is one. If only hashes are known, returns the first hash. To
-    /// check what a client sends, call [`Config::is_password`].
-    pub fn requirepass(&self) -> Option<&[u8]> {
-        let set = self.text(Id::Requirepass).filter(|text| !text.is_empty());
-        self.user.hashes.first().map(|hash| &hash[..]).or(set)
-    }
-
-    /// Returns whether the default user may log in with this password. The time that this takes does not depend on how
-    /// much of the password is right.
-    pub fn is_password(&self, given: &[u8]) -> bool {
-        let given = user::digest(given);
-        match self.text(Id::Requirepass).filter(|text| !text.is_empty()) {
-            _ if !self.user.hashes.is_empty() => self.user.has(&given),
-            Some(password) => user::are_equal(&user::digest(password), &given),
-            None => true,
-        }
+    /// `acl-pubsub-default`: whether new users and selectors may use all channels.
+    pub fn new_users_have_all_channels(&self) -> bool {
+        self.choice(Id::AclPubsubDefault) == 0
     }
 
     /// Whether every link of the cluster bus is authenticated and encrypted.

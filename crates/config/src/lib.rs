@@ -16,18 +16,15 @@
 //! 3. No input makes this crate panic.
 //!
 //! Not here: checks that only the machine can answer (whether a port is free, whether a directory exists). The shell
-//! tries the value, and reports a failure as [`SetError::Failed`]. The pattern matcher of KEYS and SCAN is here
-//! ([`glob`]) because CONFIG GET needs it too.
+//! tries the value, and reports a failure as [`SetError::Failed`]. What the rules of a user mean is in `acl`.
 
-pub mod arguments;
+mod access;
 mod directive;
 mod getters;
-pub mod glob;
 mod load;
 mod rewrite;
 mod store;
 mod table;
-mod user;
 mod value;
 
 pub use directive::{Check, Directive, Effect, Kind, NumberForm, Special};
@@ -35,8 +32,9 @@ pub use getters::{
     is_about_tls, Allowed, AppendFsync, EndpointType, IoEngine, LogLevel, MaxmemoryPolicy, OutputLimits,
     Shutdown, Supervised, TlsAuthClients, TlsUserField,
 };
-pub use load::{from_command_line, ConfigFileError, Launch, LoadError, Loader, Sources};
+pub use load::{from_command_line, secret_arguments, ConfigFileError, Launch, LoadError, Loader, Sources};
 pub use store::{Changed, Config, SetContext, SetError};
+pub use syntax::{arguments, glob};
 pub use table::{Id, TABLE};
 pub use value::{events, memory as parse_memory, BadValue, OutputLimit, SavePoint, Value};
 

@@ -5,14 +5,17 @@
 //!
 //! 1. The `save` lines add up. The first of them replaces the default.
 //! 2. An `include` line is replaced by the lines of the file, at most [`DEEPEST_INCLUDE`] files deep.
-//! 3. A line is an error if it would be dangerous to ignore it: access rules of users, renamed commands, modules, and
-//!    the directives that the table refuses. If a user might rely on a missing feature, the log gets a warning.
+//! 3. A line is an error if it would be dangerous to ignore it: `loadmodule`. If a user might
+//!    rely on a missing feature, the log gets a warning.
+//! 4. An error does not quote what may be a secret.
 //!
 //! The caller reads the files, through [`Sources`].
 
 use std::fmt;
+use std::sync::Arc;
 
-use crate::user::DefaultUser;
+use acl::Catalog;
+
 use crate::{arguments, BadValue, Config, Id, Value};
 
 /// How deep files may include each other. Redis overflows its stack here, and nobody needs this many levels.
@@ -29,6 +32,11 @@ pub trait Sources {
     fn read_file(&mut self, name: &[u8]) -> Result<Vec<u8>, String>;
     /// Returns all of standard input.
     fn read_stdin(&mut self) -> Result<Vec<u8>, String>;
+    /// Returns the commands that `user` and `rename-command` lines can name.
+    fn catalog(&self) -> &'static Catalog {
+        static NONE: Catalog = Catalog::empty();
+        &NONE
+    }
 }
 
 /// The result of reading a command line.
@@ -180,6 +188,17 @@ pub struct Loader {
     config: Config,
     seen_save: bool,
     depth: usize,
+    users: Vec<UserLine>,
+}
+
+/// A `user` line, which is kept until all directives are known.
+#[derive(Debug)]
+struct UserLine {
+    /// The number of the line, and what an error may show of it.
+    shown: (usize, String),
+    name: Vec<u8>,
+    rules: Vec<Vec<u8>>,
+    catalog: &'static Catalog,
 }
 
 impl Loader {
@@ -190,10 +209,8 @@ impl Loader {
             if line.is_empty() || line[0] == b'#' {
                 continue;
             }
-            let at_this_line = |why: String| {
-                let line = (i + 1, String::from_utf8_lossy(line).into_owned());
-                LoadError::Line(ConfigFileError { line: Some(line), why })
-            };
+            let shown = || (i + 1, without_secrets(line));
+            let at_this_line = |why: String| LoadError::Line(ConfigFileError { line: Some(shown()), why });
             let Some(args) = arguments::split(line) else {
                 return Err(at_this_line("Unbalanced quotes in configuration line".to_string()));
             };
@@ -206,6 +223,14 @@ impl Loader {
                 self.depth += 1;
                 self.load(&included, sources)?;
                 self.depth -= 1;
+            } else if let (true, [user, rules @ ..]) = (name.eq_ignore_ascii_case(b"user"), args) {
+                let (name, rules) = (user.clone(), rules.to_vec());
+                self.users.push(UserLine { shown: shown(), name, rules, catalog: sources.catalog() });
+            } else if let (true, [from, to]) = (name.eq_ignore_ascii_case(b"rename-command"), args) {
+                let renames = Arc::make_mut(&mut self.config.renames);
+                renames
+                    .rename(from, to, sources.catalog())
+                    .map_err(|error| at_this_line(error.to_string()))?;
             } else {
                 self.apply(name, args).map_err(|BadValue(why)| at_this_line(why.into_owned()))?;
             }
@@ -220,6 +245,10 @@ impl Loader {
             let why = "replicaof directive not allowed in cluster mode".to_string();
             return Err(LoadError::Line(ConfigFileError { line: None, why }));
         }
+        if let Some(why) = self.config.contradiction() {
+            return Err(LoadError::Line(ConfigFileError { line: None, why: why.to_string() }));
+        }
+        self.declare_users(&mut notes)?;
         let databases = self.config.databases();
         if self.config.cluster_enabled() && databases > 1 {
             if databases != 16 {
@@ -230,6 +259,32 @@ impl Loader {
             self.config.values[Id::Databases as usize] = Value::Number(1);
         }
         Ok((self.config, notes))
+    }
+
+    fn declare_users(&mut self, notes: &mut Vec<String>) -> Result<(), LoadError> {
+        let mut seen = std::collections::HashSet::new();
+        for UserLine { shown, name, rules, catalog } in &self.users {
+            let refused = |why: String| LoadError::Line(ConfigFileError { line: Some(shown.clone()), why });
+            if self.config.aclfile().is_some() {
+                return Err(refused(
+                    "Users are defined either by 'user' lines or in the 'aclfile', not in both".into(),
+                ));
+            }
+            // Of several lines for `default` the last one holds.
+            if !seen.insert(name) && name != acl::DEFAULT {
+                return Err(refused(
+                    "Duplicate user found. A user can only be defined once in config files".into(),
+                ));
+            }
+            let declared = self.config.declare(name, rules, catalog);
+            declared
+                .map_err(|bad| refused(format!("Error in user declaration: {}", bad.without_secrets())))?;
+            if name != acl::DEFAULT && self.config.users().find(name).is_some_and(|(_, user)| !user.is_on()) {
+                notes
+                    .push(format!("The user '{}' is disabled: its rules have no 'on'.", name.escape_ascii()));
+            }
+        }
+        Ok(())
     }
 
     fn apply(&mut self, name: &[u8], args: &[Vec<u8>]) -> Result<(), BadValue> {
@@ -250,11 +305,7 @@ impl Loader {
         };
         let adding = id == Id::Save && self.seen_save;
         let value = Value::parse(directive, args, self.config.requested(id), adding)?;
-        self.config.check_supported(id, &value)?;
-        let user = std::mem::take(&mut self.config.user);
         self.config.store(id, value);
-        // In a file the `user` line is in force, even if `requirepass` comes later.
-        self.config.user = user;
         self.seen_save |= id == Id::Save;
         Ok(())
     }
@@ -263,14 +314,6 @@ impl Loader {
         let lower = name.to_ascii_lowercase();
         let dangerous = match lower.as_slice() {
             name if FORGOTTEN.contains(&name) && args.len() == 1 => return Ok(()),
-            b"user" => match DefaultUser::parse(args) {
-                Some(user) => {
-                    self.config.user = user;
-                    return Ok(());
-                }
-                None => "ACL users",
-            },
-            b"rename-command" => "renamed commands",
             b"loadmodule" => "modules",
             b"sentinel" => return Err(BadValue("sentinel directive while not in sentinel mode".into())),
             _ => {
@@ -284,6 +327,42 @@ impl Loader {
         let why = format!("Ringslot does not have {dangerous} yet, and to ignore this would be dangerous");
         Err(BadValue(why.into()))
     }
+}
+
+/// Returns a line as an error may show it. What follows a name that is unknown may be the value of a mistyped `requirepass`.
+fn without_secrets(line: &[u8]) -> String {
+    let words: Vec<&[u8]> = line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
+    let name = words.first().map(|name| name.to_ascii_lowercase()).unwrap_or_default();
+    let meant = Id::find(&name).or_else(|| Id::find(nearest(&name)?.as_bytes()));
+    let kept = match name.as_slice() {
+        b"user" | b"rename-command" => 2,
+        _ if meant.is_some_and(|id| id.directive().sensitive) => 1,
+        _ => usize::MAX,
+    };
+    match words.len() > kept {
+        true => format!("{} (redacted)", String::from_utf8_lossy(&words[..kept].join(&b' '))),
+        false => String::from_utf8_lossy(line).into_owned(),
+    }
+}
+
+/// Returns the indexes of the arguments of a command line that may have secrets in them.
+pub fn secret_arguments<A: AsRef<[u8]>>(args: &[A]) -> Vec<usize> {
+    let has_secrets = |name: &[u8]| {
+        [&b"user"[..], b"rename-command"].iter().any(|known| name.eq_ignore_ascii_case(known))
+            || Id::find(name).is_some_and(|id| id.directive().sensitive)
+    };
+    let (mut secrets, mut is_secret, mut has_value) = (Vec::new(), false, true);
+    for (at, arg) in args.iter().map(AsRef::as_ref).enumerate() {
+        match arg.strip_prefix(b"--").filter(|_| has_value || !is_secret) {
+            Some(option) => {
+                let name = option.split(u8::is_ascii_whitespace).next().unwrap_or_default();
+                (is_secret, has_value) = (has_secrets(name), name != option);
+            }
+            None => has_value = true,
+        }
+        secrets.extend((is_secret && has_value).then_some(at));
+    }
+    secrets
 }
 
 fn trim(line: &[u8]) -> &[u8] {

@@ -6,7 +6,6 @@
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
-use crate::user::DefaultUser;
 use crate::value::show_percentile;
 use crate::{arguments, Config, Id, Kind, NumberForm, OutputLimit, Value};
 
@@ -18,10 +17,10 @@ impl Config {
     /// Returns the new text of a configuration file whose text was `old`.
     pub fn rewrite(&self, old: &[u8]) -> Vec<u8> {
         let mut file = OldFile::read(crate::load::without_mark(old));
-        file.blank_users(self);
         for id in Id::ALL.iter().copied() {
             self.rewrite_directive(id, &mut file);
         }
+        file.put_users(&self.users_to_declare());
         file.blank_orphans();
         file.into_text()
     }
@@ -34,6 +33,7 @@ impl Config {
             file.put((id, None), [directive.name.as_bytes(), b" ", &text].concat(), forced);
         };
         match value {
+            _ if self.is_overruled(id) => {}
             Value::YesNo(_) | Value::Percent(_) | Value::Choice(_) | Value::OomScores(_) => {
                 line(value.show(directive), !is_default)
             }
@@ -169,23 +169,34 @@ impl OldFile {
         if let Some(place) = self.places.get_mut(&about).and_then(VecDeque::pop_front) {
             self.lines[place] = line;
         } else if forced {
-            if !self.has_signature {
-                self.lines.push(SIGNATURE.to_vec());
-                self.has_signature = true;
-            }
-            self.lines.push(line);
+            self.append(line);
         }
     }
 
-    /// Blanks lines about the default user whose passwords are not in force any more.
-    fn blank_users(&mut self, config: &Config) {
-        let is_set = config.text(Id::Requirepass).is_some();
-        for line in &mut self.lines {
-            let args = arguments::split(line).unwrap_or_default();
-            let Some((name, rest)) = args.split_first() else { continue };
-            let user = DefaultUser::parse(rest).filter(|_| name.eq_ignore_ascii_case(b"user"));
-            if user.is_some_and(|user| user != config.user || (is_set && user.hashes.is_empty())) {
-                line.clear();
+    fn append(&mut self, line: Vec<u8>) {
+        if !std::mem::replace(&mut self.has_signature, true) {
+            self.lines.push(SIGNATURE.to_vec());
+        }
+        self.lines.push(line);
+    }
+
+    /// Writes a line for each user, in the place of its old one if it has one, and blanks those of other users.
+    fn put_users(&mut self, users: &[&acl::User]) {
+        let mut places = HashMap::new();
+        for (place, line) in self.lines.iter_mut().enumerate() {
+            if let [directive, name, ..] = &arguments::split(line).unwrap_or_default()[..] {
+                if directive.eq_ignore_ascii_case(b"user") {
+                    places.insert(name.clone(), place);
+                    line.clear();
+                }
+            }
+        }
+        for user in users {
+            let words = [b"user".to_vec(), user.name().to_vec()].into_iter().chain(user.rules());
+            let line = words.map(|word| quote_if_needed(&word)).collect::<Vec<_>>().join(&b' ');
+            match places.get(&user.name()[..]) {
+                Some(&place) => self.lines[place] = line,
+                None => self.append(line),
             }
         }
     }

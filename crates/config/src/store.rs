@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use crate::directive::Effect;
-use crate::user::DefaultUser;
 use crate::{glob, BadValue, Id, Value, TABLE};
 
 /// One valid value for every directive.
@@ -15,8 +15,8 @@ pub struct Config {
     /// Values for features that Ringslot does not have. They are not in force: `values` has what
     /// [`Id::instead_of`] gives. CONFIG REWRITE writes the requested value.
     pub(crate) not_in_force: BTreeMap<Id, Value>,
-    /// The passwords of a `user default` line. If there are any, they are in force instead of `requirepass`.
-    pub(crate) user: DefaultUser,
+    pub(crate) users: Arc<acl::Users>,
+    pub(crate) renames: Arc<acl::Renames>,
 }
 
 impl Default for Config {
@@ -24,7 +24,8 @@ impl Default for Config {
         Config {
             values: TABLE.iter().map(Value::default_of).collect(),
             not_in_force: BTreeMap::new(),
-            user: DefaultUser::default(),
+            users: Arc::default(),
+            renames: Arc::default(),
         }
     }
 }
@@ -155,8 +156,22 @@ impl Config {
                 changed.0.push(id);
             }
         }
+        if let (Some(why), Some(id)) = (next.contradiction(), changed.iter().next()) {
+            return Err(SetError::Failed { name: id.name().to_string(), why: why.to_string() });
+        }
         *self = next;
         Ok(changed)
+    }
+
+    /// Returns why the values cannot hold together, if they cannot.
+    pub(crate) fn contradiction(&self) -> Option<&'static str> {
+        match self.acl_cluster() {
+            true if !self.cluster_enabled() => Some("acl-cluster needs cluster-enabled yes"),
+            true if !self.has_private_bus() => Some(
+                "acl-cluster needs an authenticated cluster bus: set tls-cluster yes or a cluster-secret",
+            ),
+            _ => None,
+        }
     }
 
     /// Looks up all names and checks that they may be set now. This is done before any value is read, because an
@@ -205,9 +220,7 @@ impl Config {
             true => text.split(|&byte| byte == b' ').collect(),
             false => vec![text],
         };
-        let value = Value::parse(directive, &args, self.value(id), false)?;
-        self.check_supported(id, &value)?;
-        Ok(value)
+        Value::parse(directive, &args, self.value(id), false)
     }
 
     /// Gives a directive its value, or only notes the value if Ringslot does not have the feature. Returns whether
@@ -217,14 +230,18 @@ impl Config {
             Some((_, instead)) => (instead, Some(value)),
             None => (value, None),
         };
-        // A new `requirepass` replaces the passwords of the `user default` line.
-        let had_user = id == Id::Requirepass && std::mem::take(&mut self.user) != DefaultUser::default();
         let is_other_request = match requested {
             Some(requested) => self.not_in_force.insert(id, requested.clone()) != Some(requested),
             None => self.not_in_force.remove(&id).is_some(),
         };
         let before = std::mem::replace(&mut self.values[id as usize], value);
-        had_user || is_other_request || before != self.values[id as usize]
+        let mut has_other_user = false;
+        if id == Id::Requirepass {
+            let user = self.users.default_user().clone();
+            self.apply_requirepass();
+            has_other_user = *self.users.default_user() != user;
+        }
+        has_other_user || is_other_request || before != self.values[id as usize]
     }
 
     /// Returns the value that was requested, whether it is in force or not.
@@ -248,15 +265,6 @@ impl Config {
             ))
         };
         self.not_in_force.iter().filter_map(warn).collect()
-    }
-
-    pub(crate) fn check_supported(&self, id: Id, value: &Value) -> Result<(), BadValue> {
-        match id.directive().effect {
-            Effect::Refused(missing) if *value != Value::default_of(id.directive()) => Err(BadValue(
-                format!("Ringslot does not have {missing} yet, and to ignore this would be dangerous").into(),
-            )),
-            _ => Ok(()),
-        }
     }
 
     /// Returns the directives that have a value other than the default and no effect in Ringslot. The log names them at

@@ -11,8 +11,6 @@
 //!   default, the node says so at start-up.
 //! - `.missing("feature")`: users may rely on it for data, memory or safety, and Ringslot does not have the feature.
 //!   The directive keeps its default. CONFIG SET refuses another value, and a node whose file has one logs a warning.
-//! - `.refused("feature")`: it would be dangerous to ignore the directive (encryption, users). Any value other than
-//!   the default is an error, also in a file.
 //!
 //! Single values of a `.used()` directive can need a missing feature, too. [`Id::instead_of`] lists them.
 
@@ -45,6 +43,9 @@ macro_rules! table {
 
 table! {
     // Ringslot only.
+    AclCluster => yes_no("acl-cluster", false).immutable().used(),
+    AuthTimeout => integer("auth-timeout", 0, I32_MAX, 60).used(),
+    MaxUnauthenticatedClients => integer("max-unauthenticated-clients", 1, U32_MAX, 1000).used(),
     Cores => integer("cores", 0, 1024, 0).immutable().used(),
     IoEngine => choice("io-engine", &[("auto", 0), ("uring", 1), ("epoll", 2)], "auto").immutable().used(),
     ClusterAllowCrossSlot => yes_no("cluster-allow-cross-slot", false).used(),
@@ -108,7 +109,7 @@ table! {
     ReplicaIgnoreDiskWriteErrors => yes_no("replica-ignore-disk-write-errors", false),
 
     // Text.
-    Aclfile => text("aclfile", "").immutable().refused("ACL users"),
+    Aclfile => text("aclfile", "").immutable().used(),
     Unixsocket => text_or_unset("unixsocket").immutable().used(),
     Pidfile => text_or_unset("pidfile").immutable().used(),
     ReplicaAnnounceIp => text_or_unset("replica-announce-ip").alias("slave-announce-ip").used(),
@@ -141,7 +142,7 @@ table! {
     MaxmemoryPolicy => choice("maxmemory-policy", MAXMEMORY_POLICY, "noeviction").newer(&["volatile-lrm", "allkeys-lrm"]).used(),
     Appendfsync => choice("appendfsync", AOF_FSYNC, "everysec").used(),
     OomScoreAdj => choice("oom-score-adj", OOM_SCORE_ADJ, "no").missing("adjusting the OOM score"),
-    AclPubsubDefault => choice("acl-pubsub-default", ACL_PUBSUB_DEFAULT, "resetchannels"),
+    AclPubsubDefault => choice("acl-pubsub-default", ACL_PUBSUB_DEFAULT, "resetchannels").used(),
     SanitizeDumpPayload => choice("sanitize-dump-payload", SANITIZE_DUMP_PAYLOAD, "no"),
     EnableProtectedConfigs => choice("enable-protected-configs", PROTECTED_ACTION, "no").immutable().used(),
     EnableDebugCommand => choice("enable-debug-command", PROTECTED_ACTION, "no").immutable().used(),
@@ -194,7 +195,7 @@ table! {
     SocketMarkId => integer("socket-mark-id", 0, U32_MAX, 0).immutable().missing("marked sockets"),
     ActiveDefragMaxScanFields => integer("active-defrag-max-scan-fields", 1, I64_MAX, 1000),
     SlowlogMaxLen => integer("slowlog-max-len", 0, I64_MAX, 128).alias("commandlog-slow-execution-max-len").used(),
-    AcllogMaxLen => integer("acllog-max-len", 0, I64_MAX, 128),
+    AcllogMaxLen => integer("acllog-max-len", 0, I64_MAX, 128).used(),
     BusyReplyThreshold => integer("busy-reply-threshold", 0, I64_MAX, 5000).alias("lua-time-limit").used(),
     ClusterNodeTimeout => integer("cluster-node-timeout", 0, I64_MAX, 15000).used(),
     ClusterPingInterval => integer("cluster-ping-interval", 0, I64_MAX, 0).hidden().used(),

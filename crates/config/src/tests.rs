@@ -1,3 +1,5 @@
+mod access;
+
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
@@ -79,7 +81,8 @@ fn names_are_found_once_and_in_lower_case() {
 fn names_and_defaults_are_those_of_redis() {
     // Directives that 7.2 or Ringslot has, and 7.0 does not have.
     const NEW: &str =
-        "cluster-allow-cross-slot no\ncluster-announce-core-base-port 0\ncluster-announce-human-nodename\n\
+        "acl-cluster no\nauth-timeout 60\nmax-unauthenticated-clients 1000\n\
+                       cluster-allow-cross-slot no\ncluster-announce-core-base-port 0\ncluster-announce-human-nodename\n\
                        cluster-core-base-port 0\ncluster-core-ports no\ncluster-secret\ncluster-secret-also\ncores 0\n\
                        hotkeys-sampling-percentage 1\nhotkeys-top-k 16\nhotkeys-window-seconds 1\nio-engine auto\n\
                        locale-collate\nset-max-listpack-entries 128\nset-max-listpack-value 64\nsnapshot-format rdb\n\
@@ -335,14 +338,7 @@ fn protected_and_loading_directives_ask_who_and_when() {
 
 #[test]
 fn what_would_be_dangerous_to_ignore_is_refused() {
-    for line in ["aclfile users.acl"] {
-        let error = load(line).expect_err(line);
-        assert!(error.contains("Ringslot does not have"), "{error}");
-    }
-    for line in ["user default off", "rename-command CONFIG \"\"", "loadmodule x.so"] {
-        let error = load(line).expect_err(line);
-        assert!(error.contains("Ringslot does not have"), "{error}");
-    }
+    assert!(load("loadmodule x.so").expect_err("no modules").contains("Ringslot does not have"));
     assert!(load("cluster-enabled yes\nreplicaof db 1").is_err());
     for line in ["tls-port 0", "tls-cluster no", "aclfile \"\"", "replicaof no one"] {
         assert_eq!(load(line), Ok(Config::default()), "{line}");
@@ -391,7 +387,7 @@ fn errors_at_start_name_the_line() {
         ("\nport abc\n", "2\n>>> 'port abc'\nargument couldn't be parsed into an integer"),
         ("port 1 2", "1\n>>> 'port 1 2'\nwrong number of arguments"),
         ("  port", "1\n>>> 'port'\nwrong number of arguments"),
-        ("requirepass \"abc", "1\n>>> 'requirepass \"abc'\nUnbalanced quotes in configuration line"),
+        ("requirepass \"abc", "1\n>>> 'requirepass (redacted)'\nUnbalanced quotes in configuration line"),
         (
             "maxmemmory 1gb",
             "1\n>>> 'maxmemmory 1gb'\nBad directive or wrong number of arguments\nDid you mean 'maxmemory'?",
@@ -539,52 +535,6 @@ fn the_sample_files_of_redis_and_valkey_load() {
     for line in include_str!("../tests/data/stock-lines").lines() {
         let config = load(line).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(config.not_in_force.len(), 0, "{line}");
-    }
-}
-
-#[test]
-fn the_line_of_the_default_user_is_understood() {
-    // SHA-256 of "secret".
-    const HASH: &str = "2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b";
-    let open = load("user default on nopass sanitize-payload ~* &* +@all").expect("as Redis writes it");
-    assert!(open.requirepass().is_none() && open.is_password(b"anything"));
-    assert_eq!(
-        load("user default on nopass sanitize-payload ~* &* alldbs +@all"),
-        Ok(open),
-        "as Valkey does"
-    );
-    let hashed = format!("requirepass old\nuser default on #{HASH} ~* &* +@all");
-    for text in [&hashed, "user default on >secret allkeys allchannels allcommands\nrequirepass old"] {
-        let mut config = load(text).expect("good");
-        assert!(config.requirepass().is_some());
-        assert!(config.is_password(b"secret"));
-        assert!(
-            !config.is_password(b"old") && !config.is_password(b"") && !config.is_password(HASH.as_bytes())
-        );
-        assert_eq!(
-            load(&String::from_utf8(config.rewrite(text.as_bytes())).expect("UTF-8")).as_ref(),
-            Ok(&config)
-        );
-        // A new password replaces all others, also in the file.
-        let changed = set(&mut config, &[("requirepass", "old")]).expect("good");
-        assert!(changed.contains(Id::Requirepass));
-        assert!(config.is_password(b"old") && !config.is_password(b"secret"));
-        let text = String::from_utf8(config.rewrite(text.as_bytes())).expect("UTF-8");
-        assert!(!text.contains("user") && load(&text).as_ref() == Ok(&config), "{text}");
-    }
-    for rules in [
-        "bob on nopass ~* &* +@all",
-        "default on nopass ~* &* +@all -@dangerous",
-        "default on nopass ~app:* &* +@all",
-        "default on nopass ~* &* db=0,1 +@all",
-        "default on nopass ~* &* resetdbs +@all",
-        "default off nopass ~* &* +@all",
-        "default on ~* &* +@all",
-        "default on #12 ~* &* +@all",
-        "default",
-    ] {
-        let error = load(&format!("user {rules}")).expect_err(rules);
-        assert!(error.contains("Ringslot does not have ACL users yet"), "{error}");
     }
 }
 

@@ -103,7 +103,7 @@ fn set_and_get_answer_as_redis_does(program: &Program) {
     for (id, directive) in Id::ALL.iter().zip(TABLE) {
         let name = directive.name;
         let is_unknown = set(&mut redis, name, "\x01").contains("Unknown option");
-        let is_built = !matches!(directive.effect, Effect::Refused(_) | Effect::Missing(_));
+        let is_built = !matches!(directive.effect, Effect::Missing(_));
         if is_unknown || SKIPPED.contains(&name) || !is_built {
             continue;
         }

@@ -36,8 +36,8 @@ fn directives_are_marked_as_obeyed_if_and_only_if_the_server_acts_on_them() {
     for entry in crates.read_dir().expect("crates") {
         gather(&entry.expect("an entry").path().join("src"), crates, &mut code);
     }
-    // This crate itself follows one directive.
-    code.push_str("config.enable_protected_configs()");
+    // This crate itself follows some directives.
+    code.push_str("config.enable_protected_configs() config.new_users_have_all_channels()");
     let getters = getters(include_str!("../src/getters.rs"));
     let mut wrong = Vec::new();
     for id in Id::ALL {

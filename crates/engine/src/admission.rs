@@ -4,7 +4,7 @@
 //!     command --> permit: may this client use it? --> the caller's gates, one by one --> it runs, waits or is refused
 //! ```
 //!
-//! 1. A check of the client, such as its password, belongs into [`permit`]. Every command of a client passes there: on its
+//! 1. A check of the client, such as its password and its user's rights, belongs into [`permit`]. Every command of a client passes there: on its
 //!    connection's core before it is divided or travels, and again when it runs for EXEC, for a script or after a wait.
 //! 2. A check of the node's state, such as its memory, is a [`Gate`]. [`Request::gates`] says which of them count for
 //!    whom, in the order of Redis.
@@ -20,6 +20,8 @@ pub use gates::{Gates, Loading, Pause};
 pub use script::ScriptRights;
 
 use crate::Engine;
+use commands::error::Way;
+use commands::rights::permit;
 use commands::table::Flags;
 use commands::{Command, CommandError, Run, Session};
 use gates::Gate;
@@ -30,7 +32,9 @@ use slot::Slot;
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
     /// The command's row. Its arity fits.
-    pub row: &'a Command,
+    pub row: &'static Command,
+    /// The index of that row.
+    pub index: u16,
     /// The command's name and arguments.
     pub args: Args<'a>,
     /// The slot of its first key, if it has one.
@@ -89,8 +93,9 @@ impl Engine {
     #[inline(always)]
     pub fn admit(&self, session: &Session, request: Request<'_>) -> Result<(), Shut> {
         let Request { row, args, slot, caller, .. } = request;
-        if session.stream.is_none() && !matches!(caller, Caller::Share) {
-            permit(session, row, args)?;
+        let is_free = session.authenticated && session.user == self.settings.free_user;
+        if !is_free && session.stream.is_none() && !matches!(caller, Caller::Share) {
+            self.check_rights(session, &request)?;
         }
         // This is how most commands find a node.
         let is_open = self.gates == Gates::OPEN
@@ -109,6 +114,20 @@ impl Engine {
             return Ok(());
         }
         self.meet_gates(session, request)
+    }
+
+    #[inline(never)]
+    fn check_rights(&self, session: &Session, request: &Request<'_>) -> Result<(), CommandError> {
+        let way = match request.caller {
+            Caller::Script(_) => Way::Script,
+            Caller::Exec => Way::Exec,
+            _ if session.in_exec => Way::Queued,
+            _ => Way::Sent,
+        };
+        permit(&self.config, session, (request.index, request.row), request.args, way).map_err(|error| {
+            // As in Redis, a script hears first of a command that no script may call.
+            self.meet_in_script(Gate::InScript, request).err().unwrap_or(error)
+        })
     }
 
     #[inline(never)]
@@ -132,18 +151,6 @@ impl Engine {
         }
         Ok(())
     }
-}
-
-/// Checks that a client may use a command, whatever the state of the node is.
-#[inline(always)]
-pub(crate) fn permit(session: &Session, row: &Command, _args: Args<'_>) -> Result<(), CommandError> {
-    if !session.authenticated && !row.flags.has(Flags::NO_AUTH) {
-        return Err(CommandError::NoAuth);
-    }
-    if canary::is_forbidden(row.name) {
-        return Err(CommandError::Text("NOPERM a test forbids this command".into()));
-    }
-    Ok(())
 }
 
 impl Request<'_> {

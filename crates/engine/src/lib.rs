@@ -14,6 +14,7 @@ mod functions;
 mod lend;
 mod random;
 mod reaching;
+mod renames;
 mod samples;
 mod script;
 mod settings;
@@ -504,6 +505,10 @@ impl Engine {
             false => self.write_error(reply, error),
         }
         session.note_error(error);
+        if let (CommandError::Denied(_), Some((index, _))) = (error, row) {
+            session.last_command = index;
+            commands::rights::log_denial(error, session, &self.facts.node, &self.config, self.now);
+        }
         let arity = || match error {
             CommandError::WrongArity(name) => Table::standard().rows().position(|row| row.name == *name),
             _ => None,

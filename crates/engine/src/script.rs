@@ -14,11 +14,13 @@
 //! 4. All commands of a script run at the time at which it began, so no key expires between two of them. Above
 //!    `busy-reply-threshold` TIME alone shows the clock, so that a loop which waits for it ends.
 
-use super::admission::{permit, Caller, KeysAre, Request, ScriptRights, Shut};
+use super::admission::{Caller, KeysAre, Request, ScriptRights, Shut};
 use super::reaching::{Reaching, Why};
 use super::undo::Undo;
 use super::{after_command, begin_command, Engine, Found, How};
+use commands::error::Way;
 use commands::facts::{SlowScript, REDIS_VERSION};
+use commands::rights::{log_denial, permit};
 use commands::scripting::count_keys;
 use commands::table::{Categories, Flags, ScriptCall, Trait};
 use commands::{
@@ -191,7 +193,7 @@ impl Engine {
         };
         let is_part = std::mem::replace(&mut self.samples.in_whole, true);
         let stop = match &begun {
-            Ok(Begun::Script) => self.go_on_with_script(&mut scripting),
+            Ok(Begun::Script) => self.go_on_with_script(&mut scripting, session),
             Ok(Begun::NeedsAllKeys) => Some(ScriptStop::NeedsAllKeys),
             _ => None,
         };
@@ -405,7 +407,7 @@ impl Engine {
         running.session.stream = stream.as_ref().map(|_| Box::default());
         (running.session.readonly, running.asks) = (*readonly, *asking);
         (running.session.id, running.session.authenticated) = (*id, *authenticated);
-        running.session.is_local = *is_local;
+        (running.session.user, running.session.is_local) = (session.user, *is_local);
         running.next = Next::Go;
         running.sha = sha;
         running.name.clear();
@@ -430,8 +432,8 @@ impl Engine {
         Ok(Begun::Script)
     }
 
-    /// Lets the script run for a while. Why it has stopped, if it has not ended.
-    fn go_on_with_script(&mut self, scripting: &mut Scripting) -> Option<ScriptStop> {
+    /// Lets the script of a client run for a while. Why it has stopped, if it has not ended.
+    fn go_on_with_script(&mut self, scripting: &mut Scripting, client: &Session) -> Option<ScriptStop> {
         let mut running = self.scripts.running.take().expect("it has begun");
         let now = std::mem::replace(&mut self.now, running.began);
         let (until, begun) = (running.work + SLICE, self.stopwatch.begun());
@@ -480,14 +482,20 @@ impl Engine {
                     Next::Go
                 }
                 Wish::Permission(args) => {
+                    let translated = self.translate([args].into_iter());
+                    let args = translated.as_ref().map_or(args, |command| command.args(0));
                     let is_known = Table::standard().find_name(args.get(0)).is_some();
                     let row = Table::standard().find(args);
-                    let may = row.is_none_or(|(_, row)| permit(&running.session, row, args).is_ok());
+                    let may = row.is_none_or(|row| {
+                        permit(&self.config, &running.session, row, args, Way::Script).is_ok()
+                    });
                     Next::Permission(is_known.then_some(may))
                 }
                 Wish::Command { args, protocol } => {
                     running.work += 1;
-                    match self.call_from_script(&mut running, args, protocol) {
+                    let translated = self.translate([args].into_iter());
+                    let args = translated.as_ref().map_or(args, |command| command.args(0));
+                    match self.call_from_script(&mut running, client, args, protocol) {
                         Ok(()) => Next::Reply,
                         Err(Stop::Refused(text)) => Next::Refused(text),
                         Err(Stop::Gathers) => {
@@ -584,6 +592,7 @@ impl Engine {
     fn call_from_script(
         &mut self,
         running: &mut Running,
+        client: &Session,
         args: Args<'_>,
         protocol: Protocol,
     ) -> Result<(), Stop> {
@@ -602,9 +611,10 @@ impl Engine {
         let (slot, is_here) = (found.slot(), self.has_keys_for(running, row, args));
         let keys = if is_here { KeysAre::Here } else { KeysAre::NotSought };
         running.session.asking = running.asks;
-        let request = Request { row, args, slot, caller: Caller::Script(&running.rights), keys };
+        let request = Request { row, index, args, slot, caller: Caller::Script(&running.rights), keys };
         if let Err(shut) = self.admit(&running.session, request) {
             let Shut::Refused(error) = shut else { unreachable!("no gate lets a script wait") };
+            log_denial(&error, client, &self.facts.node, &self.config, self.now);
             self.counters(index).rejected += 1;
             self.count_error_code(error.code());
             return Err(Stop::Refused([b"-", &*error.text()].concat()));

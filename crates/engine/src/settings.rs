@@ -1,15 +1,21 @@
 //! Settings that nearly every command needs, read from the configuration once a version.
 
+use acl::{Renames, UserId};
 use commands::{Session, TypeLimits};
 use config::{Config, MaxmemoryPolicy, OutputLimit, OutputLimits};
 use keyspace::{Access, Expired, Touch, Victims, Worth};
 use resp::Limits;
+use std::sync::Arc;
 
 /// Settings of a core.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// Limits of what a client may send. Each client has its own `authenticated`.
     pub limits: Limits,
+    /// A user whose commands need no check: `default`, if it may do everything.
+    pub free_user: UserId,
+    /// `rename-command`, if there is such a line.
+    pub renames: Option<Arc<Renames>>,
     /// `client-output-buffer-limit`.
     pub output_limits: OutputLimits,
     /// `cluster-allow-cross-slot`.
@@ -71,6 +77,11 @@ impl Settings {
                 max_query: config.client_query_buffer_limit() as usize,
                 ..Limits::default()
             },
+            free_user: match config.users().default_user().may_do_everything() {
+                true => UserId::DEFAULT,
+                false => UserId::NODE,
+            },
+            renames: Some(Arc::clone(config.renames())).filter(|renames| !renames.is_empty()),
             output_limits: config.client_output_buffer_limit(),
             cross_slot: config.cluster_allow_cross_slot(),
             access: Access { touch, expired: Expired::Remove },

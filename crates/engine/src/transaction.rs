@@ -41,9 +41,15 @@ impl Engine {
                 let args = transaction.args(at);
                 let found = self.find(args);
                 slot = slot.or(found.slot());
-                let (_, row) = found.row.expect("it was queued");
-                let request =
-                    Request { row, args, slot: found.slot(), caller: Caller::Client, keys: KeysAre::Here };
+                let (index, row) = found.row.expect("it was queued");
+                let request = Request {
+                    row,
+                    index,
+                    args,
+                    slot: found.slot(),
+                    caller: Caller::Client,
+                    keys: KeysAre::Here,
+                };
                 // The client may have lost a right since it queued the command.
                 if let Err(Shut::Refused(error)) = self.admit(session, request) {
                     self.refuse(session, reply, found.row, &error);

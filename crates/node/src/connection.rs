@@ -228,6 +228,8 @@ pub struct Connection {
     pub since_us: u64,
     /// When it last sent something or took some of its replies, as far as that is known, unix microseconds.
     pub last_us: u64,
+    /// Since when it is known not to have logged in although it has to, unix milliseconds.
+    pub stranger_since_ms: Option<u64>,
     /// Since when its replies are above the soft limit, unix milliseconds.
     pub above_soft_since_ms: Option<u64>,
     /// Bytes that it has in the core's sum of what clients take.
@@ -278,6 +280,7 @@ impl Connection {
             is_pushed: false,
             since_us: now_us,
             last_us: now_us,
+            stranger_since_ms: None,
             above_soft_since_ms: None,
             counted: 0,
             excused: 0,

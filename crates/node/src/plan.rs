@@ -11,7 +11,7 @@ use crate::busy::Busy;
 use crate::locks::Locks;
 use crate::wait::{Queue, Wait};
 use commands::table::Trait;
-use commands::{Command, CommandError, Run, RunsAt, Session};
+use commands::{Command, CommandError, Row, Run, RunsAt, Session};
 use engine::{Caller, Engine, KeysAre, Request, Shut};
 use resp::Args;
 use slot::Slot;
@@ -98,8 +98,8 @@ type EachKey<'a> = dyn Fn(&mut dyn FnMut(&[u8])) + 'a;
 impl Planner<'_> {
     /// The plan for a client's command that exists and whose arity fits. `slot` is that of its first key.
     #[inline]
-    pub fn plan(&self, row: &Command, session: &Session, args: Args<'_>, slot: Option<Slot>) -> Plan {
-        let request = |caller| Request { row, args, slot, caller, keys: KeysAre::NotSought };
+    pub fn plan(&self, (index, row): Row, session: &Session, args: Args<'_>, slot: Option<Slot>) -> Plan {
+        let request = |caller| Request { row, index, args, slot, caller, keys: KeysAre::NotSought };
         match &session.transaction {
             _ if row.has(Trait::EndsTransaction) => self.plan_exec(session, request(Caller::Exec)),
             Some(_) if !row.has(Trait::NeverQueued) => self.plan_queued(session, request(Caller::Queue)),

@@ -69,10 +69,10 @@ fn the_value_of_a_restore_that_is_refused_after_its_steps_is_not_given_to_the_ne
         0,
         &[&[b"RESTORE", b"a", b"0", payload(&huge)], &[b"RESTORE-ASKING", b"b", b"0", payload(&small)]],
     );
-    canary::forbid(Some("restore"));
+    let refused = crate::admission::forbid(&mut node, Some("restore"));
     node.settle();
-    canary::forbid(None);
-    assert_eq!(brief(&node.replies(0)), "-NOPERM a test forbids this command +OK");
+    crate::admission::forbid(&mut node, None);
+    assert_eq!(brief(&node.replies(0)), format!("{refused} +OK"));
     assert_eq!(node.say(0, &[b"GET", b"b"]), "$1 v");
 }
 

@@ -226,6 +226,13 @@ impl OwnedBatch {
         self.batch.frames.push(CommandFrame { start: at as u32, end, first_arg, argc: frame.argc });
     }
 
+    /// Appends a command under another name.
+    pub fn push_as(&mut self, name: &[u8], args: Args<'_>) {
+        self.push_args(
+            [(name, None)].into_iter().chain((1..args.len()).map(|i| (args.get(i), args.shared(i)))),
+        );
+    }
+
     /// Appends a command that has some of these arguments, in the order of `which`.
     pub fn push_some(&mut self, args: Args<'_>, which: impl Iterator<Item = usize>) {
         self.push_args(which.map(|i| (args.get(i), args.shared(i))));

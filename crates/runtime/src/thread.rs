@@ -7,6 +7,7 @@
 use crate::{simulated, sys};
 use std::fs;
 use std::io::{self, Read};
+use std::os::unix::fs::FileExt;
 
 /// The processors that this process may run on, ascending.
 pub fn allowed_cpus() -> io::Result<Vec<usize>> {
@@ -124,6 +125,30 @@ pub fn kernel_version() -> (u32, u32) {
     let text = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
     let mut numbers = text.split(|c: char| !c.is_ascii_digit()).map_while(|digits| digits.parse().ok());
     (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
+}
+
+/// Overwrites some of the last `count` arguments of the process, so that `ps` does not show them. `hidden` has their indexes
+/// among those. What was read from [`std::env::args_os`] before stays as it is.
+pub fn hide_arguments(hidden: &[usize], count: usize) -> io::Result<()> {
+    if hidden.is_empty() {
+        return Ok(());
+    }
+    // Field 48 is the address of the arguments. The second field is a name, which may have spaces.
+    let stat = fs::read_to_string("/proc/self/stat")?;
+    let address =
+        stat.rsplit_once(") ").and_then(|(_, fields)| fields.split(' ').nth(45)?.parse::<u64>().ok());
+    let mut address =
+        address.ok_or_else(|| io::Error::other("/proc/self/stat does not tell where they are"))?;
+    let (line, memory) =
+        (fs::read("/proc/self/cmdline")?, fs::OpenOptions::new().write(true).open("/proc/self/mem")?);
+    let arguments: Vec<&[u8]> = line.split_inclusive(|&byte| byte == 0).collect();
+    for (at, argument) in arguments.iter().enumerate() {
+        if (at + count).checked_sub(arguments.len()).is_some_and(|at| hidden.contains(&at)) {
+            memory.write_all_at(&vec![b'*'; argument.len() - 1], address)?;
+        }
+        address += argument.len() as u64;
+    }
+    Ok(())
 }
 
 /// Goes on as a child without terminal, its standard streams on /dev/null. To be called before any thread is

@@ -63,7 +63,7 @@ pub type MakeApp = Box<dyn FnOnce() -> App + Send>;
 
 /// Starts the control plane, and returns it with a [`MakeApp`] for each core. There is one core for each bell, which
 /// wakes it. The executors do not run on the processors in `avoid`. Fails if an executor cannot start, or if the
-/// cluster's state or stored data cannot be read.
+/// users, the cluster's state or stored data cannot be read.
 pub fn assemble(
     config: &Arc<Config>,
     config_file: Option<PathBuf>,
@@ -71,7 +71,8 @@ pub fn assemble(
     bells: Vec<Bell>,
     avoid: &[usize],
 ) -> Result<(ControlPlane, Vec<MakeApp>), Box<dyn Error>> {
-    let cores = bells.len();
+    let (config, shared_users) = admin::load_users_at_start(config)?;
+    let (config, cores) = (&Arc::new(config), bells.len());
     let engine = if facts.uses_epoll { Engine::Epoll } else { Engine::Uring };
     let unix_path = config.unixsocket().map(|path| String::from_utf8_lossy(path).into_owned());
     let lines = Arc::new(Lines::new(cores, unix_path.unwrap_or_default()));
@@ -125,6 +126,7 @@ pub fn assemble(
     let failure = Arc::default();
     let executor = admin::start(admin::Parts {
         config: Arc::clone(config),
+        shared_users,
         config_file,
         facts: Arc::clone(&facts),
         cores: core_boxes,
@@ -197,6 +199,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         audience: Arc::default(),
         functions: Default::default(),
         slow_log: Arc::default(),
+        acl_log: Arc::default(),
         latency_events: Arc::default(),
         fullness: Arc::default(),
         hub_counters: Arc::default(),
@@ -208,6 +211,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
             give_memory_back: runtime::memory::give_back_all,
             resident_bytes: || runtime::thread::rss_bytes().unwrap_or(0),
             is_sparse: runtime::memory::is_sparse,
+            secret_bits: || random_u64().ok(),
             log: |text| tracing::warn!("{text}"),
             crash: || std::process::abort(),
         },

@@ -130,6 +130,9 @@ fn build_id() -> u64 {
 /// Runs a node until it is told to stop.
 fn node(args: &[OsString]) -> Result<ExitCode, Box<dyn Error>> {
     let args: Vec<&[u8]> = args.iter().map(|arg| arg.as_bytes()).collect();
+    if let Err(error) = runtime::thread::hide_arguments(&config::secret_arguments(&args), args.len()) {
+        eprintln!("Warning: the secrets on the command line stay visible to other processes: {error}");
+    }
     let mut launch: Launch = config::from_command_line(&args, &mut Machine)?;
     if args.is_empty() {
         launch.notes.push(
@@ -191,6 +194,10 @@ fn own(mut args: Vec<OsString>) -> Result<ExitCode, Box<dyn Error>> {
 struct Machine;
 
 impl Sources for Machine {
+    fn catalog(&self) -> &'static acl::Catalog {
+        commands::acl_catalog()
+    }
+
     fn read_file(&mut self, name: &[u8]) -> Result<Vec<u8>, String> {
         let name = Path::new(OsStr::from_bytes(name));
         if !is_pattern(name.as_os_str()) {

@@ -43,6 +43,8 @@ pub enum ToAdmin {
         /// The service manager that has to be told when the node stops.
         supervisor: Supervisor,
     },
+    /// Another node has sent this message about users (`acl-cluster`).
+    Users(cluster::NodeId, Vec<u8>),
     /// The stored data is loaded.
     Restored,
     /// A second has passed.
@@ -111,6 +113,8 @@ pub enum ToBus {
     },
     /// The configuration has changed. The answer is [`ToAdmin::BusConfigApplied`] with this number.
     Config(u64, Arc<config::Config>),
+    /// This message about users has to be sent to other nodes (`acl-cluster`).
+    Users(acl::sharing::Message<cluster::NodeId>),
     /// Something has happened on a link of the bus.
     Link(LinkEvent),
     /// The replica at this address did not accept CLUSTER FAILOVER.

@@ -32,6 +32,7 @@ mod request;
 mod rivals;
 mod secrets;
 mod settings;
+mod users;
 mod votes;
 mod writer;
 
@@ -124,6 +125,11 @@ pub fn run_failed_import(seed: u64) -> Result<Summary, Failure> {
 /// Runs a cluster with `cluster-secret` and faults for this number of simulated seconds, and changes the secret all the time.
 pub fn run_secret(seed: u64, seconds: u64) -> Result<Summary, Failure> {
     Fleet::cluster(seed).run_scenario(|fleet| fleet.live_with_secret(seconds))
+}
+
+/// Runs a cluster with `acl-cluster` and faults for this number of simulated seconds, and checks that all have the same users.
+pub fn run_users(seed: u64, seconds: u64) -> Result<Summary, Failure> {
+    Fleet::cluster(seed).run_scenario(|fleet| fleet.live_with_shared_users(seconds))
 }
 
 /// Kills a standalone node again and again, and checks that its AOF has all acknowledged writes.

@@ -108,6 +108,11 @@ fn a_cluster_with_a_secret_survives_faults_and_changes_of_the_secret() {
 }
 
 #[test]
+fn all_nodes_have_the_same_users_after_faults() {
+    assert!(run_all(0..3, |seed| fleet::run_users(seed, 50)).iter().all(|run| run.faults > 0));
+}
+
+#[test]
 fn a_seed_replays_a_run_exactly() {
     let run = || (run_all(1..3, |seed| fleet::run(seed, 30)), run_all(1..3, |seed| fleet::run_disk(seed, 5)));
     assert_eq!(run(), run());

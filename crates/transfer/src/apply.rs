@@ -20,6 +20,7 @@
 //! Not here: the link, its offsets in the primary's count, and acknowledgements (the shell's hub).
 
 use crate::imports::Import;
+use acl::{Name, Renames};
 use commands::problems::is_about_migration;
 pub use commands::problems::{Problem, Problems};
 use commands::table::Flags;
@@ -27,6 +28,7 @@ use commands::{Command, Run, Table};
 use node::{Errand, Ran};
 use resp::{Args, Limits, OwnedBatch, Partial, ProtocolError, State};
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 /// Commands parsed at once.
 const CHUNK: usize = 1024;
@@ -126,6 +128,7 @@ enum Place {
 /// Applies a stream to the cores of a node.
 pub struct Applier {
     rules: Rules,
+    renames: Arc<Renames>,
     /// Whether clients may read meanwhile. If not, nobody can see half of a transaction, and more of them run side by side.
     has_readers: bool,
     limits: Limits,
@@ -170,6 +173,7 @@ impl Applier {
     pub fn new(rules: Rules, offset: u64, db: u16) -> Applier {
         Applier {
             rules,
+            renames: Arc::default(),
             has_readers: true,
             limits: Limits { max_bulk: usize::MAX / 2, max_query: usize::MAX, ..Limits::default() },
             buffer: Vec::new(),
@@ -288,6 +292,11 @@ impl Applier {
         self.problems.first.get_or_insert(problem);
     }
 
+    /// Lets the stream have the names of `rename-command`, too: Redis writes a command as its client has named it.
+    pub fn with_renames(self, renames: &Arc<Renames>) -> Applier {
+        Applier { renames: Arc::clone(renames), ..self }
+    }
+
     /// Returns the next thing to do.
     pub fn poll_step(&mut self) -> Option<Step> {
         self.steps.pop_front()
@@ -341,7 +350,16 @@ impl Applier {
             self.offset = self.base + u64::from(frame.start);
             let chunk = std::mem::take(&mut self.chunk);
             let buffer = std::mem::take(&mut self.buffer);
-            let goes_on = self.take(chunk.args(&buffer[self.front..], self.next));
+            let args = chunk.args(&buffer[self.front..], self.next);
+            let goes_on = match self.renames.meaning(args.get(0)) {
+                // Ringslot writes the original names.
+                Name::Of(original) if Table::standard().find_name(args.get(0)).is_none() => {
+                    let mut command = OwnedBatch::new();
+                    command.push_as(original.as_bytes(), args);
+                    self.take(command.args(0))
+                }
+                _ => self.take(args),
+            };
             (self.chunk, self.buffer) = (chunk, buffer);
             if !goes_on || self.stop.is_some() {
                 break;

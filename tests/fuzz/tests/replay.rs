@@ -3,6 +3,8 @@
 // The checks of several targets show values by the same functions.
 #![allow(clippy::duplicate_mod)]
 
+#[path = "../checks/acl_rules.rs"]
+mod acl_rules;
 #[path = "../checks/bus_node.rs"]
 mod bus_node;
 #[path = "../checks/bus_packet.rs"]
@@ -52,6 +54,11 @@ fn bus_secret() {
 #[test]
 fn bus_node() {
     replay("bus_node", bus_node::check);
+}
+
+#[test]
+fn acl_rules() {
+    replay("acl_rules", acl_rules::check);
 }
 
 #[test]

@@ -141,6 +141,7 @@ impl World {
                         self.after(LATENCY, Event::Closed { wire, end: 1 - end });
                     }
                 }
+                Output::Users { .. } => unreachable!("no member shares users"),
                 Output::SlotsMove(notice) => self.members[index].notices.push(notice),
                 Output::Publish { shard, channel, message } => {
                     let text = |bytes| String::from_utf8(bytes).expect("tests publish text");

@@ -55,6 +55,9 @@ fn set(cx: &mut ControlExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let pairs: Vec<(&[u8], &[u8])> = arguments.chunks_exact(2).map(|pair| (pair[0], pair[1])).collect();
     let context = SetContext { client_is_local: cx.session.is_local, loading: false, refuse_missing: true };
     let changed = cx.config.set(&pairs, context).map_err(|error| CommandError::config_set(&error))?;
+    if changed.contains(config::Id::Requirepass) {
+        cx.actions.push(ControlAction::ShareUsers(vec![acl::DEFAULT.into()]));
+    }
     if !changed.is_empty() || pairs.iter().any(|(name, _)| config::is_about_tls(name)) {
         cx.actions.push(ControlAction::PublishConfig);
     }
@@ -88,6 +91,7 @@ fn resetstat_visit(visit: &mut Visit<'_>, _: Args<'_>, _: &mut Gathered) {
     visit.keyspace.reset_stats();
     visit.facts.node.fullness.reset();
     visit.facts.node.hub_counters.reset();
+    visit.facts.node.acl_log.entries().counts.fill(0);
 }
 
 /// CONFIG HELP

@@ -3,14 +3,15 @@
 //! These commands read and change only the [`Session`](crate::state::Session), which travels with the
 //! client's commands, so they run on any core. CLIENT is in `client.rs`.
 //!
-//! 1. There is only the user `default`, whose password is `requirepass`. Without a password every client
-//!    is authenticated from the start, and AUTH with the name of that user takes any password.
+//! 1. A client is the user `default` until it logs in as another. If that user is on and has no password, the client is
+//!    authenticated from the start.
 //! 2. HELLO changes nothing unless all its options are valid and the client is authenticated, if only by
 //!    HELLO's own AUTH.
 
-use crate::error::CommandError;
+use crate::error::{CommandError, Way};
 use crate::framework::table::{Categories, Command, Flags, Handler, Run, Trait};
 use crate::framework::Exec;
+use crate::state::acl_log::{Attempt, Refused};
 use crate::state::ReplyMode;
 use resp::{parse_integer, Args, Protocol, Reply};
 use std::sync::Arc;
@@ -47,22 +48,26 @@ pub const TABLE: &[Command] = &[
 /// AUTH [username] password
 fn auth(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let (user, password) = match args.len() {
-        2 if cx.config.requirepass().is_none() => return Err(CommandError::no_password_is_set()),
-        2 => (&b"default"[..], args.get(1)),
+        2 if cx.config.users().default_user().takes_any_password() => {
+            return Err(CommandError::no_password_is_set())
+        }
+        2 => (acl::DEFAULT, args.get(1)),
         3 => (args.get(1), args.get(2)),
         _ => return Err(CommandError::Syntax),
     };
-    authenticate(cx, user, password)?;
+    authenticate(cx, args, user, password)?;
     reply.ok();
     Ok(())
 }
 
-fn authenticate(cx: &mut Exec<'_>, user: &[u8], password: &[u8]) -> Result {
-    let good = user == b"default" && cx.config.is_password(password);
-    if !good {
+fn authenticate(cx: &mut Exec<'_>, args: Args<'_>, user: &[u8], password: &[u8]) -> Result {
+    let users = cx.config.users();
+    let Some(id) = users.log_in(user, password) else {
+        let attempt = Attempt { refused: Refused::Password, object: args.get(0), user, way: Way::Sent };
+        cx.facts.node.acl_log.add(attempt, cx.session, cx.now.unix_ms(), cx.config.acllog_max_len());
         return Err(CommandError::wrong_password());
-    }
-    cx.session.authenticated = true;
+    };
+    cx.session.log_in(id, users);
     Ok(())
 }
 
@@ -90,9 +95,9 @@ fn hello(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
         }
     }
     if let Some((user, password)) = credentials {
-        authenticate(cx, user, password)?;
+        authenticate(cx, args, user, password)?;
     }
-    if !cx.session.authenticated {
+    if !cx.session.is_admitted(cx.config.users()) {
         return Err(CommandError::hello_before_auth());
     }
     if let Some(name) = name {
@@ -168,7 +173,7 @@ fn reset(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     let session = &mut *cx.session;
     session.db = 0;
     session.protocol = Protocol::Resp2;
-    session.authenticated = cx.config.requirepass().is_none();
+    (session.user, session.authenticated) = (acl::UserId::DEFAULT, !cx.config.users().need_login());
     session.name = None;
     session.asking = false;
     session.readonly = false;

@@ -31,7 +31,7 @@ const fn looks(name: &'static str, handler: Handler) -> Command {
 
 /// The commands of publish and subscribe.
 pub const TABLE: &[Command] = &[
-    listens("psubscribe", psubscribe).arity(-2),
+    listens("psubscribe", psubscribe).arity(-2).with_trait(Trait::SubscribesToPatterns),
     Command::running("publish", Run::Here(publish)).arity(3).flags(SPEAKS).with_trait(Trait::Publishes),
     Command::container(
         "pubsub",
@@ -51,11 +51,12 @@ pub const TABLE: &[Command] = &[
         .keys(ONE)
         .with_trait(Trait::Publishes),
     Command::running("ssubscribe", Run::Shard(ssubscribe))
+        .with_trait(Trait::Subscribes)
         .arity(-2)
         .flags(LISTENS)
         .keys(ALL)
         .with_trait(Trait::AnswersByPush),
-    listens("subscribe", subscribe).arity(-2),
+    listens("subscribe", subscribe).arity(-2).with_trait(Trait::Subscribes),
     Command::running("sunsubscribe", Run::Shard(sunsubscribe))
         .arity(-1)
         .flags(LISTENS)
@@ -87,6 +88,7 @@ fn ssubscribe(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
 
 /// `confirmation` is the first word of the replies.
 fn add(cx: &mut Exec<'_>, kind: Kind, confirmation: &[u8], args: Args<'_>, reply: &mut Reply) {
+    cx.session.rely_on(cx.config.users());
     let (audience, seat) = (&cx.facts.node.audience, cx.session.seat);
     let subscriptions =
         cx.session.subscriptions.get_or_insert_with(|| Arc::new(Subscriptions::new(audience, seat)));

@@ -14,6 +14,8 @@ mod links;
 mod list;
 mod tracking;
 
+pub(super) use list::line_of_session;
+
 use crate::application::connection::{client_name, is_attribute};
 use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Handler, Run, Trait};

@@ -7,10 +7,12 @@
 //! reads. GETKEYSANDFLAGS tells how the given call uses its keys.
 
 use crate::error::CommandError;
+use crate::framework::rights::flags_of;
 use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, Run};
-use crate::framework::{Exec, Table};
+use crate::framework::{Exec, Row, Table};
 use crate::spec::docs;
-use crate::spec::key_flags::{ACCESS, DELETE, OW, RO, RW, UPDATE};
+use acl::Name;
+use config::Config;
 use resp::{Args, Reply};
 
 type Result = std::result::Result<(), CommandError>;
@@ -33,32 +35,34 @@ pub const TABLE: &[Command] = &[row("command", all).arity(-1).tips(ANY_ORDER).su
     row("command|list", list).arity(-2).tips(ANY_ORDER),
 ])];
 
+/// Returns the commands that `rename-command` has not turned off.
+fn offered(cx: &Exec<'_>) -> Vec<&'static Command> {
+    let all = Table::standard().commands().map(|(_, command)| command);
+    all.filter(|command| !cx.config.renames().is_off(command.name)).collect()
+}
+
 /// COMMAND
-fn all(_: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    write_all(reply);
+fn all(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
+    let commands = offered(cx);
+    reply.array(commands.len());
+    commands.into_iter().for_each(|command| write_info(reply, command));
     Ok(())
 }
 
-fn write_all(reply: &mut Reply) {
-    reply.array(Table::standard().commands().count());
-    Table::standard().commands().for_each(|(_, command)| write_info(reply, command));
-}
-
 /// COMMAND COUNT
-fn count(_: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    reply.integer(Table::standard().commands().count() as i64);
+fn count(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
+    reply.integer(offered(cx).len() as i64);
     Ok(())
 }
 
 /// COMMAND INFO [command-name [command-name ...]]
-fn info(_: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+fn info(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     if args.len() == 2 {
-        write_all(reply);
-        return Ok(());
+        return all(cx, args, reply);
     }
     reply.array(args.len() - 2);
     for name in args.from(2).iter() {
-        match named(name) {
+        match named(cx, name) {
             Some(command) => write_info(reply, command),
             None => reply.null(),
         }
@@ -67,15 +71,32 @@ fn info(_: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
 }
 
 /// Returns the command of this name, or the subcommand if the name is `container|sub`.
-fn named(name: &[u8]) -> Option<&'static Command> {
-    let table = Table::standard();
+fn named(cx: &Exec<'_>, name: &[u8]) -> Option<&'static Command> {
     let mut parts = name.splitn(2, |&byte| byte == b'|');
-    let found = table.find_name(parts.next()?)?;
+    let found = find_as_client(cx.config, parts.next()?)?;
     let found = match parts.next() {
         None => Some(found),
-        Some(sub) => table.find_sub(found, sub),
+        Some(sub) => Table::standard().find_sub(found, sub),
     };
     found.map(|(_, command)| command)
+}
+
+/// Returns the command that a client calls by this name.
+fn find_as_client(config: &Config, name: &[u8]) -> Option<Row> {
+    match config.renames().meaning(name) {
+        Name::Plain => Table::standard().find_name(name),
+        Name::Of(original) => Table::standard().find_name(original.as_bytes()),
+        Name::Hidden => None,
+    }
+}
+
+/// Returns the command or subcommand that a client calls with these arguments, whatever their number is.
+pub(super) fn called_by(config: &Config, call: Args<'_>) -> Option<Row> {
+    let found = find_as_client(config, call.get(0))?;
+    match call.try_get(1).filter(|_| !found.1.subcommands.is_empty()) {
+        Some(sub) => Table::standard().find_sub(found, sub),
+        None => Some(found),
+    }
 }
 
 fn write_info(reply: &mut Reply, command: &Command) {
@@ -160,10 +181,10 @@ fn write_search(reply: &mut Reply, name: &str, fields: &[(&str, i64)]) {
 }
 
 /// COMMAND DOCS [command-name [command-name ...]]
-fn docs_of(_: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+fn docs_of(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let commands: Vec<&Command> = match args.len() {
-        2 => Table::standard().commands().map(|(_, command)| command).collect(),
-        _ => args.from(2).iter().filter_map(named).collect(),
+        2 => offered(cx),
+        _ => args.from(2).iter().filter_map(|name| named(cx, name)).collect(),
     };
     reply.map(commands.len());
     for command in commands {
@@ -215,10 +236,11 @@ impl<'a> Filter<'a> {
     }
 }
 
-fn list(_: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+fn list(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let filter = Filter::parse(args)?;
-    let names: Vec<&str> = Table::standard()
-        .rows()
+    let names: Vec<&str> = offered(cx)
+        .into_iter()
+        .flat_map(|command| [command].into_iter().chain(command.subcommands))
         .filter(|command| filter.shows(command))
         .map(|command| command.name)
         .collect();
@@ -230,9 +252,9 @@ fn list(_: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
 }
 
 /// COMMAND GETKEYS command [arg ...]
-fn getkeys(_: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+fn getkeys(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let call = args.from(2);
-    let keys = keys_of(call)?;
+    let keys = keys_of(cx.config, call)?;
     reply.array(keys.len());
     for (at, _) in keys {
         reply.bulk(call.get(at));
@@ -241,9 +263,9 @@ fn getkeys(_: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
 }
 
 /// COMMAND GETKEYSANDFLAGS command [arg ...]
-fn getkeysandflags(_: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+fn getkeysandflags(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let call = args.from(2);
-    let keys = keys_of(call)?;
+    let keys = keys_of(cx.config, call)?;
     reply.array(keys.len());
     for (at, flags) in keys {
         reply.array(2);
@@ -258,13 +280,8 @@ fn write_key_flags(reply: &mut Reply, flags: KeyFlags) {
 }
 
 /// Returns the keys of a call, each with the flags of its specification.
-fn keys_of(call: Args<'_>) -> std::result::Result<Vec<(usize, KeyFlags)>, CommandError> {
-    let table = Table::standard();
-    let mut found = table.find_name(call.get(0)).ok_or_else(CommandError::getkeys_unknown)?;
-    if !found.1.subcommands.is_empty() && call.len() > 1 {
-        found = table.find_sub(found, call.get(1)).ok_or_else(CommandError::getkeys_unknown)?;
-    }
-    let (_, command) = found;
+fn keys_of(config: &Config, call: Args<'_>) -> std::result::Result<Vec<(usize, KeyFlags)>, CommandError> {
+    let (_, command) = called_by(config, call).ok_or_else(CommandError::getkeys_unknown)?;
     if command.keys.iter().all(|spec| spec.flags.has(KeyFlags::NOT_KEY)) {
         return Err(CommandError::getkeys_without_keys());
     }
@@ -293,39 +310,6 @@ fn keys_of(call: Args<'_>) -> std::result::Result<Vec<(usize, KeyFlags)>, Comman
     } else {
         Err(CommandError::getkeys_arguments())
     }
-}
-
-/// Returns how this call uses the keys of a specification.
-fn flags_of(command: &Command, spec: &KeySpec, call: Args<'_>) -> KeyFlags {
-    KeyFlags::of(match command.name {
-        "set" if call.from(3).iter().any(|option| option.eq_ignore_ascii_case(b"get")) => {
-            &[RW, ACCESS, UPDATE]
-        }
-        "set" => &[OW, UPDATE],
-        "bitfield" if only_reads(call) => &[RO, ACCESS],
-        "bitfield" => &[RW, ACCESS, UPDATE],
-        // The specification is incomplete, but the keys of a given call are known.
-        "migrate" => &[RW, ACCESS, DELETE],
-        _ => return spec.flags,
-    })
-}
-
-/// Whether BITFIELD has only GET operations. An operation that is incomplete or unknown counts as a
-/// write.
-fn only_reads(call: Args<'_>) -> bool {
-    let mut at = 2;
-    while let Some(step) = call.try_get(at) {
-        let arguments = match step.to_ascii_lowercase().as_slice() {
-            b"get" => 3,
-            b"overflow" => 2,
-            _ => return false,
-        };
-        at += arguments;
-        if at > call.len() {
-            return false;
-        }
-    }
-    true
 }
 
 /// COMMAND HELP

@@ -458,10 +458,10 @@ fn stats(text: &mut Text, cx: &mut Exec<'_>, totals: &Totals) {
         "instantaneous_eventloop_duration_usec",
         totals.awake_us.checked_div(totals.turns).unwrap_or(0),
     );
-    let wrong_passwords = totals.errors_by_code.get("WRONGPASS").copied().unwrap_or(0);
-    text.field("acl_access_denied_auth", wrong_passwords);
-    // There are no rules that could refuse anything else.
-    ["cmd", "key", "channel"].iter().for_each(|what| text.field(&format!("acl_access_denied_{what}"), 0));
+    let counts = cx.facts.node.acl_log.entries().counts;
+    for (refused, name) in crate::state::acl_log::Refused::IN_INFO {
+        text.field(&format!("acl_access_denied_{name}"), counts[refused as usize]);
+    }
 }
 
 /// Returns how many times a command ran.

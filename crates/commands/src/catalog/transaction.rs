@@ -9,7 +9,8 @@
 //! A session keeps what it has queued ([`Transaction`]) and the keys that it watches ([`Watched`](crate::Watched)); `node` decides what is
 //! queued, and where EXEC runs.
 
-use crate::error::CommandError;
+use crate::error::{CommandError, Way};
+use crate::framework::rights::{log_denial, permit};
 use crate::framework::table::{through, Categories, Command, Flags, KeySpec, Run, Trait};
 use crate::framework::{ClusterExec, Exec, Table, ToCount};
 use crate::spec::key_flags::RO;
@@ -60,6 +61,7 @@ impl Transaction {
         self.lacking = self.lacking.or(Flags::ALL.without(row.flags));
         self.reaches |= row.reach.is_some();
         self.publishes |= row.has(Trait::Publishes);
+        self.selected = selected_by(row, args).or(self.selected);
         match row.run {
             Run::Keys(_) if row.is_single_key(args) => first.into_iter().for_each(|slot| self.add_slot(slot)),
             Run::Keys(_) => {
@@ -91,13 +93,16 @@ impl Transaction {
         for at in 0..self.len() {
             let args = self.args(at);
             let Some((_, row)) = Table::standard().find(args) else { continue };
-            if row.has(Trait::Selects) {
-                let selected = resp::parse_integer(args.get(1)).and_then(|index| u16::try_from(index).ok());
-                db = selected.unwrap_or(db);
-            }
+            db = selected_by(row, args).unwrap_or(db);
             f(db, row, args);
         }
     }
+}
+
+/// Returns the database that a command selects, if it is SELECT.
+fn selected_by(row: &Command, args: Args<'_>) -> Option<u16> {
+    let index = row.has(Trait::Selects).then(|| resp::parse_integer(args.get(1)))??;
+    u16::try_from(index).ok()
 }
 
 /// MULTI
@@ -159,11 +164,17 @@ fn exec_on_cluster(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> 
     reply.array(transaction.len());
     for at in 0..transaction.len() {
         let args = transaction.args(at);
-        let Some((_, &Command { run: Run::Cluster(handler), .. })) = Table::standard().find(args) else {
+        let Some(row @ (_, &Command { run: Run::Cluster(handler), .. })) = Table::standard().find(args)
+        else {
             unreachable!("it has only such commands")
         };
         let mark = reply.mark();
-        if let Err(error) = handler(cx, args, reply) {
+        // The client may have lost a right since it queued the command.
+        let permitted = permit(cx.config, session, row, args, Way::Queued);
+        if let Err(error) = &permitted {
+            log_denial(error, session, cx.node, cx.config, cx.now);
+        }
+        if let Err(error) = permitted.and_then(|()| handler(cx, args, reply)) {
             reply.truncate(mark);
             error.write(reply);
         }

@@ -23,6 +23,7 @@ mod pattern;
 mod tests;
 
 use crate::error::CommandError;
+use crate::framework::rights::Call;
 use crate::framework::table::{at, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec};
 use crate::framework::{Event, Exec, Removal};
 use crate::spec::key_flags::{ACCESS, OW, RO, UPDATE};
@@ -116,7 +117,7 @@ fn keys(args: Args, each: &mut dyn FnMut(usize)) {
 /// after sorting.
 fn reach(cx: &Exec, args: Args, slots: &mut SlotSet) {
     // A command that will fail, or finds no key, reads no other keys.
-    let Ok(mut options) = Options::read(args, true, cx.config.cluster_enabled()) else { return };
+    let Ok(mut options) = Options::read(args, true, cx.config.cluster_enabled(), true) else { return };
     let Some(entry) = cx.keys.peek(&cx.key(args, 1)) else { return };
     let Ok((elements, wanted)) = load(entry.value(), &mut options, cx.session.in_script) else { return };
     let elements = if options.unsorted { &elements[wanted] } else { &elements[..] };
@@ -130,6 +131,15 @@ fn reach(cx: &Exec, args: Args, slots: &mut SlotSet) {
             }
         }
     }
+}
+
+/// Whether the client's user may read whatever keys the patterns name. The command is running.
+fn reads_all_keys(cx: &Exec, args: Args) -> bool {
+    let Some(user) = cx.config.users().get(cx.session.user) else {
+        return cx.session.user == acl::UserId::NODE;
+    };
+    let row = (cx.session.last_command, &TABLE[usize::from(args.get(0).eq_ignore_ascii_case(b"sort_ro"))]);
+    user.may_do_everything() || user.reads_all_keys_in(&Call::new(row, args, cx.session, cx.config))
 }
 
 /// The options of SORT.
@@ -146,7 +156,12 @@ struct Options<'a> {
 }
 
 impl<'a> Options<'a> {
-    fn read(args: Args<'a>, may_store: bool, in_cluster: bool) -> Result<Options<'a>, CommandError> {
+    fn read(
+        args: Args<'a>,
+        may_store: bool,
+        in_cluster: bool,
+        reads_all_keys: bool,
+    ) -> Result<Options<'a>, CommandError> {
         let mut options = Options {
             descending: false,
             alpha: false,
@@ -180,6 +195,8 @@ impl<'a> Options<'a> {
                         options.unsorted = true;
                     } else if in_cluster {
                         return Err(CommandError::sort_by_in_cluster());
+                    } else if !reads_all_keys {
+                        return Err(CommandError::sort_pattern_denied("BY"));
                     }
                     options.by = Some(by);
                     at += 1;
@@ -187,6 +204,9 @@ impl<'a> Options<'a> {
                 () if is(b"get") && left >= 1 => {
                     if in_cluster {
                         return Err(CommandError::sort_get_in_cluster());
+                    }
+                    if !reads_all_keys {
+                        return Err(CommandError::sort_pattern_denied("GET"));
                     }
                     options.get.push(args.get(at + 1));
                     at += 1;
@@ -223,7 +243,7 @@ struct Element {
 }
 
 fn run(cx: &mut Exec, args: Args, may_store: bool, reply: &mut Reply) -> Outcome {
-    let mut options = Options::read(args, may_store, cx.config.cluster_enabled())?;
+    let mut options = Options::read(args, may_store, cx.config.cluster_enabled(), reads_all_keys(cx, args))?;
     let (key, in_script) = (cx.key(args, 1), cx.session.in_script);
     let (mut elements, wanted) = match cx.keys.find(&key) {
         Some(entry) => load(entry.value(), &mut options, in_script)?,

@@ -72,6 +72,12 @@ impl ClusterExec<'_> {
 pub enum ControlAction {
     /// Send the changed configuration to every core and to the cluster, and wait until all have it.
     PublishConfig,
+    /// The command has changed or deleted these users. This comes before [`ControlAction::PublishConfig`].
+    ShareUsers(Vec<Arc<[u8]>>),
+    /// Replace the users by those of the ACL file, and publish them (ACL LOAD).
+    LoadUsers,
+    /// Write the ACL file (ACL SAVE).
+    SaveUsers,
     /// Write the configuration file anew (CONFIG REWRITE).
     RewriteConfig,
     /// Stop the node (SHUTDOWN). No reply is sent.

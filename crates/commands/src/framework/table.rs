@@ -440,18 +440,8 @@ impl Command {
             finder(args, f);
             return Ok(());
         }
-        for spec in self.keys.iter().filter(|spec| !spec.flags.has(KeyFlags::NOT_KEY)) {
-            let Some(begin) = spec.begin.find(args)? else { continue };
-            let (first, last, step) = spec.find.range(args, begin)?;
-            if last >= args.len() as i64 || last < first || first >= args.len() as i64 {
-                return Err(KeysNotFound);
-            }
-            (first..=last).step_by(step.into()).for_each(|at| f(at as usize));
-            if spec.flags.has(KeyFlags::INCOMPLETE) {
-                return Err(KeysNotFound);
-            }
-        }
-        Ok(())
+        let mut specs = self.keys.iter().filter(|spec| !spec.flags.has(KeyFlags::NOT_KEY));
+        specs.try_for_each(|spec| spec.for_each_key(args, f))
     }
 }
 

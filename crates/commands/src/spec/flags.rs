@@ -162,6 +162,10 @@ pub enum Trait {
     AnswersByPush,
     /// The command sends messages to those who subscribe.
     Publishes,
+    /// The command subscribes to the channels that it names.
+    Subscribes,
+    /// The command subscribes to the patterns that it names.
+    SubscribesToPatterns,
     /// CLIENT CACHING goes on to hold behind the command.
     KeepsCaching,
 }

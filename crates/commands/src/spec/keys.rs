@@ -131,6 +131,21 @@ pub const fn through(index: u8, last: i8, step: u8, flags: &[KeyFlags]) -> KeySp
 }
 
 impl KeySpec {
+    /// Calls `f` with the index of each key. Fails if the arguments do not tell where all keys are; `f` may have been called
+    /// before.
+    pub(crate) fn for_each_key(&self, args: Args<'_>, f: &mut dyn FnMut(usize)) -> Result<(), KeysNotFound> {
+        let Some(begin) = self.begin.find(args)? else { return Ok(()) };
+        let (first, last, step) = self.find.range(args, begin)?;
+        if last >= args.len() as i64 || last < first || first >= args.len() as i64 {
+            return Err(KeysNotFound);
+        }
+        (first..=last).step_by(step.into()).for_each(|at| f(at as usize));
+        match self.flags.has(KeyFlags::INCOMPLETE) {
+            true => Err(KeysNotFound),
+            false => Ok(()),
+        }
+    }
+
     /// Adds a remark, which COMMAND INFO shows.
     pub const fn noted(mut self, remark: &'static str) -> KeySpec {
         self.notes = Some(remark);

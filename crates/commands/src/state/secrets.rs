@@ -9,6 +9,9 @@ pub(crate) fn is_secret(args: Args<'_>, at: usize) -> bool {
     let behind = |word: &str, most: usize| (1..=most).any(|back| at > back && is(at - back, word));
     match () {
         () if is(0, "auth") => at > 0,
+        () if is(0, "acl") => {
+            at > 1 && ["setuser", "getuser", "deluser", "dryrun"].iter().any(|sub| is(1, sub))
+        }
         () if is(0, "config") => at > 2 && at % 2 == 1 && is_sensitive(args.get(at - 1)),
         () if is(0, "hello") => at > 2 && behind("auth", 2),
         () if is(0, "migrate") => at > 5 && (behind("auth", 1) || behind("auth2", 2)),

@@ -1,8 +1,9 @@
 //! A client's session: the state that travels with the client's commands from core to core (rule R8).
 
-use crate::state::subscribers::{Seat, Subscriptions};
+use crate::state::subscribers::{Kind, Seat, Subscriptions};
 use crate::state::tracking::{Options, Tracker};
 use crate::state::transaction::{Transaction, Watched};
+use acl::{UserId, Users};
 use resp::Protocol;
 use std::sync::Arc;
 
@@ -32,8 +33,12 @@ pub struct Session {
     pub db: u16,
     /// The RESP version of replies.
     pub protocol: Protocol,
-    /// Whether the client may run commands that need AUTH.
+    /// Whether the client has logged in, or did not have to when it connected.
     pub authenticated: bool,
+    /// The client's user.
+    pub user: UserId,
+    /// The oldest version of the users under which the client has logged in or subscribed, since that was last checked.
+    pub rights_version: u64,
     /// Which replies are sent (CLIENT REPLY).
     pub reply_mode: ReplyMode,
     /// Whether the client has sent READONLY.
@@ -144,6 +149,8 @@ impl Session {
             db: 0,
             protocol: Protocol::Resp2,
             authenticated: true,
+            user: UserId::DEFAULT,
+            rights_version: u64::MAX,
             reply_mode: ReplyMode::On,
             readonly: false,
             asking: false,
@@ -180,7 +187,60 @@ impl Session {
     /// Makes a session without a connection: for the node itself, or for clients of other cores.
     pub fn nobody() -> Session {
         let nowhere: Arc<str> = Arc::from("");
-        Session::new(0, Arc::clone(&nowhere), nowhere, false)
+        Session { user: UserId::NODE, ..Session::new(0, Arc::clone(&nowhere), nowhere, false) }
+    }
+
+    /// Returns what ACL LOG keeps of the client. It holds on to nothing that is large or has to end with the connection.
+    pub(crate) fn likeness(&self) -> Session {
+        let short =
+            |text: &Option<Arc<[u8]>>| text.clone().filter(|text| text.len() <= super::acl_log::LONGEST_NAME);
+        Session {
+            db: self.db,
+            protocol: self.protocol,
+            user: self.user,
+            last_command: self.last_command,
+            name: short(&self.name),
+            lib_name: short(&self.lib_name),
+            lib_ver: short(&self.lib_ver),
+            ..Session::new(self.id, Arc::clone(&self.peer), Arc::clone(&self.local), self.is_local)
+        }
+    }
+
+    /// Whether the client may run commands that need AUTH.
+    #[inline]
+    pub fn is_admitted(&self, users: &Users) -> bool {
+        self.authenticated || !users.need_login()
+    }
+
+    /// Makes the client one of this user.
+    pub fn log_in(&mut self, user: UserId, users: &Users) {
+        (self.user, self.authenticated) = (user, true);
+        self.rely_on(users);
+    }
+
+    /// Notes that this version of the users has allowed something that lasts. The client's own core may have a newer one.
+    pub(crate) fn rely_on(&mut self, users: &Users) {
+        self.rights_version = self.rights_version.min(users.version());
+    }
+
+    /// Whether the client has to be closed: its user is deleted, or has lost a channel to which the client subscribes.
+    pub fn has_lost_rights(&self, users: &Users) -> bool {
+        match (users.get(self.user), &self.subscriptions) {
+            (Some(user), Some(subscriptions)) if !user.has_all_channels() => {
+                [Kind::Channel, Kind::Pattern, Kind::Shard].into_iter().any(|kind| {
+                    subscriptions
+                        .names(kind)
+                        .iter()
+                        .any(|name| !user.has_channel(name, kind == Kind::Pattern))
+                })
+            }
+            _ => users.has_lost(self.user),
+        }
+    }
+
+    /// Returns the database in which the next command that the client sends will run.
+    pub fn next_db(&self) -> u16 {
+        self.transaction.as_ref().and_then(|transaction| transaction.selected).unwrap_or(self.db)
     }
 
     /// Whether the client subscribes to something. Its subscriptions to shard channels may have been ended by the node.

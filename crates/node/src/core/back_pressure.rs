@@ -111,7 +111,7 @@ impl Core {
             connection.input_room = 2 * connection.input.len();
             return;
         }
-        let most = match connection.session.authenticated {
+        let most = match connection.session.is_admitted(self.engine.config.users()) {
             true => REPLIES_MOST.max(self.engine.settings.output_limits.normal.hard_bytes as usize),
             // A stranger gets errors, and those are short.
             false => REPLIES_KEPT,

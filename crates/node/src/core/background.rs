@@ -92,6 +92,7 @@ impl Core {
         if now_ms.saturating_sub(self.upkeep.timeouts_ms) >= TIMEOUT_EVERY_MS {
             self.upkeep.timeouts_ms = now_ms;
             self.end_idle_clients();
+            self.end_strangers();
             self.end_slow_readers();
         }
         if self.engine.facts.active_expire && !self.locks.exclusive() {

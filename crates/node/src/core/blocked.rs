@@ -118,6 +118,9 @@ impl Core {
             return self.leave_queues(batch.conn, &batch.wait.take().expect("just seen"));
         };
         connection.out.append(batch.reply.take_segments());
+        if self.has_lost_rights(&mut batch.session) && !connection.gone {
+            self.end_connection(&mut connection);
+        }
         connection.session = batch.session.clone();
         self.note_replies(&mut connection);
         let missed = std::mem::take(&mut connection.missed);

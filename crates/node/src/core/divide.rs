@@ -138,15 +138,21 @@ impl Core {
         let is_calm = self.is_calm();
         let mut homes = 0;
         for (i, found) in scratch.found.iter().enumerate().skip(from) {
-            let (Some((_, row)), Some((at, place))) = (found.row, found.first) else { return (homes, i) };
+            let (Some((index, row)), Some((at, place))) = (found.row, found.first) else { return (homes, i) };
             let (args, slot) = (scratch.batch.args(bytes, i), place.slot);
             let is_single = row.has_always_one_key() || row.is_single_key(args);
             let can_be_divided = at <= usize::from(u16::MAX)
                 && row.ends_at_once()
                 && (is_single || row.joined.is_some() && row.has_whole_groups(args))
                 && (self.engine.serves(row, args, slot) || self.may_divide_in_cluster(row, args, slot));
-            let request =
-                Request { row, args, slot: Some(slot), caller: Caller::Client, keys: KeysAre::NotSought };
+            let request = Request {
+                row,
+                index,
+                args,
+                slot: Some(slot),
+                caller: Caller::Client,
+                keys: KeysAre::NotSought,
+            };
             let waits_here = || {
                 let plan = self.look_closely(session, args, found);
                 !matches!(plan, Plan::Run | Plan::Detour(Detour::Travel(_) | Detour::Lock))
@@ -433,8 +439,7 @@ impl Core {
         let highest = entry.shares.iter().flatten().map(|share| share.highest).max();
         connection.highest = connection.highest.max(highest.unwrap_or(0));
         if let Some(rest) = rest {
-            let (bytes, batch) = rest.into_parts();
-            self.execute_chunk(&mut connection, &bytes, &mut Scratch { batch, ..Scratch::default() });
+            self.execute_owned(&mut connection, rest);
         }
         self.note_replies(&mut connection);
         if !connection.input.is_empty() {

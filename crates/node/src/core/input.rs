@@ -135,7 +135,7 @@ impl Core {
                 self.make_runnable(connection);
                 break;
             }
-            limits.authenticated = connection.session.authenticated;
+            limits.authenticated = connection.session.is_admitted(self.engine.config.users());
             limits.batch_args = share.args;
             let rest = &bytes[done..];
             scratch.batch.clear();
@@ -144,7 +144,10 @@ impl Core {
             let last = scratch.batch.commands().last().map_or(0, |frame| frame.end as usize);
             connection.share.commands -= scratch.batch.len();
             connection.share.args = share.args.saturating_sub(scratch.batch.argument_count());
-            self.execute_chunk(connection, rest, &mut scratch);
+            match self.engine.translate((0..scratch.batch.len()).map(|i| scratch.batch.args(rest, i))) {
+                None => self.execute_chunk(connection, rest, &mut scratch),
+                Some(commands) => self.execute_owned(connection, commands),
+            }
             if connection.close_after_replies {
                 done = end;
                 break;
@@ -244,8 +247,14 @@ impl Core {
         self.put_back(connection);
     }
 
+    /// Does the same as [`Core::execute_chunk`] for commands that have their own bytes.
+    pub(super) fn execute_owned(&mut self, connection: &mut Connection, commands: resp::OwnedBatch) {
+        let (bytes, batch) = commands.into_parts();
+        self.execute_chunk(connection, &bytes, &mut Scratch { batch, ..Scratch::default() });
+    }
+
     /// Runs the commands of a batch that was parsed from `bytes`, or gives them to whom they concern.
-    pub(super) fn execute_chunk(&mut self, connection: &mut Connection, bytes: &[u8], scratch: &mut Scratch) {
+    fn execute_chunk(&mut self, connection: &mut Connection, bytes: &[u8], scratch: &mut Scratch) {
         self.look_up(connection.session.db, bytes, scratch);
         // The next command from which on it may be of use to divide them.
         let mut divisible = 0;

@@ -14,7 +14,7 @@
 //!
 //! | files | what they do |
 //! |---|---|
-//! | `input.rs`, `back_pressure.rs`, `half_closed.rs`, `relocate.rs`, `clients.rs` | connections, from bytes to commands |
+//! | `input.rs`, `back_pressure.rs`, `half_closed.rs`, `relocate.rs`, `clients.rs`, `access.rs` | connections, from bytes to commands |
 //! | `step.rs`, `wait.rs` | one command, from its plan to the engine; batches that cannot go on |
 //! | `travel.rs`, `divide.rs`, `order.rs` | commands for other cores (R8), and the node's order |
 //! | `lease.rs`, `tour.rs`, `alone.rs` | commands that need slots of several cores (R5), every core (R4) or all keys |
@@ -26,6 +26,7 @@
 //! 1. Nothing leaves the core but by the `poll_*` methods, and those give nothing before `seal`.
 //! 2. After a lock is released, everybody it made ready runs before any other command of this core.
 
+mod access;
 pub(crate) mod alone;
 mod back_pressure;
 mod background;
@@ -291,7 +292,8 @@ impl Core {
         if clients >= u64::from(self.engine.config.maxclients()) {
             return Some(CommandError::MaxClients);
         }
-        let open = self.engine.config.protected_mode() && self.engine.config.requirepass().is_none();
+        let open = self.engine.config.protected_mode()
+            && self.engine.config.users().default_user().takes_any_password();
         (open && !is_local).then_some(CommandError::ProtectedMode)
     }
 
@@ -408,7 +410,7 @@ impl Core {
         self.engine.facts.totals.connections += 1;
         self.next_client += 1;
         let id = (self.next_client - 1) * u64::from(self.cores) + u64::from(self.id) + 1;
-        let authenticated = self.engine.config.requirepass().is_none();
+        let authenticated = !self.engine.config.users().need_login();
         let seat = Seat { core: self.id, conn: conn.0 };
         let session = Session { authenticated, seat, ..Session::new(id, peer, local, is_local) };
         let mut connection = Box::new(Connection::new(conn, session, self.engine.now.unix_us));
@@ -505,7 +507,11 @@ impl Core {
             FromControl::Informed(conn) => self.informed(conn),
             FromControl::Shipped(conn, shipped) => self.shipped(conn, shipped),
             FromControl::Config(number, config) => {
+                let has_other_users = config.users().version() != self.engine.config.users().version();
                 self.engine.set_config(config);
+                if has_other_users {
+                    self.end_clients_without_rights();
+                }
                 self.set_gates();
                 self.trim_caches();
                 self.look_at_victims();

@@ -226,8 +226,8 @@ impl Core {
         how: How,
         has_slots: bool,
     ) -> Result<(), Late> {
-        let (row, slot) = (piece.row(), Some(piece.place().slot));
-        let request = Request { row, args, slot, caller: Caller::Share, keys: KeysAre::Here };
+        let ((index, row), slot) = (found.row.expect("a piece has a row"), Some(piece.place().slot));
+        let request = Request { row, index, args, slot, caller: Caller::Share, keys: KeysAre::Here };
         let plan = match self.calm {
             true => Plan::Run.if_admitted(&self.engine, session, request),
             false => self.plan_numbered(session, request, has_slots),

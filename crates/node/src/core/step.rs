@@ -46,12 +46,18 @@ impl Core {
     pub(super) fn plan(&mut self, session: &Session, args: Args<'_>, found: &Found, is_calm: bool) -> Plan {
         match found.row {
             // Most commands need no look at locks.
-            Some((_, row))
+            Some((index, row))
                 if is_calm && session.transaction.is_none() && self.runs_here(row, args, found) =>
             {
                 debug_assert!(self.is_calm());
-                let request =
-                    Request { row, args, slot: found.slot(), caller: Caller::Client, keys: KeysAre::Here };
+                let request = Request {
+                    row,
+                    index,
+                    args,
+                    slot: found.slot(),
+                    caller: Caller::Client,
+                    keys: KeysAre::Here,
+                };
                 Plan::Run.if_admitted(&self.engine, session, request)
             }
             _ => self.plan_slowly(session, args, found),
@@ -106,7 +112,7 @@ impl Core {
         match found.row {
             None if is_http(args.get(0)) => Plan::HangUp,
             None => Plan::Refuse(table().why_not(args)),
-            Some((_, row)) => self.planner(all_held).plan(row, session, args, found.slot()),
+            Some(row) => self.planner(all_held).plan(row, session, args, found.slot()),
         }
     }
 

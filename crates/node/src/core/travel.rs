@@ -138,7 +138,11 @@ impl Core {
         connection.missed.clear();
         connection.out.append(batch.reply.take_segments());
         connection.highest = batch.highest;
+        let has_lost_rights = self.has_lost_rights(&mut batch.session);
         connection.session = Session { may_publish: false, ..batch.session };
+        if has_lost_rights {
+            self.end_without_rights(&mut connection);
+        }
         connection.out.set_protocol(connection.session.protocol);
         if connection.session.close {
             connection.close_after_replies = true;
@@ -185,6 +189,9 @@ impl Core {
         });
         if ends_transaction {
             batch.session.end_transaction();
+        }
+        if batch.transaction.is_none() {
+            batch.session.close |= self.has_lost_rights(&mut batch.session);
         }
         self.travel(batch);
     }

@@ -91,6 +91,11 @@ impl Node {
         node
     }
 
+    /// Gives one core a new configuration.
+    pub fn configure(&mut self, core: u8, config: &Arc<config::Config>) {
+        self.turn(core, |core| core.handle_control(node::FromControl::Config(0, Arc::clone(config))));
+    }
+
     /// A tick of one core.
     pub fn tick(&mut self, core: u8) {
         self.turn(core, |core| core.handle_timer());

@@ -11,6 +11,10 @@
 //!    address.
 //! 4. New chunks of memory are populated on a thread of this executor, because that would delay a data core.
 
+mod users;
+
+pub use users::load_at_start as load_users_at_start;
+
 use super::certificates;
 use super::migrate::Carrier;
 use super::storage::check_directory;
@@ -40,6 +44,8 @@ use std::time::Duration;
 pub struct Parts {
     /// The configuration in force.
     pub config: Arc<Config>,
+    /// The node's part in `acl-cluster`, if that is on.
+    pub shared_users: Option<users::SharedUsers>,
     /// The file that CONFIG REWRITE writes.
     pub config_file: Option<PathBuf>,
     /// Facts of the node that do not change.
@@ -75,6 +81,7 @@ pub fn start(parts: Parts) -> Result<Executor, ExecutorError> {
 /// The executor's state.
 struct Admin {
     config: Arc<Config>,
+    shared_users: Option<users::SharedUsers>,
     config_file: Option<PathBuf>,
     facts: Arc<NodeFacts>,
     cores: Vec<Sender<Inbound>>,
@@ -125,6 +132,7 @@ async fn run(cx: Ctx, parts: Parts) {
     cx.spawn_kept(super::hub::run(cx.clone(), hub.1));
     let mut admin = Admin {
         config,
+        shared_users: parts.shared_users,
         config_file,
         facts,
         cores,
@@ -172,11 +180,13 @@ async fn run(cx: Ctx, parts: Parts) {
                 (admin.addresses, admin.supervisor) = (Some(addresses), supervisor);
                 admin.tell_if_ready();
             }
+            ToAdmin::Users(from, text) => admin.receive_users(from, &text).await,
             ToAdmin::Restored => {
                 admin.is_loading = false;
                 admin.tell_if_ready();
             }
             ToAdmin::Second => {
+                admin.compare_users(&cx).await;
                 carrier.close_idle().await;
                 admin.tell_process_facts().await;
                 admin.tls.log_counted_failures();
@@ -210,6 +220,7 @@ async fn run(cx: Ctx, parts: Parts) {
             }
         }
     }
+    admin.store_users(&cx).await;
     admin.stop_cores().await;
 }
 
@@ -265,15 +276,24 @@ impl Admin {
                 return self.answer(core, request.conn, reply).await;
             }
         }
-        let mut awaited = None;
+        let (mut awaited, mut done) = (None, Ok(()));
         for action in actions {
             match action {
                 ControlAction::PublishConfig => awaited = Some(self.publish(config.clone()).await),
-                ControlAction::RewriteConfig => {
-                    if let Err(why) = self.rewrite(cx).await {
-                        reply.clear();
-                        commands::CommandError::config_not_rewritten(&why).write(&mut reply);
+                ControlAction::ShareUsers(names) => done = self.share_users(cx, &names, &config).await,
+                ControlAction::LoadUsers => match self.load_users(cx, &mut config).await {
+                    Ok(names) => {
+                        done = self.share_users(cx, &names, &config).await;
+                        awaited = Some(self.publish(config.clone()).await);
                     }
+                    Err(error) => done = Err(error),
+                },
+                ControlAction::SaveUsers => done = self.save_users(cx).await,
+                ControlAction::RewriteConfig => {
+                    done = self
+                        .rewrite(cx)
+                        .await
+                        .map_err(|why| commands::CommandError::config_not_rewritten(&why))
                 }
                 ControlAction::Stop(how) => {
                     tracing::warn!("User requested shutdown...");
@@ -285,6 +305,10 @@ impl Admin {
                     return self.abort_stop().await;
                 }
             }
+        }
+        if let Err(error) = done {
+            reply.clear();
+            error.write(&mut reply);
         }
         match awaited {
             None => self.answer(core, request.conn, reply).await,

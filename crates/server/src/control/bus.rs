@@ -310,6 +310,7 @@ impl Driver {
                     self.cluster.publish(now_ms, shard, channel, text);
                 }
             }
+            ToBus::Users(message) => self.cluster.send_users(now_ms, message.to.as_deref(), message.text),
             ToBus::HandOver => self.hand_over(now_ms),
             ToBus::Stay => {
                 self.ends_by_ms = None;
@@ -366,6 +367,11 @@ impl Driver {
                 Output::SlotsMove(notice) => {
                     self.to_all_cores(|| FromControl::SlotsMove(Arc::clone(&notice))).await
                 }
+                // The bus does not wait for the admin executor, which may wait for it. What is dropped is sent again.
+                Output::Users { from, payload } if self.config.acl_cluster() => {
+                    let _ = self.admin.try_push(ToAdmin::Users(from, payload));
+                }
+                Output::Users { .. } => {}
                 Output::Log { level, text } => match level {
                     LogLevel::Debug => tracing::trace!("{text}"),
                     LogLevel::Verbose => tracing::debug!("{text}"),

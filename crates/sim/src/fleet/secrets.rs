@@ -54,7 +54,7 @@ impl Fleet {
         }
     }
 
-    fn new_secret(&self) -> String {
+    pub(super) fn new_secret(&self) -> String {
         format!("{:016x}{:016x}", self.world.random(), self.world.random())
     }
 

@@ -20,6 +20,8 @@ pub(super) struct Settings {
     /// `cluster-secret` and `cluster-secret-also`; empty if there is none.
     pub secret: String,
     pub secret_also: String,
+    /// `acl-cluster`
+    pub shares_users: bool,
 }
 
 impl Settings {
@@ -35,6 +37,7 @@ impl Settings {
             diskless_sync: choose(&["yes", "no"]),
             secret: String::new(),
             secret_also: String::new(),
+            shares_users: false,
         }
     }
 
@@ -54,6 +57,7 @@ impl Settings {
             ("cluster-node-timeout", &NODE_TIMEOUT_MS.to_string()),
             ("cluster-secret", &self.secret),
             ("cluster-secret-also", &self.secret_also),
+            ("acl-cluster", yes(self.shares_users)),
             ("repl-diskless-sync", self.diskless_sync),
             ("repl-diskless-sync-delay", "0"),
             ("enable-debug-command", "yes"),

@@ -4,6 +4,7 @@ use super::list::ClientType;
 use super::Result;
 use crate::error::CommandError;
 use crate::framework::{ClientRow, Exec, Gathered, Visit};
+use acl::Users;
 use resp::{parse_integer, Args, Reply};
 
 /// Which clients CLIENT KILL closes: those that match every field that is set.
@@ -14,8 +15,8 @@ struct Filter<'a> {
     class: Option<ClientType>,
     id: Option<u64>,
     older_than_s: Option<u64>,
-    /// Whether the client has to be of the default user, as all but the primary are.
-    has_user: bool,
+    /// The primary is of no user.
+    user: Option<&'a [u8]>,
     spare_caller: bool,
 }
 
@@ -44,10 +45,7 @@ fn filter(args: Args<'_>) -> Result<Filter<'_>> {
         } else if is("laddr") {
             filter.local_address = Some(value);
         } else if is("user") {
-            if value != b"default" {
-                return Err(CommandError::no_such_user(value));
-            }
-            filter.has_user = true;
+            filter.user = Some(value);
         } else if is("skipme") {
             filter.spare_caller = match value {
                 _ if value.eq_ignore_ascii_case(b"yes") => true,
@@ -63,28 +61,30 @@ fn filter(args: Args<'_>) -> Result<Filter<'_>> {
 }
 
 impl Filter<'_> {
-    fn matches(&self, row: &ClientRow, caller: u64) -> bool {
+    fn matches(&self, row: &ClientRow, caller: u64, users: &Users) -> bool {
         let id = row.session.id;
+        let user = users.get(row.session.user).filter(|_| ClientType::of(row) != ClientType::Primary);
         self.address.is_none_or(|address| address == row.session.peer.as_bytes())
             && self.local_address.is_none_or(|address| address == row.session.local.as_bytes())
             && self.class.is_none_or(|class| class == ClientType::of(row))
             && self.id.is_none_or(|wanted| wanted == id)
             && self.older_than_s.is_none_or(|age| row.age_s >= age)
-            && !(self.has_user && ClientType::of(row) == ClientType::Primary)
+            && self.user.is_none_or(|name| user.is_some_and(|user| **user.name() == *name))
             && !(self.spare_caller && id == caller)
     }
 }
 
-pub(super) fn check(_: &Exec<'_>, args: Args<'_>) -> Result {
-    filter(args).map(|_| ())
+pub(super) fn check(cx: &Exec<'_>, args: Args<'_>) -> Result {
+    let unknown = filter(args)?.user.filter(|name| cx.config.users().find(name).is_none());
+    unknown.map_or(Ok(()), |name| Err(CommandError::no_such_user(name)))
 }
 
 pub(super) fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
     let filter = filter(args).expect("the check has passed");
-    let caller = visit.session.id;
+    let (caller, users) = (visit.session.id, visit.config.users());
     let mut killed = Vec::new();
     visit.clients.each(&mut |row| {
-        if filter.matches(row, caller) {
+        if filter.matches(row, caller, users) {
             killed.push(row.session.id);
         }
     });
@@ -92,7 +92,7 @@ pub(super) fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gather
         visit.clients.kill(id, id == caller);
         gathered.numbered.push((id, Vec::new()));
     }
-    for row in super::links::rows(visit).iter().filter(|row| filter.matches(row, caller)) {
+    for row in super::links::rows(visit).iter().filter(|row| filter.matches(row, caller, users)) {
         visit.facts.killed_links.push(row.session.id);
         gathered.needs_hub = true;
         // A tour that is repeated meets the link again.

@@ -17,7 +17,7 @@ pub(super) fn rows(visit: &Visit<'_>) -> Vec<ClientRow> {
         let found = Table::standard().find(OwnedBatch::of(command).args(0));
         let last_command = found.map_or(Table::NO_COMMAND, |(index, _)| index);
         ClientRow {
-            session: Session { name: client.name.clone(), last_command, ..session },
+            session: Session { name: client.name.clone(), user: client.user, last_command, ..session },
             fd: client.id & 0xffff_ffff,
             age_s: seconds_since(client.since_ms),
             idle_s: seconds_since(heard_ms),

@@ -8,6 +8,7 @@ use super::Result;
 use crate::error::CommandError;
 use crate::framework::{ClientRow, Exec, Gathered, Table, Visit};
 use crate::state::Session;
+use acl::Users;
 use resp::{parse_integer, Args, Protocol, Reply};
 use std::io::Write;
 use std::sync::Arc;
@@ -46,7 +47,7 @@ impl ClientType {
 
 /// Returns the line of a client. `session` is its newest state, and `running` the length of the command that shows the line,
 /// if the client itself has sent it.
-fn line(row: &ClientRow, session: &Session, running: usize) -> Vec<u8> {
+fn line(row: &ClientRow, session: &Session, users: &Users, running: usize) -> Vec<u8> {
     let text = |field: &Option<Arc<[u8]>>| -> Vec<u8> { field.as_deref().unwrap_or_default().to_vec() };
     let (name, lib_name, lib_ver) = (text(&session.name), text(&session.lib_name), text(&session.lib_ver));
     let subscriptions = session.subscriptions.as_ref();
@@ -85,16 +86,38 @@ fn line(row: &ClientRow, session: &Session, running: usize) -> Vec<u8> {
         row.memory,
     ));
     write(format_args!(
-        " events=r cmd={} user={} redir={} resp={} lib-name=",
-        Table::standard().name_at(session.last_command).unwrap_or("NULL"),
-        if ClientType::of(row) == ClientType::Primary { "(superuser)" } else { "default" },
-        redirection(&tracking),
-        if session.protocol == Protocol::Resp3 { 3 } else { 2 },
+        " events=r cmd={} user=",
+        Table::standard().name_at(session.last_command).unwrap_or("NULL")
     ));
+    line.extend_from_slice(match users.get(session.user) {
+        _ if ClientType::of(row) == ClientType::Primary => b"(superuser)",
+        Some(user) => user.name(),
+        None => b"(deleted)",
+    });
+    let protocol = if session.protocol == Protocol::Resp3 { 3 } else { 2 };
+    line.extend(format!(" redir={} resp={protocol} lib-name=", redirection(&tracking)).bytes());
     line.extend_from_slice(&lib_name);
     line.extend_from_slice(b" lib-ver=");
     line.extend_from_slice(&lib_ver);
     line.push(b'\n');
+    line
+}
+
+/// Returns the line of a client of which only the session is known, without its line feed.
+pub(in crate::catalog) fn line_of_session(session: &Session, users: &Users) -> Vec<u8> {
+    let (fd, age_s, idle_s, query_bytes, output_bytes, memory) = Default::default();
+    let row = ClientRow {
+        session: session.clone(),
+        fd,
+        age_s,
+        idle_s,
+        query_bytes,
+        output_bytes,
+        memory,
+        flags: "N",
+    };
+    let mut line = line(&row, session, users, 0);
+    line.pop();
     line
 }
 
@@ -145,7 +168,7 @@ fn session_of<'a>(visit: &'a Visit<'_>, row: &'a ClientRow) -> &'a Session {
 pub(super) fn info_visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
     visit.clients.each(&mut |row| {
         if row.session.id == visit.session.id {
-            gathered.rows.push(line(row, visit.session, length(args)));
+            gathered.rows.push(line(row, visit.session, visit.config.users(), length(args)));
         }
     });
 }
@@ -193,7 +216,9 @@ pub(super) fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gather
         };
         if wanted {
             let running = if row.session.id == visit.session.id { length(args) } else { 0 };
-            gathered.numbered.push((row.session.id, line(row, session_of(visit, row), running)));
+            gathered
+                .numbered
+                .push((row.session.id, line(row, session_of(visit, row), visit.config.users(), running)));
         }
     };
     visit.clients.each(&mut add);

@@ -12,6 +12,41 @@ const FOLLOWED: [Argument; 1] = [one_of(
 )];
 
 pub(super) const DOCS: &[Doc] = &[
+    doc("acl", "6.0.0", "By subcommand.", "Groups the commands about users and their rights."),
+    doc("acl|cat", "6.0.0", "O(N), N: all commands", "Lists the ACL categories, or the commands in one.")
+        .args(&[string("category").optional()]),
+    doc(
+        "acl|deluser",
+        "6.0.0",
+        "O(N), N: the users and the clients",
+        "Deletes users, and closes their connections.",
+    )
+    .args(&[string("username").multiple()]),
+    doc("acl|dryrun", "7.0.0", "O(N), N: the rules of the user", "Tells whether a user may run a command.")
+        .args(&[string("username"), string("command"), string("arg").optional().multiple()]),
+    doc("acl|genpass", "6.0.0", "O(1)", "Makes a random password.").args(&[integer("bits").optional()]),
+    doc("acl|getuser", "6.0.0", "O(N), N: the rules of the user", "Describes a user.")
+        .args(&[string("username")]),
+    doc("acl|help", "6.0.0", "O(1)", "Lists the subcommands."),
+    doc("acl|list", "6.0.0", "O(N), N: the users", "Lists the rules of all users."),
+    doc("acl|load", "6.0.0", "O(N), N: the users", "Replaces all users by those of the ACL file."),
+    doc(
+        "acl|log",
+        "6.0.0",
+        "O(N), N: the entries shown",
+        "Lists the commands and logins that were refused last.",
+    )
+    .args(&[one_of("operation", &[integer("count"), token("reset", "RESET")]).optional()]),
+    doc("acl|save", "6.0.0", "O(N), N: the users", "Writes all users to the ACL file."),
+    doc(
+        "acl|setuser",
+        "6.0.0",
+        "O(N), N: the users and the clients",
+        "Creates a user, or changes its rules.",
+    )
+    .args(&[string("username"), string("rule").optional().multiple()]),
+    doc("acl|users", "6.0.0", "O(N), N: the users", "Lists the names of all users."),
+    doc("acl|whoami", "6.0.0", "O(1)", "Tells the user of the connection."),
     doc("bgrewriteaof", "1.0.0", "O(1)", "Rewrites the journal in the background."),
     doc("bgsave", "1.0.0", "O(1)", "Writes a snapshot in the background.").args(&[token(
         "schedule", "SCHEDULE",
@@ -109,6 +144,8 @@ pub(super) const DOCS: &[Doc] = &[
     doc("latency|latest", "2.8.13", "O(1)", "Lists the latest and the longest time of each event."),
     doc("latency|reset", "2.8.13", "O(1)", "Forgets the times of events.")
         .args(&[string("event").optional().multiple()]),
+    doc("lolwut", "5.0.0", "O(1)", "Tells the version of the server.")
+        .args(&[integer("version").token("VERSION").optional()]),
     doc("memory", "4.0.0", "Depends on the subcommand.", "Tells about the use of memory."),
     doc("memory|doctor", "4.0.0", "O(1)", "Says what stands out in the use of memory, and what may help."),
     doc("memory|help", "4.0.0", "O(1)", "Lists the subcommands."),

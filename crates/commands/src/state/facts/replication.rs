@@ -102,6 +102,8 @@ pub struct LinkClient {
     pub local: Arc<str>,
     /// The name that the other end has set (CLIENT SETNAME).
     pub name: Option<Arc<[u8]>>,
+    /// The user as which a replica has logged in.
+    pub user: acl::UserId,
     /// When the link began, in unix milliseconds.
     pub since_ms: u64,
     /// How many bytes wait to be sent.

@@ -11,6 +11,8 @@ pub struct Shell {
     pub resident_bytes: fn() -> u64,
     /// Tells whether a block of the allocator lies in a page of which much is free.
     pub is_sparse: datatypes::gather::IsSparse,
+    /// Returns random bits that are good for a password, if the system has some.
+    pub secret_bits: fn() -> Option<u64>,
     /// Writes a warning to the server's log.
     pub log: fn(&str),
     /// Ends the process at once, as after a bug.
@@ -24,6 +26,7 @@ impl Default for Shell {
             give_memory_back: || (),
             resident_bytes: || 0,
             is_sparse: |_| false,
+            secret_bits: || None,
             log: |_| (),
             crash: || (),
         }

@@ -124,8 +124,9 @@ impl Replication {
         if self.downstream.borrow().refuses_replicas {
             return self.env.outbox.answer(answer.with_error(&CommandError::no_sync_in_failover()));
         }
-        let Session { id, peer, local, name, replica, .. } = session;
-        let client = LinkClient { id, peer, local, name, since_ms: runtime::clock::unix_ms(), unsent: 0 };
+        let Session { id, peer, local, name, user, replica, .. } = session;
+        let client =
+            LinkClient { id, peer, local, name, user, since_ms: runtime::clock::unix_ms(), unsent: 0 };
         let attach = Attach { facts: replica.unwrap_or_default(), client, known };
         match takes_over {
             true => self.env.operations.push(Operation::TakeOver(answer.client, attach)),

@@ -238,6 +238,7 @@ impl Replication {
     /// Begins to apply the stream: from here on, the link brings nothing else.
     pub(super) fn begin_stream(&self) {
         let applier = Applier::new(self.loading.replay_rules(), self.log.offset(), self.upstream.borrow().db);
+        let applier = applier.with_renames(self.env.config().renames());
         self.with_primary(|primary| {
             (primary.applier, primary.counted) = (Some(applier), (0, 0));
             primary.link = LinkState::Connected;

@@ -120,7 +120,8 @@ impl Loading {
         }
         let (length, file) = (file.length(), Arc::new(file));
         let mut reader = Reader::new();
-        self.with_load(|load| load.applier = Some(Applier::of_stored(self.replay_rules())));
+        let applier = Applier::of_stored(self.replay_rules()).with_renames(self.env.config().renames());
+        self.with_load(|load| load.applier = Some(applier));
         self.with_load(|load| load.imports = std::mem::take(&mut facts.imports));
         let (mut at, mut positions, mut first_skipped) = (0, Positions::default(), None);
         while at < length {

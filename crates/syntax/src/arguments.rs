@@ -101,6 +101,7 @@ pub fn quote(arg: &[u8]) -> Vec<u8> {
     text
 }
 
-pub(crate) fn is_space(byte: u8) -> bool {
+/// Whether a byte separates arguments.
+pub fn is_space(byte: u8) -> bool {
     byte.is_ascii_whitespace() || byte == 0x0b
 }

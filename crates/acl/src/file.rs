@@ -1,0 +1,61 @@
+//! ACL files: a line for each user, as ACL LIST shows it.
+//!
+//! Single spaces separate the rules, and nothing is quoted. Lines that begin with `#` are comments.
+
+use crate::{BadRule, Context, User, Users, DEFAULT};
+
+/// Errors of one file that are told. A file of another kind has one in each line.
+const MOST_ERRORS: usize = 20;
+
+/// What is wrong in a file. No text has a password in it.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}WARNING: ACL errors detected, no change to the previously active ACL rules was performed")]
+pub struct FileErrors(String);
+
+/// Reads the users of a file with this name. If the file has no user `default`, that gets all rights and `password`.
+pub fn read_file(
+    name: &str,
+    text: &[u8],
+    password: Option<&[u8]>,
+    context: Context<'_>,
+) -> Result<Users, FileErrors> {
+    let mut users = Users::default();
+    users.put_default(User::default_with(password));
+    let (mut errors, mut has_default) = (Vec::new(), false);
+    let lines = text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text).split(|&byte| byte == b'\n');
+    for (number, line) in (1..).zip(lines.map(<[u8]>::trim_ascii)) {
+        let words: Vec<&[u8]> = line.split(|&byte| byte == b' ').collect();
+        match words[..] {
+            _ if errors.len() == MOST_ERRORS => break,
+            [b"" | [b'#', ..], ..] => {}
+            [b"user", user, ..] if users.find(user).is_some() && (user != DEFAULT || has_default) => {
+                errors.push(format!(
+                    "WARNING: Duplicate user '{}' found on line {number}. ",
+                    user.escape_ascii()
+                ));
+            }
+            [b"user", user, ref rules @ ..] => {
+                has_default |= user == DEFAULT;
+                if let Err(bad) = add(&mut users, user, rules, context) {
+                    errors.push(format!("{name}:{number}: {}. ", bad.without_secrets()));
+                }
+            }
+            _ => errors
+                .push(format!("{name}:{number} should start with user keyword followed by the username. ")),
+        }
+    }
+    match errors.is_empty() {
+        true => Ok(users),
+        false => Err(FileErrors(errors.concat())),
+    }
+}
+
+fn add(users: &mut Users, name: &[u8], rules: &[&[u8]], context: Context<'_>) -> Result<(), BadRule> {
+    let rules: Vec<&[u8]> = rules.iter().map(|rule| rule.trim_ascii()).collect();
+    Ok(users.put(User::new(name, context)?.with_rules(&rules, context)?)?)
+}
+
+/// Returns the text of a file with these users.
+pub fn write_file(users: &Users) -> Vec<u8> {
+    users.iter().flat_map(|user| user.line().into_iter().chain([b'\n'])).collect()
+}

@@ -1,0 +1,185 @@
+//! Rules, files and sharing. The integration tests compare rules and checks with Redis and Valkey.
+
+use crate::sharing::{self, Damaged, Ledger, Message, Sharing};
+use crate::{read_file, write_file, Catalog, Context, Entry, Problem, User, UserId, Users};
+use std::sync::{Arc, LazyLock};
+
+fn context() -> Context<'static> {
+    static CATALOG: LazyLock<Catalog> = LazyLock::new(|| {
+        let entries = [("get", 1, 0), ("config", 0, 1), ("config|get", 1, 0), ("select", 0, 0)];
+        let entries = entries.map(|(name, categories, subcommands)| Entry { name, categories, subcommands });
+        Catalog::new(entries.into(), vec![("read", 1)])
+    });
+    Context { catalog: &CATALOG, all_channels: false, keeps_unknown_names: false }
+}
+
+fn user(name: &str, rules: &[&str]) -> User {
+    User::new(name.as_bytes(), context()).expect("a name").with_rules(rules, context()).expect("valid rules")
+}
+
+#[test]
+fn odd_rules_survive_a_file() {
+    for rules in [
+        &["%R~*", "%W~*", "~more"][..],
+        &["(~a) +get)", "(~b\"c\" '&d)' +select|1)"],
+        &["~it's", "&\"", "+select|A", "db=3,1", "(resetdbs)"],
+        &["+@all", "-config", "+config|get", "-@read", ">a b"],
+    ] {
+        let mut users = Users::default();
+        users.put(user("odd", rules)).expect("room");
+        let other_default = Context { all_channels: true, ..context() };
+        assert_eq!(read_file("f", &write_file(&users), None, other_default), Ok(users), "{rules:?}");
+    }
+}
+
+#[test]
+fn a_file_is_read_as_people_save_it() {
+    let plain = read_file("f", b"user a on ~x +get\n", Some(b"pw"), context()).expect("valid");
+    let saved = b"\xef\xbb\xbf# users\r\n\r\n  user a on  ~x +get \r\n";
+    assert_eq!(read_file("f", saved, Some(b"pw"), context()).as_ref(), Ok(&plain));
+    assert!(plain.need_login() && plain.log_in(b"default", b"pw").is_some());
+}
+
+#[test]
+fn the_errors_of_a_file_have_no_passwords() {
+    let text = b"user a secret\nsecret\nuser b +nosuch\nuser default\nuser default";
+    let errors = read_file("f", text, None, context()).expect_err("wrong").to_string();
+    for part in
+        ["f:1: Syntax error", "f:2 should start", "f:3: Error in applying operation '+nosuch'", "on line 5"]
+    {
+        assert!(errors.contains(part) && !errors.contains("secret"), "{errors}");
+    }
+}
+
+#[test]
+fn a_user_is_bounded() {
+    let patterns: Vec<String> = (0..10_000).map(|number| format!("~{number}")).collect();
+    for rules in [patterns, vec![format!("~{}", "x".repeat(1 << 20))]] {
+        assert_eq!(
+            user("a", &[]).with_rules(&rules, context()).expect_err("too large").problem,
+            Problem::TooLarge
+        );
+    }
+    assert_eq!(User::new(&[b'x'; 1025], context()), Err(Problem::TooLarge));
+}
+
+#[test]
+fn an_id_outlives_changes_and_not_a_deletion() {
+    let mut users = Users::default();
+    users.put(user("a", &["on", ">pw"])).expect("room");
+    let id = users.log_in(b"a", b"pw").expect("the right password");
+    users.put(user("a", &["off", ">pw"])).expect("room");
+    assert!(users.get(id).is_some() && users.log_in(b"a", b"pw").is_none());
+    assert!(users.remove(b"a") && !users.remove(b"default"));
+    users.put(user("a", &["on", ">pw"])).expect("room");
+    assert!(users.has_lost(id) && !users.has_lost(UserId::NODE) && !users.has_lost(UserId::DEFAULT));
+}
+
+/// A node that shares users.
+struct Member {
+    sharing: Sharing<usize>,
+    users: Users,
+}
+
+impl Member {
+    fn with(ledger: Ledger) -> Member {
+        let mut users = Users::default();
+        assert!(sharing::apply(ledger.entries(), &mut users, context()).is_empty());
+        Member { sharing: Sharing::new(ledger), users }
+    }
+
+    /// Sets a user to these rules, or deletes it.
+    fn change(&mut self, now_ms: u64, name: &str, rules: Option<&[&str]>) {
+        match rules {
+            Some(rules) => self.users.put(user(name, rules)).expect("room"),
+            None => drop(self.users.remove(name.as_bytes())),
+        }
+        let changes = self.sharing.ledger().stamp(now_ms, &[Arc::from(name.as_bytes())], &self.users);
+        self.sharing.publish(changes);
+    }
+}
+
+/// Lets a second pass, and delivers the messages that `arrives` lets through.
+fn second(members: &mut [Member], arrives: &mut dyn FnMut() -> bool) {
+    members.iter_mut().for_each(|member| member.sharing.handle_tick());
+    for from in (0..members.len()).cycle().take(2 * members.len()) {
+        for Message { to, text } in members[from].sharing.take_messages() {
+            for to in
+                to.unwrap_or((0..members.len()).collect()).into_iter().filter(|&to| to != from && arrives())
+            {
+                let changes = members[to].sharing.handle_message(from, &text).expect("our own text");
+                sharing::apply(&changes, &mut members[to].users, context());
+            }
+        }
+    }
+}
+
+#[test]
+fn nodes_agree_after_lost_messages_restarts_and_wrong_clocks() {
+    for seed in 1..=100_u64 {
+        let mut state = seed;
+        let mut below = move |bound: u64| {
+            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            (state >> 33) % bound
+        };
+        let mut members: Vec<Member> = (0..4).map(|_| Member::with(Ledger::default())).collect();
+        for _ in 0..20 {
+            let (member, name, rule) =
+                (&mut members[below(4) as usize], format!("u{}", below(3)), format!("~{}", below(9)));
+            match below(6) {
+                0 => {
+                    *member =
+                        Member::with(Ledger::from_text(&member.sharing.ledger().to_text()).expect("stored"))
+                }
+                1 => member.change(below(5), &name, None),
+                _ => member.change(below(5), &name, Some(&[&rule])),
+            }
+            second(&mut members, &mut || below(3) == 0);
+        }
+        (0..5).for_each(|_| second(&mut members, &mut || true));
+        for member in &members {
+            assert_eq!(
+                (member.sharing.ledger(), &member.users),
+                (members[0].sharing.ledger(), &members[0].users),
+                "{seed}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_change_wins_against_all_that_its_node_knows_whatever_the_clock_says() {
+    let mut members = [Member::with(Ledger::default()), Member::with(Ledger::default())];
+    members[0].change(9_000, "a", Some(&["on"]));
+    second(&mut members, &mut || true);
+    members[1].change(1, "a", None);
+    second(&mut members, &mut || true);
+    assert!(members.iter().all(|member| member.users.find(b"a").is_none()));
+}
+
+#[test]
+fn the_stored_sample_of_version_1_is_read_and_written_unchanged() {
+    let sample = include_bytes!("../samples/users-1");
+    let member = Member::with(Ledger::from_text(sample).expect("the sample"));
+    assert_eq!(member.sharing.ledger().to_text(), sample);
+    assert!(member.users.log_in(b"app", b"secret").is_some() && member.users.find(b"intern").is_none());
+    assert_eq!(Ledger::from_text(&sample[..sample.len() - 4]), Err(Damaged::CutShort));
+    assert_eq!(Ledger::from_text(b"ringslot-users 2\nend\n"), Err(Damaged::Version));
+}
+
+#[test]
+fn rules_of_a_newer_node_give_no_rights_here() {
+    let text = b"ringslot-users 1\nuser 1 a on nopass +@all -newer\nuser 1 b on nopass +@all newer=1\nend\n";
+    let mut users = Users::default();
+    let complaints = sharing::apply(Ledger::from_text(text).expect("valid").entries(), &mut users, context());
+    assert!(users.find(b"a").expect("there").1.line().ends_with(b"+@all -newer"));
+    assert!(complaints.len() == 1 && users.log_in(b"b", b"").is_none(), "{complaints:?}");
+}
+
+#[test]
+fn only_the_newest_deletions_are_kept() {
+    let lines: String = (0..10_005).map(|number| format!("gone {number} u{number}\n")).collect();
+    let ledger = Ledger::from_text(format!("ringslot-users 1\n{lines}end\n").as_bytes()).expect("valid");
+    assert!(ledger.entries().count() == 10_000 && ledger.entries().all(|entry| entry.name() != b"u4"));
+    assert_eq!(Ledger::from_text(&ledger.to_text()).map(|again| again.digest()), Ok(ledger.digest()));
+}

@@ -1,0 +1,47 @@
+//! Tests ACL rules with any text: as the rules of one user, a line each; as an ACL file; and as a message of `acl-cluster`.
+//! What is accepted is written in each of these forms, and must be read back as the same user.
+
+use acl::sharing::{self, Ledger, Sharing};
+use acl::{Context, User, Users};
+use commands::error::Way;
+use commands::rights::{self, Call};
+use commands::{acl_catalog, Session, Table};
+use resp::OwnedBatch;
+
+/// Checks one text.
+pub fn check(text: &[u8]) {
+    let context = Context { catalog: acl_catalog(), all_channels: false, keeps_unknown_names: false };
+    let lines: Vec<&[u8]> = text.split(|&byte| byte == b'\n').collect();
+    let mut users = acl::read_file("file", text, None, context).unwrap_or_default();
+    if let Ok(user) = User::new(b"user", context).expect("a name").with_rules(&lines, context) {
+        ask_about_commands(&user, &lines);
+        users.put(user).expect("there is room");
+    }
+    let elsewhere = Context { all_channels: true, ..context };
+    assert_eq!(acl::read_file("file", &acl::write_file(&users), None, elsewhere).as_ref(), Ok(&users));
+
+    let names: Vec<_> = users.iter().map(|user| user.name().clone()).collect();
+    let mut ledger = Ledger::default();
+    ledger.merge(ledger.stamp(1, &names, &users));
+    let (sent, mut received) =
+        (Ledger::from_text(&ledger.to_text()).expect("our own text"), Users::default());
+    assert_eq!(sharing::apply(sent.entries(), &mut received, elsewhere), Vec::<String>::new());
+    assert_eq!(received, users);
+
+    if let Ok(changes) = Sharing::new(ledger).handle_message(1, text) {
+        sharing::apply(&changes, &mut received, context);
+    }
+}
+
+/// Checks every command against the user, with the lines as its arguments.
+fn ask_about_commands(user: &User, lines: &[&[u8]]) {
+    let (config, session) = (config::Config::default(), Session::nobody());
+    for (index, row) in (0..).zip(Table::standard().rows()) {
+        let words = row.name.split('|').map(str::as_bytes).chain(lines.iter().copied().cycle());
+        let count = usize::from(row.arity.unsigned_abs()) + if row.arity < 0 { lines.len() % 8 } else { 0 };
+        let command = OwnedBatch::of(&words.take(count).collect::<Vec<_>>());
+        let result =
+            rights::check(user, &Call::new((index, row), command.args(0), &session, &config), Way::Sent, 100);
+        assert!(result.is_ok() || !user.may_do_everything(), "{} is refused", row.name);
+    }
+}

@@ -1,0 +1,10 @@
+//! ACL rules on anything; see the check.
+
+#![no_main]
+
+use libfuzzer_sys::fuzz_target;
+
+#[path = "../checks/acl_rules.rs"]
+mod check;
+
+fuzz_target!(|input: &[u8]| check::check(input));
