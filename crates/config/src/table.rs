@@ -311,7 +311,7 @@ table! {
     TlsCluster => yes_no("tls-cluster", false).used(),
     TlsReplication => yes_no("tls-replication", false).used(),
     TlsAuthClients => choice("tls-auth-clients", TLS_AUTH_CLIENTS, "yes").used(),
-    TlsAuthClientsUser => choice("tls-auth-clients-user", &[("off", 0), ("CN", 1), ("URI", 2)], "off"),
+    TlsAuthClientsUser => choice("tls-auth-clients-user", &[("off", 0), ("CN", 1), ("URI", 2)], "off").used(),
     TlsPreferServerCiphers => yes_no("tls-prefer-server-ciphers", false).used(),
     TlsSessionCaching => yes_no("tls-session-caching", true).used(),
     TlsCertFile => text_or_unset("tls-cert-file").used(),

@@ -213,3 +213,31 @@ fn a_session_of_clients_is_not_resumed_on_the_bus() {
     let refusal = connect(server.port() + 10_000).expect_err("the bus demands a certificate").to_string();
     assert!(refusal.contains("CertificateRequired"), "{refusal}");
 }
+
+#[test]
+fn a_certificate_logs_its_client_in_as_the_user_that_it_names() {
+    let ca = Authority::new("ca");
+    let uri = |text: &str| rcgen::SanType::URI(text.try_into().expect("ASCII"));
+    let alice = ca.issue_with("alice", |it| it.subject_alt_names = vec![uri("urn:nobody"), uri("urn:app")]);
+    let certificates = [alice, ca.issue("locked"), ca.issue("unknown")];
+    for cores in CORES {
+        let server = Setup::subject(cores).tls(&ca).start();
+        let mut admin = server.client();
+        for (user, state) in [("alice", "on"), ("urn:app", "on"), ("locked", "off")] {
+            admin.call(&["ACL", "SETUSER", user, state, "+@all"]).ok();
+        }
+        admin.call(&["CONFIG", "SET", "requirepass", "secret"]).ok();
+        let who = |own: &Certificate| {
+            let config = Arc::new(ca.trusted_by(Some(own)).config(&[&TLS13]));
+            let mut client = Client::connect_tls(server.port(), config).expect("a good certificate");
+            match client.call(&["ACL", "WHOAMI"]) {
+                Value::Error(error) => error[..6].to_owned(),
+                user => user.text(),
+            }
+        };
+        for (field, first) in [("off", "NOAUTH"), ("CN", "alice"), ("URI", "urn:app")] {
+            admin.call(&["CONFIG", "SET", "tls-auth-clients-user", field]).ok();
+            assert_eq!(certificates.each_ref().map(who), [first, "NOAUTH", "NOAUTH"], "{field}");
+        }
+    }
+}

@@ -3,7 +3,9 @@
 
 use super::{node_conn, App};
 use crate::core::encrypted::{Done, End, Link};
+use config::TlsUserField;
 use runtime::data::{CloseReason, ConnId, Io, Sent};
+use tls::{NameField, Session};
 
 /// By so many, clients and handshakes together may be more than `maxclients`: a client hears that the node is full only after
 /// its handshake. The limit on open files has room for them.
@@ -49,9 +51,12 @@ impl App {
 
     fn welcome_encrypted(&mut self, io: &mut dyn Io, done: Done) {
         let Done { conn, peer, remote, session, plain, cipher, is_closed } = done;
-        self.welcome(io, conn, peer);
+        let is_served = self.welcome(io, conn, peer);
         self.lines.set_handshakes(io.core(), self.handshakes.count() as u64);
         self.core.handle_encrypted(node_conn(conn));
+        if is_served {
+            self.certify(conn, &session);
+        }
         self.state.links.insert(conn, Box::new(Link::new(session, remote)));
         if !plain.is_empty() {
             self.on_plain(io, conn, &plain);
@@ -59,6 +64,21 @@ impl App {
         self.on_cipher(io, conn, &cipher);
         if is_closed {
             self.core.handle_half_closed(node_conn(conn));
+        }
+    }
+
+    /// Follows `tls-auth-clients-user`. Of several names, the first counts that is the name of a user who is on.
+    fn certify(&mut self, conn: ConnId, session: &Session) {
+        let config = self.core.config();
+        let names = match config.tls_auth_clients_user() {
+            TlsUserField::Off => return,
+            TlsUserField::Cn => session.peer_names(NameField::CommonName),
+            TlsUserField::Uri => session.peer_names(NameField::Uri),
+        };
+        let is_user =
+            |name: &&String| config.users().find(name.as_bytes()).is_some_and(|(_, user)| user.is_on());
+        if let Some(name) = names.iter().find(is_user).or(names.first()) {
+            self.core.handle_certified(node_conn(conn), name.as_bytes());
         }
     }
 
