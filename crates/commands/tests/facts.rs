@@ -149,6 +149,8 @@ fn categories(acl: &[&str], flags: &[&str]) -> Categories {
     acl.iter().for_each(|category| add(category));
     for flag in flags {
         match *flag {
+            // As in Redis 7.2, WAIT and WAITAOF are not @blocking.
+            "BLOCKING" if acl.contains(&"CONNECTION") => {}
             "WRITE" | "PUBSUB" | "BLOCKING" | "FAST" => add(flag),
             "READONLY" if !acl.contains(&"SCRIPTING") => add("read"),
             "ADMIN" => ["admin", "dangerous"].into_iter().for_each(&mut add),

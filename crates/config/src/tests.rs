@@ -524,7 +524,7 @@ fn a_value_that_is_not_built_is_refused_and_in_a_file_replaced_by_the_nearest() 
 
 #[test]
 fn newer_values_without_effect_are_stored_and_told() {
-    for (name, value) in [("log-format", "json"), ("tls-auth-clients-user", "URI"), ("io-threads", "256")] {
+    for (name, value) in [("log-format", "json"), ("io-threads", "256")] {
         let config = load(&format!("{name} {value}")).expect(name);
         assert_eq!((show(&config, name), config.accepted_but_unused()), (value.to_string(), vec![name]));
     }

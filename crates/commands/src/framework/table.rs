@@ -323,7 +323,8 @@ impl Command {
         if self.flags.has(Flags::PUBSUB) {
             all = all.or(Categories::PUBSUB);
         }
-        if self.flags.has(Flags::BLOCKING) {
+        // WAIT and WAITAOF are not @blocking in Redis 7.2.
+        if self.flags.has(Flags::BLOCKING) && !all.has(Categories::CONNECTION) {
             all = all.or(Categories::BLOCKING);
         }
         all = all.or(if self.flags.has(Flags::FAST) { Categories::FAST } else { Categories::SLOW });

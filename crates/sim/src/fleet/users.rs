@@ -44,11 +44,11 @@ impl Fleet {
             Some(old) => match self.ask(host, &["ACL", "DELUSER", &old]) {
                 // The node has not heard of the user yet.
                 Ok(Answer::Integer(0)) => {}
-                Ok(Answer::Integer(_)) => drop(promised.insert(old, false)),
-                _ => drop(promised.remove(&old)),
+                Ok(Answer::Integer(_)) => _ = promised.insert(old, false),
+                _ => _ = promised.remove(&old),
             },
             None if self.expect_ok(host, &["ACL", "SETUSER", &new, "on"]).is_ok() => {
-                drop(promised.insert(new, true))
+                promised.insert(new, true);
             }
             None => {}
         }
