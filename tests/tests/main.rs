@@ -27,6 +27,7 @@ mod failover;
 mod fairness;
 mod fields;
 mod half_closed;
+mod health;
 mod hot_and_big;
 mod io_engine;
 mod keyspace;

@@ -37,6 +37,7 @@ const RING: usize = 1024;
 pub struct ControlPlane {
     bus: Option<bus::Bus>,
     admin: Sender<ToAdmin>,
+    cores: Vec<Sender<Inbound>>,
     failure: Arc<OnceLock<String>>,
     _executor: Executor,
 }
@@ -45,6 +46,11 @@ impl ControlPlane {
     /// Returns a sender to the admin executor.
     pub(crate) fn admin(&self) -> Sender<ToAdmin> {
         self.admin.clone()
+    }
+
+    /// Returns a sender to each core.
+    pub(crate) fn cores(&self) -> Vec<Sender<Inbound>> {
+        self.cores.clone()
     }
 
     /// Returns why the node could not go on, if it had to end for that.
@@ -129,7 +135,7 @@ pub fn assemble(
         shared_users,
         config_file,
         facts: Arc::clone(&facts),
-        cores: core_boxes,
+        cores: core_boxes.clone(),
         bus: bus.as_ref().map(|_| to_bus.clone()),
         hub: (to_hub.clone(), hub),
         inbox: admin_box,
@@ -187,7 +193,7 @@ pub fn assemble(
             state: State::default(),
         }));
     }
-    Ok((ControlPlane { bus, admin: to_admin, failure, _executor: executor }, apps))
+    Ok((ControlPlane { bus, admin: to_admin, cores: core_boxes, failure, _executor: executor }, apps))
 }
 
 /// Returns the facts that do not change while the node runs. `cores` is the number of its data cores.

@@ -10,7 +10,7 @@
 //!
 //! Not here: what directives mean (`config`), and reading any other file than those of the configuration.
 
-use crate::{doctor_report, local_cluster, logging, start};
+use crate::{doctor_report, health, local_cluster, logging, start};
 use clap::{Parser, Subcommand};
 use commands::reason;
 use config::{glob, Launch, Sources};
@@ -29,6 +29,7 @@ Usage: ringslot [/path/to/ringslot.conf] [--directive value ...] [-]
        ringslot -                    (read the configuration from standard input)
        ringslot cluster [options]    (run a test cluster on this machine)
        ringslot doctor [options]     (check the kernel, io_uring and limits of this machine)
+       ringslot health [--ready]     (ask a node of this machine whether it is alive, or ready)
        ringslot backup [options]     (back up a cluster or a node to a directory)
        ringslot restore [options]    (restore a backup or an RDB file to a cluster or a node)
        ringslot export [options]     (export a node to an RDB file for Redis or Valkey)
@@ -46,7 +47,7 @@ Examples:
 ";
 
 /// The subcommands that `redis-server` does not have.
-const OWN: [&str; 6] = ["backup", "check", "cluster", "doctor", "export", "restore"];
+const OWN: [&str; 7] = ["backup", "check", "cluster", "doctor", "export", "health", "restore"];
 /// The exit code for arguments that a subcommand does not understand.
 const USAGE: u8 = 2;
 
@@ -158,6 +159,8 @@ enum OwnCommand {
     Cluster(local_cluster::Options),
     /// Check the kernel, io_uring and limits of this machine, and print the fix for each problem
     Doctor(doctor_report::Options),
+    /// Exit with 0 if a node of this machine is alive, or with --ready if it is ready for clients
+    Health(health::command::Options),
     /// Back up a running cluster, or a standalone node, to a directory
     Backup(backup::Options),
     /// Restore a backup or an RDB file to a cluster with any number of primaries, or to a standalone node
@@ -183,6 +186,7 @@ fn own(mut args: Vec<OsString>) -> Result<ExitCode, Box<dyn Error>> {
     match parsed.command {
         OwnCommand::Cluster(options) => local_cluster::run(&options),
         OwnCommand::Doctor(options) => doctor_report::run(&options),
+        OwnCommand::Health(options) => Ok(health::command::run(&options)),
         OwnCommand::Backup(options) => backup::run(&options),
         OwnCommand::Restore(options) => restore::run(&options),
         OwnCommand::Export(options) => export::run(&options),

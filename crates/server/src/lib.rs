@@ -5,6 +5,7 @@
 //!     listening      opens the sockets to which clients connect
 //!     encryption     has the certificates in force, for all threads
 //!     supervision    tells systemd or upstart about the state of the node
+//!     health         is `ringslot health`, and the node's answer to it
 //!     assembly       starts the executors and cores of a node, and joins them by mailboxes
 //!     core           runs one data core: the pure `node::Core` in the loop of its thread
 //!     control        runs beside the cores: the cluster bus, configuration, the log, replication, storage, MIGRATE
@@ -22,6 +23,7 @@ mod control;
 pub mod core;
 mod doctor_report;
 pub mod encryption;
+mod health;
 mod listening;
 mod local_cluster;
 mod logging;

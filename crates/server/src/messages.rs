@@ -1,5 +1,6 @@
 //! The messages that the data cores and the parts of the control plane send each other.
 
+use crate::health::Verdict;
 use crate::listening::{Addresses, PlainPorts};
 use crate::supervision::Supervisor;
 use cluster::LinkId;
@@ -7,6 +8,7 @@ use node::{ConnId, FromControl};
 use runtime::control::Socket;
 use runtime::data::ListenerChange;
 use std::io;
+use std::sync::mpsc::SyncSender;
 use std::sync::Arc;
 
 /// A message to a data core.
@@ -19,6 +21,8 @@ pub enum Inbound {
     HangUp(ConnId),
     /// The core looks at what other threads show it without a message.
     Wake,
+    /// The core tells whether the node is ready for clients. The channel has room for its answer.
+    Health(SyncSender<Verdict>),
     /// The core answers the commands that it has read, and ends.
     Stop,
 }

@@ -10,7 +10,7 @@ use crate::control::storage::temporary;
 use crate::listening::Addresses;
 use crate::messages::ToAdmin;
 use crate::supervision::Supervisor;
-use crate::{doctor_report, listening};
+use crate::{doctor_report, health, listening};
 use commands::facts::NodeFacts;
 use config::{Config, Launch};
 use runtime::data::{Bell, CoreSpec, DataPlane, Listener, LoopConfig};
@@ -90,6 +90,7 @@ fn run(
         Err(error) => tracing::warn!("Incomplete files of a killed node cannot be removed: {error}"),
     }
     let (control, apps) = assemble(&config, config_file, facts, bells, data_cpus)?;
+    health::socket::start(&config, control.cores())?;
     let specs = loops.into_iter().zip(apps).map(|(config, app)| CoreSpec { config, app }).collect();
     let plane = DataPlane::start(io.engine, specs)?;
     let _ = control.admin().try_push(ToAdmin::Started { addresses, supervisor });

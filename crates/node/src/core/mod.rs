@@ -272,6 +272,11 @@ impl Core {
         self.id
     }
 
+    /// Returns what this core knows of the node and of itself.
+    pub fn facts(&self) -> &commands::facts::CoreFacts {
+        &self.engine.facts
+    }
+
     /// The time of its turn.
     pub fn now(&self) -> Now {
         self.engine.now

@@ -19,6 +19,7 @@ use super::lines::Lines;
 use super::memory_watch::MemoryWatch;
 use super::snapshot_pace::{self, SnapshotPace};
 use crate::encryption::Tls;
+use crate::health::Verdict;
 use crate::listening::PlainPorts;
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use cluster::LogLevel;
@@ -221,6 +222,9 @@ impl App {
                     self.plain_ports.change_to(plain_ports);
                 }
                 Inbound::Wake => {}
+                Inbound::Health(reply_to) => {
+                    reply_to.try_send(Verdict::of(self.core.facts())).unwrap_or_default()
+                }
                 Inbound::HangUp(conn) => {
                     self.core.handle_closed(conn);
                     // Otherwise its command would be under way until the grace is over.

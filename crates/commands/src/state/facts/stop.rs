@@ -12,6 +12,11 @@ impl StopDeadline {
         self.0.store(until_ms.map_or(0, |ms| ms.max(1)), Relaxed);
     }
 
+    /// Returns whether the node is about to stop.
+    pub fn is_set(&self) -> bool {
+        self.0.load(Relaxed) != 0
+    }
+
     /// Returns for how many milliseconds more the node waits for its replicas; `None` if it does not stop.
     pub fn left_ms(&self, now_ms: u64) -> Option<u64> {
         Some(self.0.load(Relaxed)).filter(|ms| *ms != 0).map(|ms| ms.saturating_sub(now_ms))

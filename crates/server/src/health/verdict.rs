@@ -1,0 +1,121 @@
+//! Decides whether a node that is alive is ready for clients.
+
+use cluster::ClusterState;
+use commands::facts::{CoreFacts, LinkState};
+
+/// The state of a node that is alive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// A primary in standalone mode.
+    Serves,
+    /// A primary with slots, in a cluster that is up.
+    ServesSlots,
+    /// A replica that follows its primary's stream.
+    Follows,
+    /// The node was told to stop.
+    Stopping,
+    /// The node loads its own files, or the data of its primary.
+    Loading,
+    /// Clients get `-BUSY`.
+    Busy,
+    /// Clients get `-CLUSTERDOWN`.
+    ClusterDown,
+    /// A primary without slots, such as a new node that is about to become a replica.
+    NoSlots,
+    /// A replica in a full sync.
+    Syncing,
+    /// A replica without a link to its primary.
+    LinkDown,
+    /// A replica that has stopped at a command that it cannot apply.
+    StreamStopped,
+}
+
+impl Verdict {
+    /// Returns the state of the node as one core knows it.
+    pub fn of(facts: &CoreFacts) -> Verdict {
+        let (replication, routing) = (&facts.replication, facts.routing.as_deref());
+        // The cluster changes a role a moment before replication does.
+        let is_replica = replication.is_replica || routing.is_some_and(|map| map.is_replica);
+        let link = replication.primary.as_ref().map(|primary| primary.link);
+        match routing {
+            _ if facts.node.stop.is_set() => Verdict::Stopping,
+            _ if replication.loading => Verdict::Loading,
+            _ if facts.node.scripts.stuck().is_some() => Verdict::Busy,
+            Some(map) if map.state != ClusterState::Ok => Verdict::ClusterDown,
+            _ if is_replica && replication.stopped_by.is_some() => Verdict::StreamStopped,
+            _ if is_replica => match link {
+                Some(LinkState::Connected) => Verdict::Follows,
+                Some(LinkState::Sync) => Verdict::Syncing,
+                _ => Verdict::LinkDown,
+            },
+            Some(map) if map.mine.is_empty() => Verdict::NoSlots,
+            Some(_) => Verdict::ServesSlots,
+            None => Verdict::Serves,
+        }
+    }
+
+    /// Returns the state of a node from those that its cores know. The node is ready only if all of them say so.
+    pub fn of_all(cores: impl IntoIterator<Item = Verdict>) -> Option<Verdict> {
+        cores.into_iter().min_by_key(|verdict| verdict.is_ready())
+    }
+
+    /// Returns whether clients should be sent to the node.
+    pub fn is_ready(self) -> bool {
+        matches!(self, Verdict::Serves | Verdict::ServesSlots | Verdict::Follows)
+    }
+
+    /// Returns the reason, for people.
+    pub fn reason(self) -> &'static str {
+        match self {
+            Verdict::Serves => "the node is a primary",
+            Verdict::ServesSlots => "the node serves its slots",
+            Verdict::Follows => "the replica has its primary's data",
+            Verdict::Stopping => "the node is shutting down",
+            Verdict::Loading => "the node is loading its data",
+            Verdict::Busy => "a script keeps the node busy",
+            Verdict::ClusterDown => "the cluster is down, or has not formed yet",
+            Verdict::NoSlots => "the node has no slots and no primary",
+            Verdict::Syncing => "the replica is in a full sync",
+            Verdict::LinkDown => "the replica has no link to its primary",
+            Verdict::StreamStopped => "replication has stopped at a command that the replica cannot apply",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use commands::facts::{PrimaryFacts, ReplicationFacts};
+
+    fn replica(link: LinkState, stopped_by: Option<&str>) -> CoreFacts {
+        let replication = ReplicationFacts {
+            is_replica: true,
+            primary: Some(PrimaryFacts { link, ..PrimaryFacts::default() }),
+            stopped_by: stopped_by.map(String::from),
+            ..ReplicationFacts::default()
+        };
+        CoreFacts { replication: replication.into(), ..CoreFacts::default() }
+    }
+
+    #[test]
+    fn a_replica_is_ready_only_while_it_follows_the_stream() {
+        assert_eq!(Verdict::of(&replica(LinkState::Connected, None)), Verdict::Follows);
+        assert_eq!(Verdict::of(&replica(LinkState::Sync, None)), Verdict::Syncing);
+        assert_eq!(Verdict::of(&replica(LinkState::Handshake, None)), Verdict::LinkDown);
+        assert_eq!(Verdict::of(&replica(LinkState::Connected, Some("FOO"))), Verdict::StreamStopped);
+    }
+
+    #[test]
+    fn a_node_that_stops_is_not_ready() {
+        let facts = CoreFacts::default();
+        assert_eq!(Verdict::of(&facts), Verdict::Serves);
+        facts.node.stop.set(Some(1));
+        assert_eq!(Verdict::of(&facts), Verdict::Stopping);
+    }
+
+    #[test]
+    fn one_core_that_is_not_ready_decides() {
+        let cores = [Verdict::Serves, Verdict::Loading, Verdict::Serves];
+        assert_eq!(Verdict::of_all(cores), Some(Verdict::Loading));
+    }
+}

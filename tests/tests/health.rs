@@ -1,0 +1,163 @@
+//! Tests `ringslot health` against nodes in each state.
+
+use std::fs;
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+use std::process::{Child, Stdio};
+use std::time::Duration;
+
+use ringslot_tests::certificates::Authority;
+use ringslot_tests::reply::encode;
+use ringslot_tests::server::{free_port, Server, Setup, TempDir};
+use ringslot_tests::{nodes, process, replicas, tools, wait};
+
+const DEADLINE: Duration = Duration::from_secs(60);
+
+/// Returns the exit code and the line of `ringslot health`.
+fn health(port: u16, options: &[&str]) -> (i32, String) {
+    let answer = tools::run(&[&["health", "--port", &port.to_string()], options].concat());
+    assert_eq!(answer.text.lines().count(), 1, "{answer:?}");
+    (answer.code, answer.text.trim_end().to_owned())
+}
+
+/// Waits until a node gives this line, and checks the exit codes with and without `--ready`.
+#[track_caller]
+fn await_state(port: u16, line: &str) {
+    let wanted = [0, i32::from(!line.starts_with("ready"))].map(|code| (code, line.to_owned()));
+    wait::until_ok(line, DEADLINE, || match [health(port, &[]), health(port, &["--ready"])] {
+        found if found == wanted => Ok(()),
+        found => Err(format!("{found:?}")),
+    });
+}
+
+const PRIMARY: &str = "ready: the node is a primary";
+
+#[test]
+fn a_node_is_found_by_its_port_and_by_its_directory() {
+    let server = Setup::subject(2).start();
+    await_state(server.port(), PRIMARY);
+    let by_directory = |dir: &str| tools::run(&["health", "--ready", "--timeout", "60", "--dir", dir]);
+    assert_eq!(by_directory(&format!("{}/.", server.dir().display())).code, 0);
+    let other = TempDir::new("health");
+    for dir in [other.path(), &other.path().join("missing")] {
+        let answer = by_directory(&dir.to_string_lossy());
+        assert!(answer.code == 1 && answer.text.starts_with("not alive: "), "{answer:?}");
+    }
+}
+
+#[test]
+fn a_probe_needs_no_password_no_certificate_and_no_place_among_the_clients() {
+    let authority = Authority::new("health");
+    let server = Setup::subject(1).tls(&authority).with("requirepass", "secret").start();
+    let mut client = server.client();
+    client.call(&["AUTH", "secret"]).ok();
+    client.call(&["CONFIG", "SET", "maxclients", "1"]).ok();
+    await_state(server.port(), PRIMARY);
+}
+
+#[test]
+fn a_dead_node_is_not_alive_until_it_runs_again() {
+    let server = Setup::subject(1).start();
+    let port = server.port();
+    let stopped = server.crash();
+    assert_eq!(health(port, &[]), (1, format!("not alive: no such node runs here (--port {port})")));
+    let _server = stopped.start_again();
+    await_state(port, PRIMARY);
+}
+
+#[track_caller]
+fn await_silence(server: &Server) {
+    wait::until_ok("the probe gives up", DEADLINE, || match health(server.port(), &["--timeout", "1"]) {
+        (1, line) if line.starts_with("not alive: the node has not answered within 1s") => Ok(()),
+        other => Err(format!("{other:?}")),
+    });
+}
+
+#[test]
+fn a_frozen_process_is_not_alive_until_it_goes_on() {
+    let server = Setup::subject(1).start();
+    process::freeze(server.pid());
+    await_silence(&server);
+    process::thaw(server.pid());
+    await_state(server.port(), PRIMARY);
+}
+
+#[test]
+fn a_node_with_a_core_that_hangs_is_not_alive() {
+    let server = Setup::subject(2).start();
+    let mut client = server.client();
+    client.send(&["DEBUG", "SLEEP", "600"]).expect("the node runs");
+    await_silence(&server);
+}
+
+#[test]
+fn a_busy_node_is_alive_and_not_ready() {
+    let server = Setup::subject(2).with("busy-reply-threshold", "10").start();
+    let mut client = server.client();
+    client.send(&["EVAL", "while true do end", "0"]).expect("the node runs");
+    await_state(server.port(), "alive, not ready: a script keeps the node busy");
+    server.client().call(&["SCRIPT", "KILL"]).ok();
+    await_state(server.port(), PRIMARY);
+}
+
+/// A node that never answers PING, and is killed when this value is dropped.
+struct Loading(Child);
+
+impl Drop for Loading {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn a_loading_node_is_alive_and_not_ready() {
+    let (dir, port) = (TempDir::new("health"), free_port());
+    // This load never ends.
+    fs::write(dir.path().join("appendonly.aof"), encode(&["EVAL", "while true do end", "0"]))
+        .expect("our own");
+    let mut command = Setup::subject(2).with("appendonly", "yes").command(port, dir.path());
+    let _node = Loading(command.stdout(Stdio::null()).spawn().expect("the node starts"));
+    await_state(port, "alive, not ready: the node is loading its data");
+}
+
+#[test]
+fn a_replica_is_ready_while_it_follows_its_primary() {
+    let primary = Setup::subject(1).with("repl-diskless-sync-delay", "0").start();
+    let replica = Setup::subject(2).start();
+    replicas::follow(&mut replica.client(), primary.port());
+    await_state(replica.port(), "ready: the replica has its primary's data");
+    let _stopped = primary.crash();
+    await_state(replica.port(), "alive, not ready: the replica has no link to its primary");
+}
+
+#[test]
+fn a_replica_in_a_full_sync_is_not_ready() {
+    let primary = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let replica = Setup::subject(1).start();
+    replicas::follow(&mut replica.client(), primary.local_addr().expect("it is bound").port());
+    let (mut link, _) = primary.accept().expect("the replica connects");
+    for line in BufReader::new(link.try_clone().expect("a socket")).lines().map_while(Result::ok) {
+        match line.as_str() {
+            "PING" => link.write_all(b"+PONG\r\n").expect("the replica listens"),
+            "REPLCONF" => link.write_all(b"+OK\r\n").expect("the replica listens"),
+            "PSYNC" => break,
+            _ => {}
+        }
+    }
+    write!(link, "+FULLRESYNC {} 0\r\n$1000\r\nREDIS0011", "a".repeat(40)).expect("the replica listens");
+    await_state(replica.port(), "alive, not ready: the replica is in a full sync");
+}
+
+#[test]
+fn a_cluster_node_is_ready_with_slots_or_with_the_data_of_a_primary() {
+    let [primary, other] =
+        [(); 2].map(|()| Setup::subject(1).cluster().with("repl-diskless-sync-delay", "0").start());
+    await_state(primary.port(), "alive, not ready: the cluster is down, or has not formed yet");
+    nodes::own_all_slots(&primary);
+    await_state(primary.port(), "ready: the node serves its slots");
+    other.client().call(&["CLUSTER", "MEET", "127.0.0.1", &primary.port().to_string()]).ok();
+    await_state(other.port(), "alive, not ready: the node has no slots and no primary");
+    nodes::add_replica(&other, &primary);
+    await_state(other.port(), "ready: the replica has its primary's data");
+}
