@@ -28,11 +28,15 @@ ADDRESS ?=
 # Where `make install` puts the server: below DESTDIR, if that is set, as packagers want it.
 PREFIX ?= /usr/local
 DESTDIR ?=
-# A part of `make test`: the tests of a folder in crates/, or of a file in tests/tests/. ONLY keeps the tests of the crate
+# A part of `make test`: the tests of a folder in crates/, or of files in tests/tests/. ONLY keeps the tests of the crate
 # that have this text in their names, or those of the suite whose names begin with it.
 CRATE ?=
 SUITE ?=
 ONLY ?=
+# With ENGINE=epoll, the servers of the suites run with `io-engine epoll`, under a seccomp filter that refuses io_uring.
+ENGINE ?=
+# The suites that `make test-epoll` runs that way: those of clients, clusters and resources.
+EPOLL_SUITES := clients half_closed listening cluster resources
 # Open files that the largest test needs.
 TEST_FILES := 10500
 # How long each fuzz target runs.
@@ -57,6 +61,9 @@ export PATH := $(TOOLS)/bin:$(PATH)
 export RINGSLOT_PYTHON := $(PYTHON)/bin/python
 export RINGSLOT_NODE_MODULES := $(NODE)/node_modules
 export RINGSLOT_PEERS := $(abspath target/peers)
+ifdef ENGINE
+export RINGSLOT_TEST_ENGINE := $(ENGINE)
+endif
 
 # Installs the Debian packages of those commands (command:package ...) that are missing.
 define install_missing
@@ -168,7 +175,7 @@ install: ## Build the server at its fastest and install it [PREFIX DESTDIR]
 
 # The server is built together with tests. Alone, it would get other features of some dependencies, and a second build.
 .PHONY: test
-test: compiler redis $(if $(CRATE),,python node) $(if $(CRATE)$(SUITE)$(ONLY),,model) ## Run every test, or some [CRATE SUITE ONLY]
+test: compiler redis $(if $(CRATE),,python node) $(if $(CRATE)$(SUITE)$(ONLY),,model) ## Run every test, or some [CRATE SUITE ONLY ENGINE]
 ifdef CRATE
 	@$(call run_tests,--manifest-path crates/$(CRATE)/Cargo.toml --tests,$(ONLY))
 else
@@ -181,8 +188,12 @@ else
 	cargo build $$tests --bin ringslot
 	# What would stop every node is better told once.
 	"$(TARGET)/debug/ringslot" doctor --cores 2
-	$(call run_tests,$$tests,$(if $(SUITE),$(SUITE)::)$(ONLY))
+	$(call run_tests,$$tests,$(if $(SUITE),$(addsuffix ::$(ONLY),$(SUITE)),$(ONLY)))
 endif
+
+.PHONY: test-epoll
+test-epoll: ## Run the suites of clients, clusters and resources with epoll, where io_uring is refused
+	@$(MAKE) --no-print-directory test ENGINE=epoll SUITE="$(EPOLL_SUITES)"
 
 # These tests mostly wait for elections and reconnections, so plain cargo runs many at a time, too.
 .PHONY: test-peers
@@ -261,7 +272,7 @@ fuzz: compiler ## Run each fuzz target for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_TARGE
 
 # Miri runs what is pure: the keyspace's tables, records and memory, the rings between cores, and the buffers that the
 # kernel reads and writes, with a test in the kernel's place. It has no io_uring, no sockets and no C code: what is left
-# of `unsafe` are single system calls (crates/runtime: sys.rs, data/ring.rs, data/quiet.rs, control/executor.rs) and the
+# of `unsafe` are single system calls (crates/runtime: sys.rs, data/ring.rs, data/quiet.rs, doctor.rs, the executors) and the
 # hand-over to mimalloc (memory.rs).
 .PHONY: miri
 miri: compiler ## Look for undefined behaviour in unsafe code; some minutes
