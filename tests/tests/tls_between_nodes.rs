@@ -204,6 +204,10 @@ fn a_primary_that_stops_asks_its_replica_by_tls_to_take_over() {
     nodes::add_replica(&replica, &primary);
     await_synchronization(&replica);
     wait::until_ok("both agree", AGREE, || agree(&[&primary, &replica]));
+    wait::until_ok("the primary knows that the replica has data", AGREE, || {
+        let slots = format!("{:?}", primary.client().call(&["CLUSTER", "SLOTS"]));
+        slots.contains(&format!("Integer({})", replica.port())).then_some(()).ok_or(slots)
+    });
     primary.stop();
     // No other primary could elect the replica after the end.
     wait::until_ok("the replica has taken over", AGREE, || primary_of(&replica).map_or(Ok(()), Err));
