@@ -26,6 +26,7 @@ mod examples;
 mod failover;
 mod fairness;
 mod fields;
+mod forming;
 mod half_closed;
 mod health;
 mod hot_and_big;

@@ -105,6 +105,9 @@ pub enum ClusterError {
     /// The node table is full. Redis has no such limit, and so no text for it.
     #[error("Too many cluster nodes are known")]
     TooManyNodes,
+    /// Too many calls of MEET wait for the addresses of their names.
+    #[error("Too many host names are being resolved")]
+    TooManyNames,
 }
 
 impl ClusterError {

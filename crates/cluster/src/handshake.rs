@@ -128,6 +128,13 @@ impl Cluster {
         Proceed::On
     }
 
+    /// Rule 4, before anything in a header counts for the member to which we have made this link.
+    pub(crate) fn is_from_another_node(&mut self, link: LinkId, header: &Header) -> bool {
+        let expected = self.links.get(link).and_then(|found| found.node).filter(|_| link.is_outbound());
+        let member = expected.filter(|&key| self.nodes.get(key).is_some_and(|node| !node.in_handshake));
+        member.is_some_and(|key| self.check_identity(link, key, None, header) == Proceed::LinkClosed)
+    }
+
     fn lose_address(&mut self, key: NodeKey, link: LinkId) {
         if let Some(node) = self.nodes.get_mut(key) {
             node.no_address = true;
@@ -163,10 +170,18 @@ impl Cluster {
         announced.or_else(|| self.links.get(link).map(|link| link.peer_ip.clone())).unwrap_or_default()
     }
 
+    /// Returns whether a member has reached this node, which has `cluster-join`, at a new address, and none uses the old one.
+    pub(crate) fn has_moved(&self, link: LinkId) -> bool {
+        let is_old = |link: LinkId| self.links.get(link).is_some_and(|link| link.local_ip == self.me().ip);
+        let uses_old =
+            |node: &Node| !node.is_suspected() && !node.has_failed() && node.inbound.is_some_and(is_old);
+        !self.settings.join.is_empty() && !is_old(link) && !self.others().any(|(_, node)| uses_old(node))
+    }
+
     /// Learns our own address from the socket by which another node has reached us, because no message tells it
     /// (section 3.4, step 3).
-    pub(crate) fn learn_my_address(&mut self, link: LinkId, is_meet: bool) {
-        if self.settings.announce_ip.is_some() || !(is_meet || self.me().ip.is_empty()) {
+    pub(crate) fn learn_my_address(&mut self, link: LinkId, replaces: bool) {
+        if self.settings.announce_ip.is_some() || !(replaces || self.me().ip.is_empty()) {
             return;
         }
         let Some(local) = self.links.get(link).map(|link| link.local_ip.clone()) else { return };

@@ -33,6 +33,11 @@ impl Evaluation {
     pub fn is_fail(&self) -> bool {
         self.state == ClusterState::Fail
     }
+
+    /// Ends the delay after a time with a minority. Before a cluster is founded, nobody can have been elected.
+    pub fn forget_minority(&mut self) {
+        self.minority_ms = 0;
+    }
 }
 
 impl Cluster {
@@ -90,7 +95,7 @@ impl Cluster {
     }
 
     /// Returns how many slots have an owner that has not failed. Each slot is in the set of one node at most.
-    fn served_slots(&self) -> usize {
+    pub(crate) fn served_slots(&self) -> usize {
         let serving = self.nodes.iter().filter(|(_, node)| !node.has_failed());
         serving.map(|(_, node)| node.slots.len()).sum()
     }

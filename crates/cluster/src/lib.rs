@@ -31,6 +31,7 @@
 //!
 //! - bytes: [`codec`], [`packet_reader`]; tables: `nodes`, `links`
 //! - messages: `receive` (what each message does, in order), `handshake`, `ping` (what is sent, and when), `gossip`
+//! - a cluster that forms itself: `discovery` (names and probes), `forming` (founding, and later nodes)
 //! - failures: `failure_detection`, `stuck_cores` (stuck data cores), `health` (whether the cluster is up)
 //! - slots: `epochs`, `slots`, `routing` (the data cores' map), `stray_keys` (keys in slots of other nodes)
 //! - moving slots: `resharding`, `given_slots` (slots moved to another node), `gained_slots` (slots moved here),
@@ -48,12 +49,14 @@
 mod blacklist;
 mod client_address;
 pub mod codec;
+mod discovery;
 mod disk;
 mod election;
 mod epochs;
 mod error;
 mod failure_detection;
 mod flags;
+mod forming;
 mod gained_slots;
 mod given_slots;
 mod gossip;
@@ -103,5 +106,5 @@ pub use open_slots::SlotState;
 pub use output::{LogLevel, Output};
 pub use replication::Replication;
 pub use routing::{ClusterState, RoutingMap, RoutingNode, UNASSIGNED};
-pub use settings::{EndpointType, Settings};
+pub use settings::{EndpointType, Seed, Settings};
 pub use views::{Direction, LinkView, NodeHealth, NodeView, ShardNodeView, ShardView, SlotRangeView, HELP};

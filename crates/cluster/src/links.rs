@@ -55,7 +55,7 @@ pub(crate) const MAX_INBOUND_UNSENT: u64 = 64 << 20;
 
 #[derive(Debug)]
 pub(crate) struct Link {
-    /// The node at the other end. An inbound link has none until a known node has spoken on it.
+    /// The node at the other end. An inbound link has none until a known node has spoken on it, and a probe never.
     pub node: Option<NodeKey>,
     pub up: bool,
     pub created_ms: u64,
@@ -69,6 +69,14 @@ pub(crate) struct Link {
     /// How many PINGs and MEETs we have sent on this link, and how many of them are answered.
     pub pings: u64,
     pub pongs: u64,
+}
+
+impl Link {
+    /// Returns a link that we begin to make.
+    pub fn outbound(node: Option<NodeKey>, peer_ip: String, now_ms: u64) -> Link {
+        let (local_ip, reader) = (String::new(), PacketReader::default());
+        Link { node, up: false, created_ms: now_ms, peer_ip, local_ip, unsent: 0, reader, pings: 0, pongs: 0 }
+    }
 }
 
 #[derive(Debug, Default)]

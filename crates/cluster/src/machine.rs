@@ -12,8 +12,10 @@
 //! until the save is on disk (`disk.rs`).
 
 use crate::codec::{kind, kind_of};
+use crate::discovery::Discovery;
 use crate::disk::Saves;
 use crate::election::Election;
+use crate::forming::Forming;
 use crate::gained_slots::GainedSlots;
 use crate::given_slots::GivenSlots;
 use crate::health::Evaluation;
@@ -67,6 +69,8 @@ pub struct Cluster {
     pub(crate) stray_keys: StrayKeys,
     pub(crate) inheritance: Inheritance,
     pub(crate) maintenance: Maintenance,
+    pub(crate) discovery: Discovery,
+    pub(crate) forming: Forming,
     pub(crate) saves: Saves,
     /// Whether the shell was told to hold writes.
     pub(crate) writes_paused: bool,
@@ -176,6 +180,8 @@ impl Cluster {
             stray_keys: StrayKeys::default(),
             inheritance: Inheritance::default(),
             maintenance: Maintenance::default(),
+            discovery: Discovery::default(),
+            forming: Forming::default(),
             saves: Saves::default(),
             writes_paused: false,
             is_silent: false,
@@ -241,6 +247,8 @@ impl Cluster {
         self.reclaim_slots();
         self.tell_of_moves(now_ms);
         self.ask_owners();
+        self.form(now_ms);
+        self.discover(now_ms);
         if self.evaluation.is_fail() {
             self.todo.state = true;
         }
@@ -258,6 +266,7 @@ impl Cluster {
 
     /// Notes that a link that we asked for could not be made. The next tick tries again.
     pub fn handle_connect_failed(&mut self, now_ms: u64, link: LinkId) {
+        self.note_unreachable(link);
         let node = self.forget_link(link);
         if let Some(node) = node.and_then(|key| self.nodes.get_mut(key)) {
             // A node that we cannot even ping must be found failed, too: its silence counts from now.
@@ -391,6 +400,7 @@ impl Cluster {
         let passes = matches!(
             output,
             Output::Log { .. }
+                | Output::Resolve(_)
                 | Output::Connect { .. }
                 | Output::Close { .. }
                 | Output::Publish { .. }
@@ -444,6 +454,7 @@ impl Cluster {
 
     /// Removes a link from the tables, and returns the node that it belonged to.
     fn forget_link(&mut self, link: LinkId) -> Option<NodeKey> {
+        self.discovery.probes.remove(&link);
         let key = self.links.remove(link)?.node?;
         if let Some(node) = self.nodes.get_mut(key) {
             if node.outbound == Some(link) {

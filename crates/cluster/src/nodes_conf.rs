@@ -11,6 +11,7 @@
 //! another node. Nodes in handshake are not written. The functions here take and return bytes; the shell reads and
 //! writes the file.
 
+use crate::forming::Promise;
 use crate::machine::Cluster;
 use crate::nodes::{Health, Node, NodeKey, Nodes, Role};
 use crate::rng::Rng;
@@ -53,6 +54,9 @@ pub enum LoadProblem {
     /// A field is not a slot, a range or an open slot.
     #[error("{0:?} is no slot")]
     Slot(String),
+    /// The variable `promised` is not of the form `founder,ballot,part`.
+    #[error("{0:?} is no promise")]
+    Promise(String),
     /// An earlier line gives the slot to another node.
     #[error("slot {0} has two owners")]
     SlotTwice(u16),
@@ -92,6 +96,8 @@ impl Cluster {
             elected_epoch: 0,
             not_claimed: Vec::new(),
             moved_away: Vec::new(),
+            promise: None,
+            founded: 0,
         };
         let mut lines = Vec::new();
         for (index, line) in file.split(|&byte| byte == b'\n').enumerate() {
@@ -127,6 +133,7 @@ impl Cluster {
             }
         }
         let mut cluster = Cluster::assemble(settings, loader.rng, loader.nodes, myself);
+        (cluster.forming.promise, cluster.forming.founded) = (loader.promise, loader.founded);
         for line in &lines {
             for slot in line.slots.iter().flat_map(|range| range.slots()) {
                 match cluster.slots.owner(slot) {
@@ -173,7 +180,7 @@ impl Cluster {
             self.current_epoch, self.last_vote_epoch
         ));
         if self.elected_epoch != 0 && self.elected_epoch == self.me().config_epoch {
-            // Only we write this variable and the next two. Redis skips variables that it does not know.
+            // Only we write this variable and the next ones. Redis skips variables that it does not know.
             out.push_str(&format!(" electedEpoch {}", self.elected_epoch));
         }
         // Without the first we would, after a restart, claim such slots for their former owner, and with a newer epoch
@@ -186,6 +193,12 @@ impl Cluster {
                 let ranges: Vec<String> = ranges.map(|range| range.to_string()).collect();
                 out.push_str(&format!(" {name} {}", ranges.join(",")));
             }
+        }
+        if let Some(promise) = self.forming.promise {
+            out.push_str(&format!(" promised {promise}"));
+        }
+        if self.forming.founded != 0 {
+            out.push_str(&format!(" founded {}", self.forming.founded));
         }
         out.push('\n');
         out.into_bytes()
@@ -206,6 +219,8 @@ struct Loader {
     elected_epoch: u64,
     not_claimed: Vec<SlotRange>,
     moved_away: Vec<SlotRange>,
+    promise: Option<Promise>,
+    founded: u64,
 }
 
 impl Loader {
@@ -224,6 +239,11 @@ impl Loader {
                 self.not_claimed = ranges(pair[1])?;
             } else if pair[0].eq_ignore_ascii_case("movedAway") {
                 self.moved_away = ranges(pair[1])?;
+            } else if pair[0].eq_ignore_ascii_case("promised") {
+                self.promise =
+                    Some(Promise::parse(pair[1]).ok_or_else(|| LoadProblem::Promise(pair[1].to_owned()))?);
+            } else if pair[0].eq_ignore_ascii_case("founded") {
+                self.founded = number(pair[1])?;
             }
             // Other versions write other variables, which we do not need.
         }

@@ -34,6 +34,8 @@ pub enum Output {
         ip: String,
         /// The client port of the primary: with `tls_replication`, that for TLS.
         port: u16,
+        /// The name of the primary. If another node has its address, do not take that node's data.
+        id: crate::NodeId,
         /// Whether the first full synchronisation may bring no keys although this node has some. If it may not, and for
         /// every later synchronisation, do not accept an empty data set, and call `handle_primary_is_empty` instead.
         accepts_empty: bool,
@@ -68,6 +70,8 @@ pub enum Output {
     },
     /// Refuse replicas that want to synchronise from this node (`true`), or accept them again (`false`).
     RefuseReplicas(bool),
+    /// Find the addresses of a host name. Answer with `handle_resolved`, also if it has none.
+    Resolve(String),
     /// Connect to a node's bus port. Answer with `handle_connected` or `handle_connect_failed`.
     Connect {
         /// The name that the new link will have.

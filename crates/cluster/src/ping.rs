@@ -45,27 +45,14 @@ impl Cluster {
         let Some(node) = self.nodes.get_mut(key) else { return };
         node.outbound = Some(link);
         let (ip, port) = (node.ip.clone(), node.bus_port);
-        self.links.insert(
-            link,
-            Link {
-                node: Some(key),
-                up: false,
-                created_ms: now_ms,
-                peer_ip: ip.clone(),
-                local_ip: String::new(),
-                unsent: 0,
-                reader: Default::default(),
-                pings: 0,
-                pongs: 0,
-            },
-        );
+        self.links.insert(link, Link::outbound(Some(key), ip.clone(), now_ms));
         self.stage(Output::Connect { link, ip, port });
     }
 
     /// Sends the first message on a link that we made. It is sent at once, so that a reconnection costs no time of the
     /// node timeout.
     pub(crate) fn send_first_message(&mut self, now_ms: u64, link: LinkId) {
-        let Some(key) = self.links.get(link).and_then(|link| link.node) else { return };
+        let Some(key) = self.links.get(link).and_then(|link| link.node) else { return self.send_probe(link) };
         let Some(node) = self.nodes.get_mut(key) else { return };
         let body: fn(Heartbeat) -> Body = if node.needs_meet { Body::Meet } else { Body::Ping };
         // A ping that was lost with the last link is still unanswered, and keeps its time.
@@ -124,7 +111,10 @@ impl Cluster {
             let data_age = now_ms.saturating_sub(node.data_received_ms);
             if let Some(link) = node.outbound {
                 let link_age = self.links.get(link).map_or(0, |link| now_ms.saturating_sub(link.created_ms));
-                if link_age > timeout && ping_age > timeout / 2 && data_age > timeout / 2 {
+                if link_age > timeout
+                    && ping_age > timeout / 2
+                    && (data_age > timeout / 2 || self.is_chatty(key))
+                {
                     // Perhaps only this connection is dead, and the node is not.
                     self.close_link(link);
                 }

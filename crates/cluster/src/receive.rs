@@ -37,8 +37,14 @@ impl Cluster {
 
     fn receive_message(&mut self, now_ms: u64, link: LinkId, message: Message) {
         let Message { header, body } = message;
-        if header.sender == Some(self.my_id()) {
+        if self.discovery.probes.contains_key(&link) {
+            return self.receive_probed(now_ms, link, &header);
+        }
+        if header.sender.is_some_and(|id| id == self.my_id() || Some(id) == self.discovery.alias) {
             return self.receive_from_myself(now_ms, link, &header, &body);
+        }
+        if self.is_from_another_node(link, &header) {
+            return;
         }
         let sender = self.sender_of(link, &header);
         if let (Body::Pong(_), Some(link)) = (&body, self.links.get_mut(link)) {
@@ -93,6 +99,9 @@ impl Cluster {
             (Body::Module { id: crate::users::MODULE, payload, .. }, Some(sender)) => {
                 self.stage(Output::Users { from: self.nodes[sender].id, payload })
             }
+            (Body::Module { id: crate::forming::MODULE, payload, .. }, Some(sender)) => {
+                self.receive_status(sender, &payload)
+            }
             (Body::Module { id, payload, .. }, Some(_)) => self.receive_notice(id, &payload),
         }
     }
@@ -136,7 +145,7 @@ impl Cluster {
         header: &Header,
         meet: Option<&Heartbeat>,
     ) {
-        self.learn_my_address(link, meet.is_some());
+        self.learn_my_address(link, meet.is_some() || (sender.is_some() && self.has_moved(link)));
         if let (None, Some(heartbeat)) = (sender, meet) {
             self.meet_back(now_ms, link, header);
             self.take_gossip(now_ms, None, heartbeat);

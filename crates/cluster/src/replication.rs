@@ -229,9 +229,9 @@ impl Cluster {
         if primary.ip.is_empty() || self.replication_orders.following.as_ref().is_some_and(is_there) {
             return;
         }
-        let ip = primary.ip.clone();
+        let (ip, id) = (primary.ip.clone(), primary.id);
         self.replication_orders.following = Some((ip.clone(), port));
-        self.stage(Output::Follow { ip, port, accepts_empty: self.replication_orders.accepts_empty });
+        self.stage(Output::Follow { ip, port, id, accepts_empty: self.replication_orders.accepts_empty });
     }
 
     /// Tells the shell to accept whatever data the primary has, because this node has nothing to lose.

@@ -14,6 +14,15 @@ pub enum EndpointType {
     UnknownEndpoint,
 }
 
+/// One entry of `cluster-join`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Seed {
+    /// An address, or a name that may have many.
+    pub host: String,
+    /// The bus port of the nodes there.
+    pub bus_port: u16,
+}
+
 /// The configuration of the machine (section 15). The directives have the same names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
@@ -68,6 +77,16 @@ pub struct Settings {
     pub link_sendbuf_limit: u64,
     /// The longest message that we accept from a known node. A longer one ends the link.
     pub max_message_bytes: usize,
+    /// Where this node looks for other nodes.
+    pub join: Vec<Seed>,
+    /// How many shards a new cluster gets, at most one for each slot; 0 means that this node founds none.
+    pub shards: u16,
+    /// How many replicas each shard of a new cluster gets.
+    pub replicas: u16,
+    /// `availability-zone`.
+    pub zone: String,
+    /// A text that the nodes of one machine have in common, also in different containers.
+    pub machine: String,
 }
 
 impl Default for Settings {
@@ -98,6 +117,11 @@ impl Default for Settings {
             preferred_endpoint_type: EndpointType::Ip,
             link_sendbuf_limit: 0,
             max_message_bytes: 1 << 30,
+            join: Vec::new(),
+            shards: 0,
+            replicas: 1,
+            zone: String::new(),
+            machine: String::new(),
         }
     }
 }
@@ -131,6 +155,11 @@ impl Settings {
         } else {
             self.tls_port
         }
+    }
+
+    /// Returns whether this node finds its part in a cluster by itself.
+    pub(crate) fn forms(&self) -> bool {
+        !self.join.is_empty() || self.shards != 0
     }
 
     pub(crate) fn ping_interval(&self) -> u64 {

@@ -53,6 +53,9 @@ impl Cluster {
 
     /// Tells which slots have keys. This answers `FindKeys(asked)`.
     pub fn handle_keys_found(&mut self, now_ms: u64, asked: &SlotSet, with_keys: &SlotSet) {
+        if self.take_count(asked, with_keys) {
+            return;
+        }
         let mut slots = asked.clone();
         slots.intersect_with(&self.stray_keys.in_question);
         self.stray_keys.in_question.difference_with(&slots);

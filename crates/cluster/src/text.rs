@@ -20,6 +20,14 @@ pub(crate) fn is_hostname(text: &[u8]) -> bool {
         && text.iter().all(|&byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-'))
 }
 
+/// Whether a text may be a name to resolve. One that ends in a number is a wrong address, which resolvers would take.
+pub(crate) fn is_resolvable(text: &str) -> bool {
+    let last = text.trim_end_matches('.').rsplit('.').next().unwrap_or_default();
+    text.len() <= MAX_HOSTNAME
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_'))
+        && !last.bytes().all(|byte| byte.is_ascii_digit())
+}
+
 /// Whether a text may be a node's human name: nodes.conf can hold it in an auxiliary field, without one of its
 /// separators.
 pub(crate) fn is_nodename(text: &[u8]) -> bool {

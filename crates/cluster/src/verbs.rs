@@ -15,7 +15,7 @@ use std::net::IpAddr;
 
 impl Cluster {
     /// CLUSTER MEET. The ports are the numbers as given, which need not be valid. Without a bus port, it is the client
-    /// port + 10000.
+    /// port + 10000. If `ip` is a host name, the handshakes begin when the shell has resolved it.
     pub fn meet(
         &mut self,
         now_ms: u64,
@@ -26,17 +26,16 @@ impl Cluster {
         let text = String::from_utf8_lossy(ip);
         let is_port = |port: i64| u16::try_from(port).ok().filter(|&port| port != 0);
         let bus_port = bus_port.unwrap_or_else(|| port.saturating_add(i64::from(BUS_PORT_OFFSET)));
-        let (Ok(ip), Some(client_port), Some(bus_port)) =
-            (text.parse::<IpAddr>(), is_port(port), is_port(bus_port))
-        else {
-            return Err(ClusterError::InvalidAddress { ip: text.into_owned(), port: port.to_string() });
+        let invalid = || ClusterError::InvalidAddress { ip: text.to_string(), port: port.to_string() };
+        let (client_port, bus_port) = is_port(port).zip(is_port(bus_port)).ok_or_else(invalid)?;
+        let begun = match text.parse::<IpAddr>() {
+            Ok(ip) if self.begin_handshake(now_ms, ip.to_string(), client_port, bus_port) => Ok(()),
+            Ok(_) => Err(ClusterError::TooManyNodes),
+            Err(_) if crate::text::is_resolvable(&text) => self.meet_name(&text, client_port, bus_port),
+            Err(_) => Err(invalid()),
         };
-        if !self.begin_handshake(now_ms, ip.to_string(), client_port, bus_port) {
-            self.finish_turn(now_ms);
-            return Err(ClusterError::TooManyNodes);
-        }
         self.finish_turn(now_ms);
-        Ok(())
+        begun
     }
 
     /// CLUSTER FORGET. It is no error if the node was forgotten a moment ago, perhaps because another node told us to.
@@ -156,6 +155,8 @@ impl Cluster {
             }
         }
         self.blacklist.clear();
+        self.forming.reset();
+        self.discovery.has_seen_cluster = false;
         if hard {
             self.current_epoch = 0;
             self.last_vote_epoch = 0;
@@ -337,10 +338,13 @@ mod tests {
     }
 
     #[test]
-    fn an_address_is_a_literal_with_ports() {
+    fn meet_refuses_what_is_no_address_or_name_with_ports() {
         let mut cluster = fresh();
         for (ip, port, bus_port, told) in [
-            ("localhost", 7000, None, "localhost:7000"),
+            ("127.0.0.300", 7000, None, "127.0.0.300:7000"),
+            ("127.1", 7000, None, "127.1:7000"),
+            ("a b", 7000, None, "a b:7000"),
+            ("", 7000, None, ":7000"),
             ("127.0.0.1", 0, None, "127.0.0.1:0"),
             ("127.0.0.1", 60000, None, "127.0.0.1:60000"),
             ("127.0.0.1", -1, Some(1), "127.0.0.1:-1"),

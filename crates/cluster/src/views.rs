@@ -211,6 +211,9 @@ impl Cluster {
             line(&format!("cluster_stats_messages_{direction}"), &counts.iter().sum::<u64>());
         }
         line("total_cluster_links_buffer_limit_exceeded", &self.stats.links_over_limit);
+        if let Some(what) = self.waits_for() {
+            line("cluster_waits_for", &what);
+        }
         out
     }
 

@@ -242,6 +242,7 @@ impl MiniNode {
                     after_routing: None,
                     after_promotion: false,
                     after_save: false,
+                    after_lookup: None,
                 };
                 let mut result = handler(&mut cx, args, reply);
                 if cx.to_count.take().is_some() {

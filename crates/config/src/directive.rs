@@ -104,6 +104,7 @@ pub enum Special {
     OomScoreAdjValues,
     NotifyKeyspaceEvents,
     Bind,
+    ClusterJoin,
     Replicaof,
     LatencyTrackingInfoPercentiles,
 }

@@ -318,6 +318,10 @@ impl Config {
         cluster_announce_bus_port: u16 = ClusterAnnounceBusPort;
         /// How many bytes may wait to be sent on one bus link; 0 means no limit.
         cluster_link_sendbuf_limit: u64 = ClusterLinkSendbufLimit;
+        /// Ringslot only: how many shards a cluster gets that forms itself; 0 means that this node founds none.
+        cluster_shards: u16 = ClusterShards;
+        /// Ringslot only: how many replicas each of these shards gets.
+        cluster_replicas: u16 = ClusterReplicas;
         /// How many replicas a primary must keep when one of them migrates.
         cluster_migration_barrier: u32 = ClusterMigrationBarrier;
         /// How many node timeouts old a replica's data may be when it stands for election; 0 means any age.
@@ -363,6 +367,8 @@ impl Config {
     text_getters! {
         /// The password that was last set for the user `default` by this directive. [`Config::users`] has those in force.
         requirepass = Requirepass;
+        /// The zone in which this node runs.
+        availability_zone = AvailabilityZone;
         /// The file that has the users.
         aclfile = Aclfile;
         /// The user name with which this node logs in at other nodes. Without one, it logs in as the default user.
@@ -451,6 +457,15 @@ impl Config {
             Value::Addresses(addresses) => addresses,
             _ => &[],
         }
+    }
+
+    /// Ringslot only: the hosts of `cluster-join`, each with its bus port unless that is this node's own.
+    pub fn cluster_join(&self) -> impl Iterator<Item = (&str, Option<u16>)> {
+        let entries = match self.value(Id::ClusterJoin) {
+            Value::Addresses(entries) => entries.as_slice(),
+            _ => &[],
+        };
+        entries.iter().filter_map(|entry| crate::seeds::parse(entry))
     }
 
     /// Returns whether `bind` has its default value.

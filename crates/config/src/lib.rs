@@ -23,6 +23,7 @@ mod directive;
 mod getters;
 mod load;
 mod rewrite;
+mod seeds;
 mod store;
 mod table;
 mod value;

@@ -170,6 +170,11 @@ impl Config {
             true if !self.has_private_bus() => Some(
                 "acl-cluster needs an authenticated cluster bus: set tls-cluster yes or a cluster-secret",
             ),
+            _ if !self.cluster_enabled()
+                && (self.cluster_shards() != 0 || self.cluster_join().next().is_some()) =>
+            {
+                Some("cluster-join and cluster-shards need cluster-enabled yes")
+            }
             _ => None,
         }
     }

@@ -10,6 +10,7 @@
 use std::borrow::Cow;
 
 use crate::directive::{Check, Directive, Kind, NumberForm, Special};
+use crate::seeds;
 
 /// The value of one directive.
 #[derive(Clone, Debug, PartialEq)]
@@ -241,6 +242,7 @@ fn default_of_special(special: Special) -> Value {
         Special::OomScoreAdjValues => Value::OomScores([0, 200, 800]),
         Special::NotifyKeyspaceEvents => Value::Events(0),
         Special::Bind => Value::Addresses(vec![b"*".to_vec(), b"-::*".to_vec()]),
+        Special::ClusterJoin => Value::Addresses(Vec::new()),
         Special::Replicaof => Value::Primary(None),
         Special::LatencyTrackingInfoPercentiles => Value::Percentiles(vec![50.0, 99.0, 99.9]),
     }
@@ -361,6 +363,12 @@ fn parse_special(special: Special, args: &[&[u8]], current: &Value, adding: bool
         // No socket could listen on such an address, and it could not be read back from a file.
         Special::Bind if !args.iter().all(|arg| is_plain(arg)) => bad("Invalid bind address."),
         Special::Bind => Ok(Value::Addresses(args.iter().map(|arg| arg.to_vec()).collect())),
+        Special::ClusterJoin if empty => Ok(Value::Addresses(Vec::new())),
+        Special::ClusterJoin if args.len() > seeds::MOST => bad(format!("At most {} names or addresses are allowed.", seeds::MOST)),
+        Special::ClusterJoin if args.iter().any(|arg| seeds::parse(arg).is_none()) => {
+            bad("Each entry must be host, host:port or host:port@bus-port, with an IPv6 address in brackets before a port.")
+        }
+        Special::ClusterJoin => Ok(Value::Addresses(args.iter().map(|arg| arg.to_vec()).collect())),
         Special::Replicaof => parse_primary(args),
         Special::LatencyTrackingInfoPercentiles if empty => Ok(Value::Percentiles(Vec::new())),
         Special::LatencyTrackingInfoPercentiles => percentiles(args),

@@ -36,6 +36,8 @@ pub struct Greeting {
     pub known: Option<(ReplicationId, u64)>,
     /// Whether the primary shall hand over to this replica and then follow it (FAILOVER).
     pub failover: bool,
+    /// In a cluster, the node id of the primary.
+    pub primary_id: Option<String>,
 }
 
 /// The meaning of received bytes.
@@ -71,6 +73,9 @@ pub enum LinkError {
     /// The primary refuses the password or the user.
     #[error("Unable to AUTH to MASTER: {0}")]
     Auth(String),
+    /// Another node than the primary has its address.
+    #[error("Another node answers at the address of the master")]
+    AnotherNode,
     /// The primary cannot synchronise now, but may later.
     #[error("Master is currently unable to PSYNC but should be in the future: {0}")]
     Later(String),
@@ -93,6 +98,7 @@ const VALKEY_VERSION: &str = "9.1.0";
 enum AwaitedReply {
     Ping,
     Auth,
+    Identity,
     Optional(&'static str),
     Any,
 }
@@ -269,6 +275,10 @@ impl Link {
             write_command(into, [&b"REPLCONF"[..], b"ip-address", address]);
             asked.push_back(AwaitedReply::Optional("REPLCONF ip-address"));
         }
+        if let Some(id) = &greeting.primary_id {
+            write_command(into, ["REPLCONF", "expect-node-id", id]);
+            asked.push_back(AwaitedReply::Identity);
+        }
         // A Valkey primary sends hashes whose fields expire to replicas of Valkey 9 only. Others refuse the option.
         write_command(into, ["REPLCONF", "version", VALKEY_VERSION]);
         asked.push_back(AwaitedReply::Any);
@@ -342,8 +352,12 @@ fn reply_to(asked: AwaitedReply, line: &[u8]) -> Result<Option<Event<'static>>, 
             }
         }
         AwaitedReply::Auth if is_error => Err(LinkError::Auth(text(line))),
+        // Other servers do not know the option, and give another error.
+        AwaitedReply::Identity if line.starts_with(b"-WRONGNODE") => Err(LinkError::AnotherNode),
         AwaitedReply::Optional(what) if is_error => Ok(Some(Event::Refused { what, reply: text(line) })),
-        AwaitedReply::Auth | AwaitedReply::Optional(_) | AwaitedReply::Any => Ok(None),
+        AwaitedReply::Auth | AwaitedReply::Identity | AwaitedReply::Optional(_) | AwaitedReply::Any => {
+            Ok(None)
+        }
     }
 }
 
@@ -400,6 +414,18 @@ mod tests {
     }
 
     #[test]
+    fn it_ends_the_link_only_if_the_primary_says_that_it_is_another_node() {
+        for (reply, result) in
+            [("-ERR Unrecognized REPLCONF option", Ok(vec![])), ("-WRONGNODE", Err(LinkError::AnotherNode))]
+        {
+            let mut link = Link::new(Greeting { primary_id: Some(ID.to_owned()), ..Greeting::default() });
+            talk(&mut link, &[b"+PONG\r\n"]).expect("it goes on");
+            assert_eq!(said(&mut link)[2], format!("REPLCONF expect-node-id {ID}"));
+            assert_eq!(talk(&mut link, &[b"+OK\r\n", reply.as_bytes(), b"\r\n"]), result);
+        }
+    }
+
+    #[test]
     fn it_introduces_itself_and_asks() {
         let greeting = Greeting {
             password: Some(b"secret".to_vec()),
@@ -407,7 +433,7 @@ mod tests {
             port: 6380,
             address: Some(b"10.0.0.7".to_vec()),
             known: Some((ReplicationId::parse(ID.as_bytes()).expect("an id"), 43)),
-            failover: false,
+            ..Greeting::default()
         };
         let mut link = Link::new(greeting);
         assert_eq!(said(&mut link), ["PING"]);

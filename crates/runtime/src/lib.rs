@@ -41,6 +41,16 @@ pub fn random_u64() -> std::io::Result<u64> {
     random_bytes().map(u64::from_le_bytes)
 }
 
+/// A text that all processes under one kernel have in common, also in containers. It is empty if the system does not tell it.
+pub fn machine_id() -> String {
+    match simulated::running_host() {
+        Some((host, _)) => host.0.to_string(),
+        None => {
+            std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default().trim().to_owned()
+        }
+    }
+}
+
 /// Bytes that nobody can guess. On a simulated host they come from the seed.
 pub fn random_bytes<const N: usize>() -> std::io::Result<[u8; N]> {
     use std::io::Read;

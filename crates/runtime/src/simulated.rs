@@ -48,6 +48,9 @@ thread_local! {
     static HERE: RefCell<Option<Here>> = const { RefCell::new(None) };
 }
 
+/// The host name that has the addresses of all hosts.
+pub const ALL_HOSTS: &str = "hosts";
+
 /// One of the world's hosts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct HostId(pub usize);
@@ -298,6 +301,12 @@ impl Here {
 
     pub fn random(&self) -> u64 {
         self.world.random()
+    }
+
+    /// The addresses of a host name. Only [`ALL_HOSTS`] has any.
+    pub fn resolve(&self, name: &str) -> Vec<IpAddr> {
+        let count = if name == ALL_HOSTS { self.world.0.hosts.borrow().len() } else { 0 };
+        (0..count).map(|host| HostId(host).ip()).collect()
     }
 
     /// An executor of this host. It ends with the host.

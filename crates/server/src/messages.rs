@@ -138,6 +138,8 @@ pub enum ToBus {
     Loaded,
     /// Another node has given this reply to CLUSTER NODES.
     NodesTold(String),
+    /// A host name has these addresses, or none.
+    Resolved(String, Vec<std::net::IpAddr>),
     /// This node no longer follows a primary.
     Led,
     /// The primary offers a data set without keys, so the hub has refused its full synchronisation.
@@ -163,6 +165,8 @@ pub enum ForCluster {
         ip: String,
         /// The primary's client port.
         port: u16,
+        /// The primary's node id.
+        id: String,
         /// Whether the primary's first full synchronisation may leave this node without keys.
         accepts_empty: bool,
     },

@@ -19,6 +19,7 @@ mod connection;
 mod disks;
 mod faults;
 mod foreign;
+mod forming;
 mod homes;
 mod host;
 mod kills;
@@ -130,6 +131,11 @@ pub fn run_secret(seed: u64, seconds: u64) -> Result<Summary, Failure> {
 /// Runs a cluster with `acl-cluster` and faults for this number of simulated seconds, and checks that all have the same users.
 pub fn run_users(seed: u64, seconds: u64) -> Result<Summary, Failure> {
     Fleet::cluster(seed).run_scenario(|fleet| fleet.live_with_shared_users(seconds))
+}
+
+/// Starts nodes with `cluster-join` in any order and among faults, and checks that they form one cluster.
+pub fn run_forming(seed: u64) -> Result<Summary, Failure> {
+    Fleet::cluster(seed).run_scenario(Fleet::form_among_faults)
 }
 
 /// Kills a standalone node again and again, and checks that its AOF has all acknowledged writes.

@@ -23,6 +23,8 @@ enum Part {
     Disks,
     /// A whole cluster; in every fifth seed also one with a secret, and one that shares its users
     Clusters,
+    /// Only clusters that form themselves
+    Forming,
 }
 
 /// Runs seeds of the simulator until one fails, and prints that failure
@@ -93,11 +95,14 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
             _ => Ok(()),
         }),
         Part::Crowds => sim::crowd::run(seed),
+        Part::Forming => fleet::run_forming(seed).map(print),
         Part::Disks => {
             fleet::run_kills(seed).and_then(|_| fleet::run_disk(seed, options.length / DISK_PART)).map(print)
         }
         Part::Clusters => {
-            for scenario in [fleet::run_load, fleet::run_lost_target, fleet::run_lost_slots] {
+            for scenario in
+                [fleet::run_load, fleet::run_lost_target, fleet::run_lost_slots, fleet::run_forming]
+            {
                 scenario(seed)?;
             }
             if seed.is_multiple_of(5) {

@@ -113,6 +113,11 @@ fn all_nodes_have_the_same_users_after_faults() {
 }
 
 #[test]
+fn a_cluster_forms_itself_among_faults() {
+    assert!(run_all(0..6, fleet::run_forming).iter().all(|run| run.faults > 0 && run.acknowledged > 0));
+}
+
+#[test]
 fn a_seed_replays_a_run_exactly() {
     let run = || (run_all(1..3, |seed| fleet::run(seed, 30)), run_all(1..3, |seed| fleet::run_disk(seed, 5)));
     assert_eq!(run(), run());

@@ -192,6 +192,7 @@ impl World {
                 | Output::RefuseReplicas(_)
                 | Output::Publish { .. }
                 | Output::SlotsMove(_)
+                | Output::Resolve(_)
                 | Output::Users { .. }
                 | Output::Log { .. } => {}
             }

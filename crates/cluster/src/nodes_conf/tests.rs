@@ -70,7 +70,7 @@ vars currentEpoch 12 lastVoteEpoch 11
     assert!(map.is_replica && map.mine.is_empty() && map.replicates(Slot::MIN));
     let follows = |cluster: &mut Cluster| {
         std::iter::from_fn(|| cluster.poll_output()).any(
-            |output| matches!(output, Output::Follow { ip, port: 7001, accepts_empty: false } if ip == "10.0.0.2"),
+            |output| matches!(output, Output::Follow { ip, port: 7001, accepts_empty: false, .. } if ip == "10.0.0.2"),
         )
     };
     assert!(!follows(&mut cluster), "the cores do not know yet that it is a replica");
@@ -180,4 +180,22 @@ fn a_new_node_saves_its_names_before_anything_else() {
     let Some(Output::Save { version: 1, text, fsync: true }) = cluster.poll_output() else { panic!() };
     let again = Cluster::load(&text, settings(), 6, NOW).unwrap();
     assert_eq!((again.my_id(), again.my_shard_id()), (cluster.my_id(), cluster.my_shard_id()));
+}
+
+#[test]
+fn what_a_node_has_promised_or_founded_is_kept() {
+    let nodes = "\
+1111111111111111111111111111111111111111 127.0.0.1:7000@17000,,tls-port=0,shard-id=3333333333333333333333333333333333333333 myself,master - 0 0 0 connected
+2222222222222222222222222222222222222222 10.0.0.2:7001@17001,,tls-port=0,shard-id=4444444444444444444444444444444444444444 master - 0 0 1 disconnected
+vars currentEpoch 1 lastVoteEpoch 0";
+    let founder = "2".repeat(40);
+    let load = |text: &str| {
+        Cluster::load(text.as_bytes(), Settings { client_port: 7000, ..Settings::default() }, 1, NOW)
+    };
+    let promises = ["0-5460", "spare", &founder].map(|part| format!("promised {founder},77,{part}"));
+    for vars in promises.iter().map(String::as_str).chain(["founded 77"]) {
+        let text = format!("{nodes} {vars}\n");
+        assert_eq!(written(&load(&text).unwrap()), text);
+    }
+    assert!(load(&format!("{nodes} promised {founder},0,spare\n")).is_err());
 }

@@ -8,14 +8,14 @@ use crate::world::{World, NODE_TIMEOUT};
 use cluster::{FailoverKind, Settings};
 use std::collections::BTreeSet;
 
-struct Random(u64);
+pub struct Random(u64);
 
 impl Random {
-    fn of(seed: u64) -> Random {
+    pub fn of(seed: u64) -> Random {
         Random(seed.wrapping_add(1).wrapping_mul(0x9E37_79B9_7F4A_7C15))
     }
 
-    fn below(&mut self, bound: usize) -> usize {
+    pub fn below(&mut self, bound: usize) -> usize {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
@@ -23,7 +23,7 @@ impl Random {
     }
 }
 
-fn seeds(quick: u64) -> std::ops::Range<u64> {
+pub fn seeds(quick: u64) -> std::ops::Range<u64> {
     let number = |name| std::env::var(name).ok().map(|value| value.parse::<u64>().expect("a number"));
     match (number("RINGSLOT_SEED"), number("RINGSLOT_SEEDS")) {
         (Some(seed), _) => seed..seed + 1,
@@ -65,7 +65,7 @@ fn disturb(world: &mut World, random: &mut Random) {
     }
 }
 
-fn end_faults(world: &mut World) {
+pub fn end_faults(world: &mut World) {
     world.heal();
     for index in 0..world.members.len() {
         world.thaw(index);
@@ -77,7 +77,7 @@ fn end_faults(world: &mut World) {
 
 /// Returns whether the cluster has recovered: every slot has one owner, every node without slots follows one with
 /// slots, all members agree, and all serve.
-fn is_well(world: &World) -> bool {
+pub fn is_well(world: &World) -> bool {
     let all: Vec<usize> = (0..world.members.len()).collect();
     world.all_ok(&all)
         && world.agree(&all)

@@ -4,6 +4,7 @@ mod chaos;
 mod disk;
 mod elections;
 mod failures;
+mod forming;
 mod interrupted_moves;
 mod joining;
 mod manual_failovers;

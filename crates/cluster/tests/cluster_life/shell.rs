@@ -42,6 +42,7 @@ pub struct Data {
     pub is_persistent: bool,
     /// The address of the primary that the member follows.
     follows: Option<(String, u16)>,
+    follows_id: Option<cluster::NodeId>,
     accepts_empty: bool,
     last_heard_ms: u64,
     is_linked: bool,
@@ -101,8 +102,12 @@ impl World {
                 Output::AskNodes { ip, port } => {
                     self.after(2 * LATENCY, Event::AskedForNodes { by: index, incarnation, ip, port })
                 }
-                Output::Follow { ip, port, accepts_empty } => {
+                Output::Resolve(name) => {
+                    self.after(3 * LATENCY, Event::Resolved { to: index, incarnation, name })
+                }
+                Output::Follow { ip, port, id, accepts_empty } => {
                     let data = &mut self.members[index].data;
+                    data.follows_id = Some(id);
                     (data.follows, data.accepts_empty, data.is_linked) =
                         (Some((ip, port)), accepts_empty, false);
                 }
@@ -171,7 +176,8 @@ impl World {
             let is_it = |member: &Member| {
                 member.ip == ip
                     && member.settings.client_port == port
-                    && member.cluster.is_some()
+                    && member.cluster.as_ref().map(cluster::Cluster::my_id)
+                        == self.members[index].data.follows_id
                     && !member.frozen
             };
             let source = self.members.iter().position(is_it)?;

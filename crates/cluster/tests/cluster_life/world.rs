@@ -13,6 +13,8 @@ use std::fmt::Write;
 pub const START: u64 = 1_800_000_000_000;
 pub const NODE_TIMEOUT: u64 = 2000;
 pub const LATENCY: u64 = 1;
+/// The host name that has the addresses of all members that run. No other name has any.
+pub const NAME: &str = "nodes.example";
 
 pub struct World {
     pub now: u64,
@@ -93,6 +95,11 @@ pub enum Event {
         to: usize,
         incarnation: u32,
     },
+    Resolved {
+        to: usize,
+        incarnation: u32,
+        name: String,
+    },
     /// A member sends CLUSTER NODES to another one.
     AskedForNodes {
         by: usize,
@@ -133,7 +140,7 @@ impl World {
     }
 
     /// Adds a new node, which knows no other node yet.
-    fn add(&mut self, settings: Settings) {
+    pub fn add(&mut self, settings: Settings) {
         let index = self.members.len();
         self.members.push(Member {
             cluster: None,
@@ -513,6 +520,13 @@ impl World {
                 if self.runs(to, incarnation) {
                     let with_keys = self.members[to].with_keys.clone();
                     self.with_node(to, |cluster, now| cluster.handle_led(now, &with_keys));
+                }
+            }
+            Event::Resolved { to, incarnation, name } => {
+                let named = self.members.iter().filter(|member| name == NAME && member.cluster.is_some());
+                let addresses: Vec<_> = named.map(|member| member.ip.parse().expect("an address")).collect();
+                if self.runs(to, incarnation) {
+                    self.with_node(to, |cluster, now| cluster.handle_resolved(now, &name, &addresses));
                 }
             }
             Event::AskedForNodes { by, incarnation, ip, port } => {

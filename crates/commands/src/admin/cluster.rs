@@ -234,7 +234,7 @@ fn setslot(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Resul
 
 // Subcommands about the members of the cluster.
 
-/// CLUSTER MEET ip port [cluster-bus-port]
+/// CLUSTER MEET host port [cluster-bus-port]
 fn meet(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     if args.len() > 5 {
         return Err(CommandError::unknown_or_arity("CLUSTER", args.get(1)));
@@ -247,6 +247,11 @@ fn meet(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     };
     let met = cx.cluster.meet(cx.now.unix_ms(), ip, port, bus_port);
     met.map_err(|error| CommandError::cluster(&error))?;
+    let host = String::from_utf8_lossy(ip).into_owned();
+    if host.parse::<std::net::IpAddr>().is_err() {
+        let invalid = ClusterError::InvalidAddress { ip: host.clone(), port: port.to_string() };
+        cx.after_lookup = Some((host, CommandError::cluster(&invalid)));
+    }
     reply.ok();
     Ok(())
 }

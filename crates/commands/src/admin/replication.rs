@@ -101,6 +101,13 @@ fn replconf(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
             b"version" => facts.rdb_version = rdb_version_of_valkey(value),
             // A Valkey primary needs the id to wait for its replicas in CLUSTER SETSLOT.
             b"set-cluster-node-id" => {}
+            // Ringslot's own. The replica's primary may have left this address to this node.
+            b"expect-node-id" => {
+                let myself = cx.facts.routing.as_ref().map(|routing| routing.nodes[0].id);
+                if myself.is_none_or(|id| id.as_bytes() != value) {
+                    return Err(CommandError::another_node());
+                }
+            }
             b"ack" | b"getack" => return Ok(()),
             b"rdb-only" => match integer(value)? {
                 only @ 0..=1 => facts.snapshot_only = only == 1,

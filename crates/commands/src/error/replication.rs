@@ -128,6 +128,11 @@ impl CommandError {
         CommandError::Bytes([b"ERR Unsupported rdb-filter-only option: ", part].concat())
     }
 
+    /// A replica takes this node for another.
+    pub fn another_node() -> CommandError {
+        CommandError::Bytes(b"WRONGNODE This node has another id".to_vec())
+    }
+
     /// REPLCONF has an unknown option.
     pub fn unknown_replconf_option(option: &[u8]) -> CommandError {
         CommandError::Bytes([b"ERR Unrecognized REPLCONF option: ", first_bytes(option, usize::MAX)].concat())

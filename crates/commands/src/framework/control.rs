@@ -33,6 +33,8 @@ pub struct ClusterExec<'a> {
     pub after_promotion: bool,
     /// Whether the reply waits until the changes are saved in nodes.conf.
     pub after_save: bool,
+    /// A host name that the reply waits for, and the error that replaces the reply if the name has no address.
+    pub after_lookup: Option<(String, crate::error::CommandError)>,
 }
 
 /// Keys that a cluster command wants to have counted.

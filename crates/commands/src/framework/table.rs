@@ -324,7 +324,9 @@ impl Command {
             all = all.or(Categories::PUBSUB);
         }
         // WAIT and WAITAOF are not @blocking in Redis 7.2.
-        if self.flags.has(Flags::BLOCKING) && !all.has(Categories::CONNECTION) {
+        if all.has(Categories::CONNECTION) {
+            all = all.without(Categories::BLOCKING);
+        } else if self.flags.has(Flags::BLOCKING) {
             all = all.or(Categories::BLOCKING);
         }
         all = all.or(if self.flags.has(Flags::FAST) { Categories::FAST } else { Categories::SLOW });

@@ -19,6 +19,7 @@ mod data_file;
 mod executor;
 mod file_system;
 mod files;
+mod names;
 mod worker;
 
 use crate::clock;
@@ -34,6 +35,7 @@ pub use executor::{
 };
 pub use file_system::{is_same_file, unless_missing};
 pub use files::{lock_file, read_file, replace_file, Durability, FileLock, SYNCED};
+pub use names::resolve;
 pub use worker::Worker;
 
 /// A task ended by a panic.

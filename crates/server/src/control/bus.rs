@@ -281,6 +281,14 @@ async fn tick(cx: Ctx, events: Sender<ToBus>) {
     }
 }
 
+/// Finds the addresses of a name, and tells the driver.
+async fn resolve(events: Sender<ToBus>, name: String) {
+    let found = runtime::control::resolve(&name).await;
+    let addresses =
+        found.inspect_err(|error| tracing::debug!("{name} has no address: {error}")).unwrap_or_default();
+    let _ = events.push(ToBus::Resolved(name, addresses)).await;
+}
+
 impl Driver {
     async fn handle(&mut self, event: ToBus) {
         let now_ms = runtime::clock::unix_ms();
@@ -321,6 +329,10 @@ impl Driver {
             ToBus::Led => self.find_keys(Purpose::Led).await,
             ToBus::Loaded => self.find_keys(Purpose::Loaded).await,
             ToBus::NodesTold(text) => self.cluster.handle_nodes_told(now_ms, &text),
+            ToBus::Resolved(name, addresses) => {
+                self.cluster.handle_resolved(now_ms, &name, &addresses);
+                self.requests.end_lookup(&name, !addresses.is_empty());
+            }
             ToBus::PrimaryIsEmpty => self.find_keys(Purpose::PrimaryIsEmpty).await,
             ToBus::StreamEnds(offset) => self.cluster.handle_writes_paused(now_ms, offset),
             ToBus::Core { message, .. } => {
@@ -347,8 +359,8 @@ impl Driver {
                     self.to_all_cores(|| FromControl::DropSlots(Arc::clone(&slots))).await;
                 }
                 Output::FindKeys(slots) => self.find_keys(Purpose::Asked(slots)).await,
-                Output::Follow { ip, port, accepts_empty } => {
-                    self.tell_hub(ForCluster::Follow { ip, port, accepts_empty }).await;
+                Output::Follow { ip, port, id, accepts_empty } => {
+                    self.tell_hub(ForCluster::Follow { ip, port, id: id.to_string(), accepts_empty }).await;
                 }
                 Output::Lead { keeps_data } => self.tell_hub(ForCluster::Lead { keeps_data }).await,
                 Output::PauseWrites => self.pause_writes().await,
@@ -358,6 +370,7 @@ impl Driver {
                 }
                 Output::AskNodes { ip, port } => self.cx.spawn_kept(self.asker(ip, port).nodes()),
                 Output::RefuseReplicas(refuses) => self.tell_hub(ForCluster::RefuseReplicas(refuses)).await,
+                Output::Resolve(name) => self.cx.spawn_kept(resolve(self.events.clone(), name)),
                 Output::Connect { link, ip, port } => self.connect(link, ip, port),
                 Output::Send { link, bytes } => self.send(link, bytes),
                 Output::Close { link } => self.close(link),

@@ -1,8 +1,9 @@
 //! The directives of the simulated nodes. The seed chooses them, and they are the same for all nodes of a run.
 
 use super::host::PORT;
+use super::PRIMARIES;
 use config::Config;
-use runtime::simulated::{HostId, World};
+use runtime::simulated::{HostId, World, ALL_HOSTS};
 
 /// `cluster-node-timeout`, milliseconds.
 const NODE_TIMEOUT_MS: u64 = 1_000;
@@ -22,6 +23,8 @@ pub(super) struct Settings {
     pub secret_also: String,
     /// `acl-cluster`
     pub shares_users: bool,
+    /// Whether the nodes have `cluster-join` and `cluster-shards`.
+    pub forms_itself: bool,
 }
 
 impl Settings {
@@ -38,6 +41,7 @@ impl Settings {
             secret: String::new(),
             secret_also: String::new(),
             shares_users: false,
+            forms_itself: false,
         }
     }
 
@@ -58,6 +62,9 @@ impl Settings {
             ("cluster-secret", &self.secret),
             ("cluster-secret-also", &self.secret_also),
             ("acl-cluster", yes(self.shares_users)),
+            ("cluster-join", if self.forms_itself { ALL_HOSTS } else { "" }),
+            ("cluster-shards", &if self.forms_itself { PRIMARIES } else { 0 }.to_string()),
+            ("availability-zone", &(host.0 % PRIMARIES).to_string()),
             ("repl-diskless-sync", self.diskless_sync),
             ("repl-diskless-sync-delay", "0"),
             ("enable-debug-command", "yes"),

@@ -16,7 +16,7 @@ use crate::encryption::Tls;
 use crate::messages::{LinkEvent, ToBus};
 use cluster::LinkId;
 use futures_lite::future::or;
-use runtime::control::{Ctx, TcpListener};
+use runtime::control::{resolve, Ctx, TcpListener, TcpStream};
 use runtime::mailbox::{mailbox, Notify, Sender};
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -28,6 +28,8 @@ use std::time::Duration;
 
 /// How long the handshakes of a connection may take.
 const HANDSHAKE_TIME: Duration = Duration::from_secs(5);
+/// The pause after a failed attempt to connect to a name, which spares the name server.
+const NAME_PAUSE: Duration = Duration::from_millis(500);
 
 /// A connection that is ready for messages, and what its other end has proved.
 pub(super) type Opened = (Stream, Protection);
@@ -94,7 +96,7 @@ impl Opener {
     pub async fn connect(self: Rc<Self>, link: LinkId, (ip, port): (String, u16), timeout: Duration) {
         let connected = match ip.parse() {
             Ok(ip) => self.cx.connect(SocketAddr::new(ip, port), timeout).await,
-            Err(_) => Err(io::Error::other("it is no address")),
+            Err(_) => self.connect_by_name(&ip, port, timeout).await,
         };
         let opened = match connected {
             Ok(stream) => {
@@ -111,6 +113,20 @@ impl Opener {
             }
         };
         self.tell(event).await;
+    }
+
+    /// Connects to a node that has a name in `cluster-announce-ip`. The name is resolved for each attempt.
+    async fn connect_by_name(&self, name: &str, port: u16, timeout: Duration) -> io::Result<TcpStream> {
+        let connect = async {
+            let ip =
+                *resolve(name).await?.first().ok_or_else(|| io::Error::other("its name has no address"))?;
+            self.cx.connect(SocketAddr::new(ip, port), timeout).await
+        };
+        let connected = connect.await;
+        if connected.is_err() {
+            self.cx.sleep(NAME_PAUSE).await;
+        }
+        connected
     }
 
     /// Does the handshakes of a connection that has come in, unless a newer one displaces it.

@@ -16,7 +16,7 @@ use super::holds::Question;
 use super::Driver;
 use crate::messages::Inbound;
 use commands::exec::ToCount;
-use commands::{ClusterExec, Run, Table};
+use commands::{ClusterExec, CommandError, Run, Table};
 use node::{ConnId, ControlRequest, FromControl};
 use resp::Reply;
 use slot::SlotSet;
@@ -43,9 +43,25 @@ struct Waiting {
     claim: u64,
     /// Whether the reply waits for the promotion under way, and then for the routing and the save that it makes.
     after_promotion: bool,
+    /// The name that has to be resolved, and the reply if it has no address.
+    lookup: Option<(String, CommandError)>,
     core: u8,
     conn: ConnId,
     reply: Reply,
+}
+
+impl Requests {
+    /// Lets the replies go that wait for this name.
+    pub fn end_lookup(&mut self, name: &str, has_address: bool) {
+        for waiting in &mut self.waiting {
+            if let Some((_, error)) =
+                waiting.lookup.take_if(|(awaited, _)| awaited == name).filter(|_| !has_address)
+            {
+                waiting.reply.clear();
+                error.write(&mut waiting.reply);
+            }
+        }
+    }
 }
 
 impl Driver {
@@ -81,6 +97,7 @@ impl Driver {
             after_routing: None,
             after_promotion: false,
             after_save: false,
+            after_lookup: None,
         };
         let result = match Table::standard().find(args) {
             Some((_, row)) => match row.run {
@@ -93,7 +110,7 @@ impl Driver {
             return exec.to_count;
         }
         let (version, after_promotion) = (exec.after_routing.unwrap_or(0), exec.after_promotion);
-        let after_save = exec.after_save;
+        let (after_save, lookup) = (exec.after_save, exec.after_lookup);
         if let Err(error) = result {
             reply.clear();
             error.write(&mut reply);
@@ -105,6 +122,7 @@ impl Driver {
             save,
             claim,
             after_promotion,
+            lookup,
             core,
             conn: request.conn,
             reply,
@@ -152,7 +170,8 @@ impl Driver {
             }
             let is_saved = waiting.save <= self.cluster.saved_version();
             let is_confirmed = waiting.claim <= self.cluster.confirmed_claim_version();
-            match !waiting.after_promotion && is_saved && is_confirmed && waiting.version <= applied {
+            let is_due = !waiting.after_promotion && waiting.lookup.is_none();
+            match is_due && is_saved && is_confirmed && waiting.version <= applied {
                 true => {
                     let message = Inbound::Node(FromControl::Reply(waiting.conn, waiting.reply));
                     let _ = self.cores[usize::from(waiting.core)].push(message).await;

@@ -1,12 +1,16 @@
 //! The configuration as the cluster's state machine needs it.
 
-use cluster::{ClientAddresses, EndpointType, Settings};
+use cluster::{ClientAddresses, EndpointType, Seed, Settings};
 use config::Config;
 
 /// Returns the settings of the state machine. The bus listens on `bus_port` while the node runs, even if `port`
 /// changes.
 pub(super) fn settings(config: &Config, bus_port: u16) -> Settings {
     let text = |value: Option<&[u8]>| value.map(|value| String::from_utf8_lossy(value).into_owned());
+    let seed = |(host, port): (&str, Option<u16>)| Seed {
+        host: host.to_owned(),
+        bus_port: port.unwrap_or(bus_port),
+    };
     Settings {
         node_timeout_ms: config.cluster_node_timeout(),
         ping_interval_ms: config.cluster_ping_interval(),
@@ -39,6 +43,11 @@ pub(super) fn settings(config: &Config, bus_port: u16) -> Settings {
             config::EndpointType::UnknownEndpoint => EndpointType::UnknownEndpoint,
         },
         link_sendbuf_limit: config.cluster_link_sendbuf_limit(),
+        join: config.cluster_join().map(seed).collect(),
+        shards: config.cluster_shards(),
+        replicas: config.cluster_replicas(),
+        zone: text(config.availability_zone()).unwrap_or_default(),
+        machine: runtime::machine_id(),
         ..Settings::default()
     }
 }

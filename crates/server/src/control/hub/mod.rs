@@ -131,7 +131,13 @@ pub async fn run(cx: Ctx, parts: Parts) {
     }
     if let Some((host, port)) = hub.env.config().replicaof() {
         let host = String::from_utf8_lossy(host).into_owned();
-        hub.env.operations.push(Operation::Follow { host, port, accepts_empty: true, answer: None });
+        hub.env.operations.push(Operation::Follow {
+            host,
+            port,
+            id: None,
+            accepts_empty: true,
+            answer: None,
+        });
     }
     while let Some(message) = inbox.recv().await {
         hub.handle(message);

@@ -34,6 +34,8 @@ pub enum Operation {
     Follow {
         host: String,
         port: u16,
+        /// Its node id, in a cluster.
+        id: Option<String>,
         /// Whether the first full synchronisation may leave this node without keys.
         accepts_empty: bool,
         /// The reply to send when that is done.
@@ -92,8 +94,8 @@ impl Hub {
                 Operation::TurnAof => self.storage.turn_aof().await,
                 Operation::SingleAof => self.storage.begin_single_aof(),
                 Operation::Snapshot => self.snapshots.take().await,
-                Operation::Follow { host, port, accepts_empty, answer } => {
-                    self.replication.follow(host, port, accepts_empty).await;
+                Operation::Follow { host, port, id, accepts_empty, answer } => {
+                    self.replication.follow(host, port, id, accepts_empty).await;
                     reply(answer);
                 }
                 Operation::Lead { keeps_data, answer } => {

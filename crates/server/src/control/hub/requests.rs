@@ -86,7 +86,13 @@ impl Hub {
             }
             ReplicationAction::Follow { host, port } => {
                 let answer = Some(answer);
-                return env.operations.push(Operation::Follow { host, port, accepts_empty: true, answer });
+                return env.operations.push(Operation::Follow {
+                    host,
+                    port,
+                    id: None,
+                    accepts_empty: true,
+                    answer,
+                });
             }
             ReplicationAction::Lead => {
                 return env.operations.push(Operation::Lead { keeps_data: true, answer: Some(answer) });

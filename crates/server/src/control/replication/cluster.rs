@@ -24,8 +24,14 @@ impl Replication {
             ForCluster::FinalOffset(number) => self.log.hold(Hold::Until(number)),
             ForCluster::Resume => self.log.hold(Hold::No),
             ForCluster::RefuseReplicas(refuses) => self.downstream.borrow_mut().refuses_replicas = refuses,
-            ForCluster::Follow { ip, port, accepts_empty } => {
-                self.env.operations.push(Operation::Follow { host: ip, port, accepts_empty, answer: None });
+            ForCluster::Follow { ip, port, id, accepts_empty } => {
+                self.env.operations.push(Operation::Follow {
+                    host: ip,
+                    port,
+                    id: Some(id),
+                    accepts_empty,
+                    answer: None,
+                });
             }
             ForCluster::Lead { keeps_data } => {
                 self.env.operations.push(Operation::Lead { keeps_data, answer: None })

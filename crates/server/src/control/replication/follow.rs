@@ -203,6 +203,7 @@ impl Replication {
             address: config.text(Id::ReplicaAnnounceIp).filter(|text| !text.is_empty()).map(<[u8]>::to_vec),
             known: history.backlog().map(|_| (history.id(), history.offset() + 1)),
             failover: self.with_primary(|primary| primary.takes_over),
+            primary_id: self.with_primary(|primary| primary.id.clone()),
         }
     }
 

@@ -17,6 +17,8 @@ pub struct Primary {
     pub client: LinkClient,
     /// When the last bytes came from the primary, unix milliseconds.
     pub heard_ms: u64,
+    /// The node id of the primary, in a cluster.
+    pub id: Option<String>,
     /// When the link was lost, unix milliseconds.
     pub down_since_ms: Option<u64>,
     /// The length of the snapshot that is being received, if the primary has told it, and how much of it is here.

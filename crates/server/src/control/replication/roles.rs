@@ -21,8 +21,8 @@ use transfer::load::Facts;
 
 impl Replication {
     /// Makes this node a replica of this primary.
-    pub async fn follow(self: &Rc<Self>, host: String, port: u16, accepts_empty: bool) {
-        self.become_replica(Primary { host, port, accepts_empty, ..Primary::default() }).await;
+    pub async fn follow(self: &Rc<Self>, host: String, port: u16, id: Option<String>, accepts_empty: bool) {
+        self.become_replica(Primary { host, port, id, accepts_empty, ..Primary::default() }).await;
     }
 
     /// Makes this node a primary, and tells the cluster.

@@ -1,0 +1,190 @@
+//! Founding: new nodes agree on one layout, by a commit in two phases.
+//!
+//! ```text
+//!     founder   offer(ballot, part) -->                  all have promised: stores `founded`, takes its part --> founded(ballot)
+//!     others                        store the promise -->                                                       take their parts
+//! ```
+//!
+//! 1. The founder is the node with the smallest name. It needs the promises of all nodes that answer it, and of at least as many
+//!    as `cluster-shards` and `cluster-replicas` ask for.
+//! 2. A node has one promise at a time, and keeps it over restarts. It is free again only when the founder calls the ballot void,
+//!    or an operator forgets the founder.
+//! 3. A ballot is void when it is neither the founder's offer nor founded. An offer is not stored and never made twice, so a void
+//!    ballot stays void.
+
+use super::layout::{lay_out, Candidate};
+use super::status::{Part, Promise, Stage, Status};
+use crate::machine::Cluster;
+use crate::nodes::NodeKey;
+use crate::{LogLevel, NodeId};
+use std::collections::BTreeMap;
+
+/// The layout that this node offers the others.
+#[derive(Debug)]
+pub(super) struct Offer {
+    ballot: u64,
+    parts: BTreeMap<NodeId, Part>,
+}
+
+impl Cluster {
+    /// Founds the cluster if it is this node's turn and all have promised. Returns what it waits for.
+    pub(super) fn found(&mut self) -> Option<String> {
+        let parts = match self.plan_layout() {
+            Ok(parts) => parts,
+            Err(waits_for) => {
+                self.forming.offer = None;
+                return Some(waits_for);
+            }
+        };
+        let kept = self.forming.offer.take().filter(|offer| offer.parts == parts);
+        let offer = kept.unwrap_or_else(|| Offer { ballot: self.rng.next().max(1), parts });
+        let (myself, heard) = (self.my_id(), &self.forming.heard);
+        let has_promised =
+            |id: &NodeId| heard.get(id).is_some_and(|status| status.promised == Some((myself, offer.ballot)));
+        if let Some(missing) = offer.parts.keys().find(|&id| *id != myself && !has_promised(id)) {
+            let waits_for = format!("node {missing} to accept its part");
+            self.forming.offer = Some(offer);
+            return Some(waits_for);
+        }
+        self.take_part(offer.ballot, offer.parts[&myself]);
+        None
+    }
+
+    /// Returns whom this node waits for if it has promised a part.
+    pub(super) fn await_decision(&mut self) -> Option<String> {
+        let founder = self.forming.promise?.founder;
+        if self.nodes.find(&founder).is_none() {
+            self.drop_promise();
+            return None;
+        }
+        Some(format!("the decision of node {founder}, which founds the cluster"))
+    }
+
+    /// Acts on what a status says about ballots.
+    pub(super) fn take_decision(&mut self, sender: NodeKey, status: &Status) {
+        if !self.is_waiting() {
+            return;
+        }
+        let founder = self.nodes[sender].id;
+        match (self.forming.promise, status.offer) {
+            (Some(promise), _) if promise.ballot == status.founded => {
+                self.take_part(promise.ballot, promise.part)
+            }
+            (Some(promise), _) if (promise.founder, promise.ballot) == (founder, status.void) => {
+                self.drop_promise()
+            }
+            (None, Some((ballot, part)))
+                if self.forming.stage == Stage::Founding && self.forming.offer.is_none() =>
+            {
+                if !matches!(part, Part::Replica(primary) if self.nodes.find(&primary).is_none()) {
+                    self.forming.promise = Some(Promise { founder, ballot, part });
+                    self.todo.save_first();
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the ballot and the part that this node offers another.
+    pub(super) fn offer_for(&self, key: NodeKey) -> Option<(u64, Part)> {
+        let offer = self.forming.offer.as_ref()?;
+        Some((offer.ballot, *offer.parts.get(&self.nodes[key].id)?))
+    }
+
+    /// Returns the ballot of ours to which a node has given its promise, if it is void (rule 3); or else 0.
+    pub(super) fn void_ballot_of(&self, key: NodeKey) -> u64 {
+        let is_offered = |ballot| self.forming.offer.as_ref().is_some_and(|offer| offer.ballot == ballot);
+        match self.status_of(key).and_then(|status| status.promised) {
+            Some((founder, ballot))
+                if founder == self.my_id() && ballot != self.forming.founded && !is_offered(ballot) =>
+            {
+                ballot
+            }
+            _ => 0,
+        }
+    }
+
+    /// Returns the parts of all nodes that answer if this node is the founder (rule 1), or else what it waits for.
+    fn plan_layout(&self) -> Result<BTreeMap<NodeId, Part>, String> {
+        let (shards, replicas) = (self.settings.shards, self.settings.replicas);
+        if shards == 0 {
+            return Err("a cluster at the addresses of cluster-join".to_owned());
+        }
+        let mut candidates =
+            vec![Candidate { id: self.my_id(), place: self.my_place(), ip: self.me().ip.clone() }];
+        let mut spares = Vec::new();
+        for (key, node) in self.others() {
+            let (id, ip) = (node.id, node.ip.clone());
+            let status =
+                self.status_of(key).map(|status| (status, status.stage, (status.shards, status.replicas)));
+            match status {
+                _ if !self.answers(key) => {}
+                None | Some((_, Stage::Settled, _)) => {
+                    return Err(format!("node {id} at {ip}, which has neither a cluster nor cluster-join"))
+                }
+                Some((_, Stage::Waiting | Stage::Joining, _)) => {
+                    return Err(format!("node {id} at {ip} to be ready"))
+                }
+                Some((_, _, (0, _))) => spares.push(id),
+                Some((status, _, numbers)) if numbers == (shards, replicas) => {
+                    candidates.push(Candidate { id, place: status.place.clone(), ip })
+                }
+                Some(_) => {
+                    return Err(format!(
+                        "node {id} at {ip} to get the same cluster-shards and cluster-replicas"
+                    ))
+                }
+            }
+        }
+        let wanted = usize::from(shards) * (1 + usize::from(replicas));
+        if candidates.len() < wanted {
+            return Err(format!("more nodes: it has found {} of {wanted}", candidates.len()));
+        }
+        candidates.sort_by_key(|candidate| candidate.id);
+        if candidates[0].id != self.my_id() {
+            return Err(format!("node {} to found the cluster", candidates[0].id));
+        }
+        spares.extend(candidates.drain(wanted..).map(|candidate| candidate.id));
+        let mut parts = lay_out(candidates, usize::from(shards));
+        parts.extend(spares.into_iter().map(|id| (id, Part::Spare)));
+        Ok(parts)
+    }
+
+    fn drop_promise(&mut self) {
+        self.forming.promise = None;
+        self.todo.save_first();
+    }
+
+    fn take_part(&mut self, ballot: u64, part: Part) {
+        (self.forming.founded, self.forming.promise, self.forming.offer) = (ballot, None, None);
+        self.forming.stage = Stage::Waiting;
+        self.todo.save_first();
+        match part {
+            Part::Primary(range) => {
+                self.log(
+                    LogLevel::Notice,
+                    format!("The cluster is founded. This node serves the slots {range}"),
+                );
+                for slot in range.slots() {
+                    // An operator may have given it to another node meanwhile.
+                    if self.slots.owner(slot).is_none() {
+                        self.bind_slot(slot, self.myself);
+                    }
+                }
+                self.evaluation.forget_minority();
+                self.todo.membership();
+            }
+            Part::Replica(id) => {
+                if let Ok(primary) = self.may_replicate(id.as_bytes()) {
+                    self.log(
+                        LogLevel::Notice,
+                        format!("The cluster is founded. This node is a replica of {id}"),
+                    );
+                    self.become_replica_of(primary);
+                }
+            }
+            Part::Spare => {}
+        }
+        self.todo.announce = true;
+    }
+}
