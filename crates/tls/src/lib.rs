@@ -18,6 +18,7 @@ mod contexts;
 mod error;
 mod files;
 mod identity;
+mod limits;
 mod session;
 mod settings;
 mod suites;

@@ -8,10 +8,12 @@
 //! 2. A certificate of version 1 is trusted while it is valid, if a trusted CA without name constraints has signed it
 //!    directly. `openssl x509 -req` before OpenSSL 3.2 makes such certificates, also in Redis's `gen-test-certs.sh`.
 //!
-//! Unlike in webpki, a certificate in the file of CAs signs only while it is valid, and only if it is one of a CA.
+//! Unlike in webpki, a certificate in the file of CAs signs only while it is valid, and only if it is one of a CA. And
+//! each certificate of a chain is held to its own limits (`limits.rs`).
 
 use crate::certificate::{self, Summary};
 use crate::files::File;
+use crate::limits::{self, Side};
 use crate::LoadError;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{verify_tls13_signature_with_raw_key, WebPkiSupportedAlgorithms};
@@ -19,7 +21,7 @@ use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, Tru
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, OtherError, SignatureScheme};
 use std::sync::Arc;
-use webpki::{EndEntityCert, KeyUsage, RawPublicKeyEntity};
+use webpki::{EndEntityCert, KeyUsage, RawPublicKeyEntity, VerifiedPath};
 use x509_parser::asn1_rs::{Any, FromDer};
 use x509_parser::prelude::{X509Certificate, X509Version};
 
@@ -37,6 +39,10 @@ struct Entry {
     is_self_signed: bool,
     /// The name and the key, if this is the certificate of a CA.
     anchor: Option<TrustAnchor<'static>>,
+    /// How many CAs may stand below it.
+    most_below: usize,
+    /// The sides of a connection for which it counts.
+    sides: Vec<Side>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -70,23 +76,54 @@ impl Trust {
         own: &CertificateDer,
         intermediates: &[CertificateDer],
         now: UnixTime,
-        usage: KeyUsage,
+        side: Side,
     ) -> Result<(), CertificateError> {
-        let valid = self.entries.iter().filter(|entry| check_time(&entry.summary, now).is_ok());
-        let anchors: Vec<TrustAnchor> = valid.filter_map(|entry| entry.anchor.as_ref().map(borrow)).collect();
+        let parsed = certificate::parse(own).ok_or(CertificateError::BadEncoding)?;
+        if !limits::may_shake_hands(&parsed, side) {
+            return Err(CertificateError::InvalidPurpose);
+        }
+        let valid = || {
+            self.entries
+                .iter()
+                .filter(|entry| entry.sides.contains(&side) && check_time(&entry.summary, now).is_ok())
+        };
+        let anchors: Vec<TrustAnchor> =
+            valid().filter_map(|entry| entry.anchor.as_ref().map(borrow)).collect();
+        let check_issuers = |path: &VerifiedPath| {
+            let is_ca = |issuer: &webpki::Cert| {
+                certificate::parse(&issuer.der()).is_some_and(|issuer| limits::is_ca(&issuer))
+            };
+            let below = path.intermediate_certificates().count();
+            let allows =
+                |entry: &Entry| entry.anchor.as_ref() == Some(path.anchor()) && below <= entry.most_below;
+            match (path.intermediate_certificates().all(is_ca), valid().any(allows)) {
+                (false, _) => Err(webpki::Error::EndEntityUsedAsCa),
+                (_, false) => Err(webpki::Error::PathLenConstraintViolated),
+                _ => Ok(()),
+            }
+        };
+        let usage = if side == Side::Client { KeyUsage::client_auth() } else { KeyUsage::server_auth() };
         let verified = EndEntityCert::try_from(own).and_then(|own| {
-            own.verify_for_usage(self.algorithms.all, &anchors, intermediates, now, usage, None, None)
-                .map(drop)
+            own.verify_for_usage(
+                self.algorithms.all,
+                &anchors,
+                intermediates,
+                now,
+                usage,
+                None,
+                Some(&check_issuers),
+            )
+            .map(drop)
         });
         let Err(error) = verified else { return Ok(()) };
         let listed = self.entries.iter().find(|entry| entry.is_self_signed && entry.der == *own);
         match (error, listed) {
             (webpki::Error::RequiredEkuNotFoundContext(_), _) => Err(CertificateError::InvalidPurpose),
-            (_, Some(entry)) => check_time(&entry.summary, now),
-            (error, None) => match certificate::parse(own).filter(is_version_1) {
-                Some(own) => self.verify_version_1(&own, &anchors, intermediates.is_empty(), now),
-                None => Err(translate(error)),
-            },
+            (_, Some(entry)) if limits::is_understood(&parsed) => check_time(&entry.summary, now),
+            _ if is_version_1(&parsed) => {
+                self.verify_version_1(&parsed, &anchors, intermediates.is_empty(), now)
+            }
+            (error, _) => Err(translate(error)),
         }
     }
 
@@ -151,16 +188,16 @@ impl Trust {
 impl Entry {
     fn new(der: CertificateDer<'static>) -> Option<Entry> {
         let parsed = certificate::parse(&der)?;
-        let is_self_signed = parsed.subject.as_raw() == parsed.issuer.as_raw();
-        let is_ca = match parsed.basic_constraints().ok()? {
-            Some(constraints) => constraints.value.ca,
-            None => is_self_signed,
-        };
-        let anchor = match is_ca {
+        let anchor = match limits::is_ca(&parsed) {
             true => Some(webpki::anchor_from_trusted_cert(&der).ok()?.to_owned()),
             false => None,
         };
-        Some(Entry { summary: Summary::of(&parsed), is_self_signed, anchor, der })
+        let sides = [Side::Client, Side::Server]
+            .into_iter()
+            .filter(|&side| limits::is_meant_for(&parsed, side))
+            .collect();
+        let (is_self_signed, most_below) = (limits::is_self_signed(&parsed), limits::most_below(&parsed));
+        Some(Entry { summary: Summary::of(&parsed), is_self_signed, anchor, most_below, sides, der })
     }
 }
 
@@ -189,7 +226,7 @@ impl ClientCertVerifier for OfClients {
         intermediates: &[CertificateDer],
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
-        self.trust.verify(own, intermediates, now, KeyUsage::client_auth())?;
+        self.trust.verify(own, intermediates, now, Side::Client)?;
         Ok(ClientCertVerified::assertion())
     }
 
@@ -241,7 +278,7 @@ impl ServerCertVerifier for OfServers {
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         if self.scrutiny != Scrutiny::Nothing {
-            self.trust.verify(own, intermediates, now, KeyUsage::server_auth())?;
+            self.trust.verify(own, intermediates, now, Side::Server)?;
         }
         if self.scrutiny == Scrutiny::ChainAndName {
             rustls::client::verify_server_name(&own.try_into()?, name)?;
@@ -335,11 +372,39 @@ mod tests {
     }
 
     #[test]
+    fn each_certificate_of_a_chain_is_held_to_its_own_limits() {
+        let read = |name: &str| {
+            let path = format!("{}/tests/data/limits/{name}.crt", env!("CARGO_MANIFEST_DIR"));
+            file(&std::fs::read(path).expect(name))
+        };
+        let algorithms = rustls::crypto::aws_lc_rs::default_provider().signature_verification_algorithms;
+        let trust = Trust::new(&[read("trusted")], algorithms).expect("certificates");
+        let now = UnixTime::since_unix_epoch(std::time::Duration::from_secs(2_000_000_000));
+        for (name, as_client, as_server) in [
+            ("client", true, true),
+            ("below-client", false, false),
+            ("below-root-that-does-not-sign", false, false),
+            ("root-of-servers", false, true),
+            ("below-root-of-servers", false, true),
+            ("below-short-root", true, true),
+            ("below-intermediate", true, true),
+            ("below-intermediate-that-does-not-sign", false, false),
+            ("below-intermediate-of-short-root", false, false),
+            ("unknown-extension", false, false),
+            ("encipherment", false, true),
+        ] {
+            let chain = certificate::all_in(&read(name)).expect(name);
+            let trusted = [Side::Client, Side::Server]
+                .map(|side| trust.verify(&chain[0], &chain[1..], now, side).is_ok());
+            assert_eq!(trusted, [as_client, as_server], "{name}");
+        }
+    }
+
+    #[test]
     fn a_certificate_that_is_cut_or_changed_in_its_signed_part_is_not_trusted() {
         let algorithms = rustls::crypto::aws_lc_rs::default_provider().signature_verification_algorithms;
         let trust = Trust::new(&[file(include_bytes!("../tests/data/ca.crt"))], algorithms).expect("a CA");
-        let is_trusted =
-            |der: &[u8]| trust.verify(&der.into(), &[], UnixTime::now(), KeyUsage::client_auth()).is_ok();
+        let is_trusted = |der: &[u8]| trust.verify(&der.into(), &[], UnixTime::now(), Side::Client).is_ok();
         let good = certificate::all_in(&file(include_bytes!("../tests/data/version-1.crt")))
             .expect("a file")
             .remove(0);
