@@ -6,6 +6,7 @@ use super::file_system::{self, directory_of, unless_missing, File};
 use std::ffi::OsString;
 use std::fs::{OpenOptions, Permissions};
 use std::io::{self, Write};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 /// The failure that the new contents must survive.
@@ -28,9 +29,23 @@ pub const SYNCED: &str = ".synced";
 /// Where the folder takes no new file and the old file can be written (both belong to root, or the file alone is
 /// mounted into a container), the contents are written in place. Then a power cut may tear the file.
 pub fn replace_file(path: &Path, contents: &[u8], durability: Durability) -> io::Result<()> {
+    replace(path, contents, durability, None)
+}
+
+/// Like [`replace_file`], for a file with secrets. If it is new, only its owner may read it.
+pub fn replace_secret_file(path: &Path, contents: &[u8]) -> io::Result<()> {
+    replace(path, contents, Durability::PowerLoss, Some(&Permissions::from_mode(0o600)))
+}
+
+fn replace(
+    path: &Path,
+    contents: &[u8],
+    durability: Durability,
+    if_new: Option<&Permissions>,
+) -> io::Result<()> {
     // In the same directory, since a rename does not cross file systems.
     let temporary = beside(path, &format!(".tmp-{}", std::process::id()))?;
-    let result = write_then_rename(path, &temporary, contents, durability);
+    let result = write_then_rename(path, &temporary, contents, durability, if_new);
     let Err(error) = result else { return Ok(()) };
     // The error to tell of is the first one.
     let _ = file_system::unlink(&temporary);
@@ -65,10 +80,11 @@ fn write_then_rename(
     temporary: &Path,
     contents: &[u8],
     durability: Durability,
+    if_new: Option<&Permissions>,
 ) -> io::Result<()> {
     let synced = beside(path, SYNCED)?;
     let old = file_system::facts(path)?.filter(|old| !old.is_directory);
-    let rights = old.as_ref().and_then(|old| old.permissions.as_ref());
+    let rights = old.as_ref().and_then(|old| old.permissions.as_ref()).or(if_new);
     // A file that gets its name when it is complete takes half the time. Not every file system has such files.
     let file = write_unnamed(temporary, rights, contents).or_else(|_| {
         // What a killed process has left under this name may be the last synced file, too.

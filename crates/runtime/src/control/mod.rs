@@ -34,7 +34,7 @@ pub use executor::{
     spawn_executor, Ctx, Executor, ReadHalf, Socket, Task, TcpListener, TcpStream, WriteHalf,
 };
 pub use file_system::{is_same_file, unless_missing};
-pub use files::{lock_file, read_file, replace_file, Durability, FileLock, SYNCED};
+pub use files::{lock_file, read_file, replace_file, replace_secret_file, Durability, FileLock, SYNCED};
 pub use names::resolve;
 pub use worker::Worker;
 

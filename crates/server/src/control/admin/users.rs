@@ -16,7 +16,7 @@ use acl::Users;
 use cluster::NodeId;
 use commands::{acl_catalog, reason, CommandError};
 use config::Config;
-use runtime::control::{read_file, replace_file, unless_missing, Ctx, Durability};
+use runtime::control::{read_file, replace_secret_file, unless_missing, Ctx};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -88,7 +88,7 @@ fn apply<'a>(entries: impl IntoIterator<Item = &'a Arc<sharing::Entry>>, config:
 impl SharedUsers {
     async fn save(&mut self, cx: &Ctx) -> io::Result<()> {
         let (file, ledger) = (self.file.clone(), self.sharing.ledger().clone());
-        let result = cx.spawn_io(move || replace_file(&file, &ledger.to_text(), Durability::PowerLoss)).await;
+        let result = cx.spawn_io(move || replace_secret_file(&file, &ledger.to_text())).await;
         self.is_unsaved = result.is_err();
         result
     }
@@ -121,7 +121,7 @@ impl Admin {
     pub(super) async fn save_users(&self, cx: &Ctx) -> Result<(), CommandError> {
         let (config, file) =
             (Arc::clone(&self.config), path(self.config.aclfile().unwrap_or_default()).to_owned());
-        let write = move || replace_file(&file, &acl::write_file(config.users()), Durability::PowerLoss);
+        let write = move || replace_secret_file(&file, &acl::write_file(config.users()));
         cx.spawn_io(write).await.map_err(|error| {
             tracing::warn!("Writing the ACL file for ACL SAVE: {error}");
             CommandError::acl_not_saved()
