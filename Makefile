@@ -11,8 +11,8 @@ PYTHON_PACKAGES := redis==7.4.1 rq==3.1.0 celery[redis]==5.7.0
 NODE_PACKAGES := ioredis@5.11.1 bullmq@6.7.12 redlock@4.2.0 socket.io@4.8.4 socket.io-client@4.8.4 \
     @socket.io/redis-adapter@8.3.0
 PYTHON_LINTERS := ruff==0.17.7 mypy==2.4.1
-# The servers of `make test-peers`: the name by which the tests know one, and its package in conda-forge.
-PEERS := valkey:valkey-server=9.1 redis_8:redis-server=8.8 redis_7:redis-server=7.2
+# The programs of `make test-peers`: the name by which the tests know one, and its package in conda-forge.
+PEERS := valkey:valkey-server=9.1 redis_8:redis-server=8.8 redis_7:redis-server=7.2 helm:kubernetes-helm=4.2
 CARGO_FUZZ := cargo-fuzz@0.13.2
 
 # The local cluster: primaries, replicas of each, the first port, data cores of each node, the nodes' directory.
@@ -28,6 +28,9 @@ ADDRESS ?=
 # Where `make install` puts the server: below DESTDIR, if that is set, as packagers want it.
 PREFIX ?= /usr/local
 DESTDIR ?=
+# Where `make dist` puts the packages, and the program that it packs. Without one, it builds the server.
+DIST ?= target/dist
+BINARY ?=
 # A part of `make test`: the tests of a folder in crates/, or of files in tests/tests/. ONLY keeps the tests of the crate
 # that have this text in their names, or those of the suite whose names begin with it.
 CRATE ?=
@@ -173,6 +176,11 @@ install: ## Build the server at its fastest and install it [PREFIX DESTDIR]
 	$$sudo install -D -m 755 "$$binary" "$$directory/ringslot"
 	echo "==> installed $$directory/ringslot"
 
+.PHONY: dist
+dist: $(if $(BINARY),,compiler) ## Make a tarball and a Debian package [DIST BINARY]
+	$(if $(BINARY),@,cargo build --release --locked --bin ringslot)
+	deploy/dist.sh "$(or $(BINARY),$(TARGET)/release/ringslot)" "$(DIST)"
+
 # The server is built together with tests. Alone, it would get other features of some dependencies, and a second build.
 .PHONY: test
 test: compiler redis $(if $(CRATE),,python node) $(if $(CRATE)$(SUITE)$(ONLY),,model) ## Run every test, or some [CRATE SUITE ONLY ENGINE]
@@ -197,7 +205,7 @@ test-epoll: ## Run the suites of clients, clusters and resources with epoll, whe
 
 # These tests mostly wait for elections and reconnections, so plain cargo runs many at a time, too.
 .PHONY: test-peers
-test-peers: compiler redis peers ## Run the tests with Valkey and newer versions of Redis; needs micromamba
+test-peers: compiler redis peers ## Run the tests with Valkey, newer versions of Redis, and helm; needs micromamba
 	@cargo build --workspace --tests --bin ringslot
 	export RUST_TEST_THREADS="$${RUST_TEST_THREADS:-$$((4 * $$(nproc)))}"
 	export NEXTEST_TEST_THREADS="$${NEXTEST_TEST_THREADS:-$$RUST_TEST_THREADS}"
@@ -232,7 +240,7 @@ lint: compiler linters python ## Check format and lints, of Rust and of Python
 	done
 	# The types of redis-py are in the environment that runs the examples.
 	"$(LINTERS)/bin/mypy" --cache-dir="$(LINTERS)/mypy" --python-executable="$(RINGSLOT_PYTHON)" --disallow-untyped-defs \
-	    examples/python
+	    examples/python tests/deploy
 
 .PHONY: linters
 linters:

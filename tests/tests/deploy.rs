@@ -1,11 +1,13 @@
-//! Tests the container image without a container: its entry point with another program instead of `ringslot`, and the
-//! lines of the configuration that the image changes. Also tests the systemd unit, as a text.
+//! Tests the files of deploy/ without a container engine. The image's entry point runs with another program instead of
+//! `ringslot`, and the systemd unit is read as a text. The programs in tests/deploy run the packages, the compose file and
+//! the Helm chart.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use ringslot_tests::program::Program;
 use ringslot_tests::server::TempDir;
 
 fn source(file: &str) -> PathBuf {
@@ -53,5 +55,54 @@ fn the_image_finds_the_lines_that_it_changes() {
     for (line, pattern) in [("protected-mode yes", "s/^protected-mode yes$/"), ("dir .", r"s|^dir \.$|")] {
         assert!(dockerfile.contains(pattern), "{pattern}");
         assert!(text.lines().any(|one| one == line), "{line}");
+    }
+}
+
+/// Runs a program of tests/deploy as the first process of new namespaces, so that all its processes end with it.
+fn run_isolated(program: &str, arguments: &[&str]) {
+    let python = std::env::var_os("RINGSLOT_PYTHON").expect("`make test` sets RINGSLOT_PYTHON");
+    let output = Command::new("unshare")
+        .args(["--user", "--map-root-user", "--net", "--mount", "--pid", "--kill-child", "--mount-proc"])
+        .arg(python)
+        .arg(source("tests/deploy").join(program))
+        .arg(Program::subject().path)
+        .args(arguments)
+        .output()
+        .expect("util-linux is installed");
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.success() && text.contains("passed"), "{text}");
+}
+
+#[test]
+fn the_tarball_and_the_debian_package_each_run_a_cluster() {
+    run_isolated("packages.py", &[]);
+}
+
+/// These tests need helm, which `make test-peers` installs.
+mod peers {
+    use super::run_isolated;
+
+    #[test]
+    #[ignore = "make test-peers"]
+    fn the_compose_file_forms_a_cluster_under_our_seccomp_profile() {
+        run_isolated("compose.py", &[]);
+    }
+
+    #[test]
+    #[ignore = "make test-peers"]
+    fn the_chart_passes_lint_and_refuses_wrong_values() {
+        run_isolated("chart_values.py", &[]);
+    }
+
+    #[test]
+    #[ignore = "make test-peers"]
+    fn the_pods_of_the_chart_keep_their_keys_without_an_operator() {
+        run_isolated("chart_life.py", &[]);
+    }
+
+    #[test]
+    #[ignore = "make test-peers"]
+    fn the_pods_of_the_chart_do_so_with_tls_and_users() {
+        run_isolated("chart_life.py", &["--tls"]);
     }
 }

@@ -298,7 +298,9 @@ mod tests {
         let (_, name) = mend.split_once("seccomp=").expect("a profile is named");
         let source = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let profile = fs::read_to_string(source.join(name.trim_end_matches(')'))).expect("it is there");
-        assert!(profile.contains(r#""defaultAction": "SCMP_ACT_ALLOW""#) && !profile.contains("io_uring"));
+        assert!(
+            profile.contains(r#""defaultAction": "SCMP_ACT_ERRNO""#) && profile.contains("io_uring_setup")
+        );
         assert!(io_uring_refused(&IoUringRefused::Forbidden, true).finding.mend.contains("sysctl"));
     }
 

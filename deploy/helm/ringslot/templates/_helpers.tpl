@@ -1,0 +1,57 @@
+{{/* The name of the objects. Kubernetes adds 11 characters to that of a StatefulSet, for a label of at most 63. */}}
+{{- define "ringslot.name" -}}
+{{- $name := ternary .Release.Name (printf "%s-ringslot" .Release.Name) (contains "ringslot" .Release.Name) -}}
+{{- $name | trunc 52 | trimSuffix "-" -}}
+{{- end }}
+
+{{/* The DNS name that stands for the addresses of all pods. */}}
+{{- define "ringslot.nodes" -}}
+{{ include "ringslot.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "ringslot.selector" -}}
+app.kubernetes.io/name: ringslot
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "ringslot.labels" -}}
+{{ include "ringslot.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+{{- end }}
+
+{{/* The configuration of every node. What differs between pods is on their command line. */}}
+{{- define "ringslot.config" -}}
+dir /data
+cores {{ int .Values.cores }}
+appendonly yes
+repl-diskless-sync-delay 0
+shutdown-on-sigterm failover
+cluster-enabled yes
+cluster-node-timeout 5000
+cluster-join {{ include "ringslot.nodes" . }}
+cluster-shards {{ int .Values.shards }}
+cluster-replicas {{ int .Values.replicasPerShard }}
+{{- if not .Values.auth.enabled }}
+protected-mode no
+{{- end }}
+{{- if .Values.tls.secret }}
+port 0
+tls-port 6379
+tls-cert-file /etc/ringslot/tls/tls.crt
+tls-key-file /etc/ringslot/tls/tls.key
+tls-ca-cert-file /etc/ringslot/tls/ca.crt
+tls-auth-clients {{ .Values.tls.authClients }}
+tls-auto-reload-interval 60
+tls-cluster yes
+tls-replication yes
+# Certificates have names, and not the addresses of pods.
+cluster-preferred-endpoint-type hostname
+{{- end }}
+include /etc/ringslot/secret/secret.conf
+{{- if .Values.auth.usersSecret }}
+include /etc/ringslot/users/users.conf
+{{- end }}
+{{ .Values.config }}
+{{- end }}

@@ -1,0 +1,24 @@
+# The nodes find each other by this name. They are not ready before they have, so it lists all pods.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "ringslot.name" . }}-nodes
+  labels: {{- include "ringslot.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- include "ringslot.selector" . | nindent 4 }}
+  ports:
+    - {name: tcp-clients, port: 6379, targetPort: clients}
+    - {name: tcp-bus, port: 16379, targetPort: bus}
+---
+# Clients begin here, at a pod that is ready, and learn the addresses of the others from it.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "ringslot.name" . }}
+  labels: {{- include "ringslot.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "ringslot.selector" . | nindent 4 }}
+  ports:
+    - {name: tcp-clients, port: 6379, targetPort: clients}

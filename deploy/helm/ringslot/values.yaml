@@ -1,0 +1,65 @@
+# docs/manual/kubernetes.md describes the use of this chart.
+
+image:
+  # Build deploy/Dockerfile, and push the image to a registry that your cluster can reach.
+  repository: ringslot
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The cluster is founded with these numbers, and has shards * (1 + replicasPerShard) pods.
+shards: 3
+replicasPerShard: 1
+
+# Whether two pods may share a host if there is no other place (`preferred`), or never (`required`).
+antiAffinity: preferred
+
+auth:
+  # Without this, every client that reaches a pod may do everything.
+  enabled: true
+  # The password of the user `default`. If it is empty, the chart draws one, and keeps it in upgrades.
+  password: ""
+  # A Secret with the key users.conf, which has `user` lines.
+  usersSecret: ""
+
+# A Secret with the key secret.conf, in place of the one that the chart makes.
+existingSecret: ""
+
+tls:
+  # A Secret with the keys tls.crt, tls.key and ca.crt. With it, clients, replication and the bus use TLS only.
+  secret: ""
+  # Whether clients need a certificate: "yes", "optional" or "no".
+  authClients: "yes"
+
+# Data cores of each node. Request as many CPUs.
+cores: 1
+# More lines for ringslot.conf. Set maxmemory here, well below a memory limit.
+config: ""
+
+resources:
+  requests:
+    cpu: 250m
+    memory: 256Mi
+
+persistence:
+  # Without this, a pod that is deleted loses its data, and joins as a new node.
+  enabled: true
+  size: 8Gi
+  storageClass: ""
+
+# A pod needs this time for its handover and its last snapshot.
+terminationGracePeriodSeconds: 120
+# A rolling upgrade goes on when a pod has been ready for so long. All nodes know its new role by then.
+minReadySeconds: 5
+
+# Kubernetes' default profile refuses io_uring, so the nodes use epoll. For io_uring, put deploy/seccomp.json on each host,
+# and name it here: {type: Localhost, localhostProfile: ringslot.json}.
+seccompProfile:
+  type: RuntimeDefault
+
+clusterDomain: cluster.local
+podAnnotations: {}
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []

@@ -1,0 +1,71 @@
+"""Checks the chart with `helm lint`, and what it renders for different values."""
+
+import base64
+import json
+import shutil
+from pathlib import Path
+
+from helm import CHART, HELM, options, read_yaml, render
+from sandbox import WORK, failure_of, main, run
+
+NAME = "shop-ringslot"
+OTHER_VALUES = [
+    "shards=5",
+    "replicasPerShard=2",
+    "antiAffinity=required",
+    "auth.enabled=false",
+    "auth.usersSecret=users",
+    "existingSecret=own",
+    "tls.secret=certificates",
+    "persistence.enabled=false",
+    "nodeSelector.disk=fast",
+    "podAnnotations.team=shop",
+    "tolerations[0].operator=Exists",
+    "image.pullSecrets[0].name=registry",
+]
+
+
+def check_objects_fit_together(values: list[str], pods: int, secrets: set[str]) -> None:
+    run(HELM, "lint", "--strict", CHART, *options(values))
+    objects = render(values)
+    spec = objects["StatefulSet", NAME]["spec"]
+    assert (spec["replicas"], spec["podManagementPolicy"]) == (pods, "Parallel")
+    headless = objects["Service", spec["serviceName"]]["spec"]
+    budget = objects["PodDisruptionBudget", NAME]["spec"]
+    for selector in [headless["selector"], budget["selector"]["matchLabels"], spec["selector"]["matchLabels"]]:
+        assert selector and selector.items() <= spec["template"]["metadata"]["labels"].items()
+    pod = spec["template"]["spec"]
+    volumes = [
+        one["name"] for one in pod["volumes"] + [one["metadata"] for one in spec.get("volumeClaimTemplates", [])]
+    ]
+    assert sorted(volumes) == sorted(mount["name"] for mount in pod["containers"][0]["volumeMounts"])
+    assert {one["secret"]["secretName"] for one in pod["volumes"] if "secret" in one} == secrets
+    assert (("Secret", NAME) in objects) == (NAME in secrets)
+
+
+def check_an_upgrade_keeps_the_secrets() -> None:
+    """`lookup` needs an API server. So a copy of the chart has the Secret of an installation in the place of that call."""
+    first, second = (render([])["Secret", NAME] for _ in range(2))
+    assert all(first["data"][key] != second["data"][key] for key in first["data"]), "each installation draws its own"
+    copy = Path(shutil.copytree(CHART, WORK / "upgraded"))
+    template = copy / "templates/secret.yaml"
+    lookup = 'lookup "v1" "Secret" .Release.Namespace (include "ringslot.name" .)'
+    template.write_text(template.read_text().replace(lookup, f"fromJson `{json.dumps(first)}`"))
+    assert render([], copy)["Secret", NAME]["data"] == first["data"]
+    changed = render(["auth.password=new"], copy)["Secret", NAME]["data"]
+    assert base64.b64decode(changed["password"]) == b"new"
+    assert all(changed[key] == first["data"][key] for key in ["cluster-secret", "node-password"])
+
+
+def test(program: Path) -> None:
+    (chart,) = read_yaml((CHART / "Chart.yaml").read_text())
+    assert f" ringslot={chart['appVersion']} " in run(program, "--version")
+    check_objects_fit_together([], 6, {NAME})
+    check_objects_fit_together(OTHER_VALUES, 15, {"own", "users", "certificates"})
+    check_an_upgrade_keeps_the_secrets()
+    for wrong in ["shards=0", "replicasPerShard=-1", "antiAffinity=never", "replicas=6"]:
+        assert wrong.split("=")[0] in failure_of(HELM, "template", CHART, *options([wrong])), wrong
+
+
+if __name__ == "__main__":
+    main(test)

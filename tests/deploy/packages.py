@@ -1,0 +1,58 @@
+"""Runs `make dist`, unpacks the tarball and the Debian package, and runs a cluster with the files of each."""
+
+import shlex
+from pathlib import Path
+
+from sandbox import SOURCE, WORK, failure_of, main, run, start, until
+
+
+def assert_cluster_serves(program: Path, ports: range) -> None:
+    def obstacles() -> str:
+        return "".join(failure_of(program, "health", "--ready", "--port", str(port)) for port in ports)
+
+    until(f"the nodes of {program} are ready", obstacles)
+    for key in "abc":
+        assert run("redis-cli", "-c", "-p", str(ports[0]), "set", key, "kept").strip() == "OK"
+        assert run("redis-cli", "-c", "-p", str(ports[1]), "get", key).strip() == "kept"
+
+
+def run_tarball(tarball: Path) -> None:
+    run("tar", "-xzf", tarball, cwd=WORK)
+    folder = WORK / tarball.name.removesuffix(".tar.gz")
+    for file in ["config/ringslot.conf", "deploy/ringslot.service", "deploy/helm/ringslot/Chart.yaml", "LICENSE-MIT"]:
+        assert (folder / file).is_file(), file
+    start("tarball", folder / "bin/ringslot", "cluster", "--port", "7000")
+    assert_cluster_serves(folder / "bin/ringslot", range(7000, 7003))
+
+
+def run_debian_package(package: Path) -> None:
+    """Runs the command line of the packaged unit, with all paths moved into the unpacked package."""
+    root = WORK / "root"
+    run("dpkg-deb", "--raw-extract", package, root)
+    assert "libc6" in run("dpkg-deb", "--field", package, "Depends")
+    assert (root / "DEBIAN/conffiles").read_text() == "/etc/ringslot/ringslot.conf\n"
+    for script in ["postinst", "prerm", "postrm"]:
+        run("sh", "-n", root / "DEBIAN" / script)
+    unit = (root / "lib/systemd/system/ringslot@.service").read_text()
+    (line,) = [line.removeprefix("ExecStart=") for line in unit.splitlines() if line.startswith("ExecStart=")]
+    config = (root / "etc/ringslot/ringslot.conf").read_text()
+    ports = range(7100, 7103)
+    for port in ports:
+        (root / f"etc/ringslot/{port}.conf").write_text(f"{config}port {port}\ncores 1\ncluster-enabled yes\n")
+        (root / f"var/lib/ringslot/{port}").mkdir(parents=True)
+        start(f"debian-{port}", *shlex.split(f" {line}".replace(" /", f" {root}/").replace("%i", str(port))))
+    program = root / "usr/bin/ringslot"
+    until("the nodes are alive", lambda: "".join(failure_of(program, "health", "-p", str(port)) for port in ports))
+    run("redis-cli", "--cluster", "create", *(f"127.0.0.1:{port}" for port in ports), "--cluster-yes")
+    assert_cluster_serves(program, ports)
+
+
+def test(program: Path) -> None:
+    run("make", "dist", f"BINARY={program}", f"DIST={WORK}/dist", cwd=SOURCE)
+    (tarball,), (package,) = WORK.glob("dist/*.tar.gz"), WORK.glob("dist/*.deb")
+    run_tarball(tarball)
+    run_debian_package(package)
+
+
+if __name__ == "__main__":
+    main(test)
