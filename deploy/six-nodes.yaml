@@ -17,7 +17,7 @@ x-node: &node
   # What all nodes share. Each adds its port.
   entrypoint: >-
     ringslot-entrypoint --bind 127.0.0.1 --cores 1 --repl-diskless-sync-delay 0
-    --cluster-enabled yes --cluster-shards 3 --cluster-replicas 1
+    --cluster-enabled yes --cluster-shards 3 --cluster-replicas 1 --cluster-replica-validity-factor 0
     --cluster-join 127.0.0.1:7001 127.0.0.1:7002 127.0.0.1:7003 127.0.0.1:7004 127.0.0.1:7005 127.0.0.1:7006
   # `up --wait` returns when all nodes are ready.
   healthcheck:

@@ -157,7 +157,8 @@ impl Cluster {
         self.blacklist.clear();
         self.forming.reset();
         self.discovery.has_seen_cluster = false;
-        if hard {
+        // The old cluster would take this node's gossip about the next one that it joins.
+        if hard || !self.settings.join.is_empty() {
             self.current_epoch = 0;
             self.last_vote_epoch = 0;
             self.elected_epoch = 0;

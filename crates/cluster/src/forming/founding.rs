@@ -73,13 +73,12 @@ impl Cluster {
             (Some(promise), _) if (promise.founder, promise.ballot) == (founder, status.void) => {
                 self.drop_promise()
             }
+            (None, Some((_, Part::Replica(primary)))) if self.nodes.find(&primary).is_none() => {}
             (None, Some((ballot, part)))
                 if self.forming.stage == Stage::Founding && self.forming.offer.is_none() =>
             {
-                if !matches!(part, Part::Replica(primary) if self.nodes.find(&primary).is_none()) {
-                    self.forming.promise = Some(Promise { founder, ballot, part });
-                    self.todo.save_first();
-                }
+                self.forming.promise = Some(Promise { founder, ballot, part });
+                self.todo.save_first();
             }
             _ => {}
         }

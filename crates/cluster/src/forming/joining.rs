@@ -125,7 +125,14 @@ impl Cluster {
     }
 
     /// Sends MEET to the nodes that answer our pings and send none, because they do not know us (rule 2).
+    ///
+    /// Such a node may as well have been reset, and be in another cluster. So a node that has a part sends MEET only if it is a
+    /// replica that no node knows. Otherwise gossip tells the rest of it.
     pub(super) fn meet_again(&mut self, now_ms: u64) {
+        let is_known = self.others().any(|(key, node)| node.inbound.is_some() && self.answers(key));
+        if !self.is_waiting() && (is_known || !self.me().is_replica()) {
+            return;
+        }
         let is_old = |link: &_| {
             self.links.get(*link).is_some_and(|link| now_ms.abs_diff(link.created_ms) > LINK_BACK_MS)
         };

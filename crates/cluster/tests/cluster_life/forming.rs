@@ -203,6 +203,39 @@ fn a_member_does_not_meet_the_nodes_of_another_cluster() {
 }
 
 #[test]
+fn a_replica_that_is_reset_and_joins_another_cluster_does_not_merge_the_two() {
+    let mut world = formed();
+    world.add(Settings { shards: 1, replicas: 0, ..Settings::default() });
+    let moved = (0..6).find(|&index| !world.leads(index)).expect("a replica");
+    let join = vec![Seed { host: world.members[6].ip.clone(), bus_port: 17000 }];
+    let settings = Settings { join, shards: 1, ..world.members[moved].settings.clone() };
+    world.with_node(moved, |cluster, now| {
+        cluster.set_settings(settings, now);
+        cluster.reset(now, false, true).unwrap();
+    });
+    world.run_for(10 * NODE_TIMEOUT);
+    assert!(world.agree(&[moved, 6]) && world.primary_of(moved) == Some(6), "{}", world.describe());
+    assert!(world.agree(&(0..6).filter(|&index| index != moved).collect::<Vec<_>>()), "{}", world.describe());
+}
+
+#[test]
+fn a_cluster_heals_when_all_restart_and_a_primary_has_lost_its_disk() {
+    let mut world = formed();
+    let lost = primaries(&world)[0];
+    let had = world.members[lost].data.writes()[..10].to_vec();
+    (0..6).for_each(|index| world.kill(index));
+    lose_disk(&mut world, lost);
+    for index in 0..6 {
+        world.members[index].ip = format!("10.0.2.{index}");
+        world.members[index].settings.replica_validity_factor = 0;
+        world.start(index);
+    }
+    settle(&mut world);
+    world.run_for(500);
+    assert!(world.members[lost].data.writes().starts_with(&had));
+}
+
+#[test]
 fn meet_takes_a_name() {
     let mut world = World::new(3);
     world.with_node(0, |cluster, now| cluster.meet(now, NAME.as_bytes(), 7000, None).unwrap());

@@ -34,7 +34,9 @@ impl Referee {
             assert_eq!(before, None, "{from} voted twice in epoch {current_epoch}");
         }
         let is_primary = bytes[2128..2168].iter().all(|&byte| byte == 0);
-        if is_primary {
+        // A probe is a bare header with a made-up name, and claims nothing.
+        let is_probe = kind_of(bytes) == Some(kind::PING) && bytes.len() == 2256;
+        if is_primary && !is_probe {
             let claimed = self.claims.entry(id).or_default();
             assert!(config_epoch >= *claimed, "the epoch of {from} went back from {claimed}");
             *claimed = config_epoch;

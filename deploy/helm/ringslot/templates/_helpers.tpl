@@ -30,6 +30,7 @@ repl-diskless-sync-delay 0
 shutdown-on-sigterm failover
 cluster-enabled yes
 cluster-node-timeout 5000
+cluster-replica-validity-factor 0
 cluster-join {{ include "ringslot.nodes" . }}
 cluster-shards {{ int .Values.shards }}
 cluster-replicas {{ int .Values.replicasPerShard }}
