@@ -36,7 +36,7 @@ fn six_nodes_form_a_cluster_and_replace_one_that_lost_its_disk() {
     let seed = format!("localhost:{}", servers[0].port());
     let joining = || node().with("cluster-join", &format!("nosuch.invalid {seed}")).start();
     servers.extend((1..5).map(|_| joining()));
-    servers[0].await_log("This node waits for more nodes: it has found 5 of 6");
+    servers[0].await_log("This node waits for more nodes, having found 5 of 6");
     assert!(say(&mut servers[0].client(), "CLUSTER INFO").text().contains("cluster_waits_for:more nodes"));
     servers.push(joining());
     await_shards(&servers);

@@ -114,7 +114,11 @@ impl Cluster {
         let Discovery { addresses, findings, .. } = &self.discovery;
         let unresolved = self.settings.join.iter().find(|seed| !addresses.contains_key(&seed.host));
         let is_open = |address: &SocketAddr| findings.get(address) != Some(&Finding::NoStranger);
-        let open = || self.listed_addresses().find(is_open).map(|address| address.to_string());
+        let open = || {
+            self.listed_addresses()
+                .find(is_open)
+                .map(|address| format!("{} port {}", address.ip(), address.port()))
+        };
         unresolved.map(|seed| seed.host.clone()).or_else(open)
     }
 

@@ -212,7 +212,8 @@ impl Cluster {
         }
         line("total_cluster_links_buffer_limit_exceeded", &self.stats.links_over_limit);
         if let Some(what) = self.waits_for() {
-            line("cluster_waits_for", &what);
+            // redis-py fails at a line with a second colon, as in an IPv6 address.
+            line("cluster_waits_for", &what.replace(':', "-"));
         }
         out
     }

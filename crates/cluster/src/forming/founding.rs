@@ -137,7 +137,7 @@ impl Cluster {
         }
         let wanted = usize::from(shards) * (1 + usize::from(replicas));
         if candidates.len() < wanted {
-            return Err(format!("more nodes: it has found {} of {wanted}", candidates.len()));
+            return Err(format!("more nodes, having found {} of {wanted}", candidates.len()));
         }
         candidates.sort_by_key(|candidate| candidate.id);
         if candidates[0].id != self.my_id() {

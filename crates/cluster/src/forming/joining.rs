@@ -30,7 +30,7 @@ impl Cluster {
         }
         let served = self.served_slots();
         if served < SLOT_COUNT && self.state() != ClusterState::Ok {
-            return Some(format!("all slots to be served: {} are not", SLOT_COUNT - served));
+            return Some(format!("all slots to be served, and {} are not", SLOT_COUNT - served));
         }
         let shards = self.others().filter(|&(key, node)| node.is_voter() && self.answers(key));
         let Some((primary, _)) = shards.min_by_key(|&(key, node)| (self.rank_of_shard(key), node.id)) else {
@@ -38,7 +38,7 @@ impl Cluster {
         };
         let (size, wanted) = (self.size(), usize::from(self.settings.shards));
         if size < wanted && self.rank_of_shard(primary).0 >= usize::from(self.settings.replicas) {
-            return Some(format!("slots: the cluster has {size} of {wanted} shards"));
+            return Some(format!("slots, as the cluster has {size} of {wanted} shards"));
         }
         self.forming.stage = Stage::Joining;
         let answering = || self.others().filter(|&(key, _)| self.answers(key));

@@ -49,7 +49,7 @@ fn lose_disk(world: &mut World, index: usize) {
 fn nodes_wait_for_the_last_one_and_then_serve_at_once() {
     let mut world = World::with(5, |_| joining(3, 1));
     world.run_while(10_000, "no slot is served", |world| primaries(world).is_empty());
-    let waiting = "more nodes: it has found 5 of 6";
+    let waiting = "more nodes, having found 5 of 6";
     assert!(world.node(0).info_text().contains(&format!("cluster_waits_for:{waiting}\r\n")));
     assert_eq!(world.members[0].log.matches(&format!("This node waits for {waiting}")).count(), 1);
     world.add(joining(3, 1));
@@ -85,7 +85,7 @@ fn a_replica_is_in_another_zone_than_its_primary() {
             world.add(Settings { zone: "zone 0".to_owned(), ..joining(3, 1) });
             settle(&mut world);
             let primary = world.primary_of(index).expect("it is a replica");
-            assert_eq!(primary % 3 == 0, index == 8, "only the last one has no choice");
+            assert_eq!(primary.is_multiple_of(3), index == 8, "only the last one has no choice");
         }
         assert!((0..6).all(|index| world.primary_of(index).is_none_or(|primary| primary % 3 != index % 3)));
     }
@@ -108,7 +108,16 @@ fn a_node_that_does_not_tell_who_it_is_stops_the_founding() {
     let mut world = World::with(3, |_| joining(2, 0));
     world.freeze(2);
     world.run_while(20_000, "no slot is served", |world| primaries(world).is_empty());
-    assert_eq!(waits_for(&world, 0), "an answer from 10.0.0.3:17000");
+    assert_eq!(waits_for(&world, 0), "an answer from 10.0.0.3 port 17000");
+}
+
+#[test]
+fn no_value_of_cluster_info_has_a_colon() {
+    let mut world = World::with(2, |_| joining(2, 0));
+    world.members[1].ip = "fd00::2".to_owned();
+    world.freeze(1);
+    world.run_for(1_000);
+    assert!(world.node(0).info_text().ends_with("cluster_waits_for:an answer from fd00--2 port 17000\r\n"));
 }
 
 #[test]
@@ -134,7 +143,7 @@ fn a_later_node_stays_a_primary_while_shards_are_missing() {
     let mut world = formed();
     world.add(joining(4, 1));
     world.run_while(10_000, "it is no replica", |world| !world.node(6).is_replica());
-    assert_eq!(waits_for(&world, 6), "slots: the cluster has 3 of 4 shards");
+    assert_eq!(waits_for(&world, 6), "slots, as the cluster has 3 of 4 shards");
 }
 
 #[test]
