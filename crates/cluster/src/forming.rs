@@ -20,7 +20,7 @@ pub(crate) use status::{Promise, MODULE};
 
 use crate::codec::{kind, Body};
 use crate::machine::Cluster;
-use crate::nodes::{Node, NodeKey};
+use crate::nodes::NodeKey;
 use crate::{LogLevel, NodeId, Output};
 use founding::Offer;
 use joining::Picture;
@@ -95,10 +95,7 @@ impl Cluster {
 
     /// Returns whether this node or that one waits for a part. Messages then come so often that they say nothing about our link to it.
     pub(crate) fn is_chatty(&self, key: NodeKey) -> bool {
-        self.is_waiting()
-            || self
-                .status_of(key)
-                .is_some_and(|status| status.stage != Stage::Settled && !self.is_placed(key))
+        self.is_waiting() || self.status_if_waiting(key).is_some()
     }
 
     pub(crate) fn is_known_to_be_empty(&self) -> bool {
@@ -123,11 +120,6 @@ impl Cluster {
         if is_asking && !self.is_waiting() {
             self.tell_status(sender);
         }
-    }
-
-    /// Returns the other nodes whose names we know.
-    pub(crate) fn others(&self) -> impl Iterator<Item = (NodeKey, &Node)> {
-        self.nodes.iter().filter(|&(key, node)| key != self.myself && !node.in_handshake)
     }
 
     fn is_waiting(&self) -> bool {
@@ -195,6 +187,11 @@ impl Cluster {
 
     fn status_of(&self, key: NodeKey) -> Option<&Status> {
         self.forming.heard.get(&self.nodes[key].id)
+    }
+
+    /// Returns the status of another node if that node waits for a part.
+    fn status_if_waiting(&self, key: NodeKey) -> Option<&Status> {
+        self.status_of(key).filter(|status| status.stage != Stage::Settled && !self.is_placed(key))
     }
 
     fn tell_status(&mut self, key: NodeKey) {

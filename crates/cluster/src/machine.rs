@@ -396,6 +396,11 @@ impl Cluster {
         self.nodes.get_mut(self.myself).expect("this node is in its own table")
     }
 
+    /// Returns the other nodes whose names we know.
+    pub(crate) fn others(&self) -> impl Iterator<Item = (NodeKey, &Node)> {
+        self.nodes.iter().filter(|&(key, node)| key != self.myself && !node.in_handshake)
+    }
+
     pub(crate) fn stage(&mut self, output: Output) {
         let passes = matches!(
             output,
@@ -433,12 +438,7 @@ impl Cluster {
 
     /// Sends a message to every other node that has a link and a true name.
     pub(crate) fn broadcast(&mut self, kind: u16, bytes: Vec<u8>) {
-        let links: Vec<LinkId> = self
-            .nodes
-            .iter()
-            .filter(|&(key, node)| key != self.myself && !node.in_handshake)
-            .filter_map(|(_, node)| node.outbound)
-            .collect();
+        let links: Vec<LinkId> = self.others().filter_map(|(_, node)| node.outbound).collect();
         let bytes: Arc<[u8]> = bytes.into();
         for link in links {
             self.send(link, kind, bytes.clone());

@@ -185,9 +185,8 @@ impl Cluster {
     /// Sends a PONG to the nodes that `to` selects, to tell them of a change at once.
     pub(crate) fn broadcast_pong(&mut self, now_ms: u64, to: impl Fn(NodeKey, &Node) -> bool) {
         let links: Vec<LinkId> = self
-            .nodes
-            .iter()
-            .filter(|&(key, node)| key != self.myself && !node.in_handshake && to(key, node))
+            .others()
+            .filter(|&(key, node)| to(key, node))
             .filter_map(|(_, node)| node.outbound.filter(|&link| self.links.is_up(link)))
             .collect();
         for link in links {

@@ -18,9 +18,7 @@ impl Cluster {
         };
         let publication = Publication { channel, message };
         let my_shard = self.me().shard;
-        let receivers = self.nodes.iter().filter(|&(key, node)| {
-            key != self.myself && !node.in_handshake && (!shard || node.shard == my_shard)
-        });
+        let receivers = self.others().filter(|(_, node)| !shard || node.shard == my_shard);
         let (mut light, mut full) = (Vec::new(), Vec::new());
         for (_, node) in receivers {
             let Some(link) = node.outbound else { continue };

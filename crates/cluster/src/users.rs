@@ -13,9 +13,7 @@ pub(crate) const MODULE: [u8; 8] = *b"RINGUSER";
 impl Cluster {
     /// Sends a message about users to these nodes, or to all. A node without a link does not get it.
     pub fn send_users(&mut self, now_ms: u64, to: Option<&[NodeId]>, payload: Vec<u8>) {
-        let receivers = self.nodes.iter().filter(|&(key, node)| {
-            key != self.myself && !node.in_handshake && to.is_none_or(|to| to.contains(&node.id))
-        });
+        let receivers = self.others().filter(|(_, node)| to.is_none_or(|to| to.contains(&node.id)));
         let links: Vec<LinkId> = receivers.filter_map(|(_, node)| node.outbound).collect();
         let mut message = self.message(Body::Module { id: MODULE, kind: 0, payload });
         self.replace_unsaved_facts(&mut message.header);

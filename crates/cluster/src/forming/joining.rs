@@ -42,16 +42,15 @@ impl Cluster {
         }
         self.forming.stage = Stage::Joining;
         let answering = || self.others().filter(|&(key, _)| self.answers(key));
-        let waiting =
-            |key| self.status_of(key).filter(|status| status.stage != Stage::Settled && !self.is_placed(key));
         let is_ahead = |&(key, node): &(NodeKey, &Node)| {
-            waiting(key).is_some_and(|status| {
+            self.status_if_waiting(key).is_some_and(|status| {
                 status.promised.is_some() || (status.stage == Stage::Joining && node.id < self.my_id())
             })
         };
         let ahead = answering().find(is_ahead).map(|(_, node)| node.id);
-        let picture: Picture =
-            answering().map(|(key, node)| (node.id, node.replica_of(), waiting(key).is_some())).collect();
+        let picture: Picture = answering()
+            .map(|(key, node)| (node.id, node.replica_of(), self.status_if_waiting(key).is_some()))
+            .collect();
         if self.forming.picture.0 != picture {
             self.forming.picture = (picture, self.ticks);
         }

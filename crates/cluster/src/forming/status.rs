@@ -19,14 +19,14 @@ const MAX_NAME: usize = 255;
 /// How far a node is from having a part.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Stage {
-    /// It has a part, or does not look for one.
+    /// The node has a part, or does not look for one.
     #[default]
     Settled,
-    /// It cannot take a part yet.
+    /// The node cannot take a part yet.
     Waiting,
-    /// It has found no cluster, and is ready to found one.
+    /// The node has found no cluster, and is ready to found one.
     Founding,
-    /// It has found a cluster, and is ready to become a replica.
+    /// The node has found a cluster, and is ready to become a replica.
     Joining,
 }
 
