@@ -13,11 +13,14 @@
 //! 3. A connection with TLS has a handshake or a link (`encrypted`), through which its bytes pass in both directions.
 
 mod encryption;
+mod log;
+mod send;
+mod snapshot;
 
 use super::encrypted::{Handshakes, Link, Links};
 use super::lines::Lines;
 use super::memory_watch::MemoryWatch;
-use super::snapshot_pace::{self, SnapshotPace};
+use super::snapshot_pace::SnapshotPace;
 use crate::encryption::Tls;
 use crate::health::Verdict;
 use crate::listening::PlainPorts;
@@ -29,9 +32,8 @@ use order::Order;
 use replication::log::Sealed;
 use replication::HeldReplies;
 use resp::{Protocol, Reply, Segments};
-use runtime::clock::mono_us;
 use runtime::control::Socket;
-use runtime::data::{CloseReason, ConnId, CoreApp, Io, Peer, Segment, Sent, Turn};
+use runtime::data::{CloseReason, ConnId, CoreApp, Io, Peer, Sent, Turn};
 use runtime::mailbox::{Receiver, Refused, Sender};
 use runtime::spsc::Endpoints;
 use std::collections::{HashMap, VecDeque};
@@ -307,15 +309,6 @@ impl App {
         }
     }
 
-    /// Hands over what the core changed, as far as there is room; what it keeps it counts.
-    fn push_log(&mut self) {
-        while let Some(sealed) = self.core.poll_sealed() {
-            if let Err(sealed) = push(&self.log, sealed, &self.bell) {
-                return self.core.unpoll_sealed(sealed);
-            }
-        }
-    }
-
     fn do_outputs(&mut self, io: &mut dyn Io) {
         while let Some(output) = self.core.poll_output() {
             match output {
@@ -368,63 +361,6 @@ impl App {
                 Output::Sleep(us) => self.state.sleep_us = us,
             }
         }
-    }
-
-    /// Sends replies. With an AOF, each waits until everything that it can depend on is in the file, or with `appendfsync
-    /// always` on the disk (rule R9).
-    fn send_replies(&mut self, io: &mut dyn Io) {
-        if self.state.held_replies.count() > 0 {
-            self.send_committed_replies(io);
-        }
-        if self.lines.replies_wait() {
-            let (number, mut new) = (self.order.now(), 0);
-            while let Some((conn, segments, awaited)) = self.core.poll_send() {
-                if is_about_stuck_script(&segments) {
-                    send(io, &mut self.state.links, shell(conn), segments, awaited);
-                    continue;
-                }
-                self.state.held_replies.hold(number, (conn, segments, awaited));
-                new += 1;
-            }
-            self.send_committed_replies(io);
-            return self.lines.add_held_replies(io.core(), self.state.held_replies.count().min(new));
-        }
-        while let Some((conn, segments, awaited)) = self.core.poll_send() {
-            send(io, &mut self.state.links, shell(conn), segments, awaited);
-        }
-    }
-
-    /// If the disk has failed, nobody knows whether the writes behind the other replies are there. Their clients lose the
-    /// connection, as they would if the node had crashed.
-    #[cold]
-    fn send_committed_replies(&mut self, io: &mut dyn Io) {
-        let held = &mut self.state.held_replies;
-        let Some(last) = held.awaited() else { return };
-        let committed = self.lines.committed(io.core(), last);
-        while let Some((conn, segments, awaited)) = held.poll_committed(committed) {
-            send(io, &mut self.state.links, shell(conn), segments, awaited);
-        }
-        if self.lines.is_given_up() {
-            held.give_up().for_each(|(conn, ..)| self.core.handle_closed(conn));
-        }
-    }
-
-    /// Goes on with a snapshot for a moment, unless this core rests. Whether there is more to write now.
-    fn write_snapshot(&mut self, io: &mut dyn Io) -> bool {
-        let since_us = mono_us();
-        if self.state.snapshot_pace.rests_until(since_us).is_some() {
-            return false;
-        }
-        io.submit();
-        let mut more = true;
-        for _ in 0..snapshot_pace::STEPS {
-            more = self.core.write_snapshot();
-            if !more || mono_us() >= since_us + snapshot_pace::BURST_US {
-                break;
-            }
-        }
-        self.push_control();
-        more && (self.lines.is_snapshot_urgent() || !self.state.snapshot_pace.rest(mono_us()))
     }
 
     /// Holds this core up, a turn after it was asked to: its word to the other cores is out by then, so that all of them
@@ -668,41 +604,6 @@ fn push<T>(to: &Sender<T>, message: T, bell: &runtime::data::Bell) -> Result<(),
         Err(Refused::Full(message)) => Err(message),
         // The other side is gone because the process ends.
         Err(Refused::Closed(_)) => Ok(()),
-    }
-}
-
-/// Whether the replies are one error about a script that takes long. That depends on no write, and must not wait: the AOF
-/// may lack a part of a change until the script has ended.
-fn is_about_stuck_script(segments: &Segments) -> bool {
-    segments.iter().next().is_some_and(|bytes| {
-        (bytes.starts_with(b"-BUSY ") || bytes.starts_with(b"-UNKILLABLE "))
-            && bytes.iter().position(|&byte| byte == b'\n') == Some(segments.len() - 1)
-    })
-}
-
-/// Sends replies. Where nobody waits for their end, the ring need not tell of it.
-fn send(io: &mut dyn Io, links: &mut Links, conn: ConnId, segments: Segments, awaited: bool) {
-    if links.get(conn).is_some() {
-        return links.send(io, conn, segments, awaited);
-    }
-    let (bytes, splices) = segments.into_parts();
-    if splices.is_empty() {
-        return match awaited {
-            true => io.send(conn, bytes),
-            false => io.reply(conn, bytes),
-        };
-    }
-    let mut parts = Vec::with_capacity(2 * splices.len() + 1);
-    let mut at = 0;
-    for splice in splices {
-        parts.push(Segment::Bytes(bytes[at..splice.at].to_vec()));
-        parts.push(Segment::Shared(splice.value, splice.range));
-        at = splice.at;
-    }
-    parts.push(Segment::Bytes(bytes[at..].to_vec()));
-    match awaited {
-        true => io.send_vectored(conn, parts),
-        false => io.reply_vectored(conn, parts),
     }
 }
 
