@@ -4,6 +4,8 @@
 //! the same run, and starts the subcommands of this program. Its rules stand at its top. `docs/manual/performance.md` holds
 //! the current figures. Micro benches of a crate's inner loops live beside the crate that they measure.
 //!
+//! `fixed-rate` is only a load generator, for `benches/latency.py`.
+//!
 //! Two subcommands ask whether one client waits while another builds and deletes huge values: `turns` measures a core
 //! alone in CPU time, `stalls` a server from outside.
 
@@ -11,6 +13,7 @@ mod alone;
 mod huge;
 mod measurements;
 mod memory;
+mod mixed;
 mod numbers;
 mod open_loop;
 mod options;

@@ -2,6 +2,7 @@
 
 mod command_cost;
 mod core_ports;
+mod fixed_rate;
 mod fsyncs;
 mod hits;
 mod huge_move;
@@ -20,6 +21,7 @@ use std::process::ExitCode;
 pub enum Measurement {
     CommandCost(command_cost::Options),
     CorePorts(core_ports::Options),
+    FixedRate(fixed_rate::Options),
     Fsyncs(fsyncs::Options),
     Hits(hits::Options),
     HugeMove(huge_move::Options),
@@ -38,6 +40,7 @@ impl Measurement {
         match self {
             Measurement::CommandCost(options) => command_cost::run(options),
             Measurement::CorePorts(options) => core_ports::run(options),
+            Measurement::FixedRate(options) => fixed_rate::run(options),
             Measurement::Fsyncs(options) => fsyncs::run(options),
             Measurement::Hits(options) => hits::run(options),
             Measurement::HugeMove(options) => huge_move::run(options),

@@ -10,7 +10,6 @@
 //!
 //! One thread has all clients. With a thread for each, they would mostly measure how long they wait for a processor.
 
-use ringslot_tests::server::Server;
 use rustix::event::{poll, PollFd, PollFlags, Timespec};
 use std::collections::VecDeque;
 use std::io::{Read, Write};
@@ -19,8 +18,8 @@ use std::time::{Duration, Instant};
 
 /// How many clients send requests.
 const CLIENTS: usize = 50;
-/// How long the server's capacity is measured.
-const CAPACITY: Duration = Duration::from_secs(4);
+/// How long a server's capacity is measured, unless the user chooses.
+pub const CAPACITY: Duration = Duration::from_secs(4);
 
 /// The requests of a load.
 pub trait Requests {
@@ -40,9 +39,9 @@ struct Load<'a, R> {
 }
 
 impl<'a, R: Requests> Load<'a, R> {
-    fn connect(server: &Server, requests: &'a R) -> Self {
+    fn connect(port: u16, requests: &'a R) -> Self {
         let connect = |_| {
-            let stream = TcpStream::connect(("127.0.0.1", server.port())).expect("the server accepts");
+            let stream = TcpStream::connect(("127.0.0.1", port)).expect("the server accepts");
             stream.set_nodelay(true).expect("a TCP socket");
             stream
         };
@@ -89,9 +88,9 @@ impl<'a, R: Requests> Load<'a, R> {
 }
 
 /// Returns how many requests a second the server answers if each client sends the next one as soon as it has its reply.
-pub fn capacity(server: &Server, requests: &impl Requests) -> f64 {
-    let (mut load, start) = (Load::connect(server, requests), Instant::now());
-    while start.elapsed() < CAPACITY {
+pub fn capacity(port: u16, requests: &impl Requests, time: Duration) -> f64 {
+    let (mut load, start) = (Load::connect(port, requests), Instant::now());
+    while start.elapsed() < time {
         for client in 0..CLIENTS {
             if load.open[client].is_empty() {
                 load.send(client, Instant::now());
@@ -103,13 +102,8 @@ pub fn capacity(server: &Server, requests: &impl Requests) -> f64 {
 }
 
 /// Sends so many requests a second until `is_over`. Returns all waits, in the order of the replies.
-pub fn waits(
-    server: &Server,
-    requests: &impl Requests,
-    rate: f64,
-    is_over: impl Fn() -> bool,
-) -> Vec<Duration> {
-    let (mut load, interval) = (Load::connect(server, requests), Duration::from_secs_f64(1.0 / rate));
+pub fn waits(port: u16, requests: &impl Requests, rate: f64, is_over: impl Fn() -> bool) -> Vec<Duration> {
+    let (mut load, interval) = (Load::connect(port, requests), Duration::from_secs_f64(1.0 / rate));
     let mut due = Instant::now();
     while !is_over() {
         let now = Instant::now();

@@ -3,7 +3,7 @@
 //! The files lie in the temporary directory, so `TMPDIR` chooses the disk.
 
 use crate::numbers::median;
-use crate::open_loop::{capacity, Requests};
+use crate::open_loop::{capacity, Requests, CAPACITY};
 use crate::options::positive;
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
@@ -44,7 +44,10 @@ pub fn run(options: Options) -> ExitCode {
             policy.map_or(Vec::new(), |policy| vec![("appendonly", "yes"), ("appendfsync", policy)]);
         let mut ours = directives.clone();
         ours.extend((!replies_wait).then_some(("aof-write-before-reply", "no")));
-        let measure = |(program, directives)| capacity(&server(program, cores, directives), &Writes);
+        let measure = |(program, directives)| {
+            let server = server(program, cores, directives);
+            capacity(server.port(), &Writes, CAPACITY)
+        };
         let rates: Vec<_> = (0..rounds)
             .map(|_| [(Program::subject(), &ours[..]), (Program::reference(), &directives)].map(measure))
             .collect();

@@ -9,21 +9,19 @@
 //! median of the rounds.
 
 use crate::memory::with_child;
+use crate::mixed::Mixed;
 use crate::numbers::median;
-use crate::open_loop::{capacity, percentile, waits, Requests};
+use crate::open_loop::{capacity, percentile, waits, CAPACITY};
 use crate::options::positive;
-use ringslot_tests::client::Client;
 use ringslot_tests::program::{Kind, Program};
-use ringslot_tests::random::Random;
 use ringslot_tests::replicas::{count, server};
 use ringslot_tests::server::Server;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// The bytes of a value, and the values of one pipeline while the server is filled.
+/// The bytes of a value.
 const VALUE: usize = 1000;
-const PIPELINE: usize = 1000;
 /// How long the waits without BGSAVE are measured.
 const ALONE: Duration = Duration::from_secs(20);
 const PATIENCE: Duration = Duration::from_secs(600);
@@ -32,48 +30,6 @@ const P999: f64 = 0.999;
 /// The bounds: by which factor the percentile may grow, and how much more memory may be taken, as a part of the data.
 const MOST_TIMES: f64 = 1.5;
 const MOST_MEMORY: f64 = 0.05;
-
-/// Reads and writes of random keys, in turn.
-struct Mixed {
-    keys: usize,
-    /// Half of it does not compress.
-    value: String,
-}
-
-impl Mixed {
-    fn new(keys: usize) -> Mixed {
-        let mut random = Random::new(1);
-        let mut value: String =
-            (0..VALUE.div_ceil(32)).map(|_| format!("{:016x}{:016}", random.next_u64(), 0)).collect();
-        value.truncate(VALUE);
-        Mixed { keys, value }
-    }
-}
-
-impl Requests for Mixed {
-    fn request(&self, number: u64) -> (Vec<u8>, usize) {
-        let key = format!("key:{}", Random::new(number).below(self.keys));
-        let mut request = Vec::with_capacity(VALUE + 64);
-        match number % 2 {
-            0 => {
-                commands::write_command(&mut request, ["GET", &key]);
-                (request, format!("${VALUE}\r\n").len() + VALUE + 2)
-            }
-            _ => {
-                commands::write_command(&mut request, ["SET", &key, &self.value]);
-                (request, b"+OK\r\n".len())
-            }
-        }
-    }
-}
-
-fn fill(client: &mut Client, mixed: &Mixed) {
-    for from in (0..mixed.keys).step_by(PIPELINE) {
-        let set = |number: usize| ["SET".to_owned(), format!("key:{number}"), mixed.value.clone()].to_vec();
-        let commands: Vec<_> = (from..from + PIPELINE).map(set).collect();
-        assert!(client.pipeline(&commands).iter().all(|reply| !reply.is_error()));
-    }
-}
 
 /// The 99.9th percentile of waits, in milliseconds.
 struct Tail {
@@ -111,11 +67,11 @@ impl Cost {
 }
 
 fn measure(server: &Server, keys: usize) -> Cost {
-    let (mut client, mixed) = (server.client().with_deadline(PATIENCE), Mixed::new(keys));
-    fill(&mut client, &mixed);
-    let rate = capacity(server, &mixed) / 2.0;
+    let (mut client, mixed) = (server.client().with_deadline(PATIENCE), Mixed::new(keys, VALUE));
+    mixed.fill(&mut client);
+    let rate = capacity(server.port(), &mixed, CAPACITY) / 2.0;
     let start = Instant::now();
-    let alone = Tail::of(&waits(server, &mixed, rate, || start.elapsed() > ALONE), rate);
+    let alone = Tail::of(&waits(server.port(), &mixed, rate, || start.elapsed() > ALONE), rate);
 
     let (before, start, is_over) = (with_child(server, &mut client), Instant::now(), AtomicBool::new(false));
     client.call(&["BGSAVE"]);
@@ -129,7 +85,7 @@ fn measure(server: &Server, keys: usize) -> Cost {
             is_over.store(true, Ordering::Relaxed);
             (most, start.elapsed())
         });
-        let during = Tail::of(&waits(server, &mixed, rate, || is_over.load(Ordering::Relaxed)), rate);
+        let during = Tail::of(&waits(server.port(), &mixed, rate, || is_over.load(Ordering::Relaxed)), rate);
         let (most, took) = watcher.join().expect("it does not panic");
         let more_memory = (most - before) as f64 / (keys * VALUE) as f64;
         Cost { rate, took, alone, during, more_memory }
@@ -152,7 +108,7 @@ pub struct Options {
 
 pub fn run(options: Options) -> ExitCode {
     let Options { megabytes, rounds, cores } = options;
-    let keys = (megabytes << 20) / VALUE / PIPELINE * PIPELINE;
+    let keys = (megabytes << 20) / VALUE;
     println!("{keys} values of {VALUE} bytes. Waits in ms, {cores} cores. In parentheses: those of the median second.\n");
     println!("| server | requests a second | p99.9 before | p99.9 during | times | seconds | more memory |");
     println!("|---|---:|---:|---:|---:|---:|---:|");
