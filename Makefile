@@ -48,7 +48,7 @@ FUZZ_SECONDS ?= 60
 SEED ?=
 SEEDS ?= 1000
 HOURS ?=
-# More arguments for benches/run.
+# The arguments of benches/run for `make bench`, in place of --compare. For `make bench-cores`, more arguments.
 BENCH_ARGS ?=
 
 TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
@@ -117,7 +117,7 @@ endef
 .PHONY: help
 help: ## List the targets
 	@echo "Targets (variables in brackets):"
-	sed -nE 's/^([a-z-]+):.*## (.*)/  \1\t\2/p' Makefile | expand -t 14
+	sed -nE 's/^([a-z-]+):.*## (.*)/  \1\t\2/p' Makefile | expand -t 16
 
 .PHONY: cluster
 cluster: build ## Start a local cluster in the foreground [NODES REPLICAS PORT CORES DIR]
@@ -235,6 +235,7 @@ lint: compiler linters python ## Check format and lints, of Rust and of Python
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets --features ringslot-fuzz/targets -- -D warnings
 	"$(LINTERS)/bin/ruff" check --no-cache
+	"$(LINTERS)/bin/mypy" --cache-dir="$(LINTERS)/mypy" --strict benches/*.py
 	for program in benches/run benches/failover benches/start; do
 	    MYPYPATH=benches "$(LINTERS)/bin/mypy" --cache-dir="$(LINTERS)/mypy" --check-untyped-defs "$$program"
 	done
@@ -297,9 +298,13 @@ miri: compiler ## Look for undefined behaviour in unsafe code; some minutes
 	cargo +nightly miri test -p ringslot-runtime --lib -- spsc:: data::buffers:: data::outgoing::
 
 .PHONY: bench
-bench: compiler redis ## Compare with the distribution's redis-server [BENCH_ARGS]
+bench: compiler redis ## Compare with every Redis and Valkey that is installed; `make peers` adds the newest [BENCH_ARGS]
 	cargo build --release --bin ringslot
-	RINGSLOT_BIN="$(TARGET)/release/ringslot" benches/run $(BENCH_ARGS)
+	RINGSLOT_BIN="$(TARGET)/release/ringslot" benches/run $(or $(BENCH_ARGS),--compare)
+
+.PHONY: bench-cores
+bench-cores: ## Measure throughput and latency by the number of cores; for a large machine [BENCH_ARGS]
+	@$(MAKE) --no-print-directory bench BENCH_ARGS="--scaling $(BENCH_ARGS)"
 
 # glommio's build script calls a C compiler and git; the fuzzer's runtime is C++.
 .PHONY: compiler
