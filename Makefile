@@ -28,7 +28,7 @@ ADDRESS ?=
 # Where `make install` puts the server: below DESTDIR, if that is set, as packagers want it.
 PREFIX ?= /usr/local
 DESTDIR ?=
-# Where `make dist` puts the packages, and the program that it packs. Without one, it builds the server.
+# Where `make dist` puts the packages, and the program that it packs. Without one, deploy/pgo.sh builds the server.
 DIST ?= target/dist
 BINARY ?=
 # A part of `make test`: the tests of a folder in crates/, or of files in tests/tests/. ONLY keeps the tests of the crate
@@ -157,7 +157,7 @@ build: compiler ## Build the server with the quick optimised profile
 # Only the copying needs rights: the build belongs to the user. `sudo make install`, where root has no Rust, installs what
 # was built before.
 .PHONY: install
-install: ## Build the server at its fastest and install it [PREFIX DESTDIR]
+install: ## Build the server with link-time optimisation and install it [PREFIX DESTDIR]
 	@binary="$(TARGET)/release/ringslot" directory="$(DESTDIR)$(PREFIX)/bin"
 	if command -v cargo >/dev/null || [ ! -x "$$binary" ]; then
 	    $(MAKE) --no-print-directory compiler
@@ -177,9 +177,13 @@ install: ## Build the server at its fastest and install it [PREFIX DESTDIR]
 	echo "==> installed $$directory/ringslot"
 
 .PHONY: dist
-dist: $(if $(BINARY),,compiler) ## Make a tarball and a Debian package [DIST BINARY]
-	$(if $(BINARY),@,cargo build --release --locked --bin ringslot)
-	deploy/dist.sh "$(or $(BINARY),$(TARGET)/release/ringslot)" "$(DIST)"
+dist: $(if $(BINARY),,pgo) ## Make a tarball and a Debian package [DIST BINARY]
+	@deploy/dist.sh "$(or $(BINARY),$(TARGET)/pgo/ringslot)" "$(DIST)"
+
+.PHONY: pgo
+pgo: compiler ## Build the server with profile-guided optimisation: target/pgo/ringslot [LLVM_PROFDATA]
+	@$(call install_missing,python3:python3 redis-benchmark:redis-tools openssl:openssl)
+	deploy/pgo.sh
 
 # The server is built together with tests. Alone, it would get other features of some dependencies, and a second build.
 .PHONY: test
