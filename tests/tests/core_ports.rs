@@ -7,13 +7,14 @@ use std::time::Duration;
 use ringslot_tests::client::Client;
 use ringslot_tests::launcher::free_row;
 use ringslot_tests::nodes::{
-    add_replica, await_synchronization, commands_of_cores, own_all_slots, slots, AGREE,
+    add_replica, await_synchronization, commands_of_cores, create, own_all_slots, redis_cli_ok, slots, AGREE,
 };
+use ringslot_tests::program::Program;
 use ringslot_tests::proxy::Proxy;
 use ringslot_tests::reply::{Framer, Value};
 use ringslot_tests::scripts::{ioredis, redis_py};
 use ringslot_tests::server::{Server, Setup, TempDir};
-use ringslot_tests::wait;
+use ringslot_tests::{wait, with_reference_and_peers};
 
 const CORES: usize = 2;
 /// How many consecutive slots one core has.
@@ -115,35 +116,92 @@ fn a_port_leads_to_its_core_and_serves_all_slots() {
     assert!(nodes.contains(&address) && nodes.lines().count() == 1, "{nodes}");
 }
 
+/// Waits until each of the servers names these ports for a slot in CLUSTER SLOTS: the primary's, then the replicas'.
+#[track_caller]
+fn await_ports(servers: &[&Server], slot: i64, wanted: &[u16]) {
+    for server in servers {
+        wait::until_ok("the node names the ports", AGREE, || {
+            let reply = server.client().call(&["CLUSTER", "SLOTS"]);
+            let mut ranges = reply.items().iter().map(Value::items);
+            let range = ranges.find(|range| (range[0].integer()..=range[1].integer()).contains(&slot));
+            let nodes = &range.ok_or("the slot has no owner")?[2..];
+            let ports: Vec<u16> = nodes.iter().map(|node| node.items()[1].integer() as u16).collect();
+            (ports == wanted).then_some(()).ok_or(format!("{ports:?}, not {wanted:?}"))
+        });
+    }
+}
+
 #[test]
-fn a_replica_names_its_ports_for_the_slots_of_its_primary() {
-    let (base, replica_base) = (free_row(2), free_row(2));
-    let (primary, replica) = (setup(base).start(), setup(replica_base).start());
+fn redis_py_reaches_the_right_core_on_every_node() {
+    let bases = [(); 3].map(|()| free_row(2));
+    let servers = bases.map(|base| setup(base).start());
+    let all = servers.each_ref();
+    create(&all);
+    for (slot, base) in [0, 8192, 16128].into_iter().zip(bases) {
+        await_ports(&all, slot, &[base]);
+    }
+    assert!(ranges(all[0]) == ranges(all[1]) && ranges(all[0]) == ranges(all[2]));
+
+    let mut script = redis_py("redis_py_cluster.py");
+    let output = script.args([&all[0].port().to_string(), "3000", "6"]).output().expect("a program");
+    let text = [&output.stdout[..], &output.stderr].concat();
+    assert!(output.status.success(), "{}\n{}", output.status, String::from_utf8_lossy(&text));
+    for server in all {
+        let (ran, crossed) = commands_of_cores(&mut server.client());
+        assert!(ran > 3000 && crossed * 20 < ran, "{crossed} of {ran} commands crossed cores");
+    }
+}
+
+#[test]
+fn a_replica_is_named_with_the_ports_that_it_has_after_each_start() {
+    let (base, replica_base, later_base) = (free_row(2), free_row(3), free_row(3));
+    let (primary, replica) = (setup(base).start(), setup(replica_base).cores(3).start());
     own_all_slots(&primary);
     add_replica(&replica, &primary);
     await_synchronization(&replica);
     primary.client().call(&["SET", "a", "1"]).ok();
-    // Returns the ports that a node tells for the second core's first slots: first the primary's, then the replica's.
-    let named = |server: &Server| -> Result<Vec<i64>, String> {
-        let reply = server.client().call(&["CLUSTER", "SLOTS"]);
-        let range = reply.items().get(1).ok_or("one range")?.items();
-        assert_eq!(range[0].integer(), ROW);
-        Ok(range[2..].iter().map(|node| node.items()[1].integer()).collect())
-    };
-    for (server, ports) in
-        [(&primary, [base + 1, replica.port()]), (&replica, [primary.port(), replica_base + 1])]
-    {
-        let wanted = ports.map(i64::from);
-        wait::until_ok("both nodes are listed", AGREE, || match named(server)? {
-            ports if ports == wanted => Ok(()),
-            ports => Err(format!("{ports:?}, not {wanted:?}")),
+    // The slot of that key is on the second core of two, and of three.
+    let slot = 15495;
+    await_ports(&[&primary, &replica], slot, &[base + 1, replica_base + 1]);
+    await_ports(&[&primary, &replica], 2 * ROW, &[base, replica_base + 2]);
+
+    for (from, to) in [(replica.port(), primary.port()), (replica_base, base + 1)] {
+        let moved = Value::Error(format!("MOVED {slot} 127.0.0.1:{to}"));
+        wait::until_ok("the cores know the ports", AGREE, || {
+            let reply = Client::to_port(from).call(&["GET", "a"]);
+            (reply == moved).then_some(()).ok_or(format!("{reply:?}, not {moved:?}"))
         });
     }
     let mut client = Client::to_port(replica_base + 1);
-    assert_eq!(client.call(&["GET", "a"]), Value::Error(format!("MOVED 15495 127.0.0.1:{}", primary.port())));
     client.call(&["READONLY"]).ok();
     wait::until(Duration::from_secs(20), || (client.call(&["GET", "a"]).text() == "1").then_some(()))
         .expect("the replica gets the key");
+
+    let replica = replica.crash().with("cluster-core-base-port", &later_base.to_string()).start_again();
+    await_ports(&[&primary, &replica], slot, &[base + 1, later_base + 1]);
+    let replica = replica.crash().with("cluster-core-ports", "no").start_again();
+    await_ports(&[&primary, &replica], slot, &[base + 1, replica.port()]);
+    primary.client().call(&["CONFIG", "SET", "cluster-announce-core-base-port", "7100"]).ok();
+    await_ports(&[&primary, &replica], slot, &[7101, replica.port()]);
+}
+
+with_reference_and_peers!(other_servers_ignore_the_ports);
+fn other_servers_ignore_the_ports(peer: &Program) {
+    let bases = [free_row(2), free_row(2)];
+    let theirs = Setup::of(peer).cluster().start();
+    let [first, last] = bases.map(|base| setup(base).start());
+    // `create` would wait until the nodes give the same answer to CLUSTER SLOTS.
+    let [a, b, c] = [&first, &theirs, &last].map(|server| format!("127.0.0.1:{}", server.port()));
+    redis_cli_ok(&["--cluster", "create", &a, &b, &c, "--cluster-yes"]);
+    for (slot, of_core, owner) in
+        [(0, bases[0], &first), (8192, theirs.port(), &theirs), (16383, bases[1] + 1, &last)]
+    {
+        await_ports(&[&first, &last], slot, &[of_core]);
+        await_ports(&[&theirs], slot, &[owner.port()]);
+    }
+    let (info, log) = (theirs.client().call(&["CLUSTER", "INFO"]).text(), theirs.log().to_lowercase());
+    assert!(info.contains("cluster_stats_messages_module_received"), "{info}");
+    assert!(!log.contains("module message") && !log.contains("packet"), "{log}");
 }
 
 #[test]

@@ -40,7 +40,7 @@
 //!   `replica_migration`
 //! - files: `nodes_conf`, `disk` (which outputs wait for nodes.conf)
 //! - operators: `verbs` (CLUSTER subcommands that change something), `views` (CLUSTER NODES, INFO, SLOTS, SHARDS and
-//!   LINKS), `blacklist` (CLUSTER FORGET), `client_address`
+//!   LINKS), `blacklist` (CLUSTER FORGET), `client_address`, `core_ports`
 //!
 //! Section numbers in the comments are those of the table in `docs/internals/cluster-bus.md`.
 //!
@@ -49,6 +49,7 @@
 mod blacklist;
 mod client_address;
 pub mod codec;
+mod core_ports;
 mod discovery;
 mod disk;
 mod election;
@@ -94,6 +95,7 @@ mod views;
 mod voting;
 
 pub use client_address::{ClientAddresses, ClientKind, Family};
+pub use core_ports::CorePorts;
 pub use error::ClusterError;
 pub use flags::{MessageFlags, NodeFlags};
 pub use links::LinkId;

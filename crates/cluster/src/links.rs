@@ -15,6 +15,7 @@
 
 use crate::nodes::NodeKey;
 use crate::packet_reader::PacketReader;
+use crate::CorePorts;
 use std::collections::BTreeMap;
 
 /// The name of a link. The machine numbers the links that it makes, and the shell those that it accepts; one bit keeps
@@ -53,7 +54,7 @@ pub(crate) const MAX_STRANGER_MESSAGE: usize = 8 << 20;
 /// An inbound link carries only pongs. If this much is unsent, its peer sends pings and never reads.
 pub(crate) const MAX_INBOUND_UNSENT: u64 = 64 << 20;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Link {
     /// The node at the other end. An inbound link has none until a known node has spoken on it, and a probe never.
     pub node: Option<NodeKey>,
@@ -69,13 +70,15 @@ pub(crate) struct Link {
     /// How many PINGs and MEETs we have sent on this link, and how many of them are answered.
     pub pings: u64,
     pub pongs: u64,
+    /// The ports of our cores as we have told them on this link, and those of the other end (`core_ports.rs`).
+    pub core_ports_told: CorePorts,
+    pub core_ports_heard: CorePorts,
 }
 
 impl Link {
     /// Returns a link that we begin to make.
     pub fn outbound(node: Option<NodeKey>, peer_ip: String, now_ms: u64) -> Link {
-        let (local_ip, reader) = (String::new(), PacketReader::default());
-        Link { node, up: false, created_ms: now_ms, peer_ip, local_ip, unsent: 0, reader, pings: 0, pongs: 0 }
+        Link { node, created_ms: now_ms, peer_ip, ..Link::default() }
     }
 }
 

@@ -225,6 +225,7 @@ impl Cluster {
         self.settings = settings;
         self.todo.membership();
         self.announce_settings();
+        self.tell_all_core_ports();
         self.finish_turn(now_ms);
     }
 
@@ -295,15 +296,11 @@ impl Cluster {
             self.links.insert(
                 link,
                 Link {
-                    node: None,
                     up: true,
                     created_ms: now_ms,
                     peer_ip: text::accept(peer_ip.as_bytes(), text::is_address).unwrap_or_default(),
                     local_ip: local_ip.to_owned(),
-                    unsent: 0,
-                    reader: Default::default(),
-                    pings: 0,
-                    pongs: 0,
+                    ..Link::default()
                 },
             );
         }
@@ -464,6 +461,7 @@ impl Cluster {
                 node.inbound = None;
             }
         }
+        self.review_core_ports(key);
         Some(key)
     }
 
@@ -519,6 +517,7 @@ impl Cluster {
         myself.port = settings.announced_port();
         myself.tls_port = settings.announced_tls_port();
         myself.bus_port = settings.announced_bus_port();
+        myself.core_ports = settings.core_ports;
         myself.client_addresses = settings.announce_client_addresses;
         myself.hostname = settings.announce_hostname.unwrap_or_default();
         myself.human_nodename = settings.announce_human_nodename.unwrap_or_default();

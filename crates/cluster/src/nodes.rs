@@ -8,7 +8,7 @@
 
 use crate::links::LinkId;
 use crate::rng::Rng;
-use crate::{ClientAddresses, NodeFlags, NodeId, ShardId};
+use crate::{ClientAddresses, CorePorts, NodeFlags, NodeId, ShardId};
 use slot::SlotSet;
 use std::collections::BTreeMap;
 
@@ -58,6 +58,7 @@ pub(crate) struct Node {
     pub port: u16,
     pub tls_port: u16,
     pub bus_port: u16,
+    pub core_ports: CorePorts,
     pub client_addresses: ClientAddresses,
     pub hostname: String,
     pub human_nodename: String,
@@ -99,6 +100,7 @@ impl Node {
             port: 0,
             tls_port: 0,
             bus_port: 0,
+            core_ports: CorePorts::default(),
             client_addresses: ClientAddresses::default(),
             hostname: String::new(),
             human_nodename: String::new(),

@@ -174,6 +174,7 @@ impl Cluster {
 
     /// Sends a PING, PONG or MEET with gossip and extensions.
     pub(crate) fn heartbeat(&mut self, now_ms: u64, link: LinkId, body: fn(Heartbeat) -> Body) {
+        self.tell_core_ports(link);
         let heartbeat =
             Heartbeat { gossip: self.pick_gossip(), gossip_dropped: 0, extensions: self.extensions(now_ms) };
         let mut message = self.message(body(heartbeat));

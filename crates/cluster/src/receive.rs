@@ -77,6 +77,9 @@ impl Cluster {
             (Body::Unknown { kind, .. }, _) => {
                 self.log(LogLevel::Warning, format!("Received unknown packet type: {kind}"));
             }
+            (Body::Module { id: crate::core_ports::MODULE, payload, .. }, _) => {
+                self.receive_core_ports(link, sender, &payload)
+            }
             // Unknown nodes may send nothing else.
             (_, None) => {}
             (Body::Fail(about), Some(sender)) => self.receive_fail(now_ms, sender, self.find_id(about)),
@@ -186,6 +189,8 @@ impl Cluster {
             }
             self.clear_failure(now_ms, key);
         }
+        // A node whose handshake ends with this message is not its `sender` yet.
+        sender.or(ours).into_iter().for_each(|key| self.learn_core_ports(key, link));
         let Some(sender) = sender else { return };
         // 6. The sender's role.
         self.learn_role(sender, header);

@@ -14,7 +14,7 @@
 
 use crate::machine::Cluster;
 use crate::nodes::{Node, NodeKey};
-use crate::{ClientKind, Family, NodeId};
+use crate::{ClientKind, CorePorts, Family, NodeId};
 use slot::{Slot, SlotSet, SLOT_COUNT};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -78,6 +78,8 @@ pub struct RoutingNode {
     pub port: u16,
     /// The port for TLS clients, or 0.
     pub tls_port: u16,
+    /// The ports of its cores.
+    pub core_ports: CorePorts,
     /// Whether the node is this one.
     pub is_myself: bool,
 }
@@ -260,6 +262,7 @@ impl Cluster {
             endpoint_ipv6: self.endpoint(node, Family::Ipv6).unwrap_or_default(),
             port: node.port,
             tls_port: node.tls_port,
+            core_ports: node.core_ports,
             is_myself: key == self.myself,
         }
     }

@@ -1,6 +1,6 @@
 //! The cluster's part of the configuration. All of it may change at run time.
 
-use crate::ClientAddresses;
+use crate::{ClientAddresses, CorePorts};
 
 /// What clients get as the address of a node (`cluster-preferred-endpoint-type`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -65,6 +65,8 @@ pub struct Settings {
     pub announce_tls_port: u16,
     /// The bus port that other nodes shall use; 0 means `bus_port`.
     pub announce_bus_port: u16,
+    /// The ports of our cores, as clients reach them.
+    pub core_ports: CorePorts,
     /// The addresses that clients shall use, where they differ from those of the bus.
     pub announce_client_addresses: ClientAddresses,
     /// Our host name, for clients.
@@ -111,6 +113,7 @@ impl Default for Settings {
             announce_port: 0,
             announce_tls_port: 0,
             announce_bus_port: 0,
+            core_ports: CorePorts::default(),
             announce_client_addresses: ClientAddresses::default(),
             announce_hostname: None,
             announce_human_nodename: None,

@@ -9,7 +9,9 @@
 use crate::codec::kind;
 use crate::machine::Cluster;
 use crate::nodes::{Node, NodeKey};
-use crate::{ClientKind, ClusterError, ClusterState, EndpointType, Family, NodeFlags, NodeId, ShardId};
+use crate::{
+    ClientKind, ClusterError, ClusterState, CorePorts, EndpointType, Family, NodeFlags, NodeId, ShardId,
+};
 use slot::{Slot, SlotRange, SLOTS};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -32,6 +34,8 @@ pub struct NodeView {
     pub port: u16,
     /// The TLS client port, which clients that came by TLS get instead.
     pub tls_port: u16,
+    /// The ports of its cores.
+    pub core_ports: CorePorts,
     /// The node's name.
     pub id: NodeId,
     /// The `ip` and the `hostname`, if they are known and are not the endpoint.
@@ -58,6 +62,8 @@ pub struct ShardNodeView {
     pub port: u16,
     /// The TLS client port. The reply leaves it out if it is 0.
     pub tls_port: u16,
+    /// The ports of its cores.
+    pub core_ports: CorePorts,
     /// The node's address.
     pub ip: String,
     /// The preferred endpoint.
@@ -272,6 +278,7 @@ impl Cluster {
             id: node.id,
             port: node.port,
             tls_port: node.tls_port,
+            core_ports: node.core_ports,
             ip: node.client_addresses.address(family, &node.ip).to_owned(),
             endpoint: self.endpoint(node, family).unwrap_or_default(),
             hostname: node.hostname.clone(),
@@ -335,6 +342,7 @@ impl Cluster {
             endpoint: self.endpoint(node, family),
             port: node.port,
             tls_port: node.tls_port,
+            core_ports: node.core_ports,
             id: node.id,
             metadata,
         }

@@ -17,6 +17,7 @@ fn other(port: u16) -> RoutingNode {
         endpoint_ipv6: "10.0.0.1".into(),
         port,
         tls_port: 0,
+        core_ports: Default::default(),
         is_myself: port == 7000,
     }
 }

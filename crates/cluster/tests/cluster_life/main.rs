@@ -1,6 +1,7 @@
 //! Whole clusters in memory: many machines, a network of queues and one virtual clock. A seed repeats a run exactly.
 
 mod chaos;
+mod core_ports;
 mod disk;
 mod elections;
 mod failures;

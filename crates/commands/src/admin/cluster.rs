@@ -14,7 +14,7 @@ use crate::error::CommandError;
 use crate::framework::blocking::until_of_milliseconds;
 use crate::framework::table::{Command, Flags, Run, Trait};
 use crate::framework::{ClusterExec, Exec, ToCount};
-use crate::state::core_ports::CorePorts;
+use crate::state::core_ports::{divide_shards, divide_slots};
 use cluster::{ClusterError, FailoverKind, NodeView, ShardNodeView};
 use resp::{parse_integer, Args, Reply};
 use slot::{Slot, SlotRange, SlotSet};
@@ -380,18 +380,10 @@ fn myshardid(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result
     Ok(())
 }
 
-/// Returns the ports of this node's cores, as this client reaches them. There are none if they do not fit its connection.
-fn core_ports(cx: &ClusterExec<'_>) -> CorePorts {
-    match cx.node.core_ports.have_tls() == cx.session.is_tls {
-        true => cx.node.core_ports.announced_from(cx.config.cluster_announce_core_base_port()),
-        false => CorePorts::default(),
-    }
-}
-
 /// CLUSTER SLOTS
 fn slots(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     let ranges = cx.cluster.slots(cx.session.family());
-    let ranges = core_ports(cx).divide_slots(cx.cluster.my_id(), ranges);
+    let ranges = divide_slots(ranges, cx.session.kind());
     reply.array(ranges.len());
     for view in ranges {
         reply.array(2 + view.nodes.len());
@@ -419,7 +411,7 @@ fn write_node(reply: &mut Reply, node: &NodeView, client: cluster::ClientKind) {
 /// CLUSTER SHARDS
 fn shards(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     let shards = cx.cluster.shards(cx.session.family());
-    let shards = core_ports(cx).divide_shards(cx.cluster.my_id(), shards);
+    let shards = divide_shards(shards, cx.session.kind());
     reply.array(shards.len());
     for shard in shards {
         reply.map(2);

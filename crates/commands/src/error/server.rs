@@ -393,24 +393,14 @@ impl CommandError {
         fixed("ERR Invalid arguments specified for command")
     }
 
-    /// Makes the MOVED error: node `to` serves the slot. The address is the one for clients of this
-    /// kind.
-    pub fn moved(slot: slot::Slot, to: &cluster::RoutingNode, client: cluster::ClientKind) -> CommandError {
-        CommandError::Moved {
-            slot,
-            endpoint: to.endpoint_for(client.family).to_owned(),
-            port: to.port_for(client),
-        }
+    /// Makes the MOVED error: the node at this address serves the slot.
+    pub fn moved(slot: slot::Slot, (endpoint, port): (&str, u16)) -> CommandError {
+        CommandError::Moved { slot, endpoint: endpoint.to_owned(), port }
     }
 
-    /// Makes the ASK error: node `of` is importing the slot. The address is the one for clients of
-    /// this kind.
-    pub fn ask(slot: slot::Slot, of: &cluster::RoutingNode, client: cluster::ClientKind) -> CommandError {
-        CommandError::Ask {
-            slot,
-            endpoint: of.endpoint_for(client.family).to_owned(),
-            port: of.port_for(client),
-        }
+    /// Makes the ASK error: the node at this address is importing the slot.
+    pub fn ask(slot: slot::Slot, (endpoint, port): (&str, u16)) -> CommandError {
+        CommandError::Ask { slot, endpoint: endpoint.to_owned(), port }
     }
 
     // Errors of CLUSTER. The texts of errors that the cluster itself finds are in

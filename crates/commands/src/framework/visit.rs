@@ -92,7 +92,7 @@ impl Visit<'_> {
 
     /// Returns the only core whose keys the client asks for, if the client is connected to the port of one core.
     pub fn only_core(&self) -> Option<u8> {
-        self.facts.node.core_ports.core_of(self.session)
+        self.facts.node.core_ports.core_at(&self.session.local)
     }
 
     /// Whether the client asks for the keys of this core.

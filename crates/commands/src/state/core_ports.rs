@@ -1,118 +1,100 @@
 //! A port for each data core (`cluster-core-ports`): how a node shows itself to cluster clients as several nodes.
 //!
 //! Cluster clients send a command to the address that CLUSTER SLOTS names for its slot, and take each address for a
-//! node. So for each slot of this node the answer names the port of the core that holds the slot, and a command
-//! arrives at the core that has its keys:
+//! node. So for each slot the answer names the port of the core that holds the slot, and a command arrives at the core
+//! that has its keys:
 //!
 //! ```text
-//!     this node, two cores        0-127 at home on core 0, 128-255 on core 1, and so on
+//!     a node, two cores           0-127 at home on core 0, 128-255 on core 1, and so on
 //!     its slots                   0-199
 //!     CLUSTER SLOTS               0-127 127.0.0.1:17379    128-199 127.0.0.1:17380
 //! ```
 //!
-//! 1. Other nodes are named by the one port that they announce: a node knows only its own cores.
-//! 2. A replica names its own ports for the slots of its primary, where clients send reads to it.
+//! 1. Nodes tell each other their ports on the bus, so all of them give the same answer.
+//! 2. A replica is named with its own ports for the slots of its primary, where clients send reads to it.
 //! 3. Clients add up what DBSIZE, KEYS and SCAN answer at all addresses, so at the port of a core these commands
 //!    count only the keys of that core. All other commands mean the same at each port of the node.
-//! 4. The ports are either all with TLS or all without. Clients of the other kind are told the ordinary port.
+//! 4. The ports of a node are either all with TLS or all without. Clients of the other kind are told the ordinary port.
+//! 5. A redirection names the port of a core only to a client that has come by such a port. That client reads CLUSTER SLOTS,
+//!    and would take the ordinary port for one more node. Others may read CLUSTER NODES, and know no ports of cores.
 
-use crate::state::Session;
-use cluster::{NodeId, ShardView, SlotRangeView};
+pub use cluster::CorePorts;
+use cluster::{ClientKind, NodeView, ShardView, SlotRangeView};
 use slot::{Slot, SlotRange};
+use std::collections::BTreeMap;
 
-/// The ports of single cores: consecutive numbers, in the order of the cores. The default has no ports.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CorePorts {
-    first: u16,
-    cores: u8,
-    have_tls: bool,
-    /// All slots in order, as ranges that are at home on one core each.
-    runs: Vec<(SlotRange, u8)>,
-}
-
-impl CorePorts {
-    /// Makes the ports of `cores` cores. The first core has the port `first`.
-    pub fn new(first: u16, cores: u8) -> CorePorts {
-        let mut runs: Vec<(SlotRange, u8)> = Vec::new();
-        for slot in Slot::all() {
-            let home = slot::home_of(slot, cores);
-            match runs.last_mut() {
-                Some((range, core)) if *core == home => range.last = slot,
-                _ => runs.push((SlotRange::one(slot), home)),
+/// Divides the ranges of CLUSTER SLOTS wherever one of their nodes changes the core, and names the ports of these cores.
+pub(crate) fn divide_slots(ranges: Vec<SlotRangeView>, client: ClientKind) -> Vec<SlotRangeView> {
+    let mut divided = Vec::with_capacity(ranges.len());
+    for view in ranges {
+        let ports: Vec<CorePorts> = view.nodes.iter().map(|node| node.core_ports).collect();
+        for range in parts(view.range, &ports, client) {
+            let mut nodes = view.nodes.clone();
+            for NodeView { port, tls_port, core_ports, .. } in &mut nodes {
+                name_port(core_ports.of_slot(range.first, client), client, port, tls_port);
             }
+            divided.push(SlotRangeView { range, nodes });
         }
-        CorePorts { first, cores, have_tls: false, runs }
     }
-
-    /// Returns the same ports, with or without TLS.
-    pub fn with_tls(self, have_tls: bool) -> CorePorts {
-        CorePorts { have_tls, ..self }
-    }
-
-    /// Whether clients of these ports come by TLS.
-    pub fn have_tls(&self) -> bool {
-        self.have_tls
-    }
-
-    /// Returns the port of a core, or `None` if cores have no ports of their own.
-    pub fn of(&self, core: u8) -> Option<u16> {
-        (core < self.cores).then(|| self.first + u16::from(core))
-    }
-
-    /// Returns the core through whose port this client is connected, or `None` if it uses the port of the node.
-    pub fn core_of(&self, client: &Session) -> Option<u8> {
-        let port: u16 = client.local.rsplit(':').next()?.parse().ok()?;
-        u8::try_from(port.checked_sub(self.first)?).ok().filter(|&core| core < self.cores)
-    }
-
-    /// Returns the ports that clients use: they begin with `first`, or are unchanged if that is 0.
-    pub fn announced_from(&self, first: u16) -> CorePorts {
-        CorePorts { first: if first == 0 { self.first } else { first }, ..self.clone() }
-    }
-
-    /// Divides the ranges of CLUSTER SLOTS that the node `me` serves, so that each names the port of one core.
-    pub(crate) fn divide_slots(&self, me: NodeId, ranges: Vec<SlotRangeView>) -> Vec<SlotRangeView> {
-        let divide = |view: SlotRangeView| match view.nodes.iter().position(|node| node.id == me) {
-            Some(at) if self.cores > 0 => {
-                let part = |&(run, core): &(SlotRange, u8)| {
-                    let range = common(view.range, run)?;
-                    let mut nodes = view.nodes.clone();
-                    let node = &mut nodes[at];
-                    *(if self.have_tls { &mut node.tls_port } else { &mut node.port }) = self.of(core)?;
-                    Some(SlotRangeView { range, nodes })
-                };
-                self.runs.iter().filter_map(part).collect()
-            }
-            _ => vec![view],
-        };
-        ranges.into_iter().flat_map(divide).collect()
-    }
-
-    /// Divides the shard of the node `me` in CLUSTER SHARDS into one shard for each core that has any of its slots.
-    pub(crate) fn divide_shards(&self, me: NodeId, shards: Vec<ShardView>) -> Vec<ShardView> {
-        let divide = |shard: ShardView| match shard.nodes.iter().position(|node| node.id == me) {
-            Some(at) if self.cores > 0 && !shard.slots.is_empty() => {
-                let part = |core: u8| {
-                    let runs = self.runs.iter().filter(|(_, home)| *home == core);
-                    let slots =
-                        runs.flat_map(|(run, _)| shard.slots.iter().filter_map(|&range| common(range, *run)));
-                    let slots: Vec<SlotRange> = slots.collect();
-                    let mut nodes = shard.nodes.clone();
-                    let node = &mut nodes[at];
-                    *(if self.have_tls { &mut node.tls_port } else { &mut node.port }) = self.of(core)?;
-                    (!slots.is_empty()).then_some(ShardView { id: shard.id, slots, nodes })
-                };
-                (0..self.cores).filter_map(part).collect()
-            }
-            _ => vec![shard],
-        };
-        shards.into_iter().flat_map(divide).collect()
-    }
+    divided
 }
 
-/// Returns the slots that are in both ranges.
-fn common(a: SlotRange, b: SlotRange) -> Option<SlotRange> {
-    SlotRange::new(a.first.max(b.first), a.last.min(b.last))
+/// Divides each shard of CLUSTER SHARDS into one for each core of its primary that has any of its slots. Clients may keep
+/// shards by the address of the primary, so the cores of replicas divide nothing. A replica is named with the port of a core
+/// if that core has all slots of the part.
+pub(crate) fn divide_shards(shards: Vec<ShardView>, client: ClientKind) -> Vec<ShardView> {
+    let mut divided = Vec::with_capacity(shards.len());
+    for shard in shards {
+        let Some(primary) =
+            shard.nodes.first().filter(|_| !shard.slots.is_empty()).map(|node| node.core_ports)
+        else {
+            divided.push(shard);
+            continue;
+        };
+        let mut by_port: BTreeMap<Option<u16>, Vec<SlotRange>> = BTreeMap::new();
+        for range in shard.slots.iter().flat_map(|&range| parts(range, &[primary], client)) {
+            by_port.entry(primary.of_slot(range.first, client)).or_default().push(range);
+        }
+        for slots in by_port.into_values() {
+            let mut nodes = shard.nodes.clone();
+            for node in &mut nodes {
+                let of_core = only_port(&slots, node.core_ports, client);
+                name_port(of_core, client, &mut node.port, &mut node.tls_port);
+            }
+            divided.push(ShardView { id: shard.id, slots, nodes });
+        }
+    }
+    divided
+}
+
+/// Cuts a range into the longest parts in which each of the nodes has one port.
+fn parts(range: SlotRange, nodes: &[CorePorts], client: ClientKind) -> Vec<SlotRange> {
+    if nodes.iter().all(|ports| ports.of_slot(range.first, client).is_none()) {
+        return vec![range];
+    }
+    let is_same =
+        |a: Slot, b: Slot| nodes.iter().all(|ports| ports.of_slot(a, client) == ports.of_slot(b, client));
+    let mut parts: Vec<SlotRange> = Vec::new();
+    for slot in range.slots() {
+        match parts.last_mut() {
+            Some(part) if is_same(part.first, slot) => part.last = slot,
+            _ => parts.push(SlotRange::one(slot)),
+        }
+    }
+    parts
+}
+
+/// Returns the port of the core that has all these slots, if one has.
+fn only_port(slots: &[SlotRange], ports: CorePorts, client: ClientKind) -> Option<u16> {
+    let mut all = slots.iter().flat_map(|range| range.slots()).map(|slot| ports.of_slot(slot, client));
+    let first = all.next()??;
+    all.all(|port| port == Some(first)).then_some(first)
+}
+
+/// Puts the port of a core, if there is one, in the place of the node's port for this kind of client.
+fn name_port(of_core: Option<u16>, client: ClientKind, port: &mut u16, tls_port: &mut u16) {
+    let named = if client.is_tls { tls_port } else { port };
+    *named = of_core.unwrap_or(*named);
 }
 
 #[cfg(test)]
@@ -126,7 +108,10 @@ mod tests {
     /// the node.
     fn node(client_port: u16) -> MiniNode {
         let mut node = MiniNode::new(&[("cluster-enabled", "yes")]);
-        let facts = NodeFacts { core_ports: CorePorts::new(17379, 2), ..NodeFacts::default() };
+        let core_ports = CorePorts::new(17379, 2);
+        let cluster = node.cluster.as_mut().expect("it is enabled");
+        cluster.set_settings(cluster::Settings { core_ports, ..Default::default() }, 1_700_000_000_000);
+        let facts = NodeFacts { core_ports, ..NodeFacts::default() };
         let facts = Arc::new(facts);
         (0..2).for_each(|core| node.facts(core).node = Arc::clone(&facts));
         node.session.local = format!("127.0.0.1:{client_port}").into();
@@ -148,8 +133,6 @@ mod tests {
             ranges(&mut node),
             r#"[[:0 :127 ["" :17379]] [:128 :199 ["" :17380]] [:16000 :16000 ["" :17380]]]"#
         );
-        assert_eq!(node.run("CONFIG SET cluster-announce-core-base-port 7100"), "+OK");
-        assert!(ranges(&mut node).starts_with(r#"[[:0 :127 ["" :7100]] [:128 :199 ["" :7101]]"#));
         assert!(node
             .run("CLUSTER NODES")
             .contains(" :6379@16379 myself,master - 0 0 0 connected 0-199 16000"));
@@ -173,6 +156,36 @@ mod tests {
         assert_eq!(ports(&mut node), ["[:200 :201] 17380"]);
         node.run("CLUSTER ADDSLOTSRANGE 0 199 256 257");
         assert_eq!(ports(&mut node), ["[:0 :127 :256 :257] 17379", "[:128 :201] 17380"]);
+    }
+
+    #[test]
+    fn a_replica_with_other_cores_divides_ranges_and_not_shards() {
+        let mut node = node(6379);
+        node.run("CLUSTER ADDSLOTSRANGE 0 511");
+        let cluster = node.cluster.as_ref().expect("it is enabled");
+        let client = ClientKind::default();
+        // The cores of the replica, then the last slot and the ports of each range, and the ports of each shard.
+        for (cores, ranges, shards) in [
+            (0, "127 17379 6379, 255 17380 6379, 383 17379 6379, 511 17380 6379", "17379 6379, 17380 6379"),
+            (1, "127 17379 100, 255 17380 100, 383 17379 100, 511 17380 100", "17379 100, 17380 100"),
+            (2, "127 17379 100, 255 17380 101, 383 17379 100, 511 17380 101", "17379 100, 17380 101"),
+            (3, "127 17379 100, 255 17380 101, 383 17379 102, 511 17380 100", "17379 6379, 17380 6379"),
+        ] {
+            let core_ports = CorePorts::new(100, cores);
+            let mut views = cluster.slots(client.family);
+            let replica = NodeView { core_ports, ..views[0].nodes[0].clone() };
+            views[0].nodes.push(replica);
+            let brief = |view: &SlotRangeView| {
+                format!("{} {} {}", view.range.last, view.nodes[0].port, view.nodes[1].port)
+            };
+            assert_eq!(divide_slots(views, client).iter().map(brief).collect::<Vec<_>>().join(", "), ranges);
+
+            let mut views = cluster.shards(client.family);
+            let replica = cluster::ShardNodeView { core_ports, ..views[0].nodes[0].clone() };
+            views[0].nodes.push(replica);
+            let brief = |view: &ShardView| format!("{} {}", view.nodes[0].port, view.nodes[1].port);
+            assert_eq!(divide_shards(views, client).iter().map(brief).collect::<Vec<_>>().join(", "), shards);
+        }
     }
 
     #[test]

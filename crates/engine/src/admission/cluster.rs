@@ -4,7 +4,7 @@
 
 use super::{Caller, Request};
 use crate::Engine;
-use cluster::{ClusterState, RoutingMap};
+use cluster::{ClusterState, RoutingMap, RoutingNode};
 use commands::table::{Flags, Trait};
 use commands::{Command, CommandError, Run, Session};
 use resp::Args;
@@ -65,10 +65,20 @@ impl Engine {
             () if is_down && writes => CommandError::ClusterDownReadsOnly,
             () if is_served(first) => return Ok(()),
             () if session.hears_of_moves && !are_channels && routing.given_lately.contains(first) => {
-                CommandError::ask(first, owner, session.kind())
+                CommandError::ask(first, self.address(owner, first, session))
             }
-            () => CommandError::moved(first, owner, session.kind()),
+            () => CommandError::moved(first, self.address(owner, first, session)),
         })
+    }
+
+    /// Returns the address to which a client is redirected for a slot of another node. A client that has come by the port of
+    /// a core is sent to the port of a core (rule 5 of `commands::core_ports`).
+    #[cold]
+    fn address<'a>(&self, node: &'a RoutingNode, slot: Slot, session: &Session) -> (&'a str, u16) {
+        let client = session.kind();
+        let uses_cores = |_: &u16| self.facts.node.core_ports.core_at(&session.local).is_some();
+        let of_core = node.core_ports.of_slot(slot, client).filter(uses_cores);
+        (node.endpoint_for(client.family), of_core.unwrap_or(node.port_for(client)))
     }
 
     /// Whether a command calls a script that counts as a write: its header does not say `no-writes`. The header is read only
@@ -122,7 +132,7 @@ impl Engine {
         });
         match has_left.map(|slot| (slot, routing.migrating_to(slot))) {
             Some(_) if is_any_here => Err(CommandError::TryAgain),
-            Some((slot, Some(node))) => Err(CommandError::ask(slot, node, session.kind())),
+            Some((slot, Some(node))) => Err(CommandError::ask(slot, self.address(node, slot, session))),
             None if may_come && are_several && asks(session, request.row) => Err(CommandError::TryAgain),
             _ => Ok(()),
         }
@@ -138,7 +148,7 @@ impl Engine {
         let reads_here = session.readonly && !row.is_write() && routing.replicates(slot);
         match owner.is_myself || routing.importing_from(slot).is_some() || reads_here {
             true => Ok(()),
-            false => Err(CommandError::moved(slot, owner, session.kind())),
+            false => Err(CommandError::moved(slot, self.address(owner, slot, session))),
         }
     }
 }

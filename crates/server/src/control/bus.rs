@@ -110,7 +110,8 @@ pub fn start(parts: Parts) -> Result<Bus, Box<dyn Error>> {
     );
     let lock = lock(&file)?;
     let now_ms = runtime::clock::unix_ms();
-    let settings = settings(&parts.config, crate::listening::bus_port(&parts.config)?);
+    let settings =
+        settings(&parts.config, crate::listening::bus_port(&parts.config)?, parts.facts.core_ports);
     let mut cluster = match saves::read_nodes_conf(&file) {
         Ok(text) if !text.is_empty() => {
             Cluster::load(&text, settings, parts.seed, now_ms).map_err(|error| {
@@ -303,7 +304,8 @@ impl Driver {
             ToBus::Config(number, config) => {
                 // This comes first: the state machine relies on the protection that its settings name.
                 self.protect_links(now_ms, &config);
-                self.cluster.set_settings(settings(&config, self.cluster.settings().bus_port), now_ms);
+                let next = settings(&config, self.cluster.settings().bus_port, self.facts.core_ports);
+                self.cluster.set_settings(next, now_ms);
                 self.config = config;
                 let _ = self.admin.push(ToAdmin::BusConfigApplied(number)).await;
             }

@@ -1,16 +1,17 @@
 //! The configuration as the cluster's state machine needs it.
 
-use cluster::{ClientAddresses, EndpointType, Seed, Settings};
+use cluster::{ClientAddresses, CorePorts, EndpointType, Seed, Settings};
 use config::Config;
 
 /// Returns the settings of the state machine. The bus listens on `bus_port` while the node runs, even if `port`
-/// changes.
-pub(super) fn settings(config: &Config, bus_port: u16) -> Settings {
+/// changes. The cores listen on `core_ports` while the node has an ordinary port of their kind.
+pub(super) fn settings(config: &Config, bus_port: u16, core_ports: CorePorts) -> Settings {
     let text = |value: Option<&[u8]>| value.map(|value| String::from_utf8_lossy(value).into_owned());
     let seed = |(host, port): (&str, Option<u16>)| Seed {
         host: host.to_owned(),
         bus_port: port.unwrap_or(bus_port),
     };
+    let ordinary_port = if core_ports.have_tls() { config.tls_port() } else { config.port() };
     Settings {
         node_timeout_ms: config.cluster_node_timeout(),
         ping_interval_ms: config.cluster_ping_interval(),
@@ -31,6 +32,10 @@ pub(super) fn settings(config: &Config, bus_port: u16) -> Settings {
         announce_port: config.cluster_announce_port(),
         announce_tls_port: config.cluster_announce_tls_port(),
         announce_bus_port: config.cluster_announce_bus_port(),
+        core_ports: match ordinary_port {
+            0 => CorePorts::default(),
+            _ => core_ports.announced_from(config.cluster_announce_core_base_port()),
+        },
         announce_client_addresses: ClientAddresses {
             ipv4: text(config.cluster_announce_client_ipv4()).unwrap_or_default(),
             ipv6: text(config.cluster_announce_client_ipv6()).unwrap_or_default(),
@@ -61,7 +66,23 @@ mod tests {
         let config = Config::default();
         assert_eq!(crate::listening::bus_port(&config), Ok(16379));
         // The node started with port 7000, and clients have moved to 6379 since.
-        let settings = settings(&config, 17000);
+        let settings = settings(&config, 17000, CorePorts::default());
         assert_eq!((settings.announced_port(), settings.announced_bus_port()), (6379, 17000));
+    }
+
+    #[test]
+    fn the_ports_of_cores_are_announced_as_clients_reach_them() {
+        let ports = CorePorts::new(18000, 2);
+        for (name, value, announced) in [
+            ("cluster-announce-core-base-port", "0", ports),
+            ("cluster-announce-core-base-port", "7100", CorePorts::new(7100, 2)),
+            ("cluster-announce-core-base-port", "65535", CorePorts::default()),
+            ("port", "0", CorePorts::default()),
+        ] {
+            let mut config = Config::default();
+            let context = config::SetContext { client_is_local: true, ..Default::default() };
+            config.set(&[(name, value)], context).expect("a good value");
+            assert_eq!(settings(&config, 17000, ports).core_ports, announced, "{name} {value}");
+        }
     }
 }
