@@ -7,7 +7,8 @@
 //! ```
 //!
 //! 1. No node hears of a vote, an epoch, a role or a slot of ours before nodes.conf has it on disk. If a power cut made
-//!    us forget them, we could give the same vote, or draw the same epoch, twice.
+//!    us forget them, we could give the same vote, or draw the same epoch, twice. The one exception is the epoch in which
+//!    a manual failover asks for votes (rule 7 of `election.rs`).
 //! 2. Heartbeats do not wait for the disk. A node with a slow disk is alive, and must not be replaced.
 //! 3. Outputs that are held leave in their order. Log lines, links and publications do not depend on the file, and are
 //!    not held.
@@ -113,6 +114,11 @@ impl Cluster {
         if !self.saves.is_due() {
             self.saves.facts_on_disk = Some(self.facts());
         }
+    }
+
+    /// Returns whether everything that other nodes may hear of is on disk.
+    pub(crate) fn is_all_saved(&self) -> bool {
+        self.facts_on_disk().is_some() && self.older_facts().is_none()
     }
 
     /// Returns whether a message of this kind waits for the disk.

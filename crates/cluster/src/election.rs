@@ -7,9 +7,8 @@
 //!                                                                             not in time: all again, later
 //! ```
 //!
-//! 1. The epoch is on disk before any node hears of it, so no node asks for votes in the same epoch twice. A vote
-//!    counts only for the epoch in its header. Voters vote once an epoch, and candidates vote for themselves. So an
-//!    epoch has one winner.
+//! 1. The epoch is on disk before any node hears of it (but see rule 7). A vote counts only for the epoch in its header.
+//!    Voters vote once an epoch, and candidates vote for themselves. So an epoch has one winner.
 //! 2. The delays only make it likely that the best replica wins; safety does not depend on them. They end early when
 //!    every sibling has told its offset and none has more data than we. This is faster than Redis, and works with Redis
 //!    nodes.
@@ -23,6 +22,11 @@
 //! 6. A replica without a whole data set does not stand, not even when an operator says so: it would win the slots
 //!    without their data, and the others would delete their copies. If the replica is loading its primary's data, this
 //!    ends by itself.
+//! 7. In a manual failover clients wait, so the request leaves while the epoch is being saved, and the voters save at the
+//!    same time. Nothing relies on the epoch before `Lead`, which waits for the disk. If a power cut makes us ask in the
+//!    same epoch again, those who have voted do not vote again.
+//! 8. Manual failovers of several shards may begin at the same moment, and so in the same epoch. When a rival has won that
+//!    epoch, we take the next one at once. If the votes are split, rule 4 applies.
 
 use crate::codec::{kind, Body};
 use crate::machine::Cluster;
@@ -70,6 +74,8 @@ struct Request {
     repeat_ms: u64,
     interval_ms: u64,
     votes: BTreeSet<NodeKey>,
+    /// Whether this is a manual failover, and another node asks for votes in the same epoch (rule 8).
+    has_rival: bool,
 }
 
 impl Cluster {
@@ -137,6 +143,26 @@ impl Cluster {
             self.election.request.as_mut().filter(|request| request.epoch == epoch && is_voter)
         {
             request.votes.insert(voter);
+            self.stand_for_election(now_ms);
+        }
+    }
+
+    /// Notes that another node asks for votes in this epoch.
+    pub(crate) fn note_rival(&mut self, epoch: u64) {
+        if let Some(request) = self.election.request.as_mut().filter(|request| request.epoch == epoch) {
+            request.has_rival |= self.manual.is_ready();
+        }
+    }
+
+    /// Asks for votes again if this node has won the epoch in which we have asked (rule 8).
+    pub(crate) fn note_winner(&mut self, now_ms: u64, key: NodeKey) {
+        let node = &self.nodes[key];
+        let is_lost = |request: &mut Request| {
+            request.has_rival && node.is_primary() && node.config_epoch == request.epoch
+        };
+        if self.election.request.take_if(is_lost).is_some() {
+            // Each such round has a winner, so there cannot be many.
+            self.election.tries -= 1;
             self.stand_for_election(now_ms);
         }
     }
@@ -222,6 +248,7 @@ impl Cluster {
 
     fn request_votes(&mut self, now_ms: u64) {
         let Some(epoch) = self.current_epoch.checked_add(1) else { return };
+        let asks_at_once = self.manual.is_ready() && self.is_all_saved();
         self.current_epoch = epoch;
         // This is our vote for ourselves. If we win we are a voter at once, and another candidate may still ask for
         // votes in this epoch.
@@ -233,16 +260,19 @@ impl Cluster {
             repeat_ms: now_ms + FIRST_REPEAT_MS,
             interval_ms: FIRST_REPEAT_MS,
             votes: BTreeSet::new(),
+            has_rival: false,
         });
         self.log(LogLevel::Notice, format!("Starting a failover election for epoch {epoch}."));
         self.todo.save_first();
         self.todo.state = true;
-        self.broadcast_request();
+        match asks_at_once {
+            true => self.broadcast_at_once(kind::AUTH_REQUEST, self.encode_request()),
+            false => self.broadcast(kind::AUTH_REQUEST, self.encode_request()),
+        }
     }
 
-    fn broadcast_request(&mut self) {
-        let request = self.message(Body::AuthRequest);
-        self.broadcast(kind::AUTH_REQUEST, request.encode());
+    fn encode_request(&self) -> Vec<u8> {
+        self.message(Body::AuthRequest).encode()
     }
 
     fn await_votes(&mut self, now_ms: u64, timeout: u64) {
@@ -258,7 +288,8 @@ impl Cluster {
             return self.log_obstacle(now_ms, "Failover attempt expired.");
         }
         let is_overtaken = current_epoch > request.epoch;
-        if is_overtaken && now_ms >= request.sent_ms + VOTES_ARRIVE_MS && self.election.tries < MAX_TRIES {
+        let is_contested = is_overtaken || request.has_rival;
+        if is_contested && now_ms >= request.sent_ms + VOTES_ARRIVE_MS && self.election.tries < MAX_TRIES {
             // Rule 4. Other candidates that asked at the same time draw another moment, too.
             self.election.request = None;
             self.election.may_begin_early = false;
@@ -268,7 +299,7 @@ impl Cluster {
         if now_ms >= request.repeat_ms && !is_overtaken {
             request.interval_ms *= 2;
             request.repeat_ms = now_ms + request.interval_ms;
-            self.broadcast_request();
+            self.broadcast(kind::AUTH_REQUEST, self.encode_request());
         }
         self.log_obstacle(now_ms, "Waiting for votes, but majority still not reached.");
     }

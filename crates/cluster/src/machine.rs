@@ -409,6 +409,7 @@ impl Cluster {
                 | Output::SlotsMove(_)
                 | Output::Users { .. }
                 | Output::FindKeys(_)
+                | Output::AwaitOffset(_)
         );
         self.staged.push((output, !passes));
     }
@@ -440,6 +441,13 @@ impl Cluster {
         for link in links {
             self.send(link, kind, bytes.clone());
         }
+    }
+
+    /// Like [`Cluster::broadcast`], for a message that does not wait for the disk although its kind does.
+    pub(crate) fn broadcast_at_once(&mut self, kind: u16, bytes: Vec<u8>) {
+        let before = self.staged.len();
+        self.broadcast(kind, bytes);
+        self.staged[before..].iter_mut().for_each(|(_, waits)| *waits = false);
     }
 
     pub(crate) fn close_link(&mut self, link: LinkId) {

@@ -13,6 +13,7 @@
 //!    writes are in the replication stream (rule R3).
 //! 2. Writes go on when the cores know our new role, so that they are redirected and not applied here.
 //! 3. A manual failover that takes longer than five seconds is given up.
+//! 4. Clients wait meanwhile, so no step waits for a tick.
 
 use crate::codec::{Body, Header};
 use crate::machine::Cluster;
@@ -152,6 +153,9 @@ impl Cluster {
             let text =
                 format!("Received replication offset for paused master manual failover: {}", header.offset);
             self.log(LogLevel::Notice, text);
+            if self.replication.offset < header.offset {
+                self.stage(Output::AwaitOffset(header.offset));
+            }
             self.step_manual_failover(now_ms);
         }
     }

@@ -48,6 +48,9 @@ pub enum Output {
     /// Hold the writes of all clients, and let nothing expire. Answer with `handle_writes_paused` when no write runs
     /// any more and the replication stream has all earlier ones. Nothing is added to the stream until `ResumeWrites`.
     PauseWrites,
+    /// Call `set_replication` as soon as the stream of the primary is applied up to this offset, and not only at the next
+    /// tick: the primary holds its writes meanwhile.
+    AwaitOffset(u64),
     /// Let clients write again.
     ResumeWrites,
     /// Send `CLUSTER FAILOVER` to this replica of ours, or `CLUSTER FAILOVER FORCE` if `force` is set, as a client that

@@ -86,6 +86,7 @@ impl Cluster {
             (Body::Publish(publication, recipients), Some(_)) => self.deliver(publication, recipients),
             (Body::AuthRequest, Some(sender)) => {
                 self.learn_role(sender, &header);
+                self.note_rival(header.current_epoch);
                 self.consider_vote(now_ms, sender, &header);
             }
             (Body::Update { config_epoch, node, slots }, Some(_)) => {
@@ -199,6 +200,7 @@ impl Cluster {
         self.learn_slots(sender, header);
         self.note_arrivals(sender, &header.slots);
         self.resolve_collision(sender, header);
+        self.note_winner(now_ms, sender);
         if heartbeat.gossip_dropped > 0 {
             let text = format!("Malformed gossip from {} is ignored", self.nodes[sender].label());
             self.log(LogLevel::Notice, text);

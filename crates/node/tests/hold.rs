@@ -105,11 +105,13 @@ fn held_writes_meet_the_routing_that_they_were_held_for() {
     );
 
     node.cluster.del_slots(9_000, &[slot::slot_of(b"a")]).expect("it is ours");
-    node.order(FromControl::Routing(node.cluster.routing_map()));
-    let (_, replies) = node.order(FromControl::ReleaseWrites(HeldBy::Cluster));
+    let (_, replies) = node.order(FromControl::Routing(node.cluster.routing_map()));
     let refused = "-CLUSTERDOWN Hash slot not served\r\n";
     assert_eq!(replies, format!("{refused}{refused}"));
-    assert_eq!(node.send("SET b 2\r\n"), "+OK\r\n");
+    assert_eq!(node.send("SET b 2\r\n"), "");
+    let (_, replies) = node.order(FromControl::Routing(node.cluster.routing_map()));
+    assert_eq!(replies, "", "a write that is still this node's goes on waiting");
+    assert_eq!(node.order(FromControl::ReleaseWrites(HeldBy::Cluster)).1, "+OK\r\n");
 }
 
 #[test]

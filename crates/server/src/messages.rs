@@ -155,6 +155,8 @@ pub enum ForCluster {
     /// The cores hold all writes; their last log number is this one. The hub has to wait until the stream has
     /// everything up to this number, to send its offset ([`ToBus::StreamEnds`]), and to append nothing more.
     FinalOffset(u64),
+    /// The hub has to send [`ToBus::Replication`] as soon as the primary's stream is applied up to this offset.
+    AwaitOffset(u64),
     /// The cores may write again, and the stream may grow.
     Resume,
     /// Whether the hub has to refuse replicas that ask for synchronisation.

@@ -186,6 +186,7 @@ impl World {
                 Output::PauseWrites => self.node.handle_writes_paused(self.now_ms, 0),
                 Output::DropKeys(_)
                 | Output::Follow { .. }
+                | Output::AwaitOffset(_)
                 | Output::ResumeWrites
                 | Output::AskFailover { .. }
                 | Output::AskNodes { .. }

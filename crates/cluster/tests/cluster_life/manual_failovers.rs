@@ -1,9 +1,9 @@
 //! CLUSTER FAILOVER in its three forms.
 
-use crate::puppet::TestMachine;
+use crate::puppet::{sent, slots, Puppet, TestMachine};
 use crate::world::{World, NODE_TIMEOUT};
-use cluster::codec::{Body, ClaimedRole};
-use cluster::{ClusterError, FailoverKind, NodeFlags, Output};
+use cluster::codec::{Body, ClaimedRole, Heartbeat};
+use cluster::{ClusterError, FailoverKind, MessageFlags, NodeFlags, Output, Replication};
 
 fn fail_over(world: &mut World, index: usize, kind: FailoverKind) -> Result<(), ClusterError> {
     world.with_node(index, |cluster, now| cluster.failover(now, kind))
@@ -36,6 +36,86 @@ fn a_coordinated_failover_loses_no_write_and_takes_no_time() {
         world.run_for(2 * NODE_TIMEOUT);
     }
     assert_eq!(world.referee.elections(), 3);
+}
+
+/// Returns a replica at offset 10 that has asked to take over, and its primary, whose next message says that it has
+/// paused at offset 20. The primary is the only voter.
+fn replica_of_paused_primary() -> (TestMachine, Puppet) {
+    let mut machine = TestMachine::new();
+    machine.cluster.flush_slots(machine.now, false).expect("it has no keys");
+    let mut primary = machine.join('a', |header| (header.slots, header.config_epoch) = (slots(0..100), 1));
+    machine.cluster.replicate(machine.now, primary.id.as_bytes(), false).expect("it is empty");
+    machine.tick(100);
+    replicate_to(&mut machine, 10);
+    machine.cluster.failover(machine.now, FailoverKind::Coordinated).expect("it has data");
+    machine.outputs();
+    (primary.header.message_flags, primary.header.offset) = (MessageFlags::PAUSED, 20);
+    (machine, primary)
+}
+
+fn replicate_to(machine: &mut TestMachine, offset: u64) -> Vec<Output> {
+    let replication = Replication { offset, last_heard_ms: machine.now, is_linked: true };
+    machine.cluster.set_replication(machine.now, replication);
+    machine.outputs()
+}
+
+/// Returns the epoch of the request for votes among the outputs.
+fn asked_epoch(outputs: &[Output]) -> Option<u64> {
+    let request = sent(outputs).into_iter().find(|(_, message)| message.body == Body::AuthRequest);
+    request.map(|(_, message)| message.header.current_epoch)
+}
+
+#[test]
+fn a_replica_asks_without_a_tick_or_its_disk_and_leads_only_with_the_epoch_on_disk() {
+    let (mut machine, mut primary) = replica_of_paused_primary();
+    machine.disk_hangs = true;
+    let outputs = machine.say(&primary, primary.from, Body::Ping(Heartbeat::default()));
+    assert!(outputs.iter().any(|output| matches!(output, Output::AwaitOffset(20))));
+    assert_eq!(asked_epoch(&replicate_to(&mut machine, 19)), None);
+    primary.header.current_epoch = asked_epoch(&replicate_to(&mut machine, 20)).expect("it asks");
+
+    let leads = |outputs: Vec<Output>| outputs.iter().any(|output| matches!(output, Output::Lead { .. }));
+    assert!(!leads(machine.say(&primary, primary.from, Body::AuthAck)));
+    machine.cluster.handle_saved(machine.now, machine.cluster.save_version(), Ok(()));
+    assert!(leads(machine.outputs()));
+}
+
+#[test]
+fn a_request_waits_for_the_disk_if_more_than_its_epoch_is_not_there() {
+    let (mut machine, mut primary) = replica_of_paused_primary();
+    machine.disk_hangs = true;
+    primary.header.current_epoch = 7;
+    machine.say(&primary, primary.from, Body::Ping(Heartbeat::default()));
+    assert_eq!(asked_epoch(&replicate_to(&mut machine, 20)), None);
+    machine.cluster.handle_saved(machine.now, machine.cluster.save_version(), Ok(()));
+    assert_eq!(asked_epoch(&machine.outputs()), Some(8));
+}
+
+#[test]
+fn shards_that_fail_over_at_the_same_moment_all_succeed() {
+    for (primaries, together) in [(3, 2), (3, 3), (4, 2), (5, 5)] {
+        let mut world = World::with_replicas(primaries, 1);
+        let replicas = primaries..primaries + together;
+        replicas.clone().for_each(|index| fail_over(&mut world, index, FailoverKind::Coordinated).unwrap());
+        world.run_until(2000, "all lead", |world| replicas.clone().all(|index| world.leads(index)));
+        assert_eq!(world.referee.elections(), together);
+        replicas.for_each(|index| assert_eq!(lost_writes(&world, index, &[index - primaries, index]), 0));
+    }
+}
+
+#[test]
+fn a_replica_that_has_lost_its_epoch_to_a_rival_asks_again_at_once() {
+    let (mut machine, primary) = replica_of_paused_primary();
+    let mut rival = machine.join('b', |_| {});
+    machine.say(&primary, primary.from, Body::Ping(Heartbeat::default()));
+    let epoch = asked_epoch(&replicate_to(&mut machine, 20)).expect("it asks");
+    rival.header.current_epoch = epoch;
+    assert_eq!(asked_epoch(&machine.say(&rival, rival.from, Body::AuthRequest)), None);
+    (rival.header.config_epoch, rival.header.slots) = (epoch, slots(100..200));
+    assert_eq!(
+        asked_epoch(&machine.say(&rival, rival.from, Body::Pong(Heartbeat::default()))),
+        Some(epoch + 1)
+    );
 }
 
 #[test]

@@ -123,6 +123,7 @@ impl World {
                     self.members[index].data.is_paused = true;
                     self.after(2 * LATENCY, Event::Paused { to: index, incarnation });
                 }
+                Output::AwaitOffset(_) => self.stream(index),
                 Output::ResumeWrites => self.members[index].data.is_paused = false,
                 Output::RefuseReplicas(refuses) => self.members[index].data.refuses = refuses,
                 Output::AskFailover { ip, port, force } => {

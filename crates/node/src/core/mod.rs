@@ -693,6 +693,10 @@ impl Core {
             self.end_foreign_channels();
             self.redirect_waiters();
             self.wake(Event::KeysChangeHands);
+            // Writes that are held for a failover are redirected now. The hold ends only when nodes.conf is on disk.
+            if self.roles.holds.are_in_force() {
+                self.wake(Event::GateOpened);
+            }
         }
         if self.is_loading() {
             // The load may bring more of these keys, and nothing is logged during it. The cluster asks again afterwards.

@@ -366,6 +366,7 @@ impl Driver {
                 }
                 Output::Lead { keeps_data } => self.tell_hub(ForCluster::Lead { keeps_data }).await,
                 Output::PauseWrites => self.pause_writes().await,
+                Output::AwaitOffset(offset) => self.tell_hub(ForCluster::AwaitOffset(offset)).await,
                 Output::ResumeWrites => self.resume_writes().await,
                 Output::AskFailover { ip, port, force } => {
                     self.cx.spawn_kept(self.asker(ip, port).failover(force))

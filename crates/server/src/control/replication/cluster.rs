@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!     bus: all cores hold writes, the last number is n --FinalOffset(n)--> the merge passes n --StreamEnds(offset)-->
+//!     bus: the primary holds its writes at this offset --AwaitOffset--> the stream is applied so far --Replication-->
 //!     each tick: the offset of the stream --Replication-->
 //! ```
 //!
@@ -22,6 +23,10 @@ impl Replication {
     pub fn handle_cluster(&self, request: ForCluster) {
         match request {
             ForCluster::FinalOffset(number) => self.log.hold(Hold::Until(number)),
+            ForCluster::AwaitOffset(offset) => {
+                self.upstream.borrow_mut().awaited_offset = Some(offset);
+                self.tell_awaited_offset();
+            }
             ForCluster::Resume => self.log.hold(Hold::No),
             ForCluster::RefuseReplicas(refuses) => self.downstream.borrow_mut().refuses_replicas = refuses,
             ForCluster::Follow { ip, port, id, accepts_empty } => {
@@ -56,6 +61,15 @@ impl Replication {
         let Some(bus) = &self.env.bus else { return };
         // If the mailbox is full, the next tick sends newer values.
         let _ = bus.try_push(ToBus::Replication(self.for_cluster()));
+    }
+
+    /// Tells the cluster the state of replication if the offset that it waits for is reached.
+    pub(super) fn tell_awaited_offset(&self) {
+        let reached =
+            self.upstream.borrow_mut().awaited_offset.take_if(|offset| self.log.offset() >= *offset);
+        if reached.is_some() {
+            self.tell_cluster();
+        }
     }
 
     /// Returns the state of replication for the cluster.

@@ -307,6 +307,7 @@ impl Replication {
             self.acknowledge();
         }
         if has_more {
+            self.tell_awaited_offset();
             self.send_stream();
             self.storage.wake_writer();
         }

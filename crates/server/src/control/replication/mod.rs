@@ -94,6 +94,8 @@ struct Upstream {
     standing: Standing,
     /// The database in which the primary's stream continues.
     db: u16,
+    /// The offset of the primary's stream for which a manual failover waits.
+    awaited_offset: Option<u64>,
     /// Whether no more of the primary's stream is applied for now.
     is_paused: bool,
     /// How many commands of the primary's streams failed here, and how many this version does not know.
