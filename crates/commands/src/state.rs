@@ -4,8 +4,10 @@
 
 pub mod acl_log;
 pub mod core_ports;
+pub(crate) mod event_topics;
 pub mod facts;
 pub mod functions;
+mod key_filter;
 pub(crate) mod scripts;
 pub(crate) mod secrets;
 pub(crate) mod session;

@@ -10,6 +10,7 @@
 
 mod admission;
 mod alone;
+mod confined;
 mod functions;
 mod lend;
 mod random;
@@ -232,7 +233,7 @@ impl Engine {
         | Run::Origin(handler)) = row.run
         else {
             if let Run::Script(call) = row.run {
-                return self.run_script(session, reply, args, found, call);
+                return self.run_script(session, reply, args, found, call, how);
             }
             assert!(matches!(row.run, Run::Transaction(_)), "{} does not run on one core", row.name);
             self.run_transaction(session, reply, args, found);
@@ -370,8 +371,8 @@ impl Engine {
     /// Makes messages of what happened to keys, for clients that listen to keyspace events.
     /// `by` is the id of the client whose command has run; 0 if none has.
     pub fn tell_events(&mut self, by: u64) {
-        let Engine { effects, keyspace, facts, config, .. } = self;
-        effects.tell_events(keyspace, &facts.node, config.notify_keyspace_events(), by);
+        let Engine { effects, keyspace, facts, .. } = self;
+        effects.tell_events(keyspace, &facts.node, by);
     }
 
     /// Does the same as [`Engine::tell_events`], and ends what is told of keys together.

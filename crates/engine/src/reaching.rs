@@ -6,6 +6,8 @@
 //! 1. A script that has used keys of other cores begins with all keys from then on.
 //! 2. A script that has copied large values and was short begins with all keys, until one of its calls is long.
 //! 3. Other scripts copy large values. Copies for short scripts are wasted, so a core allows only [`PER_MS`] of them.
+//! 4. A script that could not end with borrowed slots takes all keys where it would borrow slots. If it was only too long,
+//!    that holds until one of its calls is short.
 
 use std::collections::HashMap;
 
@@ -21,6 +23,8 @@ pub enum Why {
     OtherKeys,
     /// The script changes values that are not worth copying.
     LargeValues,
+    /// The script has borrowed slots, and does not end within its slice.
+    TakesLong,
 }
 
 /// What a core has learned about scripts.
@@ -28,6 +32,8 @@ pub enum Why {
 pub struct Reaching {
     /// By SHA-1, or by the name of a function in lower case.
     by_name: HashMap<Vec<u8>, Why>,
+    /// The same for scripts that borrow no slots.
+    not_borrowing: HashMap<Vec<u8>, Why>,
     /// Bytes that were copied in vain and still count, and when that was computed.
     wasted: usize,
     wasted_at_ms: u64,
@@ -37,6 +43,15 @@ impl Reaching {
     /// Whether a script begins with all keys. `name` is not called unless some script does.
     pub fn has(&self, name: impl FnOnce() -> Vec<u8>) -> bool {
         !self.by_name.is_empty() && self.by_name.contains_key(&name())
+    }
+
+    /// Whether a script may borrow the slots of its keys. `name` is not called unless some script may not.
+    pub fn may_borrow(&self, name: impl FnOnce() -> Vec<u8>) -> bool {
+        if self.by_name.is_empty() && self.not_borrowing.is_empty() {
+            return true;
+        }
+        let name = name();
+        !self.by_name.contains_key(&name) && !self.not_borrowing.contains_key(&name)
     }
 
     /// Returns how many bytes of large values a script may copy.
@@ -52,6 +67,23 @@ impl Reaching {
         self.by_name.insert(name, why);
     }
 
+    /// Does the same as [`Reaching::remember`] for calls that would borrow slots.
+    pub fn remember_for_loans(&mut self, name: Vec<u8>, why: Why, copied: usize) {
+        self.wasted += copied;
+        self.not_borrowing.insert(name, why);
+    }
+
+    /// A script was short. `name` is not called unless some script borrows no slots.
+    pub fn note_short(&mut self, name: impl FnOnce() -> Vec<u8>) {
+        if self.not_borrowing.is_empty() {
+            return;
+        }
+        let name = name();
+        if self.not_borrowing.get(&name) == Some(&Why::TakesLong) {
+            self.not_borrowing.remove(&name);
+        }
+    }
+
     /// A script was long. If it has only large values, it copies them the next time.
     pub fn note_long(&mut self, name: &[u8]) {
         if self.by_name.get(name) == Some(&Why::LargeValues) {
@@ -62,6 +94,7 @@ impl Reaching {
     /// Forgets all scripts.
     pub fn clear(&mut self) {
         self.by_name.clear();
+        self.not_borrowing.clear();
     }
 }
 

@@ -13,8 +13,11 @@
 //! 3. What a script changes is one unit of the log. When that has grown to `script-memory-limit`, further writes are refused.
 //! 4. All commands of a script run at the time at which it began, so no key expires between two of them. Above
 //!    `busy-reply-threshold` TIME alone shows the clock, so that a loop which waits for it ends.
+//! 5. A script with borrowed slots ends in one call. If it takes long, or needs more than its named keys, it is undone, too.
+//! 6. A confined script (`confined.rs`) is never undone. It ends in one call where its caller cannot wait.
 
 use super::admission::{Caller, KeysAre, Request, ScriptRights, Shut};
+use super::confined::is_confined;
 use super::reaching::{Reaching, Why};
 use super::undo::Undo;
 use super::{after_command, begin_command, Engine, Found, How};
@@ -31,6 +34,7 @@ use keyspace::ExpiredKey;
 use resp::{Args, OwnedBatch, Protocol, Reply};
 use script::{Answer, LogLevel, Scripting, Sha, Wish};
 use slot::Slot;
+use std::collections::BTreeMap;
 
 /// The work after which the core looks after others, and a script counts as long. A command is 1, and takes a microsecond.
 const SLICE: u64 = 2_000;
@@ -53,6 +57,8 @@ pub struct Scripts {
     pub(crate) libraries: Option<u64>,
     /// The scripts and functions that begin with all keys of the node.
     reaching: Reaching,
+    /// Whether each script that has begun here is confined.
+    confined: BTreeMap<Sha, bool>,
     running: Option<Box<Running>>,
     /// Whether the script that runs may have to begin again, and the keys that it has found expired.
     can_be_undone: bool,
@@ -65,6 +71,8 @@ pub struct Scripts {
     pub has_changed_databases: bool,
     /// Whether nothing on this core is locked or busy, so that a script may use all of its keys.
     pub core_is_free: bool,
+    /// Whether commands run with slots that are locked for them, and go back to their homes before the turn ends.
+    pub has_loan: bool,
     /// The busy keys of this core. A script that changes one of them, and has not named it, has to wait for it.
     pub busy: Vec<BusyKey>,
     /// What TIME answers, while a script runs that is above `busy-reply-threshold`.
@@ -123,9 +131,12 @@ struct Running {
     rights: ScriptRights,
     /// Whether it may use keys of slots that are being imported: ASKING came before it.
     asks: bool,
+    is_confined: bool,
     undo: Option<Undo>,
     /// How much it has done: see [`SLICE`].
     work: u64,
+    /// Whether it has needed more than one call.
+    has_stopped: bool,
     /// What commands before the script had told clients and other nodes.
     told: Told,
     began: Now,
@@ -174,6 +185,7 @@ impl Engine {
         args: Args<'_>,
         found: &Found,
         call: ScriptCall,
+        how: How,
     ) -> bool {
         let (index, row) = found.row.expect("a planned command has a row");
         let (mark, mode) = (reply.mark(), begin_command(session));
@@ -184,7 +196,7 @@ impl Engine {
             true => Ok(Begun::Script),
             false => {
                 let begun = self.begin_script(&mut scripting, session, args, row, call, reply);
-                if self.effects.is_monitored() && !matches!(begun, Ok(Begun::NeedsAllKeys)) {
+                if self.effects.is_monitored() && !how.is_shown && !matches!(begun, Ok(Begun::NeedsAllKeys)) {
                     // Before the commands of the script.
                     self.show(session.db, session, args);
                 }
@@ -193,7 +205,7 @@ impl Engine {
         };
         let is_part = std::mem::replace(&mut self.samples.in_whole, true);
         let stop = match &begun {
-            Ok(Begun::Script) => self.go_on_with_script(&mut scripting, session),
+            Ok(Begun::Script) => self.go_on_with_script(&mut scripting, session, args, how),
             Ok(Begun::NeedsAllKeys) => Some(ScriptStop::NeedsAllKeys),
             _ => None,
         };
@@ -287,6 +299,7 @@ impl Engine {
         }
         self.scripts.flushes = flushes;
         self.scripts.reaching.clear();
+        self.scripts.confined.clear();
         // Functions keep what they remember.
         let functions = self.scripts.scripting.take_if(|scripting| scripting.libraries().next().is_some());
         self.scripts.scripting = functions.map(|mut scripting| {
@@ -392,7 +405,12 @@ impl Engine {
         })?;
         let is_read_only = !row.flags.has(Flags::MAY_REPLICATE);
         self.may_run_script(flags, is_read_only, session)?;
-        if !self.has_all_keys() && self.scripts.reaching.has(|| name_of(sha, args.get(1))) {
+        let is_confined = sha.is_some_and(|sha| {
+            let of_text = || is_confined(&scripting.facts(&sha).expect("just loaded").body);
+            *self.scripts.confined.entry(sha).or_insert_with(of_text) && self.settings.renames.is_none()
+        });
+        let may_begin_again = !is_confined && !self.has_all_keys();
+        if may_begin_again && self.scripts.reaching.has(|| name_of(sha, args.get(1))) {
             return Ok(Begun::NeedsAllKeys);
         }
         let mut running = self.scripts.spare.take().unwrap_or_else(|| Box::new(Running::new()));
@@ -414,9 +432,10 @@ impl Engine {
         running.name.extend_from_slice(args.get(1));
         running.rights = ScriptRights::new(flags, is_read_only, running.slots.first().copied());
         running.began = self.now;
+        running.is_confined = is_confined;
         running.undo =
-            (!self.has_all_keys()).then(|| Undo::new(self.scripts.reaching.allowance(self.now.unix_ms())));
-        running.work = 0;
+            may_begin_again.then(|| Undo::new(self.scripts.reaching.allowance(self.now.unix_ms())));
+        (running.work, running.has_stopped) = (0, false);
         running.told = self.effects.told();
         let (keys, values) = ((0..keys).map(|at| named.get(at)), named.from(keys).iter());
         match sha {
@@ -432,12 +451,19 @@ impl Engine {
         Ok(Begun::Script)
     }
 
-    /// Lets the script of a client run for a while. Why it has stopped, if it has not ended.
-    fn go_on_with_script(&mut self, scripting: &mut Scripting, client: &Session) -> Option<ScriptStop> {
+    /// Lets the script of a client's command `call` run for a while. Why it has stopped, if it has not ended.
+    fn go_on_with_script(
+        &mut self,
+        scripting: &mut Scripting,
+        client: &Session,
+        call: Args<'_>,
+        how: How,
+    ) -> Option<ScriptStop> {
         let mut running = self.scripts.running.take().expect("it has begun");
+        let is_whole = running.is_confined && (how.at_once || self.scripts.has_loan);
         let now = std::mem::replace(&mut self.now, running.began);
         let (until, begun) = (running.work + SLICE, self.stopwatch.begun());
-        let stop = loop {
+        let mut stop = loop {
             if !scripting.is_running() {
                 break None;
             }
@@ -495,7 +521,7 @@ impl Engine {
                     running.work += 1;
                     let translated = self.translate([args].into_iter());
                     let args = translated.as_ref().map_or(args, |command| command.args(0));
-                    match self.call_from_script(&mut running, client, args, protocol) {
+                    match self.call_from_script(&mut running, (client, call), args, protocol) {
                         Ok(()) => Next::Reply,
                         Err(Stop::Refused(text)) => Next::Refused(text),
                         Err(Stop::Gathers) => {
@@ -511,11 +537,17 @@ impl Engine {
                 }
             };
             let is_late = self.stopwatch.read_since(begun) >= SLICE_NS;
-            if running.work >= until || is_late || self.scripts.lines.len() >= LINES {
+            if !is_whole && (running.work >= until || is_late || self.scripts.lines.len() >= LINES) {
                 break Some(ScriptStop::TakesLong);
             }
         };
+        if self.scripts.has_loan && matches!(stop, Some(ScriptStop::TakesLong)) {
+            // The homes of the slots could not tell that a script has them: their clients would get no BUSY.
+            self.begin_again_with_all_keys(scripting, &mut running, Why::TakesLong);
+            stop = Some(ScriptStop::NeedsAllKeys);
+        }
         self.now = now;
+        running.has_stopped |= stop.is_some();
         match stop {
             Some(ScriptStop::NeedsAllKeys) => self.scripts.spare = Some(running),
             _ => self.scripts.running = Some(running),
@@ -540,7 +572,11 @@ impl Engine {
             self.log_removed(&gone);
         }
         if self.scripts.busy.is_empty() {
-            self.scripts.reaching.remember(name_of(running.sha, &running.name), why, copied);
+            let (reaching, name) = (&mut self.scripts.reaching, name_of(running.sha, &running.name));
+            match self.scripts.has_loan && why != Why::LargeValues {
+                true => reaching.remember_for_loans(name, why, copied),
+                false => reaching.remember(name, why, copied),
+            }
         }
     }
 
@@ -554,7 +590,8 @@ impl Engine {
         let name = || name_of(running.sha, &running.name);
         match running.undo.take().map_or(0, |undo| undo.commit(&mut self.keyspace)) {
             _ if running.work >= SLICE => self.scripts.reaching.note_long(&name()),
-            0 => {}
+            0 if running.has_stopped => {}
+            0 => self.scripts.reaching.note_short(name),
             copied => self.scripts.reaching.remember(name(), Why::LargeValues, copied),
         }
         running.reply.clear();
@@ -573,26 +610,45 @@ impl Engine {
         !failed
     }
 
-    /// Whether a script is known to need all keys of the node.
+    /// Whether a command calls a script that is known to be confined: see `confined.rs`. A core knows the scripts that it has run.
+    pub fn calls_confined(&self, row: &Command, args: Args<'_>) -> bool {
+        let Scripts { scripting, confined, flushes, .. } = &self.scripts;
+        let sha = match row.run {
+            Run::Script(ScriptCall::Text) => scripting.as_ref().and_then(|all| all.name_of(args.get(1))),
+            Run::Script(ScriptCall::Sha) => Sha::parse(args.get(1)),
+            _ => None,
+        };
+        sha.is_some_and(|sha| confined.get(&sha) == Some(&true))
+            && *flushes == self.facts.node.scripts.flushes()
+            && self.settings.renames.is_none()
+    }
+
+    /// Whether a script whose keys are on several cores is known to need all keys of the node, and not only their slots.
     pub fn reaches_further(&self, call: ScriptCall, args: Args<'_>) -> bool {
         let reaching = &self.scripts.reaching;
         match call {
-            ScriptCall::Text => reaching.has(|| name_of(Some(Sha::of(args.get(1))), b"")),
-            ScriptCall::Sha | ScriptCall::Function => reaching.has(|| name_of(None, args.get(1))),
+            ScriptCall::Text => !reaching.may_borrow(|| name_of(Some(Sha::of(args.get(1))), b"")),
+            ScriptCall::Sha | ScriptCall::Function => !reaching.may_borrow(|| name_of(None, args.get(1))),
             _ => false,
         }
     }
 
     /// Whether this core has all keys of the node, and may use each of them.
     fn has_all_keys(&self) -> bool {
-        self.scripts.core_is_free && self.guests.len() + 1 == usize::from(self.keyspace.setup().cores)
+        self.may_use_core() && self.guests.len() + 1 == usize::from(self.keyspace.setup().cores)
+    }
+
+    /// Whether a script may use all keys of this core. Borrowed slots are as they were at the place of their loan, so others
+    /// must not be seen beside them.
+    fn may_use_core(&self) -> bool {
+        self.scripts.core_is_free && !self.scripts.has_loan
     }
 
     /// Runs a command of the script, whose reply is then in `running`.
     fn call_from_script(
         &mut self,
         running: &mut Running,
-        client: &Session,
+        (client, call): (&Session, Args<'_>),
         args: Args<'_>,
         protocol: Protocol,
     ) -> Result<(), Stop> {
@@ -608,7 +664,7 @@ impl Engine {
             self.count_error_code("ERR".into());
             return Err(Stop::Refused(text.to_vec()));
         };
-        let (slot, is_here) = (found.slot(), self.has_keys_for(running, row, args));
+        let (slot, is_here) = (found.slot(), self.has_keys_for(running, call, row, args));
         let keys = if is_here { KeysAre::Here } else { KeysAre::NotSought };
         running.session.asking = running.asks;
         let request = Request { row, index, args, slot, caller: Caller::Script(&running.rights), keys };
@@ -624,6 +680,7 @@ impl Engine {
         }
         match &mut running.undo {
             _ if commands::only_shows_cluster(row) => return Err(Stop::Gathers),
+            _ if running.is_confined => Ok(()),
             _ if !is_here => Err(Why::OtherKeys),
             _ if !row.is_write() || self.has_all_keys() => Ok(()),
             Some(undo) => undo.keep(&mut self.keyspace, running.session.db, row, args),
@@ -660,19 +717,35 @@ impl Engine {
         Ok(())
     }
 
-    /// Whether this core has all that a command of the script needs.
-    fn has_keys_for(&self, running: &Running, row: &Command, args: Args<'_>) -> bool {
+    /// Whether this core has all that a command of the script needs. `call` is the client's command.
+    fn has_keys_for(&self, running: &Running, call: Args<'_>, row: &Command, args: Args<'_>) -> bool {
+        if running.is_confined {
+            debug_assert!(names_all_keys(call, running.slots.len(), row, args), "the script is not confined");
+            return true;
+        }
+        // The home of a borrowed slot has made sure only of the named keys that they are not busy.
+        if self.scripts.has_loan && row.is_write() && !names_all_keys(call, running.slots.len(), row, args) {
+            return false;
+        }
         if self.has_all_keys() || row.has(Trait::WaitsForReplicas) {
             return true;
         }
         let mut is_here = runs_here(row) || reads_facts(row) || commands::needs_no_counters(row, args);
         let _ = row.for_each_key(args, |at| {
             let slot = slot::slot_of(args.get(at));
-            is_here &= running.slots.contains(&slot) || self.is_home(slot) && self.scripts.core_is_free;
+            is_here &= running.slots.contains(&slot) || self.is_home(slot) && self.may_use_core();
         });
         let is_busy = |busy: &BusyKey| busy.stops(running.session.db, row, args);
         is_here && row.reach.is_none() && !self.scripts.busy.iter().any(is_busy)
     }
+}
+
+/// Whether all keys of a command are among those that the call of a script names, which are so many.
+fn names_all_keys(call: Args<'_>, named: usize, row: &Command, args: Args<'_>) -> bool {
+    let mut has_all = true;
+    let _ = row
+        .for_each_key(args, |at| has_all &= call.from(3).iter().take(named).any(|key| key == args.get(at)));
+    has_all
 }
 
 /// Whether the engine can run a command for a script.
@@ -720,8 +793,10 @@ impl Running {
             slots: Vec::new(),
             rights: ScriptRights::default(),
             asks: false,
+            is_confined: false,
             undo: None,
             work: 0,
+            has_stopped: false,
             told: Told::default(),
             began: Now { unix_us: 0 },
         }

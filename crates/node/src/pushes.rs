@@ -14,7 +14,7 @@ use crate::share::{Share, Task};
 use commands::subscribers::Push;
 use commands::Published;
 use order::{Order, Stamp};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// Connections to which pushes are sent in one turn. The others have theirs in the next turns, and then together with what has
@@ -32,6 +32,8 @@ pub struct Pushes {
     here: Vec<Arc<Push>>,
     /// Pushes that other cores have to deliver, too, until the end of the turn.
     waiting: Vec<Arc<Push>>,
+    /// The ids of the clients whose commands have caused invalidations among these; 0 stands for commands of shares.
+    invalidators: BTreeSet<u64>,
     /// Messages for the other nodes of the cluster, until the end of the turn.
     published: Vec<Published>,
     /// Pushes for connections of which a command is running.
@@ -49,15 +51,30 @@ impl Pushes {
         self.left = SENT_A_TURN;
     }
 
-    /// Adds a push that a command has made on the core with this number.
-    pub fn add(&mut self, core: u8, push: Arc<Push>) {
+    /// Adds a push that a command of the client with the id `by` has made on the core with this number.
+    pub fn add(&mut self, core: u8, by: u64, push: Arc<Push>) {
         let (here, cores) = (1 << core, push.to.cores());
         let is_at_once = push.is_invalidation() || cores == here && self.waiting.is_empty();
         if is_at_once && cores & here != 0 {
             self.here.push(Arc::clone(&push));
         }
         if !is_at_once || cores != here {
+            self.invalidators.extend(push.is_invalidation().then_some(by));
             self.waiting.push(push);
+        }
+    }
+
+    /// Whether other cores have yet to be told that the client with this id has changed a key which a cache has.
+    #[inline]
+    pub fn has_invalidation_by(&self, client: u64) -> bool {
+        self.invalidators.contains(&client)
+    }
+
+    /// Notes that a client's shares have been answered: the invalidations of shares that wait here may be its own.
+    #[inline]
+    pub fn note_answered(&mut self, client: u64) {
+        if self.has_invalidation_by(0) {
+            self.invalidators.insert(client);
         }
     }
 
@@ -90,6 +107,7 @@ impl Pushes {
         if self.waiting.is_empty() || cores & crowded != 0 {
             return None;
         }
+        self.invalidators.clear();
         // This core has a part in any case: it has drawn the number.
         let (cores, pushes) = (cores | 1 << from, Arc::new(std::mem::take(&mut self.waiting)));
         Some(Post { from, stamp: Arc::default(), cores, pushes })

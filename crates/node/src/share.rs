@@ -7,7 +7,9 @@ use crate::core::Found;
 use crate::message::ConnId;
 use cluster::Family;
 use commands::subscribers::Push;
+use commands::tracking::Tracker;
 use commands::{Command, Session, Table};
+use engine::How;
 use keyspace::Place;
 use order::Stamp;
 use resp::{Mark, OwnedBatch, Protocol, Reply};
@@ -50,6 +52,8 @@ pub struct Commands {
     pub pieces: Vec<Piece>,
     /// The clients of the commands, in order.
     pub sections: Vec<Section>,
+    /// Those of the clients that track keys, by their numbers as members, ascending.
+    pub trackers: Vec<(u32, Arc<Tracker>)>,
     /// The first command whose key has not been brought into the cache.
     pub prefetched: usize,
     /// How many cores seal a part of the entry's number, if this one does.
@@ -76,6 +80,7 @@ impl Commands {
         self.pieces.clear();
         self.ends.clear();
         self.sections.clear();
+        self.trackers.clear();
         self.late.clear();
         self.splits.clear();
         self.slow.clear();
@@ -93,6 +98,15 @@ impl Commands {
         let split = self.splits.iter().find(|(_, parts)| parts.contains(&command));
         let command = split.map_or(command, |(whole, _)| *whole);
         self.sections[self.sections.partition_point(|section| section.first <= command) - 1]
+    }
+
+    /// Puts a session into the state of the client that has sent a section.
+    #[inline]
+    pub fn apply(&self, section: &Section, session: &mut Session) {
+        section.apply(session);
+        let at = self.trackers.binary_search_by_key(&section.member, |(member, _)| *member);
+        session.tracker = at.ok().map(|at| Arc::clone(&self.trackers[at].1));
+        session.id = session.tracker.as_ref().map_or(0, |tracker| tracker.id());
     }
 
     /// Where a reply lies in `reply`.
@@ -127,6 +141,12 @@ impl Piece {
     pub fn part(self, place: Place, is_counted: bool) -> Piece {
         let Place { slot, hash } = place;
         Piece { slot, hash, is_counted: self.is_counted || is_counted, ..self }
+    }
+
+    /// How the command runs. The owner of the entry has shown it to the clients that monitor.
+    #[inline]
+    pub fn how(&self) -> How {
+        How { is_counted: self.is_counted, is_shown: true, at_once: true, goes_with_next: false }
     }
 
     /// The command's row.
@@ -176,7 +196,7 @@ impl Section {
     }
 
     /// Puts a session into the client's state.
-    pub fn apply(&self, session: &mut Session) {
+    fn apply(&self, session: &mut Session) {
         session.db = self.db;
         session.protocol = self.protocol;
         session.readonly = self.readonly;

@@ -120,6 +120,11 @@ impl Scripting {
         Ok(sha)
     }
 
+    /// Returns the name of the script with this text, or `None` if it is not loaded.
+    pub fn name_of(&self, body: &[u8]) -> Option<Sha> {
+        self.names.get(body).copied()
+    }
+
     /// Returns what is known of a script, or `None` if it is not loaded.
     pub fn facts(&self, sha: &Sha) -> Option<&Facts> {
         self.scripts.get(sha).map(|script| &script.facts)

@@ -51,7 +51,8 @@ const ARGUMENT: usize = 8;
 
 impl Transaction {
     /// Queues a command. `first` is the slot of its first key. After an error nothing will run, and nothing is kept.
-    pub fn push(&mut self, row: &Command, args: Args<'_>, first: Option<Slot>) {
+    /// `is_confined`: the command calls a script that ends at once and uses only the keys that it names.
+    pub fn push(&mut self, row: &Command, args: Args<'_>, first: Option<Slot>, is_confined: bool) {
         if self.has_failed {
             return;
         }
@@ -65,6 +66,10 @@ impl Transaction {
         match row.run {
             Run::Keys(_) if row.is_single_key(args) => first.into_iter().for_each(|slot| self.add_slot(slot)),
             Run::Keys(_) => {
+                let _ = row.for_each_key(args, |at| self.add_slot(slot::slot_of(args.get(at))));
+            }
+            // Without a key, nothing would keep EXEC from a core on which another script runs.
+            Run::Script(_) if is_confined && first.is_some() => {
                 let _ = row.for_each_key(args, |at| self.add_slot(slot::slot_of(args.get(at))));
             }
             Run::Here(_) | Run::Shard(_) | Run::Origin(_) | Run::Container | Run::Transaction(_) => {}

@@ -19,9 +19,11 @@
 //! commands that visit every core (`visit.rs`) or run on the control plane (`control.rs`).
 
 use crate::framework::{Event, Happened, Removal};
+use crate::state::event_topics::Heard;
 use crate::state::subscribers::{Published, Push, MONITORED, TRACKED};
-use crate::state::tracking::Changed;
+use crate::state::tracking::{Changed, Prefixes};
 use crate::state::Session;
+use config::events::{KEY_MISS, NEW};
 use keyspace::{Entry, Key, Keyspace, Note, Place, View};
 use resp::{write_command, Args};
 use std::sync::Arc;
@@ -56,8 +58,12 @@ pub struct Effects {
     pub commands: u32,
     /// The classes of events that somebody wants to know; see [`Effects::listen`].
     pub(crate) listened: u32,
-    /// Whether some of these are for `notify-keyspace-events`.
-    pub(crate) notifies: bool,
+    /// Those of them that are kept only for keys that a cache may have.
+    pub(crate) for_caches: u32,
+    /// Those of them that are published.
+    pub(crate) heard: Heard,
+    /// The prefixes that clients track.
+    pub(crate) prefixes: Prefixes,
     /// What happened to keys, oldest first, as far as somebody wants to know.
     pub(crate) happened: Vec<Happened>,
     /// What [`Audience::attention`](crate::state::subscribers::Audience::attention) has told last.
@@ -189,8 +195,12 @@ impl Exec<'_> {
     #[cold]
     fn note(&mut self, db: u16, key: &[u8], event: Event) {
         self.effects.collect(self.keys.keyspace());
-        if self.effects.listened & event.class() != 0 {
-            self.effects.happened.push(Happened { event, db, key: key.to_vec() });
+        let Effects { listened, for_caches, prefixes, happened, .. } = &mut *self.effects;
+        let classes = *listened & event.class();
+        if classes & !*for_caches != 0
+            || classes != 0 && self.facts.node.audience.caches.may_concern(key, prefixes)
+        {
+            happened.push(Happened { event, db, key: key.to_vec() });
         }
     }
 
@@ -214,11 +224,10 @@ impl Effects {
     /// [`Audience::attention`](crate::state::subscribers::Audience::attention).
     pub fn attend(&mut self, notify: u32, attention: u32, keyspace: &mut Keyspace) {
         self.attention = attention;
-        self.notifies = crate::framework::notify::listened(notify) != 0;
-        self.listen(
-            if self.is_tracked() { u32::MAX } else { crate::framework::notify::listened(notify) },
-            keyspace,
-        );
+        self.heard = Heard::new(notify, attention);
+        let published = self.heard.by_key | self.heard.by_event;
+        self.for_caches = if self.is_tracked() { !(published | KEY_MISS | NEW) } else { 0 };
+        self.listen(published | self.for_caches, keyspace);
     }
 
     /// Returns the attention that was set last.
@@ -237,11 +246,6 @@ impl Effects {
     #[inline]
     pub fn is_monitored(&self) -> bool {
         self.attention & MONITORED != 0
-    }
-
-    /// Whether keyspace events are published.
-    pub fn notifies(&self) -> bool {
-        self.notifies
     }
 
     /// Begins to keep events of these classes, and no others. A class is a bit of [`config::events`] or

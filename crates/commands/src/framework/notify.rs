@@ -3,26 +3,32 @@
 //! Each keyspace event is published twice: what happened to a key, on the channel `__keyspace@0__:key`, and to which key
 //! something happened, on `__keyevent@0__:set` (`notify-keyspace-events`). The messages stay on this node. Replicas and the
 //! other nodes of a cluster have events of their own.
+//!
+//! `expired` and `evicted` belong to no command: they may happen at any time. All other events are told in the order of a
+//! client's commands, which is why the node asks [`Effects::may_be_heard`] before it divides a pipeline.
 
 use crate::framework::event::QUIET;
-use crate::framework::{Effects, Event, Exec, Happened};
+use crate::framework::table::Trait;
+use crate::framework::{Command, Effects, Event, Exec, Happened};
+use crate::state::event_topics::Heard;
 use crate::state::facts::NodeFacts;
 use crate::state::subscribers::Push;
 use crate::state::tracking::Changed;
-use config::events::{KEYEVENT, KEYSPACE, KEY_MISS, NEW};
+use config::events::{EVICTED, EXPIRED, KEY_MISS, NEW};
 use keyspace::Keyspace;
+use resp::{format_integer, Args};
+use smallvec::SmallVec;
 use std::sync::Arc;
 
 impl Effects {
-    /// Makes pushes of what happened to keys since the last call. `notify` is the value of `notify-keyspace-events`, `by` the
-    /// id of the client whose command runs; 0 if none does.
-    pub fn tell_events(&mut self, keyspace: &mut Keyspace, node: &NodeFacts, notify: u32, by: u64) {
+    /// Makes pushes of what happened to keys since the last call. `by` is the id of the client whose command runs; 0 if none
+    /// does.
+    pub fn tell_events(&mut self, keyspace: &mut Keyspace, node: &NodeFacts, by: u64) {
         let happened = self.take_happened(keyspace);
-        for happened in &happened {
-            if happened.event.class() & notify != 0 {
-                publish(happened, node, notify, &mut self.pushes);
-            }
+        if happened.is_empty() {
+            return;
         }
+        happened.iter().for_each(|happened| publish(happened, node, self.heard, &mut self.pushes));
         if self.is_tracked() {
             let changes = happened
                 .into_iter()
@@ -43,34 +49,46 @@ impl Effects {
             node.audience.caches.broadcast(&std::mem::take(&mut self.changed), by, &mut self.pushes);
         }
     }
+
+    /// Whether a subscriber may get an event of a command that runs in the database `db`.
+    pub fn may_be_heard(&self, node: &NodeFacts, db: u16, row: &Command, args: Args<'_>) -> bool {
+        let classes = if row.may_write() { !(EXPIRED | EVICTED) } else { KEY_MISS };
+        let mut is_heard = self.heard.by_event & classes != 0;
+        if !is_heard && self.heard.by_key & classes != 0 {
+            is_heard = row.has(Trait::ReachesOtherDatabases);
+            let _ = row.for_each_key(args, |at| {
+                is_heard = is_heard || node.audience.is_heard(&channel(b"__keyspace@", db, args.get(at)));
+            });
+        }
+        is_heard
+    }
 }
 
-fn publish(happened: &Happened, node: &NodeFacts, notify: u32, pushes: &mut Vec<Arc<Push>>) {
+fn publish(happened: &Happened, node: &NodeFacts, heard: Heard, pushes: &mut Vec<Arc<Push>>) {
     let Happened { event, db, key } = happened;
-    if notify & KEYSPACE != 0 {
-        let channel = [format!("__keyspace@{db}__:").as_bytes(), key].concat();
-        node.audience.publish(false, &channel, event.name().as_bytes(), pushes);
+    let name = event.name().as_bytes();
+    if event.class() & heard.by_key != 0 {
+        node.audience.publish(false, &channel(b"__keyspace@", *db, key), name, pushes);
     }
-    if notify & KEYEVENT != 0 {
-        let channel = format!("__keyevent@{db}__:{}", event.name());
-        node.audience.publish(false, channel.as_bytes(), key, pushes);
+    if event.class() & heard.by_event != 0 {
+        node.audience.publish(false, &channel(b"__keyevent@", *db, name), key, pushes);
     }
 }
 
-/// Returns the classes of events that are published with this value of `notify-keyspace-events`.
-pub(crate) fn listened(notify: u32) -> u32 {
-    match notify & (KEYSPACE | KEYEVENT) {
-        0 => 0,
-        _ => notify & !(KEYSPACE | KEYEVENT),
-    }
+/// Returns the channel of a key or of an event.
+fn channel(start: &[u8], db: u16, name: &[u8]) -> SmallVec<[u8; 128]> {
+    let mut channel = SmallVec::from_slice(start);
+    channel.extend_from_slice(&format_integer(db.into()));
+    channel.extend_from_slice(b"__:");
+    channel.extend_from_slice(name);
+    channel
 }
 
 impl Exec<'_> {
     /// Makes pushes of what has happened to keys so far, so that they come before the next one.
     pub(crate) fn tell_events(&mut self) {
         if self.effects.listened != 0 {
-            let (notify, by) = (self.config.notify_keyspace_events(), self.session.id);
-            self.effects.tell_events(self.keys.keyspace(), &self.facts.node, notify, by);
+            self.effects.tell_events(self.keys.keyspace(), &self.facts.node, self.session.id);
         }
     }
 }

@@ -285,6 +285,12 @@ impl Command {
             && !self.has(Trait::NeverQueued)
     }
 
+    /// Whether the command is a write, or calls a script that may write.
+    #[inline]
+    pub fn may_write(&self) -> bool {
+        self.is_write() || matches!(self.run, Run::Script(_)) && self.flags.has(Flags::MAY_REPLICATE)
+    }
+
     /// Returns a copy that has only one key specification (COMMAND GETKEYS).
     pub(crate) fn with_one_spec(self, spec: &'static [KeySpec]) -> Command {
         Command { finder: None, ..self.keys(spec) }

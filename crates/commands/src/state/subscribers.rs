@@ -12,6 +12,7 @@
 //! nothing after the confirmation: its session knows when it unsubscribed last
 //! ([`Session::unsubscribed_at`](crate::state::Session::unsubscribed_at)), and newer pushes than that are looked at closely.
 
+use crate::state::event_topics;
 use crate::state::tracking::{Caches, Tracker};
 use crate::state::Session;
 use cluster::{ClientKind, RoutingNode, SlotMove, SlotNotice};
@@ -326,7 +327,9 @@ pub struct Audience {
     unsubscribed: AtomicU64,
     /// Which clients may have which keys in their caches.
     pub caches: Caches,
-    /// The bits of [`TRACKED`] and [`MONITORED`].
+    /// How many channels and patterns need each of the bits for keyspace events.
+    event_topics: Mutex<[usize; event_topics::BITS.len()]>,
+    /// The bits of [`TRACKED`] and [`MONITORED`], and those for keyspace events.
     attention: AtomicU32,
 }
 
@@ -390,6 +393,27 @@ impl Audience {
         };
     }
 
+    /// Counts a name that gets its first subscriber or loses its last one, if it may get keyspace events.
+    fn count_event_topic(&self, kind: Kind, name: &[u8], is_new: bool) {
+        let bits = event_topics::bits_of(kind, name);
+        if bits == 0 {
+            return;
+        }
+        let mut counts = self.event_topics.lock().unwrap_or_else(PoisonError::into_inner);
+        for (count, bit) in counts.iter_mut().zip(event_topics::BITS).filter(|(_, bit)| bits & bit != 0) {
+            *count = if is_new { *count + 1 } else { *count - 1 };
+            self.attend(bit, *count > 0);
+        }
+    }
+
+    /// Whether a message on this channel has a receiver.
+    pub(crate) fn is_heard(&self, channel: &[u8]) -> bool {
+        let has_any = |count: &AtomicUsize| count.load(Ordering::Acquire) > 0;
+        has_any(&self.channels.count) && read(self.channels.part(channel)).contains_key(channel)
+            || has_any(&self.pattern_count)
+                && read(&self.patterns).keys().any(|pattern| config::glob::matches(pattern, channel))
+    }
+
     /// Makes the push of a command's line for the clients that monitor.
     pub fn monitor(&self, line: Vec<u8>, pushes: &mut Vec<Arc<Push>>) {
         if let Some(to) = read(&self.monitors).get(&b""[..]) {
@@ -442,7 +466,10 @@ impl Audience {
         let mut topics = write(topics);
         let name = topics.get_key_value(name).map_or_else(|| Arc::from(name), |(name, _)| Arc::clone(name));
         let to = topics.entry(Arc::clone(&name)).or_default();
-        count.fetch_add(usize::from(to.is_empty()), Ordering::Release);
+        if to.is_empty() {
+            count.fetch_add(1, Ordering::Release);
+            self.count_event_topic(kind, &name, true);
+        }
         to.add(seat);
         if kind == Kind::Monitor {
             self.attend(MONITORED, true);
@@ -459,6 +486,7 @@ impl Audience {
             if to.is_empty() {
                 topics.remove(name);
                 count.fetch_sub(1, Ordering::Release);
+                self.count_event_topic(kind, name, false);
                 if kind == Kind::Monitor {
                     self.attend(MONITORED, false);
                 }

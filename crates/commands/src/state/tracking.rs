@@ -11,7 +11,9 @@
 //!
 //! 1. The table has at most `tracking-table-max-keys` keys. A key that has to make room counts as changed.
 //! 2. A client that is gone stays in the table until its keys change. It hears nothing.
+//! 3. A change of a key that no cache has takes no lock, as a rule: see [`Caches::may_concern`].
 
+use crate::state::key_filter::KeyFilter;
 use crate::state::subscribers::{Audience, Notice, Push, Receivers, Seat, TRACKED};
 use indexmap::IndexMap;
 use slot::SlotSet;
@@ -74,6 +76,11 @@ impl Tracker {
         lock(&self.options)
     }
 
+    /// Returns the client's id.
+    pub fn id(&self) -> u64 {
+        self.id
+    }
+
     /// Returns where the client is.
     pub fn seat(&self) -> Seat {
         self.seat
@@ -113,6 +120,7 @@ impl Drop for Tracker {
 impl Audience {
     fn count_trackers(&self, trackers: &Trackers) {
         self.caches.prefix_count.store(trackers.prefixes.len(), Ordering::Release);
+        self.caches.prefix_version.fetch_add(1, Ordering::Release);
         self.caches.clients.store(trackers.count, Ordering::Release);
         self.attend(TRACKED, trackers.count > 0);
     }
@@ -146,12 +154,22 @@ type Keys = IndexMap<Box<[u8]>, Readers>;
 #[derive(Debug, Default)]
 pub struct Caches {
     parts: Parts,
+    filter: KeyFilter,
     trackers: Mutex<Trackers>,
     /// How many clients track, and how many keys, readers of keys and prefixes there are.
     clients: AtomicUsize,
     keys: AtomicUsize,
     items: AtomicUsize,
     prefix_count: AtomicUsize,
+    /// Counts the changes of `trackers`.
+    prefix_version: AtomicUsize,
+}
+
+/// One core's copy of the prefixes that clients track.
+#[derive(Debug, Default)]
+pub(crate) struct Prefixes {
+    version: usize,
+    all: Vec<Vec<u8>>,
 }
 
 #[derive(Debug)]
@@ -192,6 +210,21 @@ impl Caches {
         &self.parts.0[slot::slot_of(key).index() % LOCKS]
     }
 
+    /// Whether some client has read a key, and has not been told of a change since.
+    pub fn has(&self, key: &[u8]) -> bool {
+        self.filter.may_have(key) && lock(self.part(key)).contains_key(key)
+    }
+
+    /// Returns false if no client has to hear of a change of this key. The caller has the key's slot, and keeps `prefixes` for
+    /// the next call.
+    pub(crate) fn may_concern(&self, key: &[u8], prefixes: &mut Prefixes) -> bool {
+        let version = self.prefix_version.load(Ordering::Acquire);
+        if prefixes.version != version {
+            *prefixes = Prefixes { version, all: lock(&self.trackers).prefixes.keys().cloned().collect() };
+        }
+        self.filter.may_have(key) || prefixes.all.iter().any(|prefix| key.starts_with(prefix))
+    }
+
     /// Remembers that a client has read a key. If there are more than `most` keys, others make room; 0 is no limit.
     pub fn remember(&self, key: &[u8], tracker: &Arc<Tracker>, most: usize, pushes: &mut Vec<Arc<Push>>) {
         let mut part = lock(self.part(key));
@@ -199,6 +232,7 @@ impl Caches {
             Some(readers) => readers,
             None => {
                 self.keys.fetch_add(1, Ordering::Relaxed);
+                self.filter.add(key);
                 part.entry(key.into()).or_default()
             }
         };
@@ -210,23 +244,24 @@ impl Caches {
         if most > 0 && self.keys.load(Ordering::Relaxed) > most {
             if let Some((gone, readers)) = part.swap_remove_index(0) {
                 drop(part);
-                self.count_gone(&readers);
+                self.count_gone(&gone, &readers);
                 tell(&gone, readers, 0, pushes);
             }
         }
     }
 
-    fn count_gone(&self, readers: &Readers) {
+    fn count_gone(&self, key: &[u8], readers: &Readers) {
+        self.filter.remove(key);
         self.keys.fetch_sub(1, Ordering::Relaxed);
         self.items.fetch_sub(readers.len(), Ordering::Relaxed);
     }
 
     /// Tells clients that keys have changed; `current` is the id of the client whose command runs.
     pub fn invalidate(&self, changed: &[Changed], current: u64, pushes: &mut Vec<Arc<Push>>) {
-        for Changed { key, .. } in changed {
+        for Changed { key, .. } in changed.iter().filter(|changed| self.filter.may_have(&changed.key)) {
             let readers = lock(self.part(key)).swap_remove(&key[..]);
             if let Some(readers) = readers {
-                self.count_gone(&readers);
+                self.count_gone(key, &readers);
                 tell(key, readers, current, pushes);
             }
         }
@@ -275,7 +310,7 @@ impl Caches {
         let Parts(parts) = &self.parts;
         for part in parts {
             let keys = std::mem::take(&mut *lock(part));
-            keys.values().for_each(|readers| self.count_gone(readers));
+            keys.iter().for_each(|(key, readers)| self.count_gone(key, readers));
         }
         let mut told = Told::new(current);
         let trackers: Vec<_> = lock(&self.trackers).by_id.values().filter_map(Weak::upgrade).collect();
@@ -294,7 +329,7 @@ impl Caches {
                 }
                 let gone = lock(part).swap_remove_index(0);
                 if let Some((key, readers)) = gone {
-                    self.count_gone(&readers);
+                    self.count_gone(&key, &readers);
                     tell(&key, readers, 0, pushes);
                 }
             }
@@ -313,7 +348,7 @@ impl Caches {
                 .collect();
             for Changed { key, .. } in gone {
                 if let Some(readers) = part.swap_remove(&key[..]) {
-                    self.count_gone(&readers);
+                    self.count_gone(&key, &readers);
                     tell(&key, readers, 0, pushes);
                 }
             }
@@ -422,6 +457,23 @@ mod tests {
         assert_eq!(told(pushes), [(vec![1], "k".to_string())], "the second client changed it itself");
         drop((one, two));
         assert_eq!((audience.caches.clients(), audience.attention()), (0, 0));
+    }
+
+    #[test]
+    fn only_keys_that_were_read_or_have_a_prefix_concern_caches() {
+        let (audience, mut prefixes) = (Arc::new(Audience::default()), Prefixes::default());
+        let mut concerned =
+            || [&b"k"[..], b"user:1"].map(|key| audience.caches.may_concern(key, &mut prefixes));
+        let reader = tracker(&audience, 1, ON);
+        assert_eq!(concerned(), [false, false]);
+        audience.caches.remember(b"k", &reader, 0, &mut Vec::new());
+        assert_eq!(concerned(), [true, false]);
+        let of_users = Options { broadcast: true, prefixes: [b"user:".to_vec()].into(), ..ON };
+        let listener = tracker(&audience, 2, of_users);
+        audience.caches.invalidate(&changed(&["k"], 3), 3, &mut Vec::new());
+        assert_eq!(concerned(), [false, true]);
+        drop(listener);
+        assert_eq!(concerned(), [false, false]);
     }
 
     #[test]

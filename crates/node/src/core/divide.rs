@@ -13,6 +13,11 @@
 //!    first other one follow when these have been answered.
 //! 2. A connection waits only for the cores that have commands of its own.
 //! 3. Shares come back to their owner, which uses their memory again.
+//! 4. Cores do their shares side by side, so nothing is divided whose order a listener could tell (rule R14). A command whose
+//!    events a subscriber may hear is not divided. A write of a key that a cache has is the last command that is: the cache
+//!    is told before the rest runs. Monitors get their lines from this core, in the order of the commands.
+//! 5. A confined script with one key is divided like any command. No other script is: it may have to begin again, when later
+//!    commands have run on other cores (rule R8).
 
 use super::input::Scratch;
 use super::{Core, Found};
@@ -23,7 +28,7 @@ use crate::share::{Commands, Member, Piece, Section, Share, Task};
 use crate::wait::{Event, Queue};
 use commands::joined::join;
 use commands::table::Joined;
-use commands::{Command, ReplyMode, Session};
+use commands::{Command, ReplyMode, Row, Session};
 use engine::{Caller, KeysAre, Request};
 use order::{Order, Stamp};
 use resp::{Args, Mark, Reply};
@@ -48,6 +53,17 @@ enum Source {
     /// The replies of several cores, joined. The two numbers are the range of [`Entry::key_cores`] that has the cores
     /// of the command's keys.
     Joined(Joined, u32, u32),
+}
+
+/// What the clients that listen allow for a command that could be divided.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Allowed {
+    /// Nobody can tell when it runs.
+    Anywhere,
+    /// No later command may run beside it.
+    AsLast,
+    /// No other command may run beside it.
+    Not,
 }
 
 /// An entry whose shares are being put together, or are out.
@@ -127,22 +143,24 @@ impl Core {
             && session.transaction.is_none()
             && session.reply_mode == ReplyMode::On
             && !session.asking
-            // The cores that get the shares do not know the client.
-            && session.tracker.is_none()
-            && !self.engine.effects.is_monitored()
-            // Events are told in the order of the commands.
-            && !self.engine.effects.notifies();
+            && !session.caching
+            // A monitor gets the line of each of its own commands behind the reply.
+            && session.monitor.is_none()
+            // While a script runs, lines for monitors wait for its end.
+            && !(self.engine.effects.is_monitored() && self.engine.has_script());
         if !is_plain {
             return (0, from);
         }
         let is_calm = self.is_calm();
-        let mut homes = 0;
+        let has_listeners = self.engine.effects.is_listening() || session.tracker.is_some();
+        let (mut homes, mut last_script) = (0, None);
         for (i, found) in scratch.found.iter().enumerate().skip(from) {
             let (Some((index, row)), Some((at, place))) = (found.row, found.first) else { return (homes, i) };
             let (args, slot) = (scratch.batch.args(bytes, i), place.slot);
             let is_single = row.has_always_one_key() || row.is_single_key(args);
             let can_be_divided = at <= usize::from(u16::MAX)
-                && row.ends_at_once()
+                && (row.ends_at_once()
+                    || is_single && self.may_divide_script(session, (index, row), args, &mut last_script))
                 && (is_single || row.joined.is_some() && row.has_whole_groups(args))
                 && (self.engine.serves(row, args, slot) || self.may_divide_in_cluster(row, args, slot));
             let request = Request {
@@ -160,12 +178,77 @@ impl Core {
             if !can_be_divided || !is_calm && waits_here() || self.engine.admit(session, request).is_err() {
                 return (homes, i);
             }
+            let allowed = match has_listeners {
+                true => self.allowed_by_listeners(session, row, args, is_single),
+                false => Allowed::Anywhere,
+            };
+            if allowed == Allowed::Not {
+                return (homes, i);
+            }
             homes |= 1 << self.homes.of(slot);
+            if allowed == Allowed::AsLast {
+                return (homes, i + 1);
+            }
             if !is_single {
                 let _ = row.for_each_key(args, |at| homes |= 1 << self.home_of_key(args.get(at)));
             }
         }
         (homes, scratch.found.len())
+    }
+
+    /// Whether a command calls a script that may run in a share. `last` is the command's index and the script of the last one
+    /// that may.
+    fn may_divide_script<'a>(
+        &self,
+        session: &Session,
+        (index, row): Row,
+        args: Args<'a>,
+        last: &mut Option<(u16, &'a [u8])>,
+    ) -> bool {
+        let script = Some((index, args.get(1)));
+        // The core of a share knows neither the client's rights nor its cache, and shows no commands.
+        let may = *last == script
+            || session.user == self.engine.settings.free_user
+                && session.tracker.is_none()
+                && !self.engine.effects.is_monitored()
+                // One that only reads passes a hold of writes, and the hold would wait for its entry.
+                && !self.engine.gates.hold_writes()
+                && self.engine.calls_confined(row, args);
+        if may {
+            *last = script;
+        }
+        may
+    }
+
+    /// Returns how far subscribers and caches let a command be divided.
+    fn allowed_by_listeners(
+        &self,
+        session: &Session,
+        row: &Command,
+        args: Args<'_>,
+        is_single: bool,
+    ) -> Allowed {
+        let (effects, node) = (&self.engine.effects, &self.engine.facts.node);
+        if effects.may_be_heard(node, session.db, row, args) {
+            return Allowed::Not;
+        }
+        if !row.may_write() {
+            return Allowed::Anywhere;
+        }
+        // A cache hears of its own write directly behind the reply. And shares leave a core before its invalidations do.
+        if session.tracker.is_some() || self.pushes.has_invalidation_by(session.id) {
+            return Allowed::Not;
+        }
+        let mut is_cached = false;
+        if effects.is_tracked() {
+            let _ =
+                row.for_each_key(args, |at| is_cached = is_cached || node.audience.caches.has(args.get(at)));
+        }
+        match (is_cached, is_single) {
+            (false, _) => Allowed::Anywhere,
+            (true, true) => Allowed::AsLast,
+            (true, false) => Allowed::Not,
+        }
     }
 
     /// Whether the cluster cannot refuse one part of this command and let another run. It could if the keys of a write are
@@ -212,6 +295,12 @@ impl Core {
             (share.owner, share.entry) = (self.id, number);
             prefetch::room_for_commands(share, frames.len().div_ceil(shares), size / shares);
             share.sections.push(Section::new(member, share.pieces.len(), &connection.session));
+            share
+                .trackers
+                .extend(connection.session.tracker.iter().map(|tracker| (member, Arc::clone(tracker))));
+        }
+        if self.engine.effects.is_monitored() {
+            self.show_divided(&connection.session, bytes, scratch, from..until);
         }
         for (i, found) in scratch.found[..until].iter().enumerate().skip(from) {
             let (Some((index, row)), Some((at, place))) = (found.row, found.first) else {
@@ -227,7 +316,7 @@ impl Core {
             share.batch.push_from(&scratch.batch, bytes, i);
             let tag = entry.sources.len() as u32 + 1;
             share.pieces.push(Piece::new(index, at, place, tag, false));
-            share.parts |= u8::from(row.is_write());
+            share.parts |= u8::from(row.may_write());
             entry.sources.push(Source::Core(home));
         }
         let rest = (until < scratch.found.len()).then(|| scratch.batch.to_owned(bytes, until));
@@ -238,6 +327,17 @@ impl Core {
         connection.session.last_command =
             scratch.found[until - 1].row.map_or(commands::Table::NO_COMMAND, |(index, _)| index);
         None
+    }
+
+    /// Shows commands that are divided to the clients that monitor.
+    #[cold]
+    fn show_divided(&mut self, session: &Session, bytes: &[u8], scratch: &Scratch, commands: Range<usize>) {
+        for i in commands {
+            if scratch.found[i].row.is_some_and(|(_, row)| commands::monitor::is_shown(row)) {
+                self.engine.show(session.db, session, scratch.batch.args(bytes, i));
+            }
+        }
+        self.pass_on(session.id);
     }
 
     /// Gives each core its keys of one command.
@@ -419,7 +519,10 @@ impl Core {
         let Member { conn, ref commands, .. } = entry.members[at];
         let member_commands = commands.clone();
         let rest = entry.members[at].rest.take();
+        // As long as the client's commands are under way, its cache is told in front of their replies, too.
+        self.deliver_here();
         let Some(mut connection) = self.connections.remove(&conn) else { return };
+        self.pushes.note_answered(connection.session.id);
         connection.whereabouts = Whereabouts::Ready;
         if connection.out.is_empty() {
             connection.out.reuse(self.spare.take(connection.last_sent));
@@ -439,6 +542,9 @@ impl Core {
         let highest = entry.shares.iter().flatten().map(|share| share.highest).max();
         connection.highest = connection.highest.max(highest.unwrap_or(0));
         if let Some(rest) = rest {
+            if connection.session.gets_pushes() {
+                self.push_unsent(&mut connection);
+            }
             self.execute_owned(&mut connection, rest);
         }
         self.note_replies(&mut connection);

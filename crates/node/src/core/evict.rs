@@ -257,6 +257,7 @@ impl Core {
             () => (excess, bar),
         };
         engine.begin_measuring();
+        engine.look_at_audience();
         let tenacity = engine.config.maxmemory_eviction_tenacity();
         let budget = match is_far {
             true if fullness.is_heard && overrun <= 0 => HEARD_STEPS,

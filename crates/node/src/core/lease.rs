@@ -18,6 +18,7 @@
 //!    what it has got, and the batch waits at that home, where it holds nothing.
 //! 6. Borrowed slots are as they were at the entry's place, and later writes may wait for them. So only batches that were
 //!    there before the entry use a loan, and they read no other slot: they could see one half of such a write.
+//! 7. Slots are borrowed for a moment only. A script that does not end in that moment is undone (`scripts.rs`).
 
 use super::step::{Holding, Step};
 use super::{Core, Found};
@@ -26,7 +27,7 @@ use crate::message::{Batch, Lent, Message, Returned};
 use crate::share::{ChangedKey, Loan, Task};
 use crate::wait::{Queue, Wait};
 use commands::table::Trait;
-use commands::{Run, Session};
+use commands::{Command, Run, Session};
 use engine::How;
 use keyspace::LentSlot;
 use resp::Args;
@@ -102,11 +103,19 @@ impl Core {
                     // A SELECT may precede later commands: for them, the name is enough.
                     let db = (i == batch.next && !row.has(Trait::ReachesOtherDatabases))
                         .then_some(batch.session.db);
-                    let _ = row.for_each_key(args, |at| {
-                        let slot = slot::slot_of(args.get(at));
-                        want(slot);
-                        changed.extend(row.is_write().then(|| (slot, db, args.get(at).to_vec())));
-                    });
+                    want_keys(db, row, args, &mut want, &mut changed);
+                }
+                Some((row, Run::Script(call))) if !batch.atomic && found.first.is_some() => {
+                    let is_covered = match is_queued {
+                        _ if i == batch.next => true,
+                        true => self.engine.calls_confined(row, args),
+                        false => !row.is_single_key(args) && !self.engine.reaches_further(call, args),
+                    };
+                    if !is_covered {
+                        break;
+                    }
+                    // A script may select another database.
+                    want_keys(None, row, args, &mut want, &mut changed);
                 }
                 Some((_, Run::Slot(slot_of, _))) => slot_of(args).into_iter().for_each(want),
                 Some((_, Run::Transaction(_))) if i == batch.next => {
@@ -257,6 +266,7 @@ impl Core {
             })
             .collect();
         let mut ended = Vec::with_capacity(batches.len());
+        let had_loan = std::mem::replace(&mut self.engine.scripts.has_loan, true);
         for (mut batch, until) in batches {
             // A client that waits for one of these keys is served before the next command.
             if batch.atomic || !self.engine.keyspace.has_touched() {
@@ -264,6 +274,7 @@ impl Core {
             }
             ended.push(batch);
         }
+        self.engine.scripts.has_loan = had_loan;
         let lent = lent.into_iter().map(|slot| (slot, self.engine.keyspace.detach(slot))).collect();
         self.give_back(&loan, lent, has_own);
         for batch in ended {
@@ -314,16 +325,27 @@ impl Core {
     }
 }
 
+/// The slots that a command needs, and the keys that it may change in the database `db`, or in any.
+fn want_keys(
+    db: Option<u16>,
+    row: &Command,
+    args: Args<'_>,
+    want: &mut impl FnMut(Slot),
+    changed: &mut Vec<ChangedKey>,
+) {
+    let _ = row.for_each_key(args, |at| {
+        let slot = slot::slot_of(args.get(at));
+        want(slot);
+        changed.extend(row.may_write().then(|| (slot, db, args.get(at).to_vec())));
+    });
+}
+
 /// The slots that a transaction needs, those of watched keys included, and the keys that it may change.
 fn want_for_transaction(session: &Session, want: &mut impl FnMut(Slot), changed: &mut Vec<ChangedKey>) {
     if let Some(transaction) = &session.transaction {
         transaction.for_each(session.db, |db, row, args| {
             let db = (!row.has(Trait::ReachesOtherDatabases)).then_some(db);
-            let _ = row.for_each_key(args, |at| {
-                let slot = slot::slot_of(args.get(at));
-                want(slot);
-                changed.extend(row.is_write().then(|| (slot, db, args.get(at).to_vec())));
-            });
+            want_keys(db, row, args, want, changed);
         });
     }
     session.watched.iter().flat_map(|watched| &watched.keys).for_each(|watched| want(watched.place.slot));

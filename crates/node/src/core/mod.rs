@@ -377,6 +377,7 @@ impl Core {
         self.engine.gates.stuck_somewhere = self.engine.facts.node.scripts.stuck().is_some();
         self.engine.facts.totals.turns += 1;
         self.engine.stopwatch.stop();
+        self.engine.look_at_audience();
         self.pushes.begin_turn();
         if canary::is_planted(canary::Bug::ListensFirst) {
             self.order.listens_first = true;

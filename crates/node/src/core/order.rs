@@ -66,6 +66,12 @@ impl Order {
         self.waiting.front().is_some_and(|(place, _)| *place > Some(Place::behind(self.overdue_since)))
     }
 
+    /// Keeps the session for the next share. A client that ends must not go on tracking in it.
+    fn keep_guest(&mut self, mut guest: Box<Session>) {
+        guest.tracker = None;
+        self.guest = Some(guest);
+    }
+
     /// Whether nothing waits.
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty() && self.kept.is_empty()
@@ -173,7 +179,7 @@ impl Core {
         let mut behind = commands.pieces.first().map(Piece::found);
         for i in 0..count {
             if let Some(section) = commands.sections.get(next).filter(|section| section.first == i) {
-                section.apply(&mut guest);
+                commands.apply(section, &mut guest);
                 commands.reply.set_protocol(guest.protocol);
                 next += 1;
             }
@@ -188,7 +194,7 @@ impl Core {
             // Another client's command is measured apart.
             let is_last = sections.get(next).map_or(count, |section| section.first) == i + 1;
             let goes_with_next = !is_last && self.engine.goes_with(&found, behind.as_ref());
-            let how = How { is_counted: piece.is_counted, goes_with_next, ..How::default() };
+            let how = How { goes_with_next, ..piece.how() };
             if let Err(why) = self.run_numbered(&mut guest, reply, batch.args(i), (piece, &found), how, false)
             {
                 // At once: a later command on the same key has to wait behind it.
@@ -204,7 +210,7 @@ impl Core {
             commands.ends.push(commands.reply.mark());
         }
         self.engine.log.set_tag(0);
-        self.order.guest = Some(guest);
+        self.order.keep_guest(guest);
         if commands.parts > 0 {
             self.engine.log.seal_part(place.number(), commands.parts);
         }
@@ -321,8 +327,8 @@ impl Core {
         for part in parts {
             let mut reply = Reply::new(guest.protocol);
             let (args, piece) = (commands.batch.args(part), commands.pieces[part]);
-            let how = How { is_counted: piece.is_counted, ..How::default() };
-            match self.run_numbered(guest, &mut reply, args, (&piece, &piece.found()), how, has_slots) {
+            match self.run_numbered(guest, &mut reply, args, (&piece, &piece.found()), piece.how(), has_slots)
+            {
                 Ok(()) => commands.late.push((part, reply)),
                 Err(why) => {
                     late += self.delay(commands, guest, Delayed { command: part, ..whole }, why, has_slots)
@@ -337,17 +343,16 @@ impl Core {
         let (mut commands, mut missing) =
             self.order.kept.remove(&delayed.share).expect("it is kept for this");
         let mut guest = self.order.guest.take().unwrap_or_else(|| Box::new(Session::nobody()));
-        commands.section_of(delayed.command).apply(&mut guest);
+        commands.apply(&commands.section_of(delayed.command), &mut guest);
         let mut reply = Reply::new(guest.protocol);
         self.calm = false;
         // A late command's changes are logged where it runs, and not among the commands of its entry.
         commands.pieces[delayed.command].tag = 0;
         let (args, piece) = (commands.batch.args(delayed.command), commands.pieces[delayed.command]);
-        let how = How { is_counted: piece.is_counted, ..How::default() };
         self.engine.stopwatch.begin();
         self.engine.slow_entry = None;
         let result =
-            self.run_numbered(&mut guest, &mut reply, args, (&piece, &piece.found()), how, has_slots);
+            self.run_numbered(&mut guest, &mut reply, args, (&piece, &piece.found()), piece.how(), has_slots);
         commands.slow.extend(self.engine.slow_entry.take().map(|entry| (delayed.command, entry)));
         missing -= 1;
         let is_joined = commands.parts > 0 && piece.row().joined.is_some();
@@ -368,7 +373,7 @@ impl Core {
                 }
             }
         }
-        self.order.guest = Some(guest);
+        self.order.keep_guest(guest);
         match missing {
             0 => self.answer_share(commands),
             _ => drop(self.order.kept.insert(delayed.share, (commands, missing))),

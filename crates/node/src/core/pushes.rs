@@ -60,7 +60,7 @@ impl Core {
         self.engine.tell_all(by);
         self.pushes.add_published(&mut self.engine.effects.published);
         for push in std::mem::take(&mut self.engine.effects.pushes) {
-            self.pushes.add(self.id, push);
+            self.pushes.add(self.id, by, push);
         }
     }
 

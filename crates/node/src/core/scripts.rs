@@ -8,7 +8,8 @@
 //! 1. While a script has the core nothing else touches its keys. Shares of the node's order wait; once others are answered
 //!    with BUSY, so are the commands of shares, and tours and loans are called off.
 //!    Other cores then answer commands without keys with BUSY, so that health checks see it, and go on serving their keys.
-//! 2. A script that needs keys of other cores begins again when all keys of the node are here (`alone.rs`).
+//! 2. A script that names keys of several cores borrows their slots (`lease.rs`). If it takes long with them, or if any script
+//!    needs keys of other cores that it has not named, it begins again when all keys of the node are here (`alone.rs`).
 //! 3. A script that calls INFO or the like waits for a tour. That tour locks nothing, so it waits for nobody.
 //! 4. A script that calls CLUSTER INFO or the like waits for the cluster's thread, whose reply waits for no core.
 
@@ -22,7 +23,7 @@ use crate::output::Output;
 use crate::plan::Plan;
 use crate::wait::{Event, Queue, Wait};
 use cluster::LogLevel;
-use commands::{ScriptStop, Session};
+use commands::{Command, Run, ScriptStop, Session};
 use resp::{OwnedBatch, Protocol};
 
 impl Core {
@@ -37,6 +38,13 @@ impl Core {
             }
             ScriptStop::NeedsAllKeys => self.need_all_keys(batch),
         }
+    }
+
+    /// Whether a batch's next command is a script for which it is of no use to borrow slots.
+    pub(super) fn script_needs_all_keys(&self, batch: &Batch) -> bool {
+        let args = batch.commands.args(batch.next);
+        let Some((_, &Command { run: Run::Script(call), .. })) = table().find(args) else { return false };
+        batch.atomic || self.engine.reaches_further(call, args)
     }
 
     /// A batch's next command is to run when all keys of the node are here.

@@ -228,7 +228,7 @@ impl Core {
         }
         let (mark, mode) = (reply.mark(), begin_command(session));
         let transaction = session.transaction.as_mut().expect("just seen");
-        transaction.push(row, args, found.slot());
+        transaction.push(row, args, found.slot(), self.engine.calls_confined(row, args));
         reply.simple("QUEUED");
         after_command(session, reply, mark, mode, row);
     }

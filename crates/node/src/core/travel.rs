@@ -89,8 +89,7 @@ impl Core {
         match detour {
             Detour::Wait(wait) => self.park(batch, wait),
             Detour::Travel(core) => self.send_on(core, batch),
-            // Locks are held for a moment only, and a script may take long.
-            Detour::Lock if matches!(run(), Run::Script(_)) => {
+            Detour::Lock if self.script_needs_all_keys(&batch) => {
                 self.need_all_keys(&mut batch);
                 return Some(batch);
             }
