@@ -25,12 +25,17 @@ pub struct Client {
     pub gone: bool,
     /// Its connection is on its way to another core.
     pub moves: bool,
+    /// The client has no plan and reads no replies: all that it is sent stays in its inbox.
+    pub is_raw: bool,
 }
 
 impl Client {
     /// Handles received bytes. Each complete reply answers the next command.
     pub fn receive(&mut self, bytes: &[u8], now: u64) {
         self.inbox.extend_from_slice(bytes);
+        if self.is_raw {
+            return;
+        }
         let mut at = 0;
         while let Some((answer, used)) = read(&self.inbox[at..]) {
             at += used;

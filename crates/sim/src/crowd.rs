@@ -40,6 +40,7 @@ pub fn run(seed: u64) -> Result<(), Failure> {
             let core = world.random.below(cores) as usize;
             world.connect(core, plan);
         }
+        world.use_scripts_sometimes(seed);
         let checked = world.run_to_rest().and_then(|()| check(&world)).and_then(|()| world.check_log());
         checked.map_err(|what| format!("in a crowd: {what}\n{}", world.described()))
     });
@@ -104,9 +105,10 @@ fn check(world: &World) -> Result<(), String> {
 fn is_possible(op: &Op, answer: &Answer, counts: &mut Counts) -> bool {
     match (op, answer) {
         (_, Answer::Error(_)) => false,
-        (Op::Transaction(ops) | Op::Script(ops) | Op::SlowScript(_, ops), Answer::Array(items)) => {
-            ops.iter().zip(items).all(|(op, item)| is_possible(op, item, counts))
-        }
+        (
+            Op::Transaction(ops) | Op::Script(ops) | Op::SlowScript(_, ops) | Op::Named(_, ops),
+            Answer::Array(items),
+        ) => ops.iter().zip(items).all(|(op, item)| is_possible(op, item, counts)),
         (Op::MGet(keys), Answer::Array(items)) if *keys == TWINS => {
             items.iter().all(|item| *item == items[0])
         }

@@ -18,6 +18,7 @@ pub mod crowd;
 pub mod cut;
 pub mod fleet;
 pub mod history;
+pub mod listeners;
 pub mod log;
 pub mod model;
 mod queues;

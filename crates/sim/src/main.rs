@@ -15,7 +15,7 @@ const SECRET_PART: u64 = 5;
 /// What a seed runs.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
-    /// The cores of one node; in every fifth seed also a crowd on the same keys
+    /// The cores of one node; in every fifth seed also a crowd on the same keys, and in every tenth a client that listens
     Cores,
     /// Only crowds on the same keys
     Crowds,
@@ -92,6 +92,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Cores => sim::run(seed).and_then(|()| match seed % 100 {
             0 => sim::busy::run(seed),
             1..=20 => sim::crowd::run(seed),
+            21..=30 => sim::listeners::run(seed),
             _ => Ok(()),
         }),
         Part::Crowds => sim::crowd::run(seed),

@@ -70,12 +70,27 @@ pub enum Op {
     Script(Vec<Op>),
     /// A script that names this key, calls the first command, takes several turns, and calls the others.
     SlowScript(Key, Vec<Op>),
+    /// A script that calls these commands, and gets their keys and values as arguments.
+    Named(Style, Vec<Op>),
     // The next commands belong to the workload of `queues.rs`. Their timeouts are in milliseconds.
     RPush(Key, String),
     LPop(Key),
     LLen(Key),
     BlPop(Vec<Key>, u64),
     BlMove(Key, Key, u64),
+}
+
+/// How a script that names its keys is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Style {
+    /// The script has nothing but its calls.
+    Confined,
+    /// The script has a short loop behind them.
+    Short,
+    /// The script has a loop of several turns behind them.
+    Long,
+    /// The script does not name the keys of its last command.
+    Reaching,
 }
 
 /// The outcome of a MIGRATE at a simulated target.
@@ -190,6 +205,7 @@ impl Op {
                 let text = format!("local first = {first} for _ = 1, 4e5 do end return {{first, {others}}}");
                 put(&["EVAL", &text, "1", key]);
             }
+            Op::Named(style, ops) => return named_script(*style, ops),
             Op::RPush(key, value) => put(&["RPUSH", key, value]),
             Op::LPop(key) => put(&["LPOP", key]),
             Op::LLen(key) => put(&["LLEN", key]),
@@ -208,6 +224,31 @@ impl Op {
 fn calls(ops: &[Op]) -> String {
     let call = |op: &Op| format!("redis.pcall('{}')", op.arguments().join("','"));
     ops.iter().map(call).collect::<Vec<_>>().join(", ")
+}
+
+/// Returns the EVAL of a script that gets the keys and values of these commands as arguments.
+fn named_script(style: Style, ops: &[Op]) -> Vec<String> {
+    let (mut calls, mut keys, mut values) = (Vec::new(), Vec::new(), Vec::new());
+    for (number, op) in ops.iter().enumerate() {
+        let names_keys = style != Style::Reaching || number + 1 < ops.len();
+        let arguments = op.arguments();
+        let mut call = format!("redis.pcall('{}'", arguments[0]);
+        for argument in &arguments[1..] {
+            // Values are numbers.
+            let is_key = names_keys && argument.starts_with(char::is_alphabetic);
+            let (table, list) = if is_key { ("KEYS", &mut keys) } else { ("ARGV", &mut values) };
+            list.push(argument.clone());
+            call += &format!(", {table}[{}]", list.len());
+        }
+        calls.push(call + ")");
+    }
+    let behind = match style {
+        Style::Confined | Style::Reaching => "",
+        Style::Short => "for _ = 1, 2 do end",
+        Style::Long => "for _ = 1, 4e5 do end",
+    };
+    let text = format!("local replies = {{{}}} {behind} return replies", calls.join(", "));
+    [vec!["EVAL".into(), text, keys.len().to_string()], keys, values].concat()
 }
 
 fn seconds(ms: u64) -> String {
@@ -241,7 +282,7 @@ impl State {
         if let Op::Transaction(ops) = op {
             return Answer::Array(ops.iter().map(|op| self.apply(db, op)).collect());
         }
-        if let Op::Script(ops) | Op::SlowScript(_, ops) = op {
+        if let Op::Script(ops) | Op::SlowScript(_, ops) | Op::Named(_, ops) = op {
             // What a script selects holds for the script only.
             let mut db = *db;
             return Answer::Array(ops.iter().map(|op| self.apply(&mut db, op)).collect());
@@ -369,7 +410,7 @@ impl State {
                     _ => ok(),
                 }
             }
-            Op::Transaction(_) | Op::Script(_) | Op::SlowScript(..) => {
+            Op::Transaction(_) | Op::Script(_) | Op::SlowScript(..) | Op::Named(..) => {
                 unreachable!("its commands were applied")
             }
             Op::RPush(..) | Op::LPop(_) | Op::LLen(_) | Op::BlPop(..) | Op::BlMove(..) => {

@@ -53,7 +53,7 @@ pub(crate) struct World {
     /// The cores' shares of the order that are under way, as `[from][to]`.
     shares: Vec<Vec<VecDeque<Share>>>,
     /// About how many shares fit into a ring.
-    shares_room: usize,
+    pub(crate) shares_room: usize,
     /// A core that gets no turn, as if one command kept it busy.
     pub(crate) busy: Option<usize>,
     /// How many turns are under way. The turn of one core may begin in the middle of another core's turn.
@@ -102,6 +102,7 @@ fn interleave(seed: u64) -> Result<(), Failure> {
         return queues::run(seed);
     }
     let mut world = World::new(seed, if seed % 4 == 1 { World::leaving_op } else { World::op });
+    world.use_scripts_sometimes(seed);
     let checked = world.run_to_rest().and_then(|()| check_history(&world)).and_then(|()| world.check_log());
     checked.map_err(|what| Failure { seed, what: format!("{what}\n{}", world.described()) })
 }
@@ -128,7 +129,12 @@ fn describe(number: usize, client: &Client) -> String {
 
 /// Makes a core that keeps a log.
 pub(crate) fn new_core(core: u8, cores: u8, seed: u64, config: &Arc<config::Config>) -> Core {
-    let node = Arc::new(NodeFacts { cores, ..NodeFacts::default() });
+    new_core_of(&Arc::new(NodeFacts { cores, ..NodeFacts::default() }), core, seed, config)
+}
+
+/// Does the same as [`new_core`] for a node whose cores share its facts.
+pub(crate) fn new_core_of(node: &Arc<NodeFacts>, core: u8, seed: u64, config: &Arc<config::Config>) -> Core {
+    let (cores, node) = (node.cores, Arc::clone(node));
     let setup = Setup {
         core,
         cores,

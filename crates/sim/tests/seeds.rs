@@ -46,6 +46,11 @@ fn a_busy_core_and_a_waiting_client_stop_nobody_on_other_cores() {
     run_all(0..200, sim::busy::run);
 }
 
+#[test]
+fn clients_that_listen_are_told_of_pipelines_in_order() {
+    run_all(0..300, sim::listeners::run);
+}
+
 in_chunks!(
     a_crowd_on_the_same_keys_sees_no_write_in_part,
     |seeds| run_all(seeds, sim::crowd::run),

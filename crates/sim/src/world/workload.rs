@@ -1,7 +1,8 @@
 //! The random commands of a node's clients.
 
-use super::{World, KEYS};
-use crate::model::{Key, Op, Outcome};
+use super::{conn, World, KEYS};
+use crate::client::encode;
+use crate::model::{Key, Op, Outcome, Style};
 use std::collections::VecDeque;
 
 impl World {
@@ -86,6 +87,61 @@ impl World {
             _ => vec![self.key()],
         };
         Op::Migrate(outcome, keys)
+    }
+
+    /// In every fifth seed, lets scripts that name their keys call many of the commands that the clients have planned.
+    pub(crate) fn use_scripts_sometimes(&mut self, seed: u64) {
+        if seed % 5 != 3 {
+            return;
+        }
+        let mut confined = Vec::new();
+        for client in 0..self.clients.len() {
+            let mut plan = std::mem::take(&mut self.clients[client].plan);
+            plan.iter_mut().flatten().for_each(|op| self.put_into_script(op, &mut confined));
+            self.clients[client].plan = plan;
+        }
+        confined.sort_unstable();
+        confined.dedup();
+        // A core knows that a script is confined when it has run it. Without keys, these scripts change nothing.
+        for core in 0..self.cores.len() {
+            let client = conn(self.connect_raw(core));
+            for text in &confined {
+                let call = encode(&["EVAL".into(), text.clone(), "0".into()]);
+                self.turn(core, |core| core.handle_received(client, &call));
+            }
+        }
+    }
+
+    /// Connects a client that reads no replies, and returns its number.
+    pub(crate) fn connect_raw(&mut self, core: usize) -> usize {
+        let number = self.clients.len();
+        self.connect(core, VecDeque::new());
+        self.clients[number].is_raw = true;
+        number
+    }
+
+    /// Mostly makes a script of a command or a transaction, or scripts of the commands in a transaction. Adds the texts of
+    /// confined scripts to a list.
+    fn put_into_script(&mut self, op: &mut Op, confined: &mut Vec<String>) {
+        use Op::*;
+        let is_plain = |op: &Op| {
+            matches!(op, Get(_) | Set(..) | GetSet(..) | Incr(_) | Append(..) | Rename(..) | RenameNx(..))
+                || matches!(op, MSet(_) | MSetNx(_) | MGet(_) | Del(_) | Exists(_))
+        };
+        let ops = match op {
+            Transaction(ops) if ops.iter().all(is_plain) && self.random.below(3) == 0 => ops.clone(),
+            Transaction(ops) => return ops.iter_mut().for_each(|op| self.put_into_script(op, confined)),
+            _ if is_plain(op) && self.random.below(3) > 0 => vec![op.clone()],
+            _ => return,
+        };
+        let style = match self.random.below(24) {
+            0 => Style::Long,
+            1..=2 => Style::Reaching,
+            3..=8 => Style::Short,
+            _ => Style::Confined,
+        };
+        *op = Named(style, ops);
+        confined.extend((style == Style::Confined).then(|| op.arguments().swap_remove(1)));
     }
 
     fn pairs(&mut self) -> Vec<(Key, String)> {
