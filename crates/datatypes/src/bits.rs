@@ -13,11 +13,12 @@
 //!    that a client gives.
 //! 2. A string may be as long as half a gigabyte, so functions that read all of it work on many bytes at
 //!    once. Their loops are written such that the compiler makes vector instructions of them on any
-//!    machine.
+//!    machine, and they run with the widest vectors that the processor has (`vector.rs`).
 //!
 //! Not here: numbers of several bits (`bitfield.rs`). Only [`get`] reads beyond the end of a string, where
 //! all bits are zero.
 
+use crate::vector::widest;
 use std::ops::Range;
 
 /// Returns the bit at an offset. Beyond the end all bits are zero.
@@ -58,11 +59,24 @@ pub fn span(len: u64, start: i64, end: i64) -> Range<u64> {
 
 /// Returns how many bits are set.
 pub fn count(bytes: &[u8]) -> u64 {
+    widest(
+        #[inline(always)]
+        || count_portably(bytes),
+    )
+}
+
+#[inline(always)]
+fn count_portably(bytes: &[u8]) -> u64 {
     let (blocks, rest) = bytes.as_chunks::<BLOCK>();
     let (words, tail) = rest.as_chunks::<8>();
-    let words: u64 = words.iter().map(|word| u64::from(u64::from_ne_bytes(*word).count_ones())).sum();
-    let tail: u64 = tail.iter().map(|byte| u64::from(byte.count_ones())).sum();
-    count_blocks(blocks) + words + tail
+    let mut count = if blocks.is_empty() { 0 } else { count_blocks(blocks) };
+    for word in words {
+        count += u64::from(u64::from_ne_bytes(*word).count_ones());
+    }
+    for byte in tail {
+        count += u64::from(byte.count_ones());
+    }
+    count
 }
 
 /// Returns how many bits of a range are set.
@@ -92,19 +106,31 @@ pub fn position(bytes: &[u8], bit: bool, range: Range<u64>) -> Option<u64> {
     look(edges.first, edges.first_mask)
         .or_else(|| {
             let inner = &bytes[edges.first + 1..edges.last];
-            let skipped = leading(inner, flip);
+            let skipped = widest(
+                #[inline(always)]
+                || leading(inner, flip),
+            );
             (skipped < inner.len()).then(|| look(edges.first + 1 + skipped, 0xFF)).flatten()
         })
         .or_else(|| look(edges.last, edges.last_mask))
 }
 
 /// Returns how many bytes at the front have this value.
+#[inline(always)]
 fn leading(bytes: &[u8], byte: u8) -> usize {
-    /// 64 bytes are enough for a few vectors at a time.
-    const STEP: usize = 64;
-    let (steps, _) = bytes.as_chunks::<STEP>();
-    let differs = |step: &[u8; STEP]| step.iter().fold(0, |all, other| all | (other ^ byte)) != 0;
-    let skipped = steps.iter().position(differs).unwrap_or(steps.len()) * STEP;
+    /// 256 bytes are enough for several vectors at a time.
+    const STEP: usize = 256;
+    let mut skipped = 0;
+    for step in bytes.as_chunks::<STEP>().0 {
+        let mut differences = 0;
+        for other in step {
+            differences |= other ^ byte;
+        }
+        if differences != 0 {
+            break;
+        }
+        skipped += STEP;
+    }
     skipped + bytes[skipped..].iter().position(|other| *other != byte).unwrap_or(bytes.len() - skipped)
 }
 
@@ -146,37 +172,52 @@ pub enum Operation {
 /// Combines the bits of several strings. Shorter strings are followed by zeros up to the length of the
 /// longest.
 pub fn combine(operation: Operation, sources: &[&[u8]]) -> Vec<u8> {
+    widest(
+        #[inline(always)]
+        || combine_portably(operation, sources),
+    )
+}
+
+#[inline(always)]
+fn combine_portably(operation: Operation, sources: &[&[u8]]) -> Vec<u8> {
     /// A part is small enough for the nearest cache, so that the result is written to memory once.
     const PART: usize = 8 * 1024;
+    let Some((first, others)) = sources.split_first() else { return Vec::new() };
     let len = sources.iter().map(|source| source.len()).max().unwrap_or(0);
-    // Zeros from the system cost nothing before they are touched.
-    let mut result = vec![0; len];
-    for (n, part) in result.chunks_mut(PART).enumerate() {
-        let at = n * PART;
-        for (i, source) in sources.iter().enumerate() {
-            let rest = source.get(at..).unwrap_or_default();
-            let source = &rest[..rest.len().min(part.len())];
+    let mut result = Vec::with_capacity(len);
+    for at in (0..len).step_by(PART) {
+        let end = len.min(at + PART);
+        let within = |source: &[u8]| at.min(source.len())..end.min(source.len());
+        result.extend_from_slice(&first[within(first)]);
+        result.resize(end, 0);
+        let part = &mut result[at..];
+        for source in others {
+            let source = &source[within(source)];
             let (both, beyond) = part.split_at_mut(source.len());
-            if i == 0 {
-                both.copy_from_slice(source);
-                continue;
-            }
-            let pairs = both.iter_mut().zip(source);
             match operation {
                 Operation::And => {
-                    pairs.for_each(|(a, b)| *a &= b);
+                    apply(both, source, |a, b| a & b);
                     beyond.fill(0);
                 }
-                Operation::Or => pairs.for_each(|(a, b)| *a |= b),
-                Operation::Xor => pairs.for_each(|(a, b)| *a ^= b),
+                Operation::Or => apply(both, source, |a, b| a | b),
+                Operation::Xor => apply(both, source, |a, b| a ^ b),
                 Operation::Not => {}
             }
         }
         if operation == Operation::Not {
-            part.iter_mut().for_each(|byte| *byte = !*byte);
+            for byte in part {
+                *byte = !*byte;
+            }
         }
     }
     result
+}
+
+#[inline(always)]
+fn apply(result: &mut [u8], source: &[u8], operation: impl Fn(u8, u8) -> u8) {
+    for (a, b) in result.iter_mut().zip(source) {
+        *a = operation(*a, *b);
+    }
 }
 
 /// Words that are counted in parallel.
@@ -189,6 +230,7 @@ type Lanes = [u64; LANES];
 /// Counts the set bits of whole blocks, without counting those of each word. Eight words are first added
 /// bit by bit, as columns of digits are, into words that hold the ones, twos, fours and eights of each
 /// column (the method of Harley and Seal). Only the eights are counted each time.
+#[inline(always)]
 fn count_blocks(blocks: &[[u8; BLOCK]]) -> u64 {
     let (mut ones, mut twos, mut fours) = ([0; LANES], [0; LANES], [0; LANES]);
     let mut eights = 0;
@@ -221,12 +263,13 @@ fn add(digit: &mut Lanes, a: Lanes, b: Lanes) -> Lanes {
 #[inline(always)]
 fn load(bytes: &[u8; 8 * LANES]) -> Lanes {
     let (words, _) = bytes.as_chunks::<8>();
-    std::array::from_fn(|lane| u64::from_ne_bytes(words[lane]))
+    let word = u64::from_ne_bytes;
+    [word(words[0]), word(words[1]), word(words[2]), word(words[3])]
 }
 
 #[inline(always)]
-fn ones_of(lanes: Lanes) -> u64 {
-    lanes.iter().map(|word| u64::from(word.count_ones())).sum()
+fn ones_of([a, b, c, d]: Lanes) -> u64 {
+    u64::from(a.count_ones() + b.count_ones() + c.count_ones() + d.count_ones())
 }
 
 #[cfg(test)]
@@ -277,6 +320,62 @@ mod tests {
         assert_eq!(combine(Operation::And, &[b"", b"ab"]), b"\0\0");
         assert_eq!(combine(Operation::And, &[b"ab", b""]), b"\0\0");
         assert_eq!(combine(Operation::Or, &[b"", b"ab"]), b"ab");
+    }
+
+    fn noise(seed: u64, len: usize) -> Vec<u8> {
+        (0..len).map(|at| crate::dict::keyed_hash(seed, &at.to_le_bytes()) as u8).collect()
+    }
+
+    #[test]
+    fn vectors_count_as_single_bytes_do_at_every_length_and_alignment() {
+        for memory in [noise(1, 32 + 3 * BLOCK), vec![0xFF; 32 + 3 * BLOCK]] {
+            for start in 0..32 {
+                let mut expected = 0;
+                for end in start..memory.len() {
+                    let bytes = &memory[start..end];
+                    assert_eq!([count(bytes), count_portably(bytes)], [expected; 2], "{start}..{end}");
+                    expected += u64::from(memory[end].count_ones());
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn vectors_find_a_single_bit_in_every_byte_at_every_alignment() {
+        for (bit, others) in [(true, 0), (false, 0xFF)] {
+            let mut memory = vec![others; 600];
+            for at in 32..memory.len() {
+                memory[at] ^= 0x80 >> (at % 8);
+                for start in (usize::from(bit)..32).step_by(2) {
+                    let (bytes, at) = (&memory[start..], at - start);
+                    let offset = (at * 8 + (at + start) % 8) as u64;
+                    assert_eq!(leading(bytes, others), at);
+                    assert_eq!(position(bytes, bit, 0..bytes.len() as u64 * 8), Some(offset));
+                    assert_eq!(position(bytes, bit, 0..offset), None);
+                }
+                memory[at] = others;
+            }
+        }
+    }
+
+    #[test]
+    fn vectors_combine_as_single_bytes_do_at_every_length_and_alignment() {
+        let (left, right) = (noise(1, 9000), noise(2, 9000));
+        for len in (0..300).chain(8190..8195) {
+            let (a, b) = (&left[len % 32..][..len], &right[len % 31..][..len]);
+            for operation in [Operation::And, Operation::Or, Operation::Xor, Operation::Not] {
+                let byte = |(a, b): (&u8, &u8)| match operation {
+                    Operation::And => a & b,
+                    Operation::Or => a | b,
+                    Operation::Xor => a ^ b,
+                    Operation::Not => !a,
+                };
+                let expected: Vec<u8> = a.iter().zip(b).map(byte).collect();
+                let sources = &[a, b][..if operation == Operation::Not { 1 } else { 2 }];
+                assert_eq!(combine(operation, sources), expected, "{operation:?} of {len} bytes");
+                assert_eq!(combine_portably(operation, sources), expected, "{operation:?} of {len} bytes");
+            }
+        }
     }
 
     fn strings() -> impl Strategy<Value = Vec<u8>> {

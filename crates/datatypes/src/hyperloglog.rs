@@ -89,10 +89,10 @@ pub fn pattern(element: &[u8]) -> (usize, u8) {
     (hash as usize & (REGISTERS - 1), rest.trailing_zeros() as u8 + 1)
 }
 
-/// Returns the cardinality for these registers.
+/// Returns the cardinality for these registers, none of which is above 63.
 pub fn count(registers: &Registers) -> u64 {
     let mut histogram = [0; 64];
-    dense::tally(registers.as_chunks::<4>().0.iter().copied(), &mut histogram);
+    dense::tally(registers, &mut histogram);
     estimate::cardinality(&histogram)
 }
 
@@ -205,20 +205,19 @@ impl Hll {
         self.raise(register, length, sparse_max_bytes, &mut sparse::Cursor::default())
     }
 
-    /// Raises the registers of the value to these. Fails if the runs of a sparse value are corrupted.
-    pub fn merge(&mut self, registers: &Registers, sparse_max_bytes: usize) -> Result<(), Corrupted> {
+    /// Raises the registers of the value to those of a union that includes it ([`HllRef::merge_into`]). Fails if the runs of
+    /// a sparse value are corrupted.
+    pub fn raise_to(&mut self, union: &Registers, sparse_max_bytes: usize) -> Result<(), Corrupted> {
         // The registers come in order, so the search in a sparse value goes on where the last one ended.
         let mut cursor = sparse::Cursor::default();
-        for (register, &length) in registers.iter().enumerate().filter(|(_, length)| **length > 0) {
+        for (register, &length) in union.iter().enumerate().filter(|(_, length)| **length > 0) {
             if self.as_ref().encoding == Encoding::Dense {
                 break;
             }
             self.raise(register, length, sparse_max_bytes, &mut cursor)?;
         }
         if self.as_ref().encoding == Encoding::Dense {
-            let mut union = *registers;
-            self.as_ref().merge_into(&mut union)?;
-            dense::write(&mut self.0[HEADER..], &union);
+            dense::write(&mut self.0[HEADER..], union);
         }
         Ok(())
     }

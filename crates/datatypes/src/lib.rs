@@ -8,6 +8,7 @@
 //!     string  integer  long_double            strings, and numbers as Redis reads and writes them
 //!     gather                                  moving the blocks of collections out of sparse pages
 //!     bits  bitfield  hyperloglog  geo        operations on strings and sorted sets: bits, counts, places on the map
+//!     vector                                  the vector instructions of the processor, for bits and HyperLogLogs
 //! ```
 
 pub mod bitfield;
@@ -27,6 +28,7 @@ pub mod set;
 pub mod sorted_set;
 pub mod stream;
 pub mod string;
+mod vector;
 
 pub use integer::{parse_i64, Decimal};
 pub use long_double::{increment_float, IncrementError, LongDouble};

@@ -157,7 +157,7 @@ fn pfmerge(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if dense {
         edited.hll.to_dense()?;
     }
-    edited.hll.merge(&registers, sparse_max)?;
+    edited.hll.raise_to(&registers, sparse_max)?;
     edited.hll.forget_count();
     edited.store(spot, true);
     cx.changed(key, Event::PFADD, 1);

@@ -9,6 +9,9 @@
 //! The body begins behind the header. The functions that patch a value take the whole string.
 
 use super::{Histogram, Registers, HEADER, REGISTERS};
+use crate::vector::widest;
+#[cfg(target_arch = "x86_64")]
+use crate::vector::Avx2;
 
 /// The bytes of all registers.
 pub(super) const LEN: usize = REGISTERS * 6 / 8;
@@ -49,34 +52,60 @@ pub fn raise(value: &[u8], register: usize, number: u8) -> Option<Patch> {
 
 /// Writes all registers.
 pub(super) fn write(body: &mut [u8], registers: &Registers) {
-    let (fours, _) = registers.as_chunks::<4>();
-    let (threes, _) = body.as_chunks_mut::<3>();
-    for (three, four) in threes.iter_mut().zip(fours) {
-        let [a, b, c, d] = four.map(|register| u32::from(register & MAX));
-        let bytes = (a | b << 6 | c << 12 | d << 18).to_le_bytes();
-        three.copy_from_slice(&bytes[..3]);
+    widest(
+        #[inline(always)]
+        || write_portably(body, registers),
+    );
+}
+
+/// Raises `registers` to those of a value.
+pub(super) fn merge_into(body: &[u8], registers: &mut Registers) {
+    #[cfg(target_arch = "x86_64")]
+    if let Some(avx2) = Avx2::detect() {
+        return avx2.raise_to_packed(registers.as_chunks_mut().0, body.as_chunks().0);
+    }
+    merge_portably(body, registers);
+}
+
+/// Counts how often each number occurs among the registers of a value.
+pub(super) fn histogram(body: &[u8], histogram: &mut Histogram) {
+    let mut registers = [0; REGISTERS];
+    merge_into(body, &mut registers);
+    tally(&registers, histogram);
+}
+
+/// Counts how often each number occurs. No register is above 63.
+pub(super) fn tally(registers: &Registers, histogram: &mut Histogram) {
+    #[cfg(target_arch = "x86_64")]
+    if let Some(avx2) = Avx2::detect() {
+        return avx2.tally(registers.as_chunks().0, histogram);
+    }
+    tally_portably(registers, histogram);
+}
+
+/// This loop and that of [`merge_portably`] compute with single bytes, so that the compiler can use NEON's interleaved loads and
+/// stores.
+#[inline(always)]
+fn write_portably(body: &mut [u8], registers: &Registers) {
+    for (three, &[a, b, c, d]) in body.as_chunks_mut().0.iter_mut().zip(registers.as_chunks().0) {
+        *three = [a & MAX | b << 6, (b & MAX) >> 2 | c << 4, (c & MAX) >> 4 | d << 2];
     }
 }
 
-pub(super) fn merge_into(body: &[u8], registers: &mut Registers) {
-    let (fours, _) = registers.as_chunks_mut::<4>();
-    for (into, four) in fours.iter_mut().zip(fours_of(body)) {
-        for (register, number) in into.iter_mut().zip(four) {
+fn merge_portably(body: &[u8], registers: &mut Registers) {
+    for (four, &[a, b, c]) in registers.as_chunks_mut::<4>().0.iter_mut().zip(body.as_chunks().0) {
+        let numbers = [a & MAX, (a >> 6 | b << 2) & MAX, (b >> 4 | c << 4) & MAX, c >> 2];
+        for (register, number) in four.iter_mut().zip(numbers) {
             *register = (*register).max(number);
         }
     }
 }
 
-pub(super) fn histogram(body: &[u8], histogram: &mut Histogram) {
-    tally(fours_of(body), histogram);
-}
-
-/// Counts how often each number occurs.
-pub(super) fn tally(fours: impl Iterator<Item = [u8; 4]>, histogram: &mut Histogram) {
+fn tally_portably(registers: &Registers, histogram: &mut Histogram) {
     // There are four tables because with a single one, equal numbers in a row would have to wait for
     // each other.
     let mut tables = [[0u32; 64]; 4];
-    for four in fours {
+    for four in registers.as_chunks::<4>().0 {
         for (table, number) in tables.iter_mut().zip(four) {
             table[usize::from(number & MAX)] += 1;
         }
@@ -86,9 +115,61 @@ pub(super) fn tally(fours: impl Iterator<Item = [u8; 4]>, histogram: &mut Histog
     }
 }
 
-fn fours_of(body: &[u8]) -> impl Iterator<Item = [u8; 4]> + '_ {
-    body.as_chunks::<3>().0.iter().map(|[a, b, c]| {
-        let bits = u32::from_le_bytes([*a, *b, *c, 0]);
-        [0, 6, 12, 18].map(|shift| (bits >> shift) as u8 & MAX)
-    })
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns registers with numbers in this range, in no order.
+    fn registers(seed: u64, least: u8, greatest: u8) -> Registers {
+        let choices = u64::from(greatest - least) + 1;
+        let random = |register: usize| crate::dict::keyed_hash(seed, &register.to_le_bytes());
+        std::array::from_fn(|register| least + (random(register) % choices) as u8)
+    }
+
+    /// Packs registers bit by bit.
+    fn packed(registers: &Registers) -> Vec<u8> {
+        let mut body = vec![0; LEN];
+        for bit in 0..LEN * 8 {
+            body[bit / 8] |= (registers[bit / 6] >> (bit % 6) & 1) << (bit % 8);
+        }
+        body
+    }
+
+    #[test]
+    fn vectors_and_portable_loops_agree_with_single_bits_at_every_alignment() {
+        for offset in 0..32 {
+            let (stored, others) = (registers(offset as u64, 0, MAX), registers(99, 0, MAX));
+            let expected = packed(&stored);
+            let union: Registers = std::array::from_fn(|i| stored[i].max(others[i]));
+            let mut memory = vec![0; offset + LEN];
+            let body = &mut memory[offset..];
+            for write in [write, write_portably] {
+                body.fill(0xA5);
+                write(body, &stored);
+                assert!(*body == expected, "offset {offset}");
+            }
+            for merge in [merge_into, merge_portably] {
+                let mut merged = others;
+                merge(body, &mut merged);
+                assert!(merged == union, "offset {offset}");
+            }
+        }
+    }
+
+    #[test]
+    fn every_number_is_counted_however_many_others_there_are() {
+        let ranges = (0..=MAX).flat_map(|number| [(number, number), (0, number), (number, MAX)]);
+        for (least, greatest) in ranges {
+            let mut registers = registers(7, least, greatest);
+            // One register stands out, each time in another place.
+            registers[(usize::from(least) + usize::from(greatest)) * 129] = MAX - least;
+            let mut expected = [0; 64];
+            registers.iter().for_each(|&number| expected[usize::from(number)] += 1);
+            for tally in [tally, tally_portably] {
+                let mut counted = [0; 64];
+                tally(&registers, &mut counted);
+                assert_eq!(counted, expected, "from {least} to {greatest}");
+            }
+        }
+    }
 }

@@ -235,7 +235,7 @@ proptest! {
         for (register, number) in registers.iter().enumerate().filter(|(_, number)| **number > 0) {
             one_by_one.raise(register, *number, 1 << 20, &mut Default::default()).unwrap();
         }
-        merged.merge(&registers, 1 << 20).unwrap();
+        merged.raise_to(&registers, 1 << 20).unwrap();
         prop_assert_eq!(merged.as_ref().decoded(), one_by_one.as_ref().decoded());
         prop_assert!(registers_of(merged.as_ref()) == registers);
     }
@@ -250,6 +250,6 @@ proptest! {
         if changed.add(&element.to_le_bytes(), max).is_err() {
             prop_assert_eq!(changed.bytes(), &bytes[..]);
         }
-        let _ = changed.merge(&[3; REGISTERS], max);
+        let _ = changed.raise_to(&[3; REGISTERS], max);
     }
 }
