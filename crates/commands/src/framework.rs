@@ -14,6 +14,7 @@ pub mod joined;
 pub mod later;
 pub(crate) mod limits;
 pub(crate) mod lookup;
+mod many_keys;
 pub(crate) mod notify;
 pub(crate) mod removal;
 pub mod rights;

@@ -105,3 +105,23 @@ fn a_closed_client_is_listed_until_its_commands_have_run_or_it_is_killed() {
         assert_eq!(world.say(OTHER, "INCRBY n 0\r\n") == format!(":{COMMANDS}\r\n"), !is_killed);
     }
 }
+
+/// The first key is located with its pipeline, and the others some at a time by the handler.
+#[test]
+fn commands_with_any_number_of_keys_find_each_key_in_a_pipeline() {
+    let mut world = World::new();
+    for count in [1, 2, 3, 16, 17, 32, 33, 64, 65] {
+        let list = |each: fn(usize) -> String| (0..count).map(each).collect::<String>();
+        let (keys, pairs) = (list(|i| format!(" k{i}")), list(|i| format!(" k{i} {i:02}")));
+        let values = list(|i| format!("$2\r\n{i:02}\r\n"));
+        let pipeline = format!(
+            "MSET{pairs}\r\nMSET a b c\r\nMGET{keys}\r\nGET k0\r\nEXISTS none{keys} k0\r\nDEL{keys} k0\r\nTOUCH{keys}\r\n"
+        );
+        let refused = "-ERR wrong number of arguments for 'mset' command";
+        let expected = format!(
+            "+OK\r\n{refused}\r\n*{count}\r\n{values}$2\r\n00\r\n:{}\r\n:{count}\r\n:0\r\n",
+            count + 1
+        );
+        assert_eq!(world.say(CLIENT, &pipeline), expected, "{count} keys");
+    }
+}

@@ -136,10 +136,7 @@ pub const TABLE: &[Command] = &[
 /// DEL and UNLINK key [key ...]. Both free large values in the background.
 fn del(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let mut removed = 0;
-    for i in 1..args.len() {
-        let key = cx.key(args, i);
-        removed += i64::from(cx.remove(key, Removal::Deleted));
-    }
+    cx.for_each_key(args, 1, |cx, _, key| removed += i64::from(cx.remove(key, Removal::Deleted)));
     reply.integer(removed);
     Ok(())
 }
@@ -147,10 +144,7 @@ fn del(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 /// EXISTS key [key ...]. A key that is named twice counts twice.
 fn exists(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let mut found = 0;
-    for i in 1..args.len() {
-        let key = cx.key(args, i);
-        found += i64::from(cx.keys.exists(&key));
-    }
+    cx.for_each_key(args, 1, |cx, _, key| found += i64::from(cx.keys.exists(&key)));
     reply.integer(found);
     Ok(())
 }
@@ -158,10 +152,7 @@ fn exists(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 /// TOUCH key [key ...]
 fn touch(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let mut found = 0;
-    for i in 1..args.len() {
-        let key = cx.key(args, i);
-        found += i64::from(cx.keys.find(&key).is_some());
-    }
+    cx.for_each_key(args, 1, |cx, _, key| found += i64::from(cx.keys.find(&key).is_some()));
     reply.integer(found);
     Ok(())
 }

@@ -124,13 +124,10 @@ fn get(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 /// MGET key [key ...]. A key that holds another type counts as missing.
 fn mget(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     reply.array(args.len() - 1);
-    for i in 1..args.len() {
-        let key = cx.key(args, i);
-        match cx.keys.find(&key).and_then(|entry| string(entry).ok()) {
-            Some(value) => write_value(value, reply),
-            None => reply.null(),
-        }
-    }
+    cx.for_each_key(args, 1, |cx, _, key| match cx.keys.find(&key).and_then(|entry| string(entry).ok()) {
+        Some(value) => write_value(value, reply),
+        None => reply.null(),
+    });
     Ok(())
 }
 
@@ -324,11 +321,10 @@ fn set_all(cx: &mut Exec, args: Args, name: &'static str) -> Outcome {
     if args.len().is_multiple_of(2) {
         return Err(CommandError::WrongArity(name));
     }
-    for i in (1..args.len()).step_by(2) {
-        let key = cx.key(args, i);
-        cx.keys.set(&key, value_of(args, i + 1), ExpiryChange::Clear);
+    cx.for_each_key(args, 2, |cx, at, key| {
+        cx.keys.set(&key, value_of(args, at + 1), ExpiryChange::Clear);
         cx.changed(key, Event::SET, 1);
-    }
+    });
     Ok(())
 }
 
