@@ -85,6 +85,27 @@ fn a_value_is_received_straight_into_its_place() {
     }
 }
 
+/// After the first huge value, the header of each next one comes in a short receive, until many short values have come.
+#[test]
+fn huge_and_short_values_come_in_any_order() {
+    for options in all_ways() {
+        let server = Server::start(options);
+        let mut stream = server.connect();
+        stream.write_all(b"d").unwrap();
+        let huge = [70_000, 70_001, 4087, 70_002, 4088, 70_003, 4089, 70_004];
+        for length in huge.into_iter().chain(0..20).chain(huge) {
+            let bytes = pattern(length);
+            stream.write_all(&[&(length as u64).to_be_bytes()[..], &bytes].concat()).unwrap();
+            let mut back = [0; 8];
+            stream.read_exact(&mut back).unwrap();
+            let sum: u64 = bytes.iter().map(|byte| u64::from(*byte)).sum();
+            assert_eq!(u64::from_be_bytes(back), sum, "{length} bytes, {options:?}");
+        }
+        drop(stream);
+        server.wait_for(|event| *event == Event::Empty);
+    }
+}
+
 #[test]
 fn a_direct_receive_ends_with_its_connection() {
     for engine in ENGINES {

@@ -30,6 +30,7 @@ use crate::data::outgoing::{Incoming, Outgoing};
 use crate::data::peers::Peers;
 use crate::data::processor::Processor;
 use crate::data::ring::{Entered, Ring};
+use crate::data::short_receives::{ShortReceives, SHORT_RECEIVE};
 use crate::data::target::{Target, MOST_REGISTERED};
 use crate::data::{
     listen, quiet, CloseReason, ConnId, CoreApp, Io, Listener, ListenerChange, LoopConfig, Moved, Peer,
@@ -85,18 +86,21 @@ enum ConnStage {
     Leaving,
 }
 
-/// The multishot receive.
+/// The receive into the ring's buffers: a multishot receive, or a short one (`short_receives.rs`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Receive {
     Idle,
     Armed,
     Cancelling,
+    /// A short receive has ended in this turn. The next receive begins when the turn ends.
+    Resting,
 }
 
 struct Conn {
     generation: u32,
     stage: ConnStage,
     receive: Receive,
+    short_receives: ShortReceives,
     paused: bool,
     /// The peer has closed or the socket failed: nothing more is received.
     ended: bool,
@@ -171,6 +175,8 @@ pub struct RingIo {
     quiet_taken: Vec<ConnId>,
     /// Direct receives of nothing: told at the next look.
     complete_already: Vec<ConnId>,
+    /// Connections whose receive is [`Receive::Resting`].
+    resting: Vec<ConnId>,
     /// Something is to be told that no completion will wake us for.
     must_not_sleep: bool,
     deadlines: Deadlines,
@@ -250,6 +256,7 @@ impl Io for RingIo {
 
     fn receive_direct(&mut self, conn: ConnId, buf: Vec<u8>, from: usize, length: usize) {
         if self.is_open(conn) {
+            self.conns[conn.slot()].short_receives.handle_direct(from + length);
             let place = &mut self.conns[conn.slot()].incoming;
             assert!(place.is_none(), "one direct receive at a time");
             *place = Some(Box::new(Incoming::new(buf, from, length)));
@@ -464,10 +471,26 @@ impl RingIo {
             (Receive::Idle, None) if multishot => {
                 state.receive = Receive::Armed;
                 state.inflight += 1;
-                let entry = opcode::RecvMulti::new(target.fd(), buffers::GROUP).build();
+                let entry = match state.short_receives.are_wanted() {
+                    true => opcode::Recv::new(target.fd(), std::ptr::null_mut(), SHORT_RECEIVE)
+                        .buf_group(buffers::GROUP)
+                        .build()
+                        .flags(squeue::Flags::BUFFER_SELECT),
+                    false => opcode::RecvMulti::new(target.fd(), buffers::GROUP).build(),
+                };
                 self.push(entry.flags(target.flags()).user_data(user_data(Kind::Receive, conn)));
             }
             _ => {}
+        }
+    }
+
+    /// Lets the connections receive again whose short receive has ended in this turn.
+    fn end_rests(&mut self) {
+        while let Some(conn) = self.resting.pop() {
+            if self.is_open(conn) {
+                self.conns[conn.slot()].receive = Receive::Idle;
+                self.update_operations(conn);
+            }
         }
     }
 
@@ -606,6 +629,7 @@ impl Conn {
             generation: 0,
             stage: ConnStage::Free,
             receive: Receive::Idle,
+            short_receives: ShortReceives::default(),
             paused: false,
             ended: false,
             told: None,

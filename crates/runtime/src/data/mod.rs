@@ -35,6 +35,7 @@ mod plane;
 mod processor;
 mod quiet;
 mod ring;
+mod short_receives;
 mod target;
 
 use crate::clock::Now;

@@ -65,6 +65,7 @@ impl EventLoop for Prepared {
             quiet_new: Vec::new(),
             quiet_taken: Vec::new(),
             complete_already: Vec::new(),
+            resting: Vec::new(),
             must_not_sleep: false,
             deadlines: Deadlines::default(),
             now: clock::now(),
@@ -105,6 +106,7 @@ impl<A: CoreApp> Loop<A> {
         loop {
             self.take_turn();
             let turn = self.app.end_of_turn(&mut self.io);
+            self.io.end_rests();
             self.buffers.publish();
             self.io.deadlines.of_turn = None;
             match turn {
@@ -258,6 +260,11 @@ impl<A: CoreApp> Loop<A> {
             let state = &mut self.io.conns[conn.slot()];
             state.receive = Receive::Idle;
             state.inflight -= 1;
+            if result > 0 && state.short_receives.are_wanted() {
+                state.short_receives.handle_received(result as u32);
+                state.receive = Receive::Resting;
+                self.io.resting.push(conn);
+            }
         }
         if let Some(received) = received {
             if result > 0 {
