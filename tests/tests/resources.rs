@@ -245,6 +245,34 @@ fn a_huge_value_goes_in_and_out_whole_without_a_copy_a_layer() {
 }
 
 #[test]
+fn huge_values_between_pipelines_arrive_whole_and_count_by_their_length() {
+    const VALUES: usize = 6;
+    // The buffer of an overwritten value of this size is used again, for a value that is a little shorter.
+    const SIZE: u64 = 1_200_000;
+    let server = subject().start();
+    let mut client = server.client();
+    client.call(&["SET", "warm", "1"]).ok();
+    let before = used_memory(&mut client);
+    let value = |i: usize| -> Vec<u8> { (0..SIZE as usize - i).map(|at| (at % 251 + i) as u8).collect() };
+    for i in 0..VALUES {
+        let set = vec![b"SET".to_vec(), format!("huge:{i}").into_bytes(), value(i)];
+        let mut commands = vec![vec![b"INCR".to_vec(), b"n".to_vec()]; [0, 3, 500][i % 3]];
+        commands.extend([set.clone(), set, vec![b"PING".to_vec()]]);
+        assert!(!client.pipeline(&commands).iter().any(Value::is_error));
+    }
+    assert_eq!(client.call(&["INCR", "n"]), Value::Integer(503 * VALUES as i64 / 3 + 1));
+    for i in 0..VALUES {
+        assert!(client.call(&["GET", &format!("huge:{i}")]) == Value::Bulk(value(i)), "value {i}");
+    }
+    wait::until_ok("used_memory counts each value once", Duration::from_secs(20), || {
+        match used_memory(&mut client).saturating_sub(before) / VALUES as u64 {
+            each if each.abs_diff(SIZE) < SIZE / 8 => Ok(()),
+            each => Err(format!("{each} bytes for a value")),
+        }
+    });
+}
+
+#[test]
 fn deleted_memory_comes_back() {
     let server = subject().start();
     let mut client = server.client();

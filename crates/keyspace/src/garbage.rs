@@ -5,6 +5,7 @@
 
 use crate::chunk::give_back_within;
 use crate::record::{Boxed, MOST_GATHERED};
+use crate::reuse::Reusable;
 use crate::table::Table;
 use datatypes::collection::Large;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ const NODES_AT_ONCE: usize = 64;
 /// Pieces of a collection that one step frees.
 const DISMANTLE_STEPS: usize = 512;
 /// Bytes of a huge buffer that one step gives back: some 0.1 ms of the kernel's time.
-const FREE_STEP: usize = 2 << 20;
+pub(crate) const FREE_STEP: usize = 2 << 20;
 
 /// Tables and values that nobody needs any more and that are not freed yet.
 #[derive(Default)]
@@ -28,6 +29,10 @@ pub(crate) struct Garbage {
     collections: Vec<Large>,
     /// The huge buffer that is being freed, and how many of its bytes were given back.
     going: Option<(Vec<u8>, usize)>,
+    /// Whether that buffer was kept for reuse. Its value was counted as freed then.
+    was_kept: bool,
+    /// Huge buffers for the next values.
+    pub reusable: Reusable,
     /// How many values were freed step by step.
     pub freed: u64,
     /// Whether the pages of a long buffer go back to the system when it is freed. Defragmentation does not move such buffers,
@@ -45,7 +50,7 @@ impl Garbage {
     #[inline]
     pub fn discard(&mut self, boxed: Option<Boxed>) {
         match boxed {
-            Some(Boxed::Buffer(buffer)) if buffer.capacity() > HUGE => self.buffers.push(buffer),
+            Some(Boxed::Buffer(buffer)) if buffer.capacity() > HUGE => self.discard_huge(buffer),
             Some(Boxed::Buffer(buffer)) if self.is_thrifty && buffer.len() > MOST_GATHERED => {
                 if let Some(mut buffer) = Arc::into_inner(buffer) {
                     buffer.clear();
@@ -57,10 +62,27 @@ impl Garbage {
         }
     }
 
+    /// Keeps a huge buffer for reuse, or puts it aside.
+    fn discard_huge(&mut self, buffer: Arc<Vec<u8>>) {
+        if self.is_thrifty || !self.reusable.wants(buffer.capacity()) {
+            return self.buffers.push(buffer);
+        }
+        match Arc::try_unwrap(buffer) {
+            Ok(buffer) => {
+                self.reusable.keep(buffer);
+                self.freed += 1;
+            }
+            Err(shared) => self.buffers.push(shared),
+        }
+    }
+
     /// Returns how many values wait to be freed.
     pub fn waiting(&self) -> usize {
         let in_tables: usize = self.tables.iter().map(|table| table.keys as usize).sum();
-        in_tables + self.buffers.len() + self.collections.len() + usize::from(self.going.is_some())
+        in_tables
+            + self.buffers.len()
+            + self.collections.len()
+            + usize::from(self.going.is_some() && !self.was_kept)
     }
 
     /// Frees a piece of a huge buffer or of a collection. Returns whether there was one.
@@ -70,7 +92,7 @@ impl Garbage {
             *gone = give_back_within(buffer, *gone, FREE_STEP);
             if *gone >= buffer.capacity() {
                 self.going = None;
-                self.freed += 1;
+                self.freed += u64::from(!std::mem::take(&mut self.was_kept));
             }
             return true;
         }
@@ -79,6 +101,10 @@ impl Garbage {
                 self.collections.pop();
                 self.freed += 1;
             }
+            return true;
+        }
+        if let Some(buffer) = self.reusable.poll_unwanted() {
+            (self.going, self.was_kept) = (Some((buffer, 0)), true);
             return true;
         }
         let Some(buffer) = self.buffers.pop() else { return false };

@@ -904,6 +904,16 @@ impl Keyspace {
         self.garbage.discard(Some(Boxed::Buffer(buffer)));
     }
 
+    /// Returns an empty buffer of this capacity for a value that a client sends, if that of a former value is at hand.
+    pub fn reuse_buffer(&mut self, capacity: usize) -> Option<Vec<u8>> {
+        self.garbage.reusable.take(capacity)
+    }
+
+    /// To be called at every tick: gives the buffers that were kept for reuse to [`Keyspace::background`] when no huge values come.
+    pub fn age_buffers(&mut self) {
+        self.garbage.reusable.handle_tick();
+    }
+
     /// Returns the blocks that were freed here and belong to other cores. Each chain must be sent to its owner.
     pub fn take_foreign_frees(&mut self) -> impl Iterator<Item = FreeChain> + '_ {
         self.memory.take_foreign()

@@ -22,6 +22,7 @@ mod place;
 mod record;
 #[cfg(not(miri))]
 mod region;
+mod reuse;
 mod spot;
 mod table;
 #[cfg(test)]

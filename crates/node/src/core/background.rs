@@ -74,6 +74,7 @@ impl Core {
         }
         self.wake(Event::Tick);
         self.look_at_victims();
+        self.engine.keyspace.age_buffers();
         if self.engine.facts.cron_is_paused {
             return self.run_ready();
         }

@@ -40,9 +40,6 @@ const LARGE_BUFFER: usize = 8 * 1024 * 1024;
 /// The line in the log about a client that `client-query-buffer-limit` has closed.
 const QUERY_TOO_LONG: &str = "Closing client that reached max query buffer length";
 
-/// Room for the part of a big value that comes in the turn in which it is announced, bytes.
-const GATHERED: usize = 256 * 1024;
-
 /// Kept from turn to turn, so that parsing allocates nothing.
 #[derive(Default)]
 pub(super) struct Scratch {
@@ -189,11 +186,13 @@ impl Core {
         done..end
     }
 
-    /// Begins a big value. What comes in this turn is gathered here; then the shell is asked to receive the
-    /// rest, straight into a buffer for the whole.
+    /// Begins a big value. What comes in this turn is copied into the buffer in which the value stays; then the shell is asked
+    /// to receive the rest straight into that buffer.
     fn receive_big(&mut self, connection: &mut Connection, len: usize, already: &[u8]) {
         let whole = len + 2;
-        let mut buffer = Vec::with_capacity(whole.min(GATHERED));
+        let mut buffer = self.engine.keyspace.reuse_buffer(whole).unwrap_or_default();
+        // A new buffer takes memory only as far as it is filled. If the system refuses it, the turn's end refuses the value.
+        let _ = buffer.try_reserve_exact(whole);
         buffer.extend_from_slice(already);
         connection.big = Some(BigValue { buffer, whole, asked: false });
         self.receiving_big.push(connection.id);
@@ -218,18 +217,13 @@ impl Core {
             let Some(connection) = self.connections.get_mut(&conn).filter(|c| !c.gone) else { continue };
             let Some(big) = connection.big.as_mut().filter(|big| !big.asked) else { continue };
             big.asked = true;
-            let (begun, whole) = (std::mem::take(&mut big.buffer), big.whole);
+            let (received, whole) = (std::mem::take(&mut big.buffer), big.whole);
             if self.engine.settings.maxmemory_clients != 0 {
                 self.clients.count(connection);
             }
-            // A buffer that grows is copied with all of its capacity, and so would take memory before the value comes.
-            let mut buffer = Vec::new();
-            match buffer.try_reserve_exact(whole) {
-                Ok(()) => {
-                    buffer.extend_from_slice(&begun);
-                    self.outputs.push_back(Output::ReceiveBig { conn, received: buffer, whole })
-                }
-                Err(_) => self.refuse_big_value(conn),
+            match received.capacity() >= whole {
+                true => self.outputs.push_back(Output::ReceiveBig { conn, received, whole }),
+                false => self.refuse_big_value(conn),
             }
         }
     }
