@@ -111,36 +111,28 @@ impl Compressor {
             return false;
         }
         let Some(base) = self.base_for(input.len()) else { return false };
-        let table = &mut self.table[..];
-        let mut note = |at: usize| -> u32 {
-            let slot = &mut table[slot_of(input[at], input[at + 1], input[at + 2])];
-            std::mem::replace(slot, base + at as u32)
+        let table =
+            self.table.first_chunk_mut::<{ 1 << HASH_BITS }>().expect("`base_for` has made the table");
+        let mut note = |at: usize, bytes: &[u8]| -> u32 {
+            std::mem::replace(&mut table[slot_of(bytes[0], bytes[1], bytes[2])], base + at as u32)
         };
 
-        // The control byte of a run is written before the run, and removed if the run is empty.
-        into.push(0);
-        let mut literals = 0;
-        let mut at = 0;
-        while at + 2 < input.len() {
-            let seen = note(at);
+        // The literals from `from` on are written when a match ends them. So nothing is written of a string without one.
+        let (mut from, mut at) = (0, 0);
+        while let Some(bytes) = input.get(at..at + 3) {
+            let seen = note(at, bytes);
             // The first position is never referred to, because 0 means "none" in the table of Redis.
             let Some(found) = (seen > base)
                 .then(|| (seen - base) as usize)
-                .filter(|&found| at - found <= MAX_DISTANCE && input[found..found + 3] == input[at..at + 3])
+                .filter(|&found| at - found <= MAX_DISTANCE && input[found..found + 3] == *bytes)
             else {
-                if into.len() >= limit {
-                    return false;
-                }
-                into.push(input[at]);
                 at += 1;
-                literals += 1;
-                close_full_run(into, &mut literals);
                 continue;
             };
-            if into.len() - usize::from(literals == 0) + 4 >= limit {
+            if into.len() + (at - from) + (at - from).div_ceil(MAX_LITERALS) + 4 >= limit {
                 return false;
             }
-            close_run(into, literals);
+            write_literals(&input[from..at], into);
             let count = match_length(input, found, at);
             let distance = at - found - 1;
             let high = (distance >> 8) as u8;
@@ -151,25 +143,20 @@ impl Compressor {
                 into.push((count - 9) as u8);
             }
             into.push(distance as u8);
-            into.push(0);
-            literals = 0;
             at += count;
+            from = at;
             if at + 2 >= input.len() {
                 break;
             }
             // Only the last two of the matched positions are remembered.
-            note(at - 2);
-            note(at - 1);
+            note(at - 2, &input[at - 2..]);
+            note(at - 1, &input[at - 1..]);
         }
-        if into.len() + 3 > limit {
+        // Redis's library counts the control byte of the open run, and three bytes for the end.
+        if into.len() + (at - from) + (at - from) / MAX_LITERALS + 4 > limit {
             return false;
         }
-        for &byte in &input[at..] {
-            into.push(byte);
-            literals += 1;
-            close_full_run(into, &mut literals);
-        }
-        close_run(into, literals);
+        write_literals(&input[from..], into);
         true
     }
 
@@ -212,22 +199,11 @@ fn match_length(input: &[u8], found: usize, at: usize) -> usize {
     }
 }
 
-/// Ends a run of literals: writes its control byte, or removes it if the run is empty.
-fn close_run(into: &mut Vec<u8>, literals: usize) {
-    if literals == 0 {
-        into.pop();
-    } else {
-        let control = into.len() - literals - 1;
-        into[control] = (literals - 1) as u8;
-    }
-}
-
-/// Ends a run of the greatest length, and begins the next.
-fn close_full_run(into: &mut Vec<u8>, literals: &mut usize) {
-    if *literals == MAX_LITERALS {
-        close_run(into, *literals);
-        into.push(0);
-        *literals = 0;
+/// Appends bytes as runs of literals.
+fn write_literals(literals: &[u8], into: &mut Vec<u8>) {
+    for run in literals.chunks(MAX_LITERALS) {
+        into.push((run.len() - 1) as u8);
+        into.extend_from_slice(run);
     }
 }
 
