@@ -20,11 +20,13 @@
 //! The parts of all cores together are the entries of one file: in any order, but for a part that ends within an entry
 //! (`transfer::joiner`).
 
+mod changed;
 mod expiries;
 mod writer;
 
 use super::{Engine, LentCore};
 use crate::Reading;
+use changed::Changed;
 use commands::dump::value::{to_write, usage};
 use commands::table::Trait;
 use commands::Command;
@@ -34,7 +36,7 @@ use keyspace::{Cursor, Entry, Key, Keyspace, Pinned, Place};
 use rdb::file::Usage;
 use resp::Args;
 use slot::{Slot, SlotSet};
-use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use writer::EntryWriter;
 
@@ -117,8 +119,8 @@ pub struct Snapshot {
     expiries: Expiries,
     /// Where the walk goes on; nothing when it has been everywhere.
     at: Option<(u16, Cursor)>,
-    /// Keys behind the walk that were changed or made since the cut.
-    changed: BTreeMap<(u16, Slot), HashSet<Box<[u8]>>>,
+    /// Keys that the walk has not passed, and that were changed or made since the cut.
+    changed: Changed,
     /// Slots that were written because they were lent.
     ahead: SlotSet,
     /// Slots that are lent to be read, and not written yet.
@@ -160,14 +162,9 @@ impl Snapshot {
 
     /// A command is about to change a key.
     fn before_change(&mut self, keyspace: &Keyspace, db: u16, key: &Key<'_>) {
-        if self.is_behind(db, key.place) {
+        if self.is_behind(db, key.place) || !self.changed.insert(db, key) {
             return;
         }
-        let changed = self.changed.entry((db, key.place.slot)).or_default();
-        if changed.contains(key.bytes) {
-            return;
-        }
-        changed.insert(key.bytes.into());
         if let Some(entry) = keyspace.find(db, key.place, key.bytes) {
             self.write(db, entry, false);
         }
@@ -175,8 +172,7 @@ impl Snapshot {
 
     /// Whether a key is still to be written as it was.
     fn is_missing(&self, db: u16, key: &Key<'_>) -> bool {
-        let changed = self.changed.get(&(db, key.place.slot));
-        !self.is_behind(db, key.place) && !changed.is_some_and(|keys| keys.contains(key.bytes))
+        !self.is_behind(db, key.place) && !self.changed.contains(db, key)
     }
 
     /// Writes some keys from `from` on, up to the end of `slots`, but those that are written already, and huge ones if
@@ -194,7 +190,8 @@ impl Snapshot {
         let next = keyspace.scan(db, from, slots, keys, |entry| {
             let slot = slot::slot_of(entry.key());
             self.walked += PASSED;
-            let is_changed = changed.get(&(db, slot)).is_some_and(|keys| keys.contains(entry.key()));
+            let key = || Key { bytes: entry.key(), place: keyspace.locate(entry.key()) };
+            let is_changed = changed.has_any(db, slot) && changed.contains(db, &key());
             if !is_changed && !self.ahead.contains(slot) {
                 match &mut huge {
                     Some(huge) if entry.memory() > HUGE => huge.push(entry.key().to_vec()),
@@ -220,13 +217,9 @@ impl Snapshot {
             true if db + 1 < keyspace.setup().databases => Some((db + 1, Cursor::START)),
             true => None,
         };
-        if next.slot() != cursor.slot() {
-            let walk = self.at.map(|(db, cursor)| (db, cursor.slot()));
-            let is_behind = |&(db, slot): &(u16, Slot)| walk.is_none_or(|walk| (db, Some(slot)) < walk);
-            while self.changed.first_entry().is_some_and(|first| is_behind(first.key())) {
-                self.changed.pop_first();
-            }
-        }
+        let index = |cursor: Cursor| cursor.slot().map_or(usize::from(slot::SLOTS), Slot::index);
+        let passed_to = if next == Cursor::START { slot::SLOTS.into() } else { index(next) };
+        self.changed.forget(db, index(cursor)..passed_to);
         huge
     }
 
@@ -254,7 +247,8 @@ impl Snapshot {
             }
         }
         self.ahead.insert(slot);
-        (0..keyspace.setup().databases).for_each(|db| drop(self.changed.remove(&(db, slot))));
+        (0..keyspace.setup().databases)
+            .for_each(|db| self.changed.forget(db, slot.index()..slot.index() + 1));
     }
 }
 
@@ -270,7 +264,7 @@ impl Engine {
             writer: EntryWriter::new(format, 2 * core),
             expiries: Expiries::new(format, self.log.wanted),
             at: Some((0, Cursor::START)),
-            changed: BTreeMap::new(),
+            changed: Changed::default(),
             ahead: SlotSet::new(),
             away: BTreeSet::new(),
             huge: VecDeque::new(),
@@ -412,7 +406,10 @@ impl Engine {
         let (Some(snapshot), Some((expiry, clock))) = (&mut self.snapshot, entry) else {
             return self.unread.push(reading);
         };
-        snapshot.changed.entry((db, place.slot)).or_default().insert(key.clone().into());
+        let noted = Key { bytes: &key, place };
+        if !snapshot.is_behind(db, place) {
+            snapshot.changed.insert(db, &noted);
+        }
         let usage = usage(&snapshot.config, snapshot.now_ms, clock);
         snapshot.huge.push_back(Huge { reading, db, key, expiry, usage, begun: false, noting: None });
     }
@@ -487,7 +484,9 @@ impl Engine {
         if complete {
             snapshot.writer.finish(&mut snapshot.part);
         }
-        let bytes = std::mem::take(&mut snapshot.part);
+        // The next part has room for the step of the walk that fills it.
+        let room = if snapshot.part.len() >= PART && !complete { PART + 2 * WALKED } else { 0 };
+        let bytes = std::mem::replace(&mut snapshot.part, Vec::with_capacity(room));
         snapshot.writer.begin_part();
         snapshot.outstanding += bytes.len();
         let state = if complete { SnapshotState::Complete } else { SnapshotState::More };
