@@ -762,6 +762,23 @@ fn waitaof_waits_for_the_journals_of_both_nodes() {
 }
 
 #[test]
+fn waitaof_and_info_know_of_each_write_that_was_acknowledged() {
+    let server = with_journal(2, "always").start();
+    let mut client = server.client();
+    client.call(&["WAITAOF", "1", "0", "0"]);
+    let mut sizes = std::collections::BTreeSet::new();
+    for round in 0..10 {
+        client.call(&["SET", "key", "value"]).ok();
+        assert_eq!(client.call(&["WAITAOF", "0", "0", "0"]).items()[0], Value::Integer(1));
+        client.call(&["SET", "key", "value"]).ok();
+        assert!(
+            sizes.insert(count(&mut client, "persistence", "aof_current_size")),
+            "the AOF has grown in round {round}"
+        );
+    }
+}
+
+#[test]
 fn reloading_changes_nothing() {
     for cores in [1, 2] {
         let server = with_journal(cores, "everysec").start();

@@ -57,6 +57,14 @@ pub struct Batch {
     pub tells_of_sync: bool,
 }
 
+impl Batch {
+    /// Returns whether the batch only adds frames to a complete AOF, and nobody has asked for its fsync.
+    pub fn is_plain(&self) -> bool {
+        let has_only_frames = self.records.iter().all(|record| matches!(record, Record::Body(..)));
+        has_only_frames && self.covered.is_complete && !self.tells_of_sync
+    }
+}
+
 /// The state of an AOF that is being written.
 #[derive(Debug, Default)]
 pub struct Appender {

@@ -45,6 +45,8 @@ pub struct Buffer {
     pub records: VecDeque<Record>,
     /// The units that go into the next frame.
     body: Vec<u8>,
+    /// How long the last body was. The next one begins with room for as much.
+    last_length: usize,
     /// Whether the body lacks a part of a change, so that it cannot be written yet.
     pub is_open: bool,
     /// The last point at which the stream was whole, and how long the body was there.
@@ -64,6 +66,9 @@ impl Buffer {
     }
 
     fn add_to_body(&mut self, bytes: &[u8]) {
+        if self.body.is_empty() {
+            self.body.reserve(self.last_length.min(BODY));
+        }
         if let (true, Some(db)) = (self.body.is_empty(), self.db) {
             // A frame can be left out of a damaged file, so the next one names its database.
             write_command(&mut self.body, [&b"SELECT"[..], &format_integer(db.into())]);
@@ -88,7 +93,7 @@ impl Buffer {
         }
         let rest = self.body.split_off(whole);
         self.records.push_back(Record::Body(std::mem::take(&mut self.body), self.passed.offset));
-        self.passed_length = 0;
+        (self.passed_length, self.last_length) = (0, whole);
         if !rest.is_empty() {
             self.add_to_body(&rest);
         }

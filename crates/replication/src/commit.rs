@@ -78,6 +78,16 @@ impl CommitPoint {
         self.aof = aof;
     }
 
+    /// Returns what the cores have to be told when the AOF has been written up to `number`, and fsynced if it `syncs`.
+    /// Returns `None` unless that is a higher number and nothing else: a healthy AOF for which replies wait.
+    pub fn foresee(&self, number: u64, syncs: bool, origin: Origin) -> Option<Commit> {
+        let aof = self.aof.filter(|aof| aof.is_complete && !aof.has_fault && !aof.is_given_up)?;
+        let is_enough = syncs || aof.durability == Durability::Written;
+        let commits =
+            self.replies_wait && origin == Origin::Cores && is_enough && reached(&aof, origin)? < number;
+        commits.then_some(Commit { number, replies_wait: true, is_given_up: false })
+    }
+
     /// Returns what the cores have to be told.
     pub fn poll_commit(&mut self, origin: Origin) -> Commit {
         let did_wait = std::mem::take(&mut self.replies_wait);
@@ -179,6 +189,27 @@ mod tests {
             after(&[Some(AofProgress { durability: Durability::Memory, ..ALWAYS })], Origin::Cores),
             FREE
         );
+    }
+
+    #[test]
+    fn only_the_progress_of_a_healthy_aof_is_foreseen() {
+        let foreseen = |aof, syncs, origin| {
+            let mut point = CommitPoint::default();
+            point.handle_aof(Some(aof));
+            point.poll_commit(origin);
+            point.foresee(12, syncs, origin)
+        };
+        assert_eq!(foreseen(ALWAYS, true, Origin::Cores), Some(waiting(12)));
+        assert_eq!(foreseen(EVERYSEC, false, Origin::Cores), Some(waiting(12)));
+        assert_eq!(foreseen(ALWAYS, false, Origin::Cores), None);
+        assert_eq!(foreseen(ALWAYS, true, Origin::Primary { last_own: 12 }), None);
+        for aof in [
+            AofProgress { has_fault: true, ..ALWAYS },
+            AofProgress { is_complete: false, ..ALWAYS },
+            AofProgress { durability: Durability::Memory, ..ALWAYS },
+        ] {
+            assert_eq!(foreseen(aof, true, Origin::Cores), None, "{aof:?}");
+        }
     }
 
     #[test]

@@ -19,6 +19,10 @@ use std::collections::VecDeque;
 /// The most bytes of memory that are kept for the next transaction.
 const KEPT_FOR_TRANSACTIONS: usize = 1 << 20;
 
+/// A batch begins with room for as much as the last one had, up to this many bytes and units.
+const EXPECTED_BYTES: usize = 64 << 10;
+const EXPECTED_UNITS: usize = 1024;
+
 /// The log of one core.
 #[derive(Debug, Default)]
 pub struct CoreLog {
@@ -27,6 +31,8 @@ pub struct CoreLog {
     changed: bool,
     units: Vec<Unit>,
     bytes: Vec<u8>,
+    /// How many units and bytes the next batch has room for.
+    expected: (usize, usize),
     published: VecDeque<Sealed>,
     published_bytes: usize,
     last: u64,
@@ -68,6 +74,10 @@ impl CoreLog {
         self.changed = true;
         if !self.wanted {
             return;
+        }
+        if self.units.is_empty() {
+            self.units.reserve(self.expected.0);
+            self.bytes.reserve(self.expected.1);
         }
         let before = self.bytes.len();
         let commands = write_commands(&mut self.bytes);
@@ -183,6 +193,10 @@ impl CoreLog {
 
     fn publish(&mut self, sealed: Sealed) {
         if self.wanted {
+            if !sealed.units.is_empty() {
+                let (units, bytes) = (sealed.units.len(), sealed.bytes.len());
+                self.expected = (units.min(EXPECTED_UNITS), bytes.min(EXPECTED_BYTES));
+            }
             self.published_bytes += sealed.bytes.len();
             self.published.push_back(sealed);
         }

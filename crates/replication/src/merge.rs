@@ -92,13 +92,20 @@ impl Merge {
         }
         if sealed.number >= self.next {
             self.early_bytes += sealed.bytes.len();
-            self.early.entry(sealed.number).or_default().push(sealed);
+            let parts = usize::from(sealed.parts);
+            self.early.entry(sealed.number).or_insert_with(|| Vec::with_capacity(parts)).push(sealed);
         }
     }
 
     /// Returns how many batches wait for an earlier one.
     pub fn waiting(&self) -> usize {
         self.early.len()
+    }
+
+    /// Returns how many batches have to come at least before [`Merge::poll`] can go on.
+    pub fn needed(&self) -> usize {
+        let parts = self.early.get(&self.next);
+        parts.map_or(1, |parts| usize::from(parts[0].parts).saturating_sub(parts.len()).max(1))
     }
 
     /// Returns how many bytes the waiting batches have. They grow while one core is busy and the others write.
@@ -124,29 +131,38 @@ impl Merge {
     /// Writes the next commands, and returns the point that they have reached. Returns `None` if the next batch is
     /// missing. Between two calls, commands that belong to no database may be added to the stream.
     pub fn poll(&mut self, mut write: impl FnMut(&[u8])) -> Option<Passed> {
-        loop {
-            let (sealed, mut unit, mut at) = match self.current.take() {
-                Some(current) => current,
-                None => (self.take_span()?, 0, 0),
-            };
-            let Some(&next) = sealed.units.get(unit) else {
-                return Some(Passed::Number(sealed.number));
-            };
-            unit += 1;
-            let bytes = &sealed.bytes[at..at + next.len];
-            at += next.len;
-            if self.begin.is_none() && next.cut.is_none() {
-                self.write_unit(next, bytes, &mut write);
+        let (sealed, mut unit, mut at) = match self.current.take() {
+            Some(current) => current,
+            None => (self.take_span()?, 0, 0),
+        };
+        // The bytes from here to `at` need nothing between them, and are written at once.
+        let mut from = at;
+        while let Some(&next) = sealed.units.get(unit) {
+            let start = at;
+            (unit, at) = (unit + 1, at + next.len);
+            let is_plain = next.commands == 1 && self.db == Some(next.db) && next.last_db == next.db;
+            if is_plain && self.begin.is_none() {
+                continue;
             }
-            self.current = Some((sealed, unit, at));
+            if from < start {
+                write(&sealed.bytes[from..start]);
+            }
+            from = at;
             if let Some(cut) = next.cut {
                 self.begin = self.begin.filter(|begin| *begin != cut);
                 self.db = None;
                 if self.begin.is_none() {
+                    self.current = Some((sealed, unit, at));
                     return Some(Passed::Cut(cut));
                 }
+            } else if self.begin.is_none() {
+                self.write_unit(next, &sealed.bytes[start..at], &mut write);
             }
         }
+        if from < at {
+            write(&sealed.bytes[from..at]);
+        }
+        Some(Passed::Number(sealed.number))
     }
 
     /// Takes the next batch, together with those that bring its late parts.
@@ -230,10 +246,21 @@ fn extend_span(span: &mut Sealed, next: &Sealed) {
 /// Joins the parts of an entry to one batch: first the changes that each core made before the entry, then the effects
 /// of the entry's commands, in their order. The effects of one command on several cores become one unit.
 pub fn join(parts: &[Sealed]) -> Sealed {
-    let mut units: Vec<(Unit, &[u8])> = parts.iter().flat_map(Sealed::units_with_bytes).collect();
-    units.sort_by_key(|(unit, _)| unit.tag);
-    let mut whole = Sealed { number: parts[0].number, parts: 1, ..Sealed::default() };
-    for (unit, bytes) in units {
+    let count = parts.iter().map(|part| part.units.len()).sum();
+    let mut units = Vec::with_capacity(count);
+    parts.iter().for_each(|part| units.extend(part.units_with_bytes()));
+    // Small numbers are sorted much faster than the units themselves.
+    let mut order: Vec<u64> =
+        units.iter().zip(0..).map(|((unit, _), at)| u64::from(unit.tag) << 32 | at).collect();
+    order.sort_unstable();
+    let mut whole = Sealed {
+        number: parts[0].number,
+        parts: 1,
+        units: Vec::with_capacity(count),
+        bytes: Vec::with_capacity(parts.iter().map(|part| part.bytes.len()).sum()),
+        ..Sealed::default()
+    };
+    for (unit, bytes) in order.into_iter().map(|key| units[key as u32 as usize]) {
         whole.bytes.extend_from_slice(bytes);
         match whole.units.last_mut() {
             Some(last) if unit.tag != 0 && last.tag == unit.tag && last.db == unit.db => {
@@ -351,6 +378,30 @@ mod tests {
             format!("{select}before a b {multi}half other {exec}{{2}}behind {{3}}")
         );
         assert_eq!(merge.waiting_bytes(), 0);
+    }
+
+    #[test]
+    fn commands_that_need_nothing_between_them_are_written_at_once() {
+        let mut merge = Merge::starting_at(1);
+        merge.push(sealed(1, &[cut(1), commands(0, &["first"])]));
+        drain(&mut merge);
+        let one = |text| commands(0, &[text]);
+        merge.push(sealed(2, &[one("a"), one("b"), commands(0, &["c", "d"]), one("e"), one("f"), cut(2)]));
+        let mut written = Vec::new();
+        assert_eq!(merge.poll(|bytes| written.push(bytes.to_vec())), Some(Passed::Cut(2)));
+        assert_eq!(written, [b"ab", MULTI, b"cd", EXEC, b"ef"]);
+    }
+
+    #[test]
+    fn the_missing_parts_of_the_next_number_are_needed() {
+        let mut merge = Merge::starting_at(1);
+        merge.push(sealed(1, &[cut(1)]));
+        let needed = [(3, 4), (2, 3), (2, 3), (2, 3)].map(|(number, parts)| {
+            merge.push(Sealed { parts, ..sealed(number, &[]) });
+            drain(&mut merge);
+            merge.needed()
+        });
+        assert_eq!(needed, [1, 2, 1, 3]);
     }
 
     #[test]

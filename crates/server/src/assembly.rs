@@ -141,7 +141,6 @@ pub fn assemble(
         inbox: admin_box,
         sender: to_admin.clone(),
         failure: Arc::clone(&failure),
-        engine,
         avoid: avoid.to_vec(),
         is_loading: loads,
         tls: Arc::clone(&tls),

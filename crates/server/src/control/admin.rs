@@ -62,8 +62,6 @@ pub struct Parts {
     pub sender: Sender<ToAdmin>,
     /// Gets the reason if the node cannot go on.
     pub failure: Arc<OnceLock<String>>,
-    /// What the executor waits with.
-    pub engine: runtime::Engine,
     /// The processors of the data cores. The executor does not run there.
     pub avoid: Vec<usize>,
     /// Whether the node has stored data, which is being loaded.
@@ -75,7 +73,8 @@ pub struct Parts {
 /// Starts the executor, and on it the hub.
 pub fn start(parts: Parts) -> Result<Executor, ExecutorError> {
     let avoid = parts.avoid.clone();
-    spawn_executor("admin", parts.engine, &avoid, move |cx| run(cx, parts))
+    // Writes wake this executor, and with epoll a wake-up costs a fraction of what it costs with io_uring.
+    spawn_executor("admin", runtime::Engine::Epoll, &avoid, move |cx| run(cx, parts))
 }
 
 /// The executor's state.

@@ -4,6 +4,8 @@
 use node::{ClientMemory, Elsewhere};
 use replication::Commit;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::task::{Poll, Waker};
 
 /// Smaller changes of a core's memory are not told to the others, bytes.
 const MEMORY_STEP: u64 = 4 << 10;
@@ -44,6 +46,9 @@ pub struct Lines {
     committed: AtomicU64,
     replies_wait: AtomicBool,
     is_given_up: AtomicBool,
+    /// The count of held replies for which the writer of the AOF waits, or 0, and the writer's task.
+    awaited_replies: AtomicU64,
+    writer: Mutex<Option<Waker>>,
     unix_path: String,
 }
 
@@ -58,6 +63,8 @@ impl Lines {
             committed: 0.into(),
             replies_wait: false.into(),
             is_given_up: false.into(),
+            awaited_replies: 0.into(),
+            writer: Mutex::default(),
             unix_path,
         }
     }
@@ -103,12 +110,32 @@ impl Lines {
 
     /// Counts replies of a core that have to wait for the disk.
     pub fn add_held_replies(&self, core: usize, replies: usize) {
-        self.lines[core].held_replies.fetch_add(replies as u64, Ordering::Relaxed);
+        self.lines[core].held_replies.fetch_add(replies as u64, Ordering::SeqCst);
     }
 
     /// Returns how many replies of all cores have had to wait for the disk.
     pub fn held_replies(&self) -> u64 {
-        self.lines.iter().map(|line| line.held_replies.load(Ordering::Relaxed)).sum()
+        self.lines.iter().map(|line| line.held_replies.load(Ordering::SeqCst)).sum()
+    }
+
+    /// Is ready when [`Lines::held_replies`] has reached `count`. Only one task may wait so.
+    pub fn poll_held_replies(&self, count: u64, task: &Waker) -> Poll<()> {
+        *self.writer.lock().unwrap_or_else(PoisonError::into_inner) = Some(task.clone());
+        self.awaited_replies.store(count, Ordering::SeqCst);
+        if self.held_replies() < count {
+            return Poll::Pending;
+        }
+        self.awaited_replies.store(0, Ordering::SeqCst);
+        Poll::Ready(())
+    }
+
+    /// Wakes the task that waits in [`Lines::poll_held_replies`], if its count is reached.
+    pub fn tell_of_held_replies(&self) {
+        let count = self.awaited_replies.load(Ordering::SeqCst);
+        if count != 0 && self.held_replies() >= count && self.awaited_replies.swap(0, Ordering::SeqCst) != 0 {
+            let task = self.writer.lock().unwrap_or_else(PoisonError::into_inner).take();
+            task.into_iter().for_each(Waker::wake);
+        }
     }
 
     /// Sets how many connections a core has.

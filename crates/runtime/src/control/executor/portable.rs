@@ -1,10 +1,11 @@
-//! The backend of an executor where there is no io_uring. The only file that names tokio.
+//! The backend of an executor with epoll. The only file that names tokio.
 //!
 //! Each executor has a runtime of its own, with one epoll instance and one thread for blocking calls. The executor's thread
 //! starts that thread, which so inherits its processors (rule R12). There are no other threads.
 
 use crate::{clock, sys};
 use futures_lite::{future, ready};
+use std::cell::RefCell;
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
@@ -18,6 +19,14 @@ use tokio::task::{JoinHandle, LocalSet};
 
 /// The timers of tokio are up to two milliseconds late. A sleep that is shorter than this has a timer of the kernel.
 const SHORT_SLEEP: Duration = Duration::from_millis(5);
+
+/// How many timers of the kernel an executor keeps for later sleeps. To make and close one costs more than the sleep.
+const KEPT_TIMERS: usize = 2;
+
+thread_local! {
+    /// The timers of this thread's executor on which no task sleeps. None of them is set.
+    static TIMERS: RefCell<Vec<AsyncFd<OwnedFd>>> = const { RefCell::new(Vec::new()) };
+}
 
 pub(super) struct Runtime(tokio::runtime::Runtime);
 
@@ -40,6 +49,7 @@ impl Runtime {
     /// Runs `main` and the tasks that it starts, until `main` ends.
     pub(super) fn run<T>(self, main: impl Future<Output = T>) -> T {
         let result = LocalSet::new().block_on(&self.0, main);
+        drop(TIMERS.take());
         self.0.shutdown_background();
         result
     }
@@ -100,14 +110,22 @@ pub(super) async fn sleep(duration: Duration) {
 }
 
 /// Fails if there is no descriptor for the timer.
-#[allow(unsafe_code)]
 async fn sleep_exactly(duration: Duration) -> io::Result<()> {
+    // The clock's reading is rounded down, and a timer is never early.
+    let until_us = clock::mono_us() + duration.as_micros() as u64 + 1;
+    let timer = TIMERS.with_borrow_mut(Vec::pop).map_or_else(new_timer, Ok)?;
+    sys::set_timer(timer.get_ref(), until_us)?;
+    // A sleep that is cancelled here closes its timer.
+    future::poll_fn(|cx| timer.poll_read_ready(cx).map_ok(|mut ready| ready.clear_ready())).await?;
+    TIMERS.with_borrow_mut(|timers| timers.extend((timers.len() < KEPT_TIMERS).then_some(timer)));
+    Ok(())
+}
+
+#[allow(unsafe_code)]
+fn new_timer() -> io::Result<AsyncFd<OwnedFd>> {
     let timer = sys::timer()?;
     // SAFETY: an `OwnedFd` stays open and the same until it is dropped, and the `AsyncFd` owns it.
-    let timer = unsafe { AsyncFd::register_with_interest(timer, Interest::READABLE) }?;
-    // The clock's reading is rounded down, and a timer is never early.
-    sys::set_timer(timer.get_ref(), clock::mono_us() + duration.as_micros() as u64 + 1)?;
-    future::poll_fn(|cx| timer.poll_read_ready(cx).map_ok(drop)).await
+    Ok(unsafe { AsyncFd::register_with_interest(timer, Interest::READABLE) }?)
 }
 
 pub(super) struct Listener(tokio::net::TcpListener);

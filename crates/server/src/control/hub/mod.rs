@@ -140,6 +140,7 @@ pub async fn run(cx: Ctx, parts: Parts) {
         });
     }
     while let Some(message) = inbox.recv().await {
+        hub.log.await_writer().await;
         hub.handle(message);
         hub.env.changed.notify();
     }
@@ -201,7 +202,10 @@ impl Hub {
 
     fn handle_core(self: &Rc<Self>, core: u8, message: ToReplication) {
         match message {
-            ToReplication::Request(request) => self.handle_request(core, *request),
+            ToReplication::Request(request) => {
+                self.log.hurry(request.highest);
+                self.handle_request(core, *request)
+            }
             ToReplication::EndWait { conn, with_error } => {
                 self.replication.end_wait((core, conn), with_error)
             }
@@ -217,8 +221,12 @@ impl Hub {
             ToReplication::Flushed { all } => self.storage.handle_flushed(all),
             ToReplication::Snapshot(part) => self.snapshots.handle_part(part),
             ToReplication::CutTaken(cut) => self.cores.handle_cut_taken(cut),
-            ToReplication::WritesHeld(held) => self.holds.handle_held(core, held),
+            ToReplication::WritesHeld(held) => {
+                self.log.hurry(held.highest);
+                self.holds.handle_held(core, held)
+            }
             ToReplication::RoleApplied { version, highest } => {
+                self.log.hurry(highest);
                 self.cores.handle_applied(core, version, highest)
             }
         }

@@ -58,10 +58,9 @@ impl Outbox {
         self.lanes.len() as u8
     }
 
-    /// Wakes a core. It finds by itself what has changed.
-    pub fn wake(&self, core: u8) {
-        // A core whose mailbox is full wakes anyway.
-        let _ = self.lanes[usize::from(core)].mailbox.try_push(Inbound::Wake);
+    /// Returns the mailboxes of the cores, for messages that need no order.
+    pub fn mailboxes(&self) -> Vec<Sender<Inbound>> {
+        self.lanes.iter().map(|lane| lane.mailbox.clone()).collect()
     }
 
     /// Queues a message for one core.

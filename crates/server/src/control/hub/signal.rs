@@ -16,7 +16,12 @@ impl Signal {
     /// Gives the signal: wakes all tasks that wait.
     pub fn notify(&self) {
         self.given.set(self.given.get() + 1);
-        self.waiting.take().into_iter().for_each(Waker::wake);
+        let mut waiting = self.waiting.take();
+        waiting.drain(..).for_each(Waker::wake);
+        // The list keeps its room, unless a task has begun to wait meanwhile.
+        if self.waiting.borrow().is_empty() {
+            self.waiting.replace(waiting);
+        }
     }
 
     /// Waits for the next signal. A task must not wait for anything else between checking its condition and calling

@@ -5,13 +5,16 @@
 //!     cores <--Lines-- CommitPoint <-- Storage::feed_commit_point
 //! ```
 //!
-//! Only this folder changes the stream (`history.rs` has its ids), and only [`Log::commit`] lets replies leave. The decisions
-//! are those of [`Stream`] and [`CommitPoint`].
+//! Only this folder changes the stream (`history.rs` has its ids), and only `release.rs` lets replies leave. The decisions
+//! are those of [`Stream`], [`Gather`] and [`CommitPoint`].
 
 mod history;
+mod release;
 
 pub use history::new_id;
+pub use release::Promise;
 
+use self::release::Release;
 use super::hub::cores::Cores;
 use super::hub::env::{Env, Peer, Peers};
 use super::hub::signal::Signal;
@@ -22,16 +25,19 @@ use crate::messages::ToBus;
 use config::AppendFsync;
 use node::Cut;
 use replication::log::Sealed;
-use replication::{AofProgress, CommitPoint, Hold, Merge, Origin, Stream};
+use replication::{AofProgress, CommitPoint, Gather, Hold, Merge, Origin, Stream, GATHER_US};
+use runtime::clock::mono_us;
 use runtime::mailbox::Receiver;
 use std::cell::{Cell, Ref, RefCell};
 use std::future::poll_fn;
 use std::rc::Rc;
+use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 use transfer::imports::OpenImports;
 
-/// Batches of the log that are merged before other tasks can run.
-const MERGED_AT_ONCE: usize = 256;
+/// After a merge of so many batches the mailbox may have been full, so the next one follows without a pause.
+const MANY_BATCHES: usize = 256;
 /// How long the log waits at most for a writer of the AOF that is busy.
 const MERGED_LATEST: Duration = Duration::from_millis(5);
 
@@ -44,14 +50,20 @@ pub struct Log {
     replication: Peer<Replication>,
     /// Everything that the cores have changed, until it is merged.
     sealed: RefCell<Receiver<Sealed>>,
+    /// The batches that are being merged. The list is kept for its room.
+    taken: Cell<Vec<Sealed>>,
     stream: RefCell<Stream>,
+    gather: RefCell<Gather>,
+    /// The highest log number for which somebody has waited.
+    awaited: Cell<u64>,
+    release: Arc<Release>,
     commit_point: RefCell<CommitPoint>,
     /// The atomic slot migrations that the stream of another server has begun and not ended.
     imports: RefCell<OpenImports>,
     /// Whether the writer of the AOF is busy with a batch. It takes the log by itself after that.
     is_writer_busy: Cell<bool>,
-    /// Wakes the merge when the writer of the AOF has nothing to write.
-    writer_rests: Signal,
+    /// Ends a pause of the merge.
+    resume: Signal,
 }
 
 impl Log {
@@ -64,10 +76,14 @@ impl Log {
             replication: peers.replication.clone(),
             sealed: RefCell::new(sealed),
             stream: RefCell::new(Stream::new(new_id())),
+            taken: Cell::default(),
+            gather: RefCell::default(),
+            awaited: Cell::new(0),
+            release: Arc::new(Release::new(Arc::clone(&env.lines), env.outbox.mailboxes())),
             commit_point: RefCell::default(),
             imports: RefCell::default(),
             is_writer_busy: Cell::new(false),
-            writer_rests: Signal::default(),
+            resume: Signal::default(),
         }
     }
 
@@ -91,6 +107,8 @@ impl Log {
     pub fn merge_from_cut(&self, cut: u64) {
         let merge = Merge::starting_at(cut).awaiting_parts(!self.env.config().cluster_enabled());
         self.stream.borrow_mut().merge = Some(merge);
+        // The parts for which an earlier merge has waited may never come.
+        self.sealed.borrow_mut().wake_after(1);
     }
 
     /// Has the cores keep no log any more.
@@ -101,15 +119,46 @@ impl Log {
 
     /// Puts the log of all cores into one order, and appends it to the stream, until the cores end.
     pub async fn merge(&self) {
-        while let Some(first) = poll_fn(|cx| self.sealed.borrow_mut().poll_recv(cx)).await {
-            let is_all = self.merge_from(first);
-            // To be woken for each turn of each core costs more than the merge. Only replicas need changes so soon.
-            if is_all && self.is_writer_busy.get() && !self.replication.get().has_replicas() {
-                self.env.cx.timeout(MERGED_LATEST, self.writer_rests.changed()).await;
-            } else {
+        while let Some(first) = poll_fn(|cx| self.poll_sealed(cx)).await {
+            let merged = self.merge_from(first);
+            if merged >= MANY_BATCHES {
                 self.env.cx.yield_now().await;
+            } else if let Some(pause) = self.pause_after(merged) {
+                self.env.cx.timeout(pause, self.resume.changed()).await;
+            } else {
+                // The tasks that the merge has woken run first. This yield makes no system call.
+                futures_lite::future::yield_now().await;
             }
         }
+    }
+
+    /// Takes a batch. If there is none, the task is woken when enough have come that the merge may go on.
+    fn poll_sealed(&self, cx: &mut Context<'_>) -> Poll<Option<Sealed>> {
+        let mut sealed = self.sealed.borrow_mut();
+        sealed.wake_after(self.stream().merge.as_ref().map_or(1, Merge::needed));
+        sealed.poll_recv(cx)
+    }
+
+    /// Returns how long the merge pauses after this many batches. To be woken for each turn of each core costs more than
+    /// the merge.
+    fn pause_after(&self, merged: usize) -> Option<Duration> {
+        if !self.stream().has_passed(self.awaited.get()) {
+            return None;
+        }
+        let is_writer_busy = self.is_writer_busy.get();
+        if is_writer_busy && !self.replication.get().has_replicas() {
+            return Some(MERGED_LATEST);
+        }
+        let may_pause = is_writer_busy || !self.env.lines.replies_wait();
+        let pauses = may_pause && self.gather.borrow_mut().handle_merge(merged, mono_us());
+        pauses.then_some(Duration::from_micros(GATHER_US))
+    }
+
+    /// Has the merge make no pause until the stream has passed this number, because somebody waits for it.
+    pub fn hurry(&self, number: u64) {
+        self.awaited.set(self.awaited.get().max(number));
+        self.gather.borrow_mut().handle_waiter();
+        self.resume.notify();
     }
 
     /// Merges the batches of the log that have come, if there are any.
@@ -123,21 +172,21 @@ impl Log {
     /// Notes whether the writer of the AOF will soon call [`Log::merge_waiting`].
     pub fn set_writer_busy(&self, is_busy: bool) {
         if self.is_writer_busy.replace(is_busy) && !is_busy {
-            self.writer_rests.notify();
+            self.resume.notify();
         }
     }
 
-    /// Merges a batch of the log and some behind it. Returns whether these were all that had come.
-    fn merge_from(&self, first: Sealed) -> bool {
-        let behind = std::iter::from_fn(|| self.sealed.borrow_mut().try_pop());
-        let mut merged = 0;
-        for sealed in std::iter::once(first).chain(behind).take(MERGED_AT_ONCE) {
-            self.stream.borrow_mut().handle_sealed(sealed);
-            merged += 1;
-        }
+    /// Merges a batch of the log and all that have come behind it. Returns how many these were.
+    fn merge_from(&self, first: Sealed) -> usize {
+        let mut taken = self.taken.take();
+        taken.push(first);
+        self.sealed.borrow_mut().drain(&mut taken);
+        let merged = taken.len();
+        taken.drain(..).for_each(|sealed| self.stream.borrow_mut().handle_sealed(sealed));
+        self.taken.set(taken);
         self.advance();
         self.tell_whether_behind();
-        merged < MERGED_AT_ONCE
+        merged
     }
 
     /// Appends to the stream everything that is in order, begins the snapshots whose cuts it meets, and wakes its readers.
@@ -178,6 +227,9 @@ impl Log {
     /// Sets whether the stream may grow.
     pub fn hold(&self, hold: Hold) {
         self.stream.borrow_mut().hold = hold;
+        if let Hold::Until(number) = hold {
+            self.hurry(number);
+        }
     }
 
     /// Tells the cluster the offset at which the stream ends, if the cluster has asked for it and the stream is there.
@@ -188,18 +240,43 @@ impl Log {
 
     /// Feeds the commit point with the progress of the AOF, and wakes the cores whose replies wait.
     pub fn commit(&self, aof: Option<AofProgress>) {
-        let replication = self.replication.get();
-        let origin = match (replication.has_primary(), self.is_kept()) {
+        self.commit_point.borrow_mut().handle_aof(aof);
+        let commit = self.commit_point.borrow_mut().poll_commit(self.origin());
+        if self.release.show(commit) {
+            // If the caller is not the writer, this commit point is an earlier one than the cores had.
+            self.storage.get().wake_writer();
+        }
+        if aof.is_some() {
+            self.replication.get().answer_finished_waits();
+        }
+        self.env.changed.notify();
+    }
+
+    /// Returns the right to let replies leave when the AOF has been written up to `number`, and fsynced if it `syncs`. There
+    /// is none if the hub has more to decide then.
+    pub fn promise(&self, number: u64, syncs: bool) -> Option<Promise> {
+        let commit = self.commit_point.borrow().foresee(number, syncs, self.origin())?;
+        Some(self.release.promise(self.env.new_number(), commit))
+    }
+
+    /// Returns whether replies have left for a write of the AOF whose result the writer has not taken yet.
+    pub fn is_writer_behind(&self) -> bool {
+        self.release.is_ahead()
+    }
+
+    /// Has the writer take such a result, so that the hub knows all that clients know. This never waits for the disk.
+    pub async fn await_writer(&self) {
+        while self.is_writer_behind() {
+            self.storage.get().wake_writer();
+            self.env.changed.changed().await;
+        }
+    }
+
+    fn origin(&self) -> Origin {
+        match (self.replication.get().has_primary(), self.is_kept()) {
             (true, _) => Origin::Primary { last_own: self.stream().position().number },
             (false, true) => Origin::Cores,
             (false, false) => Origin::Nowhere,
-        };
-        self.commit_point.borrow_mut().handle_aof(aof);
-        let commit = self.commit_point.borrow_mut().poll_commit(origin);
-        self.env.lines.set_commit(commit).for_each(|core| self.env.outbox.wake(core as u8));
-        if aof.is_some() {
-            replication.answer_finished_waits();
-            self.env.changed.notify();
         }
     }
 }

@@ -19,6 +19,11 @@ impl Downstream {
 }
 
 impl Replication {
+    /// Returns whether a client waits in WAIT or WAITAOF.
+    pub fn has_waits(&self) -> bool {
+        !self.downstream.borrow().waits.is_empty()
+    }
+
     /// Runs WAIT: answers at once if enough replicas have acknowledged, and otherwise when they have or the time is up.
     pub fn wait(self: &Rc<Self>, wait: Wait<Waiter>) {
         let until_ms = wait.until_ms;

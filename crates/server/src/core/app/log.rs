@@ -10,8 +10,13 @@ impl App {
     pub(super) fn push_log(&mut self) {
         while let Some(sealed) = self.core.poll_sealed() {
             if let Err(sealed) = push(&self.log, sealed, &self.bell) {
-                return self.core.unpoll_sealed(sealed);
+                self.core.unpoll_sealed(sealed);
+                break;
             }
+        }
+        if self.state.held_replies.count() > 0 {
+            // The next fsync may wait for these replies, and has to find their changes.
+            self.lines.tell_of_held_replies();
         }
     }
 

@@ -4,11 +4,14 @@
 //!     Appender --a batch--> another thread: frames, fsync --> what is written and fsynced --> the commit point, WAITAOF
 //! ```
 //!
-//! The fsync of `appendfsync everysec` runs beside the writes (`fsync.rs`).
+//! As a rule the other thread lets the replies leave by itself, with a [`Promise`] of the log. At light load its result then
+//! waits until this task has something else to do, which saves a wake-up. The fsync of `appendfsync everysec` runs
+//! beside the writes (`fsync.rs`).
 
 use super::files::{AofFiles, Failure};
 use super::fsync::Fsyncs;
 use super::{errno, log_fault};
+use crate::control::log::Promise;
 use crate::control::storage::Storage;
 use aof::group_commit::{GroupCommit, Wait};
 use aof::{Batch, Record};
@@ -18,8 +21,11 @@ use config::{AppendFsync, Id};
 use replication::Durability;
 use runtime::clock::{mono_us, unix_ms};
 use runtime::control::remove_file;
+use std::cell::Cell;
+use std::future::poll_fn;
 use std::io;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long small changes are collected before they are written together, unless replies wait for them.
@@ -47,6 +53,17 @@ struct Written {
     failure: Option<Failure>,
     /// How long the writes and then the fsync have taken, in microseconds.
     took_us: (u64, u64),
+}
+
+/// What the other thread hands back.
+struct Done {
+    files: AofFiles,
+    written: Written,
+    /// When the batch was done, and how many replies the cores had held back by then.
+    at_us: u64,
+    held_replies: u64,
+    /// Whether the thread has let the replies leave.
+    is_released: bool,
 }
 
 /// What has changed for clients after a batch.
@@ -120,10 +137,15 @@ impl Storage {
     /// Writes the AOF until it is turned off.
     pub(super) async fn write_aof(self: Rc<Self>, writer: u64, mut files: AofFiles) {
         let (mut group, mut fsyncs, lines) = (GroupCommit::default(), Fsyncs::default(), &self.env.lines);
+        // Whether changes come while a batch is written, so that the writer wants each result at once.
+        let is_loaded = Cell::new(false);
         loop {
             self.log.merge_waiting();
             let next = self.next_batch(writer, &fsyncs, files.is_synced());
-            self.log.set_writer_busy(matches!(next, Next::Write(_)));
+            if !matches!(next, Next::Write(_)) {
+                is_loaded.set(false);
+                self.log.set_writer_busy(false);
+            }
             let batch = match next {
                 Next::End => return,
                 Next::Write(batch) => batch,
@@ -143,18 +165,16 @@ impl Storage {
                 }
             };
             group.begin_sync(lines.held_replies());
-            let write = move || (write_batch(&mut files, batch), files);
-            let Ok((written, back)) = self.write_worker.run(&self.env.cx, write).await else { return };
-            files = back;
-            let (took_us, has_synced) = (written.took_us, written.rest.syncs);
-            self.note_times(took_us);
-            match self.note_written(writer, &files, written) {
+            let Some(done) = self.write(files, batch, &is_loaded).await else { return };
+            files = done.files;
+            let (sync_us, has_synced) = (done.written.took_us.1, done.written.rest.syncs);
+            match self.note_written(writer, &files, done.written) {
                 Outcome::Usual => {
-                    let wait = group.end_sync(lines.held_replies(), took_us.1).filter(|_| has_synced);
+                    let wait = group.end_sync(done.held_replies, sync_us).filter(|_| has_synced);
                     self.feed_commit_point();
                     self.begin_fsync_if_due(writer, &mut fsyncs, &files);
                     if let Some(wait) = wait {
-                        self.await_clients(wait).await;
+                        self.await_clients(wait, done.at_us).await;
                         group.end_wait(wait, lines.held_replies());
                     }
                     self.collect_changes().await;
@@ -170,15 +190,43 @@ impl Storage {
         }
     }
 
-    /// Waits until the clients that have just got their replies have written again.
-    async fn await_clients(&self, wait: Wait) {
-        self.log.set_writer_busy(false);
-        let are_back = async {
-            while self.env.lines.held_replies() < wait.held {
-                self.to_write.changed().await;
+    /// Has the other thread write a batch. Returns `None` if that has panicked.
+    async fn write(&self, mut files: AofFiles, batch: Batch, is_loaded: &Cell<bool>) -> Option<Done> {
+        let (node, lines) = (Arc::clone(&self.env.node), Arc::clone(&self.env.lines));
+        let (threshold_ms, always_fsyncs) =
+            (self.env.config().latency_monitor_threshold(), self.always_fsyncs());
+        let promise =
+            batch.is_plain().then(|| self.log.promise(batch.covered.end.number, batch.syncs)).flatten();
+        let is_awaited = self.is_behind() || self.replication.get().has_waits();
+        let is_quiet = promise.is_some() && !is_loaded.get() && !is_awaited;
+        let write = move || {
+            let written = write_batch(&mut files, batch);
+            let (events, now_s) = (&node.latency_events, unix_ms() / 1000);
+            events.note(LatencyEvent::JournalWrite, now_s, written.took_us.0, threshold_ms);
+            if always_fsyncs {
+                events.note(LatencyEvent::JournalSync, now_s, written.took_us.1, threshold_ms);
             }
+            let (at_us, held_replies) = (mono_us(), lines.held_replies());
+            let is_released = written.failure.is_none() && promise.is_some_and(Promise::keep);
+            Done { files, written, at_us, held_replies, is_released }
         };
-        self.env.cx.timeout(Duration::from_micros(wait.longest_us), are_back).await;
+        let wanted = async {
+            if is_quiet {
+                self.log.set_writer_busy(false);
+                self.to_write.changed().await;
+                is_loaded.set(!self.log.is_writer_behind());
+            }
+            self.log.set_writer_busy(true);
+        };
+        self.write_worker.run_quietly(&self.env.cx, write, |done| done.is_released, wanted).await.ok()
+    }
+
+    /// Waits until the clients that have got their replies at `released_us` have written again.
+    async fn await_clients(&self, wait: Wait, released_us: u64) {
+        if let left_us @ 1.. = (released_us + wait.longest_us).saturating_sub(mono_us()) {
+            let are_back = poll_fn(|cx| self.env.lines.poll_held_replies(wait.held, cx.waker()));
+            self.env.cx.timeout(Duration::from_micros(left_us), are_back).await;
+        }
     }
 
     /// Waits for more changes to write, unless somebody waits for them or there are many already.
@@ -192,16 +240,6 @@ impl Storage {
 
     fn always_fsyncs(&self) -> bool {
         self.env.config().appendfsync() == AppendFsync::Always
-    }
-
-    /// Keeps how long the disk has taken, for LATENCY and INFO.
-    fn note_times(&self, (write_us, sync_us): (u64, u64)) {
-        let events = &self.env.node.latency_events;
-        let (now_s, threshold_ms) = (unix_ms() / 1000, self.env.config().latency_monitor_threshold());
-        events.note(LatencyEvent::JournalWrite, now_s, write_us, threshold_ms);
-        if self.always_fsyncs() {
-            events.note(LatencyEvent::JournalSync, now_s, sync_us, threshold_ms);
-        }
     }
 
     /// Takes what is to be written next. `beside` are the fsyncs beside the writer.
