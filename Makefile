@@ -264,8 +264,8 @@ canary: compiler ## Check that the simulator finds the bugs that this plants
 
 # This build has a directory of its own, because the flag would make cargo build everything else anew.
 .PHONY: model
-model: compiler ## Check the order between cores with a model checker of memory orders
-	RUSTFLAGS="--cfg loom" CARGO_TARGET_DIR="$(TARGET)/loom" cargo test -p ringslot-order --test model
+model: compiler ## Check the order between cores, and their sleep, with a model checker of memory orders
+	RUSTFLAGS="--cfg loom" CARGO_TARGET_DIR="$(TARGET)/loom" cargo test -p ringslot-order -p ringslot-baton --test model
 
 .PHONY: fuzz
 fuzz: compiler ## Run each fuzz target for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_TARGETS]

@@ -56,11 +56,13 @@ pub fn own_all_slots(server: &Server) {
 #[track_caller]
 pub fn commands_of_cores(client: &mut Client) -> (u64, u64) {
     let cores = client.call(&["INFO", "cores"]).text();
-    let sum = |field: &str| -> u64 {
-        let values = cores.split([',', '\n', ':']).filter_map(|part| part.trim().strip_prefix(field));
-        values.map(|value| value.parse::<u64>().expect("a number")).sum()
-    };
-    (sum("commands="), sum("commands_from_cores="))
+    (sum_of_cores(&cores, "commands="), sum_of_cores(&cores, "commands_from_cores="))
+}
+
+/// Adds up a field of INFO cores, which is named with its `=`.
+pub fn sum_of_cores(info: &str, field: &str) -> u64 {
+    let values = info.split([',', '\n', ':']).filter_map(|part| part.trim().strip_prefix(field));
+    values.map(|value| value.parse::<u64>().expect("a number")).sum()
 }
 
 /// Returns a field of CLUSTER INFO.

@@ -198,7 +198,7 @@ fn the_pure_crates_stand_apart_from_the_runtime() {
     let leaning: Vec<&String> =
         ours.iter().filter(|name| manifest(name, &ours).ours.contains("runtime")).collect();
     assert_eq!(leaning, ["server", "sim"], "only the program and who simulates it may lean on the runtime");
-    assert!(manifest("runtime", &ours).ours.is_empty(), "the runtime leans on none of ours");
+    assert!(manifest("runtime", &ours).ours.iter().eq(["baton"]), "the runtime leans on no other of ours");
 }
 
 #[test]

@@ -10,6 +10,14 @@ use std::cell::Cell;
 pub enum Bug {
     /// A core runs what has come before it has done its shares of earlier entries.
     ListensFirst,
+    /// A helper leaves the flag of a sleeping core down, and does not wake the core.
+    HelperLeavesFlagDown,
+    /// A helped turn runs what has come before it has done the shares of earlier entries.
+    HelperListensFirst,
+    /// A core sleeps on after a helped turn that has left it something to send.
+    SleepsOnWork,
+    /// A core sleeps on after a helped turn has given a push to a client whose last send has not been seen to end.
+    SleepsOnSend,
     /// A primary forgets that it has voted in an epoch.
     SecondVote,
     /// The manifest in memory keeps an increment whose file could not be made.

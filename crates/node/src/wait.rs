@@ -108,6 +108,11 @@ impl Parked {
         self.count(queue) > 0
     }
 
+    /// Whether no batch waits in any queue.
+    pub fn is_empty(&self) -> bool {
+        self.queues.iter().all(VecDeque::is_empty)
+    }
+
     /// Puts a batch at the end of a queue.
     pub fn push(&mut self, queue: Queue, batch: Box<Batch>) {
         self.queues[queue as usize].push_back(batch);

@@ -12,6 +12,7 @@ mod clients;
 mod divide;
 mod field_expiries;
 mod held;
+mod helped;
 mod hold;
 mod listeners;
 mod loading;

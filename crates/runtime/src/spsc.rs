@@ -13,28 +13,17 @@
 //! Counting places a peer was tried and dropped: a batch that travels a > b > c is answered by c, and a
 //! lease is given back by who never was asked, so no pair of cores can count for itself.
 //!
-//! Sleeping (rule R6), per core one flag on a line of its own:
-//!
-//!     sleeper: flag = true; fence; look at all rings again; sleep       (`prepare_sleep`, `awake`)
-//!     sender:  push everything of the turn; fence; read flags; wake     (`flush_wakes`)
-//!
-//! 1. Both fences are SeqCst, so of a sleeper and a sender that race at least one sees the other: either
-//!    the sleeper finds the message or the sender finds the flag.
-//! 2. The sender that takes the flag down (swap) is the one that wakes: one wake for one sleep.
-//! 3. Pushed messages become visible at `flush_wakes` (or when a ring fills half way), once a batch.
+//! Pushed messages become visible at `publish`, once a batch. The crate `baton` has the flags by which no core sleeps on a
+//! message (rule R6).
 //!
 //! Not here: how a sleeper is woken (`data::Io::peer_wake`), and what the messages mean (`node`).
 
+use baton::{Flags, Line, Published};
 use std::cell::UnsafeCell;
 use std::collections::VecDeque;
 use std::mem::MaybeUninit;
-use std::sync::atomic::{fence, AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
-
-/// A value alone on its 128 bytes: two lines, because processors fetch lines in pairs.
-#[repr(align(128))]
-#[derive(Debug, Default)]
-struct Line<T>(T);
 
 struct Shared<T> {
     /// Next place to read; written by the consumer only.
@@ -228,22 +217,19 @@ impl<T> Drop for Consumer<T> {
     }
 }
 
-struct Flags {
-    sleeping: Box<[Line<AtomicBool>]>,
-}
-
 /// Places that a ring for shares has at least, while its receiver is not `crowded`.
 pub const SHARES_FREE: usize = 256;
 
 /// Builds the rings of `n` cores and deals each core its [`Endpoints`]: for messages `T` and shares `S`.
 pub struct Mesh<T, S> {
     endpoints: Vec<Option<Endpoints<T, S>>>,
+    flags: Arc<Flags>,
 }
 
 impl<T, S> Mesh<T, S> {
     /// `capacity` requests may be under way from one core to another, and as many answers and shares.
     pub fn new(cores: usize, capacity: usize) -> Mesh<T, S> {
-        let flags = Arc::new(Flags { sleeping: (0..cores).map(|_| Line(AtomicBool::new(false))).collect() });
+        let flags = Arc::new(Flags::new(cores));
         // Sending ends by sender, receiving ends by receiver; both in the order of the peers.
         let mut outs: Vec<Vec<_>> = (0..cores).map(|_| Vec::new()).collect();
         let mut ins: Vec<Vec<_>> = (0..cores).map(|_| Vec::new()).collect();
@@ -273,7 +259,12 @@ impl<T, S> Mesh<T, S> {
             peers.insert(core, None);
             Some(Endpoints { core, flags: flags.clone(), peers, first: 0, wakes: Vec::with_capacity(cores) })
         };
-        Mesh { endpoints: outs.into_iter().zip(ins).enumerate().map(endpoints).collect() }
+        Mesh { endpoints: outs.into_iter().zip(ins).enumerate().map(endpoints).collect(), flags }
+    }
+
+    /// Returns the flags that tell which cores sleep.
+    pub fn flags(&self) -> Arc<Flags> {
+        Arc::clone(&self.flags)
     }
 
     /// The ends of one core, to be moved to its thread. Each can be taken once.
@@ -359,7 +350,7 @@ impl<T, S> Endpoints<T, S> {
         assert!(link.shares_out.push(share).is_ok(), "there is room for the shares of a turn");
     }
 
-    /// Shows the peers the shares that were pushed. Those that sleep are woken by the next [`flush_wakes`](Self::flush_wakes).
+    /// Shows the peers the shares that were pushed. The next [`publish`](Self::publish) names these peers.
     pub fn publish_shares(&mut self) {
         for link in self.peers.iter_mut().flatten() {
             link.is_owed |= link.shares_out.publish();
@@ -418,10 +409,14 @@ impl<T, S> Endpoints<T, S> {
         self.peers.iter().flatten().any(waits)
     }
 
-    /// Shows the peers everything pushed in this turn and returns those that sleep and are to be woken
-    /// by the caller, each once for all of its messages.
-    pub fn flush_wakes(&mut self) -> &[usize] {
-        self.wakes.clear();
+    /// Whether the core has to have another turn: messages wait to be drained, or answers for which a ring had no place.
+    pub fn has_work(&self) -> bool {
+        self.peers.iter().flatten().any(|link| !link.answers_waiting.is_empty()) || self.has_messages()
+    }
+
+    /// Shows the peers everything that was pushed in this turn. The caller has to see to those of them that sleep.
+    pub fn publish(&mut self) -> Published {
+        let mut published = Published::default();
         for (peer, link) in self.peers.iter_mut().enumerate() {
             let Some(link) = link else { continue };
             while let Some(message) = link.answers_waiting.pop_front() {
@@ -433,49 +428,35 @@ impl<T, S> Endpoints<T, S> {
             let requests = link.requests_out.publish();
             let answers = link.answers_out.publish();
             let shares = link.shares_out.publish() | std::mem::take(&mut link.is_owed);
-            if requests || answers || shares {
-                self.wakes.push(peer);
-            }
+            published.asked |= u64::from(requests || shares) << peer;
+            published.answered |= u64::from(answers) << peer;
         }
-        if !self.wakes.is_empty() {
-            fence(Ordering::SeqCst);
-            let flags = &self.flags.sleeping;
-            // The plain load keeps the line shared while the peer is awake; the swap picks the one waker.
-            self.wakes.retain(|&peer| {
-                flags[peer].0.load(Ordering::Relaxed) && flags[peer].0.swap(false, Ordering::SeqCst)
-            });
-        }
+        published
+    }
+
+    /// Publishes, and returns the peers that sleep and are to be woken by the caller, each once for all of its messages.
+    pub fn flush_wakes(&mut self) -> &[usize] {
+        let published = self.publish();
+        self.wakes.clear();
+        self.wakes.extend(baton::cores_in(self.flags.take(published.all())));
         &self.wakes
     }
 
     /// Returns the peers that sleep, one bit each.
     pub fn asleep(&self) -> u64 {
-        let flags = self.flags.sleeping.iter().enumerate();
-        flags.fold(0, |peers, (peer, flag)| peers | u64::from(flag.0.load(Ordering::Acquire)) << peer)
+        self.flags.asleep()
     }
 
     /// Called just before sleeping: true means that the core may sleep, and that whoever sends from now
     /// on will wake it. False means that messages wait, to be drained or (answers for which a ring had no
     /// place) to be flushed; the flag is down again.
     pub fn prepare_sleep(&mut self) -> bool {
-        if self.peers.len() < 2 {
-            return true;
-        }
-        self.flags.sleeping[self.core].0.store(true, Ordering::SeqCst);
-        fence(Ordering::SeqCst);
-        let held = self.peers.iter().flatten().any(|link| !link.answers_waiting.is_empty());
-        if held || self.has_messages() {
-            self.awake();
-            return false;
-        }
-        true
+        self.flags.raise(self.core, || self.has_work())
     }
 
     /// Called after sleeping, whatever ended the sleep.
     pub fn awake(&mut self) {
-        if self.peers.len() > 1 {
-            self.flags.sleeping[self.core].0.store(false, Ordering::Relaxed);
-        }
+        self.flags.lower(self.core);
     }
 }
 

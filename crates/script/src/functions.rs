@@ -12,7 +12,7 @@ use crate::header::Flags;
 use crate::scripting::LoadError;
 use mlua::{Function, Lua, RegistryKey, Table, Value, Variadic};
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::rc::Rc;
+use std::sync::Arc;
 
 /// What is wrong with the name of a library or function.
 pub const BAD_NAME: &str =
@@ -24,7 +24,7 @@ pub struct Library {
     /// The library's name.
     pub name: String,
     /// The code with its first line.
-    pub code: Rc<[u8]>,
+    pub code: Arc<[u8]>,
     /// The functions in the order in which the code has registered them.
     pub functions: Vec<FunctionFacts>,
 }
@@ -104,7 +104,12 @@ impl Libraries {
 
     /// Adds a library with its functions, in the place of one with the same name. If it has no functions, or one that
     /// another library has, nothing changes.
-    pub fn add(&mut self, name: String, code: Rc<[u8]>, functions: Vec<Registered>) -> Result<(), LoadError> {
+    pub fn add(
+        &mut self,
+        name: String,
+        code: Arc<[u8]>,
+        functions: Vec<Registered>,
+    ) -> Result<(), LoadError> {
         if functions.is_empty() {
             return Err(LoadError(b"No functions registered".to_vec()));
         }

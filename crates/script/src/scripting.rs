@@ -11,7 +11,7 @@ use resp::{Protocol, Reply};
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
 use std::iter;
-use std::rc::Rc;
+use std::sync::Arc;
 
 /// After a script, this much garbage may stay in Lua, or as much as Lua uses.
 const GARBAGE: usize = 16 << 20;
@@ -44,7 +44,7 @@ pub struct Facts {
     /// is checked alone, and it may use keys of several slots.
     pub flags: Option<Flags>,
     /// The text of the script.
-    pub body: Rc<[u8]>,
+    pub body: Arc<[u8]>,
 }
 
 struct Script {
@@ -58,7 +58,7 @@ enum Running {
     Script(Sha),
     Function(String),
     /// The code of a library with this name and text.
-    Library(String, Rc<[u8]>),
+    Library(String, Arc<[u8]>),
 }
 
 /// The scripts and libraries of a core, and the function that runs.
@@ -66,12 +66,18 @@ pub struct Scripting {
     interpreter: Interpreter,
     scripts: HashMap<Sha, Script, BuildHasherDefault<ShaHasher>>,
     /// To find a script by its text costs less than to compute its name.
-    names: HashMap<Rc<[u8]>, Sha>,
+    names: HashMap<Arc<[u8]>, Sha>,
     libraries: Libraries,
     running: Option<Running>,
     /// How many bytes Lua used when its garbage was last collected between scripts.
     memory_in_use: usize,
 }
+
+// SAFETY: what is not `Send` in it are Lua, the fiber, and the `Rc`s that these share. No method hands one of them out, so all
+// clones move together, and none of them uses thread-local state. A script that has stopped in the middle has only frames of
+// Lua and of this crate on its stack.
+#[allow(unsafe_code)]
+unsafe impl Send for Scripting {}
 
 impl Scripting {
     /// Returns an empty set of scripts. Lua with its libraries takes about 60 KB.
@@ -114,8 +120,8 @@ impl Scripting {
         let function = self.interpreter.compile_script(code).map_err(|message| {
             LoadError([&b"Error compiling script (new function): "[..], &message].concat())
         })?;
-        let (sha, body) = (Sha::of(body), Rc::<[u8]>::from(body));
-        self.names.insert(Rc::clone(&body), sha);
+        let (sha, body) = (Sha::of(body), Arc::<[u8]>::from(body));
+        self.names.insert(Arc::clone(&body), sha);
         self.scripts.insert(sha, Script { facts: Facts { flags, body }, function: Some(function) });
         Ok(sha)
     }

@@ -6,10 +6,11 @@ use crate::control::{admin, bus, hub};
 use crate::core::encrypted::Handshakes;
 use crate::core::lines::Lines;
 use crate::core::memory_watch::MemoryWatch;
-use crate::core::{App, State};
+use crate::core::{App, Owner, State};
 use crate::encryption::{self, Loaded, Tls};
 use crate::listening::{self, PlainPorts};
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
+use baton::Batons;
 use commands::core_ports::CorePorts;
 use commands::facts::{NodeFacts, PrimaryFacts, Shell};
 use config::Config;
@@ -65,7 +66,7 @@ impl ControlPlane {
 }
 
 /// Makes a core's application. It is called on the core's own thread.
-pub type MakeApp = Box<dyn FnOnce() -> App + Send>;
+pub type MakeApp = Box<dyn FnOnce() -> Owner + Send>;
 
 /// Starts the control plane, and returns it with a [`MakeApp`] for each core. There is one core for each bell, which
 /// wakes it. The executors do not run on the processors in `avoid`. Fails if an executor cannot start, or if the
@@ -148,6 +149,7 @@ pub fn assemble(
 
     let order = Arc::new(Order::new(0));
     let mut mesh: Mesh<Message, Share> = Mesh::new(cores, RING);
+    let batons = Arc::new(Batons::new(mesh.flags()));
     let hash_seed = random_u64()?;
     let clock = runtime::clock::stopwatch();
     let mut apps: Vec<MakeApp> = Vec::new();
@@ -162,7 +164,7 @@ pub fn assemble(
             routing: bus.as_ref().map(|bus| Arc::clone(&bus.first_routing)),
             loads,
         };
-        let mesh = mesh.take(number);
+        let (mesh, batons) = (mesh.take(number), Arc::clone(&batons));
         let (admin, order, lines) = (to_admin.clone(), Arc::clone(&order), Arc::clone(&lines));
         let bus = bus.as_ref().map(|_| to_bus.clone());
         let (hub, log) = (to_hub.clone(), log.clone());
@@ -174,9 +176,10 @@ pub fn assemble(
             core.set_clock(clock);
             core
         };
-        apps.push(Box::new(move || App {
+        let make_app = move || App {
             core: ManuallyDrop::new(make_core()),
             mesh,
+            batons,
             inbox,
             bus,
             admin,
@@ -190,7 +193,8 @@ pub fn assemble(
             tls,
             plain_ports,
             state: State::default(),
-        }));
+        };
+        apps.push(Box::new(|| Owner::new(make_app())));
     }
     Ok((ControlPlane { bus, admin: to_admin, cores: core_boxes, failure, _executor: executor }, apps))
 }

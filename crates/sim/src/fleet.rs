@@ -23,6 +23,7 @@ mod forming;
 mod homes;
 mod host;
 mod kills;
+mod light_load;
 mod loads;
 mod losses;
 mod lost_disk;
@@ -71,6 +72,8 @@ pub struct Summary {
     pub failovers: u64,
     /// Starts of nodes with more than one core.
     pub starts_with_cores: u64,
+    /// Turns that cores took for sleeping ones, under a light load.
+    pub helped_turns: u64,
     /// Snapshots that were saved.
     pub snapshots: u64,
     /// Rewrites of an AOF that were completed.
@@ -143,6 +146,13 @@ pub fn run_kills(seed: u64) -> Result<Summary, Failure> {
     let mut fleet = Fleet::new(seed, false);
     fleet.settings.appendfsync.get_or_insert("everysec");
     fleet.run_scenario(Fleet::kill_again_and_again)
+}
+
+/// Lets the clients of a standalone node send one request at a time, and checks that none has to wait for a core's tick.
+pub fn run_light_load(seed: u64) -> Result<Summary, Failure> {
+    let mut fleet = Fleet::new(seed, false);
+    fleet.settings.appendfsync = None;
+    fleet.run_scenario(Fleet::serve_light_load)
 }
 
 /// Runs a standalone node with a failing disk for this number of simulated seconds, and checks its files.

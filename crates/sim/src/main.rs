@@ -15,7 +15,7 @@ const SECRET_PART: u64 = 5;
 /// What a seed runs.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
-    /// The cores of one node; in every fifth seed also a crowd on the same keys, and in every tenth a client that listens
+    /// The cores of one node; in some seeds also a crowd on the same keys, a client that listens, or a light load
     Cores,
     /// Only crowds on the same keys
     Crowds,
@@ -89,12 +89,15 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
     let print = |summary: Summary| println!("seed {seed}: {summary:?}");
     let parts = options.part.map_or(vec![Part::Cores, Part::Disks, Part::Clusters], |part| vec![part]);
     parts.into_iter().try_for_each(|part| match part {
-        Part::Cores => sim::run(seed).and_then(|()| match seed % 100 {
-            0 => sim::busy::run(seed),
-            1..=20 => sim::crowd::run(seed),
-            21..=30 => sim::listeners::run(seed),
-            _ => Ok(()),
-        }),
+        Part::Cores => {
+            sim::run(seed).and_then(|()| sim::run_with_help(seed)).and_then(|()| match seed % 100 {
+                0 => sim::busy::run(seed),
+                1..=20 => sim::crowd::run(seed),
+                21..=30 => sim::listeners::run(seed),
+                31..=35 => fleet::run_light_load(seed).map(drop),
+                _ => Ok(()),
+            })
+        }
         Part::Crowds => sim::crowd::run(seed),
         Part::Forming => fleet::run_forming(seed).map(print),
         Part::Disks => {

@@ -5,8 +5,9 @@
 //! 3. As in production, messages and replies leave a core only after its seal (rule R1).
 //!
 //! `workload` makes the commands of the clients. `hold` holds their writes for a while. `replay` compares the log with
-//! the keys in the end.
+//! the keys in the end. `help` has the turns that one core takes for another.
 
+mod help;
 mod hold;
 pub(crate) mod replay;
 mod workload;
@@ -74,6 +75,10 @@ pub(crate) struct World {
     hold: Hold,
     /// Whether a turn takes everything that has come for the core, as under load. Otherwise it takes one thing.
     has_full_turns: bool,
+    /// Whether most messages are delivered in helped turns.
+    pub(crate) helps: bool,
+    /// Whether a client sends its next pipeline only when it has all answers.
+    awaits_answers: bool,
     /// Keys on their way to another server.
     shipments: VecDeque<Shipment>,
     /// Keys with their values that have arrived at another server, and how many times.
@@ -85,7 +90,16 @@ const TICKS: usize = 200;
 
 /// Runs a seed, and fails if a checker finds something wrong.
 pub fn run(seed: u64) -> Result<(), Failure> {
-    catch_panic(|| interleave(seed)).unwrap_or_else(|what| Err(Failure { seed, what }))
+    run_workload(seed, false)
+}
+
+/// Does the same as [`run`], and lets the cores take each other's turns.
+pub fn run_with_help(seed: u64) -> Result<(), Failure> {
+    run_workload(seed, true)
+}
+
+fn run_workload(seed: u64, helps: bool) -> Result<(), Failure> {
+    catch_panic(|| interleave(seed, helps)).unwrap_or_else(|what| Err(Failure { seed, what }))
 }
 
 /// Calls a function. If it panics, returns the message of the panic as an error.
@@ -97,11 +111,16 @@ pub(crate) fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, String> {
 }
 
 /// Runs the workload that belongs to a seed, and checks the answers, the keys and the log.
-fn interleave(seed: u64) -> Result<(), Failure> {
+fn interleave(seed: u64, helps: bool) -> Result<(), Failure> {
     if seed % 4 == 3 {
-        return queues::run(seed);
+        return queues::run(seed, helps);
     }
-    let mut world = World::new(seed, if seed % 4 == 1 { World::leaving_op } else { World::op });
+    let mut world = match seed % 4 {
+        1 => World::new(seed, World::leaving_op),
+        2 if helps => World::with_cheap_commands(seed),
+        _ => World::new(seed, World::op),
+    };
+    world.helps = helps;
     world.use_scripts_sometimes(seed);
     let checked = world.run_to_rest().and_then(|()| check_history(&world)).and_then(|()| world.check_log());
     checked.map_err(|what| Failure { seed, what: format!("{what}\n{}", world.described()) })
@@ -210,6 +229,8 @@ impl World {
             snapshot: cut::Snapshot::default(),
             hold: Hold::Over,
             has_full_turns: false,
+            helps: false,
+            awaits_answers: false,
             shipments: VecDeque::new(),
             away: BTreeMap::new(),
             random,
@@ -354,7 +375,7 @@ impl World {
     fn client_sends(&mut self) {
         let number = self.pick_client();
         let (step, client) = (self.step, &mut self.clients[number]);
-        if client.gone {
+        if client.gone || self.awaits_answers && client.answered < client.events.len() {
             return;
         }
         for op in client.plan.pop_front().unwrap_or_default() {
@@ -388,17 +409,23 @@ impl World {
             .filter(|(_, client)| client.core == to && !client.moves && !client.outbox.is_empty())
             .map(|(number, client)| (conn(number), client.outbox.drain(..).collect()))
             .collect();
+        let messages = self.take_messages(to);
+        self.turn(to, |core| {
+            received.iter().for_each(|(conn, bytes)| core.handle_received(*conn, bytes));
+            messages.into_iter().for_each(|(from, message)| core.handle_message(from, message));
+        });
+        (0..self.cores.len()).for_each(|from| self.fill_rings(from));
+    }
+
+    /// Takes all messages for a core out of its rings, answers first.
+    fn take_messages(&mut self, to: usize) -> Vec<(u8, Message)> {
         let mut messages = Vec::new();
         for lane in [&mut self.answers, &mut self.requests] {
             for (from, rings) in lane.iter_mut().enumerate() {
                 messages.extend(rings[to].drain(..).map(|message| (from as u8, message)));
             }
         }
-        self.turn(to, |core| {
-            received.iter().for_each(|(conn, bytes)| core.handle_received(*conn, bytes));
-            messages.into_iter().for_each(|(from, message)| core.handle_message(from, message));
-        });
-        (0..self.cores.len()).for_each(|from| self.fill_rings(from));
+        messages
     }
 
     /// Lets a client disconnect, even if it has commands under way.
@@ -411,6 +438,9 @@ impl World {
     fn deliver(&mut self, from: usize, to: usize) {
         if self.busy == Some(to) {
             return;
+        }
+        if self.helps && self.random.below(4) > 0 {
+            return self.help(to);
         }
         if self.has_full_turns && self.random.below(4) == 0 {
             return self.full_turn(to);
@@ -445,11 +475,7 @@ impl World {
     pub(crate) fn turn(&mut self, number: usize, input: impl FnOnce(&mut Core)) {
         self.depth += 1;
         self.in_turn[number] = true;
-        self.cores[number].begin_turn(Now { unix_us: 1_700_000_000_000_000 + self.step });
-        let is_full =
-            |(to, ring): (usize, &VecDeque<Share>)| (ring.len() >= self.shares_room).then_some(1 << to);
-        let crowded = self.shares[number].iter().enumerate().filter_map(is_full).sum();
-        self.cores[number].set_crowded(crowded);
+        self.begin_turn(number);
         let now = self.order.now();
         self.follow(number, now);
         let core = &mut self.cores[number];
@@ -472,6 +498,27 @@ impl World {
             self.follow(number, last);
         }
         self.cores[number].seal_as(last);
+        self.hand_out(number);
+        self.collect_outputs(number);
+        self.depth -= 1;
+        self.in_turn[number] = false;
+    }
+
+    fn now(&self) -> Now {
+        Now { unix_us: 1_700_000_000_000_000 + self.step }
+    }
+
+    fn begin_turn(&mut self, number: usize) {
+        let now = self.now();
+        self.cores[number].begin_turn(now);
+        let is_full =
+            |(to, ring): (usize, &VecDeque<Share>)| (ring.len() >= self.shares_room).then_some(1 << to);
+        let crowded = self.shares[number].iter().enumerate().filter_map(is_full).sum();
+        self.cores[number].set_crowded(crowded);
+    }
+
+    /// Takes the pushes, changes and messages of a turn that is sealed.
+    fn hand_out(&mut self, number: usize) {
         if let Some(post) = self.cores[number].take_post() {
             for (to, share) in post.shares() {
                 match usize::from(to) == number {
@@ -491,19 +538,12 @@ impl World {
             }
         }
         self.fill_rings(number);
-        self.collect_outputs(number);
-        self.depth -= 1;
-        self.in_turn[number] = false;
     }
 
     /// Lets a core do its shares of all entries up to the number `now`.
     fn follow(&mut self, number: usize, now: u64) {
         self.run_another_core(number);
-        for from in 0..self.cores.len() {
-            while let Some(share) = self.shares[from][number].pop_front() {
-                self.cores[number].handle_share(share);
-            }
-        }
+        take_shares(&mut self.shares, &mut self.cores[number]);
         self.cores[number].catch_up(now);
     }
 
@@ -568,6 +608,12 @@ impl World {
             self.cores[number].handle_closed(conn);
         }
     }
+}
+
+/// Gives a core all shares that are in its rings.
+fn take_shares(shares: &mut [Vec<VecDeque<Share>>], core: &mut Core) {
+    let to = usize::from(core.id());
+    shares.iter_mut().flat_map(|rings| rings[to].drain(..)).for_each(|share| core.handle_share(share));
 }
 
 pub(crate) fn conn(client: usize) -> ConnId {

@@ -41,6 +41,18 @@ in_chunks!(
     known_seeds: [12_697, 151_530, 905_892, 2_124_157],
 );
 
+in_chunks!(
+    cores_that_take_each_others_turns_agree,
+    |seeds| run_all(seeds, sim::run_with_help),
+    from_0: 0..500,
+    from_500: 500..1_000,
+);
+
+#[test]
+fn no_core_sleeps_on_a_message_a_reply_or_a_push() {
+    assert!(run_all(0..40, fleet::run_light_load).iter().any(|run| run.helped_turns > 20));
+}
+
 #[test]
 fn a_busy_core_and_a_waiting_client_stop_nobody_on_other_cores() {
     run_all(0..200, sim::busy::run);
@@ -184,6 +196,20 @@ mod canary {
     #[test]
     fn a_core_that_listens_before_it_has_caught_up_is_noticed() {
         assert_found(Bug::ListensFirst, 0..1_000, sim::run, &[""]);
+    }
+
+    #[test]
+    fn a_helper_that_listens_before_it_has_caught_up_is_noticed() {
+        // Few seeds have the pattern. The first one here is known to.
+        let seeds = [1_886].into_iter().chain((2..20_000).step_by(4));
+        assert_found(Bug::HelperListensFirst, seeds, sim::run_with_help, &["no order", "the node holds"]);
+    }
+
+    #[test]
+    fn a_core_that_is_left_asleep_is_noticed() {
+        for bug in [Bug::HelperLeavesFlagDown, Bug::SleepsOnWork, Bug::SleepsOnSend] {
+            assert_found(bug, 0..40, fleet::run_light_load, &["a core sleeps on"]);
+        }
     }
 
     #[test]

@@ -30,6 +30,7 @@ pub(crate) fn add_core(visit: &mut Visit<'_>, gathered: &mut Gathered) {
         entries: totals.entries,
         commands_from_cores: totals.commands_from_cores,
         clients_from_cores: totals.clients_from_cores,
+        helped_turns: totals.helped_turns,
     }];
     gathered.totals.add(&totals);
 }

@@ -559,14 +559,14 @@ fn cores(text: &mut Text, _: &mut Exec<'_>, totals: &Totals) {
     text.section("Cores");
     for row in &totals.by_core {
         let CoreRow { clients, commands, ops_per_second, entries, .. } = row;
-        let CoreRow { commands_from_cores, clients_from_cores, .. } = row;
+        let CoreRow { commands_from_cores, clients_from_cores, helped_turns, .. } = row;
         let (busy, on_cpu) = (100.0 * row.busy, 100.0 * row.on_cpu);
         text.field(
             &format!("core{}", row.core),
             format_args!(
                 "clients={clients},commands={commands},ops_per_sec={ops_per_second},busy_perc={busy:.2},\
                  cpu_perc={on_cpu:.2},entries={entries},commands_from_cores={commands_from_cores},\
-                 clients_from_cores={clients_from_cores}"
+                 clients_from_cores={clients_from_cores},helped_turns={helped_turns}"
             ),
         );
     }

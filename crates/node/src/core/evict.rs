@@ -196,6 +196,19 @@ impl Core {
         std::mem::take(&mut self.fullness.needs_others) | std::mem::take(&mut self.clients.needs_others)
     }
 
+    /// Returns what [`Core::take_need_of_others`] would.
+    pub(super) fn needs_others(&self) -> bool {
+        self.fullness.needs_others || self.clients.needs_others
+    }
+
+    /// Returns for how many bytes the next turn would evict keys at most.
+    pub(super) fn excess_memory(&self) -> usize {
+        if !self.has_memory_limit() || self.engine.settings.victims.is_none() {
+            return 0;
+        }
+        (self.used_by_node() + self.fullness.unused - self.engine.settings.maxmemory as i64).max(0) as usize
+    }
+
     /// Sets what the other cores use.
     pub fn set_elsewhere(&mut self, elsewhere: Elsewhere) {
         self.fullness.elsewhere = elsewhere;

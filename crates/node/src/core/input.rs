@@ -140,6 +140,7 @@ impl Core {
             let parsed = resp::parse(rest, &mut connection.partial, &limits, most, &mut scratch.batch);
             let last = scratch.batch.commands().last().map_or(0, |frame| frame.end as usize);
             connection.share.commands -= scratch.batch.len();
+            self.parsed += scratch.batch.len() as u64;
             connection.share.args = share.args.saturating_sub(scratch.batch.argument_count());
             match self.engine.translate((0..scratch.batch.len()).map(|i| scratch.batch.args(rest, i))) {
                 None => self.execute_chunk(connection, rest, &mut scratch),

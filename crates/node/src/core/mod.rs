@@ -17,6 +17,7 @@
 //! | `input.rs`, `back_pressure.rs`, `half_closed.rs`, `relocate.rs`, `clients.rs`, `access.rs` | connections, from bytes to commands |
 //! | `step.rs`, `wait.rs` | one command, from its plan to the engine; batches that cannot go on |
 //! | `travel.rs`, `divide.rs`, `order.rs` | commands for other cores (R8), and the node's order |
+//! | `helped.rs` | turns that another thread takes while the core sleeps (R15) |
 //! | `lease.rs`, `tour.rs`, `alone.rs` | commands that need slots of several cores (R5), every core (R4) or all keys |
 //! | `blocked.rs`, `pushes.rs`, `hearing.rs` | clients that wait for keys (R7), and Pub/Sub (R14) |
 //! | `jobs.rs`, `migrate.rs`, `huge.rs`, `scripts.rs` | commands that take many turns (R13) |
@@ -39,6 +40,7 @@ mod evict;
 mod half_closed;
 mod hand_over;
 mod hearing;
+mod helped;
 mod huge;
 mod input;
 mod jobs;
@@ -120,6 +122,8 @@ pub struct Core {
     engine: Engine,
     /// How often [`Core::run_runnable`] ran: what a connection may run is counted from one to the next.
     round: u64,
+    /// How many commands of clients have been parsed.
+    parsed: u64,
     homes: slot::Homes,
     locks: Locks,
     parked: Parked,
@@ -155,6 +159,7 @@ pub struct Core {
     waiters: Waiters,
     blocked: Blocked,
     hearing: hearing::Hearing,
+    helped: helped::Helped,
     /// Keys whose writes wait.
     busy: Busy,
     migrations: migrate::Room,
@@ -219,6 +224,7 @@ impl Core {
             cores: setup.cores,
             engine: Engine::new(setup.config, keyspace, facts, setup.seed, now),
             round: 1,
+            parsed: 0,
             homes: slot::Homes::new(setup.cores),
             locks: Locks::default(),
             parked: Parked::default(),
@@ -248,6 +254,7 @@ impl Core {
             waiters: Waiters::default(),
             blocked: Blocked::default(),
             hearing: hearing::Hearing::default(),
+            helped: helped::Helped::default(),
             busy: Busy::default(),
             migrations: migrate::Room::default(),
             system_is_short: false,
@@ -305,6 +312,11 @@ impl Core {
     /// Returns how many changes of keys it has counted.
     pub fn changes(&self) -> u64 {
         self.engine.facts.totals.dirty
+    }
+
+    /// Returns how many commands of its clients the core has parsed.
+    pub fn parsed(&self) -> u64 {
+        self.parsed
     }
 
     /// Keys of all its databases.

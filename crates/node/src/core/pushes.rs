@@ -112,6 +112,7 @@ impl Core {
     /// Gives pushes to the clients of this core that are among their receivers.
     pub(super) fn deliver(&mut self, pushes: &[Arc<Push>]) {
         let core = self.id;
+        self.helped.has_delivered = true;
         for group in pushes.chunk_by(|a, b| Receivers::are_same_on(core, &a.to, &b.to)) {
             self.deliver_together(group);
         }

@@ -24,7 +24,7 @@ mod poller;
 use crate::clock::Now;
 use crate::control::Socket;
 use crate::data::deadlines::Deadlines;
-use crate::data::gather::LastPipeline;
+use crate::data::gather::{Gather, LastPipeline};
 use crate::data::outgoing::{Incoming, Outgoing};
 use crate::data::peers::Peers;
 use crate::data::processor::Processor;
@@ -116,6 +116,7 @@ pub struct EpollIo {
     now: Now,
     core: usize,
     peers: Arc<Peers>,
+    gather: Gather,
     processor: Processor,
 }
 
@@ -249,6 +250,10 @@ impl Io for EpollIo {
 
     fn note_awake(&mut self, awake: Awake) {
         self.processor.note_awake(self.now.mono_us, awake, &self.peers.cpus);
+    }
+
+    fn note_pipeline(&mut self, conn: ConnId) {
+        self.gather.was_pipeline(&mut self.conns[conn.slot()].last_pipeline);
     }
 
     fn has_news(&mut self) -> bool {

@@ -4,7 +4,7 @@
 //! therefore begun for several of them: they would wait for one another in any case. With few clients latency comes
 //! first, and each request ends the sleep.
 //!
-//! 1. Short requests (a command or two) come from clients that wait for each reply. These tend to move in step: the
+//! 1. Short requests (a few commands, however large their values are) come from clients that wait for each reply. These tend to move in step: the
 //!    turn that has answered many is followed by one for as many.
 //! 2. Pipelines take longer to write than to answer, and come one by one. What counts is how many clients have sent one
 //!    lately.
@@ -12,8 +12,6 @@
 
 /// From so many short requests in a turn on, the next one waits for as many.
 const SHORT: u32 = 12;
-/// The longest receive that counts as one, bytes.
-const SHORT_BYTES: i32 = 256;
 const SHORT_US: u64 = 100;
 /// From so many clients with pipelines on, a turn waits for a part of them.
 const PIPELINING: u32 = 24;
@@ -65,11 +63,15 @@ impl Gather {
         }
     }
 
-    /// So many bytes came from a client; fewer than one say that it has gone.
-    pub fn received(&mut self, bytes: i32, last: &mut LastPipeline) {
-        if bytes <= SHORT_BYTES {
-            self.short += 1;
-        } else if last.0 != self.period {
+    /// Something came from a client.
+    pub fn received(&mut self) {
+        self.short += 1;
+    }
+
+    /// What came last was a pipeline, and no short request.
+    pub fn was_pipeline(&mut self, last: &mut LastPipeline) {
+        self.short = self.short.saturating_sub(1);
+        if last.0 != self.period {
             last.0 = self.period;
             self.pipelining += 1;
         }
@@ -112,7 +114,8 @@ mod tests {
         for client in clients {
             *now_us += apart_us;
             gather.begin_turn(*now_us);
-            gather.received(1_600, client);
+            gather.received();
+            gather.was_pipeline(client);
         }
     }
 
@@ -125,7 +128,7 @@ mod tests {
             assert_eq!(gather.patience(), None);
         }
         for _ in 1..SHORT {
-            gather.received(30, &mut clients[0]);
+            gather.received();
         }
         assert_eq!(gather.patience(), None);
     }
@@ -134,7 +137,7 @@ mod tests {
     fn many_short_requests_of_a_turn_are_followed_by_a_turn_for_as_many() {
         let mut gather = Gather::default();
         gather.begin_turn(START_US);
-        (0..40).for_each(|_| gather.received(30, &mut LastPipeline::default()));
+        (0..40).for_each(|_| gather.received());
         assert_eq!(gather.patience(), Some(Patience { requests: 40, us: SHORT_US }));
         gather.begin_turn(START_US + 1);
         assert_eq!(gather.patience(), None);
@@ -153,7 +156,8 @@ mod tests {
         for _ in 0..3 {
             now += 2_048;
             gather.begin_turn(now);
-            gather.received(1_600, &mut clients[0]);
+            gather.received();
+            gather.was_pipeline(&mut clients[0]);
         }
         assert_eq!(gather.patience(), None);
         // After a pause nothing is left of what was before it.
@@ -181,7 +185,7 @@ mod tests {
         assert_eq!(gather.patience().map(|patience| patience.us), Some(PIPELINE_US));
         gather.heard_other_core();
         assert_eq!(gather.patience().map(|patience| patience.us), Some(SHARED_US));
-        (0..40).for_each(|_| gather.received(30, &mut LastPipeline::default()));
+        (0..40).for_each(|_| gather.received());
         gather.heard_other_core();
         assert_ne!(gather.patience().map(|patience| patience.us), Some(SHORT_US));
     }

@@ -22,6 +22,7 @@ mod event_loop;
 
 use crate::clock::Now;
 use crate::control::Socket;
+use crate::data::alarm::Alarm;
 use crate::data::bell::Bell;
 use crate::data::buffers::{self, Buffers};
 use crate::data::deadlines::Deadlines;
@@ -67,6 +68,7 @@ enum Kind {
     Wake,
     /// Our message to another core failed: it is gone.
     WakeFailed,
+    Alarm,
 }
 
 /// The most connections that user data can name.
@@ -180,6 +182,7 @@ pub struct RingIo {
     /// Something is to be told that no completion will wake us for.
     must_not_sleep: bool,
     deadlines: Deadlines,
+    alarm: Alarm,
     now: Now,
     core: usize,
     peers: Arc<Peers>,
@@ -368,6 +371,10 @@ impl Io for RingIo {
 
     fn note_awake(&mut self, awake: Awake) {
         self.processor.note_awake(self.now.mono_us, awake, &self.peers.cpus);
+    }
+
+    fn note_pipeline(&mut self, conn: ConnId) {
+        self.gather.was_pipeline(&mut self.conns[conn.slot()].last_pipeline);
     }
 
     fn has_news(&mut self) -> bool {
@@ -599,7 +606,8 @@ impl RingIo {
 #[allow(unsafe_code)]
 fn push_entry(ring: &mut Ring, entry: &squeue::Entry) -> bool {
     // SAFETY: the entries of this module carry addresses only of `Outgoing` and `Incoming`, which keep their
-    // heap memory in place until `completed` and leak it if dropped before, and of nothing else.
+    // heap memory in place until `completed` and leak it if dropped before, and of `Alarm`, which the
+    // kernel reads only while it takes the entry.
     unsafe { ring.push(entry) }
 }
 

@@ -21,6 +21,7 @@
 //!
 //! Not here: what bytes mean, who owns which slot, output limits (`node`); queues between cores (`spsc`).
 
+mod alarm;
 mod bell;
 mod buffers;
 mod contention;
@@ -287,6 +288,10 @@ pub trait Io {
     /// differently while it has to share its processor.
     fn note_awake(&mut self, awake: crate::thread::Awake);
 
+    /// Tells that the bytes which `on_data` has just got were a pipeline of many commands. The loop waits longer for more of these
+    /// than for single requests.
+    fn note_pipeline(&mut self, conn: ConnId);
+
     /// Whether something has happened of which the next turn will tell. With a ring, this costs no system call.
     fn has_news(&mut self) -> bool;
 
@@ -336,7 +341,7 @@ pub trait CoreApp {
         true
     }
 
-    /// The sleep that `may_sleep` allowed is over: take the flag down.
+    /// The sleep that `may_sleep` allowed is over: take the flag down. No other call comes between the two.
     fn woke(&mut self) {}
 }
 

@@ -19,6 +19,8 @@ struct Sending {
     bytes: Vec<u8>,
     at: usize,
     what: Sent,
+    /// Whether all bytes of a reply went out at once. That does not end the core's sleep.
+    is_quiet: bool,
 }
 
 /// A value that is received apart.
@@ -69,10 +71,14 @@ impl SimulatedIo {
         conn
     }
 
-    fn start_send(&mut self, conn: ConnId, bytes: Vec<u8>, what: Sent) {
+    fn start_send(&mut self, conn: ConnId, what: Sent, is_quiet: bool) {
+        let bytes = match &what {
+            Sent::Bytes(bytes) => bytes.clone(),
+            Sent::Segments(segments) => segments.iter().flat_map(Segment::bytes).copied().collect(),
+        };
         if let Some(conn) = self.conn(conn) {
             assert!(conn.sending.is_none(), "one send at a time");
-            conn.sending = Some(Sending { bytes, at: 0, what });
+            conn.sending = Some(Sending { bytes, at: 0, what, is_quiet });
         }
     }
 }
@@ -107,20 +113,19 @@ impl Io for SimulatedIo {
     }
 
     fn send(&mut self, conn: ConnId, bytes: Vec<u8>) {
-        self.start_send(conn, bytes.clone(), Sent::Bytes(bytes));
+        self.start_send(conn, Sent::Bytes(bytes), false);
     }
 
     fn send_vectored(&mut self, conn: ConnId, segments: Vec<Segment>) {
-        let bytes = segments.iter().flat_map(|segment| segment.bytes()).copied().collect();
-        self.start_send(conn, bytes, Sent::Segments(segments));
+        self.start_send(conn, Sent::Segments(segments), false);
     }
 
     fn reply(&mut self, conn: ConnId, bytes: Vec<u8>) {
-        self.send(conn, bytes);
+        self.start_send(conn, Sent::Bytes(bytes), true);
     }
 
     fn reply_vectored(&mut self, conn: ConnId, segments: Vec<Segment>) {
-        self.send_vectored(conn, segments);
+        self.start_send(conn, Sent::Segments(segments), true);
     }
 
     fn pause_receive(&mut self, conn: ConnId) {
@@ -186,13 +191,16 @@ impl Io for SimulatedIo {
 
     fn note_awake(&mut self, _: crate::thread::Awake) {}
 
+    fn note_pipeline(&mut self, _: ConnId) {}
+
     /// Time stands still during a turn, so whoever goes on until there are news would never end.
     fn has_news(&mut self) -> bool {
         true
     }
 
-    fn with_news(&self, _: u64) -> u64 {
-        0
+    /// The seed chooses them. An application cannot tell that from bytes that it will find nothing in.
+    fn with_news(&self, cores: u64) -> u64 {
+        cores & self.world.random_below(u64::MAX)
     }
 }
 
@@ -256,7 +264,8 @@ impl<A: CoreApp> SimulatedCore<A> {
     pub fn look_at_network(&mut self) {
         let io = &self.io;
         let is_ready = |conn: &Conn| {
-            conn.sending.is_some() || !conn.is_paused && !conn.is_over && conn.end.is_readable()
+            conn.sending.as_ref().is_some_and(|sending| !sending.is_quiet)
+                || !conn.is_paused && !conn.is_over && conn.end.is_readable()
         };
         self.is_awake = self.is_awake
             || io.conns.values().any(is_ready)
@@ -301,7 +310,9 @@ impl<A: CoreApp> SimulatedCore<A> {
                 let taken = end.write(rest).unwrap_or(rest.len());
                 sending.at += taken;
                 moved.sent += taken as u64;
-                has_events |= sending.at == sending.bytes.len();
+                let has_ended = sending.at == sending.bytes.len();
+                sending.is_quiet &= has_ended;
+                has_events |= has_ended && !sending.is_quiet;
             }
             has_events |= !*is_paused && !*is_over && end.is_readable();
         }

@@ -13,11 +13,13 @@
 //! 3. A connection with TLS has a handshake or a link (`encrypted`), through which its bytes pass in both directions.
 
 mod encryption;
+mod help;
 mod log;
 mod send;
 mod snapshot;
 
 use super::encrypted::{Handshakes, Link, Links};
+use super::help_pace::HelpPace;
 use super::lines::Lines;
 use super::memory_watch::MemoryWatch;
 use super::snapshot_pace::SnapshotPace;
@@ -25,6 +27,7 @@ use crate::encryption::Tls;
 use crate::health::Verdict;
 use crate::listening::PlainPorts;
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
+use baton::Batons;
 use cluster::LogLevel;
 use node::core::TICK_MS;
 use node::{Core, FromControl, Message, Newcomer, Output, Share, ToControl};
@@ -42,18 +45,23 @@ use std::sync::Arc;
 
 /// Requests taken from one peer in a turn.
 const REQUESTS_A_TURN: usize = 64;
+/// So many commands in one piece count as a pipeline. Fewer are what one call of a client's library sends, such as a transaction.
+const PIPELINE: u64 = 8;
 /// Messages for the control plane from which on writes and messages of clients wait.
 const CONTROL_KEPT: usize = 64;
 /// How long a stop waits for batches and replies that are under way, microseconds.
 const STOP_GRACE_US: u64 = 2_000_000;
 
-/// The application of a core: everything that the core's thread owns.
+/// The application of a core: everything that the core's thread owns. While that thread sleeps, another one may take a
+/// turn with it (`help.rs`).
 pub struct App {
     /// The core. It is not taken apart when the thread ends: another core may still read records that lie
     /// in its pages, and the process ends anyway.
     pub core: ManuallyDrop<Core>,
     /// This core's ends of the rings between cores.
     pub mesh: Endpoints<Message, Share>,
+    /// The applications of the cores that sleep.
+    pub batons: Arc<Batons<App>>,
     /// From the control plane.
     pub inbox: Receiver<Inbound>,
     /// To the cluster's executor; none in standalone mode.
@@ -108,6 +116,8 @@ pub struct State {
     sleep_us: u64,
     /// When this core goes on with a snapshot.
     snapshot_pace: SnapshotPace,
+    /// When this core takes the turns of others.
+    help_pace: HelpPace,
 }
 
 /// What a connection needs on the core to which it moves.
@@ -118,17 +128,25 @@ impl App {
         if !self.state.turn_begun {
             self.state.turn_begun = true;
             let now = commands_now();
-            if self.core.has_memory_limit() || self.core.has_client_limit() {
-                let used = self.exchange_memory();
-                self.memory.note_turn(used, now.unix_ms());
-            }
-            self.core.begin_turn(now);
-            let is_behind = self.lines.is_log_behind() || self.is_control_behind();
-            self.core.set_log_behind(is_behind);
-            if self.mesh.cores() > 1 {
-                let crowded = self.mesh.crowded();
-                self.core.set_crowded(crowded);
-            }
+            self.look_at_memory(now);
+            self.begin_at(now);
+        }
+    }
+
+    fn look_at_memory(&mut self, now: node::Now) {
+        if self.core.has_memory_limit() || self.core.has_client_limit() {
+            let used = self.exchange_memory();
+            self.memory.note_turn(used, now.unix_ms());
+        }
+    }
+
+    fn begin_at(&mut self, now: node::Now) {
+        self.core.begin_turn(now);
+        let is_behind = self.lines.is_log_behind() || self.is_control_behind();
+        self.core.set_log_behind(is_behind);
+        if self.mesh.cores() > 1 {
+            let crowded = self.mesh.crowded();
+            self.core.set_crowded(crowded);
         }
     }
 
@@ -170,18 +188,15 @@ impl App {
     }
 
     /// Gives the other cores their shares of this turn's entries, and does this core's own.
-    fn enter(&mut self, io: &mut dyn Io) {
+    fn enter(&mut self) {
         let App { core, mesh, order, .. } = self;
         while let Some((to, share)) = core.poll_share() {
             mesh.push_share(usize::from(to), share);
         }
         mesh.publish_shares();
-        let Some(now) = core.enter(order) else { return };
-        // They are woken when their shares have a place.
-        for &peer in mesh.flush_wakes() {
-            io.peer_wake(peer);
+        if let Some(now) = core.enter(order) {
+            self.catch_up(now);
         }
-        self.catch_up(now);
     }
 
     /// Seals what this turn has changed.
@@ -433,9 +448,14 @@ impl App {
     fn on_plain(&mut self, io: &mut dyn Io, conn: ConnId, bytes: &[u8]) {
         if self.state.stopping_since_us.is_none() {
             self.state.snapshot_pace.note_received(io.now().mono_us);
+            self.state.help_pace.note(1, bytes.len());
             self.begin();
             self.follow();
+            let before = self.core.parsed();
             self.core.handle_received(node_conn(conn), bytes);
+            if self.core.parsed() - before >= PIPELINE {
+                io.note_pipeline(conn);
+            }
         }
     }
 
@@ -541,6 +561,7 @@ impl CoreApp for App {
         }
         let mut taken = std::mem::take(&mut self.state.taken);
         self.mesh.drain(REQUESTS_A_TURN, |from, _lane, message| taken.push((from as u8, message)));
+        self.state.help_pace.note(taken.len(), 0);
         self.follow();
         for (from, message) in taken.drain(..) {
             self.core.handle_message(from, message);
@@ -552,7 +573,7 @@ impl CoreApp for App {
         }
         let runnable = self.core.run_runnable();
         if self.mesh.cores() > 1 {
-            self.enter(io);
+            self.enter();
         }
         let more = self.core.work_some() || runnable || self.handshakes.has_steps();
         self.seal();
@@ -570,10 +591,7 @@ impl CoreApp for App {
         }
         self.push_control();
         self.push_log();
-        let App { mesh, .. } = self;
-        for &peer in mesh.flush_wakes() {
-            io.peer_wake(peer);
-        }
+        let has_helped = self.mesh.cores() > 1 && self.attend_to_sleepers(io, !more);
         if self.core.take_need_of_others() {
             self.exchange_memory();
             let me = io.core();
@@ -583,18 +601,10 @@ impl CoreApp for App {
         self.state.turn_begun = false;
         match self.state.stopping_since_us {
             Some(since_us) => self.stop_turn(io, since_us, runnable),
-            None if self.core.has_pushes() || self.core.is_due_in_order() => Turn::MoreWork,
+            None if has_helped || self.core.has_pushes() || self.core.is_due_in_order() => Turn::MoreWork,
             None if more || writes || sleeps || was_behind && !self.is_control_behind() => Turn::MoreWork,
             None => Turn::Idle { deadline: self.next_wait(io) },
         }
-    }
-
-    fn may_sleep(&mut self) -> bool {
-        self.mesh.prepare_sleep()
-    }
-
-    fn woke(&mut self) {
-        self.mesh.awake();
     }
 }
 

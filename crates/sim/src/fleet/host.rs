@@ -54,7 +54,7 @@ impl Host {
     /// Returns the writers' keys in the node's memory, with their values.
     pub fn values(&self) -> BTreeMap<String, u64> {
         let mut values = BTreeMap::new();
-        for core in self.process.iter().flat_map(Process::cores) {
+        let add = |core: &node::Core| {
             core.keyspace().scan(0, keyspace::Cursor::START, 0..slot::SLOTS, usize::MAX, |entry| {
                 if entry.key().starts_with(BALLAST.as_bytes()) {
                     return;
@@ -63,6 +63,9 @@ impl Host {
                 let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
                 values.insert(text(entry.key()), text(value.bytes()).parse().expect("writers write numbers"));
             });
+        };
+        if let Some(process) = &self.process {
+            process.of_cores(add).for_each(drop);
         }
         values
     }
@@ -93,7 +96,7 @@ impl Host {
     pub fn turn(&mut self, world: &World) -> bool {
         let Some(process) = &mut self.process else { return false };
         let happened = process.turn(world, self.rest_us);
-        if happened && process.cores().any(node::Core::is_replica) {
+        if happened && process.any_core(node::Core::is_replica) {
             self.promises.forget_all(world.now_us());
         }
         happened

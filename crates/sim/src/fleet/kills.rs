@@ -36,8 +36,7 @@ impl Fleet {
                 self.summary.promises_checked += 1;
             }
             self.start(0);
-            while self.hosts[0].process.iter().flat_map(|process| process.cores()).any(node::Core::is_loading)
-            {
+            while self.hosts[0].process.iter().any(|process| process.any_core(node::Core::is_loading)) {
                 self.pass(1_000)?;
             }
         }

@@ -6,7 +6,7 @@ use config::Config;
 use runtime::data::Bell;
 use runtime::simulated::{HostId, SimulatedCore, World};
 use server::assembly::{assemble, node_facts, ControlPlane};
-use server::core::App;
+use server::core::Owner;
 use std::mem::ManuallyDrop;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub(super) struct Process {
 
 /// The thread of a core.
 struct Thread {
-    core: SimulatedCore<App>,
+    core: SimulatedCore<Owner>,
     /// The thread does not run before this time, microseconds.
     resting_until_us: u64,
 }
@@ -54,8 +54,17 @@ impl Process {
         self.control.node_name()
     }
 
-    pub fn cores(&self) -> impl Iterator<Item = &node::Core> {
-        self.threads.iter().map(|thread| &*thread.core.app().core)
+    /// Returns what a function finds in each core.
+    pub fn of_cores<'a, R>(
+        &'a self,
+        mut look: impl FnMut(&node::Core) -> R + 'a,
+    ) -> impl Iterator<Item = R> + 'a {
+        self.threads.iter().map(move |thread| thread.core.app().look_at(&mut look))
+    }
+
+    /// Returns whether something is true of any core.
+    pub fn any_core(&self, is: fn(&node::Core) -> bool) -> bool {
+        self.of_cores(is).any(|is| is)
     }
 
     /// Returns why the node has stopped, if it has.
@@ -106,7 +115,7 @@ impl Process {
 impl Drop for Process {
     /// Frees the memory of the cores, which the operating system does for a real process.
     fn drop(&mut self) {
-        let apps = self.threads.drain(..).map(|thread| thread.core.into_app());
+        let apps = self.threads.drain(..).map(|thread| thread.core.into_app().into_app());
         let mut cores: Vec<node::Core> = apps.map(|app| ManuallyDrop::into_inner(app.core)).collect();
         crate::world::dismantle(&mut cores);
     }

@@ -59,7 +59,7 @@ impl Fleet {
     pub(super) fn forget_dropped_keys(&mut self, host: usize) {
         let host = &mut self.hosts[host];
         let is_loaded =
-            host.process.as_ref().is_some_and(|process| !process.cores().any(node::Core::is_loading));
+            host.process.as_ref().is_some_and(|process| !process.any_core(node::Core::is_loading));
         if self.settings.is_cluster && is_loaded && !host.promises.values.is_empty() {
             let values = host.values();
             host.promises.values.retain(|key, _| {
@@ -115,7 +115,7 @@ fn load(world: &World, host: &mut Host, settings: &Settings) -> Result<BTreeMap<
         if let Some(why) = process.stop_reason().or(world.ending(host.id).map(|how| format!("{how:?}"))) {
             return Err(why);
         }
-        if !process.cores().any(node::Core::is_loading) {
+        if !process.any_core(node::Core::is_loading) {
             return Ok(host.values());
         }
         world.advance(host.deadline_us().unwrap_or(end_us).max(world.now_us() + 1));

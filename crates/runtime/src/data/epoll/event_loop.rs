@@ -8,7 +8,7 @@
 use super::nap::Nap;
 use super::*;
 use crate::clock;
-use crate::data::gather::{Gather, Patience};
+use crate::data::gather::Patience;
 use crate::data::plane::EventLoop;
 use crate::data::{CoreApp, LoopConfig, Peer, StartError, Turn};
 use std::os::fd::RawFd;
@@ -48,6 +48,7 @@ impl EventLoop for Prepared {
             now: clock::now(),
             core: config.core,
             peers,
+            gather: Gather::default(),
             processor: Processor::new(config.cpu),
         };
         Ok(Prepared {
@@ -63,8 +64,7 @@ impl EventLoop for Prepared {
     fn run(self, app: impl CoreApp) -> io::Result<()> {
         let Prepared { io, turn_bytes } = self;
         let buffer = vec![0; turn_bytes.clamp(1, MOST_READ)];
-        Loop { io, app, buffer, turn_bytes, telling: Vec::new(), gather: Gather::default(), nap: Nap::new() }
-            .run()
+        Loop { io, app, buffer, turn_bytes, telling: Vec::new(), nap: Nap::new() }.run()
     }
 }
 
@@ -78,7 +78,6 @@ struct Loop<A> {
     turn_bytes: usize,
     /// Changes places with `EpollIo::ended`, so that callbacks can add to that.
     telling: Vec<ConnId>,
-    gather: Gather,
     nap: Nap,
 }
 
@@ -105,7 +104,7 @@ impl<A: CoreApp> Loop<A> {
     fn take_turn(&mut self) {
         let now = clock::now();
         self.io.now = now;
-        self.gather.begin_turn(now.mono_us);
+        self.io.gather.begin_turn(now.mono_us);
         self.tell_ends();
         let found = self.io.poller.found();
         let share = (self.turn_bytes / found.max(1)).clamp(1, self.buffer.len());
@@ -118,7 +117,7 @@ impl<A: CoreApp> Loop<A> {
         }
         if self.io.poller.take_rung() {
             if self.io.peers.hear_bell(self.io.core) {
-                self.gather.heard_other_core();
+                self.io.gather.heard_other_core();
             }
             self.app.on_wake(&mut self.io);
         }
@@ -138,7 +137,7 @@ impl<A: CoreApp> Loop<A> {
         let deadline = self.io.deadlines.earliest(self.io.listeners.retry_at_us());
         // The turn may have been long: its own reading of the clock would let us sleep as much too long.
         let left_us = deadline.map_or(u64::MAX, |at| at.saturating_sub(clock::mono_us()));
-        let result = match (left_us, self.gather.patience()) {
+        let result = match (left_us, self.io.gather.patience()) {
             (0, _) => self.io.poller.look().map(drop),
             (_, Some(patience)) => self.gather_requests(patience, left_us),
             (_, None) => self.io.poller.sleep(deadline).map(drop),
@@ -151,7 +150,7 @@ impl<A: CoreApp> Loop<A> {
     /// before it sleeps. Returns whether there are events then.
     fn step_aside(&mut self) -> io::Result<bool> {
         let io = &mut self.io;
-        if !self.gather.has_company() || io.must_not_sleep || !io.processor.may_step_aside(io.now.mono_us) {
+        if !io.gather.has_company() || io.must_not_sleep || !io.processor.may_step_aside(io.now.mono_us) {
             return Ok(false);
         }
         if !io.processor.is_contended() && io.poller.look()? > 0 {
@@ -224,7 +223,7 @@ impl<A: CoreApp> Loop<A> {
                 if state.incoming.is_some() {
                     return self.tell_direct(conn);
                 }
-                self.gather.received(count as i32, &mut state.last_pipeline);
+                self.io.gather.received();
                 self.app.on_data(&mut self.io, conn, &self.buffer[..count]);
             }
             Err(error) if is_not_ready(&error) => {}

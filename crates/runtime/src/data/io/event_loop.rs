@@ -8,7 +8,7 @@ use crate::data::listen::ACCEPT_PAUSE_US;
 use crate::data::plane::EventLoop;
 use io_uring::cqueue;
 
-const KINDS: [Kind; 13] = [
+const KINDS: [Kind; 14] = [
     Kind::Accept,
     Kind::AcceptCancel,
     Kind::Receive,
@@ -22,6 +22,7 @@ const KINDS: [Kind; 13] = [
     Kind::Bell,
     Kind::Wake,
     Kind::WakeFailed,
+    Kind::Alarm,
 ];
 
 /// How long stopping waits for the last operations.
@@ -68,6 +69,7 @@ impl EventLoop for Prepared {
             resting: Vec::new(),
             must_not_sleep: false,
             deadlines: Deadlines::default(),
+            alarm: Alarm::default(),
             now: clock::now(),
             core: config.core,
             peers,
@@ -150,10 +152,7 @@ impl<A: CoreApp> Loop<A> {
         if std::mem::take(&mut self.io.must_not_sleep) || !self.app.may_sleep() {
             return self.enter_without_waiting();
         }
-        let retry = self.io.listeners.iter().filter_map(|l| l.retry_at).min();
-        let deadline = self.io.deadlines.earliest(retry);
-        // The turn may have been long: its own reading of the clock would let us sleep as much too long.
-        let timeout = deadline.map(|at| at.saturating_sub(clock::mono_us()));
+        let timeout = self.time_limit();
         let (wait, timeout) = match (timeout, self.io.gather.patience()) {
             (Some(0), _) => (0, None),
             (_, Some(Patience { requests, us })) => (requests, Some(timeout.unwrap_or(u64::MAX).min(us))),
@@ -162,6 +161,19 @@ impl<A: CoreApp> Loop<A> {
         let result = self.io.enter(wait, timeout);
         self.app.woke();
         result
+    }
+
+    /// Returns for how many microseconds the core may sleep, unless the alarm will end the sleep in time.
+    fn time_limit(&mut self) -> Option<u64> {
+        let io = &mut self.io;
+        let retry = io.listeners.iter().filter_map(|l| l.retry_at).min();
+        let deadline = io.deadlines.earliest(retry).filter(|&at| !io.alarm.rings_by(at))?;
+        // The turn may have been long: its own reading of the clock would let us sleep as much too long.
+        let now_us = clock::mono_us();
+        if let Some(entry) = io.deadlines.standing.and_then(|at| io.alarm.set(at, now_us)) {
+            io.push(entry.user_data(user_data(Kind::Alarm, ConnId { slot: 0, generation: 0 })));
+        }
+        Some(deadline.saturating_sub(now_us))
     }
 
     /// Lets other threads run that wait for this processor, another core's or a client's, before this core sleeps: they often
@@ -221,6 +233,7 @@ impl<A: CoreApp> Loop<A> {
             Kind::Close => self.closed(conn),
             Kind::Accept => self.accepted(conn.slot(), result, cqueue::more(flags)),
             Kind::AcceptCancel | Kind::WakeFailed => {}
+            Kind::Alarm => self.io.alarm.has_rung(),
             Kind::Bell => {
                 if !cqueue::more(flags) {
                     self.listen_to_bell();
@@ -250,10 +263,8 @@ impl<A: CoreApp> Loop<A> {
 
     /// A completion of the multishot receive.
     fn received(&mut self, conn: ConnId, result: i32, flags: u32) {
-        let RingIo { gather, conns, .. } = &mut self.io;
-        let state = &mut conns[conn.slot()];
-        gather.received(result, &mut state.last_pipeline);
-        state.moved.received += result.max(0) as u64;
+        self.io.gather.received();
+        self.io.conns[conn.slot()].moved.received += result.max(0) as u64;
         let received = cqueue::buffer_select(flags)
             .map(|id| self.buffers.received(id, result.max(0) as usize, cqueue::buffer_more(flags)));
         if !cqueue::more(flags) {

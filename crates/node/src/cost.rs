@@ -1,0 +1,59 @@
+//! Commands whose cost has a bound that is known before they run. Only these run in a helped turn (rule R15).
+//!
+//! None of them makes a value grow by more than its arguments, or gives it another name. So what holds for each command of a
+//! pipeline before the first one runs, holds for all of them.
+
+use commands::Table;
+use std::sync::LazyLock;
+
+/// What the cost of a command grows with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cost {
+    /// Only its arguments, however large the values are. A long string is passed by reference, and freed in steps.
+    Arguments,
+    /// Its arguments, and the sizes of the values under its keys.
+    Values,
+}
+
+const BY_ARGUMENTS: &str = "ping multi exec \
+    del unlink exists touch type expire pexpire expireat pexpireat expiretime pexpiretime ttl pttl persist \
+    get set setex psetex setnx getex getdel getset mget mset msetnx incr decr incrby decrby strlen getbit pfadd \
+    lpush rpush lpushx rpushx llen sadd srem sismember smismember scard \
+    zadd zincrby zrem zscore zmscore zrank zrevrank zcount zcard xlen";
+
+/// The commands of hashes are all here, because each of them may find many fields that have expired.
+const BY_VALUES: &str = "append getrange incrbyfloat bitcount pfcount \
+    hset hsetnx hmset hdel hincrby hincrbyfloat hexists hlen hstrlen hget hmget hgetall hkeys hvals \
+    lpop rpop lindex lrange lset ltrim lrem smembers spop \
+    zrange zrevrange zrangebyscore zrevrangebyscore zremrangebyscore zremrangebyrank zpopmin zpopmax \
+    xadd xrange xrevrange";
+
+static COSTS: LazyLock<Vec<Option<Cost>>> = LazyLock::new(|| {
+    let table = Table::standard();
+    let cost = |index: usize| {
+        let is_in = |names: &str| names.split(' ').any(|name| name == table.row_at(index as u16).name);
+        is_in(BY_ARGUMENTS).then_some(Cost::Arguments).or(is_in(BY_VALUES).then_some(Cost::Values))
+    };
+    (0..table.len()).map(cost).collect()
+});
+
+impl Cost {
+    /// Returns the cost of the command with this row of the table, or `None` if it has no bound.
+    pub fn of(index: u16) -> Option<Cost> {
+        COSTS[usize::from(index)]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_name_is_one_command_that_neither_waits_nor_reaches_other_keys() {
+        let rows = (0..COSTS.len() as u16).filter(|&index| Cost::of(index).is_some());
+        let rows: Vec<_> = rows.map(|index| Table::standard().row_at(index)).collect();
+        assert_eq!(rows.len(), BY_ARGUMENTS.split(' ').count() + BY_VALUES.split(' ').count());
+        let others: Vec<_> = rows.iter().filter(|row| !row.ends_at_once()).map(|row| row.name).collect();
+        assert!(others.iter().all(|name| ["ping", "multi", "exec"].contains(name)), "{others:?}");
+    }
+}

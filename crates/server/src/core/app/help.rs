@@ -1,0 +1,71 @@
+//! A core sees to the sleeping cores to which it has sent something: it takes their turns, or wakes them (rule R15).
+
+use super::{commands_now, App, REQUESTS_A_TURN};
+use crate::core::help_pace::HelpPace;
+use baton::{cores_in, HelpedTurn, Published, Sleeper};
+use canary::{is_planted, Bug};
+use runtime::clock::mono_us;
+use runtime::data::Io;
+use std::collections::VecDeque;
+
+impl App {
+    /// Shows the other cores what this turn has sent, and sees to those that sleep. `is_idle` says that this core has nothing
+    /// else to do. Returns whether it has tried to help, so that answers may be there.
+    pub(super) fn attend_to_sleepers(&mut self, io: &mut dyn Io, is_idle: bool) -> bool {
+        let helps = self.state.help_pace.end_turn(io.now().mono_us) && is_idle;
+        let published = self.mesh.publish();
+        let mut began_us = None;
+        let to_wake = self.batons.attend(published, || {
+            helps && {
+                let now_us = mono_us();
+                HelpPace::has_time(*began_us.get_or_insert(now_us), now_us)
+            }
+        });
+        cores_in(to_wake).for_each(|peer| io.peer_wake(peer));
+        let Some(began_us) = began_us else { return false };
+        if is_planted(Bug::HelperLeavesFlagDown) {
+            self.batons.flags().take(published.asked);
+        }
+        self.state.help_pace.note_helped(began_us, mono_us());
+        true
+    }
+
+    /// Runs and seals a helped turn. Returns false if that is left to the core's own thread, whole or in part.
+    fn run_helped(&mut self) -> bool {
+        if self.state.stopping_since_us.is_some() {
+            return false;
+        }
+        let App { core, mesh, order, state, .. } = self;
+        mesh.drain(REQUESTS_A_TURN, |from, _lane, message| state.taken.push((from as u8, message)));
+        let last = order.now();
+        mesh.drain_shares(|share| core.handle_share(share));
+        let now = commands_now();
+        self.look_at_memory(now);
+        if !self.core.may_be_helped(now, &self.state.taken) {
+            return false;
+        }
+        self.begin_at(now);
+        let App { core, mesh, order, state, .. } = self;
+        core.run_helped(last, &mut state.taken);
+        core.seal_helped(order, |core| mesh.drain_shares(|share| core.handle_share(share)))
+    }
+}
+
+impl Sleeper for App {
+    fn take_helped_turn(&mut self) -> HelpedTurn {
+        if !self.run_helped() {
+            return HelpedTurn { published: Published::default(), needs_owner: true };
+        }
+        self.post();
+        self.lines.set_changes(self.mesh.core(), self.core.changes());
+        self.push_control();
+        self.push_messages();
+        self.push_log();
+        let is_sent = self.state.control.is_empty() && self.state.waiting.iter().all(VecDeque::is_empty);
+        HelpedTurn { published: self.mesh.publish(), needs_owner: !is_sent || self.core.needs_own_turn() }
+    }
+
+    fn has_messages(&self) -> bool {
+        self.mesh.has_work()
+    }
+}
