@@ -9,20 +9,21 @@ use std::sync::LazyLock;
 /// What the cost of a command grows with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cost {
-    /// Only its arguments, however large the values are. A long string is passed by reference, and freed in steps.
+    /// Its arguments, and values that lie in their records: these are copied or searched whole. The size of another value does
+    /// not count, because it is passed by reference, has an index, and is freed in steps.
     Arguments,
-    /// Its arguments, and the sizes of the values under its keys.
+    /// Its arguments, and all values under its keys.
     Values,
 }
 
 const BY_ARGUMENTS: &str = "ping multi exec \
     del unlink exists touch type expire pexpire expireat pexpireat expiretime pexpiretime ttl pttl persist \
-    get set setex psetex setnx getex getdel getset mget mset msetnx incr decr incrby decrby strlen getbit pfadd \
+    get set setex psetex setnx getex getdel getset mget mset msetnx incr decr incrby decrby strlen getbit \
     lpush rpush lpushx rpushx llen sadd srem sismember smismember scard \
     zadd zincrby zrem zscore zmscore zrank zrevrank zcount zcard xlen";
 
 /// The commands of hashes are all here, because each of them may find many fields that have expired.
-const BY_VALUES: &str = "append getrange incrbyfloat bitcount pfcount \
+const BY_VALUES: &str = "append getrange incrbyfloat bitcount pfadd pfcount \
     hset hsetnx hmset hdel hincrby hincrbyfloat hexists hlen hstrlen hget hmget hgetall hkeys hvals \
     lpop rpop lindex lrange lset ltrim lrem smembers spop \
     zrange zrevrange zrangebyscore zrevrangebyscore zremrangebyscore zremrangebyrank zpopmin zpopmax \

@@ -24,13 +24,17 @@ fn may_be_helped(node: &mut Node, commands: &str) -> bool {
 
 #[test]
 fn only_commands_of_bounded_cost_are_helped() {
-    let [small, large, awaited] = ["small", "large", "awaited"].map(|name| key_of(1, name));
+    let [small, medium, large, awaited] = ["small", "medium", "large", "awaited"].map(|name| key_of(1, name));
     let own = key_of(0, "own");
     for (commands, is_helped) in [
         (format!("GET {large};SET {large} x;"), true),
         (format!("MGET {own} {small};"), true),
         (format!("BITCOUNT {small};"), true),
         (format!("MULTI;INCR {small};EXEC;"), true),
+        (format!("GET {medium};"), true),
+        (format!("MGET{};", format!(" {medium}").repeat(10)), false),
+        (format!("PFADD {medium} a b c d e f;"), false),
+        (format!("PFADD {large} a;"), false),
         (format!("BITCOUNT {large};"), false),
         (format!("GET {own};APPEND {large} x;"), false),
         (format!("SETRANGE {small} 500000000 x;"), false),
@@ -43,6 +47,7 @@ fn only_commands_of_bounded_cost_are_helped() {
     ] {
         let mut node = Node::new(2, None);
         node.run(0, &[b"SET", small.as_bytes(), b"1"]);
+        node.run(0, &[b"SETRANGE", medium.as_bytes(), b"10000", b"x"]);
         node.run(0, &[b"SETRANGE", large.as_bytes(), b"100000", b"x"]);
         assert_eq!(node.say(1, &[b"BLPOP", awaited.as_bytes(), b"0"]), "");
         assert_eq!(may_be_helped(&mut node, &commands), is_helped, "{commands}");

@@ -240,7 +240,7 @@ impl Core {
     /// Evicts keys that use so many bytes. Returns false if commands that need memory have to be refused.
     fn evict(&mut self, excess: i64, limit: i64) -> bool {
         let used = self.used_by_node();
-        let Core { engine, locks, fullness, .. } = self;
+        let Core { engine, locks, fullness, helped, .. } = self;
         let replication = &engine.facts.replication;
         if replication.is_replica && engine.config.replica_ignore_maxmemory() {
             return true;
@@ -282,7 +282,7 @@ impl Core {
         let evicted = keyspace.evict(
             victims,
             now_ms,
-            Demand { bytes: wanted, steps: budget, bar },
+            Demand { bytes: wanted, steps: helped.eviction_steps(budget), bar },
             |slot| !locks.is_held(slot),
             |db, key| {
                 log.append(db, |bytes| {

@@ -1,7 +1,7 @@
 //! A turn that another core's thread takes while this core sleeps (rule R15).
 //!
 //! ```text
-//!     messages and shares are taken --> may_be_helped --> begin_turn --> run_helped --> seal_helped --> needs_own_turn
+//!     messages and shares are taken --> may_be_helped --> begin_help --> run_helped --> seal_helped --> needs_own_turn
 //!                                            | no                                            | no            | yes
 //!                                            '-------> the core's own thread is woken: end_helped_turn <-----'
 //! ```
@@ -25,10 +25,14 @@ use resp::Args;
 const BUDGET: usize = 48 << 10;
 /// What an argument costs beside its bytes. So a turn has 128 GETs at most.
 const ARGUMENT: usize = 192;
+/// How many records eviction looks at in a helped turn. If that is not enough, the core's own thread goes on.
+const EVICTION_STEPS: usize = 500;
 
-/// What is left of the last helped turn.
+/// The helped turn that is under way, or what is left of the last one.
 #[derive(Default)]
 pub(super) struct Helped {
+    /// Whether another thread runs the core.
+    is_under_way: bool,
     /// The number that the turn has drawn, while it is not sealed.
     unsealed: Option<u64>,
     /// Whether work in the background is left.
@@ -36,6 +40,17 @@ pub(super) struct Helped {
     /// Whether connections have got pushes. Those with a send under way wait for its end, of which only the core's own thread
     /// can learn.
     pub has_delivered: bool,
+}
+
+impl Helped {
+    /// Returns for how many steps eviction may go on in this turn, if a turn of the core's own thread has so many.
+    pub fn eviction_steps(&self, steps: usize) -> usize {
+        if self.is_under_way {
+            steps.min(EVICTION_STEPS)
+        } else {
+            steps
+        }
+    }
 }
 
 /// Counts down what a helped turn would cost. Each method returns `None` if that has no bound, or is too much.
@@ -55,20 +70,19 @@ impl Budget<'_> {
         self.spend(args.len() * ARGUMENT)?;
         self.spend(args.iter().map(<[u8]>::len).sum())?;
         let Core { engine, waiters, .. } = self.core;
-        if cost == Cost::Arguments && waiters.is_empty() {
-            return Some(());
-        }
         let (mut bytes, mut is_awaited) = (0, false);
         // The handler refuses arguments in which no keys can be found.
         let _ = row.for_each_key(args, |at| {
             let (key, place) = (args.get(at), engine.keyspace.locate(args.get(at)));
             // A client that is served goes on with the rest of its pipeline.
             is_awaited |= waiters.has_slot(place.slot);
-            if cost == Cost::Values {
-                bytes += engine.keyspace.find(db, place, key).map_or(0, |entry| entry.memory());
-            }
+            let entry = engine.keyspace.find(db, place, key);
+            let counted = entry.filter(|entry| cost == Cost::Values || !entry.can_be_pinned());
+            bytes += counted.map_or(0, |entry| entry.memory());
         });
-        self.spend(bytes).filter(|()| !is_awaited)
+        // Each argument behind the key may be a member that is searched for.
+        let times = if row.has_always_one_key() { args.len().saturating_sub(2).max(1) } else { 1 };
+        self.spend(bytes * times).filter(|()| !is_awaited)
     }
 
     fn share(&mut self, commands: &Commands) -> Option<()> {
@@ -90,6 +104,7 @@ impl Budget<'_> {
         if !is_plain || batch.atomic || batch.origin == self.core.id {
             return None;
         }
+        self.spend(batch.session.watched.as_ref().map_or(0, |watched| watched.keys.len()) * ARGUMENT)?;
         let queued = batch.session.transaction.as_deref().into_iter();
         let queued = queued.flat_map(|queued| (0..queued.len()).map(|at| queued.args(at)));
         let mut commands = queued.chain((batch.next..batch.commands.len()).map(|at| batch.commands.args(at)));
@@ -107,6 +122,11 @@ impl Core {
             && messages
                 .iter()
                 .all(|(_, message)| matches!(message, Message::Batch(batch) if budget.batch(batch).is_some()))
+    }
+
+    /// Says that the turn which begins next is a helped one.
+    pub fn begin_help(&mut self) {
+        self.helped = Helped { is_under_way: true, ..Helped::default() };
     }
 
     /// Returns whether a turn would run nothing but what has just come.
@@ -130,13 +150,13 @@ impl Core {
 
     /// Runs what [`Core::may_be_helped`] has allowed. `last` is the last number from before the shares were taken.
     pub fn run_helped(&mut self, last: u64, messages: &mut Vec<(u8, Message)>) {
-        self.helped.has_delivered = false;
         self.engine.facts.totals.helped_turns += 1;
         if !is_planted(Bug::HelperListensFirst) {
             self.catch_up(last);
         }
         messages.drain(..).for_each(|(from, message)| self.handle_message(from, message));
         self.helped.has_more = self.engine.keyspace.waiting_to_be_freed() > 0 || self.work_some();
+        self.helped.is_under_way = false;
     }
 
     /// Seals a helped turn, and returns true. Shares that have come meanwhile stand before its number, and `take_shares` hands

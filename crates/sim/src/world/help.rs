@@ -40,6 +40,7 @@ impl World {
         take_shares(&mut self.shares, &mut self.cores[number]);
         let mut sleeps_on = self.cores[number].may_be_helped(self.now(), &messages);
         if sleeps_on {
+            self.cores[number].begin_help();
             self.begin_turn(number);
             self.cores[number].run_helped(last, &mut messages);
             self.run_another_core(number);

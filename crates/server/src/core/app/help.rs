@@ -44,6 +44,7 @@ impl App {
         if !self.core.may_be_helped(now, &self.state.taken) {
             return false;
         }
+        self.core.begin_help();
         self.begin_at(now);
         let App { core, mesh, order, state, .. } = self;
         core.run_helped(last, &mut state.taken);
