@@ -23,8 +23,8 @@
 //!    without their data, and the others would delete their copies. If the replica is loading its primary's data, this
 //!    ends by itself.
 //! 7. In a manual failover clients wait, so the request leaves while the epoch is being saved, and the voters save at the
-//!    same time. Nothing relies on the epoch before `Lead`, which waits for the disk. If a power cut makes us ask in the
-//!    same epoch again, those who have voted do not vote again.
+//!    same time. If a power cut makes us ask in the same epoch again, those who have voted do not vote again. We lead when the
+//!    epoch is on disk, and only if the primary will hold its writes for as long again as that took: the role has to be saved, too.
 //! 8. Manual failovers of several shards may begin at the same moment, and so in the same epoch. When a rival has won that
 //!    epoch, we take the next one at once. If the votes are split, rule 4 applies.
 
@@ -143,6 +143,13 @@ impl Cluster {
             self.election.request.as_mut().filter(|request| request.epoch == epoch && is_voter)
         {
             request.votes.insert(voter);
+            self.stand_for_election(now_ms);
+        }
+    }
+
+    /// Goes on with a manual failover that may have waited for the disk (rule 7).
+    pub(crate) fn note_epoch_saved(&mut self, now_ms: u64) {
+        if self.manual.is_ready() && self.election.request.is_some() {
             self.stand_for_election(now_ms);
         }
     }
@@ -280,7 +287,10 @@ impl Cluster {
         let Some(request) = &mut self.election.request else { return };
         let votes = request.votes.len();
         if votes >= quorum {
-            let epoch = request.epoch;
+            let (epoch, took_ms) = (request.epoch, now_ms.saturating_sub(request.sent_ms));
+            if self.manual.is_ready() && (!self.is_all_saved() || self.manual.is_too_late(now_ms + took_ms)) {
+                return;
+            }
             self.log(LogLevel::Notice, "Failover election won: I'm the new master.".to_owned());
             return self.lead(Promotion::Elected(epoch));
         }

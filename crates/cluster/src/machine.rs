@@ -358,6 +358,7 @@ impl Cluster {
         match result {
             Ok(()) => {
                 self.note_saved(version);
+                self.note_epoch_saved(now_ms);
                 self.announce_if_due(now_ms);
             }
             Err(reason) => {

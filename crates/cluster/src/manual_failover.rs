@@ -63,6 +63,11 @@ impl ManualFailover {
         }
     }
 
+    /// Returns whether a primary that holds its writes for us will have let them go on at this time.
+    pub fn is_too_late(&self, at_ms: u64) -> bool {
+        matches!(*self, ManualFailover::Wanted { end_ms, target: Some(_), .. } if at_ms > end_ms)
+    }
+
     /// Returns whether to ask for votes although the primary has not failed.
     pub fn is_ready(&self) -> bool {
         matches!(self, ManualFailover::Wanted { is_ready: true, .. })

@@ -81,6 +81,21 @@ fn a_replica_asks_without_a_tick_or_its_disk_and_leads_only_with_the_epoch_on_di
 }
 
 #[test]
+fn a_replica_whose_disk_is_too_slow_for_the_pause_of_its_primary_does_not_lead() {
+    for (save_ms, leads) in [(2_000, true), (3_000, false), (6_000, false)] {
+        let (mut machine, mut primary) = replica_of_paused_primary();
+        machine.disk_hangs = true;
+        machine.say(&primary, primary.from, Body::Ping(Heartbeat::default()));
+        primary.header.current_epoch = asked_epoch(&replicate_to(&mut machine, 20)).expect("it asks");
+        machine.say(&primary, primary.from, Body::AuthAck);
+        machine.now += save_ms;
+        machine.cluster.handle_saved(machine.now, machine.cluster.save_version(), Ok(()));
+        let has_led = machine.outputs().iter().any(|output| matches!(output, Output::Lead { .. }));
+        assert_eq!(has_led, leads, "a save of {save_ms} ms");
+    }
+}
+
+#[test]
 fn a_request_waits_for_the_disk_if_more_than_its_epoch_is_not_there() {
     let (mut machine, mut primary) = replica_of_paused_primary();
     machine.disk_hangs = true;
