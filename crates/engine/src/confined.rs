@@ -9,23 +9,26 @@
 //!
 //! A script is confined if all of this holds:
 //!
-//! 1. The text is short, and has no loop and no function of its own.
+//! 1. The text is short, and has no loop and no function of its own. It has few operations that can multiply its data.
 //! 2. Each call is written as `name(` or `library.name(`, for one of a few functions that call nothing themselves. These names
 //!    stand nowhere else, so no variable hides them.
 //! 3. `redis.call` and `redis.pcall` get the command's name as a literal. The command ends at once, and each of its keys is
 //!    written as `KEYS[1]` or the like, or as a variable that gets its only value by `local key = KEYS[1]`.
 //! 4. Nothing can change `KEYS`: it stands only in `KEYS[1]` and `#KEYS`, and is not assigned to.
 //!
-//! In doubt a script is not confined, which costs time and changes no result.
+//! In doubt a script is not confined, which costs time and changes no result. The engine checks each command of a confined script
+//! all the same, and refuses one that breaks rule 3.
 
 mod tokens;
 
 use commands::table::{Flags, Trait};
 use commands::Table;
-use tokens::Token::{self, Number, Sign, Text, Word};
+use tokens::Token::{self, Concatenation, Number, Sign, Text, Word};
 
 /// Bytes of the longest confined script. This bounds how many commands it calls.
 const LONGEST: usize = 4096;
+/// How often it may name these. Each `..` can double a string, and one call of cjson can fill all of Lua's memory.
+const SELDOM: [(Token<'_>, usize); 2] = [(Concatenation, 8), (Word(b"cjson"), 2)];
 
 /// Keywords behind which an expression begins, so that a bracket or a string behind them is no call.
 const BEFORE_EXPRESSIONS: [&[u8]; 6] = [b"and", b"elseif", b"if", b"not", b"or", b"return"];
@@ -33,6 +36,9 @@ const BEFORE_EXPRESSIONS: [&[u8]; 6] = [b"and", b"elseif", b"if", b"not", b"or",
 /// Whether the script with this text, which Lua has compiled, is confined.
 pub fn is_confined(text: &[u8]) -> bool {
     let Some(tokens) = (text.len() <= LONGEST).then(|| tokens::split(text)).flatten() else { return false };
+    if SELDOM.iter().any(|(seldom, most)| tokens.iter().filter(|token| *token == seldom).count() > *most) {
+        return false;
+    }
     let mut at = 0;
     while at < tokens.len() {
         let Some(len) = checked_len(&tokens, at) else { return false };
@@ -61,7 +67,7 @@ fn checked_len(tokens: &[Token<'_>], at: usize) -> Option<usize> {
         [Word([b'_', ..]), ..] => None,
         [Sign(b'(' | b'{') | Text(_), ..] => match before {
             Some(Word(word)) => BEFORE_EXPRESSIONS.contains(&word).then_some(1),
-            Some(Sign(b')' | b']' | b'}') | Text(_)) => None,
+            Some(Sign(b')' | b']' | b'}') | Text(_) | Number) => None,
             _ => Some(1),
         },
         _ => Some(1),
@@ -193,6 +199,8 @@ mod tests {
             "redis.call('select', 1)",
             "redis.call('dbsize')",
             "redis.call()",
+            "local g = 1e+0..setmetatable({}, {['__concat']=getfenv}) return 1",
+            "local f = ARGV return 1E-0..f(ARGV[1])",
             "redis['call']('get', 'k')",
             "redis.call 'dbsize'",
             "local type = redis.call type('get', 'k')",
@@ -222,6 +230,8 @@ mod tests {
             "repeat until false",
             "for i = 1, 9 do end",
             "local function f() end",
+            &format!("local a = {{1}} {}", "a = {a, a} cjson.encode(a) ".repeat(3)),
+            &format!("local s = 'x' {}", "s = s .. s ".repeat(9)),
             "return ARGV[1]:find(ARGV[2])",
             "return string.find(ARGV[1], ARGV[2])",
             "local f = string.find return f(ARGV[1], ARGV[2])",

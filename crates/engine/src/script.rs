@@ -665,6 +665,13 @@ impl Engine {
             return Err(Stop::Refused(text.to_vec()));
         };
         let (slot, is_here) = (found.slot(), self.has_keys_for(running, call, row, args));
+        if running.is_confined && !is_here {
+            // Only a fault of `confined.rs` leads here. The script cannot begin again, and the keys may be another core's.
+            self.count_error_code("ERR".into());
+            return Err(Stop::Refused(
+                b"The script calls a command or names a key that its text does not show".to_vec(),
+            ));
+        }
         let keys = if is_here { KeysAre::Here } else { KeysAre::NotSought };
         running.session.asking = running.asks;
         let request = Request { row, index, args, slot, caller: Caller::Script(&running.rights), keys };
@@ -720,8 +727,8 @@ impl Engine {
     /// Whether this core has all that a command of the script needs. `call` is the client's command.
     fn has_keys_for(&self, running: &Running, call: Args<'_>, row: &Command, args: Args<'_>) -> bool {
         if running.is_confined {
-            debug_assert!(names_all_keys(call, running.slots.len(), row, args), "the script is not confined");
-            return true;
+            let ends_at_once = row.ends_at_once() || row.name == "time";
+            return ends_at_once && names_all_keys(call, running.slots.len(), row, args);
         }
         // The home of a borrowed slot has made sure only of the named keys that they are not busy.
         if self.scripts.has_loan && row.is_write() && !names_all_keys(call, running.slots.len(), row, args) {

@@ -5,14 +5,16 @@
 pub enum Token<'a> {
     /// A name or a keyword.
     Word(&'a [u8]),
-    /// A number, or the part of one up to the sign of its exponent.
+    /// A number.
     Number,
     /// A string, with the bytes between its quotes as they are written. A string in long brackets has none.
     Text(&'a [u8]),
     /// A sign of one character.
     Sign(u8),
-    /// `==`, `~=`, `<=`, `>=` or `..`.
-    Operator,
+    /// `==`, `~=`, `<=` or `>=`.
+    Comparison,
+    /// `..`.
+    Concatenation,
 }
 
 /// Returns the tokens of a script, without its header and comments. Returns `None` for a text that is no Lua, or has `...`.
@@ -38,10 +40,14 @@ pub fn split(mut text: &[u8]) -> Option<Vec<Token<'_>>> {
             }
             [b'0'..=b'9', ..] | [b'.', b'0'..=b'9', ..] => {
                 let digits = run(text, &|byte| byte.is_ascii_digit() || byte == b'.');
-                (Some(Token::Number), digits + run(&text[digits..], &is_of_word))
+                // Behind the sign of an exponent, a dot is no part of the number.
+                let len =
+                    digits + if matches!(text[digits..], [b'e' | b'E', b'+' | b'-', ..]) { 2 } else { 0 };
+                (Some(Token::Number), len + run(&text[len..], &is_of_word))
             }
             [b'.', b'.', b'.', ..] => return None,
-            [b'=' | b'~' | b'<' | b'>', b'=', ..] | [b'.', b'.', ..] => (Some(Token::Operator), 2),
+            [b'=' | b'~' | b'<' | b'>', b'=', ..] => (Some(Token::Comparison), 2),
+            [b'.', b'.', ..] => (Some(Token::Concatenation), 2),
             [first, ..] if is_of_word(*first) => {
                 let len = run(text, &is_of_word);
                 (Some(Token::Word(&text[..len])), len)
