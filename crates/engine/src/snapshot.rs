@@ -303,20 +303,21 @@ impl Engine {
     /// A command that may change these keys is about to run.
     #[cold]
     pub fn write_before(&mut self, db: u16, row: &Command, args: Args<'_>) {
-        let databases = match row.has(Trait::ReachesOtherDatabases) {
-            true => 0..self.keyspace.setup().databases,
-            false => db..db + 1,
-        };
+        // MOVE and COPY name the other database in one of their arguments.
+        let (count, reaches) = (self.keyspace.setup().databases, row.has(Trait::ReachesOtherDatabases));
+        let named = args.iter().take_while(|_| reaches).filter_map(resp::parse_integer);
+        let others = named.filter_map(|number| u16::try_from(number).ok()).filter(|other| *other < count);
+        let databases = others.chain([db]);
         // Keys that cannot be found are for the handler to refuse.
         let _ = row.for_each_key(args, |at| {
             let key = Key { bytes: args.get(at), place: self.keyspace.locate(args.get(at)) };
             // A slot that another core lent alone was written there.
-            self.write_key_before(&databases, &key);
+            self.write_key_before(databases.clone(), &key);
         });
         self.send_part(PART);
     }
 
-    fn write_key_before(&mut self, databases: &std::ops::Range<u16>, key: &Key<'_>) {
+    fn write_key_before(&mut self, databases: impl Iterator<Item = u16>, key: &Key<'_>) {
         let Engine { keyspace, snapshot, guests, .. } = self;
         let keyspace::Setup { core, cores, .. } = keyspace.setup();
         let snapshot = match slot::home_of(key.place.slot, cores) {
@@ -324,7 +325,7 @@ impl Engine {
             home => guests.iter_mut().find(|guest| guest.home() == home).and_then(LentCore::snapshot),
         };
         if let Some(snapshot) = snapshot {
-            databases.clone().for_each(|db| snapshot.before_change(keyspace, db, key));
+            databases.for_each(|db| snapshot.before_change(keyspace, db, key));
         }
     }
 

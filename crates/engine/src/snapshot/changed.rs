@@ -9,7 +9,7 @@ use slot::Slot;
 /// How many places a table has at first.
 const FIRST_PLACES: usize = 8;
 
-/// How many slots get their room together. MOVE notes a key in every database, and there may be thousands.
+/// How many slots get their room together. There may be thousands of databases.
 const GROUP: usize = 128;
 
 /// The changed keys of all databases.

@@ -57,6 +57,8 @@ pub struct Log {
     /// The highest log number for which somebody has waited.
     awaited: Cell<u64>,
     release: Arc<Release>,
+    /// How often the hub has shown the cores its commit point.
+    shown: Cell<u64>,
     commit_point: RefCell<CommitPoint>,
     /// The atomic slot migrations that the stream of another server has begun and not ended.
     imports: RefCell<OpenImports>,
@@ -79,6 +81,7 @@ impl Log {
             taken: Cell::default(),
             gather: RefCell::default(),
             awaited: Cell::new(0),
+            shown: Cell::new(0),
             release: Arc::new(Release::new(Arc::clone(&env.lines), env.outbox.mailboxes())),
             commit_point: RefCell::default(),
             imports: RefCell::default(),
@@ -242,6 +245,7 @@ impl Log {
     pub fn commit(&self, aof: Option<AofProgress>) {
         self.commit_point.borrow_mut().handle_aof(aof);
         let commit = self.commit_point.borrow_mut().poll_commit(self.origin());
+        self.shown.set(self.shown.get() + 1);
         if self.release.show(commit) {
             // If the caller is not the writer, this commit point is an earlier one than the cores had.
             self.storage.get().wake_writer();
@@ -266,7 +270,9 @@ impl Log {
 
     /// Has the writer take such a result, so that the hub knows all that clients know. This never waits for the disk.
     pub async fn await_writer(&self) {
-        while self.is_writer_behind() {
+        let shown = self.shown.get();
+        // Later promises do not count: they may be kept faster than this task runs.
+        while self.is_writer_behind() && self.shown.get() == shown {
             self.storage.get().wake_writer();
             self.env.changed.changed().await;
         }
