@@ -47,10 +47,7 @@ fn a_client_moves_with_everything_that_it_is() {
     assert_eq!(node.say(0, &[b"EXISTS", key.as_bytes()]), ":1", "its database is the same");
     let cores = String::from_utf8(node.run(0, &[b"INFO", b"cores"])).unwrap();
     assert!(cores.contains("clients=1,") && cores.contains("clients=3,"), "{cores}");
-    assert!(
-        cores.contains("clients_from_cores=0\r\n") && cores.contains("clients_from_cores=1\r\n"),
-        "{cores}"
-    );
+    assert!(cores.contains("clients_from_cores=0,") && cores.contains("clients_from_cores=1,"), "{cores}");
 }
 
 #[test]
