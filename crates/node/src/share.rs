@@ -52,7 +52,7 @@ pub struct Commands {
     pub pieces: Vec<Piece>,
     /// The clients of the commands, in order.
     pub sections: Vec<Section>,
-    /// Those of the clients that track keys, by their numbers as members, ascending.
+    /// The clients that track keys, by their numbers as members, ascending.
     pub trackers: Vec<(u32, Arc<Tracker>)>,
     /// The first command whose key has not been brought into the cache.
     pub prefetched: usize,

@@ -58,9 +58,9 @@ pub struct Effects {
     pub commands: u32,
     /// The classes of events that somebody wants to know; see [`Effects::listen`].
     pub(crate) listened: u32,
-    /// Those of them that are kept only for keys that a cache may have.
+    /// The classes that are kept only for keys that a cache may have.
     pub(crate) for_caches: u32,
-    /// Those of them that are published.
+    /// The classes that are published.
     pub(crate) heard: Heard,
     /// The prefixes that clients track.
     pub(crate) prefixes: Prefixes,

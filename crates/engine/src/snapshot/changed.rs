@@ -6,7 +6,7 @@
 use keyspace::Key;
 use slot::Slot;
 
-/// How many places a table has at first.
+/// How many places a new table has.
 const FIRST_PLACES: usize = 8;
 
 /// How many slots get their room together. There may be thousands of databases.

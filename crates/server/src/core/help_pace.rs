@@ -39,7 +39,7 @@ impl HelpPace {
         now_us - since_us < HELP_US
     }
 
-    /// Notes that the core has helped from `since_us` until now.
+    /// Notes that the core has helped from `since_us` to `now_us`.
     pub fn note_helped(&mut self, since_us: u64, now_us: u64) {
         if !HelpPace::has_time(since_us, now_us) {
             self.rests_until_us = now_us + ((now_us - since_us) * REST_TIMES).min(MOST_REST_US);
