@@ -20,6 +20,7 @@ use crate::compare::Mask;
 use crate::exceptions;
 use crate::generator::{Generator, Group, Step, CONNECTIONS, SETTINGS};
 use crate::pair::{show_arg, show_args, Both, Pair, Report};
+use crate::program::Program;
 use crate::reply::{encode, quoted, Value};
 use crate::script::Script;
 use crate::shrink::shrink;
@@ -52,6 +53,8 @@ pub struct Options {
     pub steps: usize,
     /// The groups of the commands.
     pub groups: Vec<Group>,
+    /// The server with which the subject is compared.
+    pub reference: Program,
 }
 
 impl Default for Options {
@@ -65,6 +68,7 @@ impl Default for Options {
             failures: 5,
             steps: 10_000,
             groups: Group::ALL.iter().map(|(_, group)| *group).collect(),
+            reference: Program::reference(),
         }
     }
 }
@@ -80,7 +84,7 @@ struct Tally {
 /// Runs sequences until the time is over. The report has each failure as a small case file.
 pub fn run(options: &Options) -> Report {
     let script = Script { cluster: options.cluster, ..Script::default() };
-    let mut pair = Pair::start(&script, options.cores);
+    let mut pair = Pair::beside(&options.reference, &script, options.cores);
     let mut report = Report::default();
     let mut tally = Tally::default();
     let start = Instant::now();
@@ -100,7 +104,7 @@ pub fn run(options: &Options) -> Report {
                 }
             } else {
                 let _ = writeln!(text, "the subject has ended\n{}", pair.subject.log_tail());
-                pair = Pair::start(&script, options.cores);
+                pair = Pair::beside(&options.reference, &script, options.cores);
                 text.push_str(&case_file(seed, options.protocol, &sequence));
             }
             report.failures.push(text);
@@ -168,7 +172,7 @@ fn run_batch(pair: &Pair, connections: &mut [Both], batch: &[Step], tally: &mut 
 
 /// Sends commands in one write and compares the replies.
 fn commands(pair: &Pair, both: &mut Both, steps: &[Step], tally: &mut Tally) -> Result<(), String> {
-    let older = !pair.same_version();
+    let older = pair.older_reference();
     let commands: Vec<(&Vec<Vec<u8>>, &Mask)> = steps
         .iter()
         .filter_map(|step| match step {
@@ -202,7 +206,7 @@ fn references_part(
     part: &[(&Vec<Vec<u8>>, &Mask)],
     tally: &mut Tally,
 ) -> Result<(), String> {
-    let older = !pair.same_version();
+    let older = pair.older_reference();
     let broken = |e: ClientError| format!("reference: {e}");
     let mut foretold = None;
     if older && exceptions::may_foretell(part[0].0) {

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::client::{Client, ClientError};
@@ -24,6 +24,8 @@ const DEADLINE: Duration = Duration::from_secs(10);
 const DATABASES: &[&str] = &["0", "1", "9", "15"];
 /// How many milliseconds expiry times may differ, because a command does not reach both servers at the same time.
 const EXPIRY_TOLERANCE: i64 = 5_000;
+/// How many failures of a report are printed.
+const SHOWN: usize = 200;
 
 /// Two servers with the same directives.
 #[derive(Debug)]
@@ -50,6 +52,15 @@ impl Report {
     pub fn merge(&mut self, other: Report) {
         self.cases += other.cases;
         self.failures.extend(other.failures);
+    }
+
+    /// Prints how many replies were compared, and panics if some differed.
+    #[track_caller]
+    pub fn check(mut self, what: &str) {
+        println!("{what}: {} replies compared", self.cases);
+        let count = self.failures.len();
+        self.failures.truncate(SHOWN);
+        assert!(count == 0, "{what}: {count} differences, of which\n{self}");
     }
 }
 
@@ -100,8 +111,14 @@ impl Pair {
     /// Starts both servers with the script's directives. The subject has `cores` data cores.
     #[track_caller]
     pub fn start(script: &Script, cores: usize) -> Pair {
-        let start = |program: Program| {
-            let mut setup = Setup::of(&program).cores(cores);
+        Pair::beside(&Program::reference(), script, cores)
+    }
+
+    /// Starts both servers as [`Pair::start`] does, with `reference` in place of the usual one.
+    #[track_caller]
+    pub fn beside(reference: &Program, script: &Script, cores: usize) -> Pair {
+        let start = |program: &Program| {
+            let mut setup = Setup::of(program).cores(cores);
             for (directive, value) in &script.directives {
                 setup = setup.with(directive, value);
             }
@@ -116,8 +133,8 @@ impl Pair {
         };
         let password = script.directives.iter().find(|(d, _)| d == "requirepass").map(|(_, v)| v.clone());
         Pair {
-            subject: start(Program::subject()),
-            reference: start(Program::reference()),
+            subject: start(&Program::subject()),
+            reference: start(reference),
             cluster: script.cluster,
             password,
         }
@@ -126,6 +143,11 @@ impl Pair {
     /// Returns whether both servers answer as the same version of Redis.
     pub fn same_version(&self) -> bool {
         self.subject.program().same_version(self.reference.program())
+    }
+
+    /// Returns whether the reference is older than the version as which the subject answers.
+    pub fn older_reference(&self) -> bool {
+        self.reference.program().version < self.subject.program().version
     }
 
     /// Returns whether both servers are in cluster mode.
@@ -269,7 +291,7 @@ impl Pair {
                 };
                 // Redis 7.0 has no listpack encoding for these types.
                 let differs = value_type.starts_with(b"+set") || value_type.starts_with(b"+list");
-                let encoding = if differs && !self.same_version() { Mask::Type } else { Mask::Exact };
+                let encoding = if differs && self.older_reference() { Mask::Type } else { Mask::Exact };
                 same(&[b"OBJECT", b"ENCODING", key], &encoding)?;
                 same(&[b"PEXPIRETIME", key], &Mask::Near(EXPIRY_TOLERANCE))?;
             }
@@ -278,12 +300,35 @@ impl Pair {
     }
 }
 
+/// Runs the case files of a folder, or those that have the text of `RINGSLOT_CASES` in their names. Panics if a
+/// reply differs.
+pub fn check_case_files(folder: &Path, reference: &Program, cores: usize) {
+    let only = std::env::var("RINGSLOT_CASES").unwrap_or_default();
+    let mut report = Report::default();
+    for file in case_files(folder).iter().filter(|f| f.to_string_lossy().contains(&only)) {
+        report.merge(run_file(file, reference, cores));
+    }
+    assert!(report.cases > 0, "no case file in {} has {only:?} in its name", folder.display());
+    report.check(&format!("case files, {cores} cores"));
+}
+
+/// Returns the case files of a folder, in order.
+pub fn case_files(folder: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(folder).unwrap_or_else(|e| panic!("{}: {e}", folder.display()));
+    let mut files: Vec<PathBuf> = entries
+        .map(|entry| entry.expect("a readable directory").path())
+        .filter(|path| path.extension().is_some_and(|e| e == "txt"))
+        .collect();
+    files.sort();
+    files
+}
+
 /// Runs a case file on two new servers.
-pub fn run_file(path: &Path, cores: usize) -> Report {
+fn run_file(path: &Path, reference: &Program, cores: usize) -> Report {
     let text = std::fs::read_to_string(path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
     let script = Script::parse(&text).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
     let name = path.file_name().map_or_else(String::new, |n| n.to_string_lossy().into_owned());
-    let mut pair = Pair::start(&script, cores);
+    let mut pair = Pair::beside(reference, &script, cores);
     let mut report = Report::default();
     for section in &script.sections {
         for &protocol in &section.protocols {
@@ -295,7 +340,7 @@ pub fn run_file(path: &Path, cores: usize) -> Report {
             if !pair.subject.is_alive() {
                 let log = pair.subject.log_tail();
                 report.failures.push(format!("{name}: the subject has ended in {}\n{log}", section.name));
-                pair = Pair::start(&script, cores);
+                pair = Pair::beside(reference, &script, cores);
             }
         }
     }
@@ -331,7 +376,7 @@ impl SectionRun<'_> {
     }
 
     fn exchange(&mut self, action: &Action, outcome: &mut Outcome) -> Result<(), String> {
-        let same_version = self.pair.same_version();
+        let (same_version, older) = (self.pair.same_version(), self.pair.older_reference());
         if !self.connections.contains_key(&self.current) {
             let both = self.pair.connect(self.protocol)?;
             self.connections.insert(self.current.clone(), both);
@@ -351,7 +396,7 @@ impl SectionRun<'_> {
                 match check.mask(self.protocol) {
                     Some(mask) => {
                         let reply = read(both, &mask, outcome)?;
-                        if !same_version && !reply.starts_with(b"-") && exceptions::may_catch_up(args) {
+                        if older && !reply.starts_with(b"-") && exceptions::may_catch_up(args) {
                             exceptions::catch_up(args, &mut both.reference).map_err(|e| e.to_string())?;
                         }
                     }

@@ -59,6 +59,11 @@ impl Program {
         Program::at(&existing(path, "this test needs that peer: run `make test-peers`, which installs it"))
     }
 
+    /// Returns whether the program is Valkey 9 or later. Redis has no such version.
+    pub fn is_valkey(&self) -> bool {
+        self.version.0 >= 9
+    }
+
     /// Returns whether both servers answer as the same version of Redis, so that all bytes should be equal.
     pub fn same_version(&self, other: &Program) -> bool {
         self.version == other.version

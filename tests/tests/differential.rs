@@ -9,49 +9,23 @@ use std::time::Duration;
 
 use ringslot_tests::duel;
 use ringslot_tests::generator::{Generator, Group, Step};
-use ringslot_tests::pair::{run_file, Report};
+use ringslot_tests::pair::{case_files, check_case_files};
 use ringslot_tests::program::Program;
 use ringslot_tests::reply::Value;
 use ringslot_tests::script::Script;
 use ringslot_tests::server::Setup;
 
-/// How many failures of a file are printed.
-const SHOWN: usize = 200;
 /// The time of one run with random commands. All runs together take about twenty seconds.
 const RANDOM_RUN: Duration = Duration::from_secs(5);
 
-fn case_files() -> Vec<PathBuf> {
-    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("cases");
-    let entries = std::fs::read_dir(&dir).unwrap_or_else(|e| panic!("{}: {e}", dir.display()));
-    let mut files: Vec<PathBuf> = entries
-        .map(|entry| entry.expect("a readable directory").path())
-        .filter(|path| path.extension().is_some_and(|e| e == "txt"))
-        .collect();
-    files.sort();
-    files
-}
-
-fn check(what: &str, mut report: Report) {
-    println!("{what}: {} replies compared", report.cases);
-    let count = report.failures.len();
-    report.failures.truncate(SHOWN);
-    assert!(count == 0, "{what}: {count} differences, of which\n{report}");
-}
-
-fn run_all(cores: usize) {
-    let only = std::env::var("RINGSLOT_CASES").unwrap_or_default();
-    let mut report = Report::default();
-    for file in case_files().iter().filter(|f| f.to_string_lossy().contains(&only)) {
-        report.merge(run_file(file, cores));
-    }
-    assert!(report.cases > 0, "no case file has {only:?} in its name");
-    check(&format!("case files, {cores} cores"), report);
+fn cases() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("cases")
 }
 
 #[test]
 fn there_are_cases_enough() {
     let mut total = 0;
-    for file in case_files() {
+    for file in case_files(&cases()) {
         let text = std::fs::read_to_string(&file).expect("a readable case file");
         total += Script::parse(&text).unwrap_or_else(|e| panic!("{}: {e}", file.display())).cases();
     }
@@ -61,12 +35,12 @@ fn there_are_cases_enough() {
 
 #[test]
 fn case_files_on_one_core() {
-    run_all(1);
+    check_case_files(&cases(), &Program::reference(), 1);
 }
 
 #[test]
 fn case_files_on_two_cores() {
-    run_all(2);
+    check_case_files(&cases(), &Program::reference(), 2);
 }
 
 /// Adds the names of options and subcommands that the reference documents.
@@ -138,7 +112,7 @@ fn random(seed: u64, cores: usize, protocol: u8, cluster: bool) {
         steps: 2_000,
         ..duel::Options::default()
     };
-    check(&format!("{options:?}"), duel::run(&options));
+    duel::run(&options).check(&format!("{options:?}"));
 }
 
 #[test]
