@@ -230,6 +230,36 @@ fn cold_keys_go_first_in_whatever_database_slot_or_core_they_are() {
     }
 }
 
+/// Each key is an hour old before its command. Redis 8.8 counts the same commands as changes.
+#[test]
+fn under_lrm_only_changes_make_a_key_young() {
+    let server = Setup::subject(2).with("maxmemory-policy", "volatile-lrm").start();
+    let mut client = server.client();
+    for (made, kept, renewed) in [
+        (
+            "SET k v",
+            &["GET k", "TOUCH k", "SET k w NX", "PERSIST k", "GETEX k", "COPY k other"][..],
+            &["SET k v", "APPEND k x", "SETRANGE k 0 x", "EXPIRE k 100", "GETEX k EX 100"][..],
+        ),
+        (
+            "HSET k f v g v",
+            &["HGET k f", "HSETNX k f v", "HDEL k x"],
+            &["HDEL k f", "HEXPIRE k 100 FIELDS 1 f"],
+        ),
+        ("SADD k a", &["SADD k a", "SREM k x", "SUNIONSTORE other k"], &["SADD k b"]),
+    ] {
+        client.call(&["FLUSHALL"]).ok();
+        client.call(&made.split(' ').collect::<Vec<_>>());
+        let payload = client.call(&["DUMP", "k"]).bytes().to_vec();
+        for command in kept.iter().chain(renewed) {
+            client.call(&[b"RESTORE", &b"k"[..], b"0", &payload, b"REPLACE", b"IDLETIME", b"3600"]).ok();
+            assert!(!client.call(&command.split(' ').collect::<Vec<_>>()).is_error(), "{command}");
+            let is_old = client.call(&["OBJECT", "IDLETIME", "k"]).integer() >= 3600;
+            assert_eq!(is_old, kept.contains(command), "{command}");
+        }
+    }
+}
+
 /// The messages are longer than what their keys took, and nobody reads them.
 #[test]
 fn news_of_evicted_keys_evict_no_more_keys() {

@@ -36,6 +36,24 @@ pub enum LogLevel {
     Nothing,
 }
 
+/// `log-format`.
+#[allow(missing_docs, reason = "Valkey's own words")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogFormat {
+    Legacy,
+    Logfmt,
+    Json,
+}
+
+/// `log-timestamp-format`.
+#[allow(missing_docs, reason = "Valkey's own words")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogTimestampFormat {
+    Legacy,
+    Iso8601,
+    Milliseconds,
+}
+
 /// Whether CONFIG SET of the directive with this name reads the files of TLS again. It does so even if no value changes.
 pub fn is_about_tls(name: &[u8]) -> bool {
     name.get(..4).is_some_and(|start| start.eq_ignore_ascii_case(b"tls-"))
@@ -71,6 +89,16 @@ pub enum MaxmemoryPolicy {
     AllkeysLfu,
     AllkeysRandom,
     NoEviction,
+    VolatileLrm,
+    AllkeysLrm,
+}
+
+impl MaxmemoryPolicy {
+    /// Returns whether keys are evicted by a time: that of their last use (LRU), or of their last change (LRM).
+    pub fn goes_by_time(self) -> bool {
+        use MaxmemoryPolicy::*;
+        matches!(self, AllkeysLru | VolatileLru | AllkeysLrm | VolatileLrm)
+    }
 }
 
 /// Who may use a protected command or directive (`enable-debug-command`, `enable-protected-configs`).
@@ -544,6 +572,18 @@ impl Config {
         [Debug, Verbose, Notice, Warning, Nothing][self.choice(Id::Loglevel) as usize]
     }
 
+    /// The form of the lines of the log.
+    pub fn log_format(&self) -> LogFormat {
+        use LogFormat::*;
+        [Legacy, Logfmt, Json][self.choice(Id::LogFormat) as usize]
+    }
+
+    /// The form of the time in the lines of the log.
+    pub fn log_timestamp_format(&self) -> LogTimestampFormat {
+        use LogTimestampFormat::*;
+        [Legacy, Iso8601, Milliseconds][self.choice(Id::LogTimestampFormat) as usize]
+    }
+
     /// Which keys to evict when memory is full. The policy also decides how accesses are recorded.
     pub fn maxmemory_policy(&self) -> MaxmemoryPolicy {
         use MaxmemoryPolicy::*;
@@ -556,6 +596,8 @@ impl Config {
             AllkeysLfu,
             AllkeysRandom,
             NoEviction,
+            VolatileLrm,
+            AllkeysLrm,
         ][self.choice(Id::MaxmemoryPolicy) as usize]
     }
 

@@ -30,8 +30,8 @@ mod value;
 
 pub use directive::{Check, Directive, Effect, Kind, NumberForm, Special};
 pub use getters::{
-    is_about_tls, Allowed, AppendFsync, EndpointType, IoEngine, LogLevel, MaxmemoryPolicy, OutputLimits,
-    Shutdown, Supervised, TlsAuthClients, TlsUserField,
+    is_about_tls, Allowed, AppendFsync, EndpointType, IoEngine, LogFormat, LogLevel, LogTimestampFormat,
+    MaxmemoryPolicy, OutputLimits, Shutdown, Supervised, TlsAuthClients, TlsUserField,
 };
 pub use load::{from_command_line, secret_arguments, ConfigFileError, Launch, LoadError, Loader, Sources};
 pub use store::{Changed, Config, SetContext, SetError};

@@ -249,8 +249,8 @@ table! {
     ClusterAnnounceClientIpv4 => text_or_unset("cluster-announce-client-ipv4").check(Check::Ipv4).used(),
     ClusterAnnounceClientIpv6 => text_or_unset("cluster-announce-client-ipv6").check(Check::Ipv6).used(),
     AvailabilityZone => text("availability-zone", "").used(),
-    LogFormat => choice("log-format", &[("legacy", 0), ("logfmt", 1), ("json", 2)], "legacy"),
-    LogTimestampFormat => choice("log-timestamp-format", LOG_TIMESTAMP_FORMAT, "legacy"),
+    LogFormat => choice("log-format", &[("legacy", 0), ("logfmt", 1), ("json", 2)], "legacy").used(),
+    LogTimestampFormat => choice("log-timestamp-format", LOG_TIMESTAMP_FORMAT, "legacy").used(),
     RdbVersionCheck => choice("rdb-version-check", &[("strict", 0), ("relaxed", 1)], "strict"),
     ClusterDatabases => integer("cluster-databases", 1, I32_MAX, 1).immutable().missing("several databases in a cluster"),
     EventsPerIoThread => integer("events-per-io-thread", 0, I32_MAX, 2).hidden(),
@@ -336,21 +336,17 @@ const CLIENT_PORT: &str = "ports for clients alone";
 
 type Names = &'static [(&'static str, i32)];
 
-const VOLATILE_LRU: i32 = 0;
-const ALLKEYS_LRU: i32 = 4;
-const VOLATILE_LRM: i32 = 8;
-const ALLKEYS_LRM: i32 = 9;
 const MAXMEMORY_POLICY: Names = &[
-    ("volatile-lru", VOLATILE_LRU),
+    ("volatile-lru", 0),
     ("volatile-lfu", 1),
     ("volatile-random", 2),
     ("volatile-ttl", 3),
-    ("allkeys-lru", ALLKEYS_LRU),
+    ("allkeys-lru", 4),
     ("allkeys-lfu", 5),
     ("allkeys-random", 6),
     ("noeviction", 7),
-    ("volatile-lrm", VOLATILE_LRM),
-    ("allkeys-lrm", ALLKEYS_LRM),
+    ("volatile-lrm", 8),
+    ("allkeys-lrm", 9),
 ];
 const SYSLOG_FACILITY: Names = &[
     ("user", 0),
@@ -410,15 +406,11 @@ impl Id {
     /// If this value needs a feature that Ringslot does not have, returns the feature and the value that is in force
     /// instead.
     pub(crate) fn instead_of(self, value: &Value) -> Option<(&'static str, Value)> {
-        const LRM: &str = "eviction of the least recently modified keys";
         if let Effect::Missing(feature) = self.directive().effect {
             let default = Value::default_of(self.directive());
             return (*value != default).then_some((feature, default));
         }
         match (self, value) {
-            // With the default, `noeviction`, a full cache would refuse writes. LRU evicts from the same set of keys.
-            (Id::MaxmemoryPolicy, Value::Choice(VOLATILE_LRM)) => Some((LRM, Value::Choice(VOLATILE_LRU))),
-            (Id::MaxmemoryPolicy, Value::Choice(ALLKEYS_LRM)) => Some((LRM, Value::Choice(ALLKEYS_LRU))),
             (Id::NotifyKeyspaceEvents, Value::Events(bits)) if bits & events::MISSING != 0 => {
                 Some(("the event classes 'ocaSTIV'", Value::Events(bits & !events::MISSING)))
             }

@@ -502,8 +502,6 @@ fn what_is_not_built_is_refused_and_in_a_file_told() {
 fn a_value_that_is_not_built_is_refused_and_in_a_file_replaced_by_the_nearest() {
     let by_client = SetContext { refuse_missing: true, ..SetContext::default() };
     for (name, value, instead) in [
-        ("maxmemory-policy", "allkeys-lrm", "allkeys-lru"),
-        ("maxmemory-policy", "volatile-lrm", "volatile-lru"),
         ("notify-keyspace-events", "AKEocaSTIV", "AKE"),
         ("notify-keyspace-events", "xEV", "xE"),
         ("shutdown-on-sigterm", "nosave safe", "nosave"),
@@ -524,7 +522,7 @@ fn a_value_that_is_not_built_is_refused_and_in_a_file_replaced_by_the_nearest() 
 
 #[test]
 fn newer_values_without_effect_are_stored_and_told() {
-    for (name, value) in [("log-format", "json"), ("io-threads", "256")] {
+    for (name, value) in [("repl-mptcp", "yes"), ("io-threads", "256")] {
         let config = load(&format!("{name} {value}")).expect(name);
         assert_eq!((show(&config, name), config.accepted_but_unused()), (value.to_string(), vec![name]));
     }

@@ -338,7 +338,8 @@ impl Engine {
         if session.no_touch && found.row.is_none_or(|(_, row)| !row.has(Trait::Touches)) {
             access.touch = match access.touch {
                 Touch::Lru => Touch::No,
-                _ => Touch::NoLfu,
+                Touch::Lfu { .. } => Touch::NoLfu,
+                other => other,
             };
         }
         let Engine { keyspace, random, config, settings, facts, effects, now, later, restored, .. } = self;

@@ -53,13 +53,16 @@ fn victims(config: &Config) -> Option<Victims> {
     use MaxmemoryPolicy::*;
     let policy = config.maxmemory_policy();
     let worth = match policy {
-        AllkeysLru | VolatileLru => Worth::Recency,
+        AllkeysLru | VolatileLru | AllkeysLrm | VolatileLrm => Worth::Recency,
         AllkeysLfu | VolatileLfu => Worth::Frequency { decay_minutes: config.lfu_decay_time() },
         AllkeysRandom | VolatileRandom => Worth::Chance,
         VolatileTtl => Worth::Expiry,
         NoEviction => return None,
     };
-    Some(Victims { worth, only_volatile: !matches!(policy, AllkeysLru | AllkeysLfu | AllkeysRandom) })
+    Some(Victims {
+        worth,
+        only_volatile: !matches!(policy, AllkeysLru | AllkeysLrm | AllkeysLfu | AllkeysRandom),
+    })
 }
 
 impl Settings {
@@ -69,6 +72,7 @@ impl Settings {
             MaxmemoryPolicy::AllkeysLfu | MaxmemoryPolicy::VolatileLfu => {
                 Touch::Lfu { log_factor: config.lfu_log_factor(), decay_minutes: config.lfu_decay_time() }
             }
+            MaxmemoryPolicy::AllkeysLrm | MaxmemoryPolicy::VolatileLrm => Touch::Lrm,
             _ => Touch::Lru,
         };
         Settings {

@@ -24,6 +24,8 @@ pub enum Touch {
     NoLfu,
     /// The clock becomes the time.
     Lru,
+    /// The clock stays as it is. It becomes the time when the value changes ([`View::note_modified`]).
+    Lrm,
     /// The clock counts one access more, with a probability that falls with their number.
     Lfu {
         /// `lfu-log-factor`.
@@ -171,12 +173,25 @@ impl<'k> View<'k> {
             self.touch(record);
         }
         let clock = match (self.access.touch, record) {
-            (Touch::Lru | Touch::No, _) => AccessClock::lru(self.now_ms),
+            (Touch::Lru | Touch::Lrm | Touch::No, _) => AccessClock::lru(self.now_ms),
             // A key keeps its frequency when its value changes.
             (Touch::Lfu { .. } | Touch::NoLfu, Some(record)) => record.clock(),
             (Touch::Lfu { .. } | Touch::NoLfu, None) => AccessClock::lfu(self.now_ms),
         };
         Spot { keyspace: self.keyspace, db: self.db, key: *key, record, clock }
+    }
+
+    /// Sets the access clock of a key that a command has changed, if that clock is the time of the last change.
+    #[inline]
+    pub fn note_modified(&mut self, db: u16, key: Key<'_>) {
+        if self.access.touch == Touch::Lrm {
+            self.stamp(db, key);
+        }
+    }
+
+    #[cold]
+    fn stamp(&mut self, db: u16, key: Key<'_>) {
+        self.keyspace.set_clock(db, key.place, key.bytes, AccessClock::lru(self.now_ms));
     }
 
     /// Reads a key without updating its access clock: counts a hit or a miss (TTL, TYPE, OBJECT).
@@ -290,7 +305,7 @@ impl<'k> View<'k> {
     #[inline]
     fn touch(&mut self, record: Record) {
         match self.access.touch {
-            Touch::No | Touch::NoLfu => {}
+            Touch::No | Touch::NoLfu | Touch::Lrm => {}
             Touch::Lru => record.set_clock(AccessClock::lru(self.now_ms)),
             Touch::Lfu { log_factor, decay_minutes } => {
                 let random = self.keyspace.random_number();

@@ -1,7 +1,4 @@
-//! The log, with lines in the form that Redis gives them.
-//!
-//!     1234:M 23 Nov 2026 20:11:12.123 * Ready to accept connections tcp
-//!     pid  role       local time      level   message
+//! The log: how its lines get to the file. `logging/line.rs` has their forms.
 //!
 //!     tracing event --> bounded queue --> one thread --> file or standard output
 //!
@@ -9,7 +6,6 @@
 //!    is full, further lines are dropped and counted, and the count is logged as soon as there is room.
 //! 2. Like Redis, the writer opens the file anew for each batch of lines. So an operator rotates the log by moving the
 //!    file away.
-//! 3. Each message makes exactly one line: control characters, which may come from clients, are escaped.
 //!
 //! Levels of `tracing`, values of `loglevel` and the signs in the lines correspond in this way:
 //!
@@ -19,7 +15,10 @@
 //!
 //! A process has one log, because it has one subscriber of `tracing`. So the log is a static.
 
+mod line;
+
 use config::{Config, LogLevel};
+use line::{Form, Line};
 use std::fmt::Write as _;
 use std::fs::{File, OpenOptions};
 use std::io::Write;
@@ -27,7 +26,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{sync_channel, Receiver, SyncSender, TrySendError};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use std::time::{Duration, SystemTime};
 use tracing::field::{Field, Visit};
 use tracing::level_filters::LevelFilter;
@@ -47,9 +46,10 @@ struct Log {
     level: reload::Handle<LevelFilter, Registry>,
     tells_stdout: bool,
     is_replica: AtomicBool,
+    form: RwLock<Form>,
 }
 
-/// Starts the log with the `logfile` and `loglevel` of the configuration. Fails if the file cannot be opened.
+/// Starts the log with the file, the level and the form of the configuration. Fails if the file cannot be opened.
 pub fn start(config: &Config) -> std::io::Result<()> {
     let target = match config.logfile() {
         None => Target::Stdout,
@@ -68,15 +68,17 @@ pub fn start(config: &Config) -> std::io::Result<()> {
     let (filter, level) = reload::Layer::new(filter(config.loglevel()));
     tracing::subscriber::set_global_default(Registry::default().with(filter).with(lines))
         .map_err(std::io::Error::other)?;
-    let _ = LOG.set(Log { queue, level, tells_stdout, is_replica: false.into() });
+    let _ =
+        LOG.set(Log { queue, level, tells_stdout, is_replica: false.into(), form: Form::of(config).into() });
     Ok(())
 }
 
-/// Applies the `loglevel` of a new configuration.
+/// Applies the level and the form of a new configuration.
 pub fn configure(config: &Config) {
     if let Some(log) = LOG.get() {
         // This fails only when the subscriber is gone, and a global one stays.
         let _ = log.level.reload(filter(config.loglevel()));
+        *log.form.write().unwrap_or_else(PoisonError::into_inner) = Form::of(config);
     }
 }
 
@@ -87,12 +89,12 @@ pub fn set_replica(is_replica: bool) {
     }
 }
 
-/// Returns Redis's letter for the node's role.
-fn role() -> char {
-    match LOG.get().is_some_and(|log| log.is_replica.load(Ordering::Relaxed)) {
-        true => 'S',
-        false => 'M',
-    }
+/// Makes a line of this moment.
+fn line(level: Level, text: String) -> Line {
+    let (is_replica, form) = LOG.get().map_or((false, Form::LEGACY), |log| {
+        (log.is_replica.load(Ordering::Relaxed), *log.form.read().unwrap_or_else(PoisonError::into_inner))
+    });
+    Line { form, at: SystemTime::now(), is_replica, level, text }
 }
 
 /// Waits until everything logged so far is written, but not longer than [`LAST_LINES`].
@@ -120,26 +122,10 @@ fn filter(level: LogLevel) -> LevelFilter {
     }
 }
 
-fn sign(level: Level) -> char {
-    match level {
-        Level::ERROR | Level::WARN => '#',
-        Level::INFO => '*',
-        Level::DEBUG => '-',
-        Level::TRACE => '.',
-    }
-}
-
 enum Job {
     Line(Line),
     /// The writer has to send a message by this channel when all lines before this job are written.
     Flush(SyncSender<()>),
-}
-
-struct Line {
-    at: SystemTime,
-    role: char,
-    sign: char,
-    text: String,
 }
 
 /// Turns events into lines and queues them.
@@ -152,12 +138,7 @@ impl<S: Subscriber> Layer<S> for Lines {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let mut text = Text::default();
         event.record(&mut text);
-        let line = Line {
-            at: SystemTime::now(),
-            role: role(),
-            sign: sign(*event.metadata().level()),
-            text: text.message + &text.fields,
-        };
+        let line = line(*event.metadata().level(), text.message + &text.fields);
         if let Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) =
             self.queue.try_send(Job::Line(line))
         {
@@ -213,7 +194,7 @@ fn write_lines(jobs: &Receiver<Job>, dropped: &AtomicU64, target: &Target) {
         for job in std::iter::once(first).chain(jobs.try_iter().take(WAITING_LINES)) {
             match job {
                 Job::Line(line) => {
-                    format_line(&mut bytes, &line);
+                    line.write(&mut bytes);
                     written += 1;
                 }
                 Job::Flush(done) => flushed.push(done),
@@ -222,7 +203,7 @@ fn write_lines(jobs: &Receiver<Job>, dropped: &AtomicU64, target: &Target) {
         let lost = dropped.swap(0, Ordering::Relaxed);
         if lost > 0 {
             let text = format!("{lost} log lines were lost: they came faster than the log takes them");
-            format_line(&mut bytes, &Line { at: SystemTime::now(), role: role(), sign: '#', text });
+            line(Level::WARN, text).write(&mut bytes);
         }
         if target.write(&bytes).is_err() {
             // The disk is full or the pipe is closed. The number of lost lines is logged when writing works again.
@@ -235,41 +216,9 @@ fn write_lines(jobs: &Receiver<Job>, dropped: &AtomicU64, target: &Target) {
     }
 }
 
-fn format_line(bytes: &mut Vec<u8>, line: &Line) {
-    let at: chrono::DateTime<chrono::Local> = line.at.into();
-    let time = at.format("%d %b %Y %H:%M:%S%.3f");
-    let _ = write!(bytes, "{}:{} {time} {} ", std::process::id(), line.role, line.sign);
-    for character in line.text.chars() {
-        let _ = match character.is_control() {
-            true => write!(bytes, "{}", character.escape_default()),
-            false => write!(bytes, "{character}"),
-        };
-    }
-    bytes.push(b'\n');
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn line(text: &str) -> Line {
-        Line { at: SystemTime::now(), role: 'S', sign: '*', text: text.into() }
-    }
-
-    #[test]
-    fn a_line_has_the_form_of_redis() {
-        let mut bytes = Vec::new();
-        format_line(&mut bytes, &line("from outside:\r\nfake"));
-        let text = String::from_utf8(bytes).expect("UTF-8");
-        let words: Vec<&str> = text.trim_end().split(' ').collect();
-        assert_eq!(words[0], format!("{}:S", std::process::id()));
-        assert_eq!(words[1].len(), 2);
-        assert!(["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"]
-            .contains(&words[2]));
-        assert_eq!((words[4].len(), &words[4][2..3], &words[4][8..9]), (12, ":", "."));
-        assert_eq!(words[5..], ["*", "from", "outside:\\r\\nfake"]);
-        assert_eq!(text.matches('\n').count(), 1);
-    }
 
     #[test]
     fn levels_are_those_of_redis() {
@@ -281,8 +230,11 @@ mod tests {
             (LogLevel::Nothing, ""),
         ] {
             let levels = [Level::ERROR, Level::WARN, Level::INFO, Level::DEBUG, Level::TRACE];
-            let shown: String =
-                levels.into_iter().filter(|level| filter(loglevel) >= *level).map(sign).collect();
+            let shown: String = levels
+                .into_iter()
+                .filter(|level| filter(loglevel) >= *level)
+                .map(|level| line::names(level).0)
+                .collect();
             assert_eq!(shown, signs, "{loglevel:?}");
         }
     }
@@ -311,7 +263,7 @@ mod tests {
     fn what_could_not_be_written_is_told_later() {
         let (queue, jobs) = sync_channel(8);
         let dropped = AtomicU64::new(2);
-        queue.send(Job::Line(line("lost"))).expect("room");
+        queue.send(Job::Line(line(Level::INFO, "lost".into()))).expect("room");
         drop(queue);
         write_lines(&jobs, &dropped, &Target::File("/proc/no such directory/log".into()));
         assert_eq!(dropped.load(Ordering::Relaxed), 3);

@@ -111,6 +111,11 @@ fn restore(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let record = OwnedRecord { value: value::to_store(value), expiry, clock };
     cx.keys.put(&key, record);
     cx.changed(key, Event::RESTORE, 1);
+    if let Usage::Idle(_) = options.usage {
+        // Under an LRM policy the change has made the key young.
+        let db = cx.keys.db();
+        cx.keys.keyspace().set_clock(db, key.place, key.bytes, clock);
+    }
     log_restore(cx, args, expiry.filter(|_| !options.absolute), portable);
     reply.ok();
     Ok(())

@@ -144,10 +144,7 @@ impl Exec<'_> {
     /// [`Exec::log`] is called, too. If `count` is 0, nothing has happened.
     #[inline]
     pub fn changed(&mut self, key: Key<'_>, event: Event, count: u64) {
-        self.effects.dirty += count;
-        if self.effects.listened != 0 {
-            self.note_change(key.bytes, event, count, false);
-        }
+        self.shrunk(key, event, count, false);
     }
 
     /// Does the same as [`Exec::changed`] for elements that were taken out of a collection. If none is left, the key
@@ -155,6 +152,9 @@ impl Exec<'_> {
     #[inline]
     pub fn shrunk(&mut self, key: Key<'_>, event: Event, count: u64, is_gone: bool) {
         self.effects.dirty += count;
+        if count != 0 {
+            self.keys.note_modified(self.keys.db(), key);
+        }
         if self.effects.listened != 0 {
             self.note_change(key.bytes, event, count, is_gone);
         }
@@ -188,6 +188,7 @@ impl Exec<'_> {
     /// Counts one change of a key in another database, and notes the event.
     pub fn changed_in(&mut self, db: u16, key: Key<'_>, event: Event) {
         self.effects.dirty += 1;
+        self.keys.note_modified(db, key);
         self.happened_in(db, key, event);
     }
 

@@ -90,7 +90,8 @@ fn object_refcount(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
             _ => false,
         };
         // Redis shares no objects when each key needs an access clock of its own.
-        let shares = cx.config.maxmemory() == 0 || !(is_lru(cx) || is_lfu(cx));
+        let shares =
+            cx.config.maxmemory() == 0 || !(cx.config.maxmemory_policy().goes_by_time() || is_lfu(cx));
         let shared = small && shares && encoding_name(value) == "int";
         reply.integer(if shared { i32::MAX.into() } else { 1 });
         Ok(())
@@ -128,10 +129,6 @@ fn object_freq(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 
 fn is_lfu(cx: &Exec) -> bool {
     matches!(cx.config.maxmemory_policy(), MaxmemoryPolicy::AllkeysLfu | MaxmemoryPolicy::VolatileLfu)
-}
-
-fn is_lru(cx: &Exec) -> bool {
-    matches!(cx.config.maxmemory_policy(), MaxmemoryPolicy::AllkeysLru | MaxmemoryPolicy::VolatileLru)
 }
 
 /// OBJECT HELP

@@ -61,7 +61,7 @@ pub fn usage(config: &Config, now_ms: u64, clock: AccessClock) -> Usage {
         policy if has_frequencies(policy) => {
             Usage::Frequency(clock.frequency(now_ms, config.lfu_decay_time()) as u8)
         }
-        MaxmemoryPolicy::AllkeysLru | MaxmemoryPolicy::VolatileLru => {
+        policy if policy.goes_by_time() => {
             let idle = AccessClock::lru(now_ms).get().wrapping_sub(clock.get());
             Usage::Idle(u64::from(AccessClock::new(idle).get()))
         }
