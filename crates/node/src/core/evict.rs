@@ -36,6 +36,9 @@ const FAR_ABOVE_US: usize = 5_000;
 /// The steps of a turn while clients hear of the keys that go, and memory does not grow. A client is sent some 32 KB in a turn,
 /// and one that falls far behind is closed.
 const HEARD_STEPS: usize = 3_000;
+/// While other cores evict, too, and memory does not grow, a core frees at most one of so many parts of the limit at a time. The others
+/// learn of it only afterwards: if its thread is held up meanwhile, they free the same bytes again.
+const UNTOLD: i64 = 64;
 
 /// While a core leaves eviction to others, the node may grow by one of so many parts of the limit, and at least by so many
 /// bytes.
@@ -269,6 +272,10 @@ impl Core {
             () if is_shared => (share(excess, limit, before), bar),
             () => (excess, bar),
         };
+        let bytes = match is_far && elsewhere.has_victims && overrun <= 0 {
+            true => wanted.min(1 + limit / UNTOLD),
+            false => wanted,
+        };
         engine.begin_measuring();
         engine.look_at_audience();
         let tenacity = engine.config.maxmemory_eviction_tenacity();
@@ -282,7 +289,7 @@ impl Core {
         let evicted = keyspace.evict(
             victims,
             now_ms,
-            Demand { bytes: wanted, steps: helped.eviction_steps(budget), bar },
+            Demand { bytes, steps: helped.eviction_steps(budget), bar },
             |slot| !locks.is_held(slot),
             |db, key| {
                 log.append(db, |bytes| {
