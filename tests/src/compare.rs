@@ -14,7 +14,7 @@ pub enum Mask {
     Type,
     /// The types are the same at every depth, and so are the lengths of arrays.
     Shape,
-    /// The two integers differ by no more than this. Negative ones are equal.
+    /// The two integers, or those of two arrays, differ by no more than this. Negative ones are equal.
     Near(i64),
     /// The replies are equal except for the times of stream consumers and pending entries, which are near each other.
     Times,
@@ -98,6 +98,9 @@ pub fn same_value(mask: &Mask, subject: &Value, reference: &Value) -> bool {
         (Mask::Type, a, b) => std::mem::discriminant(a) == std::mem::discriminant(b),
         (Mask::Shape, a, b) => same_shape(a, b),
         (Mask::Near(tolerance), Value::Integer(a), Value::Integer(b)) => near(*a, *b, *tolerance),
+        (Mask::Near(_), Value::Array(a), Value::Array(b)) => {
+            a.len() == b.len() && a.iter().zip(b).all(|(a, b)| same_value(mask, a, b))
+        }
         (Mask::Times, a, b) => same_but_times(a, b),
         (Mask::Unordered, a, b) => elements(a).is_some_and(|a| Some(a) == elements(b)),
         _ => false,

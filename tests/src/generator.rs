@@ -9,8 +9,11 @@
 //! 3. RANDOMKEY and SCAN are steps of their own: RANDOMKEY may return any existing key, and SCAN has to return all of
 //!    them. Payloads that one server makes and both read are steps of their own, too.
 //! 4. Commands that Redis 7.2 has changed are not left out. `exceptions` handles the differences.
+//! 5. The groups of a [`Family`] have only commands and options which that family has. They make their own data, so they
+//!    can run without the other groups, whose replies differ from those of Redis 7.2 in newer servers.
 
 mod bits;
+mod fields;
 mod geo;
 mod hash;
 mod list;
@@ -18,8 +21,10 @@ mod set;
 mod sort;
 mod sorted_set;
 mod stream;
+mod values;
 
 use crate::compare::Mask;
+use crate::program::Program;
 use crate::random::Random;
 
 /// A step of a sequence, for both servers.
@@ -80,10 +85,38 @@ pub enum Group {
     Geo,
     /// SORT.
     Sort,
+    /// What a family has added for strings, bitmaps, sorted sets and positions.
+    Values(Family),
+    /// The expiry of hash fields, HGETDEL, HGETEX and HSETEX, with the options of a family.
+    Fields(Family),
+}
+
+/// The servers that have come after Redis 7.2.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Family {
+    /// Redis 8.
+    Redis,
+    /// Valkey 9.
+    Valkey,
+}
+
+impl Family {
+    /// Returns the family of a peer.
+    pub fn of(peer: &Program) -> Family {
+        match peer.is_valkey() {
+            true => Family::Valkey,
+            false => Family::Redis,
+        }
+    }
+
+    /// Returns the groups of the commands that this family has and Redis 7.2 has not.
+    pub fn groups(self) -> Vec<Group> {
+        vec![Group::Values(self), Group::Fields(self)]
+    }
 }
 
 impl Group {
-    /// All groups, with their names on the command line.
+    /// The groups of Redis 7.2, with their names on the command line.
     pub const ALL: &[(&str, Group)] = &[
         ("generic", Group::Generic),
         ("bits", Group::Bits),
@@ -301,6 +334,8 @@ impl Generator {
             Group::Stream => self.stream_command(k),
             Group::Geo => self.geo_command(k),
             Group::Sort => self.sort_command(k),
+            Group::Values(family) => self.values_command(family, k),
+            Group::Fields(family) => self.fields_command(family, k),
         }
     }
 

@@ -6,7 +6,7 @@
 use super::{Args, Generator};
 use crate::compare::Mask;
 
-const MAPS: &[&str] = &["g1", "g2", "{t}g1", "{t}g2"];
+pub(super) const MAPS: &[&str] = &["g1", "g2", "{t}g1", "{t}g2"];
 /// The keys under which searches store their results. They are not searched, because stored distances are not
 /// positions.
 const FOUND: &[&str] = &["gd1", "{t}gd1", "{t}gd2"];
@@ -71,7 +71,7 @@ impl Generator {
         (args, Mask::Exact)
     }
 
-    fn found_key(&mut self, key: &[u8]) -> Vec<u8> {
+    pub(super) fn found_key(&mut self, key: &[u8]) -> Vec<u8> {
         match self.cluster && !self.random.one_in(8) {
             true if key.starts_with(b"{t}") => self.one_of(&["{t}gd1", "{t}gd2"]),
             true => key.to_vec(),
@@ -86,7 +86,7 @@ impl Generator {
         }
     }
 
-    fn push_position(&mut self, args: &mut Args) {
+    pub(super) fn push_position(&mut self, args: &mut Args) {
         if self.random.one_in(20) {
             args.extend([self.one_of(LONGITUDES), self.one_of(LATITUDES)]);
             return;
@@ -99,7 +99,7 @@ impl Generator {
         args.extend([format!("{longitude:.6}").into_bytes(), format!("{latitude:.6}").into_bytes()]);
     }
 
-    fn geoadd(&mut self, key: Vec<u8>) -> Args {
+    pub(super) fn geoadd(&mut self, key: Vec<u8>) -> Args {
         let mut args = vec![b"GEOADD".to_vec(), key];
         while self.random.one_in(5) {
             args.push(self.one_of(&["NX", "XX", "CH", "ch"]));
@@ -145,7 +145,7 @@ impl Generator {
         args
     }
 
-    fn push_order(&mut self, options: &mut Vec<Args>, with: bool) {
+    pub(super) fn push_order(&mut self, options: &mut Vec<Args>, with: bool) {
         if self.random.one_in(2) {
             options.push(vec![self.one_of(&["ASC", "DESC", "asc"])]);
         }

@@ -61,7 +61,7 @@ impl Generator {
         }
     }
 
-    fn field(&mut self) -> Vec<u8> {
+    pub(super) fn field(&mut self) -> Vec<u8> {
         match self.random.below(12) {
             0..=6 => format!("f{}", self.random.below(10)).into_bytes(),
             7 | 8 => self.random.below(10).to_string().into_bytes(),

@@ -8,7 +8,7 @@
 use super::{Args, Generator, VALUES};
 use crate::compare::Mask;
 
-const ZSETS: &[&str] = &["z1", "z2", "z3", "{t}z1", "{t}z2", "{t}z3"];
+pub(super) const ZSETS: &[&str] = &["z1", "z2", "z3", "{t}z1", "{t}z2", "{t}z3"];
 /// The keys in which all members have the same score.
 const LEX: &[&str] = &["zlex", "{t}zlex"];
 /// Scores. The last four are invalid.
@@ -107,7 +107,7 @@ impl Generator {
         }
     }
 
-    fn zadd(&mut self, key: Vec<u8>) -> Args {
+    pub(super) fn zadd(&mut self, key: Vec<u8>) -> Args {
         let mut args = vec![b"ZADD".to_vec(), key];
         while self.random.one_in(3) {
             args.push(self.one_of(&["NX", "XX", "GT", "LT", "CH", "INCR", "ch", "gt"]));
@@ -197,7 +197,7 @@ impl Generator {
 
     /// Returns a ZSCAN that returns the whole set in one step, or an error. With a smaller COUNT, each version chooses
     /// how much it returns.
-    fn zscan(&mut self, key: Vec<u8>) -> Args {
+    pub(super) fn zscan(&mut self, key: Vec<u8>) -> Args {
         let mut args = vec![b"ZSCAN".to_vec(), key, self.one_of(&["0", "0", "0", "0", "x", ""])];
         args.extend([b"COUNT".to_vec(), b"100000".to_vec()]);
         if self.random.one_in(2) {
@@ -226,7 +226,7 @@ impl Generator {
         args
     }
 
-    fn push_zsets(&mut self, args: &mut Args, key: &[u8]) {
+    pub(super) fn push_zsets(&mut self, args: &mut Args, key: &[u8]) {
         let count = 1 + self.random.below(3);
         let numkeys =
             if self.random.one_in(15) { self.one_of(COUNTS) } else { count.to_string().into_bytes() };
