@@ -42,7 +42,7 @@ mod testing;
 pub use admin::cluster::only_shows_cluster;
 pub use admin::{debug, monitor};
 pub use application::scripting;
-pub use catalog::info::{needs_hub, needs_no_counters};
+pub use catalog::info::{needs_hub, needs_no_counters, report, whole_report};
 pub use catalog::{acl_catalog, problems, TABLE};
 pub use data::migrate;
 pub use error::{reason, CommandError};

@@ -31,6 +31,8 @@ pub(crate) fn add_core(visit: &mut Visit<'_>, gathered: &mut Gathered) {
         commands_from_cores: totals.commands_from_cores,
         clients_from_cores: totals.clients_from_cores,
         helped_turns: totals.helped_turns,
+        awake_us: totals.awake_us,
+        cpu_us: totals.user_us + totals.system_us,
     }];
     gathered.totals.add(&totals);
 }

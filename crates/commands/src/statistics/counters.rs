@@ -36,6 +36,10 @@ pub struct CoreRow {
     pub clients_from_cores: u64,
     /// Turns that other cores took for this one.
     pub helped_turns: u64,
+    /// For how long the core's thread did not sleep, in microseconds.
+    pub awake_us: u64,
+    /// For how long it ran, in microseconds.
+    pub cpu_us: u64,
 }
 
 /// Counters that can be added up over all cores.

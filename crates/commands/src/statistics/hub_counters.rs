@@ -21,6 +21,8 @@ pub struct HubCounters {
     pub rewrites: Counter,
     /// How many times `appendfsync everysec` has taken more than two seconds to bring changes to the disk.
     pub delayed_fsyncs: Counter,
+    /// How many times the node has been a replica, and has become a primary with its data.
+    pub promotions: Counter,
 }
 
 impl HubCounters {
@@ -35,6 +37,7 @@ impl HubCounters {
             &self.saves,
             &self.rewrites,
             &self.delayed_fsyncs,
+            &self.promotions,
         ] {
             number.store(0, Relaxed);
         }

@@ -147,6 +147,7 @@ impl Replication {
         self.tell_admin(None).await;
         self.storage.feed_commit_point();
         self.snapshots.consider();
+        self.env.node.hub_counters.promotions.add(keeps_data.into());
         tracing::info!("MASTER MODE enabled");
     }
 
