@@ -72,6 +72,8 @@ pub struct Session {
     pub is_local: bool,
     /// Whether the client is connected by TLS.
     pub is_tls: bool,
+    /// Whether the commands come from the admin port. They only read, and CLIENT PAUSE does not hold them.
+    pub is_inquiry: bool,
     /// Where the client is connected.
     pub seat: Seat,
     /// What the client subscribes to, if anything.
@@ -167,6 +169,7 @@ impl Session {
             local,
             is_local,
             is_tls: false,
+            is_inquiry: false,
             seat: Seat::default(),
             subscriptions: None,
             monitor: None,

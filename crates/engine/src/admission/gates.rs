@@ -220,6 +220,6 @@ impl Engine {
         request.for_each_command(session, |row, args| {
             may_write |= row.flags.has(Flags::MAY_REPLICATE) && !self.calls_reader(row, args);
         });
-        may_write || until_ms != 0 && !writes_only
+        may_write || until_ms != 0 && !writes_only && !session.is_inquiry
     }
 }
