@@ -104,6 +104,7 @@ pub enum Special {
     OomScoreAdjValues,
     NotifyKeyspaceEvents,
     Bind,
+    AnnounceServer,
     ClusterJoin,
     Replicaof,
     LatencyTrackingInfoPercentiles,

@@ -2,7 +2,7 @@
 
 #[cfg(test)]
 use crate::Kind;
-use crate::{table, Config, Id, OutputLimit, SavePoint, Value};
+use crate::{table, Announcement, Config, Id, OutputLimit, SavePoint, Value};
 
 /// `io-engine`: how the node waits for its sockets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -152,6 +152,8 @@ pub struct Shutdown {
     pub save: Option<bool>,
     /// Whether to end even if the snapshot cannot be written.
     pub force: bool,
+    /// Whether a primary of a cluster refuses to end while it has slots, unless there is `force`.
+    pub safe: bool,
 }
 
 /// How much output may wait for a client, by the class of the client.
@@ -233,6 +235,8 @@ impl Config {
         cluster_allow_reads_when_down = ClusterAllowReadsWhenDown;
         /// Whether shard channels are served while the cluster is down.
         cluster_allow_pubsubshard_when_down = ClusterAllowPubsubshardWhenDown;
+        /// Whether a primary neither expires nor evicts keys, because a tool copies those of another server to it.
+        import_mode = ImportMode;
         /// Whether a replica refuses writes.
         replica_read_only = ReplicaReadOnly;
         /// Whether a replica answers while its link to the primary is down.
@@ -314,6 +318,18 @@ impl Config {
         max_unauthenticated_clients: u32 = MaxUnauthenticatedClients;
         /// How many entries the slow log keeps.
         slowlog_max_len: usize = SlowlogMaxLen;
+        /// How many arguments an entry of a command log has at most.
+        slowlog_entry_max_argc: usize = SlowlogEntryMaxArgc;
+        /// How many bytes an entry of a command log keeps of an argument.
+        slowlog_entry_max_string_len: usize = SlowlogEntryMaxStringLen;
+        /// The log of large requests has commands of at least this many bytes; a negative number means none.
+        commandlog_request_larger_than: i64 = CommandlogRequestLargerThan;
+        /// How many entries the log of large requests keeps.
+        commandlog_large_request_max_len: usize = CommandlogLargeRequestMaxLen;
+        /// The log of large replies has commands with replies of at least this many bytes; a negative number means none.
+        commandlog_reply_larger_than: i64 = CommandlogReplyLargerThan;
+        /// How many entries the log of large replies keeps.
+        commandlog_large_reply_max_len: usize = CommandlogLargeReplyMaxLen;
         /// The latency monitor records events of at least this many milliseconds; 0 means none.
         latency_monitor_threshold: u64 = LatencyMonitorThreshold;
         /// How many keys HOTKEYS shows; 0 turns it off.
@@ -453,6 +469,14 @@ impl Config {
         tls_ciphers = TlsCiphers;
         /// The cipher suites of TLS 1.3.
         tls_ciphersuites = TlsCiphersuites;
+    }
+
+    /// Ringslot only: the server and the version that clients are told.
+    pub fn announce_server(&self) -> Announcement {
+        match self.value(Id::AnnounceServer) {
+            Value::Announcement(announcement) => *announcement,
+            _ => Announcement::Default,
+        }
     }
 
     /// The primary to follow from the start: its host name or address, and its port.
@@ -680,6 +704,7 @@ impl Config {
                 (saves, _) => Some(saves),
             },
             force: has(table::SHUTDOWN_FORCE),
+            safe: has(table::SHUTDOWN_SAFE),
         }
     }
 

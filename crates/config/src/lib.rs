@@ -19,6 +19,7 @@
 //! tries the value, and reports a failure as [`SetError::Failed`]. What the rules of a user mean is in `acl`.
 
 mod access;
+mod announcement;
 mod directive;
 mod getters;
 mod load;
@@ -28,6 +29,7 @@ mod store;
 mod table;
 mod value;
 
+pub use announcement::{Announcement, Version};
 pub use directive::{Check, Directive, Effect, Kind, NumberForm, Special};
 pub use getters::{
     is_about_tls, Allowed, AppendFsync, EndpointType, IoEngine, LogFormat, LogLevel, LogTimestampFormat,

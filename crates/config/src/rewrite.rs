@@ -34,9 +34,11 @@ impl Config {
         };
         match value {
             _ if self.is_overruled(id) => {}
-            Value::YesNo(_) | Value::Percent(_) | Value::Choice(_) | Value::OomScores(_) => {
-                line(value.show(directive), !is_default)
-            }
+            Value::YesNo(_)
+            | Value::Percent(_)
+            | Value::Choice(_)
+            | Value::OomScores(_)
+            | Value::Announcement(_) => line(value.show(directive), !is_default),
             Value::Number(number) => {
                 let text = match directive.kind {
                     Kind::Number { form: NumberForm::Memory | NumberForm::MemoryOrPercent, .. } => {

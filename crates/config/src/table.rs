@@ -44,6 +44,7 @@ macro_rules! table {
 table! {
     // Ringslot only.
     AclCluster => yes_no("acl-cluster", false).immutable().used(),
+    AnnounceServer => special("announce-server", Special::AnnounceServer).used(),
     AuthTimeout => integer("auth-timeout", 0, I32_MAX, 60).used(),
     MaxUnauthenticatedClients => integer("max-unauthenticated-clients", 1, U32_MAX, 1000).used(),
     Cores => integer("cores", 0, 1024, 0).immutable().used(),
@@ -243,7 +244,7 @@ table! {
     ClusterSlotStatsEnabled => flags("cluster-slot-stats-enabled", SLOT_STATS, "no").used(),
     HideUserDataFromLog => yes_no("hide-user-data-from-log", true),
     LuaEnableInsecureApi => yes_no("lua-enable-insecure-api", false).alias("lua-enable-deprecated-api").hidden().protected(),
-    ImportMode => yes_no("import-mode", false).missing("import mode"),
+    ImportMode => yes_no("import-mode", false).used(),
     Mptcp => yes_no("mptcp", false).immutable(),
     Unixsocketgroup => text_or_unset("unixsocketgroup").immutable().missing("a group for the unix socket"),
     ClusterAnnounceClientIpv4 => text_or_unset("cluster-announce-client-ipv4").check(Check::Ipv4).used(),
@@ -264,10 +265,10 @@ table! {
     ClusterAnnounceClientTlsPort => integer("cluster-announce-client-tls-port", 0, 65535, 0).missing(CLIENT_PORT),
     MaxNewConnectionsPerCycle => integer("max-new-connections-per-cycle", 1, 1000, 10),
     MaxNewTlsConnectionsPerCycle => integer("max-new-tls-connections-per-cycle", 1, 1000, 1).used(),
-    CommandlogLargeRequestMaxLen => integer("commandlog-large-request-max-len", 0, I64_MAX, 128),
-    CommandlogLargeReplyMaxLen => integer("commandlog-large-reply-max-len", 0, I64_MAX, 128),
-    CommandlogRequestLargerThan => integer("commandlog-request-larger-than", -1, I64_MAX, 1048576),
-    CommandlogReplyLargerThan => integer("commandlog-reply-larger-than", -1, I64_MAX, 1048576),
+    CommandlogLargeRequestMaxLen => integer("commandlog-large-request-max-len", 0, I64_MAX, 128).used(),
+    CommandlogLargeReplyMaxLen => integer("commandlog-large-reply-max-len", 0, I64_MAX, 128).used(),
+    CommandlogRequestLargerThan => integer("commandlog-request-larger-than", -1, I64_MAX, 1048576).used(),
+    CommandlogReplyLargerThan => integer("commandlog-reply-larger-than", -1, I64_MAX, 1048576).used(),
     ClusterBlacklistTtl => integer("cluster-blacklist-ttl", 0, U64_MAX, 60),
     ClusterManualFailoverTimeout => integer("cluster-manual-failover-timeout", 1, I32_MAX, 5000),
     ClusterSlotMigrationLogMaxLen => integer("cluster-slot-migration-log-max-len", 0, I64_MAX, 1000),
@@ -301,8 +302,8 @@ table! {
     Lookahead => integer("lookahead", 1, I32_MAX, 16),
     ReplRdbChannel => yes_no("repl-rdb-channel", true).hidden(),
     ReplicaFullSyncBufferLimit => memory("replica-full-sync-buffer-limit", 0, I64_MAX, 0),
-    SlowlogEntryMaxArgc => integer("slowlog-entry-max-argc", 2, I32_MAX, 32),
-    SlowlogEntryMaxStringLen => integer("slowlog-entry-max-string-len", 1, I64_MAX, 128),
+    SlowlogEntryMaxArgc => integer("slowlog-entry-max-argc", 2, I32_MAX, 32).used(),
+    SlowlogEntryMaxStringLen => integer("slowlog-entry-max-string-len", 1, I64_MAX, 128).used(),
     StreamIdmpDuration => integer("stream-idmp-duration", 1, 86400, 100),
     StreamIdmpMaxsize => integer("stream-idmp-maxsize", 1, 10000, 100),
     VsetForceSingleThreadedExecution => yes_no("vset-force-single-threaded-execution", false),
@@ -372,7 +373,7 @@ pub(crate) const SHUTDOWN_NOSAVE: i32 = 2;
 pub(crate) const SHUTDOWN_NOW: i32 = 4;
 pub(crate) const SHUTDOWN_FORCE: i32 = 8;
 pub(crate) const SHUTDOWN_FAILOVER: i32 = 16;
-const SHUTDOWN_SAFE: i32 = 32;
+pub(crate) const SHUTDOWN_SAFE: i32 = 32;
 const SHUTDOWN_ON_SIG: Names = &[
     ("default", 0),
     ("save", SHUTDOWN_SAVE),
@@ -413,11 +414,6 @@ impl Id {
         match (self, value) {
             (Id::NotifyKeyspaceEvents, Value::Events(bits)) if bits & events::MISSING != 0 => {
                 Some(("the event classes 'ocaSTIV'", Value::Events(bits & !events::MISSING)))
-            }
-            (Id::ShutdownOnSigint | Id::ShutdownOnSigterm, Value::Choice(bits))
-                if bits & SHUTDOWN_SAFE != 0 =>
-            {
-                Some(("the shutdown option 'safe'", Value::Choice(bits & !SHUTDOWN_SAFE)))
             }
             _ => None,
         }

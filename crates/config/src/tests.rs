@@ -81,7 +81,7 @@ fn names_are_found_once_and_in_lower_case() {
 fn names_and_defaults_are_those_of_redis() {
     // Directives that 7.2 or Ringslot has, and 7.0 does not have.
     const NEW: &str =
-        "acl-cluster no\nauth-timeout 60\nmax-unauthenticated-clients 1000\ncluster-join\ncluster-shards 0\ncluster-replicas 1\n\
+        "acl-cluster no\nannounce-server default\nauth-timeout 60\nmax-unauthenticated-clients 1000\ncluster-join\ncluster-shards 0\ncluster-replicas 1\n\
                        cluster-allow-cross-slot no\ncluster-announce-core-base-port 0\ncluster-announce-human-nodename\n\
                        cluster-core-base-port 0\ncluster-core-ports no\ncluster-secret\ncluster-secret-also\ncores 0\n\
                        hotkeys-sampling-percentage 1\nhotkeys-top-k 16\nhotkeys-window-seconds 1\nio-engine auto\n\
@@ -448,14 +448,13 @@ fn what_is_set_and_unused_is_told() {
 }
 
 /// For each directive with a missing feature, a value that needs the feature.
-const PROMISES: [(&str, &str); 12] = [
+const PROMISES: [(&str, &str); 11] = [
     ("aof-load-corrupt-tail-max-size", "100"),
     ("bind-source-addr", "10.0.0.1"),
     ("cluster-announce-client-port", "7000"),
     ("cluster-announce-client-tls-port", "7000"),
     ("cluster-databases", "4"),
     ("hash-seed", "seed"),
-    ("import-mode", "yes"),
     ("oom-score-adj", "yes"),
     ("rdma-port", "6379"),
     ("socket-mark-id", "1"),
@@ -501,12 +500,9 @@ fn what_is_not_built_is_refused_and_in_a_file_told() {
 #[test]
 fn a_value_that_is_not_built_is_refused_and_in_a_file_replaced_by_the_nearest() {
     let by_client = SetContext { refuse_missing: true, ..SetContext::default() };
-    for (name, value, instead) in [
-        ("notify-keyspace-events", "AKEocaSTIV", "AKE"),
-        ("notify-keyspace-events", "xEV", "xE"),
-        ("shutdown-on-sigterm", "nosave safe", "nosave"),
-        ("shutdown-on-sigint", "safe", "default"),
-    ] {
+    for (name, value, instead) in
+        [("notify-keyspace-events", "AKEocaSTIV", "AKE"), ("notify-keyspace-events", "xEV", "xE")]
+    {
         let error = Config::default().set(&[(name, value)], by_client).expect_err(name).to_string();
         assert!(error.contains("Ringslot does not have"), "{error}");
 

@@ -11,6 +11,7 @@ use std::borrow::Cow;
 
 use crate::directive::{Check, Directive, Kind, NumberForm, Special};
 use crate::seeds;
+use crate::Announcement;
 
 /// The value of one directive.
 #[derive(Clone, Debug, PartialEq)]
@@ -39,6 +40,8 @@ pub enum Value {
     Primary(Option<(Vec<u8>, u16)>),
     /// The value of `latency-tracking-info-percentiles`.
     Percentiles(Vec<f64>),
+    /// The value of `announce-server`.
+    Announcement(Announcement),
 }
 
 /// A rule of `save`: save a snapshot after this time if there were this many changes.
@@ -217,6 +220,7 @@ impl Value {
             Value::OomScores(scores) => join(scores.iter()),
             Value::Events(bits) => show_events(*bits).into(),
             Value::Addresses(addresses) => addresses.join(&b' '),
+            Value::Announcement(announcement) => announcement.to_string().into(),
             Value::Primary(None) => Vec::new(),
             Value::Primary(Some((host, port))) => {
                 let mut text = host.clone();
@@ -242,6 +246,7 @@ fn default_of_special(special: Special) -> Value {
         Special::OomScoreAdjValues => Value::OomScores([0, 200, 800]),
         Special::NotifyKeyspaceEvents => Value::Events(0),
         Special::Bind => Value::Addresses(vec![b"*".to_vec(), b"-::*".to_vec()]),
+        Special::AnnounceServer => Value::Announcement(Announcement::Default),
         Special::ClusterJoin => Value::Addresses(Vec::new()),
         Special::Replicaof => Value::Primary(None),
         Special::LatencyTrackingInfoPercentiles => Value::Percentiles(vec![50.0, 99.0, 99.9]),
@@ -363,6 +368,10 @@ fn parse_special(special: Special, args: &[&[u8]], current: &Value, adding: bool
         // No socket could listen on such an address, and it could not be read back from a file.
         Special::Bind if !args.iter().all(|arg| is_plain(arg)) => bad("Invalid bind address."),
         Special::Bind => Ok(Value::Addresses(args.iter().map(|arg| arg.to_vec()).collect())),
+        Special::AnnounceServer => match Announcement::parse(args) {
+            Some(announcement) => Ok(Value::Announcement(announcement)),
+            None => bad("argument must be 'default', or 'redis' or 'valkey' with a version such as 9.1.0"),
+        },
         Special::ClusterJoin if empty => Ok(Value::Addresses(Vec::new())),
         Special::ClusterJoin if args.len() > seeds::MOST => bad(format!("At most {} names or addresses are allowed.", seeds::MOST)),
         Special::ClusterJoin if args.iter().any(|arg| seeds::parse(arg).is_none()) => {

@@ -47,25 +47,26 @@ fn time(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     Ok(())
 }
 
-/// SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [FAILOVER] | ABORT
+/// SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] | ABORT
 ///
 /// Without FAILOVER or NOW, a primary of a cluster hands over to a replica first if `shutdown-on-sigterm` says so.
-/// If the snapshot cannot be written, the node goes on, unless there is FORCE.
+/// If the snapshot cannot be written, the node goes on, unless there is FORCE. So it does with SAFE, if it still has slots.
 fn shutdown(cx: &mut ControlExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
-    let [mut save, mut nosave, mut now, mut force, mut failover, mut abort] = [false; 6];
+    let [mut save, mut nosave, mut now, mut force, mut safe, mut failover, mut abort] = [false; 7];
     for option in args.from(1).iter() {
         let flag = match option.to_ascii_lowercase().as_slice() {
             b"nosave" => &mut nosave,
             b"save" => &mut save,
             b"now" => &mut now,
             b"force" => &mut force,
+            b"safe" => &mut safe,
             b"failover" => &mut failover,
             b"abort" => &mut abort,
             _ => return Err(CommandError::Syntax),
         };
         *flag = true;
     }
-    if (save && nosave) || (abort && (save || nosave || now || force || failover)) {
+    if (save && nosave) || (abort && (save || nosave || now || force || safe || failover)) {
         return Err(CommandError::Syntax);
     }
     if abort {
@@ -79,7 +80,7 @@ fn shutdown(cx: &mut ControlExec<'_>, args: Args<'_>, reply: &mut Reply) -> Resu
     }
     let failover = failover || (!now && cx.config.shutdown_on_sigterm().failover);
     let save = (save || nosave).then_some(save);
-    cx.actions.push(ControlAction::Stop(Shutdown { failover, now, save, force }));
+    cx.actions.push(ControlAction::Stop(Shutdown { failover, now, save, force, safe }));
     Ok(())
 }
 
@@ -93,7 +94,7 @@ mod tests {
         let cluster = [("cluster-enabled", "yes")];
         let without_failover = [("cluster-enabled", "yes"), ("shutdown-on-sigterm", "default")];
         // What stands behind each line: failover, now, save, force.
-        let cases: [(&[_], _, _); 10] = [
+        let cases: [(&[_], _, _); 11] = [
             (&[], "SHUTDOWN", (true, false, None, false)),
             (&[], "shutdown nosave force", (true, false, Some(false), true)),
             (&[], "SHUTDOWN SAVE", (true, false, Some(true), false)),
@@ -101,6 +102,7 @@ mod tests {
             (&[], "SHUTDOWN NOW NOW", (false, true, None, false)),
             (&cluster, "SHUTDOWN NOSAVE", (true, false, Some(false), false)),
             (&cluster, "SHUTDOWN NOSAVE FAILOVER", (true, false, Some(false), false)),
+            (&cluster, "SHUTDOWN SAFE", (true, false, None, false)),
             (&cluster, "SHUTDOWN FAILOVER NOW", (true, true, None, false)),
             (&without_failover, "SHUTDOWN", (false, false, None, false)),
             (&without_failover, "shutdown failover", (true, false, None, false)),
@@ -110,7 +112,7 @@ mod tests {
             assert_eq!(node.run(line), "none", "{line}");
             assert_eq!(
                 node.actions,
-                [ControlAction::Stop(Shutdown { failover, now, save, force })],
+                [ControlAction::Stop(Shutdown { failover, now, save, force, safe: line.contains("SAFE") })],
                 "{line}"
             );
         }
@@ -123,6 +125,7 @@ mod tests {
             ("SHUTDOWN ABORT", "ERR No shutdown in progress."),
             ("SHUTDOWN SAVE NOSAVE", "ERR syntax error"),
             ("SHUTDOWN ABORT FAILOVER", "ERR syntax error"),
+            ("SHUTDOWN ABORT SAFE", "ERR syntax error"),
             ("SHUTDOWN FAILOVER=yes", "ERR syntax error"),
             ("SHUTDOWN FAILOVER", "ERR This instance has cluster support disabled"),
         ] {
