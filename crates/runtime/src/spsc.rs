@@ -257,7 +257,7 @@ impl<T, S> Mesh<T, S> {
         let endpoints = |(core, (outs, ins)): (usize, (Vec<_>, Vec<_>))| {
             let mut peers: Vec<Option<Link<T, S>>> = outs.into_iter().zip(ins).map(link).collect();
             peers.insert(core, None);
-            Some(Endpoints { core, flags: flags.clone(), peers, first: 0, wakes: Vec::with_capacity(cores) })
+            Some(Endpoints { core, flags: flags.clone(), peers, first: 0 })
         };
         Mesh { endpoints: outs.into_iter().zip(ins).enumerate().map(endpoints).collect(), flags }
     }
@@ -295,8 +295,6 @@ pub struct Endpoints<T, S> {
     peers: Vec<Option<Link<T, S>>>,
     /// The peer that is served first, moving on at each drain so that none is always last.
     first: usize,
-    /// The list that `flush_wakes` returns. It is kept so that a turn allocates nothing.
-    wakes: Vec<usize>,
 }
 
 /// How a message arrived.
@@ -434,29 +432,9 @@ impl<T, S> Endpoints<T, S> {
         published
     }
 
-    /// Publishes, and returns the peers that sleep and are to be woken by the caller, each once for all of its messages.
-    pub fn flush_wakes(&mut self) -> &[usize] {
-        let published = self.publish();
-        self.wakes.clear();
-        self.wakes.extend(baton::cores_in(self.flags.take(published.all())));
-        &self.wakes
-    }
-
     /// Returns the peers that sleep, one bit each.
     pub fn asleep(&self) -> u64 {
         self.flags.asleep()
-    }
-
-    /// Called just before sleeping: true means that the core may sleep, and that whoever sends from now
-    /// on will wake it. False means that messages wait, to be drained or (answers for which a ring had no
-    /// place) to be flushed; the flag is down again.
-    pub fn prepare_sleep(&mut self) -> bool {
-        self.flags.raise(self.core, || self.has_work())
-    }
-
-    /// Called after sleeping, whatever ended the sleep.
-    pub fn awake(&mut self) {
-        self.flags.lower(self.core);
     }
 }
 

@@ -1,11 +1,12 @@
 //! Two data cores that talk by the mesh, sleep, wake each other, and hear mailboxes.
 
 use crate::support::ENGINES;
+use baton::{cores_in, Flags};
 use runtime::clock::Now;
 use runtime::data::*;
 use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
 use runtime::spsc::{Endpoints, Lane, Mesh};
-use std::sync::mpsc;
+use std::sync::{mpsc, Arc};
 use std::time::Duration;
 
 const MORE_THAN_A_RING: usize = 100;
@@ -13,6 +14,7 @@ const MORE_THAN_A_RING: usize = 100;
 /// Sends so many requests, a window at a time, and answers the peer's. Done, it reports and waits for stop.
 struct Pinger {
     ends: Endpoints<usize, ()>,
+    flags: Arc<Flags>,
     control: Receiver<Order>,
     report: mpsc::Sender<(usize, usize)>,
     window: usize,
@@ -90,7 +92,7 @@ impl CoreApp for Pinger {
             }
             (self.sent, self.to_send) = (self.sent + 1, self.to_send - 1);
         }
-        for &peer in self.ends.flush_wakes() {
+        for peer in cores_in(self.flags.take(self.ends.publish().all())) {
             io.peer_wake(peer);
         }
         if self.to_send == 0 && self.sent == self.answered && self.sent > 0 && !self.told {
@@ -104,11 +106,11 @@ impl CoreApp for Pinger {
     }
 
     fn may_sleep(&mut self) -> bool {
-        self.ends.prepare_sleep()
+        self.flags.raise(self.ends.core(), || self.ends.has_work())
     }
 
     fn woke(&mut self) {
-        self.ends.awake();
+        self.flags.lower(self.ends.core());
     }
 }
 
@@ -123,9 +125,10 @@ fn cores_sleep_and_wake_each_other_without_losing_a_message() {
             let config = LoopConfig::new(core).unwrap();
             let (order, control) = mailbox(8, Notify::Core(config.bell()));
             orders.push(order);
-            let (ends, report) = (mesh.take(core), report.clone());
+            let (ends, flags, report) = (mesh.take(core), mesh.flags(), report.clone());
             let app = move || Pinger {
                 ends,
+                flags,
                 control,
                 report,
                 window: 0,

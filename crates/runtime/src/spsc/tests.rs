@@ -89,7 +89,7 @@ fn two_threads_pass_boxes_in_order() {
 }
 
 /// Two cores answer each other and sleep whenever nothing waits. A lost wake-up would hang the pair: the
-/// sleep is a channel receive, woken only by what `flush_wakes` returns.
+/// sleep is a channel receive, woken only by whoever takes the flag.
 #[test]
 fn no_wake_up_is_lost() {
     let rounds = MANY / 40;
@@ -101,7 +101,7 @@ fn no_wake_up_is_lost() {
         .enumerate()
         .map(|(core, (_, sleep))| {
             let mut ends = mesh.take(core);
-            let senders = senders.clone();
+            let (senders, flags) = (senders.clone(), mesh.flags());
             thread::spawn(move || {
                 let (mut asked, mut answered, mut served) = (0, 0, 0);
                 while answered < rounds || served < rounds {
@@ -124,12 +124,12 @@ fn no_wake_up_is_lost() {
                     {
                         asked += 1;
                     }
-                    for &peer in ends.flush_wakes() {
+                    for peer in baton::cores_in(flags.take(ends.publish().all())) {
                         let _ = senders[peer].send(());
                     }
-                    if (answered < rounds || served < rounds) && ends.prepare_sleep() {
+                    if (answered < rounds || served < rounds) && flags.raise(core, || ends.has_work()) {
                         sleep.recv().unwrap();
-                        ends.awake();
+                        flags.lower(core);
                     }
                 }
             })
@@ -149,7 +149,7 @@ fn answers_are_never_refused_and_keep_their_order() {
     }
     let mut seen = Vec::new();
     for _ in 0..10 {
-        a.flush_wakes();
+        a.publish();
         b.drain(1, |from, lane, n| {
             assert_eq!((from, lane), (0, Lane::Answer));
             seen.push(n);
@@ -163,18 +163,18 @@ fn held_answers_keep_a_core_awake() {
     let mut mesh = Mesh::<_, ()>::new(2, 2);
     let mut a = mesh.take(0);
     (0..3).for_each(|n| a.push_answer(1, n));
-    a.flush_wakes();
-    assert!(!a.prepare_sleep());
+    a.publish();
+    assert!(a.has_work());
     mesh.take(1).drain(1, |_, _, _| ());
-    a.flush_wakes();
-    assert!(a.prepare_sleep());
+    a.publish();
+    assert!(!a.has_work());
 }
 
 #[test]
 fn shares_are_seen_apart_from_messages_and_wake_their_receiver() {
     let mut mesh = Mesh::<(), usize>::new(2, 8);
     let (mut here, mut there) = (mesh.take(0), mesh.take(1));
-    assert!(there.prepare_sleep());
+    assert!(mesh.flags().raise(1, || there.has_work()));
     let mut pushed = 0;
     while here.crowded() == 0 {
         here.push_share(1, pushed);
@@ -183,8 +183,8 @@ fn shares_are_seen_apart_from_messages_and_wake_their_receiver() {
     assert_eq!((here.crowded(), there.has_shares()), (1 << 1, false));
     here.publish_shares();
     assert!(there.has_shares());
-    assert_eq!(here.flush_wakes(), [1]);
-    assert!(there.has_shares() && there.has_messages() && !there.prepare_sleep());
+    assert_eq!(mesh.flags().take(here.publish().all()), 1 << 1);
+    assert!(there.has_shares() && there.has_messages() && there.has_work());
     let mut taken = Vec::new();
     there.drain_shares(|share| taken.push(share));
     assert_eq!(taken, (0..pushed).collect::<Vec<_>>());
