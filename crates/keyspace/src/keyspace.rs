@@ -614,6 +614,11 @@ impl Keyspace {
         self.len(db) == 0
     }
 
+    /// Returns the databases that have keys, in ascending order.
+    pub fn databases_with_keys(&self) -> Vec<u16> {
+        (0..self.setup.databases).filter(|&db| !self.is_empty(db)).collect()
+    }
+
     /// Returns the number of keys in a database that have an expiry, or fields with one.
     pub fn volatile_len(&self, db: u16) -> usize {
         self.databases[usize::from(db)].as_ref().map_or(0, |database| database.volatile)
