@@ -23,6 +23,7 @@ mod record;
 #[cfg(not(miri))]
 mod region;
 mod reuse;
+mod sizes;
 mod spot;
 mod table;
 #[cfg(test)]
@@ -46,6 +47,7 @@ pub use lend::{LentKeys, LentSlot};
 pub use notes::{Note, Noted};
 pub use pin::{Pin, Pinned};
 pub use place::{are_equal, hash, locate_in, Key, Place};
+pub use sizes::Sizes;
 pub use spot::Spot;
 pub use table::{prefetch, prefetch_for_write};
 pub use value::{

@@ -19,6 +19,7 @@ use crate::state::facts::{
 };
 use crate::statistics::{Latencies, Totals};
 use config::{Config, Id};
+use keyspace::{Sizes, ValueType};
 use replication::ReplicationId;
 use report::{human, Report, Value};
 use resp::{Args, Reply};
@@ -39,8 +40,12 @@ pub const TABLE: &[Command] = &[Command::running(
 
 /// Adds the counters of one core, and its times if they are to be shown.
 fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
-    if Wanted::parse(args).has("latencystats") {
+    let wanted = Wanted::parse(args);
+    if wanted.has("latencystats") {
         gathered.latencies.add(&visit.facts.latencies);
+    }
+    if wanted.names.contains(KEYSIZES) {
+        visit.keyspace.count_sizes(&mut gathered.sizes);
     }
     add_core(visit, gathered);
 }
@@ -58,6 +63,9 @@ const DEFAULT: &[&str] = &[
     "cluster",
     "keyspace",
 ];
+
+/// This section looks at keys, so it is shown only to those who name it.
+const KEYSIZES: &str = "keysizes";
 
 /// The sections that a request asks for.
 struct Wanted {
@@ -151,6 +159,9 @@ fn sections(cx: &Exec<'_>, wanted: &Wanted, gathered: &Gathered) -> Report {
         if wanted.has(name) {
             add(&mut report, cx, &gathered.totals);
         }
+    }
+    if wanted.names.contains(KEYSIZES) {
+        keysizes(&mut report, cx, &gathered.sizes);
     }
     report
 }
@@ -615,6 +626,37 @@ fn keyspace_section(report: &mut Report, _: &Exec<'_>, totals: &Totals) {
             let columns = [("keys", *keys), ("expires", *volatile), ("avg_ttl", average)];
             report.row("db", db, columns.map(|(name, number)| (name, number.into())));
         }
+    }
+}
+
+/// Writes the section that Redis 8 has about the sizes of values.
+fn keysizes(report: &mut Report, cx: &Exec<'_>, sizes: &Sizes) {
+    const TYPES: [(ValueType, &str); 5] = [
+        (ValueType::String, "strings_sizes"),
+        (ValueType::List, "lists_items"),
+        (ValueType::Set, "sets_items"),
+        (ValueType::SortedSet, "zsets_items"),
+        (ValueType::Hash, "hashes_items"),
+    ];
+    let class = |(size, count): (u64, u64)| {
+        let thousands = size.checked_ilog(1024).unwrap_or(0);
+        format!(
+            "{}{}={count}",
+            size >> (10 * thousands),
+            ["", "K", "M", "G", "T", "P", "E"][thousands as usize]
+        )
+    };
+    report.section("Keysizes");
+    for db in 0..cx.config.usable_databases() {
+        for (value_type, name) in TYPES {
+            let classes: Vec<String> = sizes.of(db, value_type).map(class).collect();
+            if !classes.is_empty() {
+                report.field(format!("db{db}_distrib_{name}"), classes.join(","));
+            }
+        }
+    }
+    if sizes.is_estimated {
+        report.field("keysizes_estimated", 1);
     }
 }
 

@@ -189,6 +189,8 @@ pub struct Gathered {
     pub totals: crate::statistics::Totals,
     /// The times of all cores' commands (LATENCY HISTOGRAM, INFO latencystats).
     pub latencies: crate::statistics::Latencies,
+    /// How many values there are of each size (INFO keysizes).
+    pub sizes: keyspace::Sizes,
     /// Keys with their figures.
     pub keys: Vec<RankedKey>,
     /// What each slot uses; empty unless the command asks for it.
