@@ -3,17 +3,22 @@
 //!     COMMAND LIST: what the command table holds ----.
 //!     commands.json: what Redis publishes, by group --'--> table of the page
 //!
-//! `RINGSLOT_WRITE_TABLES=1 make test SUITE=compatibility` writes the table into the page.
+//! `RINGSLOT_WRITE_TABLES=1 make test SUITE=compatibility` writes the table into the page. A second table has the commands
+//! of newer servers that are missing. It is written by hand, and compared with COMMAND LIST of these servers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use ringslot_tests::program::Program;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::Setup;
+use ringslot_tests::with_peers;
 
 const HEADING: &str = "| group | built | not built |\n|---|---|---|\n";
+const MISSING: &str = "| feature | of | missing commands |\n|---|---|---|\n";
+const PAGE: &str = "docs/manual/compatibility.md";
 /// The release of Redis whose commands are listed as missing if they are not built.
 const RELEASE: (u32, u32) = (7, 2);
 
@@ -69,11 +74,35 @@ fn rows(published: &[Published], built: &BTreeSet<String>) -> String {
     groups.into_iter().map(row).collect()
 }
 
+/// Returns the commands and subcommands of a server, such as `OBJECT FREQ`.
+fn commands_of(program: &Program) -> BTreeSet<String> {
+    let reply = Setup::of(program).start().client().call(&["COMMAND", "LIST"]);
+    reply.items().iter().map(Value::text).map(|name| name.replace('|', " ").to_uppercase()).collect()
+}
+
+with_peers!(each_command_of_a_peer_is_built_or_listed_as_missing);
+fn each_command_of_a_peer_is_built_or_listed_as_missing(peer: &Program) {
+    let family = match peer.version.0 {
+        ..=7 => "Redis 7",
+        8 => "Redis 8",
+        _ => "Valkey",
+    };
+    let page = read(PAGE);
+    let rows =
+        page.split_once(MISSING).expect("the page has the table").1.lines().take_while(|row| !row.is_empty());
+    let cells = rows.map(|row| row.split('|').map(str::trim).collect::<Vec<_>>());
+    let of_peer = cells.filter(|cells| cells[2].contains(family));
+    let listed: BTreeSet<String> = of_peer.flat_map(|cells| cells[3].split(", ").map(String::from)).collect();
+    assert_eq!(
+        &commands_of(peer) - &commands_of(&Program::subject()),
+        listed,
+        "missing, and listed in {PAGE}"
+    );
+}
+
 #[test]
 fn the_page_lists_the_commands_that_are_built() {
-    let reply = Setup::subject(1).start().client().call(&["COMMAND", "LIST"]);
-    let mut built: BTreeSet<String> =
-        reply.items().iter().map(Value::text).map(|name| name.replace('|', " ").to_uppercase()).collect();
+    let mut built = commands_of(&Program::subject());
     // No published server has them. The page describes them apart.
     for own in ["BIGKEYS", "BIGKEYS GET", "BIGKEYS HELP", "CLIENT MAINT_NOTIFICATIONS"] {
         assert!(built.remove(own), "{own}");
@@ -85,15 +114,14 @@ fn the_page_lists_the_commands_that_are_built() {
     published.retain(|command| command.group != "sentinel");
     let rows = rows(&published, &built);
 
-    let name = "docs/manual/compatibility.md";
-    let page = read(name);
+    let page = read(PAGE);
     let (before, rest) = page.split_once(HEADING).expect("the page has the table");
     let (found, after) = rest.split_once("\n\n").expect("text follows the table");
     if env::var_os("RINGSLOT_WRITE_TABLES").is_some() {
-        fs::write(path(name), format!("{before}{HEADING}{rows}\n{after}")).expect("the page can be written");
+        fs::write(path(PAGE), format!("{before}{HEADING}{rows}\n{after}")).expect("the page can be written");
     } else if format!("{found}\n") != rows {
         panic!(
-            "{name} lists other commands than the server has. This writes the table anew:\n\
+            "{PAGE} lists other commands than the server has. This writes the table anew:\n\
              RINGSLOT_WRITE_TABLES=1 make test SUITE=compatibility"
         );
     }
