@@ -36,6 +36,7 @@ mod listening;
 mod local_cluster;
 mod manual;
 mod messages;
+mod mixed_writes;
 mod newer_commands;
 mod no_memory;
 mod not_built;
