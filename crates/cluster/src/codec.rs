@@ -272,6 +272,8 @@ pub enum Extension {
     ShardId(ShardId),
     /// Types 4 and 5: the sender's address for clients that come by IPv4, or by IPv6.
     ClientAddress(Family, Vec<u8>),
+    /// Type 8: the sender's availability zone.
+    Zone(Vec<u8>),
     /// Another type, or one of those above with unexpected contents.
     Unknown {
         /// The number of the type.
@@ -341,6 +343,7 @@ impl Extension {
             Extension::ShardId(_) => 3,
             Extension::ClientAddress(Family::Ipv4, _) => 4,
             Extension::ClientAddress(Family::Ipv6, _) => 5,
+            Extension::Zone(_) => 8,
             Extension::Unknown { kind, .. } => *kind,
         }
     }

@@ -530,6 +530,7 @@ impl Cluster {
         myself.client_addresses = settings.announce_client_addresses;
         myself.hostname = settings.announce_hostname.unwrap_or_default();
         myself.human_nodename = settings.announce_human_nodename.unwrap_or_default();
+        myself.zone = text::zone(settings.zone.as_bytes());
         myself.no_failover = settings.no_failover;
     }
 

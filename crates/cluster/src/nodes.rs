@@ -62,6 +62,8 @@ pub(crate) struct Node {
     pub client_addresses: ClientAddresses,
     pub hostname: String,
     pub human_nodename: String,
+    /// The node's availability zone; empty if it has told none. nodes.conf does not keep it.
+    pub zone: String,
     pub created_ms: u64,
     /// When the ping that is still unanswered was sent; 0 if there is none.
     pub ping_sent_ms: u64,
@@ -104,6 +106,7 @@ impl Node {
             client_addresses: ClientAddresses::default(),
             hostname: String::new(),
             human_nodename: String::new(),
+            zone: String::new(),
             created_ms: now_ms,
             ping_sent_ms: 0,
             pong_received_ms: 0,

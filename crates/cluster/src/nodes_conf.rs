@@ -8,8 +8,9 @@
 //!
 //! We read the files of Redis 7.0 and 7.2 and of Valkey. We write the format of Redis 7.2, which all of them read. If a
 //! file has something that we do not understand, the node does not start: with a wrong guess it could claim slots of
-//! another node. Nodes in handshake are not written. The functions here take and return bytes; the shell reads and
-//! writes the file.
+//! another node. Nodes in handshake are not written. Nor are the zones that Valkey 9.1 writes: other servers would not
+//! start with them, and each heartbeat tells the zone again. The functions here take and return bytes; the shell reads
+//! and writes the file.
 
 use crate::forming::Promise;
 use crate::machine::Cluster;
@@ -343,6 +344,7 @@ fn read_address(node: &mut Node, field: &str, tls_cluster: bool) -> Result<bool,
             "tcp-port" => tcp_port = Some(value.parse::<u16>().map_err(|_| bad_field())?),
             "client-ipv4" => node.client_addresses.set(Family::Ipv4, value.as_bytes()),
             "client-ipv6" => node.client_addresses.set(Family::Ipv6, value.as_bytes()),
+            "availability-zone" => node.zone = text::zone(value.as_bytes()),
             _ => return Err(bad_field()),
         }
     }

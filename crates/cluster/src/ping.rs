@@ -254,6 +254,9 @@ impl Cluster {
                 extensions.push(Extension::ClientAddress(family, address.clone().into_bytes()));
             }
         }
+        if !myself.zone.is_empty() {
+            extensions.push(Extension::Zone(myself.zone.clone().into_bytes()));
+        }
         let blacklisted_nodes = self.blacklisted_nodes(now_ms);
         extensions.extend(
             blacklisted_nodes.into_iter().map(|(node, ttl_s)| Extension::ForgottenNode { node, ttl_s }),

@@ -296,6 +296,7 @@ impl Cluster {
         let mut hostname = String::new();
         let mut human_nodename = String::new();
         let mut client_addresses = ClientAddresses::default();
+        let mut zone = String::new();
         let mut shard: Option<ShardId> = None;
         for extension in extensions {
             match extension {
@@ -313,6 +314,7 @@ impl Cluster {
                 }
                 Extension::ShardId(id) => shard = Some(*id),
                 Extension::ClientAddress(family, address) => client_addresses.set(*family, address),
+                Extension::Zone(name) => zone = text::zone(name),
                 Extension::Unknown { kind, .. } => {
                     self.log(LogLevel::Debug, format!("Received unknown extension type {kind}"));
                 }
@@ -323,6 +325,7 @@ impl Cluster {
             self.learn_shard(sender, shard);
         }
         let Some(node) = self.nodes.get_mut(sender) else { return };
+        node.zone = zone;
         let is_news = node.hostname != hostname
             || node.human_nodename != human_nodename
             || node.client_addresses != client_addresses;

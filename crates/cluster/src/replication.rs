@@ -17,7 +17,7 @@
 
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
-use crate::{ClusterError, LogLevel, Output};
+use crate::{ClusterError, LogLevel, Output, ShardId};
 use slot::SlotSet;
 
 /// The state of replication, as the shell tells it.
@@ -51,7 +51,7 @@ pub(crate) enum Promotion {
     Elected(u64),
     /// An operator asked for it, and no node has voted.
     TakeOver,
-    /// CLUSTER RESET. This node is a primary already, without slots.
+    /// CLUSTER RESET or REPLICATE NO ONE. This node is a primary already, without slots.
     Reset,
 }
 
@@ -118,6 +118,30 @@ impl Cluster {
         self.become_replica_of(primary);
         self.finish_turn(now_ms);
         Ok(self.routing_version())
+    }
+
+    /// CLUSTER REPLICATE NO ONE. A replica becomes a primary without keys and slots, in a shard of its own. The reply waits
+    /// until the keys are deleted ([`Cluster::is_being_promoted`]). A primary stays as it is.
+    pub fn replicate_no_one(&mut self, now_ms: u64) -> u64 {
+        if self.is_replica() {
+            self.become_empty_primary();
+            self.end_manual_failover();
+            self.election = Default::default();
+            self.forget_moves();
+            self.me_mut().shard = ShardId::random(&mut self.rng);
+            self.log(LogLevel::Notice, "This node leaves its shard, and is an empty primary".to_owned());
+            self.todo.announce = true;
+            self.todo.save_first();
+            self.finish_turn(now_ms);
+        }
+        self.routing_version()
+    }
+
+    /// Makes this replica a primary without slots, and has the shell delete its keys.
+    pub(crate) fn become_empty_primary(&mut self) {
+        self.set_primary(self.myself);
+        self.lead(Promotion::Reset);
+        self.todo.role = true;
     }
 
     /// Finds the node that CLUSTER REPLICATE names, and refuses it if no node could replicate it.

@@ -37,6 +37,13 @@ pub(crate) fn is_nodename(text: &[u8]) -> bool {
             .all(|&byte| byte.is_ascii_graphic() && !b"!#$%&()*+:;<>?@[]^{|}~,=\"'\\".contains(&byte))
 }
 
+/// Returns the name of an availability zone, or an empty one if it is not UTF-8, has a zero byte, or is longer than a host name.
+/// All characters are allowed, because zones stand only in bulk strings.
+pub(crate) fn zone(text: &[u8]) -> String {
+    let is_valid = |name: &&str| name.len() <= MAX_HOSTNAME && !name.contains('\0');
+    std::str::from_utf8(text).ok().filter(is_valid).unwrap_or_default().to_owned()
+}
+
 /// Returns the text if `valid` accepts it.
 pub(crate) fn accept(text: &[u8], valid: fn(&[u8]) -> bool) -> Option<String> {
     valid(text).then(|| text.iter().map(|&byte| byte as char).collect())
@@ -55,5 +62,11 @@ mod tests {
             is_nodename(b"node_A-1") && !is_nodename(b"a b") && !is_nodename(b"a=b") && !is_nodename(b"a\"b")
         );
         assert_eq!(accept(b"a b", is_nodename), None);
+    }
+
+    #[test]
+    fn a_zone_is_any_short_text() {
+        assert_eq!(zone("Zürich, hall 2".as_bytes()), "Zürich, hall 2");
+        assert_eq!([zone(b"\xff"), zone(b"a\0b"), zone(&[b'z'; 256])], ["", "", ""]);
     }
 }

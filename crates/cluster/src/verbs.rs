@@ -7,7 +7,6 @@
 use crate::blacklist::BLACKLIST_TTL_S;
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
-use crate::replication::Promotion;
 use crate::settings::BUS_PORT_OFFSET;
 use crate::{ClusterError, LogLevel, NodeId, ShardId};
 use slot::{Slot, SlotRange, SlotSet};
@@ -137,9 +136,7 @@ impl Cluster {
     /// waits until they are ([`Cluster::is_being_promoted`]).
     pub fn reset(&mut self, now_ms: u64, hard: bool, has_keys: bool) -> Result<u64, ClusterError> {
         if self.me().is_replica() {
-            self.set_primary(self.myself);
-            self.lead(Promotion::Reset);
-            self.todo.role = true;
+            self.become_empty_primary();
         } else if has_keys {
             return Err(ClusterError::ResetNeedsEmptyDb);
         }

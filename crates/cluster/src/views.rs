@@ -38,7 +38,7 @@ pub struct NodeView {
     pub core_ports: CorePorts,
     /// The node's name.
     pub id: NodeId,
-    /// The `ip` and the `hostname`, if they are known and are not the endpoint.
+    /// The `ip` and the `hostname`, if they are known and are not the endpoint, and the `availability-zone`, if it has one.
     pub metadata: Vec<(&'static str, String)>,
 }
 
@@ -76,6 +76,8 @@ pub struct ShardNodeView {
     pub offset: u64,
     /// Whether the node works.
     pub health: NodeHealth,
+    /// The node's availability zone. The reply leaves it out if it is empty.
+    pub zone: String,
 }
 
 /// The field `health` in the reply to CLUSTER SHARDS.
@@ -291,6 +293,7 @@ impl Cluster {
             } else {
                 NodeHealth::Online
             },
+            zone: node.zone.clone(),
         }
     }
 
@@ -337,6 +340,9 @@ impl Cluster {
         }
         if preferred != EndpointType::Hostname && !node.hostname.is_empty() {
             metadata.push(("hostname", node.hostname.clone()));
+        }
+        if !node.zone.is_empty() {
+            metadata.push(("availability-zone", node.zone.clone()));
         }
         NodeView {
             endpoint: self.endpoint(node, family),

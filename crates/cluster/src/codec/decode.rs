@@ -180,6 +180,7 @@ fn decode_extension(rest: &mut &[u8]) -> Result<Extension, DecodeError> {
         3 if data.len() == 40 => ShardId::parse(data).map(Extension::ShardId),
         4 => Some(Extension::ClientAddress(Family::Ipv4, text(data).to_vec())),
         5 => Some(Extension::ClientAddress(Family::Ipv6, text(data).to_vec())),
+        8 => Some(Extension::Zone(text(data).to_vec())),
         _ => None,
     };
     Ok(known.unwrap_or_else(|| Extension::Unknown { kind, data: data.to_vec() }))

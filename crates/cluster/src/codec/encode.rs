@@ -110,7 +110,10 @@ fn encode_extension(out: &mut Vec<u8>, extension: &Extension) {
     let start = out.len();
     out.extend_from_slice(&[0; EXTENSION_HEADER_LEN]);
     match extension {
-        Extension::Hostname(name) | Extension::HumanNodename(name) | Extension::ClientAddress(_, name) => {
+        Extension::Hostname(name)
+        | Extension::HumanNodename(name)
+        | Extension::ClientAddress(_, name)
+        | Extension::Zone(name) => {
             out.extend_from_slice(name);
             out.push(0);
         }

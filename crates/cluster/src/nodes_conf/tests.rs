@@ -105,6 +105,14 @@ vars currentEpoch 1 lastVoteEpoch 0 someday 7\n";
 }
 
 #[test]
+fn zones_in_a_file_of_valkey_are_read_and_not_written() {
+    let cluster = load(&OF_REDIS_72.replace(",tls-port", ",availability-zone=eu-1a,tls-port")).unwrap();
+    let zones = cluster.shards(Family::Ipv4).into_iter().map(|shard| shard.nodes[0].zone.clone());
+    assert_eq!(zones.collect::<Vec<_>>(), ["", "eu-1a"], "the own zone is that of the settings");
+    assert_eq!(written(&cluster), written(&load(OF_REDIS_72).unwrap()));
+}
+
+#[test]
 fn a_port_without_a_name_is_that_of_tls_if_the_bus_runs_over_tls() {
     let text = "\
 1111111111111111111111111111111111111111 127.0.0.1:7000@17000 myself,master - 0 0 3 connected

@@ -48,6 +48,25 @@ fn a_handshake_with_nobody_is_given_up() {
 }
 
 #[test]
+fn zones_spread_and_are_cleared_when_no_longer_announced() {
+    let mut world = World::with(3, |index| Settings { zone: format!("zone {index}"), ..Settings::default() });
+    world.form(3);
+    let zones = |world: &World| -> Vec<String> {
+        let shards = world.node(0).shards(cluster::Family::Ipv4);
+        shards.into_iter().map(|shard| shard.nodes[0].zone.clone()).collect()
+    };
+    world.run_until(5000, "all zones are known", |world| zones(world) == ["zone 0", "zone 1", "zone 2"]);
+    world.with_node(1, |cluster, now| {
+        cluster.set_settings(Settings { zone: String::new(), ..cluster.settings().clone() }, now);
+    });
+    world.run_until(5000, "a zone is gone", |world| zones(world) == ["zone 0", "", "zone 2"]);
+    let ranges = world.node(0).slots(cluster::Family::Ipv4);
+    assert!(ranges[1].nodes[0].metadata.is_empty());
+    assert_eq!(ranges[2].nodes[0].metadata, [("availability-zone", "zone 2".to_owned())]);
+    assert!(!String::from_utf8_lossy(world.members[0].disk.text()).contains("zone"));
+}
+
+#[test]
 fn names_and_shards_spread_and_are_cleared_when_no_longer_announced() {
     let mut world = World::with(3, |index| Settings {
         announce_hostname: Some(format!("host-{index}.example")),

@@ -57,6 +57,27 @@ fn a_reset_replica_is_an_empty_primary() {
 }
 
 #[test]
+fn a_replica_of_no_one_is_an_empty_primary_in_a_shard_of_its_own() {
+    let mut world = World::with_replicas(3, 1);
+    let (all, shard) = ([0, 1, 2, 3, 4, 5], world.node(0).my_shard_id());
+    for index in [0, 3] {
+        world.with_node(index, |cluster, now| cluster.replicate_no_one(now));
+    }
+    assert!(world.node(3).is_being_promoted() && !world.node(0).is_being_promoted());
+    world.run_until(5000, "all know the new shard", |world| {
+        world.agree(&all) && all.iter().all(|&index| world.node(index).shards(Family::Ipv4).len() == 4)
+    });
+    assert_eq!((world.members[3].data.offset(), world.node(0).my_shard_id()), (0, shard));
+    world.kill(3);
+    world.start(3);
+    world.run_while(2 * NODE_TIMEOUT, "it follows nobody, and has no slots", |world| {
+        world.leads(0) && !world.node(3).is_replica() && world.node(3).routing_map().mine.is_empty()
+    });
+    world.replicate(3, 1);
+    world.run_until(5000, "it follows another primary", |world| world.is_copied(1, 3));
+}
+
+#[test]
 fn a_primary_that_moves_is_followed() {
     let mut world = World::with_replicas(3, 1);
     world.kill(0);
