@@ -140,7 +140,7 @@ impl MiniNode {
             ..NodeFacts::default()
         });
         let authenticated = !config.users().need_login();
-        let databases = config.databases() as u16;
+        let databases = config.usable_databases();
         let cores = (0..CORES).map(|core| {
             let keyspace = Keyspace::new(Setup { core, cores: CORES, databases, hash_seed: 1 });
             let mut facts = CoreFacts { node: node.clone(), active_expire: true, ..CoreFacts::default() };
@@ -229,7 +229,10 @@ impl MiniNode {
                 (every.finish)(&mut self.exec(0).get(), args, gathered, reply)
             }
             Run::Cluster(handler) | Run::Transaction(handler) => {
-                let has_keys = |slot: &slot::Slot| self.cores[core_of(*slot)].keyspace.slot_len(0, *slot) > 0;
+                let has_keys = |slot: &slot::Slot| {
+                    let keyspace = &self.cores[core_of(*slot)].keyspace;
+                    (0..keyspace.setup().databases).any(|db| keyspace.slot_len(db, *slot) > 0)
+                };
                 let cluster = self.cluster.as_mut().ok_or_else(CommandError::not_a_cluster)?;
                 let mut cx = ClusterExec {
                     cluster,

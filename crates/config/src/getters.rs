@@ -670,12 +670,10 @@ impl Config {
         self.choice(Id::ReplayErrors) == 1
     }
 
-    /// How many databases the node has. A node of a cluster has one, whatever `databases` says.
+    /// How many databases the node has. For a node of a cluster that is `cluster-databases`, whatever `databases` says.
     pub fn usable_databases(&self) -> u16 {
-        match self.cluster_enabled() {
-            true => 1,
-            false => u16::try_from(self.databases()).unwrap_or(u16::MAX),
-        }
+        let directive = if self.cluster_enabled() { Id::ClusterDatabases } else { Id::Databases };
+        u16::try_from(self.number(directive)).unwrap_or(u16::MAX)
     }
 
     /// Whether a replica receives its primary's data into memory, and not into a file. `is_empty` says whether it has no keys.

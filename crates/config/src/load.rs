@@ -251,7 +251,7 @@ impl Loader {
         self.declare_users(&mut notes)?;
         let databases = self.config.databases();
         if self.config.cluster_enabled() && databases > 1 {
-            if databases != 16 {
+            if databases != 16 && self.config.usable_databases() == 1 {
                 notes.push(format!(
                     "WARNING: Changing databases number from {databases} to 1 since we are in cluster mode"
                 ));

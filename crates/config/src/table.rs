@@ -253,7 +253,7 @@ table! {
     LogFormat => choice("log-format", &[("legacy", 0), ("logfmt", 1), ("json", 2)], "legacy").used(),
     LogTimestampFormat => choice("log-timestamp-format", LOG_TIMESTAMP_FORMAT, "legacy").used(),
     RdbVersionCheck => choice("rdb-version-check", &[("strict", 0), ("relaxed", 1)], "strict"),
-    ClusterDatabases => integer("cluster-databases", 1, I32_MAX, 1).immutable().missing("several databases in a cluster"),
+    ClusterDatabases => integer("cluster-databases", 1, I32_MAX, 1).immutable().used(),
     EventsPerIoThread => integer("events-per-io-thread", 0, I32_MAX, 2).hidden(),
     MinIoThreadsAvoidCopyReply => integer("min-io-threads-avoid-copy-reply", 0, I32_MAX, 7).hidden(),
     MinStringSizeAvoidCopyReply => integer("min-string-size-avoid-copy-reply", 0, I32_MAX, 16384).hidden(),

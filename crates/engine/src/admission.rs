@@ -201,19 +201,22 @@ impl Request<'_> {
         }
     }
 
-    /// Calls `f` with the command, or with each command that EXEC will run.
-    fn for_each_command(&self, session: &Session, mut f: impl FnMut(&Command, Args<'_>)) {
+    /// Calls `f` with the command, or with each command that EXEC will run, and with the database in which it runs.
+    fn for_each_command(&self, session: &Session, mut f: impl FnMut(u16, &Command, Args<'_>)) {
         match (self.caller, &session.transaction) {
-            (Caller::Exec, Some(transaction)) => transaction.for_each(0, |_, row, args| f(row, args)),
-            _ => f(self.row, self.args),
+            (Caller::Exec, Some(transaction)) => {
+                transaction.for_each(session.db, |db, row, args| f(db, row, args))
+            }
+            (Caller::Queue, _) => f(session.next_db(), self.row, self.args),
+            _ => f(session.db, self.row, self.args),
         }
     }
 
-    /// Calls `f` with each key. A channel is none, and keys that cannot be found are for the handler to refuse.
-    fn for_each_key(&self, session: &Session, mut f: impl FnMut(&[u8])) {
-        self.for_each_command(session, |row, args| {
+    /// Calls `f` with each key and its database. A channel is none, and keys that cannot be found are for the handler to refuse.
+    fn for_each_key(&self, session: &Session, mut f: impl FnMut(u16, &[u8])) {
+        self.for_each_command(session, |db, row, args| {
             if matches!(row.run, Run::Keys(_) | Run::Script(_)) {
-                let _ = row.for_each_key(args, |at| f(args.get(at)));
+                let _ = row.for_each_key(args, |at| f(db, args.get(at)));
             }
         });
     }

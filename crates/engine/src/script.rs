@@ -430,7 +430,7 @@ impl Engine {
         running.sha = sha;
         running.name.clear();
         running.name.extend_from_slice(args.get(1));
-        running.rights = ScriptRights::new(flags, is_read_only, running.slots.first().copied());
+        running.rights = ScriptRights::new(flags, is_read_only, running.slots.first().copied(), *db);
         running.began = self.now;
         running.is_confined = is_confined;
         running.undo =

@@ -6,10 +6,10 @@
 use crate::admin::cluster::parse_slot;
 use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run};
-use crate::framework::{Event, Exec, Gathered, Happened, Visit};
+use crate::framework::{Effects, Event, Exec, Gathered, Happened, Visit};
 use cluster::ClusterError;
-use resp::{parse_integer, Args, Reply};
-use slot::{SlotRange, SlotSet};
+use resp::{format_integer, parse_integer, Args, Reply};
+use slot::{Slot, SlotRange, SlotSet};
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
 
@@ -65,7 +65,7 @@ fn check_trim(cx: &Exec<'_>, args: Args<'_>) -> Result {
     check_cluster(cx)?;
     let slots = parse_ranges(args)?;
     let routing = cx.facts.routing.as_deref().filter(|_| cx.session.stream.is_none());
-    let is_served = |slot: &slot::Slot| {
+    let is_served = |slot: &Slot| {
         routing.is_some_and(|routing| routing.mine.contains(*slot) || routing.importing.contains_key(slot))
     };
     let served = slots.iter().find(is_served);
@@ -97,31 +97,42 @@ fn trim_here(visit: &mut Visit<'_>, args: Args<'_>, _: &mut Gathered) {
     remove_here(visit, &parse_ranges(args).expect("the check has passed"), None);
 }
 
-/// Deletes this core's keys of these slots. Clients that listen get the `event` for each key.
+/// Deletes this core's keys of these slots, in all databases. Clients that listen get the `event` for each key.
 fn remove_here(visit: &mut Visit<'_>, slots: &SlotSet, event: Option<Event>) {
     if visit.is_first() {
         visit.facts.node.audience.caches.invalidate_slots(slots, &mut visit.effects.pushes);
     }
     let event = event.filter(|event| visit.effects.listened & event.class() != 0);
-    let owns_slot = visit.owns_slot;
-    for slot in slots.iter().filter(|&slot| owns_slot(slot)) {
-        let databases = 0..visit.keyspace.setup().databases;
-        let keys: usize = databases.map(|db| visit.keyspace.slot_len(db, slot)).sum();
-        if keys == 0 {
-            continue;
-        }
-        if visit.effects.wanted || event.is_some() {
-            let db = visit.session.db;
-            for key in visit.keyspace.keys_in_slot(db, slot, usize::MAX) {
-                visit.effects.log(&[b"DEL", &key]);
-                visit.effects.happened.extend(event.map(|event| Happened { event, db, key }));
+    let (owns_slot, databases) = (visit.owns_slot, visit.keyspace.databases_with_keys());
+    let has_keys = |slot: Slot| databases.iter().any(|&db| visit.keyspace.slot_len(db, slot) > 0);
+    let filled: Vec<Slot> = slots.iter().filter(|&slot| owns_slot(slot) && has_keys(slot)).collect();
+    // The logged commands begin and end in the client's database.
+    let mut selected = visit.session.db;
+    for db in databases {
+        for &slot in &filled {
+            visit.effects.dirty += visit.keyspace.slot_len(db, slot) as u64;
+            if visit.effects.wanted || event.is_some() {
+                for key in visit.keyspace.keys_in_slot(db, slot, usize::MAX) {
+                    log_select(visit.effects, &mut selected, db);
+                    visit.effects.log(&[b"DEL", &key]);
+                    visit.effects.happened.extend(event.map(|event| Happened { event, db, key }));
+                }
             }
         }
+    }
+    log_select(visit.effects, &mut selected, visit.session.db);
+    for slot in filled {
         visit.keyspace.drop_slot(slot);
-        visit.effects.dirty += keys as u64;
         (visit.logs, visit.emptied) = (true, Some(false));
     }
     visit.facts.hot_keys.retain(|_, name| !slots.contains(slot::slot_of(name)));
+}
+
+/// Logs SELECT, unless the database is the `selected` one.
+fn log_select(effects: &mut Effects, selected: &mut u16, db: u16) {
+    if std::mem::replace(selected, db) != db {
+        effects.log(&[b"SELECT", &format_integer(db.into())]);
+    }
 }
 
 fn finish(_: &mut Exec<'_>, _: Args<'_>, _: Gathered, reply: &mut Reply) -> Result {

@@ -108,12 +108,13 @@ fn check(cx: &Exec<'_>, args: Args<'_>) -> Result {
     Request::parse(cx, args).map(|_| ())
 }
 
-/// Adds what this core knows. The keys of a slot are counted where they are, also while the slot is lent.
+/// Adds what this core knows. The keys of a slot in all databases are counted where they are, also while the slot is lent.
 fn visit(visit: &mut Visit<'_>, _: Args<'_>, gathered: &mut Gathered) {
     gathered.slots.resize(SLOT_COUNT, SlotFigures::default());
+    let databases = visit.keyspace.databases_with_keys();
     for (slot, figures) in Slot::all().zip(&mut gathered.slots) {
         let used = visit.facts.slot_uses.of(slot);
-        figures.keys += visit.keyspace.slot_len(0, slot) as u64;
+        figures.keys += databases.iter().map(|&db| visit.keyspace.slot_len(db, slot) as u64).sum::<u64>();
         figures.used.ns += used.ns;
         figures.used.input += used.input;
         figures.used.output += used.output;

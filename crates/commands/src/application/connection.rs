@@ -107,7 +107,8 @@ fn hello(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
         cx.session.protocol = protocol;
         reply.set_protocol(protocol);
     }
-    reply.map(7);
+    let zone = cx.config.availability_zone();
+    reply.map(7 + usize::from(zone.is_some()));
     reply.bulk(b"server");
     reply.bulk(b"redis");
     reply.bulk(b"version");
@@ -122,6 +123,10 @@ fn hello(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     reply.bulk(if cx.facts.replication.is_replica { b"replica" } else { b"master" });
     reply.bulk(b"modules");
     reply.array(0);
+    if let Some(zone) = zone {
+        reply.bulk(b"availability_zone");
+        reply.bulk(zone);
+    }
     Ok(())
 }
 
@@ -192,11 +197,11 @@ fn select(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let index = parse_integer(args.get(1)).ok_or(CommandError::NotInteger)?;
     let index =
         i32::try_from(index).map_err(|_| CommandError::not_between(i32::MIN.into(), i32::MAX.into()))?;
-    if cx.config.cluster_enabled() && index != 0 {
+    if cx.config.cluster_enabled() && cx.config.usable_databases() == 1 && index != 0 {
         return Err(CommandError::select_in_cluster());
     }
     // The configuration accepts more databases than fit in `u16`. Those beyond cannot be selected.
-    let db = u16::try_from(index).ok().filter(|&db| u32::from(db) < cx.config.databases());
+    let db = u16::try_from(index).ok().filter(|&db| db < cx.config.usable_databases());
     cx.session.db = db.ok_or(CommandError::NoSuchDb)?;
     reply.ok();
     Ok(())

@@ -62,7 +62,7 @@ impl Transaction {
         self.lacking = self.lacking.or(Flags::ALL.without(row.flags));
         self.reaches |= row.reach.is_some();
         self.publishes |= row.has(Trait::Publishes);
-        self.selected = selected_by(row, args).or(self.selected);
+        self.selected = self.selected_by(row, args).or(self.selected);
         match row.run {
             Run::Keys(_) if row.is_single_key(args) => first.into_iter().for_each(|slot| self.add_slot(slot)),
             Run::Keys(_) => {
@@ -98,16 +98,16 @@ impl Transaction {
         for at in 0..self.len() {
             let args = self.args(at);
             let Some((_, row)) = Table::standard().find(args) else { continue };
-            db = selected_by(row, args).unwrap_or(db);
+            db = self.selected_by(row, args).unwrap_or(db);
             f(db, row, args);
         }
     }
-}
 
-/// Returns the database that a command selects, if it is SELECT.
-fn selected_by(row: &Command, args: Args<'_>) -> Option<u16> {
-    let index = row.has(Trait::Selects).then(|| resp::parse_integer(args.get(1)))??;
-    u16::try_from(index).ok()
+    /// Returns the database that a command selects, if it is a SELECT that will not fail.
+    fn selected_by(&self, row: &Command, args: Args<'_>) -> Option<u16> {
+        let index = row.has(Trait::Selects).then(|| resp::parse_integer(args.get(1)))??;
+        u16::try_from(index).ok().filter(|&db| db < self.databases)
+    }
 }
 
 /// MULTI
@@ -115,7 +115,8 @@ fn multi(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     if cx.session.transaction.is_some() {
         return Err(CommandError::nested_multi());
     }
-    cx.session.transaction = Some(Box::default());
+    let databases = cx.config.usable_databases();
+    cx.session.transaction = Some(Box::new(Transaction { databases, ..Transaction::default() }));
     reply.ok();
     Ok(())
 }

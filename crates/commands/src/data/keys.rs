@@ -210,9 +210,6 @@ fn copy(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
             return Err(CommandError::Syntax);
         }
     }
-    if cx.config.cluster_enabled() && (db != 0 || cx.keys.db() != 0) {
-        return Err(CommandError::CopyInCluster);
-    }
     let (from, to) = (cx.key(args, 1), cx.key(args, 2));
     if db == cx.keys.db() && from.bytes == to.bytes {
         return Err(CommandError::SameObject);
@@ -233,7 +230,7 @@ fn copy(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 
 /// MOVE key db
 fn move_to_db(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    if cx.config.cluster_enabled() {
+    if cx.config.cluster_enabled() && cx.config.usable_databases() == 1 {
         return Err(CommandError::MoveInCluster);
     }
     let db = database(cx, args.get(2))?;
@@ -263,7 +260,7 @@ fn database(cx: &Exec, text: &[u8]) -> Result<u16, CommandError> {
         return Err(CommandError::not_between(low, high));
     }
     match u16::try_from(number) {
-        Ok(db) if u32::from(db) < cx.config.databases() => Ok(db),
+        Ok(db) if db < cx.config.usable_databases() => Ok(db),
         _ => Err(CommandError::NoSuchDb),
     }
 }

@@ -127,7 +127,9 @@ impl acl::Call for Call<'_> {
                 let mut targets = (4..args.len()).filter(|&at| args.get(at - 1).eq_ignore_ascii_case(b"db"));
                 targets.find(is_refused).map(|_| 0).or(own)
             }
-            "flushall" => (0..databases).any(|db| !allowed.contains(db)).then_some(0),
+            "flushall" | "cluster|flushslot" | "trimslots" => {
+                (0..databases).any(|db| !allowed.contains(db)).then_some(0)
+            }
             _ => own,
         }
     }

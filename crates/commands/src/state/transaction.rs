@@ -50,6 +50,8 @@ pub struct Transaction {
     /// Whether a command needs all keys of the node, or keys that values name (SORT's patterns).
     pub(crate) needs_all_keys: bool,
     pub(crate) reaches: bool,
+    /// How many databases the node has.
+    pub(crate) databases: u16,
     /// The database of the last SELECT.
     pub(crate) selected: Option<u16>,
     /// Whether a command sends messages to those who subscribe.

@@ -35,7 +35,7 @@ impl Engine {
         // Channels have no keys that could be elsewhere while their slot moves, and replicas serve them, too.
         let are_channels = matches!(row.run, Run::Shard(_));
         let mut writes = false;
-        request.for_each_command(session, |row, args| {
+        request.for_each_command(session, |_, row, args| {
             writes = writes || row.is_write() || self.writes_by_script(routing, session, row, args);
         });
         let is_own = |slot: Slot| routing.owner(slot).is_some_and(|owner| owner.is_myself);
@@ -46,9 +46,11 @@ impl Engine {
         };
         let (mut first, mut is_crossed, mut may_cross) =
             (None, false, self.settings.cross_slot && !are_channels);
-        request.for_each_command(session, |row, args| {
+        let mut must_wait = false;
+        request.for_each_command(session, |db, row, args| {
             let _ = row.for_each_key(args, |at| {
                 let slot = slot::slot_of(args.get(at));
+                must_wait |= is_moving(routing, slot) && self.needs_whole_slot(db, row, args);
                 is_crossed |= *first.get_or_insert(slot) != slot;
                 may_cross &= is_own(slot) || matches!(caller, Caller::Script(_)) && is_served(slot);
             });
@@ -63,12 +65,26 @@ impl Engine {
             }
             () if is_down && !are_channels && !routing.allow_reads_when_down => CommandError::ClusterDown,
             () if is_down && writes => CommandError::ClusterDownReadsOnly,
+            () if is_served(first) && must_wait => CommandError::TryAgain,
             () if is_served(first) => return Ok(()),
             () if session.hears_of_moves && !are_channels && routing.given_lately.contains(first) => {
                 CommandError::ask(first, self.address(owner, first, session))
             }
             () => CommandError::moved(first, self.address(owner, first, session)),
         })
+    }
+
+    /// Whether a command cannot run while a part of its slot is on another node. CLUSTERSCAN would miss keys. MOVE, and COPY to
+    /// another database, would put a key into a database that the operator has emptied already, or overlook one that has left.
+    fn needs_whole_slot(&self, db: u16, row: &Command, args: Args<'_>) -> bool {
+        if !row.has(Trait::ReachesOtherDatabases) || self.keyspace.setup().databases == 1 {
+            return row.has(Trait::LooksAtAllKeys);
+        }
+        let is_other = |at: usize| {
+            args.get(at - 1).eq_ignore_ascii_case(b"db")
+                && resp::parse_integer(args.get(at)) != Some(db.into())
+        };
+        row.name == "move" || (4..args.len()).any(is_other)
     }
 
     /// Returns the address to which a client is redirected for a slot of another node. A client that has come by the port of
@@ -97,10 +113,7 @@ impl Engine {
     pub fn has_moving_keys(&self, session: &Session, request: &Request<'_>) -> bool {
         let Some(routing) = self.moving_slots() else { return false };
         let mut moves = false;
-        request.for_each_key(session, |key| {
-            let slot = slot::slot_of(key);
-            moves |= routing.migrating.contains_key(&slot) || routing.importing.contains_key(&slot);
-        });
+        request.for_each_key(session, |_, key| moves |= is_moving(routing, slot::slot_of(key)));
         moves
     }
 
@@ -116,10 +129,10 @@ impl Engine {
             return Ok(());
         };
         let (mut has_left, mut may_come, mut is_any_here, mut are_several) = (None, false, false, false);
-        let mut first: Option<Vec<u8>> = None;
-        request.for_each_key(session, |key| {
+        let mut first: Option<(u16, Vec<u8>)> = None;
+        request.for_each_key(session, |db, key| {
             let place = self.keyspace.locate(key);
-            let found = self.keyspace.find(0, place, key);
+            let found = self.keyspace.find(db, place, key);
             let is_here = found.is_some_and(|entry| entry.expiry().is_none_or(|at| at >= self.now.unix_ms()));
             let is_own = routing.owner(place.slot).is_some_and(|owner| owner.is_myself);
             // A key that is missing in a slot that stays does not exist.
@@ -128,8 +141,11 @@ impl Engine {
                 false => is_any_here = true,
             }
             may_come |= !is_here && !is_own && routing.importing.contains_key(&place.slot);
-            are_several |= first.get_or_insert_with(|| key.to_vec()) != key;
+            let (first_db, first_key) = first.get_or_insert_with(|| (db, key.to_vec()));
+            are_several |= *first_db != db || first_key != key;
         });
+        // The owner has sent a script here for its keys in the client's database. Those in others may still be there.
+        are_several |= matches!(request.caller, Caller::Script(rights) if rights.db != session.db);
         match has_left.map(|slot| (slot, routing.migrating_to(slot))) {
             Some(_) if is_any_here => Err(CommandError::TryAgain),
             Some((slot, Some(node))) => Err(CommandError::ask(slot, self.address(node, slot, session))),
@@ -151,6 +167,11 @@ impl Engine {
             false => Err(CommandError::moved(slot, self.address(owner, slot, session))),
         }
     }
+}
+
+/// Whether a slot is on its way to or from this node.
+fn is_moving(routing: &RoutingMap, slot: Slot) -> bool {
+    routing.migrating.contains_key(&slot) || routing.importing.contains_key(&slot)
 }
 
 /// Whether a client knows that it uses a slot which is being imported.

@@ -210,14 +210,14 @@ impl Engine {
         }
         // A script on any core concerns commands without keys. It may have ended in this turn, and its client may know that.
         let mut has_keys = false;
-        request.for_each_key(session, |_| has_keys = true);
+        request.for_each_key(session, |_, _| has_keys = true);
         self.facts.node.scripts.stuck().filter(|_| !has_keys)
     }
 
     /// Whether a command waits while writes are held back. Scripts may write, unless they declare that they do not.
     fn is_paused(&self, session: &Session, request: &Request<'_>, flags: Flags) -> bool {
         let (Pause { until_ms, writes_only }, mut may_write) = (self.gates.pause, flags.has(Flags::WRITE));
-        request.for_each_command(session, |row, args| {
+        request.for_each_command(session, |_, row, args| {
             may_write |= row.flags.has(Flags::MAY_REPLICATE) && !self.calls_reader(row, args);
         });
         may_write || until_ms != 0 && !writes_only && !session.is_inquiry

@@ -20,18 +20,26 @@ pub struct ScriptRights {
     pub crosses_slots: bool,
     /// The slot of its first key.
     pub slot: Option<Slot>,
+    /// The database in which it has begun.
+    pub db: u16,
     /// Whether it has called a command that writes.
     pub has_written: bool,
 }
 
 impl ScriptRights {
     /// Returns the rights of a script with the flags of its header, if it has one. `is_read_only`: EVAL_RO or the like calls it.
-    pub(crate) fn new(flags: Option<script::Flags>, is_read_only: bool, slot: Option<Slot>) -> ScriptRights {
+    pub(crate) fn new(
+        flags: Option<script::Flags>,
+        is_read_only: bool,
+        slot: Option<Slot>,
+        db: u16,
+    ) -> ScriptRights {
         ScriptRights {
             is_read_only: is_read_only || flags.is_some_and(|flags| flags.no_writes),
             allows_oom: flags.is_some_and(|flags| flags.allow_oom),
             crosses_slots: flags.is_none_or(|flags| flags.allow_cross_slot_keys),
             slot,
+            db,
             has_written: false,
         }
     }

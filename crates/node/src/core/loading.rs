@@ -95,7 +95,7 @@ pub enum LoadError {
     #[error("{0}")]
     Native(#[from] archive::Corrupt),
     /// The data has a database that this node does not have.
-    #[error("there is no database {0} here")]
+    #[error("there is no database {0} here (see 'databases' and 'cluster-databases')")]
     Database(u64),
     /// A key is there twice.
     #[error("a key is there twice")]

@@ -96,7 +96,8 @@ impl Core {
             self.set_hold(by, demand);
         }
         for (version, slot) in std::mem::take(&mut self.roles.pending.counts) {
-            let keys_in = |slot: Slot| self.engine.keyspace.slot_len(0, slot);
+            let (keyspace, databases) = (&self.engine.keyspace, self.engine.keyspace.databases_with_keys());
+            let keys_in = |slot: Slot| databases.iter().map(|&db| keyspace.slot_len(db, slot)).sum::<usize>();
             let has_keys = |slot: &Slot| keys_in(*slot) > 0;
             let (keys, slots) = match slot {
                 Some(slot) => (keys_in(slot), Some(slot).into_iter().filter(has_keys).collect()),
@@ -190,7 +191,7 @@ impl Core {
         if !self.engine.log.wanted {
             return;
         }
-        for db in 0..self.engine.keyspace.setup().databases {
+        for db in self.engine.keyspace.databases_with_keys() {
             for key in self.engine.keyspace.keys_in_slot(db, slot, usize::MAX) {
                 self.engine.log.append(db, |bytes| {
                     commands::write_command(bytes, [&b"DEL"[..], &key]);

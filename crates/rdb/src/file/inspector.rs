@@ -37,7 +37,7 @@ pub enum Unreadable {
     #[error("it has data of a type ({0}) that this server does not know")]
     Opcode(u8),
     /// The file has keys in a database that does not exist here. The numbers are the database and how many there are.
-    #[error("it has keys in database {0}, and there are only {1} databases here (see 'databases')")]
+    #[error("it has keys in database {0}, and there are only {1} databases here (see 'databases' and 'cluster-databases')")]
     Database(u64, u64),
     /// The file does not begin as an RDB file does.
     #[error("it does not begin like an RDB file of Redis")]

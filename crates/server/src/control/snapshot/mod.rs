@@ -197,7 +197,7 @@ impl Snapshots {
         let (mut header, functions) = (Vec::new(), self.env.node.functions.all().0);
         if let Some(writer) = &mut begun.plan.writer {
             let codes = functions.iter().map(|library| &*library.code);
-            writer.begin(&origin, self.env.config().databases(), codes, &mut header);
+            writer.begin(&origin, self.env.config().usable_databases().into(), codes, &mut header);
         }
         self.deliver(&begun.plan, Item::Bytes(Rc::new(header)));
         begun.has_begun = true;
