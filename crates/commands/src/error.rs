@@ -21,6 +21,7 @@ mod hash;
 mod list;
 mod persistence;
 mod replication;
+mod scan;
 mod server;
 mod set;
 mod sort;
@@ -75,8 +76,6 @@ pub enum CommandError {
     InvalidCursor,
     /// MOVE in a cluster.
     MoveInCluster,
-    /// COPY DB in a cluster.
-    CopyInCluster,
     /// SWAPDB in a cluster.
     SwapdbInCluster,
     /// The first argument of SWAPDB is not a number.
@@ -238,7 +237,6 @@ impl CommandError {
             ExpireGtAndLt => "ERR GT and LT options at the same time are not compatible",
             InvalidCursor => "ERR invalid cursor",
             MoveInCluster => "ERR MOVE is not allowed in cluster mode",
-            CopyInCluster => "ERR Copying to another database is not allowed in cluster mode",
             SwapdbInCluster => "ERR SWAPDB is not allowed in cluster mode",
             InvalidFirstDb => "ERR invalid first DB index",
             InvalidSecondDb => "ERR invalid second DB index",

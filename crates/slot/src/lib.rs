@@ -19,10 +19,12 @@
 mod crc16;
 mod range;
 mod set;
+mod tag;
 
 pub use self::crc16::crc16;
 pub use range::{ParseRangeError, SlotRange};
 pub use set::{Ranges, SlotSet, Slots};
+pub use tag::tag_of;
 
 use std::fmt;
 

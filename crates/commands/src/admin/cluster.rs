@@ -67,7 +67,7 @@ pub const TABLE: &[Command] = &[Command::container(
         on_cluster("cluster|myshardid", myshardid).arity(2).flags(ASKS).tips(VARIES),
         on_cluster("cluster|nodes", nodes).arity(2).flags(ASKS).tips(VARIES),
         on_cluster("cluster|replicas", replicas).arity(3).flags(ADMIN).tips(VARIES),
-        on_cluster("cluster|replicate", replicate).arity(3).flags(CHANGES),
+        on_cluster("cluster|replicate", replicate).arity(-3).flags(CHANGES),
         on_cluster("cluster|reset", reset).arity(-2).flags(RESETS),
         on_cluster("cluster|saveconfig", saveconfig).arity(2).flags(CHANGES),
         on_cluster("cluster|set-config-epoch", set_config_epoch).arity(3).flags(CHANGES),
@@ -281,8 +281,14 @@ fn reset(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result 
     changed(cx, routing, reply)
 }
 
-/// CLUSTER REPLICATE node-id
+/// CLUSTER REPLICATE node-id | NO ONE
 fn replicate(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+    let is = |at: usize, word: &[u8]| args.get(at).eq_ignore_ascii_case(word);
+    match args.len() {
+        3 => {}
+        4 if is(2, b"no") && is(3, b"one") => return replicate_no_one(cx, reply),
+        _ => return Err(CommandError::WrongArity("cluster|replicate")),
+    }
     let has_keys = match cx.cluster.is_replica() {
         true => false, // or it may have: they are its primary's
         false => {
@@ -292,6 +298,16 @@ fn replicate(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Res
     };
     let routing = cx.cluster.replicate(cx.now.unix_ms(), args.get(2), has_keys);
     changed(cx, routing, reply)
+}
+
+fn replicate_no_one(cx: &mut ClusterExec<'_>, reply: &mut Reply) -> Result {
+    if cx.cluster.is_replica() {
+        // Its keys are deleted. Later commands of a transaction find none.
+        cx.counted = Some(SlotSet::new());
+        cx.after_promotion = true;
+    }
+    let routing = cx.cluster.replicate_no_one(cx.now.unix_ms());
+    changed(cx, Ok(routing), reply)
 }
 
 /// CLUSTER FAILOVER [FORCE | TAKEOVER]
@@ -447,6 +463,10 @@ fn write_shard_node(reply: &mut Reply, node: &ShardNodeView) {
     text_pair(reply, "role", if node.is_replica { "replica" } else { "master" });
     integer_pair(reply, "replication-offset", node.offset as i64);
     text_pair(reply, "health", node.health.as_str());
+    if !node.zone.is_empty() {
+        text_pair(reply, "availability-zone", &node.zone);
+        count += 1;
+    }
     reply.end_map(pairs, count);
 }
 
@@ -504,7 +524,7 @@ fn countkeysinslot(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Resu
     in_cluster(cx)?;
     parse_integer(args.get(2)).ok_or(CommandError::NotInteger)?;
     let slot = slot_argument(args).ok_or_else(CommandError::bad_slot_to_count)?;
-    let keys = if is_hidden(cx, slot) { 0 } else { cx.keys.keyspace().slot_len(0, slot) };
+    let keys = if is_hidden(cx, slot) { 0 } else { cx.keys.keyspace().slot_len(cx.session.db, slot) };
     reply.integer(keys as i64);
     Ok(())
 }
@@ -522,7 +542,7 @@ fn getkeysinslot(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result
         return Err(CommandError::bad_slot_or_count());
     };
     let max = if is_hidden(cx, slot) { 0 } else { max };
-    let keys = cx.keys.keyspace().keys_in_slot(0, slot, max);
+    let keys = cx.keys.keyspace().keys_in_slot(cx.session.db, slot, max);
     reply.array(keys.len());
     for key in keys {
         reply.bulk(&key);
@@ -547,7 +567,7 @@ const HELP: &[&str] = &[
     "COUNT-FAILURE-REPORTS <node-id>",
     "    How many nodes report this one as failing.",
     "COUNTKEYSINSLOT <slot>",
-    "    How many keys of the slot this node has.",
+    "    How many keys of the slot this node has in the selected database.",
     "DELSLOTS <slot> [<slot> ...]",
     "    Regards these slots as owned by nobody.",
     "DELSLOTSRANGE <start slot> <end slot> [<start slot> <end slot> ...]",
@@ -555,13 +575,13 @@ const HELP: &[&str] = &[
     "FAILOVER [FORCE|TAKEOVER]",
     "    Has this replica take its primary's place.",
     "FLUSHSLOT <slot> [ASYNC|SYNC]",
-    "    Deletes all keys of the slot.",
+    "    Deletes all keys of the slot, in all databases.",
     "FLUSHSLOTS",
     "    Gives up all slots of this node.",
     "FORGET <node-id>",
     "    Removes a node from this node's table.",
     "GETKEYSINSLOT <slot> <count>",
-    "    So many keys of the slot.",
+    "    So many keys of the slot in the selected database.",
     "INFO",
     "    The state of the cluster as this node sees it.",
     "KEYSLOT <key>",
@@ -579,15 +599,15 @@ const HELP: &[&str] = &[
     "    <id> <ip:port@bus-port[,hostname]> <flags> <primary> <ping> <pong> <epoch> <link> <slot> ...",
     "REPLICAS <node-id>",
     "    The lines of a primary's replicas.",
-    "REPLICATE <node-id>",
-    "    Makes this node a replica of a primary.",
+    "REPLICATE (<node-id>|NO ONE)",
+    "    Makes this node a replica of a primary, or a replica an empty primary.",
     "RESET [HARD|SOFT]",
     "    Forgets the cluster; HARD also takes a new id.",
     "SAVECONFIG",
     "    Writes the cluster configuration file.",
     "SET-CONFIG-EPOCH <epoch>",
     "    Gives a new node its first configuration epoch.",
-    "SETSLOT <slot> (IMPORTING <node-id>|MIGRATING <node-id>|NODE <node-id>|STABLE)",
+    "SETSLOT <slot> (IMPORTING <node-id>|MIGRATING <node-id>|NODE <node-id>|STABLE) [TIMEOUT <ms>]",
     "    Begins or ends the move of a slot, or calls it off.",
     "SHARDS",
     "    The shards: their slots and nodes.",

@@ -13,8 +13,9 @@
 //!    start of slot 0 the cursor would be 0, which ends the iteration, so [`START_AGAIN`] stands for it.
 //! 2. Expired keys are not shown, and are removed, as by any command that finds them.
 //!
-//! KEYS visits all cores while they are locked, so its reply shows one moment.
+//! KEYS visits all cores while they are locked, so its reply shows one moment. CLUSTERSCAN is in `scan/cluster.rs`.
 
+mod cluster;
 pub(crate) mod collection;
 
 use crate::error::CommandError;
@@ -30,6 +31,7 @@ use std::ops::Range;
 type Outcome = Result<(), CommandError>;
 
 pub const TABLE: &[Command] = &[
+    cluster::CLUSTER_SCAN,
     Command::running(
         "keys",
         Run::EveryCore(EveryCore {
@@ -82,7 +84,7 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
     if step.over {
         return;
     }
-    let (may_use_slot, owns_slot, db) = (visit.may_use_slot, visit.owns_slot, visit.session.db);
+    let (may_use_slot, owns_slot) = (visit.may_use_slot, visit.owns_slot);
     // The cores come in order, and on each core its slots. A client at the port of one core sees only the keys of
     // that core.
     let one_core = visit.only_core().is_some();
@@ -91,7 +93,7 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
         let next = (slot..SLOTS).filter_map(Slot::new).find(|slot| owns_slot(*slot));
         next.or(next_core).map_or(Cursor::START, |slot| Cursor::at_slot(slot.get()))
     };
-    let (mut found, mut count) = (Reply::new(Protocol::Resp2), 0);
+    let mut found = Found::new();
     let routing = visit.facts.hiding().cloned();
     let mut keys = visit.keys();
     let (mut over, mut ended) = (false, false);
@@ -105,34 +107,10 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
             over = true;
             break;
         }
-        let mut seen = 0;
-        let is_empty = keys.keyspace().slot_len(db, slot) == 0
-            || routing.as_ref().is_some_and(|routing| routing.hides(slot));
-        let next = if is_empty {
-            Cursor::START
-        } else {
-            let mut expired = Vec::new();
-            let next = filter.scan(&mut keys, cursor, slot.get()..slot.get() + 1, left, |candidate| {
-                seen += 1;
-                match candidate {
-                    Candidate::Matching(key) => {
-                        found.bulk(key);
-                        count += 1;
-                    }
-                    Candidate::Expired(key) => expired.push(key.to_vec()),
-                    Candidate::Other => {}
-                }
-            });
-            for key in expired {
-                let key = keys.locate(&key);
-                // The look-up removes the expired key.
-                let _ = keys.find_for_write(&key);
-            }
-            next
-        };
-        let is_within = next != Cursor::START && next.slot() == Some(slot);
-        cursor = if is_within { next } else { from(slot.get() + 1) };
-        left = left.saturating_sub(seen);
+        let is_hidden = routing.as_ref().is_some_and(|routing| routing.hides(slot));
+        let within =
+            if is_hidden { None } else { filter.scan_slot(&mut keys, cursor, &mut left, &mut found) };
+        cursor = within.unwrap_or_else(|| from(slot.get() + 1));
         ended = cursor == Cursor::START;
         over = ended || left == 0;
     }
@@ -140,8 +118,7 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
     over |= cursor.slot().is_none();
     ended |= cursor.slot().is_none();
     gathered.scan = Some(ScanStep { cursor, left, over, ended });
-    gathered.count += count;
-    gathered.rows.push(found.to_vec());
+    found.add_to(gathered);
 }
 
 fn scan_reply(_: &mut Exec, args: Args, gathered: Gathered, reply: &mut Reply) -> Outcome {
@@ -158,9 +135,36 @@ fn scan_reply(_: &mut Exec, args: Args, gathered: Gathered, reply: &mut Reply) -
     };
     reply.array(2);
     reply.bulk_integer(next as i64);
+    write_keys(&gathered, reply);
+    Ok(())
+}
+
+/// The keys that one core has found, as finished RESP.
+struct Found {
+    keys: Reply,
+    count: u64,
+}
+
+impl Found {
+    fn new() -> Found {
+        Found { keys: Reply::new(Protocol::Resp2), count: 0 }
+    }
+
+    fn push(&mut self, key: &[u8]) {
+        self.keys.bulk(key);
+        self.count += 1;
+    }
+
+    fn add_to(self, gathered: &mut Gathered) {
+        gathered.count += self.count;
+        gathered.rows.push(self.keys.to_vec());
+    }
+}
+
+/// Writes the keys that all cores have found.
+fn write_keys(gathered: &Gathered, reply: &mut Reply) {
     reply.array(gathered.count as usize);
     gathered.rows.iter().for_each(|keys| reply.raw(keys));
-    Ok(())
 }
 
 fn read_cursor(text: &[u8]) -> Option<Cursor> {
@@ -186,24 +190,54 @@ struct Filter<'a> {
 }
 
 impl<'a> Filter<'a> {
+    const DEFAULT: Filter<'static> = Filter { pattern: None, type_name: None, count: 10 };
+
     fn read(args: Args<'a>) -> Result<Filter<'a>, CommandError> {
-        let mut filter = Filter { pattern: None, type_name: None, count: 10 };
-        let mut i = 2;
-        while i < args.len() {
-            let is = |name: &[u8]| args[i].eq_ignore_ascii_case(name);
-            let Some(value) = args.try_get(i + 1) else { return Err(CommandError::Syntax) };
-            if is(b"count") {
-                filter.count = collection::count(value)?;
-            } else if is(b"match") {
-                filter.pattern = (value != b"*").then_some(value);
-            } else if is(b"type") {
-                filter.type_name = Some(value);
-            } else {
-                return Err(CommandError::Syntax);
-            }
-            i += 2;
+        let mut filter = Filter::DEFAULT;
+        for at in (2..args.len()).step_by(2) {
+            filter.set(args.get(at), args.try_get(at + 1).ok_or(CommandError::Syntax)?)?;
         }
         Ok(filter)
+    }
+
+    /// Takes one option. Fails if it is unknown, or its value is not valid.
+    fn set(&mut self, option: &[u8], value: &'a [u8]) -> Outcome {
+        let is = |name: &[u8]| option.eq_ignore_ascii_case(name);
+        match () {
+            () if is(b"count") => self.count = collection::count(value)?,
+            () if is(b"match") => self.pattern = (value != b"*").then_some(value),
+            () if is(b"type") => self.type_name = Some(value),
+            () => return Err(CommandError::Syntax),
+        }
+        Ok(())
+    }
+
+    /// Goes on in the slot of the cursor until about `left` keys are seen, and takes these off `left`. Returns where the
+    /// iteration continues, or `None` at the end of the slot.
+    fn scan_slot(
+        &self,
+        keys: &mut View,
+        cursor: Cursor,
+        left: &mut usize,
+        found: &mut Found,
+    ) -> Option<Cursor> {
+        let db = keys.db();
+        let slot = cursor.slot().filter(|&slot| keys.keyspace().slot_len(db, slot) > 0)?;
+        let mut expired = Vec::new();
+        let next = self.scan(keys, cursor, slot.get()..slot.get() + 1, *left, |candidate| {
+            *left = left.saturating_sub(1);
+            match candidate {
+                Candidate::Matching(key) => found.push(key),
+                Candidate::Expired(key) => expired.push(key.to_vec()),
+                Candidate::Other => {}
+            }
+        });
+        for key in expired {
+            let key = keys.locate(&key);
+            // The look-up removes the expired key.
+            let _ = keys.find_for_write(&key);
+        }
+        (next != Cursor::START && next.slot() == Some(slot)).then_some(next)
     }
 
     /// Iterates over the keys of these slots, and calls `f` with each.
@@ -242,21 +276,17 @@ fn keys_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
     }
     let pattern = Some(args.get(1)).filter(|pattern| *pattern != b"*");
     let filter = Filter { pattern, type_name: None, count: 0 };
-    let (mut found, hiding) = (Reply::new(Protocol::Resp2), visit.hiding());
+    let (mut found, hiding) = (Found::new(), visit.hiding());
     let is_hidden = |key: &[u8]| hiding.as_ref().is_some_and(|routing| routing.hides(slot::slot_of(key)));
     filter.scan(&mut visit.keys(), Cursor::START, 0..SLOTS, usize::MAX, |candidate| match candidate {
-        Candidate::Matching(key) if !is_hidden(key) => {
-            found.bulk(key);
-            gathered.count += 1;
-        }
+        Candidate::Matching(key) if !is_hidden(key) => found.push(key),
         _ => {}
     });
-    gathered.rows.push(found.to_vec());
+    found.add_to(gathered);
 }
 
 fn keys_reply(_: &mut Exec, _: Args, gathered: Gathered, reply: &mut Reply) -> Outcome {
-    reply.array(gathered.count as usize);
-    gathered.rows.iter().for_each(|keys| reply.raw(keys));
+    write_keys(&gathered, reply);
     Ok(())
 }
 

@@ -39,7 +39,6 @@ fn texts_are_those_of_redis() {
         (ExpireGtAndLt, "ERR GT and LT options at the same time are not compatible"),
         (InvalidCursor, "ERR invalid cursor"),
         (MoveInCluster, "ERR MOVE is not allowed in cluster mode"),
-        (CopyInCluster, "ERR Copying to another database is not allowed in cluster mode"),
         (SwapdbInCluster, "ERR SWAPDB is not allowed in cluster mode"),
         (InvalidFirstDb, "ERR invalid first DB index"),
         (InvalidSecondDb, "ERR invalid second DB index"),

@@ -68,8 +68,12 @@ pub(super) const DOCS: &[Doc] = &[
         "Describes the replicas of a primary, a line each.",
     )
     .args(&[string("node-id")]),
-    doc("cluster|replicate", "3.0.0", "O(1)", "Makes this node a replica of a primary.")
-        .args(&[string("node-id")]),
+    doc("cluster|replicate", "3.0.0", "O(1)", "Makes this node a replica of a primary, or of no one.").args(
+        &[one_of(
+            "args",
+            &[string("node-id"), block("no-one", &[token("no", "NO"), token("one", "ONE")]).since("9.0.0")],
+        )],
+    ),
     doc("cluster|reset", "3.0.0", "O(N), N: the known nodes", "Makes this node forget the cluster.")
         .args(&[one_of("reset-type", &[token("hard", "HARD"), token("soft", "SOFT")]).optional()]),
     doc("cluster|saveconfig", "3.0.0", "O(1)", "Writes the cluster configuration file."),
@@ -86,6 +90,7 @@ pub(super) const DOCS: &[Doc] = &[
                 token("stable", "STABLE"),
             ],
         ),
+        integer("timeout").token("TIMEOUT").since("8.0.0").optional(),
     ]),
     doc("cluster|shards", "7.0.0", "O(N), N: the nodes", "Describes the shards: their slots and nodes."),
     doc(
@@ -119,6 +124,19 @@ pub(super) const DOCS: &[Doc] = &[
     )]),
     doc("cluster|slots", "3.0.0", "O(N), N: the nodes", "Tells which nodes serve which slots.")
         .deprecated("7.0.0", "`CLUSTER SHARDS`"),
+    doc(
+        "clusterscan",
+        "9.1.0",
+        "O(N), N: the keys that a step looks at",
+        "Iterates over the keys of the whole cluster.",
+    )
+    .args(&[
+        string("cursor"),
+        pattern("match-pattern").token("MATCH").optional(),
+        integer("count").token("COUNT").optional(),
+        string("type").token("TYPE").optional(),
+        integer("slot").token("SLOT").optional(),
+    ]),
     doc("readonly", "3.0.0", "O(1)", "Lets this connection read from a replica."),
     doc("readwrite", "3.0.0", "O(1)", "Ends what READONLY began."),
 ];
