@@ -455,7 +455,9 @@ impl Generator {
                 k,
                 self.value(),
             ]),
-            92 => exact(vec![self.one_of(&["READONLY", "READWRITE", "ASKING", "PING"])]),
+            92 if self.cluster => exact(vec![self.one_of(&["READONLY", "READWRITE", "ASKING", "PING"])]),
+            // Redis refuses READONLY outside of a cluster, and Ringslot takes it as Valkey does.
+            92 => exact(vec![self.one_of(&["ASKING", "PING"])]),
             93 => exact(vec![
                 b"CONFIG".to_vec(),
                 b"GET".to_vec(),

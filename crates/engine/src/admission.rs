@@ -163,15 +163,15 @@ impl Request<'_> {
             Caller::Client if session.is_decided() => &[ClusterMode],
             Caller::Script(_) if session.stream.is_some() => &[InScript, ReadOnlyScript, ClusterMode],
             Caller::Client => &[
-                ClusterMode, Slots, MovingKeys, Subscribed,
+                ClusterMode, Slots, MovingKeys, Redirect, Subscribed,
                 Memory, Disk, Replicas, ReadOnly, Stale, Loading, BusyScript, Pause,
             ],
             Caller::Queue => &[
-                InTransaction, ClusterMode, Slots, MovingKeys,
+                InTransaction, ClusterMode, Slots, MovingKeys, Redirect,
                 Memory, Disk, Replicas, ReadOnly, Stale, Loading, BusyScript, Pause,
             ],
             Caller::Exec => &[
-                AfterMulti, Slots,
+                AfterMulti, Slots, Redirect,
                 Memory, Disk, Replicas, ReadOnly, Stale, Loading, BusyScript, Pause, AllQueued, MovingKeys,
             ],
             // One core must not refuse its part of an MSET that other cores do.

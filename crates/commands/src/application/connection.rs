@@ -13,13 +13,15 @@ use crate::framework::table::{Categories, Command, Flags, Handler, Run, Trait};
 use crate::framework::Exec;
 use crate::state::acl_log::{Attempt, Refused};
 use crate::state::ReplyMode;
+use config::Version;
 use resp::{parse_integer, Args, Protocol, Reply};
 use std::sync::Arc;
 
 type Result = std::result::Result<(), CommandError>;
 
-/// The version that HELLO tells. Clients use their cache (CLIENT TRACKING) only with a server of this version or later.
-const HELLO_VERSION: &[u8] = b"7.4.0";
+/// The version that HELLO tells without `announce-server`. Clients use their cache (CLIENT TRACKING) only with a server of
+/// this version or later.
+const HELLO_VERSION: Version = Version([7, 4, 0]);
 
 /// Flags of commands that a client may send at any time.
 const ALWAYS: &[Flags] =
@@ -110,9 +112,9 @@ fn hello(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let zone = cx.config.availability_zone();
     reply.map(7 + usize::from(zone.is_some()));
     reply.bulk(b"server");
-    reply.bulk(b"redis");
+    reply.bulk(cx.config.announce_server().name().as_bytes());
     reply.bulk(b"version");
-    reply.bulk(HELLO_VERSION);
+    reply.bulk(cx.config.announce_server().version().unwrap_or(HELLO_VERSION).to_string().as_bytes());
     reply.bulk(b"proto");
     reply.integer(if cx.session.protocol == Protocol::Resp3 { 3 } else { 2 });
     reply.bulk(b"id");
@@ -173,7 +175,7 @@ fn quit(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     Ok(())
 }
 
-/// RESET. Sets the session back to its start, except for the id and what SETINFO told about the library.
+/// RESET. Sets the session back to its start, except for the id and what SETINFO and CAPA told about the library.
 fn reset(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     let session = &mut *cx.session;
     session.db = 0;
@@ -185,6 +187,7 @@ fn reset(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     session.reply_mode = ReplyMode::On;
     session.no_touch = false;
     session.no_evict = false;
+    session.is_import_source = false;
     session.end_transaction();
     session.end_pushes();
     reply.set_protocol(Protocol::Resp2);
@@ -207,9 +210,8 @@ fn select(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     Ok(())
 }
 
-/// READONLY
+/// READONLY. Outside of a cluster it matters only to a client that follows redirections.
 fn readonly(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    in_cluster(cx)?;
     cx.session.readonly = true;
     reply.ok();
     Ok(())
@@ -217,7 +219,6 @@ fn readonly(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
 
 /// READWRITE
 fn readwrite(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    in_cluster(cx)?;
     cx.session.readonly = false;
     reply.ok();
     Ok(())
@@ -225,18 +226,12 @@ fn readwrite(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
 
 /// ASKING
 fn asking(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    in_cluster(cx)?;
+    if !cx.config.cluster_enabled() {
+        return Err(CommandError::not_a_cluster());
+    }
     cx.session.asking = true;
     reply.ok();
     Ok(())
-}
-
-fn in_cluster(cx: &Exec<'_>) -> Result {
-    if cx.config.cluster_enabled() {
-        Ok(())
-    } else {
-        Err(CommandError::not_a_cluster())
-    }
 }
 
 #[cfg(test)]
@@ -275,6 +270,23 @@ mod tests {
         assert!(told.contains("replica") && !told.contains("master"), "{told}");
         let told = MiniNode::new(&[("cluster-enabled", "yes")]).run("HELLO");
         assert!(told.contains("cluster"), "{told}");
+    }
+
+    #[test]
+    fn hello_tells_the_announced_server() {
+        for (announced, name, version) in [
+            ("default", "redis", "7.4.0"),
+            ("redis 8.8.0", "redis", "8.8.0"),
+            ("valkey 9.1.0", "valkey", "9.1.0"),
+        ] {
+            let mut node = MiniNode::new(&[]);
+            assert_eq!(node.run(&format!("CONFIG SET announce-server '{announced}'")), "+OK");
+            let told = node.run("HELLO");
+            assert!(
+                told.starts_with(&format!("[\"server\" \"{name}\" \"version\" \"{version}\" ")),
+                "{told}"
+            );
+        }
     }
 
     #[test]

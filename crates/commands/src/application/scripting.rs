@@ -68,7 +68,7 @@ pub const TABLE: &[Command] = &[
     Command::container(
         "script",
         &[
-            sub("script|debug", Run::Here(debug), &[Flags::NOSCRIPT]).arity(3),
+            sub("script|debug", Run::Here(debug), &[Flags::NOSCRIPT]).arity(-3),
             sub("script|exists", Run::Here(exists), &[Flags::NOSCRIPT])
                 .arity(-3)
                 .tips(&["request_policy:all_shards", "response_policy:agg_logical_and"]),
@@ -80,7 +80,7 @@ pub const TABLE: &[Command] = &[
             sub("script|load", Run::Script(ScriptCall::Load), &[Flags::NOSCRIPT, Flags::STALE])
                 .arity(3)
                 .tips(ALL_NODES),
-            sub("script|show", Run::Here(show), &[Flags::NOSCRIPT]).arity(3),
+            sub("script|show", Run::Here(show), &[Flags::NOSCRIPT, Flags::STALE]).arity(3),
         ],
     ),
 ];
@@ -129,8 +129,14 @@ fn show(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     Ok(())
 }
 
-/// SCRIPT DEBUG YES | SYNC | NO. There is no debugger.
+/// SCRIPT DEBUG YES | SYNC | NO [engine]. There is no debugger.
 fn debug(_: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+    if args.len() > 4 {
+        return Err(CommandError::unknown_or_arity("SCRIPT", args.get(1)));
+    }
+    if let Some(engine) = args.try_get(3).filter(|engine| !engine.eq_ignore_ascii_case(b"lua")) {
+        return Err(CommandError::no_engine_to_debug(engine));
+    }
     if !args.get(2).eq_ignore_ascii_case(b"no") {
         return Err(CommandError::no_script_debugger());
     }

@@ -6,9 +6,10 @@
 //! command.
 //!
 //! This file has the table, and the commands about the client's own connection, PAUSE and UNBLOCK.
-//! `client/list.rs` has LIST and INFO, `client/kill.rs` has KILL, and `client/tracking.rs` the commands of client-side
-//! caching.
+//! `client/list.rs` has LIST and INFO, `client/kill.rs` has KILL, `client/filter.rs` the filters of both, and
+//! `client/tracking.rs` the commands of client-side caching.
 
+mod filter;
 mod kill;
 mod links;
 mod list;
@@ -48,10 +49,15 @@ pub const TABLE: &[Command] = &[Command::container(
             .flags(OWN)
             .with_trait(Trait::KeepsCaching)
             .for_session(),
+        here("client|capa", capa)
+            .arity(-3)
+            .flags(&[Flags::NOSCRIPT, Flags::LOADING, Flags::STALE, Flags::ALLOW_BUSY])
+            .for_session(),
         here("client|getname", getname).arity(2).flags(OWN),
         here("client|getredir", tracking::getredir).arity(2).flags(OWN).with_trait(Trait::KeepsCaching),
         here("client|help", help).arity(2).flags(&[Flags::LOADING, Flags::STALE]),
         here("client|id", id).arity(2).flags(OWN),
+        here("client|import-source", import_source).arity(3).flags(OWN).for_session(),
         visits("client|info", INFO).arity(2).flags(OWN).tips(VARIES),
         visits("client|kill", KILL).arity(-3).flags(ADMIN),
         visits("client|list", LIST).arity(-2).flags(ADMIN).tips(VARIES),
@@ -165,6 +171,24 @@ fn no_touch(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     Ok(())
 }
 
+/// CLIENT CAPA capability [capability ...]. Unknown ones are ignored, because clients name all that they have.
+fn capa(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+    cx.session.follows_redirects |= args.from(2).iter().any(|name| name.eq_ignore_ascii_case(b"redirect"));
+    reply.ok();
+    Ok(())
+}
+
+/// CLIENT IMPORT-SOURCE ON | OFF
+fn import_source(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+    let is_on = on_or_off(args.get(2));
+    if !cx.config.import_mode() && is_on != Ok(false) {
+        return Err(CommandError::not_in_import_mode());
+    }
+    cx.session.is_import_source = is_on?;
+    reply.ok();
+    Ok(())
+}
+
 /// CLIENT MAINT_NOTIFICATIONS ON | OFF [moving-endpoint-type type]
 ///
 /// The type is for addresses that Ringslot does not send: a notice about slots has those of CLUSTER SLOTS.
@@ -273,34 +297,53 @@ fn help(_: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
 const HELP: &[&str] = &[
     "CACHING (YES|NO)",
     "    Whether the keys of the next command are tracked (OPTIN, OPTOUT).",
+    "CAPA <capability> [<capability> ...]",
+    "    What this client understands. REDIRECT: a standalone replica may send",
+    "    it to the primary.",
     "GETNAME",
     "    The name of this connection.",
     "GETREDIR",
     "    The id of the client that gets the invalidations of this one.",
     "ID",
     "    The id of this connection.",
+    "IMPORT-SOURCE (ON|OFF)",
+    "    Whether this connection sees expired keys while import-mode is on.",
     "INFO",
     "    The line of CLIENT LIST about this connection.",
     "KILL <ip:port>",
     "    Closes the connection from this address.",
-    "KILL <option> <value> [<option> <value> [...]]",
+    "KILL <filter> <value> [<filter> <value> [...]]",
     "    Closes the connections for which all of these hold:",
     "    * ADDR (<ip:port>|<unixsocket>:0)",
     "      It comes from this address.",
     "    * LADDR (<ip:port>|<unixsocket>:0)",
     "      It was accepted on this address.",
-    "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
+    "    * IP <ip>",
+    "      It comes from this IP address.",
+    "    * TYPE (NORMAL|PRIMARY|REPLICA|PUBSUB)",
     "      It is of this type.",
     "    * USER <username>",
     "      It is authenticated as this user.",
-    "    * ID <client-id>",
-    "      It has this id.",
+    "    * ID <client-id> [<client-id> ...]",
+    "      It has one of these ids.",
+    "    * NAME <name>, LIB-NAME <name>, LIB-VER <version>",
+    "      It has this name, or uses this library.",
+    "    * DB <index>",
+    "      It has selected this database.",
+    "    * FLAGS <letters>",
+    "      It has all of these flags.",
+    "    * CAPA r",
+    "      It has sent CLIENT CAPA REDIRECT.",
+    "    * NOT-<filter> <value>",
+    "      One of the filters above does not hold.",
     "    * MAXAGE <seconds>",
     "      It is at least so old.",
+    "    * IDLE <seconds>",
+    "      It has sent nothing for at least so long.",
     "    * SKIPME (YES|NO)",
     "      Whether the connection that asks is spared (default: yes).",
-    "LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB) | ID <client-id> [<client-id> ...]]",
-    "    A line for each connection.",
+    "LIST [<filter> <value> [...]]",
+    "    A line for each connection, with the filters of KILL (SKIPME: no).",
     "MAINT_NOTIFICATIONS (ON|OFF) [moving-endpoint-type <type>]",
     "    Whether this connection hears of slots that move to other nodes.",
     "NO-EVICT (ON|OFF)",
@@ -426,6 +469,9 @@ mod tests {
             ("TYPE replica ID 5", ":0", &[][..]),
             ("TYPE slave", ":2", &[20, 21]),
             ("TYPE master", ":1", &[22]),
+            ("TYPE primary", ":1", &[22]),
+            ("FLAGS S NOT-ID 20", ":1", &[21]),
+            ("IP 10.0.0.7 NOT-TYPE replica", ":1", &[22]),
             ("TYPE master USER default", ":0", &[]),
             ("ID 21", ":1", &[21]),
             ("10.0.0.7:22", "+OK", &[22]),

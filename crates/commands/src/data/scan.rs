@@ -249,8 +249,8 @@ impl<'a> Filter<'a> {
         budget: usize,
         mut f: impl FnMut(Candidate<'_>),
     ) -> Cursor {
-        let (db, now_ms) = (keys.db(), keys.now_ms());
-        let is_live = |entry: &Entry| entry.expiry().is_none_or(|at| at >= now_ms);
+        let (db, now_ms, shows_expired) = (keys.db(), keys.now_ms(), keys.shows_expired());
+        let is_live = |entry: &Entry| shows_expired || entry.expiry().is_none_or(|at| at >= now_ms);
         keys.keyspace().scan(db, cursor, slots, budget, |entry| {
             f(match (self.matches(&entry), is_live(&entry)) {
                 (true, true) if self.has_type(&entry) => Candidate::Matching(entry.key()),

@@ -280,14 +280,45 @@ impl CommandError {
         fixed("ERR client-id should be greater than 0")
     }
 
-    /// The MAXAGE of CLIENT KILL is not a number.
-    pub fn maxage_not_integer() -> CommandError {
-        fixed("ERR maxage is not an integer or out of range")
+    /// The value of a filter of CLIENT LIST or CLIENT KILL is not a number.
+    pub fn filter_not_integer(filter: &str) -> CommandError {
+        made(format!("ERR {filter} is not an integer or out of range"))
     }
 
-    /// The MAXAGE of CLIENT KILL is not positive.
-    pub fn maxage_not_positive() -> CommandError {
-        fixed("ERR maxage should be greater than 0")
+    /// The seconds of MAXAGE or IDLE are not positive.
+    pub fn filter_not_positive(filter: &str) -> CommandError {
+        made(format!("ERR {filter} should be greater than 0"))
+    }
+
+    /// The filter DB or NOT-DB names none of so many databases.
+    pub fn filter_without_database(filter: &str, databases: u16) -> CommandError {
+        made(format!("ERR {filter} number should be between 0 and {}", databases - 1))
+    }
+
+    /// The filter `flags` or `capa`, or its form with NOT-, has a letter without a meaning.
+    pub fn unknown_filter_letters(filter: &str, is_negated: bool, letters: &[u8]) -> CommandError {
+        let which = if is_negated { format!("NOT-{}", filter.to_uppercase()) } else { "provided".to_owned() };
+        quoting(&format!("ERR Unknown {filter} found in the {which} filter: "), letters, "")
+    }
+
+    /// CLIENT IMPORT-SOURCE needs `import-mode`.
+    pub fn not_in_import_mode() -> CommandError {
+        fixed("ERR Server is not in import mode")
+    }
+
+    /// A standalone replica sends a client to its primary.
+    pub fn redirect(host: &str, port: u16) -> CommandError {
+        made(format!("REDIRECT {host}:{port}"))
+    }
+
+    /// SCRIPT DEBUG names another engine than Lua.
+    pub fn no_engine_to_debug(name: &[u8]) -> CommandError {
+        quoting("ERR No scripting engine found with name '", name, "' to enable debug")
+    }
+
+    /// COMMANDLOG has no log of this name.
+    pub fn unknown_command_log() -> CommandError {
+        fixed("ERR type should be one of the following: slow, large-request, large-reply")
     }
 
     /// The TYPE of CLIENT LIST or CLIENT KILL is unknown.

@@ -49,6 +49,10 @@ pub struct Session {
     pub no_evict: bool,
     /// Whether the client's commands leave access clocks alone (CLIENT NO-TOUCH).
     pub no_touch: bool,
+    /// Whether a standalone replica may send the client to its primary (CLIENT CAPA REDIRECT).
+    pub follows_redirects: bool,
+    /// Whether the client sees expired keys while `import-mode` is on (CLIENT IMPORT-SOURCE).
+    pub is_import_source: bool,
     /// Whether the connection is closed once the reply to the current command is sent (QUIT, protocol errors).
     pub close: bool,
     /// The client's name (CLIENT SETNAME).
@@ -144,6 +148,12 @@ impl Session {
         self.family
     }
 
+    /// Returns the client's IP address. The address of a client on a Unix socket is a path with the port 0.
+    pub(crate) fn ip(&self) -> Option<&str> {
+        let (host, _) = self.peer.rsplit_once(':').filter(|(_, port)| *port != "0")?;
+        Some(host.trim_matches(['[', ']']))
+    }
+
     /// Makes the session of a client that has just connected, and may run commands that need AUTH.
     pub fn new(id: u64, peer: Arc<str>, local: Arc<str>, is_local: bool) -> Session {
         Session {
@@ -158,6 +168,8 @@ impl Session {
             asking: false,
             no_evict: false,
             no_touch: false,
+            follows_redirects: false,
+            is_import_source: false,
             close: false,
             name: None,
             lib_name: None,

@@ -2,7 +2,7 @@
 //!
 //! The checks have the order of Redis, and the first that fails decides.
 
-use super::{Caller, Request};
+use super::{Caller, Request, Shut};
 use crate::Engine;
 use cluster::{ClusterState, RoutingMap, RoutingNode};
 use commands::table::{Flags, Trait};
@@ -156,7 +156,12 @@ impl Engine {
 
     /// Checks that a client may go on waiting for keys in this slot: a write on this node can still end the wait.
     pub fn may_wait(&self, session: &Session, row: &Command, slot: Slot) -> Result<(), CommandError> {
-        let Some(routing) = self.facts.routing.as_deref() else { return Ok(()) };
+        let Some(routing) = self.facts.routing.as_deref() else {
+            return match self.redirect(session, row.is_write(), true) {
+                Err(Shut::Refused(error)) => Err(error),
+                Ok(()) | Err(Shut::Paused) => Ok(()),
+            };
+        };
         if routing.state != ClusterState::Ok {
             return Err(CommandError::ClusterDown);
         }

@@ -2,7 +2,7 @@
 
 use super::{Caller, KeysAre, Request, Shut};
 use crate::Engine;
-use commands::facts::DiskFault;
+use commands::facts::{DiskFault, FailoverState};
 use commands::table::Flags;
 use commands::{CommandError, Run, Session};
 use resp::Protocol;
@@ -16,6 +16,8 @@ pub(super) enum Gate {
     Slots,
     /// The keys in a slot that is moving are on this node: otherwise ASK or TRYAGAIN.
     MovingKeys,
+    /// A standalone replica sends a client to its primary, if the client follows redirections.
+    Redirect,
     /// A subscriber that speaks RESP2 may use few commands.
     Subscribed,
     /// `maxmemory`.
@@ -57,7 +59,7 @@ impl Gate {
 
     /// Whether EXEC answers a refusal at this gate with EXECABORT and the reason.
     pub(super) fn discards_transaction(self) -> bool {
-        !matches!(self, Gate::AfterMulti | Gate::AllQueued | Gate::Slots | Gate::MovingKeys)
+        !matches!(self, Gate::AfterMulti | Gate::AllQueued | Gate::Slots | Gate::MovingKeys | Gate::Redirect)
     }
 }
 
@@ -93,6 +95,8 @@ pub struct Gates {
     pub no_replicas: bool,
     /// A replica takes no writes of its clients.
     pub read_only: bool,
+    /// The node is a replica outside of a cluster: it redirects the clients that have asked for that.
+    pub redirects: bool,
     /// A replica without its primary does not answer from old data.
     pub stale: bool,
     /// The data is being loaded.
@@ -114,6 +118,7 @@ impl Gates {
         disk: None,
         no_replicas: false,
         read_only: false,
+        redirects: false,
         stale: false,
         loading: Loading::No,
         busy_script: None,
@@ -147,6 +152,13 @@ impl Engine {
             Gate::Slots => return Ok(self.check_slots(session, request)?),
             Gate::MovingKeys if request.keys == KeysAre::Here => {
                 return Ok(self.look_for_keys(session, request)?)
+            }
+            Gate::Redirect if gates.redirects && session.follows_redirects => {
+                let mut writes = writes;
+                request.for_each_command(session, |_, row, args| {
+                    writes = writes || self.calls_writer(row, args)
+                });
+                return self.redirect(session, writes, flags.has(Flags::READONLY));
             }
             Gate::Subscribed
                 if session.protocol == Protocol::Resp2
@@ -191,6 +203,21 @@ impl Engine {
             _ => return Ok(()),
         };
         Err(error.into())
+    }
+
+    /// Checks that a command which writes or reads keys need not go to the primary of this standalone replica.
+    pub(super) fn redirect(&self, session: &Session, writes: bool, reads: bool) -> Result<(), Shut> {
+        let facts = &self.facts.replication;
+        let is_due =
+            self.gates.redirects && session.follows_redirects && (writes || reads && !session.readonly);
+        match facts.primary.as_ref().filter(|_| is_due) {
+            None => Ok(()),
+            // The other node is still a replica, and would send the client back. The end of the hold wakes the command.
+            Some(_) if facts.failover == FailoverState::InProgress && self.gates.writes_held => {
+                Err(Shut::Paused)
+            }
+            Some(primary) => Err(CommandError::redirect(&primary.host, primary.port).into()),
+        }
     }
 
     /// Tells whether a command is refused because a script takes long, and whether that script is a function.

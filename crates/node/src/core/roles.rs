@@ -15,9 +15,9 @@ use super::write_pause::Holds;
 use super::Core;
 use crate::connection::Whereabouts;
 use crate::control::{HeldBy, ToCluster, ToReplication};
-use crate::message::Cut;
+use crate::message::{Batch, Cut};
 use crate::wait::Event;
-use commands::facts::ReplicationFacts;
+use commands::facts::{FailoverState, ReplicationFacts};
 use commands::CommandError;
 use engine::{Gates, Loading};
 use slot::Slot;
@@ -68,7 +68,9 @@ pub(super) struct Roles {
 impl Core {
     /// New facts of replication.
     pub(super) fn take_role(&mut self, version: u64, facts: Arc<ReplicationFacts>) {
-        if facts.is_replica == self.engine.facts.replication.is_replica && self.roles.pending.role.is_none() {
+        let old = &self.engine.facts.replication;
+        let ends_failover = old.failover == FailoverState::InProgress && facts.failover != old.failover;
+        if facts.is_replica == old.is_replica && !ends_failover && self.roles.pending.role.is_none() {
             self.engine.facts.replication = facts;
             self.roles.applied.push(version);
             return self.set_gates();
@@ -90,6 +92,9 @@ impl Core {
             self.set_gates();
             if demoted {
                 self.end_waits_of_a_primary();
+            }
+            if self.engine.gates.redirects {
+                self.redirect_waiters();
             }
         }
         for (by, demand) in std::mem::take(&mut self.roles.pending.holds) {
@@ -123,6 +128,7 @@ impl Core {
             disk: facts.persistence.refusal(&self.engine.config).filter(|_| !facts.is_replica),
             no_replicas: !facts.is_replica && facts.good_replicas < settings.min_replicas,
             read_only: facts.is_replica && settings.replica_read_only,
+            redirects: facts.is_replica && !self.engine.config.cluster_enabled(),
             stale: facts.is_replica && !facts.link_up && !settings.serve_stale_data,
             loading: match before.loading {
                 _ if !facts.loading => Loading::No,
@@ -201,9 +207,18 @@ impl Core {
         }
     }
 
-    /// A primary that becomes a replica has nobody left who could serve those who wait for keys.
+    /// A primary that becomes a replica has nobody left who could serve those who wait for keys. Outside of a cluster, a
+    /// client is redirected instead if it has asked for that, and one that has sent READONLY goes on reading.
     fn end_waits_of_a_primary(&mut self) {
-        let blocked = |whereabouts: &Whereabouts| matches!(whereabouts, Whereabouts::Blocked(_));
+        let stays = |batch: &Batch| {
+            let reads = || {
+                self.engine.find(batch.commands.args(batch.next)).row.is_some_and(|(_, row)| !row.is_write())
+            };
+            self.engine.gates.redirects
+                && (batch.session.follows_redirects || batch.session.readonly && reads())
+        };
+        let blocked =
+            |whereabouts: &Whereabouts| matches!(whereabouts, Whereabouts::Blocked(batch) if !stays(batch));
         let waiting: Vec<_> =
             self.connections.values().filter(|c| blocked(&c.whereabouts)).map(|c| c.id).collect();
         for conn in waiting {

@@ -3,12 +3,14 @@
 //! A line has the fields of Redis 7.2 in its order. Fields that count something that does not exist here
 //! (the memory of MULTI, separate reply buffers) are always zero.
 
+use super::filter::{is_filter, Filter, Purpose};
 use super::tracking::redirection;
 use super::Result;
 use crate::error::CommandError;
 use crate::framework::{ClientRow, Exec, Gathered, Table, Visit};
 use crate::state::Session;
 use acl::Users;
+use config::Config;
 use resp::{parse_integer, Args, Protocol, Reply};
 use std::io::Write;
 use std::sync::Arc;
@@ -30,16 +32,17 @@ impl ClientType {
             ("replica", ClientType::Replica),
             ("pubsub", ClientType::PubSub),
             ("master", ClientType::Primary),
+            ("primary", ClientType::Primary),
         ];
         let found = NAMES.iter().find(|(known, _)| name.eq_ignore_ascii_case(known.as_bytes()));
         found.map(|(_, class)| *class).ok_or_else(|| CommandError::unknown_client_type(name))
     }
 
-    pub(super) fn of(row: &ClientRow) -> ClientType {
+    pub(super) fn of(row: &ClientRow, session: &Session) -> ClientType {
         match row.flags {
             flags if flags.contains('M') => ClientType::Primary,
             flags if flags.contains('S') => ClientType::Replica,
-            _ if row.session.subscriptions.is_some() => ClientType::PubSub,
+            _ if session.subscriptions.is_some() => ClientType::PubSub,
             _ => ClientType::Normal,
         }
     }
@@ -90,7 +93,7 @@ fn line(row: &ClientRow, session: &Session, users: &Users, running: usize) -> Ve
         Table::standard().name_at(session.last_command).unwrap_or("NULL")
     ));
     line.extend_from_slice(match users.get(session.user) {
-        _ if ClientType::of(row) == ClientType::Primary => b"(superuser)",
+        _ if ClientType::of(row, session) == ClientType::Primary => b"(superuser)",
         Some(user) => user.name(),
         None => b"(deleted)",
     });
@@ -121,15 +124,8 @@ pub(in crate::catalog) fn line_of_session(session: &Session, users: &Users) -> V
     line
 }
 
-/// Returns how many bytes a command has as clients send it.
-fn length(args: Args<'_>) -> usize {
-    let mut bytes = Vec::new();
-    resp::write_command(&mut bytes, args.iter());
-    bytes.len()
-}
-
 /// Returns the letters of a client's state: those that its core knows (`row.flags`) and those of its session.
-fn flags(row: &ClientRow, session: &Session) -> String {
+pub(super) fn flags(row: &ClientRow, session: &Session) -> String {
     let tracking = session.tracker.as_ref().map(|tracker| tracker.options().clone()).unwrap_or_default();
     let is_marked = session.watched.as_ref().is_some_and(|watched| watched.is_marked());
     let of_session = [
@@ -142,9 +138,11 @@ fn flags(row: &ClientRow, session: &Session) -> String {
         (tracking.broadcast, 'B'),
         (is_marked, 'd'),
         (row.flags.contains('c'), 'c'),
+        (session.is_local && session.ip().is_none(), 'U'),
         (session.readonly, 'r'),
         (session.no_evict, 'e'),
         (session.no_touch, 'T'),
+        (session.is_import_source, 'I'),
     ];
     let mut letters: String =
         of_session.iter().filter(|(is_set, _)| *is_set).map(|(_, letter)| letter).collect();
@@ -156,7 +154,8 @@ fn flags(row: &ClientRow, session: &Session) -> String {
     letters
 }
 
-fn session_of<'a>(visit: &'a Visit<'_>, row: &'a ClientRow) -> &'a Session {
+/// Returns the newest session of a client: that of the caller has come with the command.
+pub(super) fn session_of<'a>(visit: &'a Visit<'_>, row: &'a ClientRow) -> &'a Session {
     if row.session.id == visit.session.id {
         visit.session
     } else {
@@ -168,7 +167,7 @@ fn session_of<'a>(visit: &'a Visit<'_>, row: &'a ClientRow) -> &'a Session {
 pub(super) fn info_visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
     visit.clients.each(&mut |row| {
         if row.session.id == visit.session.id {
-            gathered.rows.push(line(row, visit.session, visit.config.users(), length(args)));
+            gathered.rows.push(line(row, visit.session, visit.config.users(), args.sent_len()));
         }
     });
 }
@@ -179,63 +178,58 @@ pub(super) fn info_finish(_: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, rep
 }
 
 /// Which clients CLIENT LIST shows.
-enum Selection {
-    All,
-    OfType(ClientType),
+enum Selection<'a> {
+    Filtered(Filter<'a>),
+    /// The form of Redis 7.2 that has ids and nothing else.
     Ids(Vec<u64>),
 }
 
-/// CLIENT LIST [TYPE type | ID id [id ...]]
-fn selection(args: Args<'_>) -> Result<Selection> {
-    let is = |name: &str| args.try_get(2).is_some_and(|arg| arg.eq_ignore_ascii_case(name.as_bytes()));
-    if args.len() == 2 {
-        Ok(Selection::All)
-    } else if args.len() == 4 && is("type") {
-        ClientType::parse(args.get(3)).map(Selection::OfType)
-    } else if args.len() > 3 && is("id") {
-        // An id below zero is accepted, but no client has it.
-        let id = |arg| parse_integer(arg).ok_or_else(CommandError::bad_client_id);
-        let ids = args.from(3).iter().map(|arg| id(arg).map(|id| id as u64));
-        ids.collect::<Result<_>>().map(Selection::Ids)
-    } else {
-        Err(CommandError::Syntax)
+/// CLIENT LIST [filter value ...] | ID id [id ...]
+fn selection<'a>(args: Args<'a>, config: &Config) -> Result<Selection<'a>> {
+    let has_only_ids =
+        args.len() > 3 && args.get(2).eq_ignore_ascii_case(b"id") && !args.from(3).iter().any(is_filter);
+    if !has_only_ids {
+        return Filter::read(args, Purpose::List, config).map(Selection::Filtered);
     }
+    // An id below zero is accepted, but no client has it.
+    let id = |arg| parse_integer(arg).ok_or_else(CommandError::bad_client_id);
+    let ids = args.from(3).iter().map(|arg| id(arg).map(|id| id as u64));
+    ids.collect::<Result<_>>().map(Selection::Ids)
 }
 
-pub(super) fn check(_: &Exec<'_>, args: Args<'_>) -> Result {
-    selection(args).map(|_| ())
+pub(super) fn check(cx: &Exec<'_>, args: Args<'_>) -> Result {
+    selection(args, cx.config).map(|_| ())
 }
 
 pub(super) fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
-    let selection = selection(args).expect("the check has passed");
+    // The user of a filter may have been deleted since the check.
+    let Ok(selection) = selection(args, visit.config) else { return };
     let mut add = |row: &ClientRow| {
+        let session = session_of(visit, row);
         let wanted = match &selection {
-            Selection::All => true,
-            Selection::OfType(class) => ClientType::of(row) == *class,
-            Selection::Ids(ids) => ids.contains(&row.session.id),
+            Selection::Filtered(filter) => filter.matches(row, session, visit.session.id),
+            Selection::Ids(ids) => ids.contains(&session.id),
         };
         if wanted {
-            let running = if row.session.id == visit.session.id { length(args) } else { 0 };
-            gathered
-                .numbered
-                .push((row.session.id, line(row, session_of(visit, row), visit.config.users(), running)));
+            let running = if session.id == visit.session.id { args.sent_len() } else { 0 };
+            gathered.numbered.push((session.id, line(row, session, visit.config.users(), running)));
         }
     };
     visit.clients.each(&mut add);
     super::links::rows(visit).iter().for_each(add);
 }
 
-pub(super) fn finish(_: &mut Exec<'_>, args: Args<'_>, mut gathered: Gathered, reply: &mut Reply) -> Result {
+pub(super) fn finish(cx: &mut Exec<'_>, args: Args<'_>, mut gathered: Gathered, reply: &mut Reply) -> Result {
     gathered.numbered.sort_by_key(|(id, _)| *id);
     let lines = &gathered.numbered;
-    let text: Vec<u8> = match selection(args)? {
+    let text: Vec<u8> = match selection(args, cx.config)? {
         // The lines stand in the order of the request. A client that is named twice is shown twice.
         Selection::Ids(ids) => {
             let line_of =
                 |id: &u64| lines.binary_search_by_key(id, |(id, _)| *id).ok().map(|at| &lines[at].1[..]);
             ids.iter().filter_map(line_of).collect::<Vec<_>>().concat()
         }
-        _ => lines.iter().map(|(_, line)| &line[..]).collect::<Vec<_>>().concat(),
+        Selection::Filtered(_) => lines.iter().map(|(_, line)| &line[..]).collect::<Vec<_>>().concat(),
     };
     reply.verbatim("txt", &text);
     Ok(())

@@ -38,8 +38,10 @@ pub(super) const DOCS: &[Doc] = &[
     ]),
     doc("function|stats", "7.0.0", "O(1)", "Tells which function runs, and how many there are."),
     doc("script", "2.6.0", "Depends on the subcommand.", "Manages the cache of scripts."),
-    doc("script|debug", "3.2.0", "O(1)", "Chooses how scripts are debugged.")
-        .args(&[one_of("mode", &[token("yes", "YES"), token("sync", "SYNC"), token("no", "NO")])]),
+    doc("script|debug", "3.2.0", "O(1)", "Chooses how scripts are debugged.").args(&[
+        one_of("mode", &[token("yes", "YES"), token("sync", "SYNC"), token("no", "NO")]),
+        string("engine").since("9.1.0").optional(),
+    ]),
     doc("script|exists", "2.6.0", "O(N), N: the scripts named", "Tells which scripts the server knows.")
         .args(&[string("sha1").multiple()]),
     doc("script|flush", "2.6.0", "O(N), N: the scripts", "Empties the cache of scripts.").args(&[one_of(
