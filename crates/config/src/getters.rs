@@ -398,6 +398,10 @@ impl Config {
         stream_node_max_bytes: u64 = StreamNodeMaxBytes;
         /// How many entries one node of a stream may have; 0 means no limit.
         stream_node_max_entries: u64 = StreamNodeMaxEntries;
+        /// For how many seconds a stream remembers the messages of its producers, unless XCFGSET says otherwise.
+        stream_idmp_duration: u64 = StreamIdmpDuration;
+        /// How many messages of each producer it remembers.
+        stream_idmp_maxsize: u64 = StreamIdmpMaxsize;
         /// A sparse HyperLogLog with more bytes than this becomes dense.
         hll_sparse_max_bytes: u64 = HllSparseMaxBytes;
         /// How slowly LFU counters grow.

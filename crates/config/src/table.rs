@@ -304,8 +304,8 @@ table! {
     ReplicaFullSyncBufferLimit => memory("replica-full-sync-buffer-limit", 0, I64_MAX, 0),
     SlowlogEntryMaxArgc => integer("slowlog-entry-max-argc", 2, I32_MAX, 32).used(),
     SlowlogEntryMaxStringLen => integer("slowlog-entry-max-string-len", 1, I64_MAX, 128).used(),
-    StreamIdmpDuration => integer("stream-idmp-duration", 1, 86400, 100),
-    StreamIdmpMaxsize => integer("stream-idmp-maxsize", 1, 10000, 100),
+    StreamIdmpDuration => integer("stream-idmp-duration", 1, 86400, 100).used(),
+    StreamIdmpMaxsize => integer("stream-idmp-maxsize", 1, 10000, 100).used(),
     VsetForceSingleThreadedExecution => yes_no("vset-force-single-threaded-execution", false),
 
     // TLS.
