@@ -52,7 +52,8 @@ impl Decoder {
             }
             ArchivedKind::Hash => Decoder::Hash { hash: Hash::new(), left, expires: false },
             ArchivedKind::ExpiringHash => Decoder::Hash { hash: Hash::new(), left, expires: true },
-            ArchivedKind::Stream => Decoder::Stream(Box::new(StreamDecoder::new(count))),
+            ArchivedKind::Stream => Decoder::Stream(Box::new(StreamDecoder::new(count, false))),
+            ArchivedKind::StreamWithProducers => Decoder::Stream(Box::new(StreamDecoder::new(count, true))),
             _ => return Err(Corrupt::Columns),
         })
     }

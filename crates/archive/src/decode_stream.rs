@@ -4,13 +4,15 @@
 use crate::columns::Input;
 use crate::v1::NONE;
 use crate::Corrupt;
-use datatypes::stream::{ConsumerId, Counters, GroupMut, Stream, StreamId};
+use datatypes::stream::{ConsumerId, Counters, GroupMut, Stream, StreamId, Window};
 
 /// The state of reading a stream.
 pub(crate) struct StreamDecoder {
     stream: Stream,
     /// The name of the group that is being read.
     group: Vec<u8>,
+    /// Whether producers follow the groups, and are not read to their end.
+    has_producers: bool,
     next: Next,
 }
 
@@ -21,7 +23,7 @@ enum Next {
     Node {
         left: u64,
     },
-    /// A group. The stream is complete if none is left.
+    /// A group. If none is left, the window of the producers, or the stream is complete.
     Group {
         left: u64,
     },
@@ -35,16 +37,26 @@ enum Next {
         consumer: ConsumerId,
         left: u64,
     },
+    /// A producer with its messages, or their counters if no producer is left.
+    Producer {
+        left: u64,
+    },
 }
 
 impl StreamDecoder {
-    pub fn new(nodes: u64) -> StreamDecoder {
-        StreamDecoder { stream: Stream::new(), group: Vec::new(), next: Next::Node { left: nodes } }
+    pub fn new(nodes: u64, has_producers: bool) -> StreamDecoder {
+        StreamDecoder {
+            stream: Stream::new(),
+            group: Vec::new(),
+            has_producers,
+            next: Next::Node { left: nodes },
+        }
     }
 
     /// Returns the stream if it is complete.
     pub fn finish(&mut self) -> Option<Stream> {
-        matches!(self.next, Next::Group { left: 0 }).then(|| std::mem::take(&mut self.stream))
+        (matches!(self.next, Next::Group { left: 0 }) && !self.has_producers)
+            .then(|| std::mem::take(&mut self.stream))
     }
 
     /// Reads one piece of a stream that is not complete.
@@ -69,6 +81,27 @@ impl StreamDecoder {
                     return wrong("a node's entries are broken, or it is there twice");
                 }
                 Next::Node { left: left - 1 }
+            }
+            Next::Group { left: 0 } => {
+                if !self.stream.restore_window(Window { duration_s: input.number()?, size: input.number()? })
+                {
+                    return wrong("the limits for its producers are impossible");
+                }
+                Next::Producer { left: input.number()? }
+            }
+            Next::Producer { left: 0 } => {
+                self.stream.restore_message_counters(input.number()?, input.number()?);
+                self.has_producers = false;
+                Next::Group { left: 0 }
+            }
+            Next::Producer { left } => {
+                let name = input.text()?;
+                for _ in 0..input.number()? {
+                    if !self.stream.restore_message(name, input.text()?, id(input)?) {
+                        return wrong("a producer's message is there twice");
+                    }
+                }
+                Next::Producer { left: left - 1 }
             }
             Next::Group { left } => {
                 self.group = input.text()?.to_vec();

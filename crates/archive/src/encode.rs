@@ -53,6 +53,7 @@ impl Encoder {
             ValueRef::SortedSet(_) => Kind::SortedSet,
             ValueRef::Hash(hash) if hash.next_expiry().is_some() => Kind::ExpiringHash,
             ValueRef::Hash(_) => Kind::Hash,
+            ValueRef::Stream(_) if value.has_producers() => Kind::StreamWithProducers,
             ValueRef::Stream(_) => Kind::Stream,
         };
         let (walk, count) = Walk::begin(value);
@@ -132,6 +133,10 @@ impl Sink for Step<'_> {
         if self.has_field_expiry {
             self.frame.number(expiry().unwrap_or(NONE));
         }
+    }
+
+    fn has_producers(&self) -> bool {
+        true
     }
 
     fn stream_part(&mut self, part: StreamPart<'_>) {

@@ -36,6 +36,23 @@ pub(crate) fn write_part(part: StreamPart<'_>, frame: &mut FrameWriter) {
             frame.number(delivery.delivery_time as u64);
             frame.number(delivery.delivery_count);
         }
+        StreamPart::Producers(producers) => {
+            frame.number(producers.window().duration_s);
+            frame.number(producers.window().size);
+            frame.number(producers.iter().len() as u64);
+        }
+        StreamPart::Producer(name, producer) => {
+            frame.text(name);
+            frame.number(producer.messages().len() as u64);
+            for (message, entry) in producer.messages() {
+                frame.text(message);
+                write_id(entry, frame);
+            }
+        }
+        StreamPart::EndOfProducers(producers) => {
+            frame.number(producers.added);
+            frame.number(producers.duplicates);
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Writing the beginning and the end of a file.
 
 use crate::frame::{self, Frame, Split};
-use crate::{v1, Corrupt, Facts, MAGIC, VERSION};
+use crate::{v1, Corrupt, Facts, MAGIC, VERSION, WITH_PRODUCERS};
 
 /// Writes the bytes before and after the parts, and counts what is in the parts.
 #[derive(Default)]
@@ -22,6 +22,11 @@ impl FileWriter {
         into.extend_from_slice(&VERSION.to_le_bytes());
         facts.write(into);
         self.frames = 1;
+    }
+
+    /// Returns the bytes that have to replace the first ones of a file in which a stream has producers.
+    pub fn start_with_producers() -> Vec<u8> {
+        [&MAGIC[..], &WITH_PRODUCERS.to_le_bytes()].concat()
     }
 
     /// Counts the frames and keys of a part, which the caller writes to the file unchanged. The time does not depend on

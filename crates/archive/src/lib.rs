@@ -16,6 +16,7 @@
 //!
 //! 1. The contents are [`v1`] types, archived by `rkyv`. The version of the file tells which module has its types.
 //!    These types never change: a new layout is a new module and a new version, and the old module stays for reading.
+//!    Version 2 only adds a kind of value. A file says the lowest version that has all its kinds, so older nodes read it if they can.
 //! 2. A frame can be read alone, except that a large value may go on in later frames of the same writer. Frames of
 //!    other writers may come in between.
 //! 3. Checksums find accidents. The bytes may still be anything: they are read or refused ([`Corrupt`]), and never
@@ -52,7 +53,9 @@ pub use salvage::{Salvaged, Salvager};
 
 /// The first bytes of a file.
 pub const MAGIC: &[u8; 8] = b"RINGSLOT";
-/// The version of the files that this node writes. It follows the magic.
+/// The version with which a file is begun. It follows the magic.
 const VERSION: u32 = 1;
+/// The version of a file that has a stream with producers, and the newest one.
+const WITH_PRODUCERS: u32 = 2;
 /// The length of the magic and the version.
 const START: usize = MAGIC.len() + size_of::<u32>();

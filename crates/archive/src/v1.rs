@@ -1,6 +1,8 @@
 //! The archived types of version 1. They are what stands on the disks of users and must never change: not their fields,
 //! nor the order of fields and variants, nor their meaning. The test `sample.rs` compares them with a stored file.
 //!
+//! Version 2 has the same types, and one more [`Kind`] at the end. Only a file that has this kind says version 2.
+//!
 //! The keys and values of a frame are stored in columns: all kinds, all counts, all numbers and all texts. A key with
 //! its value takes the next items of each column, in the order that [`Kind`] tells:
 //!
@@ -183,6 +185,11 @@ pub enum Kind {
     Pack,
     /// A node of a list that is one element.
     Element,
+
+    /// Since version 2: a stream that remembers its producers. It is a [`Kind::Stream`], and then the duration and the size
+    /// of the window, and the number of producers. For each producer its name and the number of its messages, and for each
+    /// of these a text and the id of its entry. Then how many messages were ever added, and how many were duplicates.
+    StreamWithProducers,
 }
 
 impl ArchivedKind {

@@ -4,6 +4,7 @@
 //!     nodes    1-0 -> | 1-0  1-1  1-7 .. |     9-3 -> | 9-3 .. |     first id of a node -> its entries
 //!     groups   name -> last delivered id, entries read, pending: id -> time, count, consumer
 //!                      consumers: name -> seen, active, pending ids
+//!     producers, if XADD with IDMP or XCFGSET was ever used: name -> the latest messages
 //! ```
 //!
 //! The nodes have the same bytes as in Redis (`node.rs`) and end at the same entries, and entries are removed as in
@@ -28,17 +29,21 @@ mod delivery;
 mod group;
 mod id;
 mod id_map;
+mod idle;
 mod node;
+mod producers;
 mod range;
+mod references;
 #[cfg(test)]
 mod tests;
 mod trim;
 
 pub use counters::Counters;
-pub use delivery::{Claim, Claimed, Delivered};
-pub use group::{Consumer, ConsumerId, Deliveries, Delivery, Group};
+pub use delivery::{Claim, Claimed, Delivered, Reclaimed};
+pub use group::{Consumer, ConsumerId, Deliveries, Delivery, Group, MOST_DELIVERIES, RELEASED};
 pub use id::{BoundError, NewId, StreamId};
 pub use node::{Entry, Fields};
+pub use producers::{Producer, Producers, Window};
 pub use range::Entries;
 pub use trim::{Trim, Trimmed};
 
@@ -177,6 +182,7 @@ pub struct StreamLarge {
     nodes: BTreeMap<StreamId, Node>,
     counters: Counters,
     groups: BTreeMap<Box<[u8]>, Group>,
+    producers: Option<Box<Producers>>,
     /// The bytes of heap of the nodes and of the groups.
     nodes_heap: usize,
     groups_heap: usize,
@@ -268,9 +274,17 @@ impl StreamLarge {
         self.groups.get(name)
     }
 
+    /// Returns what the stream remembers of its producers, if it was ever asked to.
+    pub fn producers(&self) -> Option<&Producers> {
+        self.producers.as_deref()
+    }
+
     /// Returns the bytes of heap that the stream takes, itself included.
     pub fn memory(&self) -> usize {
-        size_of::<StreamLarge>() + self.nodes_heap + self.groups_heap
+        size_of::<StreamLarge>()
+            + self.nodes_heap
+            + self.groups_heap
+            + self.producers().map_or(0, Producers::memory)
     }
 }
 
@@ -366,6 +380,38 @@ impl StreamLarge {
         Ok(())
     }
 
+    /// Sets the highest deleted id.
+    pub fn set_max_deleted_id(&mut self, id: StreamId) {
+        self.counters.max_deleted_id = id;
+    }
+
+    /// Counts a message that was not added again.
+    pub fn count_duplicate(&mut self) {
+        if let Some(producers) = &mut self.producers {
+            producers.duplicates = producers.duplicates.wrapping_add(1);
+        }
+    }
+
+    /// Returns the producers, to be changed. A stream that has none yet gets this window.
+    pub fn producers_mut(&mut self, window: Window) -> &mut Producers {
+        self.producers.get_or_insert_with(|| Box::new(Producers::new(window)))
+    }
+
+    /// Sets the window and forgets all messages (XCFGSET). Returns a stream that has only these, which the caller must
+    /// dismantle in steps.
+    pub fn set_window(&mut self, window: Window) -> Option<Stream> {
+        let old = self.producers.take();
+        let new = self.producers_mut(window);
+        let old = old?;
+        (new.added, new.duplicates) = (old.added, old.duplicates);
+        Some(Stream::Large(Box::new(StreamLarge { producers: Some(old), ..StreamLarge::default() })))
+    }
+
+    /// Removes up to `most` messages of producers whose time is over. Returns how many it has removed.
+    pub fn expire_messages(&mut self, now_ms: u64, most: usize) -> usize {
+        self.producers.as_mut().map_or(0, |producers| producers.expire(now_ms, most))
+    }
+
     fn find_first_id(&mut self) {
         self.counters.first_id = self.iter().next().map_or(StreamId::MIN, |entry| entry.id());
     }
@@ -386,7 +432,7 @@ impl StreamLarge {
         self.nodes.values_mut().map(|node| node.gather(is_sparse)).sum()
     }
 
-    /// Frees about `steps` nodes and chunks of pending entries. Returns whether nothing is left.
+    /// Frees about `steps` nodes, chunks of pending entries and messages of producers. Returns whether nothing is left.
     pub fn dismantle(&mut self, mut steps: usize) -> bool {
         while steps > 0 {
             let Some((&master, _)) = self.nodes.first_key_value() else { break };
@@ -404,7 +450,12 @@ impl StreamLarge {
                 self.groups_heap = self.groups_heap + group.get().memory() - before;
             }
         }
-        self.nodes.is_empty() && self.groups.is_empty()
+        while steps > 0 && self.producers.as_mut().is_some_and(|producers| producers.forget_oldest()) {
+            steps -= 1;
+        }
+        self.nodes.is_empty()
+            && self.groups.is_empty()
+            && self.producers().is_none_or(|left| left.messages() == 0)
     }
 }
 
@@ -450,6 +501,31 @@ impl StreamLarge {
         self.counters.len += node.live();
         self.insert_node(master, node);
         true
+    }
+
+    /// Sets the window of the producers from a payload.
+    pub fn restore_window(&mut self, window: Window) -> bool {
+        self.producers = window.is_valid().then(|| Box::new(Producers::new(window)));
+        self.producers.is_some()
+    }
+
+    /// Adds a message of a producer from a payload, after the window was set.
+    pub fn restore_message(&mut self, producer: &[u8], message: &[u8], entry: StreamId) -> bool {
+        let producers = self.producers.as_mut().filter(|known| known.find(producer, message, 0).is_none());
+        producers.map(|producers| producers.record(producer, message, entry)).is_some()
+    }
+
+    /// Sets the counters of the producers from a payload, after their messages were added.
+    pub fn restore_message_counters(&mut self, added: u64, duplicates: u64) {
+        if let Some(producers) = &mut self.producers {
+            (producers.added, producers.duplicates) = (added, duplicates);
+        }
+    }
+
+    /// Drops the state of producers if it says nothing. Redis 8.8 writes it for every stream.
+    pub fn drop_unused_producers(&mut self) {
+        self.producers
+            .take_if(|all| all.window() == Window::DEFAULT && all.added == 0 && all.messages() == 0);
     }
 
     /// Sets the counters from a payload, after its nodes were added.

@@ -150,6 +150,13 @@ impl Edit<'_, Stream> {
         self.value.as_mut().expect("the value is there until it is stored")
     }
 
+    /// Stores a stream whose producers were changed [quietly](Edit::quietly), so that active expiry knows their time.
+    pub fn store_producers(mut self) {
+        if let (Stored::Unchanged, Some(record)) = (self.put_back(), self.spot.record) {
+            self.spot.keyspace.note_due(self.spot.db, self.spot.key.place.slot, record, record.is_volatile());
+        }
+    }
+
     /// Lets clients that wait for the key look at it again. Clients that watch it are not told.
     pub fn wake_waiters(&mut self) {
         let Spot { keyspace, db, key, .. } = &mut self.spot;

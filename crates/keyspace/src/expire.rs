@@ -11,6 +11,7 @@
 //! 3. As in Redis, a key has expired once its time is past, not when it is reached.
 //! 4. A hash with expired fields loses as many of them as the budget allows, and its key with the last field. If some
 //!    expired fields are left, the walk stays at that hash prefix and goes on with them the next time.
+//! 5. The same holds for the messages that a stream remembers of its producers. Nobody is told when they are removed.
 
 use crate::edit::Stored;
 use crate::keyspace::Keyspace;
@@ -19,7 +20,9 @@ use crate::place::{hash, Key, Place};
 use crate::record::Record;
 use crate::spot::Spot;
 use crate::value::Progress;
+use crate::ValueType;
 use datatypes::hash::Hash;
+use datatypes::stream::Stream;
 use slot::{Slot, SLOTS};
 
 /// What active expiry removed.
@@ -146,16 +149,21 @@ impl ExpiryWalk {
                 continue;
             }
             if keys.pins.has(self.db, place, record) {
-                // A command reads the hash in steps, so its fields are removed later.
+                // A command reads the value in steps, so its parts are removed later.
                 earliest = record.due().map_or(earliest, |due| earliest.min(due));
                 continue;
             }
             let most = (budget.saturating_sub(progress.steps) / FIELD_STEPS).max(FIELDS_AT_LEAST);
             let key = record.key().to_vec();
-            let (fields, next_due) = expire_fields(keys, self.db, place, &key, record, now_ms, most);
-            f(self.db, slot, Gone::Fields { key: &key, fields: &fields });
-            progress.steps += fields.len() * FIELD_STEPS;
-            progress.changed += fields.len();
+            let (removed, next_due) = if record.value_type() == ValueType::Stream {
+                expire_messages(keys, self.db, Key { bytes: &key, place }, record, now_ms, most)
+            } else {
+                let (fields, next_due) = expire_fields(keys, self.db, place, &key, record, now_ms, most);
+                f(self.db, slot, Gone::Fields { key: &key, fields: &fields });
+                (fields.len(), next_due)
+            };
+            progress.steps += removed * FIELD_STEPS;
+            progress.changed += removed;
             match next_due {
                 Some(at) if at < now_ms => left_over = true,
                 Some(at) => earliest = earliest.min(at),
@@ -219,6 +227,23 @@ fn expire_fields(
         keys.note(Noted::Emptied, db, key);
     }
     (fields, next_due)
+}
+
+/// Removes up to `most` expired messages of a stream's producers. Returns their number, and the time at which something of
+/// the key expires next.
+fn expire_messages(
+    keys: &mut Keyspace,
+    db: u16,
+    key: Key<'_>,
+    record: Record,
+    now_ms: u64,
+    most: usize,
+) -> (usize, Option<u64>) {
+    let spot = Spot { keyspace: keys, db, key, record: Some(record), clock: record.clock() };
+    let mut stream = spot.edit::<Stream>().expect("the caller has seen its type");
+    let removed = stream.quietly().expire_messages(now_ms, most);
+    stream.store_producers();
+    (removed, record.due())
 }
 
 #[cfg(test)]

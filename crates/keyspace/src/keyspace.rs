@@ -437,7 +437,7 @@ impl Keyspace {
 
     /// Counts a record as volatile if something of it expires, and else no longer.
     #[inline(always)]
-    fn note_due(&mut self, db: u16, slot: Slot, record: Record, was_volatile: bool) {
+    pub(crate) fn note_due(&mut self, db: u16, slot: Slot, record: Record, was_volatile: bool) {
         let due = record.due();
         if was_volatile || due.is_some() {
             record.set_volatile(due.is_some());

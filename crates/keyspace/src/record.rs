@@ -463,18 +463,22 @@ impl Record {
         Some(u64::from_le_bytes(bytes))
     }
 
-    /// Returns the time at which something of the record expires next, in unix ms: the key, or a field of the hash
-    /// that it holds.
+    /// Returns the time at which something of the record expires next, in unix ms: the key, a field of the hash
+    /// that it holds, or a message that its stream remembers.
     #[inline]
     pub(crate) fn due(self) -> Option<u64> {
         let expiry = self.expiry();
-        if self.value_type() != ValueType::Hash {
+        if !matches!(self.value_type(), ValueType::Hash | ValueType::Stream) {
             return expiry;
         }
-        let ValueRef::Hash(hash) = self.value() else { unreachable!("by its type") };
-        match (expiry, hash.next_expiry()) {
-            (Some(key), Some(field)) => Some(key.min(field)),
-            (key, field) => key.or(field),
+        let of_part = match self.value() {
+            ValueRef::Hash(hash) => hash.next_expiry(),
+            ValueRef::Stream(stream) => stream.producers().and_then(|producers| producers.next_expiry()),
+            _ => unreachable!("by its type"),
+        };
+        match (expiry, of_part) {
+            (Some(key), Some(part)) => Some(key.min(part)),
+            (key, part) => key.or(part),
         }
     }
 

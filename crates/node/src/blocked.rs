@@ -8,7 +8,7 @@
 //!
 //! Not here: the queues of tickets (`waiters.rs`); running the commands (`core/blocked.rs`). Pure: no messages.
 
-use crate::message::ConnId;
+use crate::message::{ConnId, KeyWait};
 use crate::waiters::{WaitId, WaitedKey};
 use slot::Slot;
 use std::collections::{BTreeSet, HashMap};
@@ -28,6 +28,8 @@ struct Trial {
 pub struct Blocked {
     /// When the waits of this core's clients are over: unix milliseconds.
     deadlines: BTreeSet<(u64, ConnId)>,
+    /// When commands of this core's clients are tried again: unix milliseconds.
+    retries: BTreeSet<(u64, ConnId)>,
     /// Slots that are locked for a claim, and the place of its ticket.
     claims: HashMap<Slot, u64>,
     trials: Vec<Trial>,
@@ -48,10 +50,10 @@ impl Blocked {
         self.deadlines.len()
     }
 
-    /// Returns when the first wait is over, unix milliseconds.
+    /// Returns when the first wait is over or is to be tried again, unix milliseconds.
     #[inline]
     pub fn first_deadline(&self) -> Option<u64> {
-        self.deadlines.first().map(|(at, _)| *at)
+        self.deadlines.first().into_iter().chain(self.retries.first()).map(|(at, _)| *at).min()
     }
 
     /// A client begins to wait, until this time if there is one.
@@ -60,16 +62,33 @@ impl Blocked {
     }
 
     /// The opposite of [`Blocked::add_deadline`].
-    pub fn remove_deadline(&mut self, conn: ConnId, until_ms: Option<u64>) {
+    fn remove_deadline(&mut self, conn: ConnId, until_ms: Option<u64>) {
         if let Some(at) = until_ms {
             self.deadlines.remove(&(at, conn));
         }
     }
 
+    /// The command of a client that begins to wait is tried again at this time, if there is one.
+    pub fn add_retry(&mut self, conn: ConnId, retry_ms: Option<u64>) {
+        self.retries.extend(retry_ms.map(|at| (at, conn)));
+    }
+
+    /// A client does not wait here any more: its deadline and its retry are forgotten.
+    pub fn remove_times(&mut self, conn: ConnId, wait: &KeyWait) {
+        self.remove_deadline(conn, wait.until_ms);
+        if let Some(at) = wait.retry_ms {
+            self.retries.remove(&(at, conn));
+        }
+    }
+
     /// Takes out the next client whose time is over.
     pub fn poll_timed_out(&mut self, now_ms: u64) -> Option<ConnId> {
-        self.first_deadline().filter(|at| *at <= now_ms)?;
-        self.deadlines.pop_first().map(|(_, conn)| conn)
+        poll_due(&mut self.deadlines, now_ms)
+    }
+
+    /// Takes out the next client whose command is to be tried again.
+    pub fn poll_retry(&mut self, now_ms: u64) -> Option<ConnId> {
+        poll_due(&mut self.retries, now_ms)
     }
 
     /// Begins to serve clients. Returns false if that has begun before, and its caller goes on with it.
@@ -125,6 +144,11 @@ impl Blocked {
         let Trial { slot, key, place, .. } = self.trials.remove(at);
         Some((slot, key, place))
     }
+}
+
+fn poll_due(times: &mut BTreeSet<(u64, ConnId)>, now_ms: u64) -> Option<ConnId> {
+    times.first().filter(|(at, _)| *at <= now_ms)?;
+    times.pop_first().map(|(_, conn)| conn)
 }
 
 #[cfg(test)]

@@ -7,17 +7,14 @@
 //!          n  { name  seen 8  [active 8]  n  { id 16 }* }*            the consumers, each with its pending entries
 //!          [n  { id 16 }*]                                            pending entries that have no consumer
 //!     }*
-//!     [length  length  n  { name  n  { name  id }* }*  length  length]   what producers have sent
+//!     [seconds  size  n  { name  n  { message  id }* }*  added  duplicates]   what producers have sent
 //! ```
 //!
 //! The parts in brackets came with later versions. If they are missing, they are estimated. `datatypes::stream` checks
 //! the contents; this file only names the error.
 //!
-//! Redis 8.8 has pending entries without a consumer, which XNACK has released. XPENDING shows them with an empty name there.
-//! Here they belong to a consumer with that name, so they can be claimed in the same way.
-//!
-//! Since Redis 8.6 a stream remembers for some time what its producers have sent (XADD with IDMP), to refuse the same
-//! again. This server has no such producers, and passes over that part.
+//! Redis 8.8 has pending entries without a consumer, which XNACK has released. Here they belong to the consumer
+//! [`RELEASED`], and are written as its entries.
 //!
 //! 1. [`StreamDecoder::advance`] first reads a whole piece and then changes the state. So a piece that is not complete
 //!    yet changes nothing.
@@ -25,12 +22,10 @@
 use crate::read::Reader;
 use crate::value::kind;
 use crate::Corrupt;
-use datatypes::stream::{ConsumerId, Counters, GroupMut, Stream, StreamId};
+use datatypes::stream::{ConsumerId, Counters, GroupMut, Stream, StreamId, Window, RELEASED};
 
 /// The number of entries read that means "not known".
 pub(crate) const UNKNOWN_READ: u64 = u64::MAX;
-/// The consumer of entries that Redis 8.8 has without a consumer.
-const NOBODY: &[u8] = b"";
 /// The active time that means "never".
 pub(crate) const NEVER: i64 = -1;
 
@@ -54,7 +49,7 @@ enum Next {
     Owned { groups: u64, group: Vec<u8>, consumers: u64, consumer: ConsumerId, left: u64 },
     Released { groups: u64, group: Vec<u8>, left: u64 },
     Producer(u64),
-    Sent { producers: u64, left: u64 },
+    Sent { producers: u64, producer: Vec<u8>, left: u64 },
 }
 
 impl StreamDecoder {
@@ -87,25 +82,31 @@ impl StreamDecoder {
             }
             Next::GroupCount => Next::Group(input.length()?),
             Next::Group(0) if matches!(self.kind, kind::STREAM_4 | kind::STREAM_5) => {
-                // The first two are limits: for how long to remember, and how many of each producer.
-                input.length()?;
-                input.length()?;
-                Next::Producer(input.length()?)
+                let window = Window { duration_s: input.length()?, size: input.length()? };
+                let producers = input.length()?;
+                if !self.stream.restore_window(window) {
+                    return Err(Corrupt::Stream("the limits for its producers are impossible"));
+                }
+                Next::Producer(producers)
             }
             Next::Group(0) => return Ok(Some(std::mem::take(&mut self.stream))),
             Next::Producer(0) => {
-                input.length()?;
-                input.length()?;
+                self.stream.restore_message_counters(input.length()?, input.length()?);
+                if self.kind == kind::STREAM_5 {
+                    self.stream.drop_unused_producers();
+                }
                 return Ok(Some(std::mem::take(&mut self.stream)));
             }
             Next::Producer(left) => {
-                input.string()?;
-                Next::Sent { producers: *left - 1, left: input.length()? }
+                let producer = input.string()?.into_owned();
+                Next::Sent { producers: *left - 1, producer, left: input.length()? }
             }
-            Next::Sent { producers, left: 0 } => Next::Producer(*producers),
-            Next::Sent { left, .. } => {
-                input.string()?;
-                id(input)?;
+            Next::Sent { producers, left: 0, .. } => Next::Producer(*producers),
+            Next::Sent { producer, left, .. } => {
+                let (message, entry) = (input.string()?, id(input)?);
+                if !self.stream.restore_message(producer, &message, entry) {
+                    return Err(Corrupt::Stream("a producer's message is there twice"));
+                }
                 *left -= 1;
                 return Ok(None);
             }
@@ -146,7 +147,7 @@ impl StreamDecoder {
             Next::Released { group, left, .. } if *left > 0 => {
                 let id = StreamId::from_bytes(input.array()?);
                 let mut group = named(&mut self.stream, group);
-                let nobody = group.consumer(NOBODY).or_else(|| group.restore_consumer(NOBODY, 0, None));
+                let nobody = group.consumer(RELEASED).or_else(|| group.restore_consumer(RELEASED, 0, None));
                 if !nobody.is_some_and(|nobody| group.restore_owner(nobody, id)) {
                     return Err(Corrupt::Stream("a released entry is not pending, or has a consumer"));
                 }

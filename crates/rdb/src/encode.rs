@@ -5,7 +5,8 @@
 //!
 //! 1. The kind ([`Encoder::kind`]) is the oldest one that can hold the value and that the receiver knows. For 7.0 a set
 //!    is not written as a listpack, and the active time of consumers is left out. The expiry times of fields are left
-//!    out only on request. They have the form of Redis 7.4 unless the version is one of Valkey.
+//!    out only on request. They have the form of Redis 7.4 unless the version is one of Valkey. The producers of
+//!    a stream, too, are left out only on request. They have the form of Redis 8.6.
 //! 2. Compact encodings are copied unchanged. So a payload that came from Redis is written as it came.
 //! 3. A step ends after an element or a blob, or inside a long string. Strings that are longer than a step are not
 //!    compressed.
@@ -30,6 +31,8 @@ pub struct Encoder {
     version: u16,
     /// Whether the expiry times of a hash's fields are written, whatever the version.
     with_field_expiry: bool,
+    /// The same for the producers of a stream.
+    with_producers: bool,
     compresses: bool,
     writer: Writer,
     /// `None` before the first step of a value.
@@ -39,12 +42,24 @@ pub struct Encoder {
 impl Encoder {
     /// Returns an encoder for a receiver that reads payloads of this version.
     pub fn new(version: u16) -> Encoder {
-        Encoder { version, with_field_expiry: true, compresses: true, writer: Writer::new(), walk: None }
+        Encoder {
+            version,
+            with_field_expiry: true,
+            with_producers: true,
+            compresses: true,
+            writer: Writer::new(),
+            walk: None,
+        }
     }
 
     /// Leaves out the expiry times of fields, so that Redis 7.0 and 7.2 can read all hashes.
     pub fn without_field_expiry(self) -> Encoder {
         Encoder { with_field_expiry: false, ..self }
+    }
+
+    /// Leaves out the producers of streams, so that servers before Redis 8.6 can read all streams.
+    pub fn without_producers(self) -> Encoder {
+        Encoder { with_producers: false, ..self }
     }
 
     /// Sets whether strings are compressed from now on. It takes time, so it should be off when a client waits.
@@ -68,6 +83,7 @@ impl Encoder {
             ValueRef::SortedSet(SortedSetRef::Listpack(_)) => kind::SORTED_SET_LISTPACK,
             ValueRef::SortedSet(_) => kind::SORTED_SET,
             ValueRef::Hash(hash) => encode_hash::kind_of(hash, self.times(hash)),
+            ValueRef::Stream(_) if self.with_producers && value.has_producers() => kind::STREAM_4,
             ValueRef::Stream(_) if self.version > COMMON_VERSION => kind::STREAM_3,
             ValueRef::Stream(_) => kind::STREAM_2,
         }
@@ -175,6 +191,10 @@ impl Sink for Step<'_> {
 
     fn field(&mut self, field: &[u8], value: &[u8], expiry: impl Fn() -> Option<u64>) {
         encode_hash::field(self.times, field, value, expiry, self.writer, self.into);
+    }
+
+    fn has_producers(&self) -> bool {
+        self.kind == kind::STREAM_4
     }
 
     fn stream_part(&mut self, part: StreamPart<'_>) {

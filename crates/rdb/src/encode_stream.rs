@@ -34,12 +34,29 @@ pub(crate) fn part(kind: u8, part: StreamPart<'_>, writer: &mut Writer, into: &m
         StreamPart::Consumer(consumer) => {
             writer.string(consumer.name(), into);
             write::milliseconds(consumer.seen_time(), into);
-            if kind == kind::STREAM_3 {
+            if kind >= kind::STREAM_3 {
                 write::milliseconds(consumer.active_time().unwrap_or(NEVER), into);
             }
             write::length(consumer.pending_len() as u64, into);
         }
         StreamPart::PendingOfConsumer(delivery) => into.extend_from_slice(&delivery.id.to_bytes()),
+        StreamPart::Producers(producers) => {
+            write::length(producers.window().duration_s, into);
+            write::length(producers.window().size, into);
+            write::length(producers.iter().len() as u64, into);
+        }
+        StreamPart::Producer(name, producer) => {
+            writer.string(name, into);
+            write::length(producer.messages().len() as u64, into);
+            for (message, entry) in producer.messages() {
+                writer.string(message, into);
+                id(entry, into);
+            }
+        }
+        StreamPart::EndOfProducers(producers) => {
+            write::length(producers.added, into);
+            write::length(producers.duplicates, into);
+        }
     }
 }
 

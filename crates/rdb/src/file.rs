@@ -39,7 +39,9 @@ mod templates;
 mod writer;
 
 pub use entry_reader::{Content, Entry, EntryReader, EntryRef};
-pub use entry_writer::{write_database, write_family, EntryWriter, Usage, FIELD_EXPIRY};
+pub use entry_writer::{
+    holds_producers, write_database, write_family, EntryWriter, Usage, FIELD_EXPIRY, PRODUCERS,
+};
 pub use inspector::{Inspector, Unreadable};
 pub use item::read_functions;
 pub use left_out::{LeftOut, LeftOutKey};

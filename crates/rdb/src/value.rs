@@ -54,6 +54,13 @@ impl Value {
     }
 }
 
+impl ValueRef<'_> {
+    /// Returns whether this is a stream that remembers its producers, which only newer formats can hold.
+    pub fn has_producers(self) -> bool {
+        matches!(self, ValueRef::Stream(stream) if stream.producers().is_some())
+    }
+}
+
 /// The numbers before values, which tell the format of the value.
 pub mod kind {
     /// A string.

@@ -7,7 +7,7 @@
 //!     Walk --elements--> Sink: `encode.rs` for RDB, and the crate `archive` for native snapshots
 //! ```
 //!
-//! 1. A walk remembers its place as a number, rank, cursor or id, and not as a reference. The value must be the same at each
+//! 1. A walk remembers its place as a number, rank, cursor, name or id, and not as a reference. The value must be the same at each
 //!    step, but it may have been stored elsewhere in between.
 //! 2. The highest elements of a sorted set come first, so that a reader always adds at the front.
 //! 3. The order of the elements is part of the stored formats.
@@ -17,7 +17,8 @@
 use crate::decode_hash::NEVER_EXPIRED;
 use crate::value::ValueRef;
 use datatypes::list::{ListRef, NodeRef};
-use datatypes::stream::{Consumer, Delivery, Group, StreamId, StreamLarge};
+use datatypes::stream::{Consumer, Delivery, Group, Producer, Producers, StreamId, StreamLarge};
+use std::sync::Arc;
 
 /// How many elements of a table are read at once.
 const SCAN: usize = 16;
@@ -40,6 +41,8 @@ pub trait Sink {
     fn scored_member(&mut self, member: &[u8], score: f64);
     /// Writes a field of a hash. `expiry` looks up when the field expires, in unix milliseconds.
     fn field(&mut self, field: &[u8], value: &[u8], expiry: impl Fn() -> Option<u64>);
+    /// Returns whether the format has room for the producers of a stream.
+    fn has_producers(&self) -> bool;
     /// Writes a part of a stream.
     fn stream_part(&mut self, part: StreamPart<'_>);
 }
@@ -60,13 +63,19 @@ pub enum StreamPart<'a> {
     Consumer(&'a Consumer),
     /// A pending entry of the consumer.
     PendingOfConsumer(Delivery<'a>),
+    /// The end of the groups, if the stream has producers and [`Sink::has_producers`].
+    Producers(&'a Producers),
+    /// A producer with its name. Its messages, of which there is a limited number, belong to this part.
+    Producer(&'a [u8], &'a Producer),
+    /// The end of the producers.
+    EndOfProducers(&'a Producers),
 }
 
 /// How much of a value is written. The default is a complete value.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Default)]
 pub struct Walk(Option<Cursor>);
 
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 enum Cursor {
     /// This many bytes of a string.
     Text(usize),
@@ -80,7 +89,7 @@ enum Cursor {
 }
 
 /// How much of a stream is written. Groups and consumers are found by their number, and nodes and pending entries by the next id.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 enum StreamCursor {
     /// The nodes before this key.
     Nodes(StreamId),
@@ -92,6 +101,8 @@ enum StreamCursor {
     Consumers(usize, usize),
     /// The pending entries of this consumer, in this group, before this id.
     Owned(usize, usize, StreamId),
+    /// The producers up to the one with this name.
+    Producers(Option<Arc<[u8]>>),
 }
 
 impl Walk {
@@ -114,7 +125,7 @@ impl Walk {
     /// Hands elements to the sink until its step is over. Returns whether the value is complete.
     #[inline]
     pub fn step(&mut self, value: ValueRef<'_>, sink: &mut impl Sink) -> bool {
-        self.0 = self.0.and_then(|cursor| cursor.advance(value, sink));
+        self.0 = self.0.take().and_then(|cursor| cursor.advance(value, sink));
         self.0.is_none()
     }
 }
@@ -199,7 +210,12 @@ impl StreamCursor {
                     StreamCursor::Groups(0)
                 }
                 StreamCursor::Groups(index) => {
-                    let (name, group) = stream.groups().nth(index)?;
+                    let Some((name, group)) = stream.groups().nth(index) else {
+                        let producers = stream.producers().filter(|_| sink.has_producers())?;
+                        sink.stream_part(StreamPart::Producers(producers));
+                        at = StreamCursor::Producers(None);
+                        continue;
+                    };
                     sink.stream_part(StreamPart::Group(name, group));
                     match S::LISTS_PENDING_OF_GROUP {
                         true => StreamCursor::Pending(index, StreamId::MIN),
@@ -233,6 +249,15 @@ impl StreamCursor {
                         sink.stream_part(StreamPart::PendingOfConsumer(delivery));
                     }
                     StreamCursor::Consumers(index, number + 1)
+                }
+                StreamCursor::Producers(last) => {
+                    let producers = stream.producers().expect(UNCHANGED);
+                    let Some((name, producer)) = producers.next_after(last.as_deref()) else {
+                        sink.stream_part(StreamPart::EndOfProducers(producers));
+                        return None;
+                    };
+                    sink.stream_part(StreamPart::Producer(name, producer));
+                    StreamCursor::Producers(Some(Arc::clone(name)))
                 }
             };
         }

@@ -282,9 +282,9 @@ impl Link {
         // A Valkey primary sends hashes whose fields expire to replicas of Valkey 9 only. Others refuse the option.
         write_command(into, ["REPLCONF", "version", VALKEY_VERSION]);
         asked.push_back(AwaitedReply::Any);
-        // The last one is Ringslot's own: it tells which types snapshots may contain. Other primaries ignore what they
+        // The last two are Ringslot's own: they tell which types snapshots may contain. Other primaries ignore what they
         // do not know.
-        write_command(into, ["REPLCONF", "capa", "eof", "capa", "psync2", "capa", "rdb12"]);
+        write_command(into, ["REPLCONF", "capa", "eof", "capa", "psync2", "capa", "rdb12", "capa", "rdb13"]);
         asked.push_back(AwaitedReply::Optional("REPLCONF capa"));
         self.stage = LinkStage::Greeting(asked);
     }
@@ -445,7 +445,7 @@ mod tests {
                 "REPLCONF listening-port 6380",
                 "REPLCONF ip-address 10.0.0.7",
                 "REPLCONF version 9.1.0",
-                "REPLCONF capa eof capa psync2 capa rdb12"
+                "REPLCONF capa eof capa psync2 capa rdb12 capa rdb13"
             ]
         );
         let refused = talk(&mut link, &[b"+OK\r\n+OK\r\n-ERR what", b"?\r\n-ERR no such option\r\n"])

@@ -7,7 +7,7 @@ use crate::output::{create, new_path, sync_directory_of, with_ending};
 use crate::progress::Progress;
 use crate::rdb_writer::RdbWriter;
 use crate::snapshot::{Received, Snapshot};
-use rdb::file::{header, FIELD_EXPIRY};
+use rdb::file::{header, FIELD_EXPIRY, PRODUCERS};
 use rdb::FIRST_VALKEY_VERSION;
 use slot::SLOT_COUNT;
 use std::error::Error;
@@ -28,7 +28,8 @@ pub struct Options {
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
     /// The RDB version: Redis 7.0 loads 10, Redis 7.2 and Valkey 8 load 11, Redis 7.4 loads 12,
-    /// Valkey 9 loads 80 (or "valkey"). Only 12 and 80 have the TTLs of hash fields
+    /// Redis 8.6 loads 13, Valkey 9 loads 80 (or "valkey"). Only 12, 13 and 80 have the TTLs of hash fields,
+    /// and only 13 the idempotent producers of streams
     #[arg(long, default_value_t = 11, value_parser = parse_version)]
     rdb_version: u16,
     #[command(flatten)]
@@ -37,9 +38,9 @@ pub struct Options {
 
 fn parse_version(text: &str) -> Result<u16, &'static str> {
     match text.parse() {
-        Ok(version @ (10..=FIELD_EXPIRY | FIRST_VALKEY_VERSION)) => Ok(version),
+        Ok(version @ (10..=PRODUCERS | FIRST_VALKEY_VERSION)) => Ok(version),
         _ if text.eq_ignore_ascii_case("valkey") => Ok(FIRST_VALKEY_VERSION),
-        _ => Err("the versions are 10, 11, 12 and 80"),
+        _ => Err("the versions are 10, 11, 12, 13 and 80"),
     }
 }
 
@@ -96,7 +97,10 @@ fn fetch(options: &Options, login: &Login, partial: &Path) -> Result<String, Box
     let received = snapshot.write_to(&mut create(partial)?, &bar, &never)?;
     let Received { header: sent, bytes, keys, .. } = &received;
     let version = options.rdb_version;
-    if is_loaded_by(sent, version) {
+    // A snapshot of Ringslot says version 12, and may have streams of version 13.
+    let may_be_newer =
+        version == FIELD_EXPIRY && *sent == header(FIELD_EXPIRY) && received.left_out.is_empty();
+    if is_loaded_by(sent, version) && !may_be_newer {
         return Ok(format!("{keys} keys, {bytes} bytes ({sent})."));
     }
     let newer = with_ending(partial, "newer");
@@ -149,13 +153,20 @@ fn convert(
         bar.inc(length as u64);
     }
     bar.finish_and_clear();
-    let (keys, without) = (writer.keys(), writer.without_field_expiry());
+    let (keys, without, forgetful) =
+        (writer.keys(), writer.without_field_expiry(), writer.without_producers());
     writer.finish()?;
     let mut text = format!("{keys} keys, {} bytes ({}).", fs::metadata(to)?.len(), header(version));
     if without > 0 {
         text += &format!(
             "\nThe fields of {without} hashes expire, and version {version} cannot say that: there they stay for ever. \
              Version 12 can, for Redis 7.4 and later, and version 80, for Valkey 9."
+        );
+    }
+    if forgetful > 0 {
+        text += &format!(
+            "\n{forgetful} streams remember their producers, and version {version} cannot say that: there a message that is sent \
+             again is added again. Version 13 can, for Redis 8.6 and later."
         );
     }
     Ok(text)

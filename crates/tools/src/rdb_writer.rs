@@ -1,7 +1,7 @@
 //! Writes keys that were read from an RDB file as another one, for servers of a given version.
 
 use crate::key_reader::Found;
-use rdb::file::{EntryWriter, FileWriter, Origin, FIELD_EXPIRY};
+use rdb::file::{holds_producers, EntryWriter, FileWriter, Origin, FIELD_EXPIRY};
 use rdb::Value;
 use std::error::Error;
 use std::fs::File;
@@ -33,10 +33,11 @@ pub struct RdbWriter {
     buffer: Vec<u8>,
     keys: u64,
     without_field_expiry: u64,
+    without_producers: u64,
 }
 
 impl RdbWriter {
-    /// Returns a writer for servers that read this version, which is 10, 11, 12, or 80 for Valkey 9.
+    /// Returns a writer for servers that read this version, which is 10 to 13, or 80 for Valkey 9.
     pub fn new(file: File, version: u16) -> RdbWriter {
         RdbWriter {
             file: BufWriter::new(file),
@@ -47,6 +48,7 @@ impl RdbWriter {
             buffer: Vec::new(),
             keys: 0,
             without_field_expiry: 0,
+            without_producers: 0,
         }
     }
 
@@ -58,6 +60,11 @@ impl RdbWriter {
     /// Returns how many hashes have lost the expiry of their fields, because the version has none.
     pub fn without_field_expiry(&self) -> u64 {
         self.without_field_expiry
+    }
+
+    /// Returns how many streams have lost their producers, because the version has none.
+    pub fn without_producers(&self) -> u64 {
+        self.without_producers
     }
 
     /// Writes what was found in the old file. Damaged keys and the end are passed over.
@@ -90,6 +97,7 @@ impl RdbWriter {
                     }
                 }
                 self.keys += 1;
+                self.without_producers += u64::from(value.has_producers() && !holds_producers(self.version));
                 if let Value::Hash(hash) = &entry.value {
                     let expires = hash.as_ref().next_expiry().is_some();
                     self.without_field_expiry += u64::from(expires && self.version < FIELD_EXPIRY);

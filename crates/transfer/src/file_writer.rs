@@ -67,6 +67,11 @@ impl FileWriter {
         }
     }
 
+    /// Returns the bytes that have to replace the first ones of the file if a stream in it has producers.
+    pub fn start_with_producers(&self) -> Option<Vec<u8>> {
+        matches!(self, FileWriter::Native(_)).then(archive::FileWriter::start_with_producers)
+    }
+
     /// Appends the bytes after the last part.
     pub fn end(self, into: &mut Vec<u8>) {
         match self {

@@ -91,7 +91,14 @@ mod tests {
         let mut order = Vec::new();
         for (number, (core, state)) in sent.into_iter().enumerate() {
             assert!(!joiner.is_complete());
-            joiner.handle_part(SnapshotPart { id: 1, core, bytes: vec![number as u8], keys: 0, state });
+            joiner.handle_part(SnapshotPart {
+                id: 1,
+                core,
+                bytes: vec![number as u8],
+                keys: 0,
+                with_producers: 0,
+                state,
+            });
             order.extend(std::iter::from_fn(|| joiner.poll_part()).map(|part| part.bytes[0]));
         }
         assert_eq!(order, [0, 1, 4, 5, 2, 3, 6, 7]);
@@ -101,9 +108,23 @@ mod tests {
     #[test]
     fn one_broken_core_breaks_it() {
         let mut joiner = Joiner::new(1, 2);
-        joiner.handle_part(SnapshotPart { id: 7, core: 0, bytes: Vec::new(), keys: 0, state: Broken });
+        joiner.handle_part(SnapshotPart {
+            id: 7,
+            core: 0,
+            bytes: Vec::new(),
+            keys: 0,
+            with_producers: 0,
+            state: Broken,
+        });
         assert!(!joiner.is_broken(), "that was another snapshot");
-        joiner.handle_part(SnapshotPart { id: 1, core: 0, bytes: Vec::new(), keys: 0, state: Broken });
+        joiner.handle_part(SnapshotPart {
+            id: 1,
+            core: 0,
+            bytes: Vec::new(),
+            keys: 0,
+            with_producers: 0,
+            state: Broken,
+        });
         assert!(joiner.is_broken());
     }
 }

@@ -13,7 +13,7 @@ use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, Flags, Run, Trait};
 use crate::framework::{blocking, Exec, ReplicationAction, ReplicationExec};
 use crate::state::facts::FailoverState;
-use rdb::file::FIELD_EXPIRY;
+use rdb::file::{FIELD_EXPIRY, PRODUCERS};
 use rdb::FIRST_VALKEY_VERSION;
 use replication::Without;
 use resp::{parse_integer, Args, Reply};
@@ -92,12 +92,13 @@ fn replconf(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
             b"capa" => match value.to_ascii_lowercase().as_slice() {
                 b"eof" => facts.eof = true,
                 b"psync2" => facts.psync2 = true,
-                // Ringslot sends the first, and Redis 8 the second.
-                b"rdb12" | b"rdb-channel-repl" => facts.rdb_version = FIELD_EXPIRY,
+                // Ringslot sends the first two, in this order, and Redis 8 the third.
+                b"rdb12" => facts.rdb_version = FIELD_EXPIRY,
+                b"rdb13" | b"rdb-channel-repl" => facts.rdb_version = PRODUCERS,
                 _ => {}
             },
             // Valkey sends its version since 8. Ringslot sends one, too, and reads the files of both families.
-            b"version" if facts.rdb_version == FIELD_EXPIRY => {}
+            b"version" if matches!(facts.rdb_version, FIELD_EXPIRY | PRODUCERS) => {}
             b"version" => facts.rdb_version = rdb_version_of_valkey(value),
             // A Valkey primary needs the id to wait for its replicas in CLUSTER SETSLOT.
             b"set-cluster-node-id" => {}

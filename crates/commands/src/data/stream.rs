@@ -6,6 +6,8 @@
 //!     add.rs       XADD XTRIM                               read.rs     XREAD XREADGROUP, which may wait
 //!     group.rs     XGROUP                                   pending.rs  XACK XPENDING XCLAIM XAUTOCLAIM
 //!     info.rs      XINFO                                    effects.rs  what is logged for commands on groups
+//!     delete.rs    XDELEX XACKDEL                           release.rs  XNACK
+//!     trim.rs      trimming, and what is logged for it      producers.rs  XADD with IDMP, XCFGSET XIDMPRECORD
 //! ```
 //!
 //! 1. A stream without entries keeps its key: it has a last id, and maybe groups.
@@ -15,13 +17,17 @@
 //! 4. When a command removes many nodes or a group, their memory is freed later, step by step ([`free_later`]).
 
 mod add;
+mod delete;
 mod effects;
 mod group;
 mod info;
 mod pending;
+mod producers;
 mod read;
+mod release;
 #[cfg(test)]
 mod tests;
+mod trim;
 
 use crate::error::CommandError;
 use crate::framework::table::{at, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, Run};
@@ -29,7 +35,7 @@ use crate::framework::{Event, Exec};
 use crate::spec::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
 use datatypes::collection::Large;
 use datatypes::listpack::Item;
-use datatypes::stream::{BoundError, Entries, Entry, SetIdError, Stream, StreamId, StreamRef};
+use datatypes::stream::{BoundError, Delivery, Entries, Entry, SetIdError, Stream, StreamId, StreamRef};
 use resp::{parse_integer, Args, Reply};
 
 type Outcome = Result<(), CommandError>;
@@ -62,6 +68,11 @@ const fn after_streams(from: i8) -> KeySpec {
 
 pub const TABLE: &[Command] = &[
     Command::new("xack", pending::xack).arity(-4).keys(UPDATED).flags(&[WRITE, FAST]).acl(STREAM),
+    Command::new("xackdel", delete::xackdel)
+        .arity(-6)
+        .keys(&[at(1, &[RW, UPDATE, DELETE])])
+        .flags(&[WRITE, FAST])
+        .acl(STREAM),
     Command::new("xadd", add::xadd)
         .arity(-5)
         .keys(UPDATED)
@@ -74,6 +85,7 @@ pub const TABLE: &[Command] = &[
         .flags(&[WRITE, FAST])
         .acl(STREAM)
         .tips(ANY_OUTPUT),
+    Command::new("xcfgset", producers::xcfgset).arity(-2).keys(UPDATED).flags(&[WRITE, FAST]).acl(STREAM),
     Command::new("xclaim", pending::xclaim)
         .arity(-6)
         .keys(UPDATED)
@@ -81,9 +93,16 @@ pub const TABLE: &[Command] = &[
         .acl(STREAM)
         .tips(ANY_OUTPUT),
     Command::new("xdel", xdel).arity(-3).keys(SHORTENED).flags(&[WRITE, FAST]).acl(STREAM),
+    Command::new("xdelex", delete::xdelex).arity(-5).keys(SHORTENED).flags(&[WRITE, FAST]).acl(STREAM),
     Command::container("xgroup", XGROUP),
+    Command::new("xidmprecord", producers::xidmprecord)
+        .arity(5)
+        .keys(UPDATED)
+        .flags(&[WRITE, DENYOOM, FAST])
+        .acl(STREAM),
     Command::container("xinfo", XINFO),
     Command::new("xlen", xlen).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(STREAM),
+    Command::new("xnack", release::xnack).arity(-7).keys(UPDATED).flags(&[WRITE, FAST]).acl(STREAM),
     Command::new("xpending", pending::xpending)
         .arity(-3)
         .keys(READ)
@@ -204,7 +223,7 @@ fn xdel(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let mut stream = cx.keys.edit::<Stream>(&key)?;
     let mut deleted = 0;
     if stream.was_there() {
-        let ids = ids_of(args.from(2))?;
+        let ids = ids_of(args.from(2).iter())?;
         if let Some(first) = ids.iter().position(|&id| stream.as_ref().get().get(id).is_some()) {
             deleted = stream.delete(ids[first..].iter().copied());
         }
@@ -261,8 +280,8 @@ fn id_of(argument: &[u8]) -> Result<StreamId, CommandError> {
 }
 
 /// Reads arguments that must all be ids. Fails if one is not, so that the command then does nothing.
-fn ids_of(arguments: Args) -> Result<Vec<StreamId>, CommandError> {
-    arguments.iter().map(id_of).collect()
+fn ids_of<'a>(arguments: impl IntoIterator<Item = &'a [u8]>) -> Result<Vec<StreamId>, CommandError> {
+    arguments.into_iter().map(id_of).collect()
 }
 
 fn start_of(argument: &[u8]) -> Result<StreamId, CommandError> {
@@ -299,6 +318,10 @@ fn write_entries(reply: &mut Reply, entries: Entries, most: usize) {
 /// Writes an entry: its id, then its fields and values in one array.
 fn write_entry(reply: &mut Reply, entry: &Entry) {
     reply.array(2);
+    write_id_and_fields(reply, entry);
+}
+
+fn write_id_and_fields(reply: &mut Reply, entry: &Entry) {
     write_id(reply, entry.id());
     reply.array(entry.pairs() * 2);
     for (field, value) in entry.fields() {
@@ -316,6 +339,11 @@ fn write_item(reply: &mut Reply, item: Item) {
 
 fn write_id(reply: &mut Reply, id: StreamId) {
     reply.bulk(&id_text(id));
+}
+
+/// Writes the consumer of a pending entry. A released entry has the empty name.
+fn write_owner(reply: &mut Reply, delivery: &Delivery) {
+    reply.bulk(if delivery.is_released() { b"" } else { delivery.consumer });
 }
 
 fn id_text(id: StreamId) -> Vec<u8> {

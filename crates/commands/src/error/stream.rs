@@ -2,6 +2,7 @@
 
 use super::{first_bytes, fixed, CommandError};
 use std::borrow::Cow;
+use std::ops::RangeInclusive;
 
 /// Makes a text around two names that a client sent. Each ends at its first zero byte, as C prints
 /// it.
@@ -204,5 +205,110 @@ impl CommandError {
     /// XCLAIM has an unknown option.
     pub fn unknown_claim_option(option: &[u8]) -> CommandError {
         naming("ERR Unrecognized XCLAIM option '", option, "'", b"", "")
+    }
+
+    /// The value of CLAIM is not an integer.
+    pub fn min_idle_not_integer() -> CommandError {
+        fixed("ERR min-idle-time is not an integer or out of range")
+    }
+
+    /// The value of CLAIM is negative.
+    pub fn min_idle_negative() -> CommandError {
+        fixed("ERR min-idle-time must be a positive integer")
+    }
+
+    // Errors of XDELEX and XACKDEL.
+
+    /// The number after IDS is not a positive integer.
+    pub fn id_count_not_positive() -> CommandError {
+        fixed("ERR Number of IDs must be a positive integer")
+    }
+
+    /// There are fewer ids than IDS says.
+    pub fn id_count_too_high() -> CommandError {
+        fixed("ERR The `numids` parameter must match the number of arguments")
+    }
+
+    // Errors of XNACK.
+
+    /// The mode is unknown.
+    pub fn unknown_nack_mode() -> CommandError {
+        fixed("ERR mode must be SILENT, FAIL, or FATAL")
+    }
+
+    /// The number after IDS is not a positive integer.
+    pub fn nack_count_not_positive() -> CommandError {
+        fixed("ERR numids must be a positive integer")
+    }
+
+    /// There are fewer ids than IDS says.
+    pub fn nack_count_too_high() -> CommandError {
+        fixed("ERR number of IDs doesn't match numids")
+    }
+
+    /// IDS is missing.
+    pub fn nack_ids_missing() -> CommandError {
+        fixed("ERR syntax error, expected IDS keyword")
+    }
+
+    /// RETRYCOUNT is negative.
+    pub fn retry_count_negative() -> CommandError {
+        fixed("ERR Invalid RETRYCOUNT value, must be >= 0")
+    }
+
+    /// An option is unknown, or has no value.
+    pub fn unknown_nack_option(option: &[u8]) -> CommandError {
+        naming("ERR Unrecognized XNACK option '", option, "'", b"", "")
+    }
+
+    // Errors about idempotent producers.
+
+    /// XADD has IDMP or IDMPAUTO twice.
+    pub fn idmp_twice() -> CommandError {
+        fixed("ERR syntax error, IDMP/IDMPAUTO specified multiple times")
+    }
+
+    /// XADD has IDMP or IDMPAUTO, and another id than `*`.
+    pub fn idmp_with_id() -> CommandError {
+        fixed("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
+    }
+
+    /// A value of IDMP or IDMPAUTO is empty.
+    pub fn idmp_needs(option: &str, what: &str) -> CommandError {
+        CommandError::Text(Cow::Owned(format!("ERR syntax error, {option} requires a non-empty {what} ID")))
+    }
+
+    /// An argument of XIDMPRECORD is empty.
+    pub fn empty_idmp_id(what: &str) -> CommandError {
+        CommandError::Text(Cow::Owned(format!("ERR {what} ID must be non-empty")))
+    }
+
+    /// The entry of XIDMPRECORD is not in the stream.
+    pub fn no_such_entry() -> CommandError {
+        fixed("ERR No such message in stream")
+    }
+
+    /// The message of XIDMPRECORD is remembered with another entry.
+    pub fn message_has_another_entry() -> CommandError {
+        fixed("ERR IID already exists for this producer with a different stream ID")
+    }
+
+    /// XCFGSET has no option.
+    pub fn window_missing() -> CommandError {
+        fixed("ERR At least one parameter must be specified")
+    }
+
+    /// XCFGSET has an option twice.
+    pub fn window_option_twice(option: &str) -> CommandError {
+        CommandError::Text(Cow::Owned(format!("ERR {option} specified multiple times")))
+    }
+
+    /// A value of XCFGSET is too small or too large.
+    pub fn window_out_of_range(option: &str, range: &RangeInclusive<u64>, unit: &str) -> CommandError {
+        CommandError::Text(Cow::Owned(format!(
+            "ERR {option} must be between {} and {} {unit}",
+            range.start(),
+            range.end()
+        )))
     }
 }

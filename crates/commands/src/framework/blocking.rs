@@ -27,6 +27,8 @@ pub struct Wait {
     pub on_deletion: bool,
     /// When the command stops waiting, in unix milliseconds; `None` if it waits without end.
     pub until_ms: Option<u64>,
+    /// When the command runs again although no key has changed, in unix milliseconds (XREADGROUP with CLAIM).
+    pub retry_ms: Option<u64>,
     /// Arguments to replace before the command runs again: the place and the new value of each.
     pub replaced: Vec<(usize, Vec<u8>)>,
 }

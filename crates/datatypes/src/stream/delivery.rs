@@ -3,6 +3,7 @@
 //! ```text
 //!     XREADGROUP >     entries above the group's last id   -> pending with this consumer, delivered once
 //!     XREADGROUP id    this consumer's pending entries     -> delivered once more; of a deleted one the id alone
+//!     .. with CLAIM    first those that are idle too long  -> pending with this consumer; a deleted one is passed over
 //!     XCLAIM           the ids that are asked for          -> pending with this consumer; a deleted one is removed
 //!     XAUTOCLAIM       the group's pending entries         -> the same, if they were idle for long enough
 //! ```
@@ -13,6 +14,7 @@
 //! 2. An entry that is pending already may be delivered as new, after XGROUP SETID went back. It then belongs to the
 //!    new consumer, and counts as delivered once.
 //! 3. The consumer must have been noted before (`Group::see_consumer`). It only counts as active if it gets something.
+//! 4. XCLAIM and XAUTOCLAIM take a released entry, whatever idle time they ask for.
 //!
 //! Not here: waiting for new entries.
 
@@ -64,6 +66,19 @@ pub enum Claimed<'a> {
     },
 }
 
+/// An entry that XREADGROUP with CLAIM has taken over.
+#[derive(Clone, Debug)]
+pub struct Reclaimed<'a> {
+    /// The entry.
+    pub entry: Entry<'a>,
+    /// The delivery as it is from now on.
+    pub delivery: Delivery<'a>,
+    /// For how many milliseconds the entry was idle.
+    pub idle: i64,
+    /// How often it was delivered before.
+    pub earlier: u64,
+}
+
 impl StreamLarge {
     /// Delivers the entries above the group's last id, at most `count` of them, or all if that is 0 (XREADGROUP with
     /// `>`).
@@ -88,7 +103,7 @@ impl StreamLarge {
             group.set_id(id, read_counter);
             read.moved = true;
             if !no_ack {
-                group.assign(id, Pending { delivery_time: now, delivery_count: 1, consumer });
+                group.assign(id, Pending::new(consumer, now, 1));
                 group.set_active(consumer, now);
             }
             read.entries += 1;
@@ -110,20 +125,64 @@ impl StreamLarge {
         mut visit: impl FnMut(StreamId, Option<Entry<'a>>),
     ) -> usize {
         let Some(group) = self.groups.get_mut(group) else { return 0 };
-        let mut read = 0;
+        let (mut read, before) = (0, group.memory());
         let mut from = above.next();
         while count == 0 || read < count {
             let Some(id) = from.and_then(|from| group.first_of_from(consumer, from)) else { break };
             let entry = Entries::new(&self.nodes, id, id, false).next();
             if entry.is_some() {
-                let pending = group.pending_mut(id).expect("what a consumer has is pending");
-                pending.delivery_time = now;
-                pending.delivery_count = pending.delivery_count.wrapping_add(1);
+                let pending = group.pending_copy(id).expect("what a consumer has is pending");
+                group.assign(id, Pending::new(consumer, now, Pending::next_count(pending.delivery_count)));
             }
             visit(id, entry);
             read += 1;
             from = id.next();
         }
+        self.groups_heap = self.groups_heap + group.memory() - before;
+        read
+    }
+
+    /// Returns the earliest time of a delivery among the pending entries of a group that are still in the stream.
+    pub fn oldest_delivery(&mut self, group: &[u8]) -> Option<i64> {
+        let StreamLarge { nodes, groups, groups_heap, .. } = self;
+        let group = groups.get_mut(group)?;
+        let before = group.memory();
+        let oldest = group.most_idle(|id| Entries::new(nodes, id, id, false).next().is_some());
+        *groups_heap = *groups_heap + group.memory() - before;
+        oldest.map(|(_, pending)| pending.delivery_time)
+    }
+
+    /// Delivers the pending entries that have been idle for `min_idle` milliseconds, the most idle first, and at most `count`
+    /// of them, or all if that is 0 (XREADGROUP with CLAIM). Returns how many there were.
+    pub fn read_idle(
+        &mut self,
+        group: &[u8],
+        consumer: ConsumerId,
+        min_idle: i64,
+        count: usize,
+        now: i64,
+        mut visit: impl FnMut(Reclaimed<'_>),
+    ) -> usize {
+        let StreamLarge { nodes, groups, groups_heap, .. } = self;
+        let Some(group) = groups.get_mut(group) else { return 0 };
+        let entry_of = |id| Entries::new(nodes, id, id, false).next();
+        let (mut read, mut first, before) = (0, None, group.memory());
+        while count == 0 || read < count {
+            let Some((id, old)) = group.most_idle(|id| entry_of(id).is_some()) else { break };
+            let idle = now.saturating_sub(old.delivery_time);
+            // A claimed entry goes behind all others that are due, and is due again if `min_idle` is 0.
+            if idle < min_idle || first == Some(id) {
+                break;
+            }
+            first.get_or_insert(id);
+            let new = Pending::new(consumer, now, Pending::next_count(old.delivery_count));
+            group.assign(id, new);
+            group.set_active(consumer, now);
+            let entry = entry_of(id).expect("just seen");
+            visit(Reclaimed { entry, delivery: group.delivery(id, &new), idle, earlier: old.delivery_count });
+            read += 1;
+        }
+        *groups_heap = *groups_heap + group.memory() - before;
         read
     }
 
@@ -193,10 +252,12 @@ impl StreamLarge {
             self.groups_heap = self.groups_heap + group.memory() - before;
             return true;
         };
+        let is_recent = |pending: &Pending| {
+            now.wrapping_sub(pending.delivery_time) < how.min_idle
+                && !group.delivery(id, pending).is_released()
+        };
         let delivery_count = match pending {
-            Some(pending) if how.min_idle > 0 && now.wrapping_sub(pending.delivery_time) < how.min_idle => {
-                return false;
-            }
+            Some(pending) if how.min_idle > 0 && is_recent(&pending) => return false,
             Some(pending) => pending.delivery_count,
             // FORCE makes the entry pending, which counts as one delivery. This claim may count as another.
             None if how.force => 1,
@@ -205,10 +266,10 @@ impl StreamLarge {
         let delivery_count = match how.retry_count {
             Some(count) => count,
             None if how.just_id => delivery_count,
-            None => delivery_count.wrapping_add(1),
+            None => Pending::next_count(delivery_count),
         };
         let delivery_time = how.delivery_time.filter(|time| (0..=now).contains(time)).unwrap_or(now);
-        let pending = Pending { delivery_time, delivery_count, consumer };
+        let pending = Pending::new(consumer, delivery_time, delivery_count);
         group.assign(id, pending);
         group.set_active(consumer, now);
         visit(Claimed::Moved { delivery: group.delivery(id, &pending), entry });

@@ -8,18 +8,20 @@
 //!
 //! 1. A pending id is in the group's list and in the list of the consumer that is named there, and in no
 //!    other.
-//! 2. The number of a consumer is never used again, so a pending entry cannot get another consumer by
-//!    accident. 0 stands for no consumer: only while a payload is being restored, or while XCLAIM FORCE
+//! 2. No two consumers have the same number. 0 stands for no consumer: only while a payload is being restored, or while XCLAIM FORCE
 //!    makes an entry pending.
 //! 3. "Seen" is the time at which a consumer last asked for entries, and "active" the time at which it
 //!    last got some, if it ever did.
 //! 4. Deleting a consumer is the only operation that may look at all pending entries, which takes some 7
-//!    ns for each.
+//!    ns for each. Only the first read with CLAIM takes longer: it sorts them (`idle.rs`).
+//! 5. Entries that XNACK has released belong to a consumer with a reserved name, [`RELEASED`], which clients do not see. So
+//!    every file format and every replica can hold them.
 //!
 //! Not here: whether the entries still exist (`delivery.rs`).
 
 use super::id::StreamId;
 use super::id_map::{IdMap, Pairs};
+use super::idle::{Idle, Place};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -27,9 +29,14 @@ use std::sync::Arc;
 /// The bytes that the two maps take for each consumer, about, besides its name and pending ids.
 const CONSUMER_OVERHEAD: usize = 200;
 
+/// The name of the consumer that has the released entries. It stands in files, and must never change.
+pub const RELEASED: &[u8] = b"ringslot:released";
+/// The highest number of deliveries. XNACK with FATAL sets it, and further deliveries leave it.
+pub const MOST_DELIVERIES: u64 = i64::MAX as u64;
+
 /// A consumer of one group.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct ConsumerId(u64);
+pub struct ConsumerId(u32);
 
 const NOBODY: ConsumerId = ConsumerId(0);
 
@@ -39,6 +46,24 @@ pub(super) struct Pending {
     pub(super) delivery_time: i64,
     pub(super) delivery_count: u64,
     pub(super) consumer: ConsumerId,
+    /// The number of the delivery in its group, which wraps around. It orders the deliveries of one millisecond.
+    turn: u32,
+}
+
+impl Pending {
+    pub(super) fn new(consumer: ConsumerId, delivery_time: i64, delivery_count: u64) -> Pending {
+        Pending { delivery_time, delivery_count, consumer, turn: 0 }
+    }
+
+    /// Returns the number of deliveries after one more.
+    pub(super) fn next_count(delivery_count: u64) -> u64 {
+        delivery_count.wrapping_add(u64::from(delivery_count != MOST_DELIVERIES))
+    }
+
+    fn place(&self, id: StreamId, released: Option<ConsumerId>) -> Place {
+        let is_owned = Some(self.consumer) != released;
+        Place { is_owned, delivery_time: self.delivery_time, turn: self.turn, id }
+    }
 }
 
 /// A group.
@@ -49,7 +74,11 @@ pub struct Group {
     pending: IdMap<Pending>,
     consumers: BTreeMap<ConsumerId, Consumer>,
     names: BTreeMap<Arc<[u8]>, ConsumerId>,
-    last_consumer: u64,
+    last_consumer: u32,
+    last_turn: u32,
+    /// The consumer with the name [`RELEASED`].
+    released: Option<ConsumerId>,
+    idle: Option<Idle>,
     /// The bytes of heap of the consumers.
     consumers_heap: usize,
 }
@@ -107,6 +136,13 @@ pub struct Delivery<'a> {
     pub delivery_count: u64,
 }
 
+impl Delivery<'_> {
+    /// Returns whether the entry waits for any consumer, because XNACK has released it.
+    pub fn is_released(&self) -> bool {
+        self.consumer == RELEASED
+    }
+}
+
 impl Group {
     pub(super) fn new(last_id: StreamId, entries_read: Option<u64>) -> Group {
         Group {
@@ -116,6 +152,9 @@ impl Group {
             consumers: BTreeMap::new(),
             names: BTreeMap::new(),
             last_consumer: 0,
+            last_turn: 0,
+            released: None,
+            idle: None,
             consumers_heap: 0,
         }
     }
@@ -171,7 +210,32 @@ impl Group {
         self.pending.get(id).map(|pending| self.delivery(id, pending))
     }
 
-    /// Returns the consumers in the order of their names.
+    /// Returns whether the entry with this id is pending.
+    pub fn is_pending(&self, id: StreamId) -> bool {
+        self.pending.get(id).is_some()
+    }
+
+    /// Returns how many pending entries are released, or `None` if none ever was.
+    pub fn released_len(&self) -> Option<usize> {
+        self.released.map(|released| self.consumers[&released].pending_len())
+    }
+
+    /// Returns whether the group is read with CLAIM, and how many entries such a read may get some time.
+    pub fn claimable_len(&self) -> Option<usize> {
+        self.idle.as_ref().map(|idle| idle.0.len())
+    }
+
+    /// Returns the number of consumers that clients see.
+    pub fn visible_len(&self) -> usize {
+        self.names.len() - usize::from(self.released.is_some())
+    }
+
+    /// Returns the consumers that clients see, in the order of their names.
+    pub fn visible(&self) -> impl Iterator<Item = (ConsumerId, &Consumer)> {
+        self.consumers().filter(|(id, _)| Some(*id) != self.released)
+    }
+
+    /// Returns all consumers in the order of their names.
     pub fn consumers(&self) -> impl ExactSizeIterator<Item = (ConsumerId, &Consumer)> {
         self.names.values().map(|id| (*id, &self.consumers[id]))
     }
@@ -198,8 +262,16 @@ impl Group {
         if self.names.contains_key(name) {
             return None;
         }
-        self.last_consumer += 1;
-        let id = ConsumerId(self.last_consumer);
+        let id = loop {
+            self.last_consumer = self.last_consumer.wrapping_add(1);
+            let id = ConsumerId(self.last_consumer);
+            if id != NOBODY && !self.consumers.contains_key(&id) {
+                break id;
+            }
+        };
+        if name == RELEASED {
+            self.released = Some(id);
+        }
         let name: Arc<[u8]> = name.into();
         let consumer =
             Consumer { name: name.clone(), seen_time: now, active_time: None, pending: IdMap::default() };
@@ -228,6 +300,13 @@ impl Group {
         let consumer = self.consumers.remove(&id).expect("a name has a consumer");
         self.consumers_heap -= consumer.heap();
         let gone = consumer.pending.len();
+        if let Some(Idle(places)) = &mut self.idle {
+            for id in consumer.pending_ids() {
+                let pending = self.pending.get(id).expect("what a consumer has is pending");
+                places.remove(&pending.place(id, self.released));
+            }
+        }
+        self.released.take_if(|released| *released == id);
         // One look-up costs about as much as passing over thirty entries.
         if gone > self.pending.len() / 32 {
             self.pending.retain(|_, pending| pending.consumer != id);
@@ -242,19 +321,34 @@ impl Group {
     /// Removes a pending entry (XACK). Returns whether there was one with this id.
     pub fn acknowledge(&mut self, id: StreamId) -> bool {
         let Some(pending) = self.pending.remove(id) else { return false };
+        if let Some(Idle(places)) = &mut self.idle {
+            places.remove(&pending.place(id, self.released));
+        }
         self.change_ids(pending.consumer, |ids| {
             ids.remove(id);
         });
         true
     }
 
+    /// Makes an entry pending for any consumer, behind those that were released before (XNACK).
+    pub fn release(&mut self, id: StreamId, delivery_count: u64) {
+        let released = self.released.or_else(|| self.create_consumer(RELEASED, 0)).expect("the name is free");
+        self.assign(id, Pending::new(released, 0, delivery_count));
+    }
+
     /// Returns the bytes of heap that the group takes, itself included.
     pub fn memory(&self) -> usize {
-        size_of::<Group>() + self.pending.memory() + self.consumers_heap
+        size_of::<Group>()
+            + self.pending.memory()
+            + self.consumers_heap
+            + self.idle.as_ref().map_or(0, Idle::memory)
     }
 
     /// Frees pieces, one for each step. Returns whether nothing is left.
     pub(super) fn dismantle(&mut self, steps: &mut usize) -> bool {
+        if self.idle.as_mut().is_some_and(|idle| !idle.dismantle(steps)) {
+            return false;
+        }
         let before = self.pending.chunks();
         let done = self.pending.dismantle(*steps);
         *steps -= before - self.pending.chunks();
@@ -280,8 +374,16 @@ impl Group {
         true
     }
 
-    pub(super) fn pending_mut(&mut self, id: StreamId) -> Option<&mut Pending> {
-        self.pending.get_mut(id)
+    /// Returns the pending entry that has been idle for the longest time, of those that `exists` accepts.
+    pub(super) fn most_idle(&mut self, exists: impl Fn(StreamId) -> bool) -> Option<(StreamId, Pending)> {
+        let Group { idle, pending, released, .. } = self;
+        let all = || pending.range(StreamId::MIN).map(|(id, pending)| pending.place(id, *released));
+        let Idle(places) = idle.get_or_insert_with(|| Idle(all().collect()));
+        while !exists(places.first()?.id) {
+            places.pop_first();
+        }
+        let id = places.first()?.id;
+        Some((id, *pending.get(id).expect("the index has only pending entries")))
     }
 
     pub(super) fn pending_copy(&self, id: StreamId) -> Option<Pending> {
@@ -299,7 +401,16 @@ impl Group {
 
     /// Makes an entry pending with a consumer, and removes it from the one that had it before.
     pub(super) fn assign(&mut self, id: StreamId, new: Pending) {
-        let old = self.pending.insert(id, new).map_or(NOBODY, |old| old.consumer);
+        self.last_turn = self.last_turn.wrapping_add(1);
+        let new = Pending { turn: self.last_turn, ..new };
+        let old = self.pending.insert(id, new);
+        if let Some(Idle(places)) = &mut self.idle {
+            if let Some(old) = old {
+                places.remove(&old.place(id, self.released));
+            }
+            places.insert(new.place(id, self.released));
+        }
+        let old = old.map_or(NOBODY, |old| old.consumer);
         if old == new.consumer {
             return;
         }
@@ -340,8 +451,7 @@ impl Group {
 impl Group {
     /// Adds a pending entry, which has no consumer yet.
     pub fn restore_pending(&mut self, id: StreamId, delivery_time: i64, delivery_count: u64) -> bool {
-        let pending = Pending { delivery_time, delivery_count, consumer: NOBODY };
-        self.pending.insert(id, pending).is_none()
+        self.pending.insert(id, Pending::new(NOBODY, delivery_time, delivery_count)).is_none()
     }
 
     /// Adds a consumer.

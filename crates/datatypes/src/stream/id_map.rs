@@ -55,13 +55,6 @@ impl<V> IdMap<V> {
         Some(&chunk[at].1)
     }
 
-    /// Returns the value of an id, to be changed.
-    pub fn get_mut(&mut self, id: StreamId) -> Option<&mut V> {
-        let (_, chunk) = self.chunks.range_mut(..=id).next_back()?;
-        let at = find(chunk, id).ok()?;
-        Some(&mut chunk[at].1)
-    }
-
     /// Returns the lowest id.
     pub fn first(&self) -> Option<StreamId> {
         self.chunks.values().next()?.first().map(|pair| pair.0)
@@ -282,7 +275,6 @@ mod tests {
                     3..=5 => prop_assert_eq!(map.remove(id), model.remove(&id)),
                     6 => {
                         prop_assert_eq!(map.get(id), model.get(&id));
-                        prop_assert_eq!(map.get_mut(id), model.get_mut(&id));
                         let first = model.range(id..).next().map(|(&id, value)| (id, value));
                         prop_assert_eq!(map.first_from(id), first);
                     }

@@ -20,6 +20,7 @@
 //! 4. A command with keys on several cores gives its claim up and borrows all slots. Its key's other tickets wait until it
 //!    has been tried, so that the order stays.
 //! 5. Tickets go when the wait ends, wherever it ends: [`Core::leave_queues`].
+//! 6. A command may ask to be tried again at some time. Its keys are then looked at as if they had been touched.
 
 use super::step::{Holding, Step};
 use super::Core;
@@ -46,7 +47,7 @@ impl Core {
     /// again keeps the places that it has.
     pub(super) fn take_tickets(&mut self, batch: &mut Batch, wait: commands::Wait) {
         if let Some(old) = &mut batch.wait {
-            old.is_parked = true;
+            (old.is_parked, old.retry_ms) = (true, wait.retry_ms);
             let id = WaitId { conn: batch.conn, number: old.number };
             for (slot, key) in &old.keys {
                 match self.homes.of(*slot) {
@@ -82,7 +83,13 @@ impl Core {
                 home => self.send(home, Message::Register(Box::new((*slot, key.clone(), ticket)))),
             }
         }
-        batch.wait = Some(Box::new(KeyWait { number, keys, until_ms: wait.until_ms, is_parked: true }));
+        batch.wait = Some(Box::new(KeyWait {
+            number,
+            keys,
+            until_ms: wait.until_ms,
+            retry_ms: wait.retry_ms,
+            is_parked: true,
+        }));
     }
 
     /// A ticket for a key of this core.
@@ -113,7 +120,7 @@ impl Core {
     /// A parked batch is at its connection's core.
     pub(super) fn parked_is_home(&mut self, mut batch: Box<Batch>) {
         let Some(wait) = &batch.wait else { unreachable!("a parked batch waits") };
-        let (number, until_ms) = (wait.number, wait.until_ms);
+        let KeyWait { number, until_ms, retry_ms, .. } = **wait;
         let Some(mut connection) = self.connections.remove(&batch.conn) else {
             return self.leave_queues(batch.conn, &batch.wait.take().expect("just seen"));
         };
@@ -135,21 +142,36 @@ impl Core {
             return self.end_wait(batch, Ending::Error(error));
         }
         self.blocked.add_deadline(batch.conn, until_ms);
+        self.blocked.add_retry(batch.conn, retry_ms);
         self.park(batch, Wait::Data);
         for Missed { home, slot, key, .. } in missed.into_iter().filter(|missed| missed.number == number) {
-            match home == self.id {
-                true => self.waiters.touch(slot, key),
-                false => self.send(home, Message::Look(Box::new((slot, key)))),
-            }
+            self.have_look(home, slot, key);
         }
         self.end_waits();
     }
 
-    /// Ends the waits whose time is over.
+    /// Has the home of a key try the clients that wait for it.
+    fn have_look(&mut self, home: u8, slot: Slot, key: WaitedKey) {
+        match home == self.id {
+            true => self.waiters.touch(slot, key),
+            false => self.send(home, Message::Look(Box::new((slot, key)))),
+        }
+    }
+
+    /// Ends the waits whose time is over, and has those tried again that are due.
     pub(super) fn end_waits(&mut self) {
         while let Some(conn) = self.blocked.poll_timed_out(self.engine.now.unix_ms()) {
             if let Some(batch) = self.take_blocked(conn) {
                 self.end_wait(batch, Ending::Timeout);
+            }
+        }
+        while let Some(conn) = self.blocked.poll_retry(self.engine.now.unix_ms()) {
+            let Some(Whereabouts::Blocked(batch)) = self.connections.get(&conn).map(|one| &one.whereabouts)
+            else {
+                continue;
+            };
+            for (slot, key) in batch.wait.as_ref().map(|wait| wait.keys.clone()).unwrap_or_default() {
+                self.have_look(self.homes.of(slot), slot, key);
             }
         }
     }
@@ -179,7 +201,9 @@ impl Core {
         let connection = self.connections.get_mut(&conn)?;
         match std::mem::replace(&mut connection.whereabouts, Whereabouts::Away) {
             Whereabouts::Blocked(batch) => {
-                self.blocked.remove_deadline(conn, batch.wait.as_ref().and_then(|wait| wait.until_ms));
+                if let Some(wait) = &batch.wait {
+                    self.blocked.remove_times(conn, wait);
+                }
                 Some(batch)
             }
             other => {
@@ -210,7 +234,7 @@ impl Core {
         match std::mem::take(&mut connection.whereabouts) {
             Whereabouts::Blocked(mut batch) => {
                 if let Some(wait) = batch.wait.take() {
-                    self.blocked.remove_deadline(connection.id, wait.until_ms);
+                    self.blocked.remove_times(connection.id, &wait);
                     self.leave_queues(connection.id, &wait);
                 }
                 connection.input.take();

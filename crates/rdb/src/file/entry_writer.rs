@@ -5,10 +5,17 @@ use crate::dump::COMMON_VERSION;
 use crate::encode::Encoder;
 use crate::value::ValueRef;
 use crate::write::{self, Writer};
-use crate::Family;
+use crate::{Family, FIRST_VALKEY_VERSION};
 
 /// The first version that has expiry times for the fields of hashes.
 pub const FIELD_EXPIRY: u16 = 12;
+/// The first version that has the producers of streams: that of Redis 8.6.
+pub const PRODUCERS: u16 = 13;
+
+/// Returns whether entries for readers of this version have the producers of streams.
+pub fn holds_producers(version: u16) -> bool {
+    (PRODUCERS..FIRST_VALKEY_VERSION).contains(&version)
+}
 
 /// How a key was used, for eviction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +53,7 @@ impl EntryWriter {
     pub fn new(version: u16) -> EntryWriter {
         let encoder = Encoder::new(version.max(COMMON_VERSION));
         let encoder = if version < FIELD_EXPIRY { encoder.without_field_expiry() } else { encoder };
+        let encoder = if holds_producers(version) { encoder } else { encoder.without_producers() };
         EntryWriter { encoder, names: Writer::new(), database: None }
     }
 

@@ -112,6 +112,11 @@ impl DataFile {
         Ok(())
     }
 
+    /// Overwrites the first bytes of a file that [`DataFile::create`] has made.
+    pub fn replace_start(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.file.write_at(0, bytes)
+    }
+
     fn cut_rest(&mut self) -> io::Result<()> {
         match self.has_rest {
             true => self.truncate(self.length),

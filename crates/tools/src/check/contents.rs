@@ -28,6 +28,8 @@ pub struct Contents {
     pub expiring: u64,
     /// Whether a hash has fields that expire.
     pub has_expiring_fields: bool,
+    /// Whether a stream remembers its producers.
+    pub has_producers: bool,
     /// The names of the libraries of functions.
     pub libraries: Vec<String>,
     /// How many keys have a damaged value, and the first ones with the reason.
@@ -87,6 +89,7 @@ impl Contents {
             Found::Key(entry) => {
                 *self.types.entry(type_of(&entry.value)).or_default() += 1;
                 self.expiring += u64::from(entry.expiry.is_some());
+                self.has_producers |= entry.value.as_ref().has_producers();
                 self.has_expiring_fields |=
                     matches!(&entry.value, Value::Hash(hash) if hash.as_ref().next_expiry().is_some());
             }

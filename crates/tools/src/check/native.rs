@@ -5,7 +5,7 @@ use super::repair::{write_whole_keys, RepairOptions};
 use super::targets::Target;
 use crate::native_reader::{is_native, read, Damage};
 use crate::progress::Progress;
-use rdb::file::FIELD_EXPIRY;
+use rdb::file::{FIELD_EXPIRY, PRODUCERS};
 use std::error::Error;
 use std::ffi::OsStr;
 use std::io;
@@ -49,7 +49,8 @@ pub fn check(
     println!("{}: native snapshot, {length} bytes", path.display());
     lines.iter().for_each(|line| println!("    {line}"));
     let Some(repair) = repair.filter(|_| !is_whole) else { return Ok(is_whole) };
-    write_whole_keys(path, contents.keys(), FIELD_EXPIRY, repair, |writer| {
+    let version = if contents.has_producers { PRODUCERS } else { FIELD_EXPIRY };
+    write_whole_keys(path, contents.keys(), version, repair, |writer| {
         read(path, |_| (), &mut |found| writer.write(found)).map(drop)
     })
 }

@@ -10,7 +10,7 @@ use crate::key_reader::{KeyReader, Stop};
 use crate::output::{create, sync_directory_of, with_ending};
 use crate::rdb_writer::RdbWriter;
 use aof::{blank, Manifest, Repair};
-use rdb::file::{LeftOut, FIELD_EXPIRY};
+use rdb::file::{LeftOut, FIELD_EXPIRY, PRODUCERS};
 use rdb::FIRST_VALKEY_VERSION;
 use std::error::Error;
 use std::ffi::OsStr;
@@ -153,9 +153,10 @@ fn rescue(file: &Examined, options: &RepairOptions) -> Result<bool, Box<dyn Erro
         Some(contents) => (contents.keys(), contents.left_out.clone(), contents.header.as_str()),
         None => (0, LeftOut::default(), ""),
     };
-    // The snapshots of Ringslot say version 11, and may have hashes of version 12.
+    // The snapshots of Ringslot say version 11, and may have hashes of version 12 and streams of version 13.
     let has_expiring_fields = file.contents.as_ref().is_some_and(|contents| contents.has_expiring_fields);
     let version = match header.strip_prefix("REDIS").and_then(|digits| digits.parse::<u16>().ok()) {
+        _ if file.contents.as_ref().is_some_and(|contents| contents.has_producers) => PRODUCERS,
         Some(_) if has_expiring_fields => FIELD_EXPIRY,
         None if has_expiring_fields => FIRST_VALKEY_VERSION,
         version => version.unwrap_or(COMMON_VERSION).clamp(OLDEST_VERSION, FIELD_EXPIRY),

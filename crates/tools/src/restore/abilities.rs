@@ -10,7 +10,7 @@ const DEFAULT: Limits = Limits { argument: 512 << 20, command: 1 << 30 };
 /// The forms of values that a node reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Formats {
-    /// The version for all values but hashes whose fields expire.
+    /// The version for all values but hashes whose fields expire, and streams with producers.
     pub version: u16,
     /// Whether the node needs such hashes in the form of Valkey 9.
     pub is_valkey: bool,

@@ -6,14 +6,15 @@
 //!
 //! 1. The value grows under another name in the same slot, its *draft*. So the key never has a part of its value, also if the
 //!    connection breaks. The name depends on the key alone, so the next run removes what this one has left.
-//! 2. Commands cannot say when the key was used, or when the consumers of a stream were seen.
+//! 2. Commands cannot say when the key was used, or when the consumers of a stream were seen, or how many messages
+//!    its producers have sent.
 
 use super::abilities::Limits;
 use super::writer::{now_ms, Existing};
 use crate::client::Client;
 use crate::snapshot::hexadecimal;
 use commands::dump::portable::expiry_commands;
-use datatypes::stream::{StreamId, StreamLarge};
+use datatypes::stream::{Producers, StreamId, StreamLarge};
 use rdb::Value;
 use resp::{write_command, Response};
 use sha2::{Digest, Sha256};
@@ -170,13 +171,15 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Writes a stream with its groups. Only an entry that exists can become pending, so pending entries that were deleted
+    /// Writes a stream with its groups and producers. These can only name an entry that exists, so entries that were deleted
     /// are there for a while, without contents.
     fn fill_stream(&mut self, stream: &StreamLarge) -> Step {
         let pending =
             stream.groups().flat_map(|(_, group)| group.pending(StreamId::MIN, StreamId::MAX, None));
+        let producers = stream.producers().into_iter().flat_map(Producers::iter);
+        let sent = producers.flat_map(|(_, producer)| producer.messages().map(|(_, entry)| entry));
         let deleted: BTreeSet<StreamId> =
-            pending.map(|one| one.id).filter(|&id| stream.get(id).is_none()).collect();
+            pending.map(|one| one.id).chain(sent).filter(|&id| stream.get(id).is_none()).collect();
         self.add_entries(stream, &deleted)?;
         let counters = stream.counters();
         let [last, added, highest_deleted] = [
@@ -195,6 +198,7 @@ impl Draft<'_> {
             &highest_deleted,
         ])?;
         self.add_groups(stream)?;
+        stream.producers().map_or(Ok(()), |producers| self.add_producers(producers))?;
         // Unlike XDEL, XTRIM leaves the highest deleted id as it is.
         let first = stream.iter().next().map_or(StreamId::MAX, |entry| entry.id());
         self.add("XDEL", deleted.range(first..).map(|id| [Cow::Owned(id.to_string().into_bytes())]))?;
@@ -245,6 +249,18 @@ impl Draft<'_> {
                 let mut command = vec![b"XCLAIM", self.name, name, one.consumer];
                 command.extend(rest.split(' ').map(str::as_bytes));
                 self.push(&command)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn add_producers(&mut self, producers: &Producers) -> Step {
+        let window = producers.window();
+        let [duration, size] = [window.duration_s, window.size].map(|number| number.to_string().into_bytes());
+        self.push(&[b"XCFGSET", self.name, b"IDMP-DURATION", &duration, b"IDMP-MAXSIZE", &size])?;
+        for (name, producer) in producers.iter() {
+            for (message, entry) in producer.messages() {
+                self.push(&[b"XIDMPRECORD", self.name, name, message, entry.to_string().as_bytes()])?;
             }
         }
         Ok(())

@@ -13,7 +13,7 @@ use super::large::{Failure, Large, Written};
 use super::outcome::Outcome;
 use crate::client::{Address, Client, Login};
 use crate::members::Primary;
-use rdb::file::{Entry, Usage, FIELD_EXPIRY};
+use rdb::file::{Entry, Usage, FIELD_EXPIRY, PRODUCERS};
 use rdb::{dump, kind, Encoder, ValueRef, FIRST_VALKEY_VERSION};
 use resp::{write_command, Response};
 use slot::{Slot, SLOT_COUNT};
@@ -160,6 +160,7 @@ impl Writers {
                 command(&mut self.encoder, FIELD_EXPIRY)?,
                 Some(command(&mut self.valkey_encoder, FIRST_VALKEY_VERSION)?),
             ),
+            kind::STREAM_4 => (command(&mut self.encoder, PRODUCERS)?, None),
             _ => (command(&mut self.encoder, target.reads_version)?, None),
         };
         Some(Item { slot, key: entry.key.to_vec(), command, for_valkey })

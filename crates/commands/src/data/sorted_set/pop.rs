@@ -118,6 +118,7 @@ fn wait(cx: &mut Exec, args: Args, keys: Range<usize>, until_ms: Option<u64>) {
         wants: ValueType::SortedSet,
         on_deletion: false,
         until_ms,
+        retry_ms: None,
         replaced: Vec::new(),
     });
 }

@@ -3,37 +3,41 @@
 //! ```text
 //!     XADD key [NOMKSTREAM] [MAXLEN | MINID [= | ~] threshold [LIMIT count]] * | id field value [field value ...]
 //!     XTRIM key              MAXLEN | MINID [= | ~] threshold [LIMIT count]
+//!
+//!     both     [KEEPREF | DELREF | ACKED]                          `trim.rs`
+//!     XADD     [IDMP producer message | IDMPAUTO producer]         `producers.rs`
 //! ```
 //!
 //! 1. XADD's options stand before the id, in any order. The first argument that is no option is the id.
-//! 2. What an approximate trim removes depends on how entries are spread over nodes, and on a limit. So it is
-//!    logged as the exact trim with the same result. An entry is logged with the id that it got.
+//! 2. An entry is logged with the id that it got. A duplicate neither adds nor trims.
 
-use super::{free_later, id_of, id_text, Outcome};
+use super::delete::References;
+use super::producers::{self, Sender};
+use super::trim::Trimming;
+use super::{free_later, id_of, id_text, write_id, Outcome};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
-use datatypes::stream::{AddError, Counters, NewId, Stream, StreamId, StreamLarge, Trim};
-use resp::{format_integer, parse_integer, Args, Reply};
+use datatypes::stream::{AddError, Counters, NewId, Stream, StreamId, Trim, Trimmed};
+use resp::{parse_integer, Args, Reply};
 
 /// The options of XADD and XTRIM.
-struct Options {
+struct Options<'a> {
     trim: Option<Trimming>,
+    references: Option<References>,
+    sender: Option<Sender<'a>>,
     no_mkstream: bool,
     /// The index of the first argument after the options: XADD's id.
     end: usize,
 }
 
-#[derive(Clone, Copy)]
-struct Trimming {
-    to: Trim,
-    approximate: bool,
-    /// 0 means no limit.
-    limit: u64,
-}
+impl<'a> Options<'a> {
+    fn keeps_references(&self) -> bool {
+        matches!(self.references, None | Some(References::Kept))
+    }
 
-impl Options {
-    fn read(cx: &Exec, args: Args, is_add: bool) -> Result<Options, CommandError> {
-        let mut options = Options { trim: None, no_mkstream: false, end: args.len() };
+    fn read(cx: &Exec, args: Args<'a>, is_add: bool) -> Result<Options<'a>, CommandError> {
+        let mut options =
+            Options { trim: None, references: None, sender: None, no_mkstream: false, end: args.len() };
         let mut limit: Option<u64> = None;
         let mut i = 2;
         while let Some(option) = args.try_get(i) {
@@ -59,9 +63,21 @@ impl Options {
                 limit = Some(not_negative(args.get(i), CommandError::trim_limit_negative)?);
             } else if is_add && is("nomkstream") {
                 options.no_mkstream = true;
+            } else if let (None, Some(references)) = (options.references, References::named(option)) {
+                options.references = Some(references);
+            } else if is_add && (is("idmp") && more > 1 || is("idmpauto") && more > 0) {
+                if options.sender.is_some() {
+                    return Err(CommandError::idmp_twice());
+                }
+                let message = is("idmp").then(|| args.get(i + 2));
+                options.sender = Some(Sender::new(args.get(i + 1), message)?);
+                i += 1 + usize::from(message.is_some());
             } else if is_add {
                 options.end = i;
                 NewId::parse(option).ok_or_else(CommandError::invalid_stream_id)?;
+                if options.sender.is_some() && cx.session.stream.is_none() {
+                    return Err(CommandError::idmp_with_id());
+                }
                 break;
             } else {
                 return Err(CommandError::Syntax);
@@ -93,34 +109,7 @@ fn not_negative(argument: &[u8], refusal: fn() -> CommandError) -> Result<u64, C
     u64::try_from(number).map_err(|_| refusal())
 }
 
-impl Trimming {
-    /// Whether the counters show that there is nothing to trim.
-    fn has_no_effect(&self, counters: &Counters) -> bool {
-        match self.to {
-            Trim::MaxLen(most) => counters.len <= most,
-            Trim::MinId(least) => counters.len == 0 || counters.first_id >= least,
-        }
-    }
-
-    /// Trims the stream. Returns how many entries were removed, and the rest that is to be freed later.
-    fn run(&self, stream: &mut StreamLarge) -> (u64, Option<Stream>) {
-        let trimmed = stream.trim(self.to, self.approximate, self.limit);
-        (trimmed.removed, trimmed.rest)
-    }
-
-    /// Returns the arguments of the exact trim that has the same result (rule 2).
-    fn exact_arguments(&self, stream: &StreamLarge) -> [Vec<u8>; 3] {
-        let (strategy, threshold) = match (self.to, self.approximate) {
-            (Trim::MaxLen(_), true) => ("MAXLEN", stream.len().to_string().into_bytes()),
-            (Trim::MaxLen(most), false) => ("MAXLEN", format_integer(most as i64).to_vec()),
-            (Trim::MinId(_), true) => ("MINID", id_text(stream.first_place())),
-            (Trim::MinId(least), false) => ("MINID", id_text(least)),
-        };
-        [strategy.into(), b"=".to_vec(), threshold]
-    }
-}
-
-/// XADD. The reply is the id of the new entry.
+/// XADD. The reply is the id of the new entry, or of the one that was added for the same message before.
 pub(super) fn xadd(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let limits = cx.limits.stream;
     let options = Options::read(cx, args, true)?;
@@ -139,34 +128,59 @@ pub(super) fn xadd(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         reply.null();
         return Ok(());
     }
-    check_id(stream.counters(), wanted)?;
     let fields = args.from(first_field);
     let pairs = (0..fields.len() / 2).map(|i| (fields.get(2 * i), fields.get(2 * i + 1)));
-    let id = stream.add(wanted, pairs, limits, now_ms).map_err(refused)?;
-    let (mut trimmed, mut rest) = (0, None);
-    if let Some(trim) = options.trim.filter(|trim| !trim.has_no_effect(stream.counters())) {
-        (trimmed, rest) = trim.run(&mut stream);
+    let sent = options.sender.map(|sender| (sender.producer, sender.message(pairs.clone())));
+    if let Some((producer, message)) = sent.as_ref().filter(|_| wanted == NewId::Auto) {
+        let known = stream.producers().and_then(|producers| producers.find(producer, message, now_ms));
+        if known.is_some() || cx.session.stream.is_some() {
+            stream.quietly().count_duplicate();
+            match known {
+                Some(id) => write_id(reply, id),
+                None => reply.null(),
+            }
+            return Ok(());
+        }
     }
-    let approximate = options.trim.is_some_and(|trim| trim.approximate);
-    if cx.effects.wanted && (approximate || !matches!(wanted, NewId::Given(_))) {
+    check_id(stream.counters(), wanted)?;
+    let id = stream.add(wanted, pairs, limits, now_ms).map_err(refused)?;
+    if let Some((producer, message)) = &sent {
+        producers::record(&mut stream, producers::default_window(cx.config), [producer, message], id, now_ms);
+    }
+    let trim = options.trim.filter(|trim| !trim.has_no_effect(stream.counters()));
+    let (plain, with_references) = match options.references {
+        None | Some(References::Kept) => (trim, None),
+        Some(references) => (None, trim.map(|trim| (trim, references))),
+    };
+    let mut trimmed = plain.map(|trim| trim.run(&mut stream));
+    let is_rewritten = options.trim.is_some_and(|trim| trim.approximate)
+        || options.references.is_some()
+        || !matches!(wanted, NewId::Given(_));
+    if cx.effects.wanted && is_rewritten {
         let text = id_text(id);
-        let trim = options.trim.map(|trim| trim.exact_arguments(&stream));
+        let trim =
+            options.trim.filter(|_| options.keeps_references()).map(|trim| trim.exact_arguments(&stream));
         let mut command: Vec<&[u8]> = vec![b"XADD", key.bytes];
         if options.no_mkstream {
             command.push(b"NOMKSTREAM");
         }
+        command.extend(options.sender.into_iter().flat_map(Sender::arguments));
         command.extend(trim.iter().flatten().map(|arg| &arg[..]));
         command.push(&text);
         command.extend(fields.iter());
         cx.effects.log(&command);
     }
+    if let Some((trim, references)) = with_references {
+        let is_copy = cx.session.stream.is_some();
+        trimmed = Some(trim.run_with(references, &mut stream, key.bytes, is_copy, cx.effects));
+    }
     drop(stream);
-    free_later(cx, rest);
     cx.changed(key, Event::XADD, 1);
-    if trimmed > 0 {
+    if let Some(Trimmed { removed: 1.., rest }) = trimmed {
+        free_later(cx, rest);
         cx.happened(key, Event::XTRIM);
     }
-    super::write_id(reply, id);
+    write_id(reply, id);
     Ok(())
 }
 
@@ -194,18 +208,32 @@ fn refused(refusal: AddError) -> CommandError {
 
 /// XTRIM. The reply is the number of removed entries.
 pub(super) fn xtrim(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    let trim = Options::read(cx, args, false)?.trim.expect("XTRIM is refused without");
+    let options = Options::read(cx, args, false)?;
+    let trim = options.trim.expect("XTRIM is refused without");
     let key = cx.key(args, 1);
     let mut stream = cx.keys.edit::<Stream>(&key)?;
     if !stream.was_there() || trim.has_no_effect(stream.counters()) {
         reply.integer(0);
         return Ok(());
     }
-    let (removed, rest) = trim.run(&mut stream);
-    if removed > 0 && trim.approximate && cx.effects.wanted {
-        let [strategy, operator, threshold] = trim.exact_arguments(&stream);
-        cx.effects.log(&[b"XTRIM", key.bytes, &strategy, &operator, &threshold]);
-    }
+    let Trimmed { removed, rest } = match options.references {
+        None | Some(References::Kept) => {
+            let trimmed = trim.run(&mut stream);
+            if trimmed.removed > 0 && (trim.approximate || options.references.is_some()) && cx.effects.wanted
+            {
+                let [strategy, operator, threshold] = trim.exact_arguments(&stream);
+                cx.effects.log(&[b"XTRIM", key.bytes, &strategy, &operator, &threshold]);
+            }
+            trimmed
+        }
+        Some(references) => {
+            let is_copy = cx.session.stream.is_some();
+            let trimmed = trim.run_with(references, stream.quietly(), key.bytes, is_copy, cx.effects);
+            // ACKED often removes nothing, and then the stream is not touched.
+            stream.change_if(|_| trimmed.removed > 0);
+            trimmed
+        }
+    };
     drop(stream);
     free_later(cx, rest);
     cx.changed(key, Event::XTRIM, removed);

@@ -5,6 +5,7 @@
 //!     a pending entry was dropped            the same: the receiver finds no entry, and drops it, too
 //!     the group's last id moved              XGROUP SETID key group id ENTRIESREAD n
 //!     a command made a consumer on the way   XGROUP CREATECONSUMER key group consumer
+//!     entries were acknowledged, or deleted  XACK key group id ..    XDEL key id ..
 //! ```
 //!
 //! Each of these commands states the result, so it may be applied twice.
@@ -14,6 +15,25 @@ use datatypes::stream::{Delivery, Group, StreamId};
 use resp::format_integer;
 
 use super::id_text;
+
+/// The most ids in one logged command. A replica limits the size of a command.
+const IDS_AT_ONCE: usize = 1024;
+
+/// Logs that these entries are deleted.
+pub(super) fn log_deleted(effects: &mut Effects, key: &[u8], ids: &[StreamId]) {
+    log_ids(effects, &[b"XDEL", key], ids);
+}
+
+/// Logs a command that ends in ids, unless there are none.
+fn log_ids(effects: &mut Effects, start: &[&[u8]], ids: &[StreamId]) {
+    if !effects.wanted {
+        return;
+    }
+    for some in ids.chunks(IDS_AT_ONCE) {
+        let texts: Vec<Vec<u8>> = some.iter().copied().map(id_text).collect();
+        effects.log(&start.iter().copied().chain(texts.iter().map(Vec::as_slice)).collect::<Vec<_>>());
+    }
+}
 
 /// The names of a group and its stream.
 #[derive(Clone, Copy)]
@@ -44,6 +64,11 @@ impl Named<'_> {
             b"LASTID",
             &id_text(last_id),
         ]);
+    }
+
+    /// Logs that these entries are no longer pending.
+    pub fn log_acknowledged(self, effects: &mut Effects, ids: &[StreamId]) {
+        log_ids(effects, &[b"XACK", self.key, self.group], ids);
     }
 
     /// Logs how far the group has read.

@@ -2,11 +2,15 @@
 //!
 //! Every reply is a map. A value that is unknown is null: a group's count of read entries, or its
 //! lag.
+//!
+//! Some clients read XINFO STREAM by position. So it has the fields of Redis 7.2, unless the stream has had producers or
+//! released entries. Then it has all fields of Redis 8.8.
 
-use super::{write_entries, write_entry, write_id, Outcome};
+use super::producers::default_window;
+use super::{write_entries, write_entry, write_id, write_owner, Outcome};
 use crate::error::CommandError;
 use crate::framework::Exec;
-use datatypes::stream::{Consumer, ConsumerId, Delivery, Group, StreamId, StreamLarge, StreamRef};
+use datatypes::stream::{Consumer, ConsumerId, Group, Producers, StreamId, StreamLarge, StreamRef};
 use resp::{parse_integer, Args, Reply};
 
 /// How many entries FULL shows without COUNT.
@@ -37,8 +41,8 @@ pub(super) fn consumers(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome
     let now = cx.now.unix_ms() as i64;
     let group = read(cx, args)?.group(args.get(3));
     let group = group.ok_or_else(|| CommandError::no_group(args.get(3), args.get(2)))?;
-    reply.array(group.consumers().len());
-    for (_, consumer) in group.consumers() {
+    reply.array(group.visible_len());
+    for (_, consumer) in group.visible() {
         reply.map(4);
         name(reply, consumer.name());
         number(reply, "pending", consumer.pending_len() as i64);
@@ -55,7 +59,7 @@ pub(super) fn groups(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     for (group_name, group) in stream.groups() {
         reply.map(6);
         name(reply, group_name);
-        number(reply, "consumers", group.consumers().len() as i64);
+        number(reply, "consumers", group.visible_len() as i64);
         number(reply, "pending", group.pending_len() as i64);
         write_progress(reply, stream, group);
     }
@@ -64,14 +68,17 @@ pub(super) fn groups(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 
 /// XINFO STREAM key [FULL [COUNT count]]
 pub(super) fn stream(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
+    let unused = Producers::new(default_window(cx.config));
     let stream = read(cx, args)?;
+    let is_extended =
+        stream.producers().is_some() || stream.groups().any(|(_, group)| group.released_len().is_some());
     let full = match args.len() {
         3 => None,
         4 | 6 if args.get(3).eq_ignore_ascii_case(b"full") => Some(full_count(args)?),
         _ => return Err(CommandError::unknown_or_arity("XINFO", args.get(1))),
     };
     let counters = stream.counters();
-    reply.map(if full.is_some() { 9 } else { 10 });
+    reply.map(if full.is_some() { 9 } else { 10 } + if is_extended { 6 } else { 0 });
     number(reply, "length", stream.len() as i64);
     number(reply, "radix-tree-keys", stream.nodes().len() as i64);
     number(reply, "radix-tree-nodes", stream.radix_tree_nodes() as i64);
@@ -79,13 +86,16 @@ pub(super) fn stream(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     id(reply, "max-deleted-entry-id", counters.max_deleted_id);
     number(reply, "entries-added", counters.entries_added as i64);
     id(reply, "recorded-first-entry-id", counters.first_id);
+    if is_extended {
+        write_producers(reply, stream.producers().unwrap_or(&unused));
+    }
     if let Some(most) = full {
         write_title(reply, "entries");
         write_entries(reply, stream.iter(), most);
         write_title(reply, "groups");
         reply.array(stream.groups().len());
         for (group_name, group) in stream.groups() {
-            write_group(reply, stream, group_name, group, most);
+            write_group(reply, stream, group_name, group, most, is_extended);
         }
         return Ok(());
     }
@@ -111,15 +121,34 @@ fn full_count(args: Args) -> Result<usize, CommandError> {
     Ok(usize::try_from(count).unwrap_or(SHOWN))
 }
 
-fn write_group(reply: &mut Reply, stream: &StreamLarge, group_name: &[u8], group: &Group, most: usize) {
-    reply.map(7);
+fn write_producers(reply: &mut Reply, producers: &Producers) {
+    number(reply, "idmp-duration", producers.window().duration_s as i64);
+    number(reply, "idmp-maxsize", producers.window().size as i64);
+    number(reply, "pids-tracked", producers.iter().len() as i64);
+    number(reply, "iids-tracked", producers.messages() as i64);
+    number(reply, "iids-added", producers.added as i64);
+    number(reply, "iids-duplicates", producers.duplicates as i64);
+}
+
+fn write_group(
+    reply: &mut Reply,
+    stream: &StreamLarge,
+    group_name: &[u8],
+    group: &Group,
+    most: usize,
+    is_extended: bool,
+) {
+    reply.map(7 + usize::from(is_extended));
     name(reply, group_name);
     write_progress(reply, stream, group);
     number(reply, "pel-count", group.pending_len() as i64);
+    if is_extended {
+        number(reply, "nacked-count", group.released_len().unwrap_or(0) as i64);
+    }
     write_pending(reply, group, None, most);
     write_title(reply, "consumers");
-    reply.array(group.consumers().len());
-    for (consumer_id, consumer) in group.consumers() {
+    reply.array(group.visible_len());
+    for (consumer_id, consumer) in group.visible() {
         write_consumer(reply, group, consumer_id, consumer, most);
     }
 }
@@ -139,16 +168,14 @@ fn write_pending(reply: &mut Reply, group: &Group, of: Option<ConsumerId>, most:
     let begun = reply.begin_array();
     let all = group.pending(StreamId::MIN, StreamId::MAX, of);
     let mut count = 0;
-    for Delivery { id, consumer, delivery_time, delivery_count } in
-        all.take(if most == 0 { usize::MAX } else { most })
-    {
+    for delivery in all.take(if most == 0 { usize::MAX } else { most }) {
         reply.array(if of.is_some() { 3 } else { 4 });
-        write_id(reply, id);
+        write_id(reply, delivery.id);
         if of.is_none() {
-            reply.bulk(consumer);
+            write_owner(reply, &delivery);
         }
-        reply.integer(delivery_time);
-        reply.integer(delivery_count as i64);
+        reply.integer(delivery.delivery_time);
+        reply.integer(delivery.delivery_count as i64);
         count += 1;
     }
     reply.end_array(begun, count);

@@ -5,12 +5,13 @@
 //!    such entries in the third element of its reply.
 //! 2. Each claimed entry is logged by itself, with its new state (`effects.rs`). A new consumer that got no entry is
 //!    logged, too.
+//! 3. A claim may make an entry due for clients that wait in XREADGROUP with CLAIM, so they look again.
 
 use super::effects::Named;
-use super::{end_of, id_of, ids_of, start_of, write_entry, write_id, Outcome};
+use super::{end_of, id_of, ids_of, release, start_of, write_entry, write_id, write_owner, Outcome};
 use crate::error::CommandError;
 use crate::framework::{Effects, Event, Exec};
-use datatypes::stream::{Claim, Claimed, Delivery, Group, Stream, StreamId, StreamRef};
+use datatypes::stream::{Claim, Claimed, Delivery, Group, Stream, StreamId, StreamRef, RELEASED};
 use keyspace::Key;
 use resp::{parse_integer, Args, Reply};
 
@@ -24,7 +25,7 @@ pub(super) fn xack(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let mut stream = cx.keys.edit::<Stream>(&key)?;
     let mut acknowledged = 0;
     if let Some(group) = stream.group(args.get(2)) {
-        let ids = ids_of(args.from(3))?;
+        let ids = ids_of(args.from(3).iter())?;
         if let Some(first) = ids.iter().position(|&id| group.pending_one(id).is_some()) {
             let mut group = stream.quietly().group_mut(args.get(2)).expect("just seen");
             acknowledged = ids[first..].iter().filter(|&&id| group.acknowledge(id)).count();
@@ -98,7 +99,7 @@ fn write_summary(reply: &mut Reply, group: &Group) {
     write_id(reply, last);
     let begun = reply.begin_array();
     let mut consumers = 0;
-    for (_, consumer) in group.consumers().filter(|(_, consumer)| consumer.pending_len() > 0) {
+    for (_, consumer) in group.visible().filter(|(_, consumer)| consumer.pending_len() > 0) {
         reply.array(2);
         reply.bulk(consumer.name());
         reply.bulk_integer(consumer.pending_len() as i64);
@@ -116,13 +117,15 @@ fn write_pending(reply: &mut Reply, group: &Group, listing: &Listing, now: i64) 
     let begun = reply.begin_array();
     let idle = |delivery: &Delivery| now.wrapping_sub(delivery.delivery_time);
     let all = group.pending(listing.start, listing.end, consumer.flatten());
-    let wanted = all.filter(|delivery| listing.min_idle == 0 || idle(delivery) >= listing.min_idle);
+    let wanted = all.filter(|delivery| {
+        listing.min_idle == 0 || delivery.is_released() || idle(delivery) >= listing.min_idle
+    });
     let mut count = 0;
     for delivery in wanted.take(listing.count) {
         reply.array(4);
         write_id(reply, delivery.id);
-        reply.bulk(delivery.consumer);
-        reply.integer(idle(&delivery).max(0));
+        write_owner(reply, &delivery);
+        reply.integer(if delivery.is_released() { -1 } else { idle(&delivery).max(0) });
         reply.integer(delivery.delivery_count as i64);
         count += 1;
     }
@@ -181,6 +184,10 @@ pub(super) fn xclaim(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let ids: Vec<StreamId> =
         args.from(5).iter().map_while(|argument| StreamId::parse_strict(argument, 0)).collect();
     let (claim, up_to) = read_claim(args.from(5 + ids.len()), min_idle, now)?;
+    if name == RELEASED && claim.just_id {
+        drop(edit);
+        return release::claim(cx, args, ids, &claim, reply);
+    }
     let stream = edit.quietly();
     let mut state = stream.group_mut(group).expect("just seen");
     let moved_up = state.advance_to(up_to);
@@ -205,6 +212,10 @@ pub(super) fn xclaim(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         changes += 1;
     }
     reply.end_array(begun, moved);
+    let may_be_due = moved > 0 && (claim.force || claim.delivery_time.is_some());
+    if may_be_due && stream.group(group).is_some_and(|group| group.claimable_len().is_some()) {
+        edit.wake_waiters();
+    }
     drop(edit);
     changed_group(cx, key, is_new, changes);
     Ok(())

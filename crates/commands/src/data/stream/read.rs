@@ -3,9 +3,12 @@
 //! ```text
 //!     XREAD                           [COUNT n] [BLOCK ms]         STREAMS key [key ...] id [id ...]
 //!     XREADGROUP GROUP group consumer [COUNT n] [BLOCK ms] [NOACK] STREAMS key [key ...] id [id ...]
+//!                                     [CLAIM min-idle-time]
 //!
 //!     id, $    entries above this id; `$` is the stream's last id now    XREAD
+//!     +        the last entry, or else the next one                      XREAD
 //!     >        entries that no consumer of the group got yet             XREADGROUP
+//!              with CLAIM, pending entries that are idle come before
 //!     id       this consumer's pending entries above this id             XREADGROUP, never waits
 //! ```
 //!
@@ -14,15 +17,16 @@
 //!    consumer from what is logged when the command gets its entries.
 //! 3. As in Redis, reading for a group does not touch the stream, so neither watching nor waiting clients notice it.
 //!    A command that waits runs again when its stream is touched, and notes each time that its consumer was seen.
+//! 4. With CLAIM, it also runs again when the most idle pending entry is due. If there is none, the next delivery wakes it.
 
 use super::effects::Named;
-use super::{amount, id_of, id_text, write_entries, write_entry, write_id, Outcome};
+use super::{amount, id_of, id_text, write_entries, write_entry, write_id, write_id_and_fields, Outcome};
 use crate::error::CommandError;
 use crate::framework::blocking::until_of_milliseconds;
 use crate::framework::{Event, Exec, Wait};
-use datatypes::stream::{Delivery, Stream, StreamId, StreamRef};
+use datatypes::stream::{Delivered, Delivery, Entry, Stream, StreamId, StreamRef};
 use keyspace::{Key, ValueType};
-use resp::{Args, Deferred, Reply};
+use resp::{parse_integer, Args, Deferred, Reply};
 
 /// The arguments of XREAD or XREADGROUP.
 struct Request<'a> {
@@ -30,6 +34,8 @@ struct Request<'a> {
     /// Whether the command may wait, and if so, until when; see [`Wait::until_ms`].
     block: Option<Option<u64>>,
     no_ack: bool,
+    /// The value of CLAIM, in milliseconds.
+    min_idle: Option<i64>,
     /// The names of the group and the consumer.
     group: Option<(&'a [u8], &'a [u8])>,
     /// The index of the first key, and the number of keys.
@@ -47,7 +53,15 @@ impl<'a> Request<'a> {
     }
 
     fn read(args: Args<'a>, of_group: bool, now_ms: u64) -> Result<Request<'a>, CommandError> {
-        let mut request = Request { count: 0, block: None, no_ack: false, group: None, first: 0, streams: 0 };
+        let mut request = Request {
+            count: 0,
+            block: None,
+            no_ack: false,
+            min_idle: None,
+            group: None,
+            first: 0,
+            streams: 0,
+        };
         let mut i = 1;
         while let Some(option) = args.try_get(i) {
             let is = |name: &str| option.eq_ignore_ascii_case(name.as_bytes());
@@ -70,6 +84,16 @@ impl<'a> Request<'a> {
                 }
                 request.group = Some((args.get(i + 1), args.get(i + 2)));
                 i += 2;
+            } else if is("claim") && more > 0 {
+                if !of_group {
+                    return Err(CommandError::only_xreadgroup("CLAIM"));
+                }
+                i += 1;
+                let min_idle = parse_integer(args.get(i)).ok_or_else(CommandError::min_idle_not_integer)?;
+                if min_idle < 0 {
+                    return Err(CommandError::min_idle_negative());
+                }
+                request.min_idle = Some(min_idle);
             } else if is("noack") {
                 if !of_group {
                     return Err(CommandError::only_xreadgroup("NOACK"));
@@ -89,15 +113,16 @@ impl<'a> Request<'a> {
         Ok(request)
     }
 
-    /// Makes the command wait until one of the streams is touched.
-    fn wait(&self, cx: &mut Exec, args: Args, until_ms: Option<u64>, replaced: Vec<(usize, Vec<u8>)>) {
-        cx.wait(Wait {
+    /// Returns the wait until one of the streams is touched.
+    fn wait(&self, args: Args, until_ms: Option<u64>) -> Wait {
+        Wait {
             keys: (self.first..self.first + self.streams).map(|at| args.get(at).to_vec()).collect(),
             wants: ValueType::Stream,
             on_deletion: self.group.is_some(),
             until_ms,
-            replaced,
-        });
+            retry_ms: None,
+            replaced: Vec::new(),
+        }
     }
 }
 
@@ -141,7 +166,7 @@ pub(super) fn keys(args: Args, each: &mut dyn FnMut(usize)) {
     while let Some(option) = args.try_get(at) {
         let is = |name: &[u8]| option.eq_ignore_ascii_case(name);
         at += match () {
-            () if is(b"block") || is(b"count") => 2,
+            () if is(b"block") || is(b"count") || is(b"claim") => 2,
             () if is(b"group") => 3,
             () if is(b"noack") => 1,
             () if is(b"streams") && (args.len() - at - 1).is_multiple_of(2) => {
@@ -164,8 +189,10 @@ pub(super) fn xread(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         let stream = cx.keys.read::<StreamRef>(&key)?;
         let id = at + request.streams;
         above.push(match args.get(id) {
-            b"$" => {
-                let last = stream.map_or(StreamId::MIN, |stream| stream.counters().last_id);
+            latest @ (b"$" | b"+") => {
+                let entry = stream.filter(|_| latest == b"+").and_then(|stream| stream.last_entry_id());
+                let last_id = stream.map_or(StreamId::MIN, |stream| stream.counters().last_id);
+                let last = entry.and_then(StreamId::previous).unwrap_or(last_id);
                 replaced.push((id, id_text(last)));
                 last
             }
@@ -185,7 +212,7 @@ pub(super) fn xread(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     }
     if !answer.end(reply) {
         match request.block {
-            Some(until_ms) => request.wait(cx, args, until_ms, replaced),
+            Some(until_ms) => cx.wait(Wait { replaced, ..request.wait(args, until_ms) }),
             None => reply.null_array(),
         }
     }
@@ -230,9 +257,11 @@ pub(super) fn xreadgroup(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
         from.push(From::of(args.get(at + request.streams))?);
     }
     let (mut answer, mut made) = (Answer::default(), Vec::new());
+    let mut retry_ms = None;
     for (i, from) in from.into_iter().enumerate() {
         let key = cx.key(args, request.first + i);
         let consumer = read_one(cx, &request, &key, from, &mut answer, reply)?;
+        retry_ms = retry_ms.into_iter().chain(consumer.due_ms).min();
         if consumer.is_new {
             cx.happened(key, Event::XGROUP_CREATECONSUMER);
         }
@@ -242,7 +271,7 @@ pub(super) fn xreadgroup(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
     }
     match (answer.end(reply), request.block) {
         (false, Some(until_ms)) => {
-            request.wait(cx, args, until_ms, Vec::new());
+            cx.wait(Wait { retry_ms, ..request.wait(args, until_ms) });
             return Ok(());
         }
         (false, None) => reply.null_array(),
@@ -256,11 +285,14 @@ pub(super) fn xreadgroup(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
 }
 
 /// What XREADGROUP has to tell of its consumer in one group.
+#[derive(Default)]
 struct Seen {
     /// The command has made the consumer.
     is_new: bool,
     /// The consumer still has to be logged.
     is_unlogged: bool,
+    /// When the consumer, which has got nothing, can claim an entry, in unix milliseconds.
+    due_ms: Option<u64>,
 }
 
 /// Reads one stream if it has entries for the request.
@@ -276,7 +308,7 @@ fn read_one(
     let now = cx.now.unix_ms() as i64;
     let mut edit = cx.keys.edit::<Stream>(key)?;
     let Some(group) = edit.group(group_name) else {
-        return Ok(Seen { is_new: false, is_unlogged: false });
+        return Ok(Seen::default());
     };
     let known = group.consumer(name).and_then(|id| group.consumer_state(id));
     let is_served = matches!(from, From::History(_)) || edit.has_after(group.last_id());
@@ -287,8 +319,11 @@ fn read_one(
         && known.is_some_and(|consumer| consumer.active_time().is_none());
     let stream = edit.quietly();
     let (consumer, is_new) = stream.group_mut(group_name).expect("just seen").see_consumer(name, now);
-    if !is_served {
-        return Ok(Seen { is_new, is_unlogged: is_new });
+    let min_idle = request.min_idle.filter(|_| from == From::New);
+    let due =
+        min_idle.and_then(|min_idle| Some(stream.oldest_delivery(group_name)?.saturating_add(min_idle)));
+    if !is_served && due.is_none_or(|due| due > now) {
+        return Ok(Seen { is_new, is_unlogged: is_new, due_ms: due.map(|due| due as u64) });
     }
     answer.stream(reply, key.bytes);
     let begun = reply.begin_array();
@@ -303,24 +338,51 @@ fn read_one(
                 }
             });
         reply.end_array(begun, read);
-        return Ok(Seen { is_new, is_unlogged: is_new });
+        return Ok(Seen { is_new, is_unlogged: is_new, due_ms: None });
     }
     let (effects, named) = (&mut *cx.effects, Named { key: key.bytes, group: group_name });
-    let read = stream.read_new(group_name, consumer, request.count, request.no_ack, now, |entry| {
-        write_entry(reply, &entry);
+    let group = stream.group(group_name).expect("just seen");
+    let (last_id, had_none_to_claim) = (group.last_id(), group.claimable_len() == Some(0));
+    let claimed = min_idle.map_or(0, |min_idle| {
+        stream.read_idle(group_name, consumer, min_idle, request.count, now, |claimed| {
+            write_with_history(reply, &claimed.entry, claimed.idle, claimed.earlier);
+            named.log_claim(effects, &claimed.delivery, last_id);
+        })
+    });
+    let most = if request.count == 0 { usize::MAX } else { request.count - claimed };
+    let deliver = |entry: Entry| {
+        match min_idle {
+            Some(_) => write_with_history(reply, &entry, 0, 0),
+            None => write_entry(reply, &entry),
+        }
         if !request.no_ack {
             let id = entry.id();
             let delivery = Delivery { id, consumer: name, delivery_time: now, delivery_count: 1 };
             named.log_claim(effects, &delivery, id);
         }
-    });
-    reply.end_array(begun, read.entries);
+    };
+    let read = match most {
+        0 => Delivered::default(),
+        _ => stream.read_new(group_name, consumer, most, request.no_ack, now, deliver),
+    };
+    reply.end_array(begun, claimed + read.entries);
     if read.moved {
         // XCLAIM logs the last id, but not how many entries were read. Without that number a replica would show a
         // wrong lag.
         named.log_progress(effects, stream.group(group_name).expect("just read"));
     }
+    if had_none_to_claim && !request.no_ack {
+        edit.wake_waiters();
+    }
     drop(edit);
     cx.changed(*key, Event::GROUP, 1);
-    Ok(Seen { is_new, is_unlogged: request.no_ack && (is_new || was_unlogged) })
+    Ok(Seen { is_new, is_unlogged: request.no_ack && (is_new || was_unlogged), due_ms: None })
+}
+
+/// Writes an entry as CLAIM does: with the milliseconds since its last delivery, and the number of earlier deliveries.
+fn write_with_history(reply: &mut Reply, entry: &Entry, idle: i64, deliveries: u64) {
+    reply.array(4);
+    write_id_and_fields(reply, entry);
+    reply.integer(idle);
+    reply.integer(deliveries as i64);
 }

@@ -159,7 +159,7 @@ fn maps_are_maps_in_resp3() {
 
 fn wait(keys: &[&str], on_deletion: bool, until_ms: Option<u64>) -> Wait {
     let keys = keys.iter().map(|key| key.as_bytes().to_vec()).collect();
-    Wait { keys, wants: ValueType::Stream, on_deletion, until_ms, replaced: Vec::new() }
+    Wait { keys, wants: ValueType::Stream, on_deletion, until_ms, retry_ms: None, replaced: Vec::new() }
 }
 
 #[test]

@@ -8,6 +8,8 @@
 //!                                                       HPEXPIREAT key time FIELDS ..            for each time of a field
 //! ```
 //!
+//! A stream with producers keeps the version of Redis 8.6, because older servers have nothing like them.
+//!
 //! Each HPEXPIREAT repeats the key, so a long key could make gigabytes of a short payload. If these copies would take more than
 //! [`ANY_HASH`] and [`PER_FIELD`] allow, the payload is logged as it came.
 

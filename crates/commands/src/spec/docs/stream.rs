@@ -2,12 +2,25 @@
 
 use super::*;
 
+/// The option that says what becomes of the groups' references to removed entries.
+const CONDITION: Argument =
+    one_of("condition", &[token("keepref", "KEEPREF"), token("delref", "DELREF"), token("acked", "ACKED")])
+        .optional();
+const IDS: Argument = block("ids", &[integer("numids"), string("id").multiple()]).token("IDS");
+
 pub(super) const DOCS: &[Doc] = &[
     doc("xack", "5.0.0", "O(N), N: the ids given", "Takes entries off the pending list of a group.").args(&[
         key("key", 0),
         string("group"),
         string("ID").multiple(),
     ]),
+    doc(
+        "xackdel",
+        "8.2.0",
+        "O(N*M), N: the ids given, M: the groups",
+        "Acknowledges entries for a group, and removes them from the stream.",
+    )
+    .args(&[key("key", 0), string("group"), CONDITION, IDS]),
     doc(
         "xadd",
         "5.0.0",
@@ -17,6 +30,13 @@ pub(super) const DOCS: &[Doc] = &[
     .args(&[
         key("key", 0),
         token("nomkstream", "NOMKSTREAM").since("6.2.0").optional(),
+        CONDITION,
+        one_of(
+            "idmp",
+            &[string("pid").token("IDMPAUTO"), block("idmp", &[string("pid"), string("iid")]).token("IDMP")],
+        )
+        .since("8.6.0")
+        .optional(),
         block(
             "trim",
             &[
@@ -46,6 +66,17 @@ pub(super) const DOCS: &[Doc] = &[
         token("justid", "JUSTID").optional(),
     ]),
     doc(
+        "xcfgset",
+        "8.6.0",
+        "O(1)",
+        "Sets how long a stream remembers the messages of its producers, and how many.",
+    )
+    .args(&[
+        key("key", 0),
+        integer("idmp-duration").token("IDMP-DURATION").optional(),
+        integer("idmp-maxsize").token("IDMP-MAXSIZE").optional(),
+    ]),
+    doc(
         "xclaim",
         "5.0.0",
         "O(log N), N: the pending entries of the group",
@@ -66,6 +97,13 @@ pub(super) const DOCS: &[Doc] = &[
     ]),
     doc("xdel", "5.0.0", "O(N), N: the ids given", "Removes entries from a stream.")
         .args(&[key("key", 0), string("ID").multiple()]),
+    doc(
+        "xdelex",
+        "8.2.0",
+        "O(N*M), N: the ids given, M: the groups",
+        "Removes entries from a stream, with regard to its groups.",
+    )
+    .args(&[key("key", 0), CONDITION, IDS]),
     doc("xgroup", "5.0.0", "Depends on the subcommand.", "Manages the consumer groups of a stream."),
     doc("xgroup|create", "5.0.0", "O(1)", "Creates a consumer group.").args(&[
         key("key", 0),
@@ -95,6 +133,13 @@ pub(super) const DOCS: &[Doc] = &[
         one_of("id-selector", &[string("id"), token("new-id", "$")]),
         integer("entriesread").token("ENTRIESREAD").shown_as("entries-read").optional(),
     ]),
+    doc(
+        "xidmprecord",
+        "8.6.2",
+        "O(log N), N: the messages remembered",
+        "Makes a stream remember the message of a producer for an entry; for the AOF.",
+    )
+    .args(&[key("key", 0), string("pid"), string("iid"), string("stream-id")]),
     doc("xinfo", "5.0.0", "Depends on the subcommand.", "Tells about streams, groups and consumers."),
     doc("xinfo|consumers", "5.0.0", "O(N), N: the consumers", "Tells about the consumers of a group.")
         .args(&[key("key", 0), string("group")]),
@@ -106,6 +151,20 @@ pub(super) const DOCS: &[Doc] = &[
         block("full-block", &[token("full", "FULL"), integer("count").token("COUNT").optional()]).optional(),
     ]),
     doc("xlen", "5.0.0", "O(1)", "Counts the entries of a stream.").args(&[key("key", 0)]),
+    doc(
+        "xnack",
+        "8.8.0",
+        "O(N), N: the ids given",
+        "Gives pending entries back, for any consumer of the group to claim.",
+    )
+    .args(&[
+        key("key", 0),
+        string("group"),
+        one_of("mode", &[token("silent", "SILENT"), token("fail", "FAIL"), token("fatal", "FATAL")]),
+        IDS,
+        integer("count").token("RETRYCOUNT").optional(),
+        token("force", "FORCE").optional(),
+    ]),
     doc(
         "xpending",
         "5.0.0",
@@ -155,6 +214,7 @@ pub(super) const DOCS: &[Doc] = &[
         block("group-block", &[string("group"), string("consumer")]).token("GROUP"),
         integer("count").token("COUNT").optional(),
         integer("milliseconds").token("BLOCK").optional(),
+        integer("min-idle-time").token("CLAIM").optional(),
         token("noack", "NOACK").optional(),
         block("streams", &[key("key", 0).multiple(), string("ID").multiple()]).token("STREAMS"),
     ]),
@@ -180,6 +240,7 @@ pub(super) const DOCS: &[Doc] = &[
                 one_of("operator", &[token("equal", "="), token("approximately", "~")]).optional(),
                 string("threshold"),
                 integer("count").token("LIMIT").since("6.2.0").optional(),
+                CONDITION,
             ],
         ),
     ]),

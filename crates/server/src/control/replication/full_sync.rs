@@ -11,6 +11,7 @@ use crate::control::snapshot::{Item, Plan, Purpose, Way};
 use commands::facts::LinkState;
 use config::Id;
 use node::SnapshotFormat;
+use rdb::file::{FIELD_EXPIRY, PRODUCERS};
 use replication::ReplicaStage;
 use runtime::mailbox::{mailbox, Notify, Receiver};
 use std::rc::Rc;
@@ -50,7 +51,9 @@ impl Replication {
             offer.members.len()
         );
         let format = SnapshotFormat::Rdb(offer.rdb_version);
-        let (writer, entries) = (Some(FileWriter::new(format)), offer.has_keys.then_some(format));
+        // Redis 8.0 to 8.4 cannot be told from later versions. They refuse only a snapshot that has a stream with producers.
+        let head = if offer.rdb_version == PRODUCERS { SnapshotFormat::Rdb(FIELD_EXPIRY) } else { format };
+        let (writer, entries) = (Some(FileWriter::new(head)), offer.has_keys.then_some(format));
         Some(Plan { purpose: Purpose::FullSync, way, members: offer.members, writer, entries })
     }
 

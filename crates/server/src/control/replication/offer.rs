@@ -41,7 +41,7 @@ impl Policy {
 
     /// Returns the snapshot for the first replica, and for all that can share it.
     pub fn offer(&self, waiting: &[Waiting<'_>]) -> Option<Offer> {
-        // A replica that reads the expiry of hash fields shares a snapshot only with those that read it in the same form.
+        // A replica that reads the expiry of hash fields shares a snapshot only with those that read the same version.
         let wish =
             |facts: &ReplicaFacts| (facts.without, Some(facts.rdb_version).filter(|&v| v >= FIELD_EXPIRY));
         let first @ (without, _) = wish(waiting.first()?.facts);

@@ -17,6 +17,8 @@ pub enum Item {
     Bytes(Rc<Vec<u8>>),
     /// A part of the snapshot, from a core.
     Part(Rc<Part>),
+    /// Bytes that replace the first ones of a native file. Replicas never get that format.
+    Start(Rc<Vec<u8>>),
     /// A complete snapshot.
     File(Arc<DataFile>),
     /// The end of the snapshot.
@@ -53,7 +55,7 @@ impl Item {
         match self {
             Item::Bytes(bytes) => bytes.len() as u64,
             Item::Part(part) => part.bytes.len() as u64,
-            Item::File(_) | Item::SnapshotEnds { .. } => 0,
+            Item::Start(_) | Item::File(_) | Item::SnapshotEnds { .. } => 0,
         }
     }
 
@@ -71,7 +73,7 @@ impl Item {
             Item::Bytes(bytes) => writer.write_all(&bytes).await,
             Item::Part(part) => writer.write_all(&part.bytes).await,
             Item::File(file) => send_file(file, cx, writer).await,
-            Item::SnapshotEnds { .. } => Ok(()),
+            Item::Start(_) | Item::SnapshotEnds { .. } => Ok(()),
         }
     }
 }

@@ -28,7 +28,7 @@ use super::storage::{Loading, Storage};
 use commands::facts::REDIS_VERSION;
 use node::core::SnapshotPart;
 use node::{Cut, FromControl, SnapshotFormat};
-use rdb::file::Origin;
+use rdb::file::{holds_producers, Origin};
 use runtime::mailbox::Sender;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -73,6 +73,8 @@ pub struct Snapshot {
     /// How many keys the cores had at the cut, and how many of them are written.
     keys: u64,
     written: u64,
+    /// How many of the written keys are streams with producers.
+    with_producers: u64,
     /// How many changes the cores had counted at the cut.
     pub changes: u64,
     joiner: Joiner,
@@ -154,6 +156,7 @@ impl Snapshots {
             plan,
             keys: 0,
             written: 0,
+            with_producers: 0,
             changes: 0,
             joiner,
             has_begun: false,
@@ -227,9 +230,10 @@ impl Snapshots {
         let Some(open) = borrowed.as_mut().filter(|open| open.has_begun && open.plan.writer.is_some()) else {
             return;
         };
-        while let Some(SnapshotPart { id, core, bytes, keys, .. }) = open.joiner.poll_part() {
+        while let Some(SnapshotPart { id, core, bytes, keys, with_producers, .. }) = open.joiner.poll_part() {
             open.plan.writer.iter_mut().for_each(|writer| writer.part(&bytes));
             open.written += keys;
+            open.with_producers += with_producers;
             let part = Part { bytes, core, snapshot: id, env: Rc::downgrade(&self.env) };
             self.deliver(&open.plan, Item::Part(Rc::new(part)));
         }
@@ -247,7 +251,10 @@ impl Snapshots {
     /// Sends the end of the snapshot, after every core has written all of its keys.
     fn end(&self) {
         let (mut open, mut end) = (self.open.borrow_mut(), Vec::new());
-        let Some(Snapshot { plan, .. }) = &mut *open else { return };
+        let Some(Snapshot { plan, with_producers, .. }) = &mut *open else { return };
+        if *with_producers > 0 {
+            self.handle_producers(plan, *with_producers);
+        }
         plan.writer.take().into_iter().for_each(|writer| writer.end(&mut end));
         self.deliver(plan, Item::Bytes(Rc::new(end)));
         if let Way::Marked(mark) = &plan.way {
@@ -257,6 +264,26 @@ impl Snapshots {
         open.take_if(|open| matches!(open.plan.way, Way::Marked(_)));
         drop(open);
         self.consider();
+    }
+
+    /// Gives a snapshot in which some streams have producers its version, or warns that its format has lost them.
+    fn handle_producers(&self, plan: &Plan, streams: u64) {
+        if let Some(start) = plan.writer.as_ref().and_then(FileWriter::start_with_producers) {
+            self.deliver(plan, Item::Start(Rc::new(start)));
+        }
+        if matches!(plan.entries, Some(SnapshotFormat::Rdb(version)) if !holds_producers(version)) {
+            let why = match plan.purpose {
+                Purpose::FullSync => {
+                    "Its replicas do not tell that they know XADD with IDMP, and may miss such entries"
+                }
+                Purpose::Save | Purpose::Rewrite => {
+                    "Valkey's format has no room for them: see snapshot-format"
+                }
+            };
+            tracing::warn!(
+                "WARNING: the snapshot lacks the idempotent producers of {streams} streams. {why}."
+            );
+        }
     }
 
     /// Queues the next item of a snapshot for all its replicas, or for the file.

@@ -32,11 +32,12 @@ pub async fn write_items(
         if next.is_none() {
             return Ok(None);
         }
-        let (mut block, mut taken) = (Vec::new(), Vec::new());
+        let (mut block, mut taken, mut start) = (Vec::new(), Vec::new(), None);
         while let Some(item) = next {
             match &item {
                 Item::Bytes(bytes) => block.extend_from_slice(bytes),
                 Item::Part(part) => block.extend_from_slice(&part.bytes),
+                Item::Start(bytes) => start = Some(bytes.to_vec()),
                 Item::File(_) | Item::SnapshotEnds { .. } => complete = true,
             }
             taken.push(item);
@@ -44,6 +45,7 @@ pub async fn write_items(
         }
         let write = move || {
             file.append(&block)?;
+            start.map_or(Ok(()), |start| file.replace_start(&start))?;
             if file.length() - synced >= UNSYNCED {
                 file.sync()?;
                 synced = file.length();

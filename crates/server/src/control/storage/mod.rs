@@ -30,7 +30,7 @@ use super::hub::Base;
 use super::log::Log;
 use super::replication::Replication;
 use super::snapshot::{Plan, Purpose, Snapshots, Way};
-use ::rdb::file::FIELD_EXPIRY;
+use ::rdb::file::PRODUCERS;
 use commands::facts::{DiskFault, PersistenceFacts, WriteFacts};
 use node::SnapshotFormat;
 use runtime::clock::unix_ms;
@@ -42,8 +42,8 @@ use std::rc::Rc;
 use transfer::FileWriter;
 
 /// The format in the head of RDB snapshots on disk: that of Redis 7.2 and Valkey 8. The cores write the entries of hashes whose
-/// fields expire in the form of Redis 7.4. Servers that do not have such hashes refuse the file because of these entries
-/// alone.
+/// fields expire in the form of Redis 7.4, and streams with producers in that of Redis 8.6. Servers that do not have such
+/// values refuse the file because of these entries alone.
 const SAVED: SnapshotFormat = SnapshotFormat::Rdb(11);
 /// The format of snapshots on disk with `snapshot-format valkey`.
 const FOR_VALKEY: SnapshotFormat = SnapshotFormat::Rdb(::rdb::FIRST_VALKEY_VERSION);
@@ -146,7 +146,7 @@ impl Storage {
                 (SnapshotFormat::Native, SnapshotFormat::Native)
             }
             _ if config.has_valkey_snapshots() => (FOR_VALKEY, FOR_VALKEY),
-            _ => (SAVED, SnapshotFormat::Rdb(FIELD_EXPIRY)),
+            _ => (SAVED, SnapshotFormat::Rdb(PRODUCERS)),
         };
         let writer = FileWriter::new(head);
         let writer = Some(if config.rdbchecksum() { writer } else { writer.without_checksum() });
