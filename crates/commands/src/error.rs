@@ -27,6 +27,7 @@ mod set;
 mod sort;
 mod sorted_set;
 mod stream;
+mod string;
 mod tracking;
 
 pub use access::{Denial, Way};

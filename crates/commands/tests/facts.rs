@@ -28,6 +28,9 @@ const NOT_BUILT: &[&str] = &[];
 /// documentation of Redis 7.4 and 8 and of Valkey 9 describes it, and the deletion of slots.
 const LATER: &[&str] = &[
     "CLUSTER FLUSHSLOT",
+    "DELEX",
+    "DELIFEQ",
+    "DIGEST",
     "HEXPIRE",
     "HEXPIREAT",
     "HEXPIRETIME",
@@ -40,6 +43,8 @@ const LATER: &[&str] = &[
     "HPTTL",
     "HSETEX",
     "HTTL",
+    "INCREX",
+    "MSETEX",
     "TRIMSLOTS",
 ];
 

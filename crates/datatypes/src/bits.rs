@@ -167,6 +167,14 @@ pub enum Operation {
     Xor,
     /// The bits that are not set in the only string.
     Not,
+    /// The bits that are set in the first string, and in no other.
+    Diff,
+    /// The bits that are not set in the first string, but in another.
+    Diff1,
+    /// The bits that are set in the first string, and in another.
+    AndOr,
+    /// The bits that are set in exactly one string.
+    One,
 }
 
 /// Combines the bits of several strings. Shorter strings are followed by zeros up to the length of the
@@ -185,12 +193,18 @@ fn combine_portably(operation: Operation, sources: &[&[u8]]) -> Vec<u8> {
     let Some((first, others)) = sources.split_first() else { return Vec::new() };
     let len = sources.iter().map(|source| source.len()).max().unwrap_or(0);
     let mut result = Vec::with_capacity(len);
+    // The bits of a part that are set in any of the other strings, or for ONE in several strings.
+    let mut marks = Vec::new();
     for at in (0..len).step_by(PART) {
         let end = len.min(at + PART);
         let within = |source: &[u8]| at.min(source.len())..end.min(source.len());
         result.extend_from_slice(&first[within(first)]);
         result.resize(end, 0);
         let part = &mut result[at..];
+        if matches!(operation, Operation::Diff1 | Operation::AndOr | Operation::One) {
+            marks.clear();
+            marks.resize(part.len(), 0);
+        }
         for source in others {
             let source = &source[within(source)];
             let (both, beyond) = part.split_at_mut(source.len());
@@ -202,12 +216,22 @@ fn combine_portably(operation: Operation, sources: &[&[u8]]) -> Vec<u8> {
                 Operation::Or => apply(both, source, |a, b| a | b),
                 Operation::Xor => apply(both, source, |a, b| a ^ b),
                 Operation::Not => {}
+                Operation::Diff => apply(both, source, |a, b| a & !b),
+                Operation::Diff1 | Operation::AndOr => apply(&mut marks, source, |a, b| a | b),
+                Operation::One => {
+                    for ((any, several), byte) in both.iter_mut().zip(&mut marks).zip(source) {
+                        *several |= *any & byte;
+                        *any |= byte;
+                    }
+                }
             }
         }
-        if operation == Operation::Not {
-            for byte in part {
-                *byte = !*byte;
-            }
+        match operation {
+            Operation::Not => part.iter_mut().for_each(|byte| *byte = !*byte),
+            Operation::Diff1 => apply(part, &marks, |first, others| !first & others),
+            Operation::AndOr => apply(part, &marks, |first, others| first & others),
+            Operation::One => apply(part, &marks, |any, several| any & !several),
+            Operation::And | Operation::Or | Operation::Xor | Operation::Diff => {}
         }
     }
     result

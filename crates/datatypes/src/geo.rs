@@ -7,11 +7,13 @@
 //! Not here: the sorted set (`sorted_set.rs`), and how results are sorted, counted or stored (commands).
 
 mod hash;
+mod polygon;
 mod search;
 
 #[cfg(test)]
 mod tests;
 
+pub use polygon::middle;
 pub use search::{Found, Search, Shape};
 
 use crate::integer::Decimal;

@@ -29,7 +29,7 @@ mod tests;
 use crate::dict::{self, below, Dict, Selection};
 use crate::gather::IsSparse;
 use crate::listpack::{self, Item, Listpack};
-pub use change::{Condition, ExpirySet, IncrementError, Persisted, SetExpiry, LATEST_EXPIRY};
+pub use change::{ExpirySet, IncrementError, Persisted, SetExpiry, LATEST_EXPIRY};
 use expiry::Expiries;
 use packed::Packed;
 use std::mem;

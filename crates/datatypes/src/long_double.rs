@@ -61,6 +61,21 @@ impl LongDouble {
     /// Zero.
     pub const ZERO: LongDouble = LongDouble { negative: false, size: Size::Zero };
 
+    /// The largest finite number.
+    pub const MAX: LongDouble =
+        LongDouble { negative: false, size: Size::Finite { mantissa: u64::MAX, exponent: MAX_EXPONENT } };
+
+    /// Returns the number with the other sign.
+    pub const fn negated(self) -> LongDouble {
+        LongDouble { negative: !self.negative, size: self.size }
+    }
+
+    /// Returns whether the number is less than another one. The two zeros are equal.
+    pub fn is_below(self, other: LongDouble) -> bool {
+        self.plus(other.negated())
+            .is_some_and(|difference| difference.negative && difference.size != Size::Zero)
+    }
+
     /// Returns whether the number is finite.
     pub fn is_finite(self) -> bool {
         self.size != Size::Infinite

@@ -4,6 +4,7 @@
 //! pipeline before the first one runs, holds for all of them.
 
 use commands::Table;
+use resp::Args;
 use std::sync::LazyLock;
 
 /// What the cost of a command grows with.
@@ -18,12 +19,12 @@ pub enum Cost {
 
 const BY_ARGUMENTS: &str = "ping multi exec \
     del unlink exists touch type expire pexpire expireat pexpireat expiretime pexpiretime ttl pttl persist \
-    get set setex psetex setnx getex getdel getset mget mset msetnx incr decr incrby decrby strlen getbit \
+    get set setex psetex setnx getex getdel getset mget mset msetnx msetex delex delifeq incr decr incrby decrby strlen getbit \
     lpush rpush lpushx rpushx llen sadd srem sismember smismember scard \
     zadd zincrby zrem zscore zmscore zrank zrevrank zcount zcard xlen";
 
 /// The commands of hashes are all here, because each of them may find many fields that have expired.
-const BY_VALUES: &str = "append getrange incrbyfloat bitcount pfadd pfcount \
+const BY_VALUES: &str = "append getrange incrbyfloat increx digest bitcount pfadd pfcount \
     hset hsetnx hmset hdel hincrby hincrbyfloat hexists hlen hstrlen hget hmget hgetall hkeys hvals \
     lpop rpop lindex lrange lset ltrim lrem smembers spop \
     zrange zrevrange zrangebyscore zrevrangebyscore zremrangebyscore zremrangebyrank zpopmin zpopmax \
@@ -39,9 +40,12 @@ static COSTS: LazyLock<Vec<Option<Cost>>> = LazyLock::new(|| {
 });
 
 impl Cost {
-    /// Returns the cost of the command with this row of the table, or `None` if it has no bound.
-    pub fn of(index: u16) -> Option<Cost> {
-        COSTS[usize::from(index)]
+    /// Returns the cost of a call of the command with this row of the table, or `None` if it has no bound.
+    pub fn of(index: u16, args: Args<'_>) -> Option<Cost> {
+        // With these options, SET and DELEX hash the whole value.
+        let hashes = |arg: &[u8]| arg.eq_ignore_ascii_case(b"ifdeq") || arg.eq_ignore_ascii_case(b"ifdne");
+        let cost = COSTS[usize::from(index)]?;
+        Some(if args.len() > 3 && args.iter().any(hashes) { Cost::Values } else { cost })
     }
 }
 
@@ -50,8 +54,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_digest_costs_as_much_as_its_value() {
+        let cost = |line: &str| {
+            let batch = resp::OwnedBatch::of(&line.split(' ').collect::<Vec<_>>());
+            Cost::of(Table::standard().find(batch.args(0))?.0, batch.args(0))
+        };
+        assert_eq!([cost("SET k v IFEQ w"), cost("DELEX k IFNE w")], [Some(Cost::Arguments); 2]);
+        assert_eq!([cost("SET k v GET IFDEQ 0"), cost("DELEX k ifdne 0")], [Some(Cost::Values); 2]);
+    }
+
+    #[test]
     fn each_name_is_one_command_that_neither_waits_nor_reaches_other_keys() {
-        let rows = (0..COSTS.len() as u16).filter(|&index| Cost::of(index).is_some());
+        let rows = (0..COSTS.len() as u16).filter(|&index| COSTS[usize::from(index)].is_some());
         let rows: Vec<_> = rows.map(|index| Table::standard().row_at(index)).collect();
         assert_eq!(rows.len(), BY_ARGUMENTS.split(' ').count() + BY_VALUES.split(' ').count());
         let others: Vec<_> = rows.iter().filter(|row| !row.ends_at_once()).map(|row| row.name).collect();

@@ -156,7 +156,7 @@ fn bitpos(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// BITOP AND | OR | XOR | NOT destkey key [key ...]. The reply is the length of the result.
+/// BITOP AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE destkey key [key ...]. The reply is the length of the result.
 fn bitop(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let operation = match args.get(1).to_ascii_lowercase().as_slice() {
         b"and" => Operation::And,
@@ -164,6 +164,13 @@ fn bitop(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         b"xor" => Operation::Xor,
         b"not" if args.len() == 4 => Operation::Not,
         b"not" => return Err(CommandError::not_of_several()),
+        name @ (b"diff" | b"diff1" | b"andor") if args.len() == 4 => {
+            return Err(CommandError::needs_two_sources(name))
+        }
+        b"diff" => Operation::Diff,
+        b"diff1" => Operation::Diff1,
+        b"andor" => Operation::AndOr,
+        b"one" => Operation::One,
         _ => return Err(CommandError::Syntax),
     };
     let sources: Vec<Key> = (3..args.len()).map(|i| cx.key(args, i)).collect();
@@ -183,6 +190,7 @@ fn bitop(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let result = bits::combine(operation, &values);
     let len = result.len();
     let key = cx.key(args, 2);
+    log_bitop(cx, args, operation, &result);
     if len > INLINE_MAX {
         cx.keys.set(&key, NewValue::Shared(Arc::new(result), Form::Raw), ExpiryChange::Clear);
         cx.changed(key, Event::SET, 1);
@@ -194,6 +202,33 @@ fn bitop(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     }
     reply.integer(len as i64);
     Ok(())
+}
+
+/// Logs the operations that only Redis 8 has in a form that every replica knows. A result can be huge, so older operations
+/// make it if they can: they need the first source after they have overwritten the destination.
+fn log_bitop(cx: &mut Exec, args: Args, operation: Operation, result: &[u8]) {
+    if !cx.effects.wanted {
+        return;
+    }
+    let (to, first) = (args.get(2), args.get(3));
+    // The union of the other sources is combined with the first one in these ways.
+    let steps: &[&[u8]] = match operation {
+        Operation::And | Operation::Or | Operation::Xor | Operation::Not => return,
+        _ if result.is_empty() => {
+            if cx.keys.peek(&cx.key(args, 2)).is_some() {
+                cx.log(&[b"DEL", to]);
+            }
+            return;
+        }
+        Operation::Diff if to != first => &[b"AND", b"XOR"],
+        Operation::Diff1 if to != first => &[b"OR", b"XOR"],
+        Operation::AndOr if to != first => &[b"AND"],
+        _ => return cx.log(&[b"SET", to, result]),
+    };
+    cx.log(&[&b"BITOP"[..], b"OR", to].into_iter().chain(args.from(4).iter()).collect::<Vec<_>>());
+    for step in steps {
+        cx.log(&[b"BITOP", step, to, to, first]);
+    }
 }
 
 /// BITFIELD key [GET type offset | [OVERFLOW WRAP | SAT | FAIL] SET type offset value |

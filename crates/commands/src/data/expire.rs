@@ -72,7 +72,7 @@ fn set_expiry(
     since_ms: u64,
     name: &'static str,
 ) -> Outcome {
-    let conditions = Conditions::read(args)?;
+    let conditions = Conditions::read(args.iter().skip(3))?;
     let number = parse_integer(args.get(2)).ok_or(CommandError::NotInteger)?;
     let at = number.checked_mul(unit_ms).and_then(|ms| ms.checked_add_unsigned(since_ms));
     let at = at.ok_or(CommandError::InvalidExpireTime(name))?;
@@ -108,7 +108,7 @@ pub(crate) fn expire_at(cx: &mut Exec, key: Key, at_ms: u64) {
 
 /// Conditions under which the expiry is set. Each option may be given several times.
 #[derive(Default)]
-struct Conditions {
+pub(crate) struct Conditions {
     nx: bool,
     xx: bool,
     gt: bool,
@@ -116,9 +116,9 @@ struct Conditions {
 }
 
 impl Conditions {
-    fn read(args: Args) -> Result<Conditions, CommandError> {
+    pub fn read<'a>(options: impl Iterator<Item = &'a [u8]>) -> Result<Conditions, CommandError> {
         let mut conditions = Conditions::default();
-        for option in args.iter().skip(3) {
+        for option in options {
             let is = |name: &[u8]| option.eq_ignore_ascii_case(name);
             let condition = match () {
                 () if is(b"nx") => &mut conditions.nx,
@@ -141,7 +141,7 @@ impl Conditions {
 
     /// Whether the conditions allow the new expiry. A key without an expiry counts as one that expires
     /// after any other.
-    fn allow(&self, current: Option<u64>, new: i64) -> bool {
+    pub fn allow(&self, current: Option<u64>, new: i64) -> bool {
         let current = current.map(|at| at as i64);
         !(self.nx && current.is_some()
             || self.xx && current.is_none()

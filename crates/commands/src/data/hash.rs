@@ -22,7 +22,7 @@ mod random;
 mod tests;
 mod usual_order;
 
-use crate::data::scan::collection::{self, NoValues, Options, Page};
+use crate::data::scan::collection::{self, Options, Page};
 use crate::error::CommandError;
 use crate::framework::table::{at, Categories, Command, Flags, KeySpec};
 use crate::framework::{Event, Exec};
@@ -59,12 +59,8 @@ pub const TABLE: &[Command] = &[
         .flags(&[WRITE, FAST])
         .acl(HASH),
     Command::new("hexists", hexists).arity(3).member(2).keys(ASKED).flags(&[READONLY, FAST]).acl(HASH),
-    Command::new("hexpire", expire::hexpire).arity(-6).keys(UPDATED).flags(&[WRITE, DENYOOM, FAST]).acl(HASH),
-    Command::new("hexpireat", expire::hexpireat)
-        .arity(-6)
-        .keys(UPDATED)
-        .flags(&[WRITE, DENYOOM, FAST])
-        .acl(HASH),
+    Command::new("hexpire", expire::hexpire).arity(-6).keys(UPDATED).flags(&[WRITE, FAST]).acl(HASH),
+    Command::new("hexpireat", expire::hexpireat).arity(-6).keys(UPDATED).flags(&[WRITE, FAST]).acl(HASH),
     Command::new("hexpiretime", expire::hexpiretime).arity(-5).keys(READ).flags(&[READONLY, FAST]).acl(HASH),
     Command::new("hget", hget).arity(3).member(2).keys(READ).flags(&[READONLY, FAST]).acl(HASH),
     Command::new("hgetall", hgetall).arity(2).keys(READ).flags(&[READONLY]).acl(HASH).tips(ANY_ORDER),
@@ -90,16 +86,8 @@ pub const TABLE: &[Command] = &[
     Command::new("hmget", hmget).arity(-3).member(2).keys(READ).flags(&[READONLY, FAST]).acl(HASH),
     Command::new("hmset", hmset).arity(-4).member(2).keys(UPDATED).flags(&[WRITE, DENYOOM, FAST]).acl(HASH),
     Command::new("hpersist", expire::hpersist).arity(-5).keys(UPDATED).flags(&[WRITE, FAST]).acl(HASH),
-    Command::new("hpexpire", expire::hpexpire)
-        .arity(-6)
-        .keys(UPDATED)
-        .flags(&[WRITE, DENYOOM, FAST])
-        .acl(HASH),
-    Command::new("hpexpireat", expire::hpexpireat)
-        .arity(-6)
-        .keys(UPDATED)
-        .flags(&[WRITE, DENYOOM, FAST])
-        .acl(HASH),
+    Command::new("hpexpire", expire::hpexpire).arity(-6).keys(UPDATED).flags(&[WRITE, FAST]).acl(HASH),
+    Command::new("hpexpireat", expire::hpexpireat).arity(-6).keys(UPDATED).flags(&[WRITE, FAST]).acl(HASH),
     Command::new("hpexpiretime", expire::hpexpiretime)
         .arity(-5)
         .keys(READ)
@@ -136,7 +124,7 @@ fn field_time(cx: &Exec) -> u64 {
 }
 
 /// Removes a field if it has expired and is still stored. Returns whether it did; then the caller must log that
-/// ([`log_expired_fields`]).
+/// ([`log_expired_field`]).
 fn remove_expired(hash: &mut Edit<Hash>, field: &[u8], now_ms: u64) -> bool {
     let is_overdue = hash.as_ref().next_expiry().is_some_and(|at| at < now_ms)
         && hash.as_ref().contains(field, 0)
@@ -147,10 +135,10 @@ fn remove_expired(hash: &mut Edit<Hash>, field: &[u8], now_ms: u64) -> bool {
     is_overdue
 }
 
-/// Notes and logs the removal of expired fields, and then logs the command as it was sent.
-fn log_expired_fields(cx: &mut Exec, args: Args, fields: &[&[u8]]) {
+/// Notes and logs the removal of an expired field, and then logs the command as it was sent.
+fn log_expired_field(cx: &mut Exec, args: Args, field: &[u8]) {
     cx.happened(cx.key(args, 1), Event::HEXPIRED);
-    log_fields(cx, &[b"HDEL", args.get(1)], fields);
+    cx.log(&[b"HDEL", args.get(1), field]);
     let command: Vec<&[u8]> = args.iter().collect();
     cx.log(&command);
 }
@@ -215,7 +203,7 @@ fn hsetnx(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     hash.set(field, value, SetExpiry::End, now, limits);
     drop(hash);
     if was_expired {
-        log_expired_fields(cx, args, &[field]);
+        log_expired_field(cx, args, field);
     }
     cx.changed(key, Event::HSET, 1);
     reply.integer(1);
@@ -236,7 +224,7 @@ fn hincrby(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     hash.set(field, Decimal::new(sum).as_bytes(), SetExpiry::Keep, now, limits);
     drop(hash);
     if was_expired {
-        log_expired_fields(cx, args, &[field]);
+        log_expired_field(cx, args, field);
     }
     cx.changed(key, Event::HINCRBY, 1);
     reply.integer(sum);
@@ -388,7 +376,7 @@ fn hscan(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         collection::nothing(reply);
         return Ok(());
     };
-    let options = Options::read(args, NoValues::Known)?;
+    let options = Options::read(args, Some(b"novalues"))?;
     let mut page = Page::new();
     let next = hash.scan(cursor, options.count, now, &mut |field, value| {
         field.with_bytes(|field| {

@@ -16,7 +16,7 @@ mod random;
 #[cfg(test)]
 mod tests;
 
-use crate::data::scan::collection::{self, NoValues, Options, Page};
+use crate::data::scan::collection::{self, Options, Page};
 use crate::error::CommandError;
 use crate::framework::table::{at, through, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec};
 use crate::framework::{Event, Exec};
@@ -253,7 +253,7 @@ fn sscan(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         collection::nothing(reply);
         return Ok(());
     };
-    let options = Options::read(args, NoValues::Unknown)?;
+    let options = Options::read(args, None)?;
     let mut page = Page::new();
     let next = set.scan(cursor, options.count, &mut |item| {
         item.with_bytes(|member| {

@@ -21,15 +21,16 @@ mod range;
 #[cfg(test)]
 mod tests;
 
-use crate::data::scan::collection::{self, NoValues, Options, Page};
+use crate::data::scan::collection::{self, Options, Page};
 use crate::error::CommandError;
 use crate::framework::table::{at, through, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec};
 use crate::framework::{Event, Exec, Removal};
 use crate::spec::key_flags::{ACCESS, DELETE, OW, RO, RW, UPDATE};
 use datatypes::listpack::Item;
 use datatypes::sorted_set::{format_score, parse_score, Added, Conditions, Limits, SortedSet, SortedSetRef};
-use keyspace::{ExpiryChange, OwnedValue, Stored};
+use keyspace::{ExpiryChange, Key, OwnedValue, Stored};
 use resp::{Args, Reply};
+use std::borrow::Cow;
 use std::io::Write;
 
 type Outcome = Result<(), CommandError>;
@@ -336,7 +337,7 @@ fn rank(
     Ok(())
 }
 
-/// ZSCAN key cursor [MATCH pattern] [COUNT count]
+/// ZSCAN key cursor [MATCH pattern] [COUNT count] [NOSCORES]
 fn zscan(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let cursor = collection::cursor(args)?;
     let key = cx.key(args, 1);
@@ -344,7 +345,7 @@ fn zscan(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         collection::nothing(reply);
         return Ok(());
     };
-    let options = Options::read(args, NoValues::Unknown)?;
+    let options = Options::read(args, Some(b"noscores"))?;
     // Redis replies with the text in a listpack, but prints the scores of a skiplist in another format.
     let write: fn(f64, &mut Vec<u8>) = match set {
         SortedSetRef::Listpack(_) => format_score,
@@ -355,10 +356,12 @@ fn zscan(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let next = set.scan(cursor, options.count, &mut |item, score| {
         item.with_bytes(|member| {
             if options.wants(member) {
-                text.clear();
-                write(score, &mut text);
                 page.push(member);
-                page.push(&text);
+                if options.values {
+                    text.clear();
+                    write(score, &mut text);
+                    page.push(&text);
+                }
             }
         })
     });
@@ -444,6 +447,28 @@ fn gather<'a>(
         member.with_bytes(|member| set.add(member, score, Conditions::default(), limits)).expect("no NaN");
     }
     set
+}
+
+/// Logs a result that is about to be stored under a key, for commands that not every replica knows.
+pub(crate) fn log_result(cx: &mut Exec, key: Key, result: SortedSetRef) {
+    /// The members of one ZADD. A replica holds all arguments of a command at once.
+    const TOGETHER: usize = 128;
+    if !cx.effects.wanted {
+        return;
+    }
+    if cx.keys.peek(&key).is_some() {
+        cx.log(&[Removal::Implied.command(cx.config), key.bytes]);
+    }
+    let mut elements = result.iter().peekable();
+    while elements.peek().is_some() {
+        let mut texts: Vec<Cow<[u8]>> = vec![b"ZADD".into(), key.bytes.into()];
+        for (member, score) in elements.by_ref().take(TOGETHER) {
+            let mut text = Vec::new();
+            format_score(score, &mut text);
+            texts.extend([text.into(), member.to_bytes()]);
+        }
+        cx.log(&texts.iter().map(AsRef::as_ref).collect::<Vec<_>>());
+    }
 }
 
 /// Stores the result under the first key, in place of whatever it held, and replies with the number of members. An

@@ -9,16 +9,22 @@
 //!    errors comes first.
 //! 2. Times are logged as absolute milliseconds and floats as their result, so that replicas need not compute
 //!    them again.
+//! 3. Commands and options that Redis 7.2 does not have are logged as SET or DEL, which every replica knows.
+
+mod compare;
+mod increx;
+mod options;
 
 use crate::data::expire::{expire_at, is_over};
 use crate::error::CommandError;
-use crate::framework::table::{at, through, Categories, Command, Flags, Joined, KeySpec};
-use crate::framework::{Event, Exec, Now, Removal};
-use crate::spec::key_flags::{ACCESS, DELETE, INSERT, OW, RO, RW, UPDATE, VARIABLE_FLAGS};
+use crate::framework::table::{at, through, Categories, Command, Find, Flags, Joined, KeySpec};
+use crate::framework::{Event, Exec, Removal};
+use crate::spec::key_flags::{ACCESS, DELETE, INSERT, OW, RM, RO, RW, UPDATE, VARIABLE_FLAGS};
 use crate::state::Session;
 use datatypes::string::LcsError;
 use datatypes::IncrementError;
 use keyspace::{Entry, ExpiryChange, Form, Key, NewValue, StrRef, ValueRef};
+use options::{Expiry, KeyState, Options, Unit};
 use resp::{format_integer, parse_integer, Args, Reply};
 
 type Outcome = Result<(), CommandError>;
@@ -35,6 +41,7 @@ const FAST: Flags = Flags::FAST;
 const READS: &[KeySpec] = &[at(1, &[RO, ACCESS])];
 const CHANGES: &[KeySpec] = &[at(1, &[RW, ACCESS, UPDATE])];
 const OVERWRITES: &[KeySpec] = &[at(1, &[OW, UPDATE])];
+const TO_MANY_SHARDS: &[&str] = &["request_policy:multi_shard", "response_policy:all_succeeded"];
 
 pub const TABLE: &[Command] = &[
     Command::new("append", append)
@@ -44,6 +51,17 @@ pub const TABLE: &[Command] = &[
         .acl(STRING),
     Command::new("decr", decr).arity(2).keys(CHANGES).flags(&[WRITE, DENYOOM, FAST]).acl(STRING),
     Command::new("decrby", decrby).arity(3).keys(CHANGES).flags(&[WRITE, DENYOOM, FAST]).acl(STRING),
+    Command::new("delex", compare::delex)
+        .arity(-2)
+        .keys(&[at(1, &[RW, DELETE, VARIABLE_FLAGS])])
+        .flags(&[WRITE, FAST])
+        .acl(STRING),
+    Command::new("delifeq", compare::delifeq)
+        .arity(3)
+        .keys(&[at(1, &[RM, DELETE])])
+        .flags(&[WRITE, FAST])
+        .acl(STRING),
+    Command::new("digest", compare::digest).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(STRING),
     Command::new("get", get).steady().arity(2).keys(READS).flags(&[READONLY, FAST]).acl(STRING),
     Command::new("getdel", getdel)
         .arity(2)
@@ -64,6 +82,7 @@ pub const TABLE: &[Command] = &[
         .keys(CHANGES)
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(STRING),
+    Command::new("increx", increx::increx).arity(-2).keys(CHANGES).flags(&[WRITE, DENYOOM, FAST]).acl(STRING),
     Command::new("lcs", lcs)
         .arity(-3)
         .keys(&[through(1, 1, 1, &[RO, ACCESS])])
@@ -82,7 +101,13 @@ pub const TABLE: &[Command] = &[
         .keys(&[through(1, -1, 2, &[OW, UPDATE])])
         .flags(&[WRITE, DENYOOM])
         .acl(STRING)
-        .tips(&["request_policy:multi_shard", "response_policy:all_succeeded"]),
+        .tips(TO_MANY_SHARDS),
+    Command::new("msetex", msetex)
+        .arity(-4)
+        .keys(&[KeySpec { find: Find::KeyNum { at: 0, first: 1, step: 2 }, ..at(1, &[OW, UPDATE]) }])
+        .flags(&[WRITE, DENYOOM])
+        .acl(STRING)
+        .tips(TO_MANY_SHARDS),
     Command::new("msetnx", msetnx)
         .arity(-3)
         .keys(&[through(1, -1, 2, &[OW, INSERT])])
@@ -160,7 +185,8 @@ fn getrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// SET key value [NX | XX] [GET] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]
+/// SET key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET]
+/// [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]
 fn set(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if args.len() == 3 {
         let key = cx.key(args, 1);
@@ -170,31 +196,25 @@ fn set(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         return Ok(());
     }
     let options = Options::of_set(args)?;
-    let expiry = options.expiry.map(|expiry| expiry.at(cx.now, "set")).transpose()?;
+    let change = options.change(cx.now, "set")?;
     let key = cx.key(args, 1);
     if options.get {
         write_old_value(cx, &key, reply)?;
     }
-    if options.condition.is_some_and(|wanted| wanted != KeyState::of(cx, &key)) {
+    let is_met = options.condition.is_none_or(|wanted| wanted == KeyState::of(cx, &key))
+        && options.comparison.map_or(Ok(true), |comparison| comparison.lets_set(cx, &key))?;
+    if !is_met {
         if !options.get {
             reply.null();
         }
         return Ok(());
     }
-    let change = match expiry {
-        Some(at) => ExpiryChange::At(at),
-        None if options.keep_ttl => ExpiryChange::Keep,
-        None => ExpiryChange::Clear,
-    };
-    cx.keys.set(&key, value_of(args, 2), change);
-    cx.changed(key, Event::SET, 1);
-    if expiry.is_some() {
-        cx.happened(key, Event::EXPIRE);
-    }
-    match (options.expiry, expiry) {
+    store(cx, key, value_of(args, 2), change);
+    match options.expiry {
+        _ if options.comparison.is_some() => log_set(cx, key.bytes, args.get(2), change),
         // The command is logged as it was sent, because PXAT is already absolute.
-        (Some(Expiry { unit: Unit::UnixMs, .. }), _) if !options.get => {}
-        (_, Some(at)) => log_set_at(cx, key.bytes, args.get(2), at),
+        Some(Expiry { unit: Unit::UnixMs, .. }) if !options.get => {}
+        Some(_) => log_set(cx, key.bytes, args.get(2), change),
         _ if options.get && cx.effects.wanted => {
             let is_get = |i: usize, arg: &[u8]| i >= 3 && arg.eq_ignore_ascii_case(b"get");
             let command = args.iter().enumerate().filter(|(i, arg)| !is_get(*i, arg));
@@ -231,12 +251,10 @@ fn psetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 }
 
 fn set_expiring(cx: &mut Exec, args: Args, reply: &mut Reply, unit: Unit, name: &'static str) -> Outcome {
-    let at = Expiry { unit, number: args.get(2) }.at(cx.now, name)?;
+    let change = ExpiryChange::At(Expiry { unit, number: args.get(2) }.at(cx.now, name)?);
     let key = cx.key(args, 1);
-    cx.keys.set(&key, value_of(args, 3), ExpiryChange::At(at));
-    cx.changed(key, Event::SET, 1);
-    cx.happened(key, Event::EXPIRE);
-    log_set_at(cx, key.bytes, args.get(3), at);
+    store(cx, key, value_of(args, 3), change);
+    log_set(cx, key.bytes, args.get(3), change);
     reply.ok();
     Ok(())
 }
@@ -255,10 +273,17 @@ fn getset(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 fn getdel(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
     write_old_value(cx, &key, reply)?;
-    if cx.remove(key, Removal::Deleted) {
+    delete(cx, key);
+    Ok(())
+}
+
+/// Deletes a key and logs a DEL, if the key is there. Returns whether it was.
+fn delete(cx: &mut Exec, key: Key) -> bool {
+    let was_there = cx.remove(key, Removal::Deleted);
+    if was_there {
         cx.log(&[b"DEL", key.bytes]);
     }
-    Ok(())
+    was_there
 }
 
 /// GETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST]
@@ -314,6 +339,31 @@ fn msetnx(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     }
     set_all(cx, args, "msetnx")?;
     reply.integer(1);
+    Ok(())
+}
+
+/// MSETEX numkeys key value [key value ...] [NX | XX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]. Either all keys are
+/// set, or none because one fails the condition.
+fn msetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
+    let count = parse_integer(args.get(1)).filter(|count| (1..=i32::MAX.into()).contains(count));
+    let end = 2 + 2 * count.ok_or_else(CommandError::invalid_numkeys)? as usize;
+    if end > args.len() {
+        return Err(CommandError::too_few_pairs());
+    }
+    let options = Options::of_msetex(args, end)?;
+    let change = options.change(cx.now, "msetex")?;
+    let keys = (2..end).step_by(2);
+    let is_met = options
+        .condition
+        .is_none_or(|wanted| keys.clone().all(|at| KeyState::of(cx, &cx.key(args, at)) == wanted));
+    reply.integer(is_met.into());
+    if !is_met {
+        return Ok(());
+    }
+    for at in keys {
+        store(cx, cx.key(args, at), value_of(args, at + 1), change);
+        log_set(cx, args.get(at), args.get(at + 1), change);
+    }
     Ok(())
 }
 
@@ -375,7 +425,7 @@ fn incrbyfloat(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     })?;
     cx.keys.set(&key, NewValue::Copy(&new, Form::Embstr), ExpiryChange::Keep);
     cx.changed(key, Event::INCRBYFLOAT, 1);
-    cx.log(&[b"SET", key.bytes, &new, b"KEEPTTL"]);
+    log_set(cx, key.bytes, &new, ExpiryChange::Keep);
     reply.bulk(&new);
     Ok(())
 }
@@ -493,132 +543,6 @@ fn lcs(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// The condition of SET's options NX (the key is missing) and XX (the key exists).
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum KeyState {
-    Missing,
-    Exists,
-}
-
-impl KeyState {
-    fn of(cx: &mut Exec, key: &Key) -> KeyState {
-        match cx.keys.find_for_write(key) {
-            Some(_) => KeyState::Exists,
-            None => KeyState::Missing,
-        }
-    }
-}
-
-/// The unit of a number that sets an expiry, and whether it counts from now or from 1970.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Unit {
-    Seconds,
-    Ms,
-    UnixSeconds,
-    UnixMs,
-}
-
-#[derive(Clone, Copy)]
-struct Expiry<'a> {
-    unit: Unit,
-    number: &'a [u8],
-}
-
-impl Expiry<'_> {
-    /// Returns the time in unix milliseconds. Fails if it is not positive or too large; the error names the
-    /// command.
-    fn at(self, now: Now, command: &'static str) -> Result<u64, CommandError> {
-        let number = integer(self.number)?;
-        let in_ms = match self.unit {
-            Unit::Seconds | Unit::UnixSeconds => number.checked_mul(1000),
-            Unit::Ms | Unit::UnixMs => Some(number),
-        };
-        let at = in_ms.filter(|ms| *ms > 0).and_then(|ms| match self.unit {
-            Unit::Seconds | Unit::Ms => ms.checked_add(now.unix_ms() as i64),
-            Unit::UnixSeconds | Unit::UnixMs => Some(ms),
-        });
-        at.map(|at| at as u64).ok_or(CommandError::InvalidExpireTime(command))
-    }
-}
-
-impl Unit {
-    fn of(option: &[u8]) -> Option<Unit> {
-        let is = |name: &[u8]| option.eq_ignore_ascii_case(name);
-        match option.len() {
-            2 if is(b"ex") => Some(Unit::Seconds),
-            2 if is(b"px") => Some(Unit::Ms),
-            4 if is(b"exat") => Some(Unit::UnixSeconds),
-            4 if is(b"pxat") => Some(Unit::UnixMs),
-            _ => None,
-        }
-    }
-}
-
-/// The options of SET and GETEX.
-#[derive(Default)]
-struct Options<'a> {
-    condition: Option<KeyState>,
-    get: bool,
-    keep_ttl: bool,
-    persist: bool,
-    expiry: Option<Expiry<'a>>,
-}
-
-impl<'a> Options<'a> {
-    fn of_set(args: Args<'a>) -> Result<Options<'a>, CommandError> {
-        Options::read(args, 3, |options, option| {
-            let is = |name: &[u8]| option.eq_ignore_ascii_case(name);
-            if is(b"nx") && options.condition != Some(KeyState::Exists) {
-                options.condition = Some(KeyState::Missing);
-            } else if is(b"xx") && options.condition != Some(KeyState::Missing) {
-                options.condition = Some(KeyState::Exists);
-            } else if is(b"get") {
-                options.get = true;
-            } else if is(b"keepttl") && options.expiry.is_none() {
-                options.keep_ttl = true;
-            } else {
-                return Err(CommandError::Syntax);
-            }
-            Ok(())
-        })
-    }
-
-    fn of_getex(args: Args<'a>) -> Result<Options<'a>, CommandError> {
-        Options::read(args, 2, |options, option| {
-            if !option.eq_ignore_ascii_case(b"persist") || options.expiry.is_some() {
-                return Err(CommandError::Syntax);
-            }
-            options.persist = true;
-            Ok(())
-        })
-    }
-
-    /// Reads the options that set an expiry; `other` reads all other options. If an option is repeated, the last
-    /// number counts. Options that contradict each other are refused.
-    fn read(
-        args: Args<'a>,
-        from: usize,
-        other: impl Fn(&mut Options<'a>, &[u8]) -> Outcome,
-    ) -> Result<Options<'a>, CommandError> {
-        let mut options = Options::default();
-        let mut i = from;
-        while let Some(option) = args.try_get(i) {
-            i += 1;
-            let (Some(unit), Some(number)) = (Unit::of(option), args.try_get(i)) else {
-                other(&mut options, option)?;
-                continue;
-            };
-            let contradicts = options.expiry.is_some_and(|before| before.unit != unit);
-            if contradicts || options.keep_ttl || options.persist {
-                return Err(CommandError::Syntax);
-            }
-            options.expiry = Some(Expiry { unit, number });
-            i += 1;
-        }
-        Ok(options)
-    }
-}
-
 /// Returns the string in an entry. Fails if the entry holds another type.
 pub(crate) fn string(entry: Entry) -> Result<StrRef, CommandError> {
     match entry.value() {
@@ -659,8 +583,23 @@ fn write_old_value(cx: &mut Exec, key: &Key, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-fn log_set_at(cx: &mut Exec, key: &[u8], value: &[u8], at: u64) {
-    cx.log(&[b"SET", key, value, b"PXAT", &format_integer(at as i64)]);
+/// Sets a key, and notes the events of SET.
+#[inline]
+fn store(cx: &mut Exec, key: Key, value: NewValue, change: ExpiryChange) {
+    cx.keys.set(&key, value, change);
+    cx.changed(key, Event::SET, 1);
+    if matches!(change, ExpiryChange::At(_)) {
+        cx.happened(key, Event::EXPIRE);
+    }
+}
+
+/// Logs a SET without conditions.
+fn log_set(cx: &mut Exec, key: &[u8], value: &[u8], change: ExpiryChange) {
+    match change {
+        ExpiryChange::Clear => cx.log(&[b"SET", key, value]),
+        ExpiryChange::Keep => cx.log(&[b"SET", key, value, b"KEEPTTL"]),
+        ExpiryChange::At(at) => cx.log(&[b"SET", key, value, b"PXAT", &format_integer(at as i64)]),
+    }
 }
 
 /// Fails if `before` and `more` bytes together are longer than a string may be.

@@ -25,6 +25,14 @@ impl CommandError {
         fixed("ERR BITOP NOT must be called with a single source key.")
     }
 
+    /// BITOP DIFF, DIFF1 or ANDOR has only one source key.
+    pub fn needs_two_sources(operation: &[u8]) -> CommandError {
+        let name = operation.to_ascii_uppercase();
+        CommandError::Bytes(
+            [b"ERR BITOP ", &name[..], b" must be called with at least two source keys."].concat(),
+        )
+    }
+
     /// BITFIELD has an unknown type.
     pub fn bad_bitfield_type() -> CommandError {
         fixed(

@@ -30,6 +30,16 @@ impl CommandError {
         fixed("ERR height or width cannot be negative")
     }
 
+    /// The number of a polygon's corners is not an integer of 32 bits.
+    pub fn invalid_corner_count() -> CommandError {
+        fixed("ERR invalid number of vertices")
+    }
+
+    /// A polygon has fewer than three corners, or fewer than its number says.
+    pub fn too_few_corners() -> CommandError {
+        fixed("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices")
+    }
+
     /// The member around which to search does not exist.
     pub fn no_such_place() -> CommandError {
         fixed("ERR could not decode requested zset member")

@@ -24,6 +24,11 @@ impl CommandError {
         fixed("ERR value is out of range")
     }
 
+    /// FIELDS does not follow the key. The text is that of Redis 8, because Valkey does not look at this argument.
+    pub fn no_fields_argument() -> CommandError {
+        fixed("ERR Mandatory argument FIELDS is missing or not at the right position")
+    }
+
     /// The number after FIELDS is not the number of fields that follow.
     pub fn numfields() -> CommandError {
         fixed("ERR numfields should be greater than 0 and match the provided number of fields")

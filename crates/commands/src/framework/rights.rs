@@ -7,7 +7,7 @@
 use crate::error::{CommandError, Denial, Way};
 use crate::framework::table::{Categories, Command, Flags, KeyFlags, KeySpec, Trait};
 use crate::framework::{Now, Row};
-use crate::spec::key_flags::{ACCESS, DELETE, INSERT, NOT_KEY, OW, RO, RW, UPDATE, VARIABLE_FLAGS};
+use crate::spec::key_flags::{ACCESS, DELETE, INSERT, NOT_KEY, OW, RM, RO, RW, UPDATE, VARIABLE_FLAGS};
 use crate::state::acl_log::{Attempt, LONGEST_NAME};
 use crate::state::facts::NodeFacts;
 use crate::state::Session;
@@ -167,13 +167,20 @@ pub(crate) fn flags_of(command: &Command, spec: &KeySpec, call: Args<'_>) -> Key
         "set" if call.from(3).iter().any(|option| option.eq_ignore_ascii_case(b"get")) => {
             &[RW, ACCESS, UPDATE]
         }
+        "set" if call.from(3).iter().any(is_comparison) => &[RW, UPDATE],
         "set" => &[OW, UPDATE],
+        "delex" if call.from(2).iter().any(is_comparison) => &[RW, DELETE],
+        "delex" => &[RM, DELETE],
         "bitfield" if only_reads(call) => &[RO, ACCESS],
         "bitfield" => &[RW, ACCESS, UPDATE],
         // The specification is incomplete, but the keys of a given call are known.
         "migrate" => &[RW, ACCESS, DELETE],
         _ => return spec.flags,
     })
+}
+
+fn is_comparison(option: &[u8]) -> bool {
+    ["ifeq", "ifne", "ifdeq", "ifdne"].iter().any(|name| option.eq_ignore_ascii_case(name.as_bytes()))
 }
 
 /// Whether BITFIELD has only GET operations. An operation that is incomplete or unknown counts as a

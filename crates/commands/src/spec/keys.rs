@@ -112,7 +112,7 @@ impl Find {
                 let count = args.try_get((begin + i64::from(at)) as usize).ok_or(KeysNotFound)?;
                 let count = resp::parse_integer(count).filter(|n| (0..=argc).contains(n));
                 let first = begin + i64::from(first);
-                Ok((first, first + count.ok_or(KeysNotFound)? - 1, step))
+                Ok((first, first + (count.ok_or(KeysNotFound)? - 1) * i64::from(step), step))
             }
         }
     }

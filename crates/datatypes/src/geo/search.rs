@@ -1,6 +1,6 @@
 //! Searches around a place: which cells to look into, and which of their elements are in the area.
 //!
-//! The search area is a circle, or a box of which width and height are measured at the latitude of each
+//! The search area is a circle, a polygon, or a box of which width and height are measured at the latitude of each
 //! point. The size of the cells is chosen such that the one with the centre and its eight neighbours cover
 //! the area, wherever the centre lies in its cell. Neighbours that cannot overlap the area are left out:
 //!
@@ -16,8 +16,8 @@
 //! 3. Take larger cells if the neighbours do not reach the sides of the box.
 //! 4. Leave out the neighbours on a side where the centre's own cell reaches beyond the box.
 
-use super::hash::{Cell, MOST_STEPS};
-use super::{degrees, distance, latitude_distance, radians, Position, Unit, EARTH_RADIUS_M};
+use super::hash::{Cell, LATITUDES, MOST_STEPS};
+use super::{degrees, distance, latitude_distance, polygon, radians, Position, Unit, EARTH_RADIUS_M};
 use crate::sorted_set::ScoreRange;
 
 /// Half of the equator's length in the Mercator projection.
@@ -25,7 +25,7 @@ const MERCATOR_MAX_M: f64 = 20037726.37;
 
 /// The form of a search area, in the units of the search.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Shape {
+pub enum Shape<'a> {
     /// All points within a radius.
     Circle {
         /// The greatest distance from the centre.
@@ -38,15 +38,20 @@ pub enum Shape {
         /// The length from south to north.
         height: f64,
     },
+    /// All points in a polygon. The centre of the search is its [`middle`](super::middle).
+    Polygon {
+        /// At least three corners, in their order.
+        corners: &'a [Position],
+    },
 }
 
 /// A search around a place.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Search {
+pub struct Search<'a> {
     /// The middle of the search area.
     pub center: Position,
     /// The form of the search area.
-    pub shape: Shape,
+    pub shape: Shape<'a>,
     /// The unit of the form's lengths.
     pub unit: Unit,
 }
@@ -60,7 +65,7 @@ pub struct Found {
     pub distance_m: f64,
 }
 
-impl Search {
+impl Search<'_> {
     /// Returns the ranges of scores to look at, in order. The upper end of each is not included. Where the
     /// edges of the map make a cell a neighbour twice, its range may come twice, as in Redis.
     pub fn score_ranges(&self) -> impl Iterator<Item = ScoreRange> {
@@ -85,6 +90,7 @@ impl Search {
         let to_meters = self.unit.in_meters();
         let inside = match self.shape {
             Shape::Circle { .. } => true,
+            Shape::Polygon { corners } => polygon::contains(corners, position),
             Shape::Box { width, height } => {
                 let level = Position { longitude: self.center.longitude, latitude: position.latitude };
                 latitude_distance(position.latitude, self.center.latitude) <= height * to_meters / 2.0
@@ -103,22 +109,11 @@ impl Search {
 
     /// Returns the cells, and how many of them are to be read.
     fn cells(&self) -> ([Cell; 9], usize) {
-        let Position { longitude, latitude } = self.center;
-        let to_meters = self.unit.in_meters();
+        // The middle of a polygon near a pole can be off the map.
+        let (longitude, latitude) =
+            (self.center.longitude, self.center.latitude.clamp(LATITUDES.min, LATITUDES.max));
         // 1. The box around the area.
-        let (half_width, half_height, radius_m) = match self.shape {
-            Shape::Circle { radius } => (to_meters * radius, to_meters * radius, radius * to_meters),
-            Shape::Box { width, height } => {
-                let (x, y) = (width / 2.0, height / 2.0);
-                (to_meters * x, to_meters * y, (x * x + y * y).sqrt() * to_meters)
-            }
-        };
-        let north_south = degrees(half_height / EARTH_RADIUS_M);
-        // The side nearer to the pole spans more degrees, but is the shorter one.
-        let nearer = if latitude < 0.0 { latitude - north_south } else { latitude + north_south };
-        let east_west = degrees(half_width / EARTH_RADIUS_M / radians(nearer).cos());
-        let (west, east) = (longitude - east_west, longitude + east_west);
-        let (south, north) = (latitude - north_south, latitude + north_south);
+        let Bounds { west, east, south, north, radius_m } = self.bounds();
         // 2. The size of the cells.
         let mut step = steps_for(radius_m, latitude);
         let mut cell = Cell::around(longitude, latitude, step);
@@ -149,6 +144,53 @@ impl Search {
             }
         }
         (cells, count)
+    }
+
+    fn bounds(&self) -> Bounds {
+        let Position { longitude, latitude } = self.center;
+        let to_meters = self.unit.in_meters();
+        let (half_width, half_height, radius_m) = match self.shape {
+            Shape::Circle { radius } => (to_meters * radius, to_meters * radius, radius * to_meters),
+            Shape::Box { width, height } => {
+                let (x, y) = (width / 2.0, height / 2.0);
+                (to_meters * x, to_meters * y, (x * x + y * y).sqrt() * to_meters)
+            }
+            Shape::Polygon { corners } => return Bounds::around(corners, self.center),
+        };
+        let north_south = degrees(half_height / EARTH_RADIUS_M);
+        // The side nearer to the pole spans more degrees, but is the shorter one.
+        let nearer = if latitude < 0.0 { latitude - north_south } else { latitude + north_south };
+        let east_west = degrees(half_width / EARTH_RADIUS_M / radians(nearer).cos());
+        let (west, east) = (longitude - east_west, longitude + east_west);
+        Bounds { west, east, south: latitude - north_south, north: latitude + north_south, radius_m }
+    }
+}
+
+/// The box around a search area, in degrees, and how far the area reaches from its centre.
+struct Bounds {
+    west: f64,
+    east: f64,
+    south: f64,
+    north: f64,
+    radius_m: f64,
+}
+
+impl Bounds {
+    fn around(corners: &[Position], center: Position) -> Bounds {
+        let span = |of: fn(&Position) -> f64| {
+            corners
+                .iter()
+                .map(of)
+                .fold((f64::MAX, f64::MIN), |(min, max), next| (min.min(next), max.max(next)))
+        };
+        let ((west, east), (south, north)) =
+            (span(|corner| corner.longitude), span(|corner| corner.latitude));
+        let reach = |(longitude, latitude)| distance(center, Position { longitude, latitude });
+        let radius_m = [(west, north), (east, north), (west, south), (east, south)]
+            .map(reach)
+            .into_iter()
+            .fold(0.0, f64::max);
+        Bounds { west, east, south, north, radius_m }
     }
 }
 

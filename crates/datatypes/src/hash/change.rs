@@ -25,41 +25,11 @@ pub enum SetExpiry {
     At(u64),
 }
 
-/// The condition under which an expiry is set. It compares the new expiry with that of the field.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Condition {
-    /// The expiry is always set.
-    Always,
-    /// NX: the field has no expiry.
-    IfNone,
-    /// XX: the field has an expiry.
-    IfSome,
-    /// GT: the new expiry is later. A field without an expiry counts as the latest.
-    IfLater,
-    /// LT: the new expiry is earlier. A field without an expiry counts as the latest.
-    IfEarlier,
-}
-
-impl Condition {
-    /// Returns whether the new expiry may replace the old one.
-    pub fn holds(self, old: Option<u64>, new: u64) -> bool {
-        match (self, old) {
-            (Condition::Always, _) => true,
-            (Condition::IfNone, old) => old.is_none(),
-            (Condition::IfSome, old) => old.is_some(),
-            (Condition::IfLater, old) => old.is_some_and(|old| new > old),
-            (Condition::IfEarlier, old) => old.is_none_or(|old| new < old),
-        }
-    }
-}
-
 /// The result of setting an expiry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpirySet {
     /// There is no such field.
     NoField,
-    /// The condition does not hold.
-    NotMet,
     /// The expiry is set.
     Set,
     /// The time has passed already, so the field was removed.
@@ -217,11 +187,10 @@ impl Hash {
         Ok(sum)
     }
 
-    /// Sets the expiry of a field, if the condition holds.
-    pub fn set_expiry(&mut self, field: &[u8], at_ms: u64, condition: Condition, now_ms: u64) -> ExpirySet {
-        let Some(old) = self.as_ref().expiry(field, now_ms) else { return ExpirySet::NoField };
-        if !condition.holds(old, at_ms) {
-            return ExpirySet::NotMet;
+    /// Sets the expiry of a field.
+    pub fn set_expiry(&mut self, field: &[u8], at_ms: u64, now_ms: u64) -> ExpirySet {
+        if !self.as_ref().contains(field, now_ms) {
+            return ExpirySet::NoField;
         }
         if at_ms <= now_ms {
             self.remove(field, now_ms);

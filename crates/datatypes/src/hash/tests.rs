@@ -89,21 +89,11 @@ enum Step {
     Remove(Vec<u8>),
     Increment(Vec<u8>, i64),
     IncrementFloat(Vec<u8>),
-    Expire(Vec<u8>, u64, Condition),
+    Expire(Vec<u8>, u64),
     Persist(Vec<u8>),
     Wait(u64),
     Reap(usize),
     Sample(usize, u64),
-}
-
-fn condition() -> impl Strategy<Value = Condition> {
-    prop_oneof![
-        3 => Just(Condition::Always),
-        1 => Just(Condition::IfNone),
-        1 => Just(Condition::IfSome),
-        1 => Just(Condition::IfLater),
-        1 => Just(Condition::IfEarlier),
-    ]
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -114,7 +104,7 @@ fn step() -> impl Strategy<Value = Step> {
         5 => field().prop_map(Step::Remove),
         3 => (field(), prop_oneof![-5i64..5, any::<i64>()]).prop_map(|(f, by)| Step::Increment(f, by)),
         1 => field().prop_map(Step::IncrementFloat),
-        5 => (field(), 0u64..60, condition()).prop_map(|(f, after, c)| Step::Expire(f, after, c)),
+        5 => (field(), 0u64..60).prop_map(|(f, after)| Step::Expire(f, after)),
         2 => field().prop_map(Step::Persist),
         3 => (0u64..20).prop_map(Step::Wait),
         2 => (0usize..4).prop_map(Step::Reap),
@@ -122,18 +112,8 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-fn expire(model: &mut Model, field: &[u8], at: u64, condition: Condition, now: u64) -> ExpirySet {
+fn expire(model: &mut Model, field: &[u8], at: u64, now: u64) -> ExpirySet {
     let Some((_, expiry)) = model.fields.get_mut(field) else { return ExpirySet::NoField };
-    let met = match condition {
-        Condition::Always => true,
-        Condition::IfNone => expiry.is_none(),
-        Condition::IfSome => expiry.is_some(),
-        Condition::IfLater => at > expiry.unwrap_or(u64::MAX),
-        Condition::IfEarlier => at < expiry.unwrap_or(u64::MAX),
-    };
-    if !met {
-        return ExpirySet::NotMet;
-    }
     if at <= now {
         model.fields.remove(field);
         return ExpirySet::Deleted;
@@ -191,11 +171,11 @@ proptest! {
                         model.fields.insert(f, (sum, expiry));
                     }
                 }
-                Step::Expire(f, after, condition) => {
+                Step::Expire(f, after) => {
                     // Some of these times lie in the past.
                     let at = now + after - 5;
-                    let expected = expire(&mut model, &f, at, condition, now);
-                    prop_assert_eq!(hash.set_expiry(&f, at, condition, now), expected);
+                    let expected = expire(&mut model, &f, at, now);
+                    prop_assert_eq!(hash.set_expiry(&f, at, now), expected);
                 }
                 Step::Persist(f) => {
                     let expected = match model.fields.get_mut(&f) {
@@ -291,9 +271,9 @@ fn encodings_change_where_redis_changes_them() {
     assert_eq!(expect(&["a", "sevense"]), "hashtable");
 
     let mut hash = hash_of(8);
-    assert_eq!(hash.set_expiry(b"no", 50, Condition::Always, 10), ExpirySet::NoField);
+    assert_eq!(hash.set_expiry(b"no", 50, 10), ExpirySet::NoField);
     assert_eq!(encoding(&hash), "listpack");
-    assert_eq!(hash.set_expiry(b"f3", 50, Condition::Always, 10), ExpirySet::Set);
+    assert_eq!(hash.set_expiry(b"f3", 50, 10), ExpirySet::Set);
     assert_eq!(encoding(&hash), "listpackex");
     assert_eq!(hash.persist(b"f3", 10), Persisted::Done);
     assert_eq!(encoding(&hash), "listpackex");
@@ -310,9 +290,9 @@ fn triples_stand_in_the_order_of_their_expiries() {
     let of = |list: &[(&str, u64)]| -> Vec<(Vec<u8>, Option<u64>)> {
         list.iter().map(|(field, at)| (field.as_bytes().to_vec(), (*at != 0).then_some(*at))).collect()
     };
-    hash.set_expiry(b"f3", 500, Condition::Always, 0);
-    hash.set_expiry(b"f1", 300, Condition::Always, 0);
-    hash.set_expiry(b"f4", 500, Condition::Always, 0);
+    hash.set_expiry(b"f3", 500, 0);
+    hash.set_expiry(b"f1", 300, 0);
+    hash.set_expiry(b"f4", 500, 0);
     assert_eq!(order(&hash), of(&[("f1", 300), ("f3", 500), ("f4", 500), ("f0", 0), ("f2", 0)]));
     hash.persist(b"f1", 0);
     hash.set(b"f3", b"w", SetExpiry::End, 0, &LIMITS);
@@ -330,7 +310,7 @@ fn triples_stand_in_the_order_of_their_expiries() {
 fn a_field_goes_after_its_last_millisecond() {
     for fields in [3, 30] {
         let mut hash = hash_of(fields);
-        hash.set_expiry(b"f1", 100, Condition::Always, 0);
+        hash.set_expiry(b"f1", 100, 0);
         assert!(hash.as_ref().contains(b"f1", 100));
         assert!(!hash.as_ref().contains(b"f1", 101));
         assert_eq!(hash.as_ref().expiry(b"f1", 101), None);
@@ -345,7 +325,7 @@ fn a_field_goes_after_its_last_millisecond() {
 fn a_large_hash_in_which_all_fields_are_expired_has_no_random_one() {
     let mut hash = hash_of(100);
     for n in 0..100 {
-        hash.set_expiry(format!("f{n}").as_bytes(), 100, Condition::Always, 0);
+        hash.set_expiry(format!("f{n}").as_bytes(), 100, 0);
     }
     assert!(hash.as_ref().random(100, &mut numbers(1)).is_some());
     assert!(hash.as_ref().random(101, &mut numbers(1)).is_none());

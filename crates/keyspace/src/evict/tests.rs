@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{Access, AccessClock, Expired, Form, NewValue, Setup, Touch, View};
-use datatypes::hash::{Condition, Hash, Limits, SetExpiry};
+use datatypes::hash::{Hash, Limits, SetExpiry};
 use std::collections::BTreeSet;
 
 const NOW_MS: u64 = 1_700_000_000_000;
@@ -196,7 +196,7 @@ fn hashes_with_expiring_fields() -> Keyspace {
         let key = view.locate(&name);
         let mut hash = view.edit::<Hash>(&key).expect("it is new");
         hash.set(b"f", b"v", SetExpiry::End, 0, &limits);
-        hash.set_expiry(b"f", 2 * NOW_MS, Condition::Always, 0);
+        hash.set_expiry(b"f", 2 * NOW_MS, 0);
     }
     assert_eq!(keys.volatile_len(0), KEYS as usize);
     keys

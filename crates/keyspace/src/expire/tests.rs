@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::{Access, Cursor, Expired, ExpiryChange, Form, NewValue, Setup, Touch, ValueRef, View};
-use datatypes::hash::{Condition, ExpirySet, Limits, SetExpiry};
+use datatypes::hash::{ExpirySet, Limits, SetExpiry};
 use std::collections::BTreeMap;
 
 type Fields = BTreeMap<Vec<u8>, Option<u64>>;
@@ -92,7 +92,7 @@ fn hashes_lose_the_fields_that_expire_and_no_others() {
                     let mut hash = view.edit::<Hash>(&key).unwrap();
                     let there = model.get_mut(&name).and_then(|(_, fields)| fields.get_mut(&field));
                     let expected = if there.is_some() { ExpirySet::Set } else { ExpirySet::NoField };
-                    assert_eq!(hash.set_expiry(&field, at, Condition::Always, 0), expected);
+                    assert_eq!(hash.set_expiry(&field, at, 0), expected);
                     there.into_iter().for_each(|expiry| *expiry = Some(at));
                 }
                 10 => {

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{Access, AccessClock, ExpiryChange, Form, Key, Keyspace, NewValue, Setup, View};
-use datatypes::hash::{Condition, Hash, Limits, SetExpiry};
+use datatypes::hash::{Hash, Limits, SetExpiry};
 
 const LIMITS: Limits = Limits { listpack_entries: 4, listpack_value: 64, hash_seed: 3 };
 const NOW: u64 = 1_000;
@@ -118,7 +118,7 @@ fn fields_of_a_pinned_hash_expire_later() {
     let key = key(&keys, "h");
     let mut view = View::new(&mut keys, 0, NOW, Access::default());
     let mut hash = view.edit::<Hash>(&key).unwrap();
-    hash.set_expiry(b"7", NOW + 1, Condition::Always, NOW);
+    hash.set_expiry(b"7", NOW + 1, NOW);
     drop(hash);
     let pin = keys.pin(0, &key).unwrap();
     let mut gone = 0;

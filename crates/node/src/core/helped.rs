@@ -66,7 +66,7 @@ impl Budget<'_> {
     }
 
     fn command(&mut self, db: u16, (index, row): Row, args: Args<'_>) -> Option<()> {
-        let cost = Cost::of(index)?;
+        let cost = Cost::of(index, args)?;
         self.spend(args.len() * ARGUMENT)?;
         self.spend(args.iter().map(<[u8]>::len).sum())?;
         let Core { engine, waiters, .. } = self.core;

@@ -172,3 +172,33 @@ fn a_bit_of_a_huge_value_costs_what_a_bit_costs() {
     }
     node.check("BITCOUNT k", ":4001");
 }
+
+#[test]
+fn newer_operations_are_logged_as_commands_that_give_the_same_result() {
+    for (operation, result) in [("DIFF", "A\0\0"), ("DIFF1", "\x0c@c"), ("ANDOR", "\x32\0\0"), ("ONE", "E@c")]
+    {
+        for to in ["to", "a", "b"] {
+            let (mut primary, mut replica) = (TestNode::new(), TestNode::new());
+            for node in [&mut primary, &mut replica] {
+                node.run("MSET a s b :@ c \"<\\x00c\"");
+            }
+            let line = format!("BITOP {operation} {to} a b c");
+            primary.check(&line, ":3");
+            let log = primary.take_log(&line);
+            match (operation, to) {
+                ("ONE", _) | (_, "a") => assert_eq!(log, format!("SET {to} {result}")),
+                _ => {
+                    assert!(!log.contains(operation), "{log}");
+                    log.split(" ; ").for_each(|step| replica.check(step, ":3"));
+                    replica.check(&format!("GET {to}"), &format!("$3 {result}"));
+                }
+            }
+            primary.check(&format!("GET {to}"), &format!("$3 {result}"));
+        }
+    }
+    let mut node = TestNode::new();
+    node.run("SET to v");
+    node.check_log("BITOP ONE to nosuch", "DEL to");
+    node.check_log("BITOP ONE to nosuch", "");
+    node.check("BITOP diff1 to a", "-ERR BITOP DIFF1 must be called with at least two source keys.");
+}

@@ -11,12 +11,14 @@
 //! 3. If STORE and STOREDIST are repeated, the last one counts. All of them count as keys (`radius_keys`), so that the
 //!    command runs where all these keys are.
 //! 4. Members at equal distances have Redis's order, which depends on its way of sorting: see `sort/partial.rs`.
+//! 5. Only Valkey has BYPOLYGON, so its result is logged instead of the command.
 
 use super::{position, unit, write_distance, write_position, Outcome};
 use crate::data::sort::partial;
+use crate::data::sorted_set::log_result;
 use crate::error::CommandError;
 use crate::framework::{Event, Exec, Removal};
-use datatypes::geo::{Found, Position, Search, Shape, Unit};
+use datatypes::geo::{middle, Found, Position, Search, Shape, Unit};
 use datatypes::listpack::Item;
 use datatypes::sorted_set::{parse_score, Conditions, SortedSet, SortedSetRef};
 use keyspace::{ExpiryChange, OwnedValue};
@@ -85,7 +87,7 @@ pub(super) fn georadiusbymember_ro(cx: &mut Exec, args: Args, reply: &mut Reply)
 }
 
 /// GEOSEARCH key FROMMEMBER member | FROMLONLAT longitude latitude
-/// BYRADIUS radius unit | BYBOX width height unit
+/// BYRADIUS radius unit | BYBOX width height unit, or instead of both BYPOLYGON count longitude latitude [...]
 /// [ASC | DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]
 pub(super) fn geosearch(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     search(cx, args, Kind::Search, reply)
@@ -125,7 +127,9 @@ struct Options {
     center: Option<Position>,
     /// Whether FROMMEMBER was given. Without a set, `center` is then still unknown.
     from_member: bool,
-    shape: Option<(Shape, Unit)>,
+    shape: Option<(Shape<'static>, Unit)>,
+    /// The corners of BYPOLYGON, which stands for both a centre and a shape.
+    polygon: Option<Vec<Position>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -148,8 +152,8 @@ fn search(cx: &mut Exec, args: Args, kind: Kind, reply: &mut Reply) -> Outcome {
     let options = Options::read(args, kind, set)?;
 
     let mut hits = Vec::new();
-    if let (Some(set), Some(center), Some((shape, unit))) = (set, options.center, options.shape) {
-        options.find(set, &Search { center, shape, unit }, &mut hits);
+    if let (Some(set), Some(search)) = (set, options.search()) {
+        options.find(set, &search, &mut hits);
     }
     let unit = options.shape.map_or(Unit::Meters, |(_, unit)| unit);
     let Some(store) = options.store else {
@@ -166,6 +170,9 @@ fn search(cx: &mut Exec, args: Args, kind: Kind, reply: &mut Reply) -> Outcome {
         });
     }
     let destination = cx.key(args, store);
+    if options.polygon.is_some() {
+        log_result(cx, destination, result.as_ref());
+    }
     let len = result.len();
     if len > 0 {
         let mut bytes = Vec::new();
@@ -215,7 +222,7 @@ impl Options {
     ) -> Result<usize, CommandError> {
         let left = args.len() - at - 1;
         let is = |name: &str| args.get(at).eq_ignore_ascii_case(name.as_bytes());
-        let is_search = kind.is_search();
+        let takes_area = kind.is_search() && self.polygon.is_none();
         match () {
             () if is("withdist") => self.with_distance = true,
             () if is("withhash") => self.with_score = true,
@@ -237,7 +244,7 @@ impl Options {
             () if is("storedist") && kind == Kind::SearchStore => self.store_distance = true,
             () if is("frommember")
                 && left >= 1
-                && is_search
+                && takes_area
                 && (self.center.is_none() || self.from_member) =>
             {
                 if let Some(set) = set {
@@ -246,13 +253,13 @@ impl Options {
                 self.from_member = true;
                 return Ok(1);
             }
-            () if is("fromlonlat") && left >= 2 && is_search && !self.from_member => {
+            () if is("fromlonlat") && left >= 2 && takes_area && !self.from_member => {
                 self.center = Some(position(args, at + 1)?);
                 return Ok(2);
             }
             () if is("byradius")
                 && left >= 2
-                && is_search
+                && takes_area
                 && !matches!(self.shape, Some((Shape::Box { .. }, _))) =>
             {
                 self.shape = Some(circle(args, at + 1)?);
@@ -260,11 +267,19 @@ impl Options {
             }
             () if is("bybox")
                 && left >= 3
-                && is_search
+                && takes_area
                 && !matches!(self.shape, Some((Shape::Circle { .. }, _))) =>
             {
                 self.shape = Some(rectangle(args, at + 1)?);
                 return Ok(3);
+            }
+            () if is("bypolygon")
+                && left >= 2
+                && kind.is_search()
+                && !self.has_center()
+                && self.shape.is_none() =>
+            {
+                return Ok(1 + 2 * self.polygon.insert(corners(args, at + 1)?).len());
             }
             () => return Err(CommandError::Syntax),
         }
@@ -276,16 +291,33 @@ impl Options {
         if self.store.is_some() && self.is_detailed() {
             return Err(CommandError::store_with_details(kind == Kind::SearchStore));
         }
-        if kind.is_search() && !self.from_member && self.center.is_none() {
+        let needs_area = kind.is_search() && self.polygon.is_none();
+        if needs_area && !self.has_center() {
             return Err(CommandError::no_center(args.get(0)));
         }
-        if kind.is_search() && self.shape.is_none() {
+        if needs_area && self.shape.is_none() {
             return Err(CommandError::no_shape(args.get(0)));
         }
         if self.any && self.count.is_none() {
             return Err(CommandError::any_without_count());
         }
         Ok(())
+    }
+
+    fn has_center(&self) -> bool {
+        self.from_member || self.center.is_some()
+    }
+
+    /// Returns the search, unless its centre is a member of a set that does not exist.
+    fn search(&self) -> Option<Search<'_>> {
+        match &self.polygon {
+            Some(corners) => Some(Search {
+                center: middle(corners),
+                shape: Shape::Polygon { corners },
+                unit: Unit::Meters,
+            }),
+            None => self.center.zip(self.shape).map(|(center, (shape, unit))| Search { center, shape, unit }),
+        }
     }
 
     fn is_detailed(&self) -> bool {
@@ -347,7 +379,7 @@ fn place_of(set: SortedSetRef, member: &[u8]) -> Result<Position, CommandError> 
 }
 
 /// Reads `radius unit`.
-fn circle(args: Args, at: usize) -> Result<(Shape, Unit), CommandError> {
+fn circle(args: Args, at: usize) -> Result<(Shape<'static>, Unit), CommandError> {
     let radius = parse_score(args.get(at)).ok_or_else(|| CommandError::need_numeric("radius"))?;
     if radius < 0.0 {
         return Err(CommandError::negative_radius());
@@ -356,11 +388,21 @@ fn circle(args: Args, at: usize) -> Result<(Shape, Unit), CommandError> {
 }
 
 /// Reads `width height unit`.
-fn rectangle(args: Args, at: usize) -> Result<(Shape, Unit), CommandError> {
+fn rectangle(args: Args, at: usize) -> Result<(Shape<'static>, Unit), CommandError> {
     let width = parse_score(args.get(at)).ok_or_else(|| CommandError::need_numeric("width"))?;
     let height = parse_score(args.get(at + 1)).ok_or_else(|| CommandError::need_numeric("height"))?;
     if width < 0.0 || height < 0.0 {
         return Err(CommandError::negative_box());
     }
     Ok((Shape::Box { width, height }, unit(args.get(at + 2))?))
+}
+
+/// Reads `count longitude latitude [longitude latitude ...]`.
+fn corners(args: Args, at: usize) -> Result<Vec<Position>, CommandError> {
+    let count = parse_integer(args.get(at)).and_then(|count| i32::try_from(count).ok());
+    let count = usize::try_from(count.ok_or_else(CommandError::invalid_corner_count)?).unwrap_or(0);
+    if count < 3 || count > (args.len() - at - 1) / 2 {
+        return Err(CommandError::too_few_corners());
+    }
+    (0..count).map(|i| position(args, at + 1 + 2 * i)).collect()
 }

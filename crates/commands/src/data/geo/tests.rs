@@ -122,3 +122,25 @@ fn coordinates_are_doubles_in_resp3() {
     node.check("GEODIST s a b", "_");
     node.check("GEODIST s a a", "$6 0.0000");
 }
+
+/// The replies are those of Valkey 9.1.
+#[test]
+fn a_search_in_a_polygon_is_logged_as_its_result() {
+    let mut node = TestNode::new();
+    node.run("GEOADD g 10 40 a 11 41 b 12 42 c 13.5 41 d");
+    let polygon = "BYPOLYGON 3 9 39 14 39 12 44";
+    node.check(
+        &format!("GEOSEARCH g {polygon} WITHDIST"),
+        "*3 *2 $1 c $11 149034.4059 *2 $1 a $11 159889.7288 *2 $1 b $10 65549.9125",
+    );
+    node.check(&format!("GEOSEARCH g {polygon} FROMMEMBER a"), "-ERR syntax error");
+    node.check(
+        "GEOSEARCH g BYPOLYGON 3 9 39 14 39",
+        "-ERR GEOSEARCH BYPOLYGON must have at least 3 vertices",
+    );
+    node.check("GEOSEARCH g BYPOLYGON 3 -120 85 0 85 120 85", "*0");
+    node.check_log(
+        &format!("GEOSEARCHSTORE g g {polygon} COUNT 1 STOREDIST"),
+        "DEL g ; ZADD g 6.554991250563641e+4 b",
+    );
+}

@@ -1,29 +1,29 @@
 //! Commands that do two things at once: HGETDEL reads and removes fields, HGETEX reads fields and changes their
 //! expiry, HSETEX sets fields together with their expiry.
 //!
-//! They follow the documentation of Redis 8 and Valkey 9; see `expire.rs`.
+//! They take the options of both Redis 8 and Valkey 9; see `expire.rs`.
 //!
 //! ```text
 //!     HGETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST] FIELDS numfields field [field ...]
-//!     HSETEX key [FNX | FXX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL] FIELDS numfields field value [...]
+//!     HSETEX key [NX | XX] [FNX | FXX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL] FIELDS numfields field value [...]
 //! ```
 //!
 //! 1. They are logged as simpler commands, which older servers know as far as possible: HDEL, HSET and
-//!    HPEXPIREAT. Only HSETEX with KEEPTTL is logged as it was sent.
+//!    HPEXPIREAT. HSETEX remains only where KEEPTTL has kept an expiry.
 //! 2. A time in the past removes the fields. HSETEX then sets nothing.
 
-use super::expire::{log_persisted, only_fields, read_fields, time};
+use super::expire::{find_fields, log_persisted, only_fields, read_fields, time};
 use super::usual_order::with_fields_last;
-use super::{field_time, log_expired_fields, log_expiry, log_fields, remove_expired, write_or_null, Outcome};
+use super::{field_time, log_expiry, log_fields, remove_expired, write_or_null, Outcome};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
-use datatypes::hash::{Condition, Hash, HashRef, SetExpiry};
+use datatypes::hash::{Hash, HashRef, SetExpiry};
 use keyspace::Key;
 use resp::{Args, Reply};
 
 /// HGETDEL key FIELDS numfields field [field ...]
 pub(super) fn hgetdel(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    let fields = only_fields(args)?;
+    let fields = only_fields(cx, args)?;
     let (key, now) = (cx.key(args, 1), field_time(cx));
     let mut hash = cx.keys.edit::<Hash>(&key)?;
     let mut gone: Vec<&[u8]> = Vec::new();
@@ -50,21 +50,23 @@ pub(super) fn hgetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let options = Options::read(args, Kind::Get, cx)?;
     let fields = read_fields(args, options.fields_at, 1)?;
     let (key, now) = (cx.key(args, 1), field_time(cx));
+    let new_expiry = options.new_expiry(cx);
     let hash = cx.keys.read::<HashRef>(&key)?;
+    let new_expiry = new_expiry?;
     reply.array(fields.len());
     for field in fields.iter() {
         write_or_null(reply, hash.and_then(|hash| hash.get(field, now)));
     }
-    if options.new_expiry == NewExpiry::NotGiven || hash.is_none() {
+    if new_expiry == NewExpiry::NotGiven || hash.is_none() {
         return Ok(());
     }
     let mut hash = cx.keys.edit::<Hash>(&key)?;
     let mut changed: Vec<&[u8]> = Vec::new();
     for field in fields.iter() {
         let Some(old) = hash.as_ref().expiry(field, now) else { continue };
-        match options.new_expiry {
+        match new_expiry {
             NewExpiry::At(at_ms) => {
-                hash.set_expiry(field, at_ms, Condition::Always, now);
+                hash.set_expiry(field, at_ms, now);
             }
             _ if old.is_none() => continue,
             _ => {
@@ -75,7 +77,7 @@ pub(super) fn hgetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     }
     let is_gone = hash.is_empty();
     drop(hash);
-    match options.new_expiry {
+    match new_expiry {
         NewExpiry::At(at_ms) if at_ms <= now => log_removed(cx, key, &changed, is_gone),
         NewExpiry::At(at_ms) => {
             cx.changed(key, Event::HEXPIRE, changed.len() as u64);
@@ -88,7 +90,7 @@ pub(super) fn hgetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// HSETEX key [FNX | FXX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL] FIELDS numfields field value [...]. The
+/// HSETEX key [NX | XX] [FNX | FXX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL] FIELDS numfields field value [...]. The
 /// reply says whether the fields were set.
 pub(super) fn hsetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if let Some(usual) = with_fields_last(cx, args, 2) {
@@ -98,19 +100,21 @@ pub(super) fn hsetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let pairs = read_fields(args, options.fields_at, 2)?;
     let fields = || pairs.iter().step_by(2);
     let (key, now, limits) = (cx.key(args, 1), field_time(cx), &cx.limits.hash);
+    let new_expiry = options.new_expiry(cx);
     let mut hash = cx.keys.edit::<Hash>(&key)?;
+    let (new_expiry, existed) = (new_expiry?, !hash.is_empty());
     let is_there = |field: &[u8]| hash.as_ref().contains(field, now);
     let is_met = match options.wanted {
         None => true,
         Some(Wanted::Missing) => !fields().any(is_there),
         Some(Wanted::There) => fields().all(is_there),
     };
-    if !is_met {
+    if !is_met || options.wanted_key.is_some_and(|wanted| (wanted == Wanted::There) != existed) {
         reply.integer(0);
         return Ok(());
     }
     reply.integer(1);
-    if let NewExpiry::At(at_ms) = options.new_expiry {
+    if let NewExpiry::At(at_ms) = new_expiry {
         if at_ms <= now {
             let mut gone: Vec<&[u8]> = Vec::new();
             for field in fields() {
@@ -122,11 +126,14 @@ pub(super) fn hsetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
             }
             let is_gone = hash.is_empty();
             drop(hash);
+            if !gone.is_empty() {
+                cx.happened(key, Event::HSET);
+            }
             log_removed(cx, key, &gone, is_gone);
             return Ok(());
         }
     }
-    let expiry = match options.new_expiry {
+    let expiry = match new_expiry {
         NewExpiry::At(at_ms) => SetExpiry::At(at_ms),
         NewExpiry::Keep => SetExpiry::Keep,
         NewExpiry::NotGiven | NewExpiry::Persist => SetExpiry::End,
@@ -139,21 +146,28 @@ pub(super) fn hsetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         }
         hash.set(pairs.get(i), pairs.get(i + 1), expiry, now, limits);
     }
+    let has_kept = expiry == SetExpiry::Keep
+        && fields().any(|field| hash.as_ref().expiry(field, now).flatten().is_some());
     drop(hash);
     if !expired.is_empty() {
-        log_expired_fields(cx, args, &expired);
+        cx.happened(key, Event::HEXPIRED);
+        log_fields(cx, &[b"HDEL", key.bytes], &expired);
     }
     cx.changed(key, Event::HSET, pairs.len() as u64 / 2);
-    if expiry == SetExpiry::Keep {
-        return Ok(());
-    }
-    if matches!(options.new_expiry, NewExpiry::At(_)) {
+    if matches!(new_expiry, NewExpiry::At(_)) {
         cx.happened(key, Event::HEXPIRE);
     }
     if cx.effects.wanted {
         let pairs: Vec<&[u8]> = pairs.iter().collect();
-        log_fields(cx, &[b"HSET", key.bytes], &pairs);
-        if let NewExpiry::At(at_ms) = options.new_expiry {
+        match has_kept {
+            true => log_fields(
+                cx,
+                &[b"HSETEX", key.bytes, b"KEEPTTL", b"FIELDS", args.get(options.fields_at + 1)],
+                &pairs,
+            ),
+            false => log_fields(cx, &[b"HSET", key.bytes], &pairs),
+        }
+        if let NewExpiry::At(at_ms) = new_expiry {
             log_expiry(cx, key.bytes, at_ms, &fields().collect::<Vec<_>>());
         }
     }
@@ -194,7 +208,7 @@ enum NewExpiry {
     Keep,
 }
 
-/// The condition of FNX (all fields are missing) and FXX (all fields exist).
+/// The condition of NX and XX on the key, or of FNX and FXX on all fields.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Wanted {
     Missing,
@@ -202,63 +216,62 @@ enum Wanted {
 }
 
 /// The options between the key and FIELDS.
-struct Options {
-    new_expiry: NewExpiry,
+struct Options<'a> {
+    kind: Kind,
+    /// The option about the expiry, with its number if it has one.
+    expiry: Option<(&'a [u8], &'a [u8])>,
     wanted: Option<Wanted>,
+    wanted_key: Option<Wanted>,
     /// The index of the argument FIELDS.
     fields_at: usize,
 }
 
-impl Options {
-    /// Reads the options. At most one condition and one option about the expiry are allowed, which may be repeated.
-    fn read(args: Args, kind: Kind, cx: &Exec) -> Result<Options, CommandError> {
-        let now_ms = cx.now.unix_ms();
-        let (mut new_expiry, mut wanted) = (NewExpiry::NotGiven, None);
-        let (mut i, mut expiry_option) = (2, None);
-        while let Some(option) = args.try_get(i) {
+impl<'a> Options<'a> {
+    /// Reads the options. One of each kind is allowed, which may be repeated.
+    fn read(args: Args<'a>, kind: Kind, cx: &Exec) -> Result<Options<'a>, CommandError> {
+        let fields_at = find_fields(args, 2)?;
+        let mut options = Options { kind, expiry: None, wanted: None, wanted_key: None, fields_at };
+        let mut rest = args.iter().take(fields_at).skip(2);
+        while let Some(option) = rest.next() {
             let is = |name: &[u8]| option.eq_ignore_ascii_case(name);
-            if is(b"fields") {
-                return Ok(Options { new_expiry, wanted, fields_at: i });
-            }
-            let condition = match () {
-                () if kind == Kind::Set && is(b"fnx") => Some(Wanted::Missing),
-                () if kind == Kind::Set && is(b"fxx") => Some(Wanted::There),
-                () => None,
+            let want = |slot: &mut Option<Wanted>, wanted| {
+                slot.replace(wanted).is_none_or(|earlier| earlier == wanted)
             };
-            if condition.is_some() {
-                if wanted.is_some() && wanted != condition {
-                    return Err(CommandError::Syntax);
-                }
-                wanted = condition;
-                i += 1;
-                continue;
-            }
-            let unit = match () {
-                () if is(b"ex") => Some((1000, now_ms)),
-                () if is(b"px") => Some((1, now_ms)),
-                () if is(b"exat") => Some((1000, 0)),
-                () if is(b"pxat") => Some((1, 0)),
-                () => None,
+            let mut expire = |number| {
+                // Of a repeated option, Valkey makes only the last one PXAT for its replicas.
+                options
+                    .expiry
+                    .replace((option, number))
+                    .is_none_or(|(earlier, _)| is(earlier) || cx.session.stream.is_some())
             };
-            let next = match unit {
-                Some((unit_ms, since_ms)) => {
-                    i += 1;
-                    let number = args.try_get(i).ok_or(CommandError::Syntax)?;
-                    NewExpiry::At(time(number, unit_ms, since_ms, kind.name())?)
-                }
-                None if kind == Kind::Get && is(b"persist") => NewExpiry::Persist,
-                None if kind == Kind::Set && is(b"keepttl") => NewExpiry::Keep,
-                None => return Err(CommandError::Syntax),
+            let is_allowed = match kind {
+                _ if is(b"ex") || is(b"px") || is(b"exat") || is(b"pxat") => rest.next().is_some_and(expire),
+                Kind::Get => is(b"persist") && expire(b""),
+                Kind::Set if is(b"nx") => want(&mut options.wanted_key, Wanted::Missing),
+                Kind::Set if is(b"xx") => want(&mut options.wanted_key, Wanted::There),
+                Kind::Set if is(b"fnx") => want(&mut options.wanted, Wanted::Missing),
+                Kind::Set if is(b"fxx") => want(&mut options.wanted, Wanted::There),
+                Kind::Set => is(b"keepttl") && expire(b""),
             };
-            // Of a repeated option, Valkey makes only the last one PXAT for its replicas.
-            if expiry_option.replace(option).is_some_and(|earlier| !is(earlier))
-                && cx.session.stream.is_none()
-            {
+            if !is_allowed {
                 return Err(CommandError::Syntax);
             }
-            new_expiry = next;
-            i += 1;
         }
-        Err(CommandError::Syntax)
+        Ok(options)
+    }
+
+    /// Returns what becomes of the expiry. Fails if the time is invalid, which Valkey reports after a key of another type.
+    fn new_expiry(&self, cx: &Exec) -> Result<NewExpiry, CommandError> {
+        let Some((option, number)) = self.expiry else { return Ok(NewExpiry::NotGiven) };
+        let is = |name: &[u8]| option.eq_ignore_ascii_case(name);
+        let (unit_ms, since_ms) = match () {
+            () if is(b"ex") => (1000, cx.now.unix_ms()),
+            () if is(b"px") => (1, cx.now.unix_ms()),
+            () if is(b"exat") => (1000, 0),
+            () if is(b"pxat") => (1, 0),
+            () if is(b"persist") => return Ok(NewExpiry::Persist),
+            () => return Ok(NewExpiry::Keep),
+        };
+        time(cx, number, unit_ms, since_ms, self.kind.name()).map(NewExpiry::At)
     }
 }

@@ -1,8 +1,7 @@
 //! The expiry of hash fields: HEXPIRE and HTTL with their variants, and HPERSIST.
 //!
-//! Redis 7.2, whose behaviour and texts the other commands follow, does not have these commands. They follow the
-//! documentation of Redis 7.4 and Valkey 9, and where that leaves something open, they behave like EXPIRE, TTL and
-//! SET.
+//! Redis 8 and Valkey 9 have these commands, and clients may send what either of them takes. Their errors differ in nearly
+//! every case; those here are Valkey's.
 //!
 //! ```text
 //!     HEXPIRE key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]
@@ -16,11 +15,15 @@
 
 use super::usual_order::{with_fields_last, with_time_first};
 use super::{field_time, log_expiry, log_fields, Outcome};
+use crate::data::expire::Conditions;
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
-use datatypes::hash::{Condition, ExpirySet, Hash, HashRef, LATEST_EXPIRY};
+use datatypes::hash::{ExpirySet, Hash, HashRef, LATEST_EXPIRY};
 use keyspace::Key;
 use resp::{format_integer, parse_integer, Args, Reply};
+
+/// Redis 8 refuses commands with a later time, in unix milliseconds, also from its primary.
+const LATEST_IN_REDIS: u64 = (1 << 46) - 1;
 
 /// HEXPIRE key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]
 pub(super) fn hexpire(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
@@ -54,28 +57,23 @@ fn set_expiry(
     if let Some(usual) = with_fields_last(cx, args, 1).or_else(|| with_time_first(cx, args)) {
         return set_expiry(cx, usual.args(0), reply, unit_ms, since_ms, name);
     }
-    let (condition, needs_expiry, fields_at) = read_condition(args)?;
+    let fields_at = find_fields(args, 3)?;
+    let conditions = Conditions::read(args.iter().take(fields_at).skip(3))?;
     let fields = read_fields(args, fields_at, 1)?;
-    let at_ms = time(args.get(2), unit_ms, since_ms, name)?;
+    let at_ms = time(cx, args.get(2), unit_ms, since_ms, name)?;
     let (key, now) = (cx.key(args, 1), field_time(cx));
     let mut hash = cx.keys.edit::<Hash>(&key)?;
     let (mut set, mut gone): (Vec<&[u8]>, Vec<&[u8]>) = (Vec::new(), Vec::new());
     reply.array(fields.len());
     for field in fields.iter() {
-        let old = hash.as_ref().expiry(field, now);
-        let outcome = match old {
-            None => ExpirySet::NoField,
-            Some(old) if !condition.holds(old, at_ms) || needs_expiry && old.is_none() => ExpirySet::NotMet,
-            Some(_) => hash.set_expiry(field, at_ms, condition, now),
-        };
-        reply.integer(match outcome {
-            ExpirySet::NoField => -2,
-            ExpirySet::NotMet => 0,
-            ExpirySet::Set => {
+        reply.integer(match hash.as_ref().expiry(field, now) {
+            None => -2,
+            Some(old) if !conditions.allow(old, at_ms as i64) => 0,
+            Some(_) if hash.set_expiry(field, at_ms, now) == ExpirySet::Set => {
                 set.push(field);
                 1
             }
-            ExpirySet::Deleted => {
+            Some(_) => {
                 gone.push(field);
                 2
             }
@@ -94,36 +92,17 @@ fn set_expiry(
     Ok(())
 }
 
-/// Reads the condition, if there is one. Returns it, whether XX is given beside GT or LT, and the index of the argument
-/// FIELDS.
-fn read_condition(args: Args) -> Result<(Condition, bool, usize), CommandError> {
-    use Condition::{IfEarlier, IfLater, IfNone, IfSome};
-    let (mut condition, mut needs_expiry) = (Condition::Always, false);
-    for (i, option) in args.iter().enumerate().skip(3) {
-        let is = |name: &[u8]| option.eq_ignore_ascii_case(name);
-        let next = match () {
-            () if is(b"fields") => return Ok((condition, needs_expiry, i)),
-            () if is(b"nx") => IfNone,
-            () if is(b"xx") => IfSome,
-            () if is(b"gt") => IfLater,
-            () if is(b"lt") => IfEarlier,
-            () => break,
-        };
-        match (condition, next) {
-            _ if condition == Condition::Always || condition == next => condition = next,
-            (IfNone, _) | (_, IfNone) => return Err(CommandError::ExpireNxAndOther),
-            (IfSome, other) | (other, IfSome) => (condition, needs_expiry) = (other, true),
-            _ => return Err(CommandError::ExpireGtAndLt),
-        }
-    }
-    Err(CommandError::Syntax)
+/// Returns the index of the argument FIELDS, which is `from` or more.
+pub(super) fn find_fields(args: Args, from: usize) -> Result<usize, CommandError> {
+    (from..args.len() - 1)
+        .find(|&at| args.get(at).eq_ignore_ascii_case(b"fields"))
+        .ok_or_else(CommandError::numfields)
 }
 
 /// Returns the arguments after `FIELDS numfields`, where `from` is the index of FIELDS. Fails unless there are
 /// `width` arguments for each field.
 pub(super) fn read_fields(args: Args<'_>, from: usize, width: usize) -> Result<Args<'_>, CommandError> {
-    let count = parse_integer(args.try_get(from + 1).ok_or(CommandError::Syntax)?);
-    let count = count.ok_or(CommandError::NotInteger)?;
+    let count = parse_integer(args.get(from + 1)).ok_or(CommandError::NotInteger)?;
     let there = args.len() - from - 2;
     if count <= 0 || usize::try_from(count).ok().and_then(|count| count.checked_mul(width)) != Some(there) {
         return Err(CommandError::numfields());
@@ -131,9 +110,10 @@ pub(super) fn read_fields(args: Args<'_>, from: usize, width: usize) -> Result<A
     Ok(args.from(from + 2))
 }
 
-/// Returns a time in unix milliseconds: `number` times `unit_ms`, counted from `since_ms`. Of times that no file can keep,
-/// it is the latest one that files can.
+/// Returns a time in unix milliseconds: `number` times `unit_ms`, counted from `since_ms`. A client's time is cut to the
+/// latest one that every replica takes, and a primary's to the latest one that files can keep.
 pub(super) fn time(
+    cx: &Exec,
     number: &[u8],
     unit_ms: i64,
     since_ms: u64,
@@ -141,8 +121,9 @@ pub(super) fn time(
 ) -> Result<u64, CommandError> {
     let number = parse_integer(number).ok_or(CommandError::NotInteger)?;
     let at_ms = number.checked_mul(unit_ms).and_then(|ms| ms.checked_add_unsigned(since_ms));
+    let latest = if cx.session.stream.is_some() { LATEST_EXPIRY } else { LATEST_IN_REDIS };
     match at_ms {
-        Some(at_ms) if number >= 0 => Ok((at_ms as u64).min(LATEST_EXPIRY)),
+        Some(at_ms) if number >= 0 => Ok((at_ms as u64).min(latest)),
         _ => Err(CommandError::InvalidExpireTime(name)),
     }
 }
@@ -168,7 +149,9 @@ pub(super) fn hpexpiretime(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outc
 }
 
 fn write_expiry(cx: &mut Exec, args: Args, reply: &mut Reply, form: fn(u64, u64) -> u64) -> Outcome {
-    let fields = only_fields(args)?;
+    // Valkey has another error for a wrong number here than in the commands that write.
+    let plain = |error| if error == CommandError::numfields() { CommandError::Syntax } else { error };
+    let fields = only_fields(cx, args).map_err(plain)?;
     let (key, now) = (cx.key(args, 1), field_time(cx));
     let now_ms = cx.now.unix_ms();
     let hash = cx.keys.read::<HashRef>(&key)?;
@@ -185,7 +168,7 @@ fn write_expiry(cx: &mut Exec, args: Args, reply: &mut Reply, form: fn(u64, u64)
 
 /// HPERSIST key FIELDS numfields field [field ...]
 pub(super) fn hpersist(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    let fields = only_fields(args)?;
+    let fields = only_fields(cx, args)?;
     let (key, now) = (cx.key(args, 1), field_time(cx));
     let mut hash = cx.keys.edit::<Hash>(&key)?;
     let mut kept: Vec<&[u8]> = Vec::new();
@@ -216,9 +199,10 @@ pub(super) fn log_persisted(cx: &mut Exec, key: Key, fields: &[&[u8]]) {
 }
 
 /// Returns the fields of a command without options, where FIELDS follows the key.
-pub(super) fn only_fields(args: Args<'_>) -> Result<Args<'_>, CommandError> {
-    if !args.get(2).eq_ignore_ascii_case(b"fields") {
-        return Err(CommandError::Syntax);
+pub(super) fn only_fields<'a>(cx: &Exec, args: Args<'a>) -> Result<Args<'a>, CommandError> {
+    // Valkey takes any word in this place, and sends it on to its replicas.
+    if !args.get(2).eq_ignore_ascii_case(b"fields") && cx.session.stream.is_none() {
+        return Err(CommandError::no_fields_argument());
     }
     read_fields(args, 2, 1)
 }

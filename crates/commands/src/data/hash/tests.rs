@@ -320,6 +320,7 @@ fn fields_get_an_expiry_and_lose_it() {
 fn arguments_of_field_expiries_are_checked() {
     let mut node = TestNode::new();
     node.run("HSET h a 1");
+    let no_fields = "-ERR Mandatory argument FIELDS is missing or not at the right position";
     let number = "-ERR numfields should be greater than 0 and match the provided number of fields";
     let integer = "-ERR value is not an integer or out of range";
     for (line, reply) in [
@@ -331,9 +332,9 @@ fn arguments_of_field_expiries_are_checked() {
         ("HEXPIRE h 10 FIELDS x a", integer),
         ("HEXPIRE h x FIELDS 1 a", integer),
         ("HEXPIRE h 1.5 FIELDS 1 a", integer),
-        ("HEXPIRE h 10 FOO FIELDS 1 a", "-ERR syntax error"),
-        ("HEXPIRE h 10 NX 1 a", "-ERR syntax error"),
-        ("HEXPIRE h 10 NX NX FIELDS", "-ERR syntax error"),
+        ("HEXPIRE h 10 FOO FIELDS 1 a", "-ERR Unsupported option FOO"),
+        ("HEXPIRE h 10 NX 1 a", number),
+        ("HEXPIRE h 10 NX NX FIELDS", number),
         (
             "HEXPIRE h 10 NX GT FIELDS 1 a",
             "-ERR NX and XX, GT or LT options at the same time are not compatible",
@@ -343,24 +344,24 @@ fn arguments_of_field_expiries_are_checked() {
         ("HEXPIRE h -1 FIELDS 1 a", "-ERR invalid expire time in 'hexpire' command"),
         ("HPEXPIRE h 9223372036854775807 FIELDS 1 a", "-ERR invalid expire time in 'hpexpire' command"),
         ("HEXPIREAT h 9223372036854775 FIELDS 1 a", "*1 :1"),
-        ("HPEXPIRETIME h FIELDS 1 a", "*1 :281474976710654"),
+        ("HPEXPIRETIME h FIELDS 1 a", "*1 :70368744177663"),
         ("HEXPIREAT h 9223372036854776 FIELDS 1 a", "-ERR invalid expire time in 'hexpireat' command"),
         ("HPEXPIREAT h -1 FIELDS 1 a", "-ERR invalid expire time in 'hpexpireat' command"),
         ("HEXPIRE h 10 FIELDS 1", "-ERR wrong number of arguments for 'hexpire' command"),
-        ("HTTL h 1 a b", "-ERR syntax error"),
-        ("HTTL h FIELDS 2 a", number),
+        ("HTTL h 1 a b", no_fields),
+        ("HTTL h FIELDS 2 a", "-ERR syntax error"),
         ("HTTL h FIELDS x a", integer),
         ("HPERSIST h FIELDS 0 a", number),
-        ("HPERSIST h FOO 1 a", "-ERR syntax error"),
+        ("HPERSIST h FOO 1 a", no_fields),
         ("HGETDEL h FIELDS 2 a", number),
-        ("HGETDEL h FOO 1 a", "-ERR syntax error"),
+        ("HGETDEL h FOO 1 a", no_fields),
         ("HGETEX h EX 10 PX 10 FIELDS 1 a", "-ERR syntax error"),
         ("HGETEX h EX 10 PERSIST FIELDS 1 a", "-ERR syntax error"),
         ("HGETEX h KEEPTTL FIELDS 1 a", "-ERR syntax error"),
-        ("HGETEX h EX FIELDS 1 a", integer),
+        ("HGETEX h EX FIELDS 1 a", "-ERR syntax error"),
         ("HGETEX h EX -1 FIELDS 1 a", "-ERR invalid expire time in 'hgetex' command"),
         ("HGETEX h FIELDS 2 a", number),
-        ("HGETEX h EX 10 PERSIST", "-ERR syntax error"),
+        ("HGETEX h EX 10 PERSIST", number),
         ("HSETEX h FIELDS 1 a", "-ERR wrong number of arguments for 'hsetex' command"),
         ("HSETEX h FIELDS 1 a 1 b", number),
         ("HSETEX h FIELDS 2 a 1", number),
@@ -475,7 +476,7 @@ fn writes_remove_the_expired_fields_that_they_find() {
             ("HSETNX h a 5", ":1", "HDEL h a ; HSETNX h a 5"),
             ("HINCRBY h a 5", ":5", "HDEL h a ; HINCRBY h a 5"),
             ("HINCRBYFLOAT h a 5", "$1 5", "HSET h a 5"),
-            ("HSETEX h FNX KEEPTTL FIELDS 1 a 5", ":1", "HDEL h a ; HSETEX h FNX KEEPTTL FIELDS 1 a 5"),
+            ("HSETEX h FNX KEEPTTL FIELDS 1 a 5", ":1", "HDEL h a ; HSET h a 5"),
             ("HSETEX h FIELDS 1 a 5", ":1", "HSET h a 5"),
         ] {
             let mut node = with_expired(fields);
@@ -492,4 +493,19 @@ fn writes_remove_the_expired_fields_that_they_find() {
         node.check("HDEL h a b", ":0");
         node.check("HLEN h", &format!(":{}", before - 2));
     }
+}
+
+#[test]
+fn options_may_follow_the_fields_and_hsetex_may_ask_for_the_key() {
+    let mut node = TestNode::new();
+    node.check("HSETEX h XX FIELDS 1 a 1", ":0");
+    node.check_log("HSETEX h NX FIELDS 1 a 1 KEEPTTL", "HSET h a 1");
+    node.check("HSETEX h NX FIELDS 1 b 1", ":0");
+    node.check_log("HEXPIRE h 1 FIELDS 1 a NX", "HPEXPIREAT h 1000000001000 FIELDS 1 a");
+    node.check("HEXPIRE h 2 FIELDS 1 a NX", "*1 :0");
+    node.check_log("HSETEX h FIELDS 1 a 2 XX KEEPTTL FXX", "HSETEX h KEEPTTL FIELDS 1 a 2");
+    node.check_log("HGETEX h FIELDS 1 a PERSIST", "HPERSIST h FIELDS 1 a");
+    let numfields = "-ERR numfields should be greater than 0 and match the provided number of fields";
+    node.check("HGETEX h FIELDS 1 a b", numfields);
+    node.check("HGETEX h FIELDS 1 a PERSIST FIELDS 1 a", numfields);
 }

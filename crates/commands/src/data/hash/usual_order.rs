@@ -7,14 +7,19 @@
 use crate::framework::Exec;
 use resp::{parse_integer, Args, OwnedBatch};
 
-/// Returns a command of a primary or of the journal with its fields at the end, if they stand elsewhere. Each field has
-/// `width` arguments.
+const OPTIONS: [&[u8]; 12] =
+    [b"nx", b"xx", b"gt", b"lt", b"fnx", b"fxx", b"ex", b"px", b"exat", b"pxat", b"persist", b"keepttl"];
+
+/// Returns a command with its fields at the end, if options follow them. Each field has `width` arguments.
 pub(super) fn with_fields_last(cx: &Exec, args: Args, width: usize) -> Option<OwnedBatch> {
-    cx.session.stream.as_ref()?;
     let first = (2..args.len()).find(|&at| args.get(at).eq_ignore_ascii_case(b"fields"))?;
     let count = usize::try_from(parse_integer(args.try_get(first + 1)?)?).ok()?;
     let end = count.checked_mul(width)?.checked_add(first + 2).filter(|&end| end < args.len())?;
-    Some(picked(args, (0..first).chain(end..args.len()).chain(first..end)))
+    let is_fields = |arg: &[u8]| arg.eq_ignore_ascii_case(b"fields");
+    // Anything else behind the fields of a client is a field too many.
+    let has_option = OPTIONS.iter().any(|option| args.get(end).eq_ignore_ascii_case(option));
+    let is_wanted = (has_option || cx.session.stream.is_some()) && !args.from(end).iter().any(is_fields);
+    is_wanted.then(|| picked(args, (0..first).chain(end..args.len()).chain(first..end)))
 }
 
 /// Returns HPEXPIREAT or the like of a primary or of the journal with its time behind the key, if a condition stands there.

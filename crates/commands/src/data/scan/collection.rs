@@ -4,7 +4,7 @@
 //!     let cursor = collection::cursor(args)?;                          // 1
 //!     let key = cx.key(args, 1);
 //!     let Some(set) = cx.keys.read::<SetRef>(&key)? else { .. }        // 2  collection::nothing(reply)
-//!     let options = collection::Options::read(args, NoValues::Unknown)?;   // 3
+//!     let options = collection::Options::read(args, None)?;            // 3
 //!     let mut page = collection::Page::new();
 //!     let next = set.scan(cursor, options.count, &mut |item| item.with_bytes(|member| {
 //!         if options.wants(member) {
@@ -26,34 +26,26 @@ use crate::error::CommandError;
 use config::glob;
 use resp::{parse_integer, Args, Protocol, Reply};
 
-/// Whether a command has the option NOVALUES.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum NoValues {
-    /// HSCAN has it, and then replies with fields without their values.
-    Known,
-    /// The other commands do not have it.
-    Unknown,
-}
-
 /// The options of HSCAN, SSCAN or ZSCAN.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Options<'a> {
     /// The approximate number of elements in one step, at least one.
     pub count: usize,
-    /// Whether the reply has the values of fields, too: false with NOVALUES.
+    /// Whether the reply has values or scores, too: false with NOVALUES or NOSCORES.
     pub values: bool,
     pattern: Option<&'a [u8]>,
 }
 
 impl<'a> Options<'a> {
-    /// Reads the options, which follow the cursor. If an option is repeated, the last one counts.
-    pub fn read(args: Args<'a>, no_values: NoValues) -> Result<Options<'a>, CommandError> {
+    /// Reads the options, which follow the cursor. If an option is repeated, the last one counts. `no_values` is the
+    /// command's option that leaves values or scores out, if it has one.
+    pub fn read(args: Args<'a>, no_values: Option<&[u8]>) -> Result<Options<'a>, CommandError> {
         let mut options = Options { count: 10, values: true, pattern: None };
         let mut i = 3;
         while let Some(option) = args.try_get(i) {
             let is = |name: &[u8]| option.eq_ignore_ascii_case(name);
             match args.try_get(i + 1) {
-                _ if no_values == NoValues::Known && is(b"novalues") => {
+                _ if no_values.is_some_and(is) => {
                     options.values = false;
                     i += 1;
                 }
@@ -142,7 +134,7 @@ mod tests {
     use super::*;
     use resp::OwnedBatch;
 
-    fn read(line: &str, no_values: NoValues) -> Result<(usize, bool, bool, bool), CommandError> {
+    fn read(line: &str, no_values: Option<&[u8]>) -> Result<(usize, bool, bool, bool), CommandError> {
         let elements: Vec<&str> = line.split(' ').collect();
         let batch = OwnedBatch::of(&elements);
         let options = Options::read(batch.args(0), no_values)?;
@@ -151,14 +143,19 @@ mod tests {
 
     #[test]
     fn options_are_read_in_any_order_and_the_last_one_counts() {
-        use NoValues::*;
-        assert_eq!(read("sscan k 0", Unknown), Ok((10, true, true, true)));
-        assert_eq!(read("sscan k 0 match a* COUNT 5", Unknown), Ok((5, true, true, false)));
-        assert_eq!(read("sscan k 0 COUNT 5 count 7 MATCH c MATCH *", Unknown), Ok((7, true, true, true)));
-        assert_eq!(read("hscan k 0 novalues COUNT 5 MATCH ?", Known), Ok((5, false, false, true)));
-        assert_eq!(read("hscan k 0 COUNT 5 NOVALUES NOVALUES", Known), Ok((5, false, true, true)));
+        assert_eq!(read("sscan k 0", None), Ok((10, true, true, true)));
+        assert_eq!(read("sscan k 0 match a* COUNT 5", None), Ok((5, true, true, false)));
+        assert_eq!(read("sscan k 0 COUNT 5 count 7 MATCH c MATCH *", None), Ok((7, true, true, true)));
         assert_eq!(
-            read("sscan k 0 COUNT 9223372036854775807", Unknown),
+            read("hscan k 0 novalues COUNT 5 MATCH ?", Some(b"novalues")),
+            Ok((5, false, false, true))
+        );
+        assert_eq!(
+            read("hscan k 0 COUNT 5 NOVALUES NOVALUES", Some(b"novalues")),
+            Ok((5, false, true, true))
+        );
+        assert_eq!(
+            read("sscan k 0 COUNT 9223372036854775807", None),
             Ok((i64::MAX as usize, true, true, true))
         );
     }
@@ -177,9 +174,9 @@ mod tests {
             ("sscan k 0 COUNT 9223372036854775808", CommandError::NotInteger),
             ("sscan k 0 COUNT 1 1", CommandError::Syntax),
         ] {
-            assert_eq!(read(line, NoValues::Unknown), Err(error), "{line}");
+            assert_eq!(read(line, None), Err(error), "{line}");
         }
-        assert_eq!(read("hscan k 0 COUNT NOVALUES", NoValues::Known), Err(CommandError::NotInteger));
+        assert_eq!(read("hscan k 0 COUNT NOVALUES", Some(b"novalues")), Err(CommandError::NotInteger));
     }
 
     #[test]

@@ -11,8 +11,9 @@
 //!    order. Sets of equal size keep the order of the arguments.
 //! 3. Where infinities would give a score that is not a number, the score is 0.
 //! 4. Elements are borrowed from the sets until the result is written or stored.
+//! 5. Only Redis 8 has AGGREGATE COUNT, so its result is logged instead of the command.
 
-use super::{begin, gather, store_result, write_element, Outcome};
+use super::{begin, gather, log_result, store_result, write_element, Outcome};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::listpack::Item;
@@ -35,12 +36,12 @@ enum Operation {
 }
 use Operation::{Count, Difference, Intersection, Union};
 
-/// ZUNION numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX] [WITHSCORES]
+/// ZUNION numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]
 pub(super) fn zunion(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     answer(cx, args, reply, Union, "zunion")
 }
 
-/// ZINTER numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX] [WITHSCORES]
+/// ZINTER numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]
 pub(super) fn zinter(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     answer(cx, args, reply, Intersection, "zinter")
 }
@@ -58,12 +59,12 @@ fn answer(cx: &mut Exec, args: Args, reply: &mut Reply, operation: Operation, na
     Ok(())
 }
 
-/// ZUNIONSTORE destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX]
+/// ZUNIONSTORE destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT]
 pub(super) fn zunionstore(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     store(cx, args, reply, Union, Event::ZUNIONSTORE)
 }
 
-/// ZINTERSTORE destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX]
+/// ZINTERSTORE destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT]
 pub(super) fn zinterstore(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     store(cx, args, reply, Intersection, Event::ZINTERSTORE)
 }
@@ -77,6 +78,9 @@ pub(super) fn zdiffstore(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
 fn store(cx: &mut Exec, args: Args, reply: &mut Reply, operation: Operation, event: Event) -> Outcome {
     let request = Request::read(cx, args, 2, operation, event.name())?;
     let result = gather(request.result(&cx.keys).into_iter(), &cx.limits.sorted_set);
+    if request.aggregate == Aggregate::Count {
+        log_result(cx, cx.key(args, 1), result.as_ref());
+    }
     store_result(cx, args, event, result, reply)
 }
 
@@ -94,11 +98,13 @@ pub(super) fn zintercard(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
 }
 
 /// How several scores of a member become one.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Aggregate {
     Sum,
     Min,
     Max,
+    /// The sum of the weights of the sets that have the member.
+    Count,
 }
 
 impl Aggregate {
@@ -107,13 +113,22 @@ impl Aggregate {
             _ if name.eq_ignore_ascii_case(b"sum") => Some(Aggregate::Sum),
             _ if name.eq_ignore_ascii_case(b"min") => Some(Aggregate::Min),
             _ if name.eq_ignore_ascii_case(b"max") => Some(Aggregate::Max),
+            _ if name.eq_ignore_ascii_case(b"count") => Some(Aggregate::Count),
             _ => None,
+        }
+    }
+
+    /// Returns what a score in a set of this weight counts.
+    fn weigh(self, score: f64, weight: f64) -> f64 {
+        match self {
+            Aggregate::Count => weight,
+            _ => score * weight,
         }
     }
 
     fn join(self, score: f64, next: f64) -> f64 {
         match self {
-            Aggregate::Sum => or_zero(score + next),
+            Aggregate::Sum | Aggregate::Count => or_zero(score + next),
             // `f64::min` would treat zeros and NaN differently: here the first of two zeros stays, and a NaN is
             // ignored.
             Aggregate::Min if next < score => next,
@@ -296,9 +311,9 @@ impl<'a> Source<'a> {
 fn intersect<'a>(sources: &[Weighted<'a>], how: Aggregate, f: &mut dyn FnMut(Item<'a>, f64) -> bool) {
     let (smallest, others) = sources.split_first().expect("there is a key");
     for (member, score) in smallest.source.iter() {
-        let first = or_zero(smallest.weight * score);
+        let first = or_zero(how.weigh(score, smallest.weight));
         let joined = others.iter().try_fold(first, |joined, other| {
-            Some(how.join(joined, other.source.score(member)? * other.weight))
+            Some(how.join(joined, how.weigh(other.source.score(member)?, other.weight)))
         });
         if joined.is_some_and(|score| !f(member, score)) {
             return;
@@ -313,7 +328,7 @@ fn union<'a>(sources: &[Weighted<'a>], how: Aggregate) -> Elements<'a> {
     let mut places: HashMap<Cow<'a, [u8]>, usize> = HashMap::with_capacity(expected);
     for set in sources {
         for (member, score) in set.source.iter() {
-            let score = or_zero(set.weight * score);
+            let score = or_zero(how.weigh(score, set.weight));
             match places.entry(member.to_bytes()) {
                 hash_map::Entry::Vacant(place) => {
                     place.insert(elements.len());

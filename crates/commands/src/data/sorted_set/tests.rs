@@ -448,3 +448,27 @@ fn seventeen_digits_are_printed_as_c_does() {
         assert_eq!(String::from_utf8(found).expect("ASCII"), text);
     }
 }
+
+#[test]
+fn aggregate_count_adds_weights_and_is_logged_as_its_result() {
+    let mut node = checked(&[
+        ("ZADD a 7 x inf y", ":2"),
+        ("SADD b y z", ":2"),
+        ("ZUNION 2 a b AGGREGATE COUNT WITHSCORES", "*6 $1 x $1 1 $1 z $1 1 $1 y $1 2"),
+    ]);
+    node.check_log("ZUNIONSTORE to 2 a b WEIGHTS 2 0.5 AGGREGATE COUNT", "ZADD to 0.5 z 2 x 2.5 y");
+    node.check_log("ZINTERSTORE a 2 a b AGGREGATE COUNT", "DEL a ; ZADD a 2 y");
+    node.check_log("ZINTERSTORE a 2 a nosuch AGGREGATE COUNT", "DEL a");
+    node.check_log("ZINTERSTORE a 2 a nosuch AGGREGATE COUNT", "");
+    node.run(&zadd_many("large", 300));
+    let line = "ZUNIONSTORE a 1 large AGGREGATE COUNT";
+    node.check(line, ":300");
+    let members =
+        node.take_log(line).split(" ; ").map(|zadd| zadd.split(' ').count() / 2 - 1).collect::<Vec<_>>();
+    assert_eq!(members, [128, 128, 44]);
+}
+
+#[test]
+fn zscan_can_leave_scores_out() {
+    checked(&[("ZADD z 1 a 2 b", ":2"), ("ZSCAN z 0 NOSCORES", "*2 $1 0 *2 $1 a $1 b")]);
+}

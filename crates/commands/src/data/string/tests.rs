@@ -1,5 +1,6 @@
 //! The expected replies are those of Redis 7.0.15.
 
+use crate::framework::Happened;
 use crate::testing::{TestNode, NOW_MS};
 
 #[test]
@@ -476,4 +477,101 @@ fn a_large_value_is_stored_and_sent_without_a_copy() {
     assert!(matches!(super::value_of(args, 1), keyspace::NewValue::Copy(b"b", _)));
     assert_eq!(node.execute(args), b"+OK\r\n");
     assert_eq!(node.run("STRLEN b"), ":100000");
+}
+
+/// Runs lines on one node, and checks the reply and the log of each. The replies are those of Redis 8.8 and Valkey 9.1.
+#[track_caller]
+fn check_with_logs(lines: &[(&str, &str, &str)]) {
+    let mut node = TestNode::new();
+    for (line, reply, log) in lines {
+        node.check(line, reply);
+        assert_eq!(node.take_log(line), *log, "{line}");
+    }
+}
+
+#[test]
+fn a_set_that_compares_is_logged_without_its_condition() {
+    check_with_logs(&[
+        ("SET k v IFEQ v", "$-1", ""),
+        ("SET k v IFNE v", "+OK", "SET k v"),
+        ("SET k w IFEQ x GET", "$1 v", ""),
+        ("SET k w IFEQ v GET KEEPTTL", "$1 v", "SET k w KEEPTTL"),
+        ("SET k v IFEQ w XX PXAT 4102444800000", "+OK", "SET k v PXAT 4102444800000"),
+        ("DIGEST k", "$16 f7042be43fb80714", ""),
+        ("SET k w IFDNE f7042be43fb80714", "$-1", ""),
+        ("SET k w GET IFDEQ f7", "-ERR must be exactly 16 hexadecimal characters", ""),
+        ("SET k w IFDEQ F7042BE43FB80714 EX 1", "+OK", "SET k w PXAT 1000000001000"),
+        ("SET k w XX IFEQ w", "-ERR syntax error", ""),
+        ("SET k w IFNE v IFEQ w", "-ERR syntax error", ""),
+    ]);
+}
+
+#[test]
+fn deletions_that_compare_are_logged_as_del() {
+    check_with_logs(&[
+        ("MSET a v b v c v", "+OK", "MSET a v b v c v"),
+        ("RPUSH l v", ":1", "RPUSH l v"),
+        ("DELEX a IFNE v", ":0", ""),
+        ("DELEX a IF v", "-ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE", ""),
+        ("DELEX a IFEQ v", ":1", "DEL a"),
+        ("DELEX a IFNE v", ":0", ""),
+        ("DELEX b IFDEQ f7042be43fb80714", ":1", "DEL b"),
+        ("DELIFEQ c w", ":0", ""),
+        ("DELIFEQ c v", ":1", "DEL c"),
+        ("DELEX l IFEQ v", "-ERR Key should be of string type if conditions are specified", ""),
+        ("DELEX l", ":1", "DEL l"),
+    ]);
+}
+
+#[test]
+fn msetex_sets_all_keys_or_none() {
+    check_with_logs(&[
+        ("MSETEX 2 a 1 b 2 NX EX 1", ":1", "SET a 1 PXAT 1000000001000 ; SET b 2 PXAT 1000000001000"),
+        ("MSETEX 2 c 3 b 4 NX", ":0", ""),
+        ("MSETEX 2 a 3 c 4 XX", ":0", ""),
+        ("MSETEX 2 a 5 c 6 KEEPTTL", ":1", "SET a 5 KEEPTTL ; SET c 6 KEEPTTL"),
+        ("PTTL a", ":1000", ""),
+        ("MSETEX 1 a 7 XX", ":1", "SET a 7"),
+        ("PTTL a", ":-1", ""),
+        ("MSETEX 0 a 1", "-ERR invalid numkeys value", ""),
+        ("MSETEX 2 a 1 b", "-ERR wrong number of key-value pairs", ""),
+        ("MSETEX 1 a 1 EX 0", "-ERR invalid expire time in 'msetex' command", ""),
+        ("COMMAND GETKEYS MSETEX 3 a 1 b 2 c 3 NX", "*3 $1 a $1 b $1 c", ""),
+    ]);
+}
+
+#[test]
+fn increx_keeps_its_bounds_and_is_logged_as_its_result() {
+    check_with_logs(&[
+        ("INCREX n UBOUND 0", "*2 :0 :0", ""),
+        ("INCREX n EX 1 ENX", "*2 :1 :1", "SET n 1 PXAT 1000000001000"),
+        ("INCREX n BYINT 4 EX 9 ENX", "*2 :5 :4", "SET n 5 KEEPTTL"),
+        ("INCREX n BYINT 4 UBOUND 7 PERSIST", "*2 :5 :0", ""),
+        ("INCREX n BYINT 4 UBOUND 7 SATURATE PERSIST", "*2 :7 :2", "SET n 7"),
+        ("INCREX n BYINT 9223372036854775807 UBOUND 9 SATURATE", "*2 :9 :2", "SET n 9 KEEPTTL"),
+        ("INCREX n UBOUND -9223372036854775808 SATURATE", "-ERR applied increment would overflow", ""),
+        ("INCREX n BYFLOAT -20 LBOUND -0.5 SATURATE", "*2 $4 -0.5 $4 -9.5", "SET n -0.5 KEEPTTL"),
+        ("INCREX n BYFLOAT 1 LBOUND 2 UBOUND 1.5", "-ERR LBOUND can't be greater than UBOUND", ""),
+        ("INCREX n BYFLOAT 1 PXAT 1", "*2 $3 0.5 $1 1", "DEL n"),
+        ("INCREX n ENX", "-ERR ENX flag requires an expiration", ""),
+    ]);
+}
+
+#[test]
+fn newer_commands_have_the_events_of_the_servers_that_have_them() {
+    let mut node = TestNode::new();
+    for (line, expected) in [
+        ("MSETEX 2 a 1 b 2 EX 9", "new a, set a, expire a, new b, set b, expire b"),
+        ("SET a 3 IFEQ 2", ""),
+        ("SET c 3 IFNE 2", "new c, set c"),
+        ("INCREX a PERSIST", "incrby a, persist a"),
+        ("INCREX a BYFLOAT 1 EX 9", "incrbyfloat a, expire a"),
+        ("INCREX a PXAT 1", "del a"),
+        ("DELEX a IFEQ 1", "keymiss a"),
+        ("DELEX b IFEQ 2", "del b"),
+        ("DELIFEQ c 3", "del c"),
+    ] {
+        let shown = |one: &Happened| format!("{} {}", one.event.name(), one.key.escape_ascii());
+        assert_eq!(node.events(line).1.iter().map(shown).collect::<Vec<_>>().join(", "), expected, "{line}");
+    }
 }

@@ -2,6 +2,29 @@
 
 use super::*;
 
+const UNIT: Argument =
+    one_of("unit", &[token("m", "M"), token("km", "KM"), token("ft", "FT"), token("mi", "MI")]);
+const POSITION: &[Argument] = &[double("longitude"), double("latitude")];
+/// The centre of a search. A polygon needs none.
+const FROM: Argument = one_of(
+    "from",
+    &[string("member").token("FROMMEMBER"), block("fromlonlat", POSITION).token("FROMLONLAT")],
+)
+.optional();
+/// The area of a search.
+const BY: Argument = one_of(
+    "by",
+    &[
+        block("circle", &[double("radius").token("BYRADIUS"), UNIT]),
+        block("box", &[double("width").token("BYBOX"), double("height"), UNIT]),
+        block(
+            "polygon",
+            &[integer("num-vertices").token("BYPOLYGON"), block("vertices", POSITION).multiple()],
+        )
+        .since("9.0.0"),
+    ],
+);
+
 pub(super) const DOCS: &[Doc] = &[
     doc(
         "geoadd",
@@ -19,8 +42,7 @@ pub(super) const DOCS: &[Doc] = &[
         key("key", 0),
         string("member1"),
         string("member2"),
-        one_of("unit", &[token("m", "M"), token("km", "KM"), token("ft", "FT"), token("mi", "MI")])
-            .optional(),
+        UNIT.optional(),
     ]),
     doc("geohash", "3.2.0", "O(N), N: the places asked for", "Answers geohashes of places.")
         .args(&[key("key", 0), string("member").optional().multiple()]),
@@ -38,7 +60,7 @@ pub(super) const DOCS: &[Doc] = &[
         double("longitude"),
         double("latitude"),
         double("radius"),
-        one_of("unit", &[token("m", "M"), token("km", "KM"), token("ft", "FT"), token("mi", "MI")]),
+        UNIT,
         token("withcoord", "WITHCOORD").optional(),
         token("withdist", "WITHDIST").optional(),
         token("withhash", "WITHHASH").optional(),
@@ -69,7 +91,7 @@ pub(super) const DOCS: &[Doc] = &[
         double("longitude"),
         double("latitude"),
         double("radius"),
-        one_of("unit", &[token("m", "M"), token("km", "KM"), token("ft", "FT"), token("mi", "MI")]),
+        UNIT,
         token("withcoord", "WITHCOORD").optional(),
         token("withdist", "WITHDIST").optional(),
         token("withhash", "WITHHASH").optional(),
@@ -91,7 +113,7 @@ pub(super) const DOCS: &[Doc] = &[
         key("key", 0),
         string("member"),
         double("radius"),
-        one_of("unit", &[token("m", "M"), token("km", "KM"), token("ft", "FT"), token("mi", "MI")]),
+        UNIT,
         token("withcoord", "WITHCOORD").optional(),
         token("withdist", "WITHDIST").optional(),
         token("withhash", "WITHHASH").optional(),
@@ -117,7 +139,7 @@ pub(super) const DOCS: &[Doc] = &[
         key("key", 0),
         string("member"),
         double("radius"),
-        one_of("unit", &[token("m", "M"), token("km", "KM"), token("ft", "FT"), token("mi", "MI")]),
+        UNIT,
         token("withcoord", "WITHCOORD").optional(),
         token("withdist", "WITHDIST").optional(),
         token("withhash", "WITHHASH").optional(),
@@ -128,43 +150,12 @@ pub(super) const DOCS: &[Doc] = &[
         "geosearch",
         "6.2.0",
         "O(N + log M), N: the places in the area, M: those around it",
-        "Finds places in a circle or a box.",
+        "Finds places in a circle, a box or a polygon.",
     )
     .args(&[
         key("key", 0),
-        one_of(
-            "from",
-            &[
-                string("member").token("FROMMEMBER"),
-                block("fromlonlat", &[double("longitude"), double("latitude")]).token("FROMLONLAT"),
-            ],
-        ),
-        one_of(
-            "by",
-            &[
-                block(
-                    "circle",
-                    &[
-                        double("radius").token("BYRADIUS"),
-                        one_of(
-                            "unit",
-                            &[token("m", "M"), token("km", "KM"), token("ft", "FT"), token("mi", "MI")],
-                        ),
-                    ],
-                ),
-                block(
-                    "box",
-                    &[
-                        double("width").token("BYBOX"),
-                        double("height"),
-                        one_of(
-                            "unit",
-                            &[token("m", "M"), token("km", "KM"), token("ft", "FT"), token("mi", "MI")],
-                        ),
-                    ],
-                ),
-            ],
-        ),
+        FROM,
+        BY,
         one_of("order", &[token("asc", "ASC"), token("desc", "DESC")]).optional(),
         block("count-block", &[integer("count").token("COUNT"), token("any", "ANY").optional()]).optional(),
         token("withcoord", "WITHCOORD").optional(),
@@ -175,44 +166,13 @@ pub(super) const DOCS: &[Doc] = &[
         "geosearchstore",
         "6.2.0",
         "O(N + log M), N: the places in the area, M: those around it",
-        "Stores the places found in a circle or a box.",
+        "Stores the places found in a circle, a box or a polygon.",
     )
     .args(&[
         key("destination", 0),
         key("source", 1),
-        one_of(
-            "from",
-            &[
-                string("member").token("FROMMEMBER"),
-                block("fromlonlat", &[double("longitude"), double("latitude")]).token("FROMLONLAT"),
-            ],
-        ),
-        one_of(
-            "by",
-            &[
-                block(
-                    "circle",
-                    &[
-                        double("radius").token("BYRADIUS"),
-                        one_of(
-                            "unit",
-                            &[token("m", "M"), token("km", "KM"), token("ft", "FT"), token("mi", "MI")],
-                        ),
-                    ],
-                ),
-                block(
-                    "box",
-                    &[
-                        double("width").token("BYBOX"),
-                        double("height"),
-                        one_of(
-                            "unit",
-                            &[token("m", "M"), token("km", "KM"), token("ft", "FT"), token("mi", "MI")],
-                        ),
-                    ],
-                ),
-            ],
-        ),
+        FROM,
+        BY,
         one_of("order", &[token("asc", "ASC"), token("desc", "DESC")]).optional(),
         block("count-block", &[integer("count").token("COUNT"), token("any", "ANY").optional()]).optional(),
         token("storedist", "STOREDIST").optional(),

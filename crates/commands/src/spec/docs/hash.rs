@@ -107,11 +107,13 @@ pub(super) const DOCS: &[Doc] = &[
         integer("cursor"),
         pattern("pattern").token("MATCH").optional(),
         integer("count").token("COUNT").optional(),
+        token("novalues", "NOVALUES").optional(),
     ]),
     doc("hset", "2.0.0", "O(N), N: the fields given", "Sets fields of a hash, creating it if need be.")
         .args(&[key("key", 0), block("data", &[string("field"), string("value")]).multiple()]),
     doc("hsetex", "8.0.0", "O(N), N: the fields given", "Sets fields of a hash and when they go.").args(&[
         key("key", 0),
+        one_of("key-condition", &[token("nx", "NX"), token("xx", "XX")]).optional(),
         one_of("condition", &[token("fnx", "FNX"), token("fxx", "FXX")]).optional(),
         one_of(
             "expiration",

@@ -2,6 +2,13 @@
 
 use super::*;
 
+const AGGREGATE: Argument = one_of(
+    "aggregate",
+    &[token("sum", "SUM"), token("min", "MIN"), token("max", "MAX"), token("count", "COUNT").since("8.8.0")],
+)
+.token("AGGREGATE")
+.optional();
+
 pub(super) const DOCS: &[Doc] = &[
     doc(
         "bzmpop",
@@ -84,9 +91,7 @@ pub(super) const DOCS: &[Doc] = &[
         integer("numkeys"),
         key("key", 0).multiple(),
         integer("weight").token("WEIGHTS").optional().multiple(),
-        one_of("aggregate", &[token("sum", "SUM"), token("min", "MIN"), token("max", "MAX")])
-            .token("AGGREGATE")
-            .optional(),
+        AGGREGATE,
         token("withscores", "WITHSCORES").optional(),
     ]),
     doc(
@@ -107,9 +112,7 @@ pub(super) const DOCS: &[Doc] = &[
         integer("numkeys"),
         key("key", 1).multiple(),
         integer("weight").token("WEIGHTS").optional().multiple(),
-        one_of("aggregate", &[token("sum", "SUM"), token("min", "MIN"), token("max", "MAX")])
-            .token("AGGREGATE")
-            .optional(),
+        AGGREGATE,
     ]),
     doc(
         "zlexcount",
@@ -301,6 +304,7 @@ pub(super) const DOCS: &[Doc] = &[
         integer("cursor"),
         pattern("pattern").token("MATCH").optional(),
         integer("count").token("COUNT").optional(),
+        token("noscores", "NOSCORES").optional(),
     ]),
     doc("zscore", "1.2.0", "O(1)", "Answers the score of a member.").args(&[key("key", 0), string("member")]),
     doc(
@@ -313,9 +317,7 @@ pub(super) const DOCS: &[Doc] = &[
         integer("numkeys"),
         key("key", 0).multiple(),
         integer("weight").token("WEIGHTS").optional().multiple(),
-        one_of("aggregate", &[token("sum", "SUM"), token("min", "MIN"), token("max", "MAX")])
-            .token("AGGREGATE")
-            .optional(),
+        AGGREGATE,
         token("withscores", "WITHSCORES").optional(),
     ]),
     doc(
@@ -329,8 +331,6 @@ pub(super) const DOCS: &[Doc] = &[
         integer("numkeys"),
         key("key", 1).multiple(),
         integer("weight").token("WEIGHTS").optional().multiple(),
-        one_of("aggregate", &[token("sum", "SUM"), token("min", "MIN"), token("max", "MAX")])
-            .token("AGGREGATE")
-            .optional(),
+        AGGREGATE,
     ]),
 ];
