@@ -12,6 +12,9 @@
 //!     before()      Redis remembers what it should not      the reference is made to forget
 //!     avoid()       the two would go apart for good         the command is not sent at all
 //! ```
+//!
+//! The two newer families disagree with each other, too. [`OF_REDIS_8`] and [`OF_VALKEY`] list where the subject follows
+//! the other one, or Redis 7.2.
 
 use crate::client::{Client, ClientError};
 use crate::program::Release;
@@ -153,6 +156,68 @@ pub const DIFFERENCES: &[Difference] = &[
     },
 ];
 
+/// The differences to Redis 8 in the commands that are newer than 7.2.
+pub const OF_REDIS_8: &[Difference] = &[
+    Difference {
+        name: "errors about fields",
+        why: "the commands for the expiry of fields have Valkey's errors",
+        ended_by: None,
+        level: |args, subject, reference| {
+            let names =
+                "HEXPIRE HPEXPIRE HEXPIREAT HPEXPIREAT HTTL HPTTL HEXPIRETIME HPEXPIRETIME HPERSIST HGETDEL \
+                         HGETEX HSETEX";
+            if subject.is_error() && reference.is_error() && names.split(' ').any(|name| is(args, name)) {
+                *reference = subject.clone();
+            }
+        },
+    },
+    Difference {
+        name: "encoding of expiring fields",
+        why: "Redis 8 has a name of its own for a listpack whose fields expire",
+        ended_by: None,
+        level: |args, _, reference| {
+            if is(args, "OBJECT") && reference.text() == "listpackex" {
+                *reference = Value::Bulk(b"listpack".to_vec());
+            }
+        },
+    },
+];
+
+/// The differences to Valkey 9 in the commands that are newer than Redis 7.2.
+pub const OF_VALKEY: &[Difference] = &[
+    Difference {
+        name: "number of keys",
+        why: "MSETEX has the errors of Redis 8 for a wrong number of keys",
+        ended_by: None,
+        level: |args, subject, reference| {
+            let theirs = match subject.text().as_str() {
+                "ERR invalid numkeys value" => "ERR invalid numkeys value or out of range",
+                "ERR wrong number of key-value pairs" => "ERR syntax error",
+                _ => return,
+            };
+            if is(args, "MSETEX") && reference.text() == theirs {
+                *reference = subject.clone();
+            }
+        },
+    },
+    Difference {
+        name: "encoding of expiring fields",
+        why: "Valkey makes a hash a table when a field gets an expiry",
+        ended_by: None,
+        level: |args, subject, reference| {
+            let expires =
+                args.last().is_some_and(|key| key.strip_prefix(b"{t}").unwrap_or(key).starts_with(b"hf"));
+            if expires
+                && is(args, "OBJECT")
+                && subject.text() == "listpack"
+                && reference.text() == "hashtable"
+            {
+                *reference = subject.clone();
+            }
+        },
+    },
+];
+
 /// Removes all differences that a reference of this release may have. Returns both replies, the subject's first, and
 /// the names of the differences that were found.
 pub fn explain(
@@ -163,7 +228,14 @@ pub fn explain(
 ) -> Option<(Value, Value, Vec<&'static str>)> {
     let (mut subject, mut reference) = (Value::parse(subject).ok()?, Value::parse(reference).ok()?);
     let mut names = Vec::new();
-    for difference in DIFFERENCES.iter().filter(|d| d.ended_by.is_none_or(|first| release < first)) {
+    let of_family = match release.0 {
+        ..8 => &[],
+        8 => OF_REDIS_8,
+        9.. => OF_VALKEY,
+    };
+    for difference in
+        DIFFERENCES.iter().chain(of_family).filter(|d| d.ended_by.is_none_or(|first| release < first))
+    {
         let before = (subject.clone(), reference.clone());
         (difference.level)(args, &mut subject, &mut reference);
         if before != (subject.clone(), reference.clone()) {
