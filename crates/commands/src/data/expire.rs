@@ -94,9 +94,9 @@ fn set_expiry(
     Ok(())
 }
 
-/// Returns whether a key that gets this expiry is removed at once.
+/// Returns whether a key that gets this expiry is removed at once. During an import, its source may yet change the expiry.
 pub(crate) fn is_over(cx: &Exec, at_ms: i64) -> bool {
-    !cx.keys.shows_expired() && at_ms <= cx.now.unix_ms() as i64
+    !cx.keys.shows_expired() && at_ms <= cx.now.unix_ms() as i64 && !cx.config.import_mode()
 }
 
 /// Sets the expiry of a key that exists, and logs it.
