@@ -192,6 +192,9 @@ fn server(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     report.field("executable", &node.executable);
     report.field("config_file", &node.config_file);
     report.field("io_threads_active", 0);
+    if let Some(zone) = cx.config.availability_zone() {
+        report.field("availability_zone", String::from_utf8_lossy(zone).replace(char::is_control, " "));
+    }
     if let Some(left_ms) = node.stop.left_ms(cx.now.unix_ms()) {
         report.field("shutdown_in_milliseconds", left_ms);
     }
