@@ -136,6 +136,13 @@ pub fn run_users(seed: u64, seconds: u64) -> Result<Summary, Failure> {
     Fleet::cluster(seed).run_scenario(|fleet| fleet.live_with_shared_users(seconds))
 }
 
+/// Runs a cluster with three databases and faults for this number of simulated seconds, and checks it as [`run`] does.
+pub fn run_databases(seed: u64, seconds: u64) -> Result<Summary, Failure> {
+    let mut fleet = Fleet::cluster(seed);
+    fleet.settings.databases = 3;
+    fleet.run_scenario(|fleet| fleet.live_with_faults(seconds))
+}
+
 /// Starts nodes with `cluster-join` in any order and among faults, and checks that they form one cluster.
 pub fn run_forming(seed: u64) -> Result<Summary, Failure> {
     Fleet::cluster(seed).run_scenario(Fleet::form_among_faults)
@@ -415,6 +422,12 @@ impl Fleet {
             last = Ok(self.await_answer(&mut connection, host, command)?);
         }
         last
+    }
+
+    /// Does the same as [`Fleet::ask_in_turn`] in a database.
+    fn ask_in(&mut self, host: usize, database: &str, commands: &[&[&str]]) -> Result<Answer, String> {
+        let select: &[&[&str]] = if database == "0" { &[] } else { &[&["SELECT", database]] };
+        self.ask_in_turn(host, &[select, commands].concat())
     }
 
     fn await_answer(&mut self, from: &mut Connection, host: usize, to: &[&str]) -> Result<Answer, String> {

@@ -21,7 +21,7 @@ enum Part {
     Crowds,
     /// A standalone node that is killed, and whose disk fails
     Disks,
-    /// A whole cluster; in every fifth seed also one with a secret, and one that shares its users
+    /// A whole cluster; in every fifth seed also one with a secret, one that shares its users, and one with three databases
     Clusters,
     /// Only clusters that form themselves
     Forming,
@@ -112,6 +112,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
             if seed.is_multiple_of(5) {
                 fleet::run_secret(seed, options.length / SECRET_PART)?;
                 fleet::run_users(seed, options.length / SECRET_PART)?;
+                fleet::run_databases(seed, options.length)?;
             }
             fleet::run(seed, options.length).map(print)
         }

@@ -130,6 +130,13 @@ fn all_nodes_have_the_same_users_after_faults() {
 }
 
 #[test]
+fn a_cluster_with_several_databases_survives_faults_and_moves() {
+    let runs = run_all(0..4, |seed| fleet::run_databases(seed, 60));
+    assert!(runs.iter().all(|run| run.faults > 0 && run.acknowledged > 0), "{runs:#?}");
+    assert!(runs.iter().any(|run| run.moved > 0), "{runs:#?}");
+}
+
+#[test]
 fn a_cluster_forms_itself_among_faults() {
     assert!(run_all(0..6, fleet::run_forming).iter().all(|run| run.faults > 0 && run.acknowledged > 0));
 }

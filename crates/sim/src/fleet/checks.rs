@@ -1,6 +1,7 @@
 //! Checks that have to hold during the faults and after them.
 
 use super::promises::check_pairs;
+use super::request::database_of;
 use super::{Fleet, RECOVERY_US, SECOND_US};
 use crate::model::Answer;
 use std::collections::{BTreeMap, BTreeSet};
@@ -212,7 +213,7 @@ impl Fleet {
     /// Returns the value of a key. Fails if no node serves it.
     pub(super) fn get(&mut self, key: &str) -> Result<Option<u64>, String> {
         for host in 0..self.hosts.len() {
-            match self.ask(host, &["GET", key])? {
+            match self.ask_in(host, database_of(key), &[&["GET", key]])? {
                 Answer::Bulk(value) => return Ok(value.and_then(|value| value.parse().ok())),
                 Answer::Error(error) if error.starts_with("MOVED") => {}
                 other => return Err(format!("host {host} answers GET with {other:?}")),

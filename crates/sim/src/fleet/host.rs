@@ -2,6 +2,7 @@
 
 use super::process::Process;
 use super::promises::Promises;
+use super::request::database_of;
 use super::settings::Settings;
 use runtime::simulated::{Crash, HostId, World};
 use std::collections::BTreeMap;
@@ -51,18 +52,24 @@ impl Host {
         self.process.is_some()
     }
 
-    /// Returns the writers' keys in the node's memory, with their values.
+    /// Returns the writers' keys in the node's memory, with their values. Panics if one is in the wrong database.
     pub fn values(&self) -> BTreeMap<String, u64> {
         let mut values = BTreeMap::new();
         let add = |core: &node::Core| {
-            core.keyspace().scan(0, keyspace::Cursor::START, 0..slot::SLOTS, usize::MAX, |entry| {
-                if entry.key().starts_with(BALLAST.as_bytes()) {
-                    return;
-                }
-                let keyspace::ValueRef::Str(value) = entry.value() else { panic!("writers write strings") };
-                let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-                values.insert(text(entry.key()), text(value.bytes()).parse().expect("writers write numbers"));
-            });
+            for db in core.keyspace().databases_with_keys() {
+                core.keyspace().scan(db, keyspace::Cursor::START, 0..slot::SLOTS, usize::MAX, |entry| {
+                    if entry.key().starts_with(BALLAST.as_bytes()) {
+                        return;
+                    }
+                    let keyspace::ValueRef::Str(value) = entry.value() else {
+                        panic!("writers write strings")
+                    };
+                    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+                    let key = text(entry.key());
+                    assert_eq!(database_of(&key).parse(), Ok(db), "the database of {key}");
+                    values.insert(key, text(value.bytes()).parse().expect("writers write numbers"));
+                });
+            }
         };
         if let Some(process) = &self.process {
             process.of_cores(add).for_each(drop);

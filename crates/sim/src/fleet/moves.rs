@@ -6,6 +6,7 @@
 //! ```
 
 use super::host::PORT;
+use super::request::database_of;
 use super::Fleet;
 use crate::model::Answer;
 
@@ -113,39 +114,42 @@ impl Fleet {
     /// Gives a key back to the owner of its slot, if the owner does not have a newer value: it may have taken writes
     /// since.
     fn bring_back(&mut self, from: usize, owner: usize, key: &str) -> Result<(), String> {
-        let theirs = self.number(owner, &[&["GET", key]])?;
-        let ours = self.number(from, &[&["ASKING"], &["GET", key]])?;
+        let database = database_of(key);
+        let theirs = self.number(owner, database, &[&["GET", key]])?;
+        let ours = self.number(from, database, &[&["ASKING"], &["GET", key]])?;
         match ours > theirs {
             true => self.migrate_key(from, owner, key, true),
-            false => self.ask_in_turn(from, &[&["ASKING"], &["DEL", key]]).map(drop),
+            false => self.ask_in(from, database, &[&["ASKING"], &["DEL", key]]).map(drop),
         }
     }
 
     /// Sends commands of which the last one is a GET, and returns its value. Without the key, returns 0.
-    fn number(&mut self, host: usize, commands: &[&[&str]]) -> Result<u64, String> {
-        match self.ask_in_turn(host, commands)? {
+    fn number(&mut self, host: usize, database: &str, commands: &[&[&str]]) -> Result<u64, String> {
+        match self.ask_in(host, database, commands)? {
             Answer::Bulk(value) => Ok(value.map_or(0, |value| value.parse().expect("a writer's value"))),
             other => Err(format!("host {host} answers {commands:?} with {other:?}")),
         }
     }
 
+    /// Returns the keys of a slot in all databases.
     fn keys_in(&mut self, host: usize, slot: &str) -> Result<Vec<String>, String> {
-        match self.ask(host, &["CLUSTER", "GETKEYSINSLOT", slot, "1000"])? {
-            Answer::Array(keys) => {
-                let key =
-                    |key| if let Answer::Bulk(Some(key)) = key { key } else { panic!("{key:?} is no key") };
-                Ok(keys.into_iter().map(key).collect())
+        let key = |key| if let Answer::Bulk(Some(key)) = key { key } else { panic!("{key:?} is no key") };
+        let mut all = Vec::new();
+        for database in 0..self.settings.databases {
+            match self.ask_in(host, &database.to_string(), &[&["CLUSTER", "GETKEYSINSLOT", slot, "1000"]])? {
+                Answer::Array(keys) => all.extend(keys.into_iter().map(key)),
+                other => return Err(format!("host {host} answers GETKEYSINSLOT with {other:?}")),
             }
-            other => Err(format!("host {host} answers GETKEYSINSLOT with {other:?}")),
         }
+        Ok(all)
     }
 
     fn migrate_key(&mut self, from: usize, to: usize, key: &str, replaces: bool) -> Result<(), String> {
         let (ip, port) = (self.hosts[to].id.ip().to_string(), PORT.to_string());
-        let mut command = vec!["MIGRATE", &ip, &port, key, "0", "1000"];
+        let mut command = vec!["MIGRATE", &ip, &port, key, database_of(key), "1000"];
         command.extend(replaces.then_some("REPLACE"));
         self.holdings.hand_over(key, to);
-        let answer = self.ask(from, &command);
+        let answer = self.ask_in(from, database_of(key), &[&command]);
         self.note_move(slot::slot_of(key.as_bytes()).get());
         match answer? {
             Answer::Status(_) => Ok(()),

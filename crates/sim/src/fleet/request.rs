@@ -6,6 +6,9 @@
 //! ```
 //!
 //! Both keys of a pair get the same value at once. Outside of a cluster they have no hash tag, so they may be on two cores.
+//!
+//! In a cluster with several databases each writer has one of them, and its keys begin with `db<database>{<number>}`. So the
+//! writers share their slots, and a key tells where it belongs.
 
 /// The number of single keys of each writer. They are on all primaries.
 const SINGLES: usize = 6;
@@ -36,6 +39,13 @@ pub(super) type Request = Vec<(Vec<String>, Meaning)>;
 pub(super) struct Keys {
     pub writer: usize,
     pub is_cluster: bool,
+    /// The writer's database, if there are several.
+    pub database: Option<usize>,
+}
+
+/// Returns the database to which a key belongs.
+pub(super) fn database_of(key: &str) -> &str {
+    key.strip_prefix("db").and_then(|rest| rest.split_once('{')).map_or("0", |(database, _)| database)
 }
 
 pub(super) fn command(arguments: &[&str], meaning: Meaning) -> (Vec<String>, Meaning) {
@@ -55,11 +65,12 @@ pub(super) fn is_single(group: usize) -> bool {
 impl Keys {
     /// Returns the one or two keys of a group.
     pub fn of(&self, group: usize) -> Vec<String> {
+        let prefix = self.database.map(|database| format!("db{database}{{{group}}}")).unwrap_or_default();
         if is_single(group) {
-            return vec![format!("key:{}:{group}", self.writer)];
+            return vec![format!("{prefix}key:{}:{group}", self.writer)];
         }
         let (open, close) = if self.is_cluster { ("{", "}") } else { ("", "") };
-        ["a", "b"].map(|end| format!("{open}pair:{}:{group}{close}:{end}", self.writer)).into()
+        ["a", "b"].map(|end| format!("{prefix}{open}pair:{}:{group}{close}:{end}", self.writer)).into()
     }
 
     /// Returns the commands that give the keys of a group this value.

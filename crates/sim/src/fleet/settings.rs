@@ -25,6 +25,8 @@ pub(super) struct Settings {
     pub shares_users: bool,
     /// Whether the nodes have `cluster-join` and `cluster-shards`.
     pub forms_itself: bool,
+    /// `cluster-databases`
+    pub databases: usize,
 }
 
 impl Settings {
@@ -42,6 +44,7 @@ impl Settings {
             secret_also: String::new(),
             shares_users: false,
             forms_itself: false,
+            databases: 1,
         }
     }
 
@@ -58,6 +61,7 @@ impl Settings {
             ("bind", &host.ip().to_string()),
             ("protected-mode", "no"),
             ("cluster-enabled", yes(self.is_cluster)),
+            ("cluster-databases", &self.databases.to_string()),
             ("cluster-node-timeout", &NODE_TIMEOUT_MS.to_string()),
             ("cluster-secret", &self.secret),
             ("cluster-secret-also", &self.secret_also),

@@ -59,7 +59,11 @@ pub(super) struct Writer {
 impl Writer {
     pub fn new(world: &World, number: usize, pause_us: u64, settings: &Settings) -> Writer {
         Writer {
-            keys: Keys { writer: number, is_cluster: settings.is_cluster },
+            keys: Keys {
+                writer: number,
+                is_cluster: settings.is_cluster,
+                database: (settings.databases > 1).then_some(number % settings.databases),
+            },
             sync: match settings.appendfsync {
                 Some(_) => (&["WAITAOF", "1", "0", "1200"], 32),
                 None => (&["SAVE"], 256),
@@ -133,10 +137,13 @@ impl Writer {
     }
 
     fn ask(&mut self, world: &World, hosts: &[Host]) {
-        let (request, host) = self.plan(world, hosts.len());
+        let (mut request, host) = self.plan(world, hosts.len());
         if self.link.as_ref().is_none_or(|link| link.host != host || link.connection.is_over()) {
             let connection = Connection::open(world, None, hosts[host].address());
             self.link = connection.map(|connection| Link { host, connection, unsynced: BTreeMap::new() });
+            if let Some(database) = self.keys.database {
+                request.insert(0, command(&["SELECT", &database.to_string()], Meaning::Nothing));
+            }
         }
         let Some(link) = &mut self.link else { return self.give_up(world, host) };
         link.connection.send_all(request.iter().map(|(command, _)| &command[..]));
