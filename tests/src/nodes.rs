@@ -149,6 +149,30 @@ pub fn create(servers: &[&Server]) {
     wait::until_ok("the nodes agree after create", AGREE, || agree(servers));
 }
 
+/// Joins two empty nodes to a cluster in which each has half of the slots, and waits until they agree on it.
+#[track_caller]
+pub fn join_halves(first: &Server, second: &Server) {
+    for (server, [from, to], epoch) in [(first, ["0", "8191"], "1"), (second, ["8192", "16383"], "2")] {
+        server.client().call(&["CLUSTER", "ADDSLOTSRANGE", from, to]).ok();
+        server.client().call(&["CLUSTER", "SET-CONFIG-EPOCH", epoch]).ok();
+    }
+    first.client().call(&["CLUSTER", "MEET", "127.0.0.1", &second.port().to_string()]).ok();
+    wait::until_ok("the primaries know each other", AGREE, || agree(&[first, second]));
+}
+
+/// Returns how many databases a node of a cluster has.
+#[track_caller]
+pub fn databases(client: &mut Client) -> usize {
+    let setting = client.call(&["CONFIG", "GET", "cluster-databases"]);
+    setting.items().get(1).map_or(1, |number| number.text().parse().expect("a number"))
+}
+
+/// Returns the port to which a MOVED sends a client, if the reply is one.
+pub fn moved_to(reply: &Value) -> Option<u16> {
+    let text = reply.is_error().then(|| reply.text()).filter(|text| text.starts_with("MOVED "))?;
+    text.rsplit(':').next()?.parse().ok()
+}
+
 /// Makes a new node a replica of a member.
 #[track_caller]
 pub fn add_replica(replica: &Server, primary: &Server) {

@@ -235,8 +235,8 @@ impl Pair {
     /// Compares the keys, values, encodings and expiry times of both servers. Fails if they differ.
     pub fn same_contents(&self) -> Result<(), String> {
         let mut both = self.admin()?;
-        let databases = if self.cluster { &DATABASES[..1] } else { DATABASES };
-        for database in databases {
+        let count = if self.cluster { nodes::databases(&mut both.subject) } else { usize::MAX };
+        for database in DATABASES.iter().filter(|number| number.parse().is_ok_and(|db: usize| db < count)) {
             both.call(&["SELECT", database])?;
             let (subject, reference) = both.call(&["KEYS", "*"])?;
             let sorted = |value: &Value| {

@@ -140,7 +140,7 @@ fn differences_now(one: &mut Client, other: &mut Client) -> Vec<Difference> {
         one.call(&["READONLY"]).ok();
         other.call(&["READONLY"]).ok();
     }
-    for db in 0..if is_in_cluster { 1 } else { DATABASES } {
+    for db in 0..if is_in_cluster { crate::nodes::databases(one) } else { DATABASES } {
         let keys = |client: &mut Client| -> BTreeSet<Vec<u8>> {
             client.call(&["SELECT", &db.to_string()]).ok();
             client.call(&["KEYS", "*"]).items().iter().map(|key| key.bytes().to_vec()).collect()

@@ -1,7 +1,7 @@
 //! Tests Ringslot as a replica in clusters of Valkey and Redis that move slots atomically, and the commands that delete slots.
 
 use ringslot_tests::client::Client;
-use ringslot_tests::nodes::{add_replica, agree, await_synchronization, my_id, own_all_slots};
+use ringslot_tests::nodes::{add_replica, await_synchronization, join_halves, my_id, own_all_slots};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{count, info, wait_in_sync, Stream};
 use ringslot_tests::reply::Value;
@@ -35,12 +35,7 @@ fn replica_of(primary: &Server, setup: Setup) -> Server {
 
 fn two_primaries(program: &Program) -> (Server, Server) {
     let (first, second) = (node(program).start(), node(program).start());
-    for (server, slots, epoch) in [(&first, "0 8191", 1), (&second, "8192 16383", 2)] {
-        call(&mut server.client(), &format!("CLUSTER ADDSLOTSRANGE {slots}")).ok();
-        call(&mut server.client(), &format!("CLUSTER SET-CONFIG-EPOCH {epoch}")).ok();
-    }
-    call(&mut first.client(), &format!("CLUSTER MEET 127.0.0.1 {}", second.port())).ok();
-    wait::until_ok("the primaries know each other", PATIENCE, || agree(&[&first, &second]));
+    join_halves(&first, &second);
     (first, second)
 }
 

@@ -3,6 +3,8 @@
 //! With `RINGSLOT_REPLACED_KEYS=1000000`, the replaced nodes have this number of keys. With `--nocapture`, the clients
 //! print the longest time between two writes. The function [`replace`] does the steps of `docs/manual/coming-from-redis.md`.
 
+mod databases;
+
 use std::time::Duration;
 
 use ringslot_tests::nodes::{
@@ -23,9 +25,13 @@ const CLIENTS: Duration = Duration::from_secs(120);
 const TAGS: [&str; 3] = ["b", "c", "a"];
 
 fn node(program: &Program) -> Server {
+    setup(program).start()
+}
+
+fn setup(program: &Program) -> Setup {
     let setup = Setup::of(program).cluster().with("cluster-node-timeout", "2000");
     // Without this, a Redis primary waits 5 seconds for more replicas.
-    setup.with("repl-diskless-sync-delay", "0").start()
+    setup.with("repl-diskless-sync-delay", "0")
 }
 
 fn address(server: &Server) -> String {
@@ -120,10 +126,9 @@ fn digests(primaries: &[Server]) -> Vec<String> {
 }
 
 /// Replaces a primary: a new node follows it and takes its place, and the other nodes forget the old one, which is
-/// stopped.
+/// stopped. `await_clients` is called in between, for clients that have to hear from the old node where the new one is.
 #[track_caller]
-fn replace(servers: &mut [Server], number: usize, program: &Program) {
-    let new = node(program);
+fn replace(servers: &mut [Server], number: usize, new: Server, await_clients: impl FnOnce()) {
     let (entry, old_id) = (address(&servers[number]), nodes::my_id(&mut servers[number].client()));
     redis_cli_ok(&[
         "--cluster",
@@ -146,6 +151,7 @@ fn replace(servers: &mut [Server], number: usize, program: &Program) {
     });
     new.client().call(&["CLUSTER", "FAILOVER"]).ok();
     await_leader(servers, &new);
+    await_clients();
     let old = std::mem::replace(&mut servers[number], new);
     redis_cli_ok(&["--cluster", "del-node", &address(&servers[number]), &old_id]);
     wait::until_ok("the old node is forgotten", AGREE, || agree(&servers.iter().collect::<Vec<_>>()));
@@ -171,7 +177,7 @@ fn redis_nodes_are_replaced_one_by_one_and_back_while_clients_see_no_error() {
     };
     for program in [&ours, &theirs] {
         for number in 0..3 {
-            replace(&mut servers, number, program);
+            replace(&mut servers, number, node(program), || ());
             check(&format!("primary {number} runs {program}"), "steady");
         }
     }

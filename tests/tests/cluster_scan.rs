@@ -1,0 +1,86 @@
+//! Tests CLUSTERSCAN across nodes: with several cores and their ports, through a failover, and beside Valkey.
+
+use std::collections::BTreeSet;
+
+use ringslot_tests::client::Client;
+use ringslot_tests::launcher::free_row;
+use ringslot_tests::nodes::{add_replica, agree, await_synchronization, join_halves, moved_to, AGREE};
+use ringslot_tests::program::Program;
+use ringslot_tests::replicas::{info, wait_in_sync};
+use ringslot_tests::reply::Value;
+use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::{wait, with_peers};
+
+fn node(program: &Program, cores: usize) -> Setup {
+    Setup::of(program).cores(cores).cluster().with("repl-diskless-sync-delay", "0")
+}
+
+/// Sends a command, and follows MOVED.
+fn call(client: &mut Client, command: &[&str]) -> Value {
+    loop {
+        let reply = client.call(command);
+        match moved_to(&reply) {
+            Some(port) => *client = Client::to_port(port),
+            None => return reply,
+        }
+    }
+}
+
+/// Writes keys in many slots, and many keys in slot 3300. Returns their names.
+fn fill(server: &Server) -> BTreeSet<String> {
+    let keys: BTreeSet<String> = (0..150).flat_map(|n| [format!("key:{n}"), format!("{{b}}{n}")]).collect();
+    let mut client = server.client();
+    keys.iter().for_each(|key| call(&mut client, &["SET", key, "v"]).ok());
+    keys
+}
+
+/// Scans from a cursor on until `is_enough` accepts the next one. Returns that, and the keys.
+fn scan(server: &Server, cursor: &str, is_enough: impl Fn(&str) -> bool) -> (String, Vec<String>) {
+    let (mut client, mut cursor, mut keys) = (server.client(), cursor.to_owned(), Vec::new());
+    loop {
+        let reply = call(&mut client, &["CLUSTERSCAN", &cursor]);
+        cursor = reply.items()[0].text();
+        keys.extend(reply.items()[1].items().iter().map(Value::text));
+        if is_enough(&cursor) {
+            return (cursor, keys);
+        }
+    }
+}
+
+/// Checks that a scan returns each key once, and all keys if a replica takes over in the middle of a slot.
+fn scan_through_a_failover(first: Setup, second: Setup, replica: Setup) {
+    let (first, second, replica) = (first.start(), second.start(), replica.start());
+    join_halves(&first, &second);
+    add_replica(&replica, &first);
+    await_synchronization(&replica);
+    wait::until_ok("all know the replica", AGREE, || agree(&[&first, &second, &replica]));
+    let keys = fill(&first);
+    let (_, mut found) = scan(&second, "0", |cursor| cursor == "0");
+    found.sort();
+    assert!(found.iter().eq(&keys), "{found:?}");
+
+    let (cursor, before) = scan(&first, "0", |cursor| cursor.contains("{b}") && !cursor.starts_with("0-"));
+    wait_in_sync(&mut first.client(), &mut replica.client());
+    replica.client().call(&["CLUSTER", "FAILOVER", "TAKEOVER"]).ok();
+    wait::until(AGREE, || (info(&mut first.client(), "replication", "role") == "slave").then_some(()))
+        .expect("the replica takes over");
+    wait::until_ok("all know the new primary", AGREE, || agree(&[&first, &second, &replica]));
+    let (_, after) = scan(&first, &cursor, |cursor| cursor == "0");
+    assert!(before.iter().any(|key| after.contains(key)), "the slot begins again");
+    assert_eq!(before.into_iter().chain(after).collect::<BTreeSet<_>>(), keys);
+}
+
+#[test]
+fn nodes_with_other_cores_and_their_ports_go_on_with_a_cursor() {
+    let ours = Program::subject();
+    let base = free_row(3).to_string();
+    let with_ports = node(&ours, 3).with("cluster-core-ports", "yes").with("cluster-core-base-port", &base);
+    scan_through_a_failover(with_ports, node(&ours, 1), node(&ours, 2));
+}
+
+with_peers!(cursors_pass_between_ringslot_and_valkey: valkey);
+fn cursors_pass_between_ringslot_and_valkey(valkey: &Program) {
+    let ours = Program::subject();
+    scan_through_a_failover(node(&ours, 2), node(valkey, 1), node(valkey, 1));
+    scan_through_a_failover(node(valkey, 1), node(&ours, 4), node(&ours, 2));
+}
