@@ -1,6 +1,6 @@
 //! What a core asks of its shell, beside sending replies and messages.
 
-use crate::core::Newcomer;
+use crate::core::{Answer, Newcomer};
 use crate::message::ConnId;
 use cluster::LogLevel;
 
@@ -42,6 +42,8 @@ pub enum Output {
     Adopt(Box<Newcomer>),
     /// Say how many bytes have passed on this connection, by [`Core::handle_moved`].
     AskMoved(ConnId),
+    /// Give this to the admin port, which has asked under this ticket ([`crate::Core::handle_inquiry`]).
+    Answer(u64, Box<Answer>),
     /// Write this line to the log.
     Log(LogLevel, String),
     /// Hold this core for so long (DEBUG SLEEP), microseconds.

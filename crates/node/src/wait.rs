@@ -10,7 +10,7 @@
 //! | [`Wait::BusyKey`] | `Busy` | [`Event::KeyReleased`], [`Event::KeysChangeHands`] |
 //! | [`Wait::Loan`] | `Loans` | all homes have answered: it runs with the borrowed slots |
 //! | [`Wait::Subscribers`] | `Hearing` | [`Event::Heard`] |
-//! | [`Wait::ControlPlane`] | its connection | the control plane answers |
+//! | [`Wait::ControlPlane`] | its connection, or `Inquiries` | the control plane answers |
 //! | [`Wait::Data`] | its connection | the home of a key claims it, or its time is over |
 //! | [`Queue::Gate`] | [`Parked`] | [`Event::GateOpened`], [`Event::ScriptIsStuck`] |
 //! | [`Queue::Room`] | [`Parked`] | [`Event::RoomInOrder`] |

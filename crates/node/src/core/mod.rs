@@ -22,6 +22,7 @@
 //! | `blocked.rs`, `pushes.rs`, `hearing.rs` | clients that wait for keys (R7), and Pub/Sub (R14) |
 //! | `jobs.rs`, `migrate.rs`, `huge.rs`, `scripts.rs` | commands that take many turns (R13) |
 //! | `roles.rs`, `write_pause.rs`, `errand.rs`, `loading.rs`, `hand_over.rs`, `own_keys.rs` | what replication asks for |
+//! | `inquiry.rs` | what the admin port asks |
 //! | `background.rs`, `evict.rs`, `waste.rs`, `client_memory.rs` | expiry, eviction, defragmentation, timeouts |
 //!
 //! 1. Nothing leaves the core but by the `poll_*` methods, and those give nothing before `seal`.
@@ -43,6 +44,7 @@ mod hearing;
 mod helped;
 mod huge;
 mod input;
+mod inquiry;
 mod jobs;
 mod lease;
 mod loading;
@@ -85,6 +87,7 @@ use engine::Engine;
 pub use engine::{Found, SnapshotPart, SnapshotState, SNAPSHOT_AHEAD};
 pub use errand::{Errand, Ran};
 pub use evict::Elsewhere;
+pub use inquiry::{Answer, Inquiry};
 use keyspace::Keyspace;
 pub use loading::{KeysHere, LoadError, LoadFormat, LoadPart, LoadState, Loaded, MAX_STRING};
 pub use migrate::{Shipment, Shipped};
@@ -132,6 +135,7 @@ pub struct Core {
     entries: divide::Entries,
     loans: Loans,
     tours: Tours,
+    inquiries: inquiry::Inquiries,
     /// Counts the names that this core has given to loans, tours and waits.
     names: u64,
     /// Batches that go on once whoever made them ready is done.
@@ -232,6 +236,7 @@ impl Core {
             entries: divide::Entries::default(),
             loans: Loans::default(),
             tours: Tours::default(),
+            inquiries: HashMap::default(),
             names: 0,
             departures: VecDeque::new(),
             connections: HashMap::default(),

@@ -319,6 +319,9 @@ impl Core {
 
     /// Words the reply of a tour, and the batch goes on.
     fn word_reply(&mut self, mut batch: Box<Batch>, gathered: Gathered) {
+        if batch.wants_report() {
+            return self.finish_report(batch, gathered);
+        }
         let Batch { commands, session, reply, next, .. } = &mut *batch;
         let args = commands.args(*next);
         let found = self.engine.find(args);

@@ -12,7 +12,7 @@
 //! 2. After a disconnect the batch runs to its end; its replies are dropped at home.
 
 use super::step::{Holding, Step};
-use super::{table, Core};
+use super::{table, Answer, Core};
 use crate::connection::{Connection, Whereabouts};
 use crate::control::ControlRequest;
 use crate::message::{Batch, ConnId, Message};
@@ -129,6 +129,9 @@ impl Core {
         if let Some(ticket) = batch.conn.errand() {
             return self.errand_is_home(ticket, batch);
         }
+        if let Some(ticket) = batch.conn.inquiry() {
+            return self.answer_inquiry(ticket, Answer::Replies(batch.reply));
+        }
         if batch.session.gets_pushes() {
             self.deliver_here();
         }
@@ -158,7 +161,7 @@ impl Core {
     /// Asks the control plane about a batch's next command.
     pub(super) fn ask_control(&mut self, mut batch: Box<Batch>) {
         batch.asked_us = self.engine.now.unix_us;
-        if !self.connections.contains_key(&batch.conn) {
+        if !self.connections.contains_key(&batch.conn) && batch.conn.inquiry().is_none() {
             return;
         }
         let mut command = OwnedBatch::new();

@@ -16,6 +16,9 @@ impl Core {
             Wait::BusyKey(db, key) => self.busy.wait(db, &key, Waiter::Batch(batch)),
             Wait::Loan(wanted) => self.loans.wait(batch, *wanted),
             Wait::Subscribers => self.hearing.wait(batch),
+            Wait::ControlPlane if batch.conn.inquiry().is_some() => {
+                drop(self.inquiries.insert(batch.conn, batch))
+            }
             Wait::ControlPlane => self.keep_at_connection(batch, Whereabouts::Waiting),
             Wait::Data => self.keep_at_connection(batch, Whereabouts::Blocked),
             Wait::In(queue) => self.parked.push(queue, batch),
@@ -83,9 +86,9 @@ impl Core {
         self.put_back(connection);
     }
 
-    /// Takes the batch of a connection that has waited for the control plane, if it has.
+    /// Takes the batch of a connection or an inquiry that has waited for the control plane, if it has.
     pub(super) fn take_answered(&mut self, conn: ConnId) -> Option<Box<Batch>> {
-        let connection = self.connections.get_mut(&conn)?;
+        let Some(connection) = self.connections.get_mut(&conn) else { return self.inquiries.remove(&conn) };
         match std::mem::replace(&mut connection.whereabouts, Whereabouts::Away) {
             Whereabouts::Waiting(batch) => Some(batch),
             other => {
