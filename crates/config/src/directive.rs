@@ -104,6 +104,8 @@ pub enum Special {
     OomScoreAdjValues,
     NotifyKeyspaceEvents,
     Bind,
+    AdminBind,
+    AdminHosts,
     AnnounceServer,
     ClusterJoin,
     Replicaof,

@@ -348,6 +348,8 @@ impl Config {
         cluster_node_timeout: u64 = ClusterNodeTimeout;
         /// The milliseconds between pings to one node; 0 means half the node timeout.
         cluster_ping_interval: u64 = ClusterPingInterval;
+        /// Ringslot only: the port for metrics, health and the console; 0 means none.
+        admin_port: u16 = AdminPort;
         /// The port of the cluster bus; 0 means `port` + 10000.
         cluster_port: u16 = ClusterPort;
         /// Ringslot only: the port that belongs to the first core alone; 0 means `port` + 11000.
@@ -509,7 +511,26 @@ impl Config {
     /// The addresses to listen on. If one begins with `-`, it is no error when the node cannot listen there. `*` means
     /// all IPv4 addresses, `::*` all IPv6 addresses.
     pub fn bind(&self) -> &[Vec<u8>] {
-        match self.value(Id::Bind) {
+        self.addresses(Id::Bind)
+    }
+
+    /// Ringslot only: the addresses of the admin port, in the form of [`Config::bind`].
+    pub fn admin_bind(&self) -> &[Vec<u8>] {
+        self.addresses(Id::AdminBind)
+    }
+
+    /// Ringslot only: the names by which requests may call the admin port, beside IP addresses and `localhost`.
+    pub fn admin_hosts(&self) -> &[Vec<u8>] {
+        self.addresses(Id::AdminHosts)
+    }
+
+    /// Ringslot only: whether the admin port speaks HTTPS, if the node starts with this configuration.
+    pub fn admin_tls(&self) -> bool {
+        [self.tls_port() != 0, true, false][self.choice(Id::AdminTls) as usize]
+    }
+
+    fn addresses(&self, id: Id) -> &[Vec<u8>] {
+        match self.value(id) {
             Value::Addresses(addresses) => addresses,
             _ => &[],
         }
@@ -517,11 +538,7 @@ impl Config {
 
     /// Ringslot only: the hosts of `cluster-join`, each with its bus port unless that is this node's own.
     pub fn cluster_join(&self) -> impl Iterator<Item = (&str, Option<u16>)> {
-        let entries = match self.value(Id::ClusterJoin) {
-            Value::Addresses(entries) => entries.as_slice(),
-            _ => &[],
-        };
-        entries.iter().filter_map(|entry| crate::seeds::parse(entry))
+        self.addresses(Id::ClusterJoin).iter().filter_map(|entry| crate::seeds::parse(entry))
     }
 
     /// Returns whether `bind` has its default value.

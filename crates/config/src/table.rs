@@ -44,6 +44,10 @@ macro_rules! table {
 table! {
     // Ringslot only.
     AclCluster => yes_no("acl-cluster", false).immutable().used(),
+    AdminPort => integer("admin-port", 0, 65535, 0).immutable().used(),
+    AdminBind => special("admin-bind", Special::AdminBind).immutable().used(),
+    AdminHosts => special("admin-hosts", Special::AdminHosts).used(),
+    AdminTls => choice("admin-tls", &[("auto", 0), ("yes", 1), ("no", 2)], "auto").immutable().used(),
     AnnounceServer => special("announce-server", Special::AnnounceServer).used(),
     AuthTimeout => integer("auth-timeout", 0, I32_MAX, 60).used(),
     MaxUnauthenticatedClients => integer("max-unauthenticated-clients", 1, U32_MAX, 1000).used(),

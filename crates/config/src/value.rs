@@ -246,8 +246,9 @@ fn default_of_special(special: Special) -> Value {
         Special::OomScoreAdjValues => Value::OomScores([0, 200, 800]),
         Special::NotifyKeyspaceEvents => Value::Events(0),
         Special::Bind => Value::Addresses(vec![b"*".to_vec(), b"-::*".to_vec()]),
+        Special::AdminBind => Value::Addresses(vec![b"127.0.0.1".to_vec(), b"-::1".to_vec()]),
+        Special::AdminHosts | Special::ClusterJoin => Value::Addresses(Vec::new()),
         Special::AnnounceServer => Value::Announcement(Announcement::Default),
-        Special::ClusterJoin => Value::Addresses(Vec::new()),
         Special::Replicaof => Value::Primary(None),
         Special::LatencyTrackingInfoPercentiles => Value::Percentiles(vec![50.0, 99.0, 99.9]),
     }
@@ -363,11 +364,15 @@ fn parse_special(special: Special, args: &[&[u8]], current: &Value, adding: bool
         Special::ClientOutputBufferLimit => output_limits(args, current),
         Special::OomScoreAdjValues => oom_scores(args),
         Special::NotifyKeyspaceEvents => parse_events(one(args)?),
-        Special::Bind if empty => Ok(Value::Addresses(Vec::new())),
-        Special::Bind if args.len() > MOST_ADDRESSES => bad("Too many bind addresses specified."),
+        Special::Bind | Special::AdminBind | Special::AdminHosts if empty => Ok(Value::Addresses(Vec::new())),
+        Special::Bind | Special::AdminBind if args.len() > MOST_ADDRESSES => bad("Too many bind addresses specified."),
         // No socket could listen on such an address, and it could not be read back from a file.
-        Special::Bind if !args.iter().all(|arg| is_plain(arg)) => bad("Invalid bind address."),
-        Special::Bind => Ok(Value::Addresses(args.iter().map(|arg| arg.to_vec()).collect())),
+        Special::Bind | Special::AdminBind if !args.iter().all(|arg| is_plain(arg)) => bad("Invalid bind address."),
+        Special::AdminHosts if args.len() > MOST_ADDRESSES => bad(format!("At most {MOST_ADDRESSES} names are allowed.")),
+        Special::AdminHosts if !args.iter().all(|arg| is_host_pattern(arg)) => {
+            bad("Each entry must be a host name without a port, *.domain or *.")
+        }
+        Special::Bind | Special::AdminBind | Special::AdminHosts => Ok(Value::Addresses(args.iter().map(|arg| arg.to_vec()).collect())),
         Special::AnnounceServer => match Announcement::parse(args) {
             Some(announcement) => Ok(Value::Announcement(announcement)),
             None => bad("argument must be 'default', or 'redis' or 'valkey' with a version such as 9.1.0"),
@@ -382,6 +387,13 @@ fn parse_special(special: Special, args: &[&[u8]], current: &Value, adding: bool
         Special::LatencyTrackingInfoPercentiles if empty => Ok(Value::Percentiles(Vec::new())),
         Special::LatencyTrackingInfoPercentiles => percentiles(args),
     }
+}
+
+/// Returns whether a text is a host name, `*.` with a domain, or `*`.
+fn is_host_pattern(text: &[u8]) -> bool {
+    let name = text.strip_prefix(b"*.").unwrap_or(text);
+    text == b"*"
+        || !name.is_empty() && name.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(byte))
 }
 
 /// Returns whether a text has neither spaces nor quotes.

@@ -38,9 +38,20 @@ const RING: usize = 1024;
 pub struct ControlPlane {
     bus: Option<bus::Bus>,
     admin: Sender<ToAdmin>,
-    cores: Vec<Sender<Inbound>>,
+    access: Access,
     failure: Arc<OnceLock<String>>,
     _executor: Executor,
+}
+
+/// What a further thread needs to look at a running node.
+#[derive(Clone)]
+pub(crate) struct Access {
+    /// A sender to each core.
+    pub cores: Vec<Sender<Inbound>>,
+    /// The configuration in force.
+    pub config: Arc<admin::Published>,
+    /// The certificates in force.
+    pub tls: Arc<Tls>,
 }
 
 impl ControlPlane {
@@ -49,9 +60,9 @@ impl ControlPlane {
         self.admin.clone()
     }
 
-    /// Returns a sender to each core.
-    pub(crate) fn cores(&self) -> Vec<Sender<Inbound>> {
-        self.cores.clone()
+    /// Returns the access to the node.
+    pub(crate) fn access(&self) -> Access {
+        self.access.clone()
     }
 
     /// Returns why the node could not go on, if it had to end for that.
@@ -131,8 +142,10 @@ pub fn assemble(
         first_primary: PrimaryFacts::at_start(config, bus.as_ref().map(|bus| &*bus.first_routing)),
     };
     let failure = Arc::default();
+    let published = Arc::new(admin::Published::new(Arc::clone(config)));
     let executor = admin::start(admin::Parts {
         config: Arc::clone(config),
+        published: Arc::clone(&published),
         shared_users,
         config_file,
         facts: Arc::clone(&facts),
@@ -196,7 +209,8 @@ pub fn assemble(
         };
         apps.push(Box::new(|| Owner::new(make_app())));
     }
-    Ok((ControlPlane { bus, admin: to_admin, cores: core_boxes, failure, _executor: executor }, apps))
+    let access = Access { cores: core_boxes, config: published, tls };
+    Ok((ControlPlane { bus, admin: to_admin, access, failure, _executor: executor }, apps))
 }
 
 /// Returns the facts that do not change while the node runs. `cores` is the number of its data cores.

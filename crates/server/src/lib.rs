@@ -6,6 +6,7 @@
 //!     encryption     has the certificates in force, for all threads
 //!     supervision    tells systemd or upstart about the state of the node
 //!     health         is `ringslot health`, and the node's answer to it
+//!     admin_port     answers HTTP: metrics, probes and the console
 //!     assembly       starts the executors and cores of a node, and joins them by mailboxes
 //!     core           runs one data core: the pure `node::Core` in the loop of its thread
 //!     control        runs beside the cores: the cluster bus, configuration, the log, replication, storage, MIGRATE
@@ -17,6 +18,7 @@
 //! Decisions are made in `node`, in the crates below it, and in a few pure modules of `control`. The rest of this crate joins
 //! them to threads, files and a terminal.
 
+mod admin_port;
 pub mod assembly;
 pub mod cli;
 mod control;

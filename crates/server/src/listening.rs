@@ -49,7 +49,7 @@ impl Addresses {
             _ if config.port() == config.tls_port() => {
                 Err((name, port, "port and tls-port are the same".into()))
             }
-            _ => addresses(config, port, ours, patience).map_err(|why| (name, port, why)),
+            _ => addresses(config.bind(), port, ours, patience).map_err(|why| (name, port, why)),
         };
         Ok(Addresses { plain: find("tcp", config.port())?, tls: find("tls", config.tls_port())? })
     }
@@ -98,13 +98,13 @@ impl PlainPorts {
 /// Returns the addresses of `bind` with this port. This process already listens on those in `ours`. If another address
 /// is taken, waits for it as long as `patience`, and then fails.
 pub fn addresses(
-    config: &Config,
+    bind: &[Vec<u8>],
     port: u16,
     ours: &[SocketAddr],
     patience: Duration,
 ) -> Result<Vec<SocketAddr>, String> {
     let mut found: Vec<SocketAddr> = Vec::new();
-    for entry in config.bind() {
+    for entry in bind {
         let entry = String::from_utf8_lossy(entry);
         let (name, optional) = match entry.strip_prefix('-') {
             Some(name) => (name, true),
@@ -153,7 +153,7 @@ pub fn bus_port(config: &Config) -> Result<u16, &'static str> {
 /// Returns the addresses on which the cluster bus listens. Fails if one of them cannot be used.
 pub fn bus_addresses(config: &Config) -> Result<Vec<SocketAddr>, String> {
     let port = bus_port(config)?;
-    addresses(config, port, &[], AT_START)
+    addresses(config.bind(), port, &[], AT_START)
         .map_err(|why| format!("Failed listening on port {port} (cluster), aborting. {why}"))
 }
 
@@ -320,7 +320,7 @@ mod tests {
 
     /// Port 0 is free on every address.
     fn found(bind: &str) -> Result<Vec<String>, String> {
-        let found = addresses(&config(bind), 0, &[], Duration::ZERO)?;
+        let found = addresses(config(bind).bind(), 0, &[], Duration::ZERO)?;
         Ok(found.iter().map(|address| address.ip().to_string()).collect())
     }
 

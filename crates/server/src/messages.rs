@@ -1,5 +1,6 @@
 //! The messages that the data cores and the parts of the control plane send each other.
 
+use crate::admin_port::Asker;
 use crate::health::Verdict;
 use crate::listening::{Addresses, PlainPorts};
 use crate::supervision::Supervisor;
@@ -7,8 +8,8 @@ use cluster::LinkId;
 use node::{ConnId, FromControl};
 use runtime::control::Socket;
 use runtime::data::ListenerChange;
+use runtime::mailbox::Sender;
 use std::io;
-use std::sync::mpsc::SyncSender;
 use std::sync::Arc;
 
 /// A message to a data core.
@@ -21,8 +22,10 @@ pub enum Inbound {
     HangUp(ConnId),
     /// The core looks at what other threads show it without a message.
     Wake,
-    /// The core tells whether the node is ready for clients. The channel has room for its answer.
-    Health(SyncSender<Verdict>),
+    /// The core tells whether the node is ready for clients. The mailbox has room for its answer.
+    Health(Sender<Verdict>),
+    /// The core answers this inquiry of the admin port, which has this ticket.
+    Inquiry(u64, Box<node::Inquiry>, Asker),
     /// The core answers the commands that it has read, and ends.
     Stop,
 }

@@ -10,7 +10,7 @@ use crate::control::storage::temporary;
 use crate::listening::Addresses;
 use crate::messages::ToAdmin;
 use crate::supervision::Supervisor;
-use crate::{doctor_report, health, listening};
+use crate::{admin_port, doctor_report, health, listening};
 use commands::facts::NodeFacts;
 use config::{Config, Launch};
 use runtime::data::{Bell, CoreSpec, DataPlane, Listener, LoopConfig};
@@ -89,8 +89,9 @@ fn run(
         Ok(removed) => tracing::info!("Removed {removed} incomplete files that a killed node has left"),
         Err(error) => tracing::warn!("Incomplete files of a killed node cannot be removed: {error}"),
     }
-    let (control, apps) = assemble(&config, config_file, facts, bells, data_cpus)?;
-    health::socket::start(&config, control.cores())?;
+    let (control, apps) = assemble(&config, config_file, Arc::clone(&facts), bells, data_cpus)?;
+    health::socket::start(&config, control.access().cores)?;
+    admin_port::start(control.access(), facts, data_cpus)?;
     let specs = loops.into_iter().zip(apps).map(|(config, app)| CoreSpec { config, app }).collect();
     let plane = DataPlane::start(io.engine, specs)?;
     let _ = control.admin().try_push(ToAdmin::Started { addresses, supervisor });
@@ -115,13 +116,13 @@ fn how_many_cores(config: &Config, processors: &Processors) -> usize {
 
 /// Lowers `maxclients` to what the limit on open files allows, as Redis does.
 fn limit_clients(config: &mut Config) {
-    match clients_allowed(config.maxclients()) {
+    match clients_allowed(config) {
         Ok(clients) if clients < config.maxclients() => {
             tracing::warn!(
                 "You requested maxclients of {} requiring at least {} max file descriptors. The limit on open files is \
                  lower and cannot be raised so far. maxclients has been reduced to {clients}.",
                 config.maxclients(),
-                u64::from(config.maxclients()) + FILES_BESIDES_CLIENTS
+                u64::from(config.maxclients()) + files_besides_clients(config)
             );
             config.lower_maxclients(clients);
         }
@@ -130,10 +131,14 @@ fn limit_clients(config: &mut Config) {
     }
 }
 
-/// Raises the limit on open files for `wanted` clients as far as possible, and returns how many of them it allows.
-pub(crate) fn clients_allowed(wanted: u32) -> std::io::Result<u32> {
-    let limit = thread::raise_nofile(u64::from(wanted) + FILES_BESIDES_CLIENTS)?;
-    Ok(limit.saturating_sub(FILES_BESIDES_CLIENTS).clamp(1, wanted.into()) as u32)
+/// Raises the limit on open files for `maxclients` as far as possible, and returns how many of these clients it allows.
+pub(crate) fn clients_allowed(config: &Config) -> std::io::Result<u32> {
+    let (wanted, besides) = (u64::from(config.maxclients()), files_besides_clients(config));
+    Ok(thread::raise_nofile(wanted + besides)?.saturating_sub(besides).clamp(1, wanted) as u32)
+}
+
+fn files_besides_clients(config: &Config) -> u64 {
+    FILES_BESIDES_CLIENTS + if config.admin_port() == 0 { 0 } else { admin_port::FILES }
 }
 
 fn greet(config: &Config, facts: &NodeFacts, notes: &[String]) {

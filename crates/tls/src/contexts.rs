@@ -19,6 +19,8 @@ pub struct Contexts {
     pub clients: Acceptor,
     /// For the port of the cluster bus. It always demands a certificate.
     pub bus: Acceptor,
+    /// For the admin port. It demands no certificate, because probes have none; the port itself asks for one.
+    pub admin_port: Acceptor,
     /// For connections to other nodes.
     pub outgoing: Connector,
     /// The node's certificate.
@@ -57,9 +59,12 @@ impl Contexts {
         let basis = Basis::new(provider, offer.versions, &files.cas)?;
         let own = Identity::new(&files.own)?;
         let as_client = files.as_client.as_ref().map(Identity::new).transpose()?;
+        let optional =
+            if settings.auth_clients == ClientAuth::No { ClientAuth::No } else { ClientAuth::Optional };
         Ok(Contexts {
             clients: basis.acceptor(settings, &own, settings.auth_clients)?,
             bus: basis.acceptor(settings, &own, ClientAuth::Required)?,
+            admin_port: basis.acceptor(settings, &own, optional)?,
             outgoing: basis.connector(Some(as_client.as_ref().unwrap_or(&own)), Scrutiny::Chain)?,
             own: own.summary,
             as_client: as_client.map(|identity| identity.summary),

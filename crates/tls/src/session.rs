@@ -48,6 +48,11 @@ impl Session {
         self.connection.wants_write()
     }
 
+    /// Whether the peer has shown a certificate, which is verified.
+    pub fn has_peer_certificate(&self) -> bool {
+        self.peer_certificate().is_some()
+    }
+
     /// Returns the names in this field of the peer's verified certificate. There are none if it has shown no certificate.
     pub fn peer_names(&self, field: NameField) -> Vec<String> {
         let parsed = self.peer_certificate().and_then(certificate::parse);

@@ -11,8 +11,10 @@
 //!    address.
 //! 4. New chunks of memory are populated on a thread of this executor, because that would delay a data core.
 
+mod published;
 mod users;
 
+pub use published::Published;
 pub use users::load_at_start as load_users_at_start;
 
 use super::certificates;
@@ -44,6 +46,8 @@ use std::time::Duration;
 pub struct Parts {
     /// The configuration in force.
     pub config: Arc<Config>,
+    /// Gets each new configuration.
+    pub published: Arc<Published>,
     /// The node's part in `acl-cluster`, if that is on.
     pub shared_users: Option<users::SharedUsers>,
     /// The file that CONFIG REWRITE writes.
@@ -80,6 +84,7 @@ pub fn start(parts: Parts) -> Result<Executor, ExecutorError> {
 /// The executor's state.
 struct Admin {
     config: Arc<Config>,
+    published: Arc<Published>,
     shared_users: Option<users::SharedUsers>,
     config_file: Option<PathBuf>,
     facts: Arc<NodeFacts>,
@@ -131,6 +136,7 @@ async fn run(cx: Ctx, parts: Parts) {
     cx.spawn_kept(super::hub::run(cx.clone(), hub.1));
     let mut admin = Admin {
         config,
+        published: parts.published,
         shared_users: parts.shared_users,
         config_file,
         facts,
@@ -328,7 +334,7 @@ impl Admin {
     ) -> Result<(), SetError> {
         let failed = |name: &str, why: String| SetError::Failed { name: name.to_owned(), why };
         if next.maxclients() > self.config.maxclients() {
-            let allowed = start::clients_allowed(next.maxclients()).unwrap_or(self.config.maxclients());
+            let allowed = start::clients_allowed(next).unwrap_or(self.config.maxclients());
             if allowed < next.maxclients() {
                 let why = format!(
                     "The operating system is not able to handle the specified number of clients, try with {allowed}"
@@ -490,6 +496,7 @@ impl Admin {
     async fn publish(&mut self, config: Config) -> u64 {
         self.version += 1;
         self.config = Arc::new(config);
+        self.published.set(Arc::clone(&self.config));
         crate::logging::configure(&self.config);
         for core in &self.cores {
             let message = FromControl::Config(self.version, Arc::clone(&self.config));

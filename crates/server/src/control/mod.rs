@@ -22,4 +22,4 @@ mod migrate;
 mod replication;
 mod snapshot;
 pub mod storage;
-mod stream;
+pub mod stream;

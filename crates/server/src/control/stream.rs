@@ -13,7 +13,7 @@
 
 mod sessions;
 
-pub use sessions::{tls_for_bus, tls_to};
+pub use sessions::{tls_for_admin_port, tls_for_bus, tls_to};
 
 use futures_lite::io::{AsyncRead, AsyncWrite};
 use futures_lite::{ready, AsyncReadExt, AsyncWriteExt};
@@ -75,8 +75,18 @@ impl Stream {
     }
 
     /// Does the handshake of TLS, and returns the encrypted stream. Fails if a side refuses the other.
-    pub async fn with_tls(mut self, mut session: tls::Session) -> io::Result<Stream> {
+    pub async fn with_tls(self, session: tls::Session) -> io::Result<Stream> {
+        self.with_tls_then(session, |_| ()).await
+    }
+
+    /// Does the same as [`Stream::with_tls`], and lets `look` see the established session.
+    pub async fn with_tls_then(
+        mut self,
+        mut session: tls::Session,
+        look: impl FnOnce(&tls::Session),
+    ) -> io::Result<Stream> {
         let received = self.shake_hands(&mut session).await?;
+        look(&session);
         Ok(self.under(Box::new(session), received))
     }
 

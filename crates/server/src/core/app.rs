@@ -23,6 +23,7 @@ use super::help_pace::HelpPace;
 use super::lines::Lines;
 use super::memory_watch::MemoryWatch;
 use super::snapshot_pace::SnapshotPace;
+use crate::admin_port::Asker;
 use crate::encryption::Tls;
 use crate::health::Verdict;
 use crate::listening::PlainPorts;
@@ -105,6 +106,8 @@ pub struct State {
     leaving: HashMap<node::ConnId, Vec<u8>>,
     /// Replicas' connections for which the hub had no room yet.
     given: VecDeque<ToHub>,
+    /// Who waits for the answer to each inquiry, by its ticket.
+    askers: HashMap<u64, Asker>,
     /// The connections with TLS.
     links: Links,
     /// The buffer into which they decrypt.
@@ -240,7 +243,11 @@ impl App {
                 }
                 Inbound::Wake => {}
                 Inbound::Health(reply_to) => {
-                    reply_to.try_send(Verdict::of(self.core.facts())).unwrap_or_default()
+                    reply_to.try_push(Verdict::of(self.core.facts())).unwrap_or_default()
+                }
+                Inbound::Inquiry(ticket, inquiry, asker) => {
+                    self.state.askers.insert(ticket, asker);
+                    self.core.handle_inquiry(ticket, *inquiry);
                 }
                 Inbound::HangUp(conn) => {
                     self.core.handle_closed(conn);
@@ -371,6 +378,9 @@ impl App {
                 Output::AskMoved(conn) => {
                     let moved = io.bytes_moved(shell(conn));
                     self.core.handle_moved(conn, moved.received, moved.sent);
+                }
+                Output::Answer(ticket, answer) => {
+                    self.state.askers.remove(&ticket).expect("it came with the inquiry").answer(*answer)
                 }
                 Output::Log(level, text) => log(level, &text),
                 Output::Sleep(us) => self.state.sleep_us = us,

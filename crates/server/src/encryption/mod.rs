@@ -13,10 +13,11 @@ mod throttle;
 pub use settings::{is_wanted, Loaded};
 
 use commands::facts::{CertificateFacts, Certificates};
+use config::{Config, TlsUserField};
 use std::fmt::Display;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use throttle::Throttle;
-use tls::{Contexts, Summary};
+use tls::{Contexts, NameField, Session, Summary};
 
 /// The TLS of a node.
 pub struct Tls {
@@ -32,7 +33,7 @@ impl Tls {
         Tls { loaded: Mutex::default(), failures: Mutex::default(), shown }
     }
 
-    /// Returns the contexts in force. There are some if `tls-port`, `tls-cluster` or `tls-replication` is set.
+    /// Returns the contexts in force. There are some if the configuration [wants](is_wanted) them.
     pub fn contexts(&self) -> Option<Contexts> {
         self.loaded().map(|loaded| loaded.contexts.clone())
     }
@@ -66,6 +67,15 @@ impl Tls {
         for (text, count) in counted {
             tracing::warn!("{text} ({count} more in {} seconds)", throttle::QUIET_US / 1_000_000);
         }
+    }
+}
+
+/// Returns the names in a client's certificate that may be those of its user (`tls-auth-clients-user`).
+pub fn names_of_user(session: &Session, config: &Config) -> Vec<String> {
+    match config.tls_auth_clients_user() {
+        TlsUserField::Off => Vec::new(),
+        TlsUserField::Cn => session.peer_names(NameField::CommonName),
+        TlsUserField::Uri => session.peer_names(NameField::Uri),
     }
 }
 

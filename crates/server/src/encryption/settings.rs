@@ -14,7 +14,8 @@ pub struct Loaded {
 
 /// Whether a node with this configuration needs contexts.
 pub fn is_wanted(config: &Config) -> bool {
-    config.tls_port() != 0 || config.tls_cluster() || config.tls_replication()
+    let has_https = config.admin_port() != 0 && config.admin_tls();
+    config.tls_port() != 0 || config.tls_cluster() || config.tls_replication() || has_https
 }
 
 impl Loaded {

@@ -3,32 +3,23 @@
 //! They are unix sockets in the kernel's abstract namespace. So they need no file, which a crash would leave behind and a copy
 //! of the directory would trip over, and only processes of the node's network namespace reach them.
 //!
-//! 1. The node writes one line to a connection, [`READY`] or [`NOT_READY`] and a reason, and closes the connection.
+//! 1. The node writes one line to a connection, its [`Verdict`](super::Verdict), and closes the connection.
 //! 2. One question is with the cores at a time. While a core hangs, probes wait in the kernel's backlog until they give up.
 
-use super::Verdict;
+use super::{ask, PAUSE};
 use crate::messages::Inbound;
 use config::Config;
-use runtime::mailbox::{Refused, Sender};
+use runtime::mailbox::Sender;
 use rustix::event::{poll, PollFd, PollFlags};
 use std::io::{self, Write};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
 use std::path::PathBuf;
-use std::sync::mpsc;
-use std::time::Duration;
 use std::{fmt, fs, thread};
-
-/// How the answer of a node that is ready begins.
-pub const READY: &str = "ready: ";
-/// How the answer of any other node begins.
-pub const NOT_READY: &str = "alive, not ready: ";
 
 /// How many probes of one socket share an answer. Each takes one of the files that the node has besides its clients.
 const PROBES_AT_ONCE: usize = 8;
-/// The pause after an answer. A flood of probes wakes the cores no more often than this.
-const PAUSE: Duration = Duration::from_millis(5);
 
 /// What a probe knows of the node that it asks.
 #[derive(Debug)]
@@ -87,8 +78,8 @@ fn listen(name: &Name) -> io::Result<UnixListener> {
 fn answer(listeners: &[UnixListener], cores: &[Sender<Inbound>]) {
     loop {
         let probes = await_probes(listeners);
-        let Some(verdict) = ask(cores) else { return };
-        let line = format!("{}{}\n", if verdict.is_ready() { READY } else { NOT_READY }, verdict.reason());
+        let Some(verdict) = futures_lite::future::block_on(ask(cores)) else { return };
+        let line = format!("{verdict}\n");
         for mut probe in probes {
             // The line fits into an empty socket, so this does not wait. The probe may have given up.
             let _ = probe.write_all(line.as_bytes());
@@ -102,20 +93,4 @@ fn await_probes(listeners: &[UnixListener]) -> Vec<UnixStream> {
     let mut awaited: Vec<PollFd> = listeners.iter().map(|one| PollFd::new(one, PollFlags::IN)).collect();
     let _ = poll(&mut awaited, None);
     listeners.iter().flat_map(|one| one.incoming().map_while(Result::ok).take(PROBES_AT_ONCE)).collect()
-}
-
-/// Waits until every core has told its verdict. Returns `None` if one has ended.
-fn ask(cores: &[Sender<Inbound>]) -> Option<Verdict> {
-    let (reply_to, replies) = mpsc::sync_channel(cores.len());
-    for core in cores {
-        while let Err(refused) = core.try_push(Inbound::Health(reply_to.clone())) {
-            match refused {
-                Refused::Full(_) => thread::sleep(PAUSE),
-                _ => return None,
-            }
-        }
-    }
-    drop(reply_to);
-    let verdicts: Option<Vec<Verdict>> = cores.iter().map(|_| replies.recv().ok()).collect();
-    Verdict::of_all(verdicts?)
 }

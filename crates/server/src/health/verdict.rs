@@ -2,6 +2,12 @@
 
 use cluster::ClusterState;
 use commands::facts::{CoreFacts, LinkState};
+use std::fmt;
+
+/// How the answer of a node that is ready begins.
+pub const READY: &str = "ready: ";
+/// How the answer of any other node begins.
+pub const NOT_READY: &str = "alive, not ready: ";
 
 /// The state of a node that is alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,6 +85,13 @@ impl Verdict {
             Verdict::LinkDown => "the replica has no link to its primary",
             Verdict::StreamStopped => "replication has stopped at a command that the replica cannot apply",
         }
+    }
+}
+
+impl fmt::Display for Verdict {
+    /// Writes the answer to a probe.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", if self.is_ready() { READY } else { NOT_READY }, self.reason())
     }
 }
 

@@ -13,6 +13,11 @@ pub fn tls_for_bus(tls: &Tls) -> io::Result<tls::Session> {
     Ok(contexts(tls)?.bus.accept()?)
 }
 
+/// Begins the TLS session of a connection that has come to the admin port.
+pub fn tls_for_admin_port(tls: &Tls) -> io::Result<tls::Session> {
+    Ok(contexts(tls)?.admin_port.accept()?)
+}
+
 fn contexts(tls: &Tls) -> io::Result<tls::Contexts> {
     tls.contexts().ok_or_else(|| io::Error::other("this node has no certificates"))
 }

@@ -3,9 +3,9 @@
 
 use super::{node_conn, App};
 use crate::core::encrypted::{Done, End, Link};
-use config::TlsUserField;
+use crate::encryption::names_of_user;
 use runtime::data::{CloseReason, ConnId, Io, Sent};
-use tls::{NameField, Session};
+use tls::Session;
 
 /// By so many, clients and handshakes together may be more than `maxclients`: a client hears that the node is full only after
 /// its handshake. The limit on open files has room for them.
@@ -70,11 +70,7 @@ impl App {
     /// Follows `tls-auth-clients-user`. Of several names, the first counts that is the name of a user who is on.
     fn certify(&mut self, conn: ConnId, session: &Session) {
         let config = self.core.config();
-        let names = match config.tls_auth_clients_user() {
-            TlsUserField::Off => return,
-            TlsUserField::Cn => session.peer_names(NameField::CommonName),
-            TlsUserField::Uri => session.peer_names(NameField::Uri),
-        };
+        let names = names_of_user(session, config);
         let is_user =
             |name: &&String| config.users().find(name.as_bytes()).is_some_and(|(_, user)| user.is_on());
         if let Some(name) = names.iter().find(is_user).or(names.first()) {

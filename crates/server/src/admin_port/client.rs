@@ -1,0 +1,157 @@
+//! Runs commands on this node for a user of the admin port, without a connection.
+//!
+//! 1. Only the commands in [`READS`] run, whatever the user may do.
+//! 2. A command that the user may not run is refused here. A page that shows less to such a user fills no ACL LOG.
+
+use super::Node;
+use commands::error::Way;
+use commands::report::Report;
+use commands::{Session, Table};
+use http::Login;
+use node::{Answer, Inquiry};
+use resp::{Args, OwnedBatch, Response, ResponseReader};
+use runtime::mailbox::Sender;
+use std::rc::Rc;
+use std::sync::Arc;
+
+/// The commands that the admin port runs. None of them changes anything, or waits for a key.
+const READS: &[&str] = &[
+    "bigkeys|get",
+    "client|list",
+    "cluster|info",
+    "cluster|links",
+    "cluster|myid",
+    "cluster|nodes",
+    "cluster|shards",
+    "cluster|slot-stats",
+    "cluster|slots",
+    "config|get",
+    "dbsize",
+    "hotkeys|get",
+    "info",
+    "latency|histogram",
+    "latency|history",
+    "latency|latest",
+    "memory|stats",
+    "role",
+    "slowlog|get",
+    "slowlog|len",
+    "time",
+];
+
+const NO_ANSWER: &str = "TIMEOUT the node has not answered in time";
+
+/// Where a core sends the answer to an inquiry.
+pub struct Asker {
+    reply_to: Sender<Answer>,
+    /// Counts the inquiry for as long as the core has it.
+    _count: Arc<()>,
+}
+
+impl Asker {
+    pub(super) fn new(reply_to: Sender<Answer>, count: &Arc<()>) -> Asker {
+        Asker { reply_to, _count: Arc::clone(count) }
+    }
+
+    /// Sends the answer. The admin port may have given up.
+    pub fn answer(self, answer: Answer) {
+        self.reply_to.try_push(answer).unwrap_or_default();
+    }
+}
+
+/// A user of the admin port.
+#[derive(Clone)]
+pub struct Client {
+    node: Rc<Node>,
+    session: Session,
+    user: Vec<u8>,
+    login: Option<Login>,
+}
+
+impl Client {
+    pub(super) fn new(node: &Rc<Node>, session: Session, login: Option<Login>) -> Client {
+        let user =
+            node.config().users().get(session.user).map(|user| user.name().to_vec()).unwrap_or_default();
+        Client { node: Rc::clone(node), session, user, login }
+    }
+
+    /// Makes the client of the node itself, which has all rights.
+    pub fn of_node(node: &Rc<Node>) -> Client {
+        let own: Arc<str> = Arc::from("admin-port");
+        Client::new(node, Session { peer: Arc::clone(&own), local: own, ..Session::nobody() }, None)
+    }
+
+    /// Returns the name of the user.
+    pub fn user(&self) -> &[u8] {
+        &self.user
+    }
+
+    /// Returns the name and the password with which the request has logged in, if it has any.
+    pub fn login(&self) -> Option<(&[u8], &[u8])> {
+        self.login.as_ref().map(|login| (&login.user[..], &login.password[..]))
+    }
+
+    /// Whether the user may run a command.
+    pub fn may(&self, command: &[&[u8]]) -> bool {
+        self.permit(OwnedBatch::of(command).args(0)).is_ok()
+    }
+
+    /// Runs a command, and returns its reply in RESP2.
+    pub async fn call(&self, command: &[&[u8]]) -> Response {
+        self.call_all(&[command]).await.pop().expect("each command has a reply")
+    }
+
+    /// Runs commands in their order, and returns a reply for each.
+    pub async fn call_all(&self, commands: &[&[&[u8]]]) -> Vec<Response> {
+        let mut batch = OwnedBatch::new();
+        let admit = |command: &&[&[u8]]| {
+            let command = OwnedBatch::of(command);
+            match self.permit(command.args(0))? {
+                name if READS.contains(&name) => batch.push(command.args(0)),
+                name => return Err(format!("ERR the admin port does not run '{name}'")),
+            }
+            Ok(())
+        };
+        let admitted: Vec<Result<(), String>> = commands.iter().map(admit).collect();
+        let mut bytes = Vec::new();
+        if !batch.is_empty() {
+            let inquiry = Inquiry::Commands(Box::new(self.session.clone()), batch);
+            if let Some(Answer::Replies(replies)) = self.node.inquire(inquiry).await {
+                bytes = replies.to_vec();
+            }
+        }
+        let mut rest = &bytes[..];
+        let mut next = || match ResponseReader::default().feed(&mut rest) {
+            Ok(reply) => reply.unwrap_or_else(|| Response::Error(NO_ANSWER.into())),
+            Err(bad) => {
+                rest = &[];
+                Response::Error(format!("ERR {}", std::io::Error::from(bad)))
+            }
+        };
+        admitted.into_iter().map(|admitted| admitted.map_or_else(Response::Error, |()| next())).collect()
+    }
+
+    /// Returns what `INFO everything` shows. Fails with an error reply if the user may not run that, or if it takes too long.
+    pub async fn report(&self) -> Result<Report, String> {
+        self.permit(OwnedBatch::of(&["INFO", "everything"]).args(0))?;
+        match self.node.inquire(Inquiry::Report).await {
+            Some(Answer::Report(report)) => Ok(report),
+            _ => Err(NO_ANSWER.into()),
+        }
+    }
+
+    /// Returns the name of a command that the user may run. Fails with an error reply. A command that `rename-command` hides
+    /// is none, because its new name is a secret.
+    fn permit(&self, args: Args<'_>) -> Result<&'static str, String> {
+        let (config, table) = (self.node.config(), Table::standard());
+        let row = table.find(args).ok_or_else(|| table.why_not(args).to_string())?;
+        if self.session.user != acl::UserId::NODE
+            && !matches!(config.renames().meaning(args.get(0)), acl::Name::Plain)
+        {
+            return Err(format!("NOPERM rename-command hides the '{}' command", row.1.name));
+        }
+        commands::rights::permit(&config, &self.session, row, args, Way::Sent)
+            .map_err(|error| error.to_string())?;
+        Ok(row.1.name)
+    }
+}
