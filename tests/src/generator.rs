@@ -17,6 +17,7 @@ mod fields;
 mod geo;
 mod hash;
 mod list;
+mod queues;
 mod set;
 mod sort;
 mod sorted_set;
@@ -89,6 +90,8 @@ pub enum Group {
     Values(Family),
     /// The expiry of hash fields, HGETDEL, HGETEX and HSETEX, with the options of a family.
     Fields(Family),
+    /// What Redis 8 has added for streams.
+    Queues,
 }
 
 /// The servers that have come after Redis 7.2.
@@ -111,7 +114,8 @@ impl Family {
 
     /// Returns the groups of the commands that this family has and Redis 7.2 has not.
     pub fn groups(self) -> Vec<Group> {
-        vec![Group::Values(self), Group::Fields(self)]
+        let queues = (self == Family::Redis).then_some(Group::Queues);
+        [Group::Values(self), Group::Fields(self)].into_iter().chain(queues).collect()
     }
 }
 
@@ -336,6 +340,7 @@ impl Generator {
             Group::Sort => self.sort_command(k),
             Group::Values(family) => self.values_command(family, k),
             Group::Fields(family) => self.fields_command(family, k),
+            Group::Queues => self.queues_command(k),
         }
     }
 

@@ -40,6 +40,7 @@ mod manual;
 mod messages;
 mod mixed_writes;
 mod newer_commands;
+mod newer_streams;
 mod no_memory;
 mod not_built;
 mod old_kernel;

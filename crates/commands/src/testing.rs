@@ -97,6 +97,11 @@ impl TestNode {
         self.session.db = db;
     }
 
+    /// Lets the next commands come from a primary's stream.
+    pub fn follow_a_primary(&mut self) {
+        self.session.stream = Some(Box::default());
+    }
+
     /// Checks the reply to a line.
     #[track_caller]
     pub fn check(&mut self, line: &str, reply: &str) {

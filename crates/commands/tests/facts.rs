@@ -46,6 +46,11 @@ const LATER: &[&str] = &[
     "INCREX",
     "MSETEX",
     "TRIMSLOTS",
+    "XACKDEL",
+    "XCFGSET",
+    "XDELEX",
+    "XIDMPRECORD",
+    "XNACK",
 ];
 
 /// Commands that no published server has: clients send CLIENT MAINT_NOTIFICATIONS to services, and BIGKEYS is Ringslot's

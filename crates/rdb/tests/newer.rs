@@ -38,11 +38,30 @@ fn values_are_read_as_those_that_this_server_has() {
             _ => panic!("there is no other type"),
         };
         assert_eq!(words(&value), expected, "type {}", body[0]);
-        // Redis 7.0 can read the value.
+        // Redis 7.0 can read the value, unless it is a stream with producers.
         let mut written = Vec::new();
         dump(value.as_ref(), &mut written);
-        assert_eq!(written[written.len() - 10], 10);
+        assert_eq!(written[written.len() - 10], if value.as_ref().has_producers() { 13 } else { 10 });
     }
+}
+
+#[test]
+fn producers_of_streams_are_read_and_written_again() {
+    // This is an empty stream whose producer `p` has sent the messages `i` and `j`, and `i` again.
+    let body = |window: &str, second: &str| {
+        bytes(&format!("1b 00 00 0501 0000 0000 02 00 {window} 01 0170 02 0169 0500 {second} 0501 02 01"))
+    };
+    let stream = value(REDIS, &body("07 02", "016a")).expect("it is right");
+    let mut written = Vec::new();
+    dump(stream.as_ref(), &mut written);
+    let expected = [&[kind::STREAM_4], &body("07 02", "016a")[1..], &[13, 0]].concat();
+    assert_eq!(written[..written.len() - 8], expected);
+    for wrong in [body("00 02", "016a"), body("07 00", "016a"), body("07 02", "0169")] {
+        assert!(matches!(value(REDIS, &wrong), Err(Corrupt::Stream(_))));
+    }
+    let unused =
+        value(REDIS, &bytes("1b 00 00 0000 0000 0000 00 00 4064 4064 00 00 00")).expect("it is right");
+    assert!(!unused.as_ref().has_producers());
 }
 
 #[test]
@@ -54,7 +73,7 @@ fn released_entries_of_streams_can_be_claimed() {
         let consumer = group.consumer(name).and_then(|id| group.consumer_state(id));
         consumer.expect("the consumer is there").pending_len()
     };
-    assert_eq!((group.pending_len(), pending(b"c"), pending(b"")), (2, 1, 1));
+    assert_eq!((group.pending_len(), pending(b"c"), pending(datatypes::stream::RELEASED)), (2, 1, 1));
 
     // The entry 1-1 has a consumer, and 3-1 is not pending.
     let text = support::hex(&body);

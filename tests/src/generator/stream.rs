@@ -264,6 +264,8 @@ impl Generator {
         let mut args = vec![b"XREAD".to_vec()];
         self.push_reading(&mut args);
         self.push_streams(&mut args, key, "0-1");
+        // Redis 7.2 refuses the id of the last entry.
+        args.iter_mut().filter(|arg| *arg == b"+").for_each(|arg| *arg = b"-".to_vec());
         args
     }
 

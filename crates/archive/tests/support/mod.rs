@@ -66,6 +66,10 @@ pub fn write(facts: &Facts, keys: &[Key], writers: usize, budget: usize) -> Vec<
         });
     }
     file.end(&mut bytes);
+    if keys.iter().any(|key| key.value.as_ref().has_producers()) {
+        let start = FileWriter::start_with_producers();
+        bytes[..start.len()].copy_from_slice(&start);
+    }
     bytes
 }
 
@@ -138,6 +142,12 @@ fn shown_groups(stream: &Stream) -> Vec<String> {
             let (seen, active) = (consumer.seen_time(), consumer.active_time());
             lines.push(format!("{:?} {seen} {active:?}", consumer.name()));
         }
+    }
+    if let Some(producers) = stream.producers() {
+        lines.push(format!("{:?} {} {}", producers.window(), producers.added, producers.duplicates));
+        lines.extend(
+            producers.iter().map(|(name, one)| format!("{name:?} {:?}", Vec::from_iter(one.messages()))),
+        );
     }
     lines
 }

@@ -196,3 +196,22 @@ fn a_hash_that_is_overwritten_is_volatile_no_more() {
     assert_eq!(walk(&mut keys, 5_000, 100), (Vec::new(), 1));
     assert_eq!(keys.len(0), 2);
 }
+
+#[test]
+fn messages_of_producers_expire_in_steps_and_their_memory_is_counted() {
+    use datatypes::stream::{StreamId, Window};
+    let mut keys = keyspace(0);
+    let mut view = View::new(&mut keys, 0, 0, SHOW);
+    let key = view.locate(b"s");
+    let mut stream = view.edit::<Stream>(&key).expect("there is no key");
+    let producers = stream.producers_mut(Window::DEFAULT);
+    (0..1_000u16)
+        .for_each(|number| producers.record(&number.to_le_bytes(), b"m", StreamId::new(number.into(), 0)));
+    drop(stream);
+    let full = keys.memory().used;
+    assert_eq!((walk(&mut keys, 100_000, 64).1, keys.volatile_len(0), keys.memory().used), (1, 1, full));
+    let (gone, calls) = walk(&mut keys, 200_000, 64);
+    assert!(gone.is_empty() && calls > 10, "{calls}");
+    assert_eq!((keys.len(0), keys.volatile_len(0)), (1, 0));
+    assert!(keys.memory().used + 500_000 < full);
+}

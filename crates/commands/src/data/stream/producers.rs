@@ -87,14 +87,16 @@ pub(super) fn record(
 /// XIDMPRECORD key producer message id. Redis writes it when it rewrites its AOF as commands.
 pub(super) fn xidmprecord(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (producer, message, id) = (args.get(2), args.get(3), id_of(args.get(4))?);
+    if producer.is_empty() || message.is_empty() {
+        return Err(CommandError::empty_idmp_id(if producer.is_empty() { "producer" } else { "idempotent" }));
+    }
     let (key, now_ms) = (cx.key(args, 1), cx.now.unix_ms());
     let mut stream = cx.keys.edit::<Stream>(&key)?;
-    match () {
-        () if !stream.was_there() => return Err(CommandError::NoSuchKey),
-        () if producer.is_empty() => return Err(CommandError::empty_idmp_id("producer")),
-        () if message.is_empty() => return Err(CommandError::empty_idmp_id("idempotent")),
-        () if stream.get(id).is_none() => return Err(CommandError::no_such_entry()),
-        () => {}
+    if !stream.was_there() {
+        return Err(CommandError::NoSuchKey);
+    }
+    if stream.get(id).is_none() {
+        return Err(CommandError::no_such_entry());
     }
     // A message that has expired counts until it is removed, as in Redis: the entry may be an old one.
     let known = stream.producers().and_then(|producers| producers.find(producer, message, 0));
@@ -150,4 +152,21 @@ fn read_window(options: Args, old: Window) -> Result<Window, CommandError> {
     }
     duration_s.or(size).ok_or_else(CommandError::window_missing)?;
     Ok(Window { duration_s: duration_s.unwrap_or(old.duration_s), size: size.unwrap_or(old.size) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::digest;
+
+    #[test]
+    fn automatic_ids_are_those_in_the_files_of_redis() {
+        let of = |pairs: &[(&str, &str)]| {
+            u128::from_be_bytes(digest(
+                pairs.iter().map(|(field, value)| (field.as_bytes(), value.as_bytes())),
+            ))
+        };
+        assert_eq!(of(&[("f", "v")]), 0x6e95729ee727f0814aedffba55730079);
+        assert_eq!(of(&[("a", "b"), ("a", "b")]), 0x242e89abe84b3bb5c44ecc0d6bacf753);
+        assert_eq!(of(&[("c", "d"), ("a", "b")]), 0x65320e3f13a71f52e0616326fab89970);
+    }
 }

@@ -1,5 +1,7 @@
 //! Stream commands: their replies, what they log, and what they wait for.
 
+mod newer;
+
 use crate::framework::Wait;
 use crate::testing::{TestNode, NOW_MS};
 use keyspace::ValueType;
