@@ -41,6 +41,7 @@
 //! - files: `nodes_conf`, `disk` (which outputs wait for nodes.conf)
 //! - operators: `verbs` (CLUSTER subcommands that change something), `views` (CLUSTER NODES, INFO, SLOTS, SHARDS and
 //!   LINKS), `blacklist` (CLUSTER FORGET), `client_address`, `core_ports`
+//! - clients of a cluster: `listing` (reads CLUSTER NODES)
 //!
 //! Section numbers in the comments are those of the table in `docs/internals/cluster-bus.md`.
 //!
@@ -65,6 +66,7 @@ mod handshake;
 mod health;
 mod inheritance;
 mod links;
+mod listing;
 mod machine;
 mod maintenance;
 mod manual_failover;
@@ -99,6 +101,7 @@ pub use core_ports::CorePorts;
 pub use error::ClusterError;
 pub use flags::{MessageFlags, NodeFlags};
 pub use links::LinkId;
+pub use listing::ListedNode;
 pub use machine::Cluster;
 pub use maintenance::{SlotMove, SlotNotice};
 pub use manual_failover::FailoverKind;

@@ -4,6 +4,7 @@
 //! ports of their own.
 
 use crate::client::{Address, Client, Login};
+use cluster::{ListedNode, NodeFlags};
 use resp::Response;
 use slot::{Slot, SlotRange, SlotSet};
 use std::collections::BTreeMap;
@@ -67,20 +68,18 @@ pub fn primaries(client: &mut Client) -> Result<Option<Vec<Primary>>, Box<dyn Er
         Response::Error(error) if error.contains("cluster support disabled") => return Ok(None),
         other => return Err(format!("{} answers CLUSTER NODES with {other:?}", client.address()).into()),
     };
-    let all: Option<Vec<Option<Primary>>> = text.lines().map(|line| parse(line, client.address())).collect();
+    let all = ListedNode::parse_all(&text);
     let all = all.ok_or_else(|| format!("{} describes its cluster in an unknown way", client.address()))?;
-    Ok(Some(all.into_iter().flatten().collect()))
+    Ok(Some(all.iter().filter_map(|node| primary(node, client.address())).collect()))
 }
 
 /// Returns the slots of a cluster node, or those of its primary if it is a replica.
 pub fn slots_of_shard(client: &mut Client) -> Result<SlotSet, Box<dyn Error>> {
     let text = client.text(&["CLUSTER", "NODES"])?;
-    let mut lines = text.lines().map(|line| line.split(' ').collect::<Vec<_>>());
-    let its_primary = lines.find_map(|fields| match fields[..] {
-        [_, _, flags, primary, ..] if flags.split(',').any(|flag| flag == "myself") => Some(primary),
-        _ => None,
-    });
-    let mut primaries = text.lines().filter_map(|line| parse(line, client.address()).flatten());
+    let nodes: Vec<ListedNode<'_>> = text.lines().filter_map(ListedNode::parse).collect();
+    let its_primary =
+        nodes.iter().find(|node| node.flags.has(NodeFlags::MYSELF)).and_then(|node| node.primary);
+    let mut primaries = nodes.iter().filter_map(|node| primary(node, client.address()));
     let shard = primaries.find(|one| one.is_myself || Some(one.id.as_str()) == its_primary);
     Ok(shard.map(|primary| primary.slots).unwrap_or_default())
 }
@@ -124,46 +123,22 @@ pub fn ranges(slots: &SlotSet) -> String {
     ranges.collect::<Vec<_>>().join(" ")
 }
 
-/// Reads a line of CLUSTER NODES. The inner value is `None` for a node that is no primary, or that has no address.
-///
-/// ```text
-///     id ip:port@bus-port[,hostname] flags primary ping pong config-epoch link slot first-last [slot->-id] [slot-<-id]
-/// ```
-fn parse(line: &str, asked: &Address) -> Option<Option<Primary>> {
-    let fields: Vec<&str> = line.split_whitespace().collect();
-    let [id, address, flags, _primary, _ping, _pong, _epoch, _link, slots @ ..] = &fields[..] else {
+/// Returns the primary that a line of CLUSTER NODES describes, or `None` for a node that is no primary, or that has no address.
+fn primary(node: &ListedNode<'_>, asked: &Address) -> Option<Primary> {
+    if !node.flags.has(NodeFlags::MASTER) || node.flags.any(NodeFlags::HANDSHAKE.with(NodeFlags::NOADDR)) {
         return None;
-    };
-    let is = |flag: &str| flags.split(',').any(|one| one == flag);
-    if !is("master") || is("handshake") || is("noaddr") {
-        return Some(None);
     }
-    let mut address: Address = address.split('@').next()?.parse().ok()?;
     // A node that has met no other does not know its own address.
-    if address.host.is_empty() {
-        address.host.clone_from(&asked.host);
-    }
-    let mut primary = Primary {
-        id: (*id).to_owned(),
-        slots: SlotSet::default(),
-        is_myself: is("myself"),
-        has_failed: is("fail"),
-        ..Primary::alone(address)
-    };
-    for slots in slots {
-        match slots.strip_prefix('[').and_then(|open| open.strip_suffix(']')) {
-            None => primary.slots.insert_range(slots.parse().ok()?),
-            Some(open) => {
-                let slot = |text: &str| Slot::new(text.parse().ok()?);
-                match (open.split_once("->-"), open.split_once("-<-")) {
-                    (Some((from, to)), _) => drop(primary.leaving.insert(slot(from)?, to.to_owned())),
-                    (None, Some((to, _))) => primary.arriving.push(slot(to)?),
-                    (None, None) => return None,
-                }
-            }
-        }
-    }
-    Some(Some(primary))
+    let host = if node.ip.is_empty() { &asked.host } else { node.ip };
+    Some(Primary {
+        id: node.id.to_owned(),
+        address: Address { host: host.to_owned(), port: node.port },
+        slots: node.slots.iter().flat_map(|range| range.slots()).collect(),
+        leaving: node.migrating.iter().map(|&(slot, target)| (slot, target.to_owned())).collect(),
+        arriving: node.importing.iter().map(|&(slot, _)| slot).collect(),
+        is_myself: node.flags.has(NodeFlags::MYSELF),
+        has_failed: node.flags.has(NodeFlags::FAIL),
+    })
 }
 
 #[cfg(test)]
@@ -173,7 +148,7 @@ mod tests {
     #[test]
     fn primaries_are_found_among_the_nodes() {
         let asked = Address { host: "10.0.0.1".into(), port: 7000 };
-        let read = |line: &str| parse(line, &asked);
+        let read = |line: &str| ListedNode::parse(line).map(|node| primary(&node, &asked));
         let own = read("a :7000@17000 myself,master - 0 0 1 connected 0-5 7 [7->-b] [9-<-b]");
         let own = own.flatten().expect("a primary");
         assert_eq!((own.address.to_string(), ranges(&own.slots)), ("10.0.0.1:7000".into(), "0-5 7".into()));

@@ -3,6 +3,7 @@
 //! The name of a node is its port, because all nodes are on this machine. Everything here is a pure function of the
 //! replies to CLUSTER NODES and CLUSTER INFO.
 
+use cluster::{ListedNode, NodeFlags};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many hash slots a cluster has.
@@ -36,20 +37,20 @@ pub struct View {
 impl View {
     /// Parses the replies to CLUSTER INFO and CLUSTER NODES. Returns `None` if something is missing there.
     pub fn parse(info: &str, nodes: &str) -> Option<View> {
-        let lines: Vec<Line> = nodes.lines().map(Line::parse).collect::<Option<_>>()?;
+        let lines = ListedNode::parse_all(nodes)?;
         let ports: BTreeMap<&str, u16> = lines.iter().map(|line| (line.id, line.port)).collect();
-        let role = |line: &Line| match line.is("slave") {
-            true => Role::Replica { of: ports.get(line.primary).copied().unwrap_or(0) },
-            false => Role::Primary { slots: line.slots },
+        let role = |line: &ListedNode<'_>| match line.flags.has(NodeFlags::SLAVE) {
+            true => Role::Replica { of: line.primary.and_then(|id| ports.get(id)).copied().unwrap_or(0) },
+            false => Role::Primary { slots: line.slot_count() },
         };
-        let me = lines.iter().find(|line| line.is("myself"))?;
+        let me = lines.iter().find(|line| line.flags.has(NodeFlags::MYSELF))?;
         Some(View {
             id: me.id.to_owned(),
             role: role(me),
             config_epoch: me.config_epoch,
             roles: lines
                 .iter()
-                .filter(|line| !line.is("handshake"))
+                .filter(|line| !line.flags.has(NodeFlags::HANDSHAKE))
                 .map(|line| (line.port, role(line)))
                 .collect(),
             ok: info.lines().find_map(|line| line.strip_prefix("cluster_state:"))? == "ok",
@@ -65,38 +66,6 @@ impl View {
 /// Returns how many slots these nodes serve together.
 pub fn assigned(roles: &Roles) -> usize {
     roles.values().map(|role| if let Role::Primary { slots } = role { *slots } else { 0 }).sum()
-}
-
-/// One line of CLUSTER NODES:
-///
-///     id ip:port@bus-port[,hostname] flags primary ping pong config-epoch link slot first-last [moving] ...
-struct Line<'a> {
-    id: &'a str,
-    port: u16,
-    flags: &'a str,
-    primary: &'a str,
-    config_epoch: u64,
-    slots: usize,
-}
-
-impl Line<'_> {
-    fn parse(line: &str) -> Option<Line<'_>> {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        let [id, address, flags, primary, _ping, _pong, config_epoch, _link, slots @ ..] = &fields[..] else {
-            return None;
-        };
-        let port = address.split('@').next()?.rsplit(':').next()?.parse().ok()?;
-        let slots = slots.iter().filter(|range| !range.starts_with('[')).map(|range| {
-            let (first, last) = range.split_once('-').unwrap_or((range, range));
-            Some(last.parse::<usize>().ok()?.checked_sub(first.parse().ok()?)? + 1)
-        });
-        let slots = slots.sum::<Option<usize>>()?;
-        Some(Line { id, port, flags, primary, config_epoch: config_epoch.parse().ok()?, slots })
-    }
-
-    fn is(&self, flag: &str) -> bool {
-        self.flags.split(',').any(|one| one == flag)
-    }
 }
 
 /// Divides all slots between this number of primaries as evenly as possible. Returns the first and the last slot of
