@@ -14,4 +14,5 @@ pub(crate) mod server;
 pub(crate) mod slot_removal;
 pub(crate) mod slot_stats;
 pub(crate) mod slow_log;
+pub(crate) mod stats_history;
 pub(crate) mod totals;

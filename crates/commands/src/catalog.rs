@@ -51,6 +51,7 @@ const FAMILIES: &[&[Command]] = &[
     latency::TABLE,
     admin::hot_keys::TABLE,
     admin::big_keys::TABLE,
+    admin::stats_history::TABLE,
     admin::persistence::TABLE,
     admin::replication::TABLE,
     admin::cluster::TABLE,

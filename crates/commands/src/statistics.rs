@@ -8,6 +8,7 @@ mod hot_keys;
 mod hub_counters;
 mod latencies;
 mod latency_events;
+mod recent;
 mod slot_uses;
 mod top_list;
 
@@ -18,4 +19,5 @@ pub use hub_counters::{Counter, HubCounters};
 pub use latencies::Latencies;
 pub(crate) use latency_events::Series;
 pub use latency_events::{LatencyEvent, LatencyEvents};
+pub use recent::RecentSamples;
 pub use slot_uses::{is_ours, SlotUse, SlotUses};

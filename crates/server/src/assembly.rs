@@ -224,6 +224,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         slow_log: Arc::default(),
         acl_log: Arc::default(),
         latency_events: Arc::default(),
+        recent_samples: Arc::default(),
         fullness: Arc::default(),
         hub_counters: Arc::default(),
         stop: Arc::default(),

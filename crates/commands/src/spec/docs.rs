@@ -11,7 +11,8 @@
 //! 1. Names, types, tokens and versions of arguments are those of Redis 7.2.4, so that clients which build
 //!    their help from them show the same; a test compares them with `tests/documented.json`. There are some
 //!    additions: MAXAGE of CLIENT KILL, CLUSTER SLOT-STATS, CLUSTER FLUSHSLOT and HOTKEYS, which Valkey has, TRIMSLOTS and the
-//!    expiry of hash fields, as Redis 7.4 and 8 document them, CLIENT MAINT_NOTIFICATIONS, as clients send it, and BIGKEYS.
+//!    expiry of hash fields, as Redis 7.4 and 8 document them, CLIENT MAINT_NOTIFICATIONS, as clients send it, BIGKEYS and
+//!    STATSHISTORY.
 //! 2. Summaries and complexities are our own texts.
 
 mod bitmap;

@@ -61,6 +61,8 @@ pub struct NodeFacts {
     pub acl_log: Arc<crate::state::acl_log::AclLog>,
     /// The events that took long.
     pub latency_events: Arc<crate::statistics::LatencyEvents>,
+    /// The samples behind the charts of the console.
+    pub recent_samples: Arc<crate::statistics::RecentSamples>,
     /// How full the node has been.
     pub fullness: Arc<Fullness>,
     /// What replication and persistence count.

@@ -223,6 +223,8 @@ pub(super) const DOCS: &[Doc] = &[
     doc("slowlog|help", "6.2.0", "O(1)", "Lists the subcommands."),
     doc("slowlog|len", "2.2.12", "O(1)", "Counts the commands in the slow log."),
     doc("slowlog|reset", "2.2.12", "O(N), N: the commands in the slow log", "Empties the slow log."),
+    doc("statshistory", "7.2.0", "O(N), N: the samples", "Lists the latest samples of the node's load.")
+        .args(&[integer("count").optional()]),
     doc(
         "swapdb",
         "4.0.0",
