@@ -36,6 +36,7 @@ const READS: &[&str] = &[
     "role",
     "slowlog|get",
     "slowlog|len",
+    "statshistory",
     "time",
 ];
 
@@ -72,6 +73,8 @@ impl Client {
     pub(super) fn new(node: &Rc<Node>, session: Session, login: Option<Login>) -> Client {
         let user =
             node.config().users().get(session.user).map(|user| user.name().to_vec()).unwrap_or_default();
+        // CLUSTER NODES names the ports at which the console finds the other nodes.
+        let session = Session { is_tls: node.config().tls_cluster(), ..session };
         Client { node: Rc::clone(node), session, user, login }
     }
 

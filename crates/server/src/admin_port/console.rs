@@ -1,20 +1,82 @@
-//! The console: the page at `/`, and what it asks for.
+//! Serves the console: the files of its page, and the JSON that the page asks for.
+//!
+//!     /api/nodes, history, slots, keys, clients --> the user's Viewer --> Peers --> all nodes, as that user
+//!     /api/timeline                             --> the Recorder, which watches this node all the time
+//!
+//! 1. Users share nothing that came from a node: each login has its own cache and its own connections. A change of the users
+//!    makes them start anew.
+//! 2. The timeline is the exception. It follows from the list of the nodes, so a user sees it who may see that list.
+//!
+//! Not here: what the replies mean, and the page (the crate `console`).
+
+mod peers;
+mod recorder;
+mod rights;
+mod viewer;
+
+pub use peers::FILES;
 
 use super::{Client, Node};
-use http::{Request, Response};
+use console::timeline::Timeline;
+use http::{Request, Response, Status};
+use peers::Peers;
+use rights::Identity;
+use std::cell::RefCell;
 use std::rc::Rc;
+use viewer::{Subject, Viewer};
 
-/// The paths of the console.
-pub struct Console;
+/// The most logins whose figures are kept. One more displaces the one that has not asked for longest.
+const MOST_VIEWERS: usize = 8;
+
+/// The console of this node.
+pub struct Console {
+    node: Rc<Node>,
+    peers: Rc<Peers>,
+    timeline: Rc<RefCell<Timeline>>,
+    /// The viewer that has asked last is the last.
+    viewers: RefCell<Vec<Rc<Viewer>>>,
+}
 
 impl Console {
-    /// Starts the console.
-    pub fn start(_node: &Rc<Node>) -> Console {
-        Console
+    /// Makes the console, and starts the tasks that keep its history and its timeline.
+    pub fn start(node: &Rc<Node>) -> Console {
+        let timeline = recorder::start(node);
+        Console { node: Rc::clone(node), peers: Peers::start(node), timeline, viewers: RefCell::default() }
     }
 
-    /// Returns the response to a request that has passed the login, or `None` if the path is unknown.
-    pub async fn answer(&self, _request: &Request, _client: &Client) -> Option<Response> {
-        None
+    /// Returns the response to a request of a user, or `None` if the console has no such path.
+    pub async fn answer(&self, request: &Request, client: &Client) -> Option<Response> {
+        let subject = match request.path() {
+            "/api/nodes" => Subject::Nodes,
+            "/api/timeline" => Subject::Timeline,
+            "/api/history" => Subject::History(request.query("node")),
+            "/api/slots" => Subject::Slots,
+            "/api/keys" => Subject::Keys,
+            "/api/clients" => Subject::Clients(request.query("node")),
+            path => {
+                return console::page::find(path)
+                    .map(|file| Response::ok(file.content_type, file.text.as_bytes()))
+            }
+        };
+        Some(match self.viewer(client).json(subject, client, &self.timeline).await {
+            Ok(json) => Response::ok("application/json", json),
+            Err(refusal) if refusal.contains("NOPERM") => Response::text(Status::Forbidden, refusal),
+            Err(reason) => Response::text(Status::Unavailable, reason),
+        })
+    }
+
+    fn viewer(&self, client: &Client) -> Rc<Viewer> {
+        let config = self.node.config();
+        let identity = Identity::of(client, &config);
+        let mut viewers = self.viewers.borrow_mut();
+        let viewer = match viewers.iter().position(|viewer| *viewer.identity == identity) {
+            Some(at) => viewers.remove(at),
+            None => Rc::new(Viewer::new(identity, Rc::clone(&self.node), Rc::clone(&self.peers))),
+        };
+        if viewers.len() == MOST_VIEWERS {
+            viewers.remove(0);
+        }
+        viewers.push(Rc::clone(&viewer));
+        viewer
     }
 }

@@ -40,7 +40,7 @@ impl Peer {
         let is_local = self.remote.ip().to_canonical().is_loopback();
         let session =
             Session::new(0, self.remote.to_string().into(), self.local.to_string().into(), is_local);
-        Session { name: Some(CLIENT_NAME.into()), is_tls: self.has_certificate.is_some(), ..session }
+        Session { name: Some(CLIENT_NAME.into()), ..session }
     }
 }
 

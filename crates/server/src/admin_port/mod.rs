@@ -16,6 +16,7 @@ mod console;
 mod login;
 mod node;
 mod routes;
+mod turns;
 
 pub use client::{Asker, Client};
 pub use node::Node;
@@ -34,8 +35,8 @@ use std::time::Duration;
 
 /// The most connections. One more ends another one ([`Roster`]).
 const MOST_CONNECTIONS: usize = 64;
-/// The files that the port may have open: its connections, and as many again for listeners and for connections to other nodes.
-pub const FILES: u64 = 2 * MOST_CONNECTIONS as u64;
+/// The files that the port may have open: its connections, some for listeners and its executor, and those of the console.
+pub const FILES: u64 = MOST_CONNECTIONS as u64 + 16 + console::FILES;
 /// The pause after a connection could not be accepted, as when the process has too many open files.
 const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(100);
 

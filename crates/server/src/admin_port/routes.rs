@@ -2,13 +2,12 @@
 
 use super::console::Console;
 use super::login::{log_in, Peer};
+use super::turns::Turns;
 use super::{Client, Node};
 use crate::health::Verdict;
 use futures_lite::future::zip;
 use http::{Request, Response, Status};
 use metrics::Scrape;
-use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
-use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -21,23 +20,12 @@ const TO_ANSWER: Duration = Duration::from_secs(5);
 pub struct Routes {
     node: Rc<Node>,
     console: Console,
-    /// Has one message for each request that is worked on.
-    at_work: (Sender<()>, RefCell<Receiver<()>>),
-}
-
-/// A request's turn, which ends when this is dropped.
-struct Turn<'a>(&'a RefCell<Receiver<()>>);
-
-impl Drop for Turn<'_> {
-    fn drop(&mut self) {
-        self.0.borrow_mut().try_pop();
-    }
+    turns: Turns,
 }
 
 impl Routes {
     pub fn new(node: &Rc<Node>) -> Routes {
-        let (begun, ended) = mailbox(AT_ONCE, Notify::Task);
-        Routes { node: Rc::clone(node), console: Console::start(node), at_work: (begun, ended.into()) }
+        Routes { node: Rc::clone(node), console: Console::start(node), turns: Turns::new(AT_ONCE) }
     }
 
     /// Returns the response to a request. Calls `has_logged_in` if the request passes the login.
@@ -62,8 +50,7 @@ impl Routes {
     }
 
     async fn work(&self, request: &Request, client: &Client) -> Response {
-        self.at_work.0.push(()).await.expect("the receiver lies beside it");
-        let _turn = Turn(&self.at_work.1);
+        let _turn = self.turns.take().await;
         let response = match request.path() {
             "/metrics" => Some(self.metrics(client).await),
             _ => self.console.answer(request, client).await,

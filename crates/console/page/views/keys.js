@@ -1,0 +1,42 @@
+// Hot keys, big keys and slow commands.
+
+import { h } from "../dom.js";
+import { bytes, clock, count, micros, plural } from "../format.js";
+import { card, gaps, hint, loaded, meter, table } from "../parts.js";
+
+export const TITLE = "Keys";
+export const needs = () => ["keys"];
+
+export function show(cluster, _, result) {
+  const place = (key) => (cluster.is_cluster ? `slot ${key.slot} · ${key.node}` : `db ${key.db}`);
+  const keyTable = ({ rows }, empty, title, format) =>
+    table(rows, empty, [
+      ["Key", "long", (key) => h("code", null, key.name)],
+      ["Where", "optional.muted.small", (key) => [key.kind && `${key.kind} · `, place(key)]],
+      ["", "", (key) => meter(key.figure / rows[0].figure)],
+      [title, "number", (key) => format(key.figure)],
+    ]);
+  return loaded(result, ({ hot, big, slow }) => [
+    h(
+      "div.columns.wide",
+      null,
+      card("Hot keys", "estimated from a sample", keyTable(hot, "No key is used often.", "Uses/s", count), gaps(hot.gaps)),
+      card("Big keys", "above 1 KB", keyTable(big, "No key is big.", "Size", bytes), gaps(big.gaps)),
+    ),
+    card("Slow commands", "the latest in the slow logs", slowTable(slow.rows), gaps(slow.gaps)),
+  ]);
+}
+
+function slowTable(rows) {
+  const command = ({ words, left_out }) => [
+    words.map((word) => h("code.word", null, word === "" ? '""' : word)),
+    left_out > 0 && hint(`and ${plural(left_out, "argument")}`),
+  ];
+  return table(rows, "No command was slow.", [
+    ["Time", "muted", (row) => clock(row.ended_s * 1000)],
+    ["Command", "long", command],
+    ["Client", "optional.muted.small.name", (row) => (row.client_name ? h("code", null, row.client_name) : row.client)],
+    ["Node", "optional.muted.small", (row) => row.node],
+    ["Took", "number", (row) => micros(row.took_us)],
+  ]);
+}

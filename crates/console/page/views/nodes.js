@@ -1,0 +1,47 @@
+// The nodes: the charts of one or of all, and the load of each core.
+
+import { h } from "../dom.js";
+import { bytes, count, duration, plural } from "../format.js";
+import { charts } from "../history.js";
+import { hint, loaded, meter, nodeChoice, nodeLink, trouble } from "../parts.js";
+
+/** From this percentage on, a core is busy. */
+const BUSY = 90;
+
+export const TITLE = "Nodes";
+export const needs = (id) => [id ? `history?node=${encodeURIComponent(id)}` : "history"];
+
+export function show(cluster, id, history) {
+  const ordered = [...cluster.shards.flatMap((shard) => shard.nodes), ...cluster.others];
+  const shown = ordered.filter((node) => !id || node.id === id);
+  return [
+    h("div.spread", null, nodeChoice("nodes", cluster.nodes, id, "all nodes"), hint("A core's load is the part of the last second in which it did not sleep.")),
+    loaded(history, charts),
+    h("div.tiles", { "data-key": "nodes" }, shown.map((node) => nodeCard(node, cluster.nodes))),
+  ];
+}
+
+function nodeCard(node, nodes) {
+  const primary = nodes.find((other) => other.id === node.primary);
+  const role = node.primary === null ? "primary" : `replica of ${primary?.address ?? "another node"}`;
+  return h(
+    "section.card.stack",
+    { "data-key": node.id },
+    h("div.spread", null, h("h2", null, nodeLink(node)), trouble(node) ?? hint(role)),
+    node.figures ? figures(node.figures) : hint(`No figures: ${node.silence ?? "outside of a cluster, a console asks only its own node"}.`),
+  );
+}
+
+function figures({ product, version, uptime_s, memory, maxmemory, keys, clients, ops_per_s, cores }) {
+  const core = ({ busy, ops_per_s }, number) => [
+    h("span.muted", null, `Core ${number}`),
+    meter(busy / 100, busy >= BUSY ? "warning" : ""),
+    h("span.number", null, `${Math.round(busy)} %`),
+    h("span.number.muted", null, `${count(ops_per_s)} ops/s`),
+  ];
+  const limit = maxmemory > 0 ? ` of ${bytes(maxmemory)}` : "";
+  return [
+    cores.length > 0 ? h("div.cores.small", null, cores.map(core)) : h("p.small", null, `${count(ops_per_s)} ops/s. ${product} does not tell the load of cores.`),
+    hint(`${bytes(memory)}${limit} · ${count(keys)} keys · ${plural(clients, "client")}`, h("br"), `${product} ${version} · up for ${duration(uptime_s)}`),
+  ];
+}

@@ -1,0 +1,72 @@
+// The overview: what is wrong, the totals, the charts, and each shard with its nodes.
+
+import { h } from "../dom.js";
+import { bytes, count, plural, whole } from "../format.js";
+import { charts } from "../history.js";
+import { card, hint, loaded, nodeLink, sum, swatch, table, trouble } from "../parts.js";
+import { eventList } from "./timeline.js";
+
+const MOST_PLACES = 8;
+
+export const TITLE = "Overview";
+export const needs = () => ["history"];
+
+export function show(cluster, _, history) {
+  const others = cluster.others.length > 0 && group("others", "Nodes without slots", "", cluster.others);
+  return [
+    cluster.findings.map(finding),
+    totals(cluster),
+    loaded(history, charts),
+    h("div.tiles", { "data-key": "shards" }, cluster.shards.map((one) => shard(one, cluster.is_cluster)), others),
+    card("Latest events", h("a.small", { href: "#timeline" }, "Timeline"), eventList(cluster.events)),
+  ];
+}
+
+function finding({ severity, title, advice, places }) {
+  const shown = places.length > MOST_PLACES ? [...places.slice(0, MOST_PLACES), `and ${places.length - MOST_PLACES} more`] : places;
+  return h(
+    `section.card.stack.finding.${severity}`,
+    { "data-key": title },
+    h("h3", null, title),
+    h("p", null, advice),
+    h("ul.places", null, shown.map((place) => h("li", null, place))),
+  );
+}
+
+function totals({ nodes, shards, is_cluster }) {
+  const total = (some, figure) => sum(some.map((node) => node.figures?.[figure]));
+  const owners = is_cluster ? shards.map((shard) => shard.primary) : nodes;
+  const served = shards.filter((shard) => shard.primary.health !== "failed");
+  const facts = [
+    is_cluster && ["Shards", whole(shards.length)],
+    ["Nodes online", `${nodes.filter((node) => node.health === "online").length} of ${nodes.length}`],
+    is_cluster && ["Slots served", whole(sum(served.map((shard) => shard.slots)))],
+    ["Keys", count(total(owners, "keys"))],
+    ["Memory", bytes(total(nodes, "memory"))],
+    ["Clients", count(total(nodes, "clients"))],
+  ];
+  return h("dl.card.facts", null, facts.filter(Boolean).map(([name, value]) => h("div", null, h("dt", null, name), h("dd", null, value))));
+}
+
+function shard({ number, colour, slots, primary, nodes }, isCluster) {
+  if (!isCluster) return group(number, "Replication", "", nodes);
+  const keys = primary.figures ? ` · ${count(primary.figures.keys)} keys` : "";
+  return group(number, [swatch(colour), `Shard ${number}`], plural(slots, "slot") + keys, nodes);
+}
+
+function group(key, title, aside, nodes) {
+  const role = (node) => trouble(node) ?? (node.primary === null ? "primary" : h("span.muted", null, "replica"));
+  const product = ({ figures }) => figures && figures.product !== "Ringslot" && hint(`${figures.product} ${figures.version}`);
+  return h(
+    "section.card.stack.shard",
+    { "data-key": key },
+    h("div.spread", null, h("h2", null, title), hint(aside)),
+    table(nodes, "", [
+      ["Node", "long", (node) => [nodeLink(node), product(node)]],
+      ["Role", "", role],
+      ["Ops/s", "number", (node) => count(node.figures?.ops_per_s)],
+      ["Memory", "number.optional", (node) => bytes(node.figures?.memory)],
+      ["Lag", "number", (node) => (node.primary === null ? "" : bytes(node.lag))],
+    ]),
+  );
+}

@@ -1,0 +1,233 @@
+//! Finds out what is wrong with the nodes. `problems.rs` has the words.
+//!
+//! Some states are normal for a moment, such as a busy core or an open slot. The [`Adviser`] tells of these only when it has
+//! seen them at each look for the problem's time of patience.
+
+mod problems;
+
+use crate::figures::{Core, Figures};
+use crate::nodes::{Health, Link, Node};
+use problems::Problem;
+use serde::Serialize;
+use slot::SLOT_COUNT;
+use std::collections::BTreeMap;
+
+/// From this percentage on, a core is busy and a limit is near.
+const HIGH: u8 = 90;
+/// Below this percentage, a core has time.
+const LOW: f32 = 50.0;
+/// A replica that lacks so many bytes is far behind.
+const FAR_BEHIND: u64 = 16 << 20;
+/// After a longer time without a look, nobody knows whether a state has lasted.
+const LONGEST_GAP_MS: u64 = 20_000;
+
+/// A problem, with all places that have it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Finding {
+    #[serde(flatten)]
+    problem: Problem,
+    places: Vec<String>,
+}
+
+/// Remembers since when each problem has lasted.
+#[derive(Debug, Default)]
+pub struct Adviser {
+    since_ms: BTreeMap<(Problem, String), u64>,
+    looked_ms: u64,
+}
+
+/// The problems of one look, by their places. Each has a remark, which may change while the problem lasts.
+type Seen = BTreeMap<(Problem, String), Option<String>>;
+
+impl Adviser {
+    /// Takes the nodes as they are at `now_ms`. Returns what is wrong, beginning with the worst.
+    pub fn handle_nodes(&mut self, now_ms: u64, is_cluster: bool, nodes: &[Node]) -> Vec<Finding> {
+        let seen = look(is_cluster, nodes);
+        let is_fresh = now_ms.saturating_sub(self.looked_ms) <= LONGEST_GAP_MS;
+        self.since_ms.retain(|key, _| is_fresh && seen.contains_key(key));
+        self.looked_ms = now_ms;
+        let mut findings: BTreeMap<Problem, Vec<String>> = BTreeMap::new();
+        for ((problem, place), remark) in seen {
+            let since_ms = *self.since_ms.entry((problem, place.clone())).or_insert(now_ms);
+            if now_ms.saturating_sub(since_ms) >= problem.patience_ms {
+                let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
+                findings.entry(problem).or_default().push(place + &remark);
+            }
+        }
+        findings.into_iter().map(|(problem, places)| Finding { problem, places }).collect()
+    }
+}
+
+fn look(is_cluster: bool, nodes: &[Node]) -> Seen {
+    let mut seen = Seen::new();
+    let covered: usize = nodes.iter().map(Node::slot_count).sum();
+    if is_cluster && covered < SLOT_COUNT {
+        let problem = if covered == 0 { problems::NOT_FORMED } else { problems::UNCOVERED };
+        seen.insert((problem, "the cluster".into()), Some(format!("{} slots", SLOT_COUNT - covered)));
+    }
+    for node in nodes {
+        let mut add = |problem, remark| drop(seen.insert((problem, node.address.clone()), remark));
+        of_health(node, nodes, &mut add);
+        of_replication(node, &mut add);
+        if let Some(figures) = &node.figures {
+            of_resources(figures, &mut add);
+            of_cores(&figures.cores, &mut add);
+        }
+        if let Some(slot) = node.open_slots.iter().min() {
+            seen.insert((problems::OPEN_SLOT, format!("slot {slot} on {}", node.address)), None);
+        }
+    }
+    seen
+}
+
+fn of_health(node: &Node, nodes: &[Node], add: &mut impl FnMut(Problem, Option<String>)) {
+    let can_take_over = |other: &Node| {
+        other.primary.as_ref() == Some(&node.id)
+            && other.health == Health::Online
+            && other.link != Some(Link::Stopped)
+    };
+    let has_replica = || nodes.iter().any(can_take_over);
+    match node.health {
+        Health::Failed if node.slots.is_empty() => add(problems::FAILED, None),
+        Health::Failed if has_replica() => add(problems::AWAITS_FAILOVER, None),
+        Health::Failed => add(problems::SHARD_LOST, None),
+        Health::Suspected => add(problems::SUSPECTED, None),
+        Health::Online => {
+            if node.silence.is_some() {
+                add(problems::SILENT, node.silence.clone());
+            }
+            if !node.slots.is_empty() && !has_replica() {
+                add(problems::NO_REPLICA, None);
+            }
+        }
+    }
+}
+
+fn of_replication(node: &Node, add: &mut impl FnMut(Problem, Option<String>)) {
+    match (node.link, node.lag) {
+        (Some(Link::Stopped), _) => add(problems::STREAM_STOPPED, None),
+        (Some(Link::Down), _) => add(problems::LINK_DOWN, None),
+        (Some(Link::Syncing), _) => add(problems::SYNCING, None),
+        (_, Some(lag @ FAR_BEHIND..)) => add(problems::LAGGING, Some(format!("{} MiB", lag >> 20))),
+        _ => {}
+    }
+}
+
+fn of_resources(figures: &Figures, add: &mut impl FnMut(Problem, Option<String>)) {
+    let signs = &figures.signs;
+    let states = [
+        (problems::LOADING, signs.is_loading),
+        (problems::AOF_FAILS, signs.aof_fails),
+        (problems::SNAPSHOT_FAILS, signs.snapshot_fails),
+        (problems::REWRITE_FAILS, signs.aof_rewrite_fails),
+    ];
+    states.into_iter().filter(|(_, holds)| *holds).for_each(|(problem, _)| add(problem, None));
+    // A cache that evicts is meant to be full.
+    let maxmemory = if signs.refuses_when_full { figures.maxmemory } else { 0 };
+    let limits = [
+        (problems::NEAR_MAXMEMORY, figures.memory, maxmemory),
+        (problems::NEAR_MACHINE, signs.resident_memory, signs.system_memory),
+        (problems::NEAR_MAXCLIENTS, figures.clients, signs.maxclients),
+    ];
+    for (problem, used, limit) in limits {
+        let percent = used.saturating_mul(100).checked_div(limit);
+        if let Some(percent) = percent.filter(|percent| *percent >= HIGH.into()) {
+            add(problem, Some(format!("{percent} %")));
+        }
+    }
+}
+
+fn of_cores(cores: &[Core], add: &mut impl FnMut(Problem, Option<String>)) {
+    let is_busy = |core: &Core| core.busy >= HIGH.into();
+    let Some(hot) = cores.iter().position(is_busy) else { return };
+    let others = cores.iter().map(|core| core.busy).sum::<f32>() - cores[hot].busy;
+    if let Some(starved) = cores.iter().position(|core| is_busy(core) && core.on_cpu < LOW) {
+        add(problems::STARVED, Some(format!("core {starved}")));
+    } else if cores.iter().all(is_busy) {
+        add(problems::ALL_CORES, None);
+    } else if others < LOW * (cores.len() - 1) as f32 {
+        add(problems::HOT_CORE, Some(format!("core {hot}")));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::problems::*;
+    use super::*;
+    use crate::nodes::handle_answers;
+    use crate::testing::{answering, cluster, texts};
+
+    fn finding(problem: Problem, places: &[&str]) -> Finding {
+        Finding { problem, places: places.iter().map(|place| place.to_string()).collect() }
+    }
+
+    /// Returns the findings for a state that lasts.
+    fn lasting(nodes: &[Node]) -> Vec<Finding> {
+        let mut adviser = Adviser::default();
+        (0..=6).map(|look| adviser.handle_nodes(look * 10_000, true, nodes)).last().expect("a look")
+    }
+
+    /// Returns a primary and its replica, which have answered with these lines of INFO.
+    fn shard(primary: &str, replica: &str) -> Vec<Node> {
+        let mut nodes = cluster(&["a master - 0-16383", "b slave a"]);
+        let replica = format!("role:slave master_link_status:up {replica}");
+        handle_answers(&mut nodes, &[primary, &replica].map(|info| texts(&[&info.replace(' ', "\r\n")])));
+        nodes
+    }
+
+    #[test]
+    fn failures_are_told_with_what_follows_from_them() {
+        let check = |lines: &[&str], expected: &[Finding]| assert_eq!(lasting(&answering(lines)), expected);
+        check(&["a master - 0-16383", "b slave a", "c master -"], &[]);
+        check(&["a master -"], &[finding(NOT_FORMED, &["the cluster (16384 slots)"])]);
+        check(
+            &["a master - 0-9", "b master - 20-16383"],
+            &[finding(UNCOVERED, &["the cluster (10 slots)"]), finding(NO_REPLICA, &["h:1", "h:2"])],
+        );
+        check(&["a master,fail - 0-16383", "b slave a"], &[finding(AWAITS_FAILOVER, &["h:1"])]);
+        check(
+            &["a master,fail - 0-16383", "b slave,fail a"],
+            &[finding(SHARD_LOST, &["h:1"]), finding(FAILED, &["h:2"])],
+        );
+        check(&["a master,fail? - 0-16383", "b slave a"], &[finding(SUSPECTED, &["h:1"])]);
+    }
+
+    #[test]
+    fn the_figures_of_a_node_show_its_problems() {
+        let cases = [
+            ("aof_last_write_status:err", AOF_FAILS, "h:1"),
+            ("rdb_last_bgsave_status:err", SNAPSHOT_FAILS, "h:1"),
+            ("aof_last_bgrewrite_status:err", REWRITE_FAILS, "h:1"),
+            ("loading:1", LOADING, "h:1"),
+            ("used_memory:95 maxmemory:100 maxmemory_policy:noeviction", NEAR_MAXMEMORY, "h:1 (95 %)"),
+            ("used_memory_rss:9 total_system_memory:10", NEAR_MACHINE, "h:1 (90 %)"),
+            ("connected_clients:10 maxclients:10", NEAR_MAXCLIENTS, "h:1 (100 %)"),
+            ("core0:busy_perc=9,cpu_perc=9 core1:busy_perc=99,cpu_perc=99", HOT_CORE, "h:1 (core 1)"),
+            ("core0:busy_perc=95,cpu_perc=95", ALL_CORES, "h:1"),
+            ("core0:busy_perc=95,cpu_perc=20", STARVED, "h:1 (core 0)"),
+            ("master_repl_offset:20971520", LAGGING, "h:2 (20 MiB)"),
+        ];
+        for (info, problem, place) in cases {
+            assert_eq!(lasting(&shard(info, "")), [finding(problem, &[place])], "{info}");
+        }
+        assert_eq!(lasting(&shard("used_memory:100 maxmemory:100 maxmemory_policy:allkeys-lru", "")), []);
+        assert_eq!(lasting(&shard("", "master_link_status:down")), [finding(LINK_DOWN, &["h:2"])]);
+        let stopped = [finding(STREAM_STOPPED, &["h:2"]), finding(NO_REPLICA, &["h:1"])];
+        assert_eq!(lasting(&shard("", "stream_stopped:1")), stopped);
+    }
+
+    #[test]
+    fn an_open_slot_is_a_problem_only_when_it_stays_open() {
+        let mut adviser = Adviser::default();
+        let mut look = |at_s: u64, slot: u16| {
+            let mut nodes = shard("", "");
+            nodes[0].open_slots = vec![slot];
+            adviser.handle_nodes(at_s * 1000, true, &nodes)
+        };
+        for (at_s, slot) in [(0, 1), (20, 2), (40, 3), (60, 3)] {
+            assert_eq!(look(at_s, slot), []);
+        }
+        assert_eq!(look(70, 3), [finding(OPEN_SLOT, &["slot 3 on h:1"])]);
+        assert_eq!(look(700, 3), [], "nobody has looked meanwhile");
+    }
+}

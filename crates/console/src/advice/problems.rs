@@ -1,0 +1,170 @@
+//! The problems that the console knows, in words.
+
+use serde::Serialize;
+
+/// How much a problem matters. The worst is the first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// Clients get errors, or data is at risk.
+    Critical,
+    Warning,
+    /// The state passes by itself.
+    Note,
+}
+
+/// Something that is wrong, and what to do about it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Problem {
+    pub severity: Severity,
+    pub title: &'static str,
+    pub advice: &'static str,
+    /// For how long the state is normal.
+    #[serde(skip)]
+    pub patience_ms: u64,
+}
+
+const fn problem(severity: Severity, patience_s: u64, title: &'static str, advice: &'static str) -> Problem {
+    Problem { severity, title, advice, patience_ms: patience_s * 1000 }
+}
+
+use Severity::{Critical, Note, Warning};
+
+pub const NOT_FORMED: Problem = problem(
+    Critical,
+    0,
+    "The cluster has no slots yet",
+    "Create it with redis-cli --cluster create. If the nodes form it themselves, CLUSTER INFO tells what they wait for.",
+);
+pub const UNCOVERED: Problem = problem(
+    Critical,
+    2,
+    "Slots have no owner",
+    "Their keys cannot be used, and by default the whole cluster refuses commands. Run redis-cli --cluster fix.",
+);
+pub const SHARD_LOST: Problem = problem(
+    Critical,
+    0,
+    "A primary has failed, and no replica can take over",
+    "Its slots are not served. Start the node again with its directory.",
+);
+pub const AWAITS_FAILOVER: Problem = problem(
+    Critical,
+    0,
+    "A primary has failed",
+    "A replica should take over within seconds. If none does, read its log, and send it CLUSTER FAILOVER FORCE.",
+);
+pub const FAILED: Problem = problem(
+    Warning,
+    0,
+    "A node has failed",
+    "It has no slots. Start it again, or remove it with CLUSTER FORGET on the other nodes.",
+);
+pub const SUSPECTED: Problem = problem(
+    Warning,
+    0,
+    "A node does not answer on the cluster bus",
+    "Check its process and the network. No failover happens until most primaries agree that it has failed.",
+);
+pub const SILENT: Problem = problem(
+    Warning,
+    0,
+    "The console gets no figures from a node",
+    "Check that the node runs, that this node reaches its client port, and that it has your user with the right to INFO.",
+);
+pub const NO_REPLICA: Problem = problem(
+    Warning,
+    0,
+    "A shard has no working replica",
+    "If its primary fails, its slots are not served. Add a replica with redis-cli --cluster add-node --cluster-slave.",
+);
+pub const OPEN_SLOT: Problem = problem(
+    Warning,
+    30,
+    "A slot stays half moved",
+    "That is normal for a slot with much data. If no resharding runs, finish the move with redis-cli --cluster fix.",
+);
+pub const STREAM_STOPPED: Problem = problem(
+    Critical,
+    0,
+    "Replication has stopped at a command that the replica cannot apply",
+    "The replica's data grows old. INFO replication names the command. Upgrade the replica, or stop using the command.",
+);
+pub const LINK_DOWN: Problem = problem(
+    Warning,
+    3,
+    "A replica has no link to its primary",
+    "The replica's log tells why. Check the primary, the network, and masterauth.",
+);
+pub const SYNCING: Problem = problem(
+    Note,
+    0,
+    "A replica is in a full sync",
+    "It cannot take over until that has ended. If full syncs repeat, raise repl-backlog-size.",
+);
+pub const LAGGING: Problem = problem(
+    Warning,
+    10,
+    "A replica is far behind its primary",
+    "A failover would lose these writes. Check the replica's load and the network.",
+);
+pub const LOADING: Problem = problem(
+    Note,
+    0,
+    "A node is loading its data",
+    "It serves clients when that has ended. INFO persistence has the progress.",
+);
+pub const AOF_FAILS: Problem = problem(
+    Critical,
+    0,
+    "The AOF cannot be written",
+    "The disk is full or failing, and writes are refused. Make room or replace it; the node's log has the error.",
+);
+pub const SNAPSHOT_FAILS: Problem = problem(
+    Critical,
+    0,
+    "The last snapshot has failed",
+    "The disk is full or failing, and writes may be refused. The node's log has the error. Repair it, then send BGSAVE.",
+);
+pub const REWRITE_FAILS: Problem = problem(
+    Warning,
+    0,
+    "The last rewrite of the AOF has failed",
+    "The AOF keeps growing. The node's log has the error. Repair it, then send BGREWRITEAOF.",
+);
+pub const NEAR_MAXMEMORY: Problem = problem(
+    Warning,
+    0,
+    "Memory is near maxmemory",
+    "At the limit, writes are refused. Raise maxmemory, choose a maxmemory-policy that evicts, or add a shard.",
+);
+pub const NEAR_MACHINE: Problem = problem(
+    Critical,
+    0,
+    "A node has nearly all memory of its machine",
+    "The kernel may kill the node. Set a lower maxmemory, or add a shard.",
+);
+pub const NEAR_MAXCLIENTS: Problem = problem(
+    Warning,
+    0,
+    "Connections are near maxclients",
+    "At the limit, new clients are refused. Look under Clients for who has them, or raise maxclients.",
+);
+pub const HOT_CORE: Problem = problem(
+    Warning,
+    5,
+    "One core is busy while the others have time",
+    "Look under Keys for a hot key, which more cores do not help. Without one, open more connections.",
+);
+pub const ALL_CORES: Problem = problem(
+    Warning,
+    5,
+    "All cores of a node are busy",
+    "Look under Keys for slow commands. Otherwise give the node more cores, or add a shard.",
+);
+pub const STARVED: Problem = problem(
+    Warning,
+    5,
+    "A core waits for a processor",
+    "Give the node fewer cores or a higher CPU quota, or run less other work on its machine.",
+);

@@ -1,0 +1,91 @@
+//! What the console takes from the INFO of a Ringslot, Redis or Valkey node.
+
+use crate::info::Info;
+use crate::text::printable;
+use serde::Serialize;
+
+/// The most cores of a node that are read.
+const MOST_CORES: usize = 256;
+
+/// The figures of a node that has answered.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct Figures {
+    /// `Ringslot`, `Valkey` or `Redis`.
+    pub product: &'static str,
+    pub version: String,
+    pub uptime_s: u64,
+    pub ops_per_s: u64,
+    pub keys: u64,
+    pub clients: u64,
+    pub memory: u64,
+    /// 0 if there is no limit.
+    pub maxmemory: u64,
+    /// Only Ringslot tells of its cores.
+    pub cores: Vec<Core>,
+    #[serde(skip)]
+    pub signs: Signs,
+}
+
+/// The last second of a core.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
+pub struct Core {
+    /// The percentage of the time in which the core did not sleep.
+    pub busy: f32,
+    /// The percentage of the time in which the core had a processor.
+    pub on_cpu: f32,
+    pub ops_per_s: u64,
+    pub clients: u64,
+}
+
+/// Facts that the page does not show by themselves.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Signs {
+    pub run_id: String,
+    pub offset: u64,
+    pub maxclients: u64,
+    pub resident_memory: u64,
+    pub system_memory: u64,
+    pub refuses_when_full: bool,
+    pub is_loading: bool,
+    pub aof_fails: bool,
+    pub aof_rewrite_fails: bool,
+    pub snapshot_fails: bool,
+}
+
+impl Figures {
+    pub fn read(info: &Info<'_>) -> Figures {
+        let products = [("Ringslot", "ringslot_version"), ("Valkey", "valkey_version")];
+        let product = products.into_iter().find(|(_, version)| !info.text(version).is_empty());
+        let (product, version) = product.unwrap_or(("Redis", "redis_version"));
+        let core = |line: Info<'_>| Core {
+            busy: line.number("busy_perc"),
+            on_cpu: line.number("cpu_perc"),
+            ops_per_s: line.number("ops_per_sec"),
+            clients: line.number("clients"),
+        };
+        let is_replica = info.text("role") == "slave";
+        Figures {
+            product,
+            version: printable(info.text(version).as_bytes()),
+            uptime_s: info.number("uptime_in_seconds"),
+            ops_per_s: info.number("instantaneous_ops_per_sec"),
+            keys: info.numbered("db").map(|db| db.number("keys")).fold(0, u64::saturating_add),
+            clients: info.number("connected_clients"),
+            memory: info.number("used_memory"),
+            maxmemory: info.number("maxmemory"),
+            cores: info.numbered("core").take(MOST_CORES).map(core).collect(),
+            signs: Signs {
+                run_id: printable(info.text("run_id").as_bytes()),
+                offset: info.number(if is_replica { "slave_repl_offset" } else { "master_repl_offset" }),
+                maxclients: info.number("maxclients"),
+                resident_memory: info.number("used_memory_rss"),
+                system_memory: info.number("total_system_memory"),
+                refuses_when_full: info.text("maxmemory_policy") == "noeviction",
+                is_loading: info.text("loading") == "1",
+                aof_fails: info.text("aof_last_write_status") == "err",
+                aof_rewrite_fails: info.text("aof_last_bgrewrite_status") == "err",
+                snapshot_fails: info.text("rdb_last_bgsave_status") == "err",
+            },
+        }
+    }
+}

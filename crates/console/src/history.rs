@@ -1,0 +1,197 @@
+//! Operations, memory and latency of the nodes during the last quarter of an hour.
+//!
+//! ```text
+//!     a node with admin-port   its own Sampler, all the time --> STATSHISTORY --.
+//!     any other node           INFO, LATENCY HISTOGRAM --> a Sampler here ------+--> History --> Series
+//! ```
+//!
+//! 1. STATSHISTORY tells the ages of its samples, so the clocks of the nodes need not agree.
+//! 2. The samples of a node stay when it fails or leaves, until they are too old.
+//! 3. A sample stands in for a missing one after it, so that a late node makes no dent in a sum.
+
+mod sample;
+
+pub use sample::{Sample, Sampler, READING};
+
+use crate::nodes::Node;
+use crate::replies::{array_reply, Answer, Command};
+use sample::{percentile, BUCKETS};
+use serde::Serialize;
+use std::collections::{BTreeMap, HashMap};
+
+/// The time between two samples.
+pub const STEP_MS: u64 = 5000;
+/// How many samples a history has.
+pub const STEPS: usize = 180;
+
+const ALL_SAMPLES: Command = &["STATSHISTORY"];
+const NEW_SAMPLES: Command = &["STATSHISTORY", "5"];
+/// For how long after a question [`NEW_SAMPLES`] has all that is missing.
+const NEW_FOR_MS: u64 = 4 * STEP_MS;
+
+/// The samples of all nodes, by their ids.
+#[derive(Debug, Default)]
+pub struct History(HashMap<String, Track>);
+
+#[derive(Debug, Default)]
+struct Track {
+    /// The samples by the numbers of their steps, which count from the unix epoch.
+    samples: BTreeMap<u64, Sample>,
+    copied_ms: Option<u64>,
+    /// The run id of a Ringslot process that has not given its history.
+    refused_by: Option<String>,
+    sampler: Sampler,
+}
+
+/// Figures for each step, beginning with the oldest. A step without a sample has `None`.
+#[derive(Debug, Default, PartialEq, Serialize)]
+pub struct Series {
+    /// The time of the last step, in unix milliseconds.
+    end_ms: u64,
+    step_ms: u64,
+    ops_of_primaries: Vec<Option<u64>>,
+    ops_of_replicas: Vec<Option<u64>>,
+    memory_of_primaries: Vec<Option<u64>>,
+    memory_of_replicas: Vec<Option<u64>>,
+    p50_us: Vec<Option<f32>>,
+    p99_us: Vec<Option<f32>>,
+    p999_us: Vec<Option<f32>>,
+    /// The addresses of the nodes whose samples exist only while a console is open.
+    without_history: Vec<String>,
+}
+
+impl History {
+    /// Returns the commands that bring the samples of a node up to date.
+    pub fn questions(&self, now_ms: u64, node: &Node) -> Vec<Command> {
+        let copied_ms = self.0.get(&node.id).and_then(|track| track.copied_ms);
+        match copied_ms.and_then(|ms| now_ms.checked_sub(ms)) {
+            _ if node.figures.is_none() => Vec::new(),
+            _ if !self.keeps_its_own(node) => READING.into(),
+            Some(..NEW_FOR_MS) => vec![NEW_SAMPLES],
+            _ => vec![ALL_SAMPLES],
+        }
+    }
+
+    /// Takes the answers to [`History::questions`], in the order of the nodes.
+    pub fn handle_answers(&mut self, now_ms: u64, nodes: &[Node], answers: &[Answer]) {
+        for (node, answer) in nodes.iter().zip(answers).filter(|(_, answer)| answer.is_ok()) {
+            let Some(figures) = &node.figures else { continue };
+            let keeps_its_own = self.keeps_its_own(node);
+            let track = self.0.entry(node.id.clone()).or_default();
+            if !keeps_its_own {
+                let sample = track.sampler.handle_answer(now_ms, answer);
+                track.samples.extend(sample.map(|sample| (now_ms / STEP_MS, sample)));
+            } else if let Ok(rows) = array_reply(answer, 0) {
+                let step = |age_ms| (now_ms + STEP_MS / 2).saturating_sub(age_ms) / STEP_MS;
+                let samples = rows.iter().take(STEPS).filter_map(Sample::from_row);
+                track.samples.extend(samples.map(|(age_ms, sample)| (step(age_ms), sample)));
+                track.copied_ms = Some(now_ms);
+            } else {
+                track.refused_by = Some(figures.signs.run_id.clone());
+            }
+        }
+        let kept = (now_ms / STEP_MS).saturating_sub(STEPS as u64)..=now_ms / STEP_MS + 1;
+        self.0.retain(|id, track| {
+            track.samples.retain(|step, _| kept.contains(step));
+            !track.samples.is_empty() || nodes.iter().any(|node| node.id == *id)
+        });
+    }
+
+    /// Returns the series of the node with the id `only`, or those of all nodes together.
+    pub fn series(&self, now_ms: u64, nodes: &[Node], only: Option<&str>) -> Series {
+        let is_wanted = |id: &str| only.is_none_or(|only| only == id);
+        let tracks: Vec<&Track> =
+            self.0.iter().filter(|(id, _)| is_wanted(id)).map(|(_, track)| track).collect();
+        let lacks_history =
+            |node: &&Node| is_wanted(&node.id) && node.figures.is_some() && !self.keeps_its_own(node);
+        let last = now_ms / STEP_MS;
+        let mut series = Series {
+            end_ms: last * STEP_MS,
+            step_ms: STEP_MS,
+            without_history: nodes.iter().filter(lacks_history).map(|node| node.address.clone()).collect(),
+            ..Series::default()
+        };
+        for step in (last + 1).saturating_sub(STEPS as u64)..=last {
+            let near = tracks
+                .iter()
+                .filter_map(|track| track.samples.range(step.saturating_sub(1)..=step).next_back());
+            series.add_step(&near.map(|(_, sample)| sample).collect::<Vec<_>>());
+        }
+        series
+    }
+
+    fn keeps_its_own(&self, node: &Node) -> bool {
+        let refused_by = self.0.get(&node.id).and_then(|track| track.refused_by.as_ref());
+        node.is_ringslot() && refused_by != node.figures.as_ref().map(|figures| &figures.signs.run_id)
+    }
+}
+
+impl Series {
+    fn add_step(&mut self, samples: &[&Sample]) {
+        let sum = |of_replicas: bool, figure: fn(&Sample) -> u64| {
+            let samples = samples.iter().filter(|sample| sample.is_replica == of_replicas);
+            samples.map(|sample| figure(sample)).reduce(u64::saturating_add)
+        };
+        self.ops_of_primaries.push(sum(false, |sample| sample.ops_per_s));
+        self.ops_of_replicas.push(sum(true, |sample| sample.ops_per_s));
+        self.memory_of_primaries.push(sum(false, |sample| sample.memory));
+        self.memory_of_replicas.push(sum(true, |sample| sample.memory));
+        let calls: [u64; BUCKETS] = std::array::from_fn(|bucket| {
+            samples.iter().map(|sample| sample.calls[bucket]).fold(0, u64::saturating_add)
+        });
+        self.p50_us.push(percentile(&calls, 0.5));
+        self.p99_us.push(percentile(&calls, 0.99));
+        self.p999_us.push(percentile(&calls, 0.999));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::sample::tests::reading;
+    use super::*;
+    use crate::testing::{answering, words};
+    use resp::Response;
+
+    const NOW_MS: u64 = 1_000_000_000;
+
+    fn rows(rows: &[&str]) -> Answer {
+        Ok(vec![Response::Array(rows.iter().copied().map(words).collect())])
+    }
+
+    #[test]
+    fn the_samples_of_all_nodes_are_added_and_outlive_their_nodes() {
+        let nodes = answering(&["a master -", "b master -", "c slave a"]);
+        let mut history = History::default();
+        assert_eq!(history.questions(NOW_MS, &nodes[0]), [ALL_SAMPLES]);
+        let answers =
+            [rows(&["10 0 30 5 99", "5010 0 10 5"]), rows(&["4900 0 1 6"]), rows(&["0 1 7 4 0 0 1"])];
+        history.handle_answers(NOW_MS, &nodes, &answers);
+        assert_eq!(history.questions(NOW_MS + STEP_MS, &nodes[0]), [NEW_SAMPLES]);
+        assert_eq!(history.questions(NOW_MS + NEW_FOR_MS, &nodes[0]), [ALL_SAMPLES]);
+        history.handle_answers(NOW_MS, &[], &[]);
+        let all = history.series(NOW_MS, &[], None);
+        assert_eq!(all.ops_of_primaries[STEPS - 3..], [None, Some(11), Some(31)]);
+        assert_eq!(all.memory_of_replicas[STEPS - 2..], [None, Some(4)]);
+        assert!(all.p50_us[STEPS - 1] < Some(1.0) && all.p999_us[STEPS - 1] > Some(2.0));
+        assert_eq!(history.series(NOW_MS, &[], Some("b")).ops_of_primaries[STEPS - 1], Some(1));
+        history.handle_answers(NOW_MS + 200 * STEP_MS, &[], &[]);
+        assert!(history.0.is_empty());
+    }
+
+    #[test]
+    fn a_node_without_a_history_is_sampled_until_it_restarts() {
+        let mut nodes = answering(&["a master -"]);
+        let mut history = History::default();
+        history.handle_answers(NOW_MS, &nodes, &[Ok(vec![Response::Null])]);
+        assert_eq!(history.questions(NOW_MS, &nodes[0]), READING);
+        history.handle_answers(NOW_MS, &nodes, &[reading(0, "1 0")]);
+        history.handle_answers(NOW_MS + STEP_MS, &nodes, &[reading(50, "1 50")]);
+        let series = history.series(NOW_MS + STEP_MS, &nodes, None);
+        assert_eq!(
+            (series.ops_of_primaries[STEPS - 1], series.without_history),
+            (Some(10), vec!["h:1".into()])
+        );
+        nodes[0].figures.as_mut().expect("figures").signs.run_id = "new".into();
+        assert_eq!(history.questions(NOW_MS, &nodes[0]), [ALL_SAMPLES]);
+    }
+}

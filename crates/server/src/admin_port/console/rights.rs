@@ -1,0 +1,63 @@
+//! Who looks at the console, and which keys that user may see.
+
+use crate::admin_port::Client;
+use acl::{Access, Databases, User};
+use config::Config;
+
+/// A login, while the users of the node are unchanged.
+#[derive(PartialEq, Eq)]
+pub struct Identity {
+    pub user: Vec<u8>,
+    /// The password of the request. It has none if the user needs none, or has shown a certificate.
+    pub password: Option<Vec<u8>>,
+    users_version: u64,
+}
+
+impl Identity {
+    pub fn of(client: &Client, config: &Config) -> Identity {
+        Identity {
+            user: client.user().to_vec(),
+            password: client.login().map(|(_, password)| password.to_vec()),
+            users_version: config.users().version(),
+        }
+    }
+}
+
+/// The rights of a user on keys, whichever commands the user may run.
+pub struct KeyRights<'a>(pub &'a User);
+
+impl console::keys::Rights for KeyRights<'_> {
+    fn may_read(&self, db: u64, key: &[u8]) -> bool {
+        self.0.check(&Reading(Some((db, key)))).is_ok()
+    }
+
+    fn may_read_all(&self) -> bool {
+        self.0.reads_all_keys_in(&Reading(None)) && self.0.has_all_channels()
+    }
+}
+
+/// The reading of a key in a database. `None` stands for all databases.
+struct Reading<'a>(Option<(u64, &'a [u8])>);
+
+impl acl::Call for Reading<'_> {
+    fn command(&self) -> Option<usize> {
+        None
+    }
+
+    fn first_argument(&self) -> Option<&[u8]> {
+        None
+    }
+
+    fn find_key(&self, allows: impl Fn(&[u8], Access) -> bool) -> Option<usize> {
+        self.0.filter(|(_, key)| !allows(key, Access { read: true, write: false })).map(|_| 0)
+    }
+
+    fn find_channel(&self, _: impl Fn(&[u8], bool) -> bool) -> Option<usize> {
+        None
+    }
+
+    fn find_database(&self, allowed: &Databases) -> Option<usize> {
+        let db = self.0.and_then(|(db, _)| u32::try_from(db).ok());
+        (!db.is_some_and(|db| allowed.contains(db))).then_some(0)
+    }
+}

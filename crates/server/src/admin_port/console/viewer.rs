@@ -1,0 +1,193 @@
+//! What the console knows for one login, and when it asks the nodes again.
+//!
+//! The requests of a login take turns, so that several open pages cost no more questions than one. Costly figures are asked
+//! for only when a page wants them, and last longer. In a large cluster all figures last longer.
+
+use super::peers::{ask_here, Peers};
+use super::rights::{Identity, KeyRights};
+use crate::admin_port::turns::Turns;
+use crate::admin_port::{Client, Node};
+use console::advice::{Adviser, Finding};
+use console::clients::{self, Clients};
+use console::history::History;
+use console::keys::{self, Keys};
+use console::slots::{self, SlotMeter};
+use console::timeline::{Event, Timeline};
+use console::{nodes, Answer, Command};
+use runtime::clock;
+use serde::Serialize;
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::future::Future;
+use std::rc::Rc;
+
+/// For how long figures last, in milliseconds.
+const NODES_LAST: u64 = 1000;
+const HISTORY_LASTS: u64 = 3500;
+const KEYS_LAST: u64 = 3500;
+const SLOTS_LAST: u64 = 9500;
+const CLIENTS_LAST: u64 = 3500;
+/// Figures last at least so long for each node, and a list of clients for each client, in milliseconds.
+const FOR_EACH_NODE: u64 = 40;
+const FOR_EACH_CLIENT: u64 = 3;
+/// How many events come with the nodes.
+const LATEST_EVENTS: usize = 5;
+
+/// What a page asks for. Some subjects may name a node by its id.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub enum Subject {
+    Nodes,
+    Timeline,
+    History(Option<String>),
+    Slots,
+    Keys,
+    Clients(Option<String>),
+}
+
+/// The console of one login.
+pub struct Viewer {
+    pub identity: Rc<Identity>,
+    node: Rc<Node>,
+    peers: Rc<Peers>,
+    turns: Turns,
+    known: RefCell<Known>,
+}
+
+#[derive(Default)]
+struct Known {
+    nodes: Rc<[nodes::Node]>,
+    findings: Vec<Finding>,
+    adviser: Adviser,
+    history: History,
+    slots: SlotMeter,
+    /// Until when the figures of a subject last, on the monotonic clock, and their JSON if it is kept.
+    fresh: HashMap<Subject, (u64, Vec<u8>)>,
+}
+
+#[derive(Serialize)]
+struct Overview<'a> {
+    is_cluster: bool,
+    nodes: &'a [nodes::Node],
+    findings: &'a [Finding],
+    events: Vec<&'a Event>,
+}
+
+impl Viewer {
+    pub fn new(identity: Identity, node: Rc<Node>, peers: Rc<Peers>) -> Viewer {
+        Viewer { identity: Rc::new(identity), node, peers, turns: Turns::new(1), known: RefCell::default() }
+    }
+
+    /// Returns the JSON of a subject. Fails with a sentence if the user may not see the nodes, or if there is no answer.
+    pub async fn json(
+        &self,
+        subject: Subject,
+        client: &Client,
+        timeline: &RefCell<Timeline>,
+    ) -> Result<Vec<u8>, String> {
+        let _turn = self.turns.take().await;
+        let now_ms = clock::mono_us() / 1000;
+        self.known.borrow_mut().fresh.retain(|_, (until_ms, _)| *until_ms > now_ms);
+        let nodes = self.nodes(client).await?;
+        match &subject {
+            Subject::Nodes => {
+                let (known, timeline) = (self.known.borrow(), timeline.borrow());
+                let events = timeline.events().take(LATEST_EVENTS).collect();
+                let is_cluster = self.node.config().cluster_enabled();
+                Ok(to_json(&Overview { is_cluster, nodes: &nodes, findings: &known.findings, events }))
+            }
+            Subject::Timeline => Ok(to_json(&timeline.borrow().events().collect::<Vec<_>>())),
+            Subject::History(only) => Ok(self.history(client, &nodes, only.as_deref()).await),
+            Subject::Slots => self.kept(&subject, self.slots(client, &nodes)).await,
+            Subject::Keys => self.kept(&subject, self.keys(client, &nodes)).await,
+            Subject::Clients(id) => self.kept(&subject, self.clients(client, &nodes, id.as_ref())).await,
+        }
+    }
+
+    async fn nodes(&self, client: &Client) -> Result<Rc<[nodes::Node]>, String> {
+        if !self.is_fresh(&Subject::Nodes) {
+            let is_cluster = self.node.config().cluster_enabled();
+            let listing = ask_here(client, &[nodes::first_question(is_cluster)]).await;
+            let mut nodes = nodes::list(is_cluster, &listing)
+                .map_err(|reason| format!("The node does not tell which nodes there are: {reason}."))?;
+            let answers = self.ask(client, &nodes, |node| node.questions(is_cluster)).await;
+            nodes::handle_answers(&mut nodes, &answers);
+            let mut known = self.known.borrow_mut();
+            known.findings = known.adviser.handle_nodes(clock::mono_us() / 1000, is_cluster, &nodes);
+            known.nodes = nodes.into();
+            known.note(Subject::Nodes, NODES_LAST, Vec::new());
+        }
+        Ok(Rc::clone(&self.known.borrow().nodes))
+    }
+
+    async fn history(&self, client: &Client, nodes: &[nodes::Node], only: Option<&str>) -> Vec<u8> {
+        if !self.is_fresh(&Subject::History(None)) {
+            let now_ms = clock::unix_ms();
+            let answers =
+                self.ask(client, nodes, |node| self.known.borrow().history.questions(now_ms, node)).await;
+            let mut known = self.known.borrow_mut();
+            known.history.handle_answers(now_ms, nodes, &answers);
+            known.note(Subject::History(None), HISTORY_LASTS, Vec::new());
+        }
+        to_json(&self.known.borrow().history.series(clock::unix_ms(), nodes, only))
+    }
+
+    async fn slots(&self, client: &Client, nodes: &[nodes::Node]) -> Renewed {
+        let answers = self.ask(client, nodes, slots::questions).await;
+        let slots = self.known.borrow_mut().slots.handle_answers(clock::mono_us() / 1000, nodes, &answers);
+        // The load needs a second look.
+        Ok((to_json(&slots), if slots.load.is_some() { SLOTS_LAST } else { NODES_LAST }))
+    }
+
+    async fn keys(&self, client: &Client, nodes: &[nodes::Node]) -> Renewed {
+        let answers = self.ask(client, nodes, keys::questions).await;
+        let config = self.node.config();
+        let (_, user) = config.users().find(client.user()).ok_or("The user is deleted.")?;
+        Ok((to_json(&Keys::read(nodes, &answers, &KeyRights(user))), KEYS_LAST))
+    }
+
+    async fn clients(&self, client: &Client, nodes: &[nodes::Node], id: Option<&String>) -> Renewed {
+        let is_meant = |node: &&nodes::Node| id.map_or(node.way == nodes::Way::Here, |id| node.id == *id);
+        let node = nodes.iter().find(is_meant).ok_or("There is no such node.")?;
+        let refusal = |reason| format!("The clients of {} are not listed: {reason}.", node.address);
+        let question = clients::question(node).map_err(refusal)?;
+        let answers = self.ask(client, std::slice::from_ref(node), |_| vec![question]).await;
+        let clients = Clients::read(&answers[0]).map_err(refusal)?;
+        Ok((to_json(&clients), CLIENTS_LAST.max(clients.count as u64 * FOR_EACH_CLIENT)))
+    }
+
+    /// Returns the JSON of a subject while it lasts. After that, `renew` makes a new one.
+    async fn kept(&self, subject: &Subject, renew: impl Future<Output = Renewed>) -> Result<Vec<u8>, String> {
+        if !self.is_fresh(subject) {
+            let (json, lasts_ms) = renew.await?;
+            self.known.borrow_mut().note(subject.clone(), lasts_ms, json);
+        }
+        Ok(self.known.borrow().fresh[subject].1.clone())
+    }
+
+    async fn ask(
+        &self,
+        client: &Client,
+        nodes: &[nodes::Node],
+        questions: impl Fn(&nodes::Node) -> Vec<Command>,
+    ) -> Vec<Answer> {
+        self.peers.ask_all((client, &self.identity), nodes, questions).await
+    }
+
+    fn is_fresh(&self, subject: &Subject) -> bool {
+        self.known.borrow().fresh.contains_key(subject)
+    }
+}
+
+/// New JSON with the milliseconds for which it lasts, or why there is none.
+type Renewed = Result<(Vec<u8>, u64), String>;
+
+impl Known {
+    fn note(&mut self, subject: Subject, lasts_ms: u64, json: Vec<u8>) {
+        let lasts_ms = lasts_ms.max(self.nodes.len() as u64 * FOR_EACH_NODE);
+        self.fresh.insert(subject, (clock::mono_us() / 1000 + lasts_ms, json));
+    }
+}
+
+fn to_json(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value).expect("the figures have no maps")
+}
