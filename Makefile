@@ -9,7 +9,7 @@ SHELL := bash
 # The one place for versions of what is installed from outside of Cargo.lock.
 PYTHON_PACKAGES := redis==7.4.1 rq==3.1.0 celery[redis]==5.7.0
 NODE_PACKAGES := ioredis@5.11.1 bullmq@6.7.12 redlock@4.2.0 socket.io@4.8.4 socket.io-client@4.8.4 \
-    @socket.io/redis-adapter@8.3.0
+    @socket.io/redis-adapter@8.3.0 playwright-core@1.64.1
 PYTHON_LINTERS := ruff==0.17.7 mypy==2.4.1
 # The programs of `make test-peers`: the name by which the tests know one, and its package in conda-forge.
 PEERS := valkey:valkey-server=9.1 redis_8:redis-server=8.8 redis_7:redis-server=7.2 helm:kubernetes-helm=4.2
@@ -21,6 +21,9 @@ REPLICAS ?= 0
 PORT ?= 7000
 CORES ?= 1
 DIR ?= ringslot-cluster
+# With LOAD=yes it gets a light load. ADMIN_PORT is the port of its console: by default 1000 above PORT, and 0 for none.
+LOAD ?=
+ADMIN_PORT ?=
 # Which example to run, in which language, and on which cluster: host:port, or several with commas between them.
 NAME ?=
 WITH ?= python
@@ -120,9 +123,9 @@ help: ## List the targets
 	sed -nE 's/^([a-z-]+):.*## (.*)/  \1\t\2/p' Makefile | expand -t 16
 
 .PHONY: cluster
-cluster: build ## Start a local cluster in the foreground [NODES REPLICAS PORT CORES DIR]
+cluster: build ## Start a local cluster in the foreground [NODES REPLICAS PORT CORES DIR LOAD ADMIN_PORT]
 	@exec "$(TARGET)/fast/ringslot" cluster --nodes $(NODES) --replicas $(REPLICAS) --port $(PORT) --cores $(CORES) \
-	    --dir "$(DIR)"
+	    --dir "$(DIR)" $(if $(filter-out no,$(LOAD)),--load) $(if $(ADMIN_PORT),--admin-port $(ADMIN_PORT))
 
 # Without ADDRESS, this uses the cluster of `make cluster`. If nothing listens on its port, it starts a temporary one.
 .PHONY: example
@@ -137,7 +140,7 @@ example: $(if $(filter $(EXAMPLES),$(NAME)),$(filter python node,$(WITH))) ## Ru
 	    $(MAKE) --no-print-directory build
 	    dir="$$(mktemp -d)"
 	    touch "$$dir/log"
-	    "$(TARGET)/fast/ringslot" cluster --port $(PORT) --dir "$$dir" >>"$$dir/log" 2>&1 &
+	    "$(TARGET)/fast/ringslot" cluster --port $(PORT) --admin-port 0 --dir "$$dir" >>"$$dir/log" 2>&1 &
 	    cluster=$$!
 	    trap 'kill $$cluster 2>/dev/null || true; wait; rm -rf "$$dir"' EXIT
 	    until grep -q "The cluster is up" "$$dir/log"; do
@@ -187,6 +190,7 @@ pgo: compiler ## Build the server with profile-guided optimisation: target/pgo/r
 
 # The server is built together with tests. Alone, it would get other features of some dependencies, and a second build.
 .PHONY: test
+test: $(if $(CRATE),,$(if $(filter console,$(or $(SUITE),console)),browser))
 test: compiler redis $(if $(CRATE),,python node) $(if $(CRATE)$(SUITE)$(ONLY),,model) ## Run every test, or some [CRATE SUITE ONLY ENGINE]
 ifdef CRATE
 	@$(call run_tests,--manifest-path crates/$(CRATE)/Cargo.toml --tests,$(ONLY))
@@ -377,6 +381,10 @@ node:
 	    npm install --silent --no-save --no-audit --no-fund --prefix "$(NODE)" $(NODE_PACKAGES)
 	    echo "$(NODE_PACKAGES)" >"$(NODE)/installed"
 	fi
+
+.PHONY: browser
+browser:
+	@$(call install_missing,chromium:chromium)
 
 .PHONY: clean
 clean: ## Remove all that was built and installed here; not the local cluster's data

@@ -56,6 +56,8 @@ impl Launcher {
             || File::options().create(true).append(true).open(&log).expect("a file in our own directory");
         let child = Command::new(&program.path)
             .args(["cluster", "--port", &port.to_string(), "--dir", &dir.display().to_string()])
+            // The default admin ports may be reserved for other tests.
+            .args(if options.contains(&"--admin-port") { &[][..] } else { &["--admin-port", "0"] })
             .args(options)
             .stdin(Stdio::piped())
             .stdout(open())

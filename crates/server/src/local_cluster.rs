@@ -14,9 +14,12 @@
 //!    passes it on, and nodes always end in the same way.
 //!
 //! `node` starts and asks the processes, `view` parses their answers, `events` receives what the user does.
+//! `admin_ports` finds ports for the console, and `load` gives it something to show.
 //! Not here: other machines, and supervision of a real cluster.
 
+mod admin_ports;
 mod events;
+mod load;
 mod node;
 mod view;
 
@@ -75,6 +78,13 @@ pub struct Options {
     /// The cluster-node-timeout of the nodes, in milliseconds
     #[arg(long, default_value_t = 5000, value_parser = clap::value_parser!(u32).range(100..))]
     node_timeout: u32,
+    /// The admin port of the first node, for the console and metrics; the others take the next free ports, and 0 gives none
+    /// [default: 1000 above --port]
+    #[arg(long)]
+    admin_port: Option<u16>,
+    /// Send a light load to keys that begin with demo:, so that the console has something to show
+    #[arg(long)]
+    load: bool,
     #[command(flatten)]
     tls: TlsOptions,
 }
@@ -185,8 +195,13 @@ impl Cluster {
             cli += &format!(" {option} {}", quoted(&path));
             more.extend([directive.to_owned(), path]);
         }
-        for port in ports {
-            self.nodes.push(Node::start(&directory, port, &more, &transport)?);
+        if options.load {
+            more.extend(["--cluster-slot-stats-enabled", "yes"].map(String::from));
+        }
+        let mut admin_ports =
+            admin_ports::choose(options.admin_port, &ports, admin_ports::is_free).into_iter();
+        for &port in &ports {
+            self.nodes.push(Node::start(&directory, port, admin_ports.next(), &more, &transport)?);
         }
         self.until("answer", UP_WITHIN, |nodes| {
             Ok(nodes.iter().all(|node| node.ask(&["PING"], ANSWER_WITHIN).is_ok_and(|reply| reply == "PONG")))
@@ -195,6 +210,10 @@ impl Cluster {
         let agree_within = AGREE_WITHIN + Duration::from_millis(u64::from(options.node_timeout) * 2);
         self.until("agree on the cluster", agree_within, |nodes| Ok(agree(nodes)))?;
         self.print_summary(&directory, &cli)?;
+        self.print_console(options);
+        if options.load {
+            load::start(ports, transport);
+        }
         loop {
             self.watch()?;
         }
@@ -290,6 +309,27 @@ impl Cluster {
         }
         say("");
         Ok(())
+    }
+
+    /// Prints where the console is, and how to give it something to show.
+    fn print_console(&self, options: &Options) {
+        let mut ports = self.nodes.iter().filter_map(|node| node.admin_port);
+        match (ports.next(), ports.next_back()) {
+            (None, _) if options.admin_port == Some(0) => return,
+            (None, _) => {
+                return say("There is no console: its ports are taken. Choose others with --admin-port.\n")
+            }
+            (Some(first), None) => say(&format!("The console is at http://127.0.0.1:{first}/")),
+            (Some(first), Some(last)) => {
+                say(&format!(
+                    "The console is at http://127.0.0.1:{first}/ (each node has it, up to port {last})."
+                ));
+            }
+        }
+        say(match options.load {
+            true => "A light load runs on keys that begin with demo:.\n",
+            false => "For some load to look at, start with --load (make cluster LOAD=yes).\n",
+        });
     }
 
     /// Waits until `holds` is true. Fails if a node ends, if the user wants to stop, or if the time `within` has
@@ -491,6 +531,8 @@ mod tests {
             dir: "x".into(),
             cores: 1,
             node_timeout: 5000,
+            admin_port: None,
+            load: false,
             tls: TlsOptions::default(),
         };
         let (none, six) = (|_| false, |port| (7000..7006).contains(&port));

@@ -3,6 +3,7 @@
 //! Each node is an ordinary one and gets all of its settings by the command line. The name of its directory is its
 //! port. The directory has the node's `nodes.conf` and log.
 
+use super::admin_ports;
 use super::view::View;
 use resp::{read_response, write_command, Response};
 use rustix::process::{kill_process, Pid, Signal};
@@ -15,7 +16,7 @@ use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
-use tools::transport::Transport;
+use tools::transport::{Stream, Transport};
 
 /// The file in which a node stores what it knows of the cluster.
 const CLUSTER_FILE: &str = "nodes.conf";
@@ -24,9 +25,13 @@ const LOG_LINES: usize = 20;
 /// Signals that people send to end a process: SIGINT, SIGKILL and SIGTERM.
 const ASKED_TO_END: [i32; 3] = [2, 9, 15];
 
+/// A connection to a node.
+pub type Connection = BufReader<Stream>;
+
 /// A node that was started here, running or not.
 pub struct Node {
     pub port: u16,
+    pub admin_port: Option<u16>,
     pub log: PathBuf,
     arguments: Vec<OsString>,
     transport: Transport,
@@ -36,11 +41,12 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts a node. `more` are further arguments, beside those for its files and its port. Fails if the directory,
+    /// Starts a node. `more` are further arguments, beside those for its files and its ports. Fails if the directory,
     /// the log or the process cannot be made.
     pub fn start(
         directory: &Path,
         port: u16,
+        admin_port: Option<u16>,
         more: &[String],
         transport: &Transport,
     ) -> Result<Node, Box<dyn Error>> {
@@ -61,13 +67,14 @@ impl Node {
         arguments.extend(["--cluster-config-file", CLUSTER_FILE].map(OsString::from));
         arguments.extend(more.iter().map(OsString::from));
         arguments.extend(["--dir".into(), directory.into(), "--logfile".into(), log.clone().into()]);
-        let child = spawn(&arguments, &log)?;
-        Ok(Node { port, log, arguments, transport: transport.clone(), child, is_end_told: false })
+        let child = spawn(&with_admin_port(&arguments, admin_port), &log)?;
+        Ok(Node { port, admin_port, log, arguments, transport: transport.clone(), child, is_end_told: false })
     }
 
-    /// Starts a node again after its end.
+    /// Starts a node again after its end, without its admin port if that has been taken meanwhile.
     pub fn start_again(&mut self) -> Result<(), Box<dyn Error>> {
-        self.child = spawn(&self.arguments, &self.log)?;
+        let admin_port = self.admin_port.filter(|&port| admin_ports::is_free(port));
+        self.child = spawn(&with_admin_port(&self.arguments, admin_port), &self.log)?;
         self.is_end_told = false;
         Ok(())
     }
@@ -125,7 +132,8 @@ impl Node {
     /// Returns the shell command that starts this node.
     pub fn command_line(&self) -> String {
         let program = std::env::current_exe().unwrap_or_else(|_| "ringslot".into());
-        let all = std::iter::once(program.into_os_string()).chain(self.arguments.iter().cloned());
+        let all = std::iter::once(program.into_os_string())
+            .chain(with_admin_port(&self.arguments, self.admin_port));
         all.map(|argument| quoted(&argument.to_string_lossy())).collect::<Vec<_>>().join(" ")
     }
 
@@ -146,21 +154,25 @@ impl Node {
     /// Sends a command and returns the reply. Fails if the reply is no text or does not come in time. Each call makes
     /// a new connection: calls are rare, and so a restarted node is no special case.
     pub fn ask(&self, command: &[&str], within: Duration) -> Result<String, Box<dyn Error>> {
-        let address = (Ipv4Addr::LOCALHOST, self.port);
-        let stream = TcpStream::connect_timeout(&address.into(), within)?;
-        stream.set_read_timeout(Some(within))?;
-        stream.set_write_timeout(Some(within))?;
-        let mut stream = self.transport.begin(stream, "127.0.0.1")?;
+        let mut connection = connect(self.port, &self.transport, within)?;
         let mut request = Vec::new();
         write_command(&mut request, command);
-        stream.write_all(&request)?;
-        let refusal = match read_response(&mut BufReader::new(stream))? {
+        connection.get_mut().write_all(&request)?;
+        let refusal = match read_response(&mut connection)? {
             Response::Text(text) => return Ok(String::from_utf8_lossy(&text).into_owned()),
             Response::Error(error) => error,
             other => format!("{other:?}"),
         };
         Err(format!("node {} answered {} with: {refusal}", self.port, command.join(" ")).into())
     }
+}
+
+/// Connects to the node with this port. The time `within` holds for the connection, and for each read and write.
+pub fn connect(port: u16, transport: &Transport, within: Duration) -> std::io::Result<Connection> {
+    let stream = TcpStream::connect_timeout(&(Ipv4Addr::LOCALHOST, port).into(), within)?;
+    stream.set_read_timeout(Some(within))?;
+    stream.set_write_timeout(Some(within))?;
+    Ok(BufReader::new(transport.begin(stream, "127.0.0.1")?))
 }
 
 /// Returns whether the process was ended on purpose, by a signal or by SHUTDOWN.
@@ -171,6 +183,11 @@ pub fn was_asked_to_end(status: ExitStatus) -> bool {
 /// Returns whether a directory has the files of a node with this port.
 pub fn is_known(directory: &Path, port: u16) -> bool {
     directory.join(port.to_string()).join(CLUSTER_FILE).exists()
+}
+
+fn with_admin_port(arguments: &[OsString], port: Option<u16>) -> Vec<OsString> {
+    let more = port.into_iter().flat_map(|port| ["--admin-port".into(), port.to_string().into()]);
+    arguments.iter().cloned().chain(more).collect()
 }
 
 fn spawn(arguments: &[OsString], log: &Path) -> Result<Child, Box<dyn Error>> {
