@@ -242,6 +242,29 @@ fn valkey_cli_moves_slots_with_all_their_databases(valkey: &Program) {
     assert_eq!([sizes(&ours), say(&ours, "SELECT 2; GET {Qi}1")], ["0 3 6 9", "2"]);
 }
 
+with_peers!(replicas_follow_an_atomic_migration_in_all_databases: valkey);
+fn replicas_follow_an_atomic_migration_in_all_databases(valkey: &Program) {
+    let (source, target) = halves(node(valkey), node(valkey));
+    let replicas = [&source, &target].map(|primary| {
+        let replica = ours().with("cluster-allow-replica-migration", "no").start();
+        add_replica(&replica, primary);
+        await_synchronization(&replica);
+        replica
+    });
+    ["06S", "Qi", "b"].into_iter().for_each(|tag| fill(&source, tag));
+    let to = my_id(&mut target.client());
+    assert_eq!(
+        say(&source, &format!("CLUSTER FLUSHSLOT 1; CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE {to}")),
+        "OK"
+    );
+    wait::until(AGREE, || (sizes(&source) == "0 1 2 3").then_some(())).expect("the slot moves");
+    for (primary, replica) in [&source, &target].into_iter().zip(&replicas) {
+        wait_in_sync(&mut primary.client(), &mut replica.client());
+        assert_eq!(say(replica, "DEBUG DIGEST"), say(primary, "DEBUG DIGEST"));
+        wait::until(AGREE, || (sizes(replica) == "0 1 2 3").then_some(())).expect("it shows the keys");
+    }
+}
+
 /// Returns a case file with random commands on a few keys in four databases.
 fn random_cases(seed: u64) -> String {
     const COMMANDS: [&str; 20] = [
