@@ -3,6 +3,7 @@
 //! Not here: the commands that read and change this state, and the contexts through which they reach it (`framework.rs`).
 
 pub mod acl_log;
+pub mod command_log;
 pub mod core_ports;
 pub(crate) mod event_topics;
 pub mod facts;
@@ -11,7 +12,6 @@ mod key_filter;
 pub(crate) mod scripts;
 pub(crate) mod secrets;
 pub(crate) mod session;
-mod slow_log;
 pub mod subscribers;
 pub(crate) mod switches;
 pub mod tracking;
@@ -19,5 +19,4 @@ pub(crate) mod transaction;
 
 pub use scripts::{script_name, ScriptName, Scripts};
 pub use session::{ReplyMode, Session, StreamErrors};
-pub use slow_log::SlowLog;
 pub use switches::Switches;

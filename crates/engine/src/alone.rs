@@ -25,7 +25,7 @@ impl Engine {
         if !self.check_tour(session, reply, args, found) {
             return;
         }
-        let (access, mut gathered) = (self.access(), Gathered::default());
+        let (access, mut gathered) = (self.access(session), Gathered::default());
         let random = &mut self.random;
         let mut part = Visit {
             core: 0,

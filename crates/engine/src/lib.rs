@@ -19,6 +19,7 @@ mod renames;
 mod samples;
 mod script;
 mod settings;
+mod sizes;
 mod snapshot;
 mod stopwatch;
 mod transaction;
@@ -285,6 +286,7 @@ impl Engine {
             () if how.goes_with_next => self.count_unread(index, result.is_ok()),
             () => self.count(session, args, (index, row), result.is_ok()),
         }
+        self.look_at_sizes(session, row, args, (reply, mark));
         if self.samples.is_due() {
             self.look_at(session, args, found, (reply, mark, mode));
         }
@@ -304,10 +306,14 @@ impl Engine {
     }
 
     /// How keys are looked at now: nothing expires while writes are held back (rule R3), nor on a replica. Commands
-    /// that write remove their expired keys all the same.
-    pub fn access(&self) -> Access {
+    /// that write remove their expired keys all the same. The source of an import decides by itself when a key has expired.
+    pub fn access(&self, session: &Session) -> Access {
+        let imports = || self.settings.import_mode && !self.facts.replication.is_replica;
         match self.may_expire() {
             true => self.settings.access,
+            false if session.is_import_source && imports() => {
+                Access { expired: Expired::Show, ..self.settings.access }
+            }
             false => Access { expired: Expired::Hide, ..self.settings.access },
         }
     }
@@ -315,7 +321,7 @@ impl Engine {
     /// Whether this core may remove keys because their time has come.
     pub fn may_expire(&self) -> bool {
         let facts = &self.facts.replication;
-        !self.gates.hold_writes() && !facts.is_replica && !facts.loading
+        !self.gates.hold_writes() && !facts.is_replica && !facts.loading && !self.settings.import_mode
     }
 
     /// Gives `run` what a handler gets.
@@ -326,7 +332,7 @@ impl Engine {
         how: How,
         run: impl FnOnce(&mut Exec<'_>) -> R,
     ) -> R {
-        let mut access = self.access();
+        let mut access = self.access(session);
         if session.stream.is_some() {
             // A key is there until the primary says that it is not.
             access.expired = Expired::Show;

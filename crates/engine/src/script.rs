@@ -22,7 +22,7 @@ use super::reaching::{Reaching, Why};
 use super::undo::Undo;
 use super::{after_command, begin_command, Engine, Found, How};
 use commands::error::Way;
-use commands::facts::{SlowScript, REDIS_VERSION};
+use commands::facts::SlowScript;
 use commands::rights::{log_denial, permit};
 use commands::scripting::count_keys;
 use commands::table::{Categories, Flags, ScriptCall, Trait};
@@ -30,6 +30,7 @@ use commands::{
     script_name, Command, CommandError, Gathered, Later, Now, ReplyMode, Run, ScriptStop, Session, Table,
     Told,
 };
+use config::Announcement;
 use keyspace::ExpiredKey;
 use resp::{Args, OwnedBatch, Protocol, Reply};
 use script::{Answer, LogLevel, Scripting, Sha, Wish};
@@ -51,6 +52,8 @@ const KEPT_REPLY: usize = 64 << 10;
 #[derive(Default)]
 pub struct Scripts {
     scripting: Option<Box<Scripting>>,
+    /// The server that the constants of that state name.
+    announced: Announcement,
     /// The flushes of which this core knows.
     flushes: u64,
     /// The version of the libraries that are compiled here.
@@ -229,6 +232,7 @@ impl Engine {
             }
         }
         self.count(session, args, (index, row), succeeded);
+        self.look_at_sizes(session, row, args, (reply, mark));
         let has_run = self.settings.counts_slots && matches!(begun, Ok(Begun::Script));
         if let Some(slot) =
             self.scripts.spare.as_ref().and_then(|script| script.rights.slot).filter(|_| has_run)
@@ -325,11 +329,20 @@ impl Engine {
 
     fn scripting(&mut self) -> Box<Scripting> {
         self.forget_flushed_scripts();
-        let memory_limit = self.config.script_memory_limit();
+        let (memory_limit, announced) = (self.config.script_memory_limit(), self.config.announce_server());
+        if self.scripts.announced != announced && !self.has_script() {
+            // Scripts and libraries are compiled again when they are needed.
+            (self.scripts.scripting, self.scripts.libraries, self.scripts.announced) =
+                (None, None, announced);
+        }
         let mut scripting = self.scripts.scripting.take().unwrap_or_else(|| {
-            let version = REDIS_VERSION.split('.').map(|part| part.parse().expect("a number"));
-            let version = version.collect::<Vec<u8>>().try_into().expect("three parts");
-            let mut scripting = Box::new(Scripting::new(script::Setup { memory_limit, version }));
+            let server = script::Server {
+                name: announced.name(),
+                redis_version: announced.redis_version().0,
+                // Both servers had the same versions up to the default.
+                valkey_version: announced.valkey_version().unwrap_or(Announcement::Default.redis_version()).0,
+            };
+            let mut scripting = Box::new(Scripting::new(script::Setup { memory_limit, server }));
             // Otherwise all cores would draw the same numbers, and draw them again after SCRIPT FLUSH.
             scripting.seed_random(self.random.bits());
             scripting
@@ -421,7 +434,7 @@ impl Engine {
             session;
         running.session.tracker.clone_from(tracker);
         running.session.caching = *caching;
-        running.session.db = *db;
+        (running.session.db, running.session.is_import_source) = (*db, session.is_import_source);
         running.session.stream = stream.as_ref().map(|_| Box::default());
         (running.session.readonly, running.asks) = (*readonly, *asking);
         (running.session.id, running.session.authenticated) = (*id, *authenticated);

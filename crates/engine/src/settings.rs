@@ -1,6 +1,7 @@
 //! Settings that nearly every command needs, read from the configuration once a version.
 
 use acl::{Renames, UserId};
+use commands::command_log::LogKind;
 use commands::{Session, TypeLimits};
 use config::{Config, MaxmemoryPolicy, OutputLimit, OutputLimits};
 use keyspace::{Access, Expired, Touch, Victims, Worth};
@@ -36,6 +37,10 @@ pub struct Settings {
     pub tracks_latency: bool,
     /// The time from which on a command is of interest to SLOWLOG, LATENCY or CLUSTER SLOT-STATS, in nanoseconds.
     pub slow_from_ns: u64,
+    /// The bytes from which on a request or a reply may be of interest to COMMANDLOG.
+    pub large_from: usize,
+    /// `import-mode`.
+    pub import_mode: bool,
     /// Whether several calls of a command may be measured together.
     pub measures_together: bool,
     /// Whether CLUSTER SLOT-STATS tells what the commands of each slot use.
@@ -91,11 +96,14 @@ impl Settings {
             access: Access { touch, expired: Expired::Remove },
             maxmemory: config.maxmemory(),
             maxmemory_clients: config.maxmemory_clients(),
-            victims: victims(config),
+            victims: victims(config).filter(|_| !config.import_mode()),
             types: TypeLimits::of(config, hash_seed),
             tracked_keys: config.tracking_table_max_keys(),
             tracks_latency: config.latency_tracking(),
             slow_from_ns: slow_from_ns(config),
+            large_from: LogKind::LargeRequest.threshold(config).min(LogKind::LargeReply.threshold(config))
+                as usize,
+            import_mode: config.import_mode(),
             measures_together: slow_from_ns(config) >= 1_000_000,
             counts_slots: counts_slots(config),
             replica_read_only: config.replica_read_only(),
@@ -125,7 +133,7 @@ fn slow_from_ns(config: &Config) -> u64 {
         // The time of each command is of interest.
         return 0;
     }
-    let slow_log = u64::try_from(config.slowlog_log_slower_than()).unwrap_or(u64::MAX).saturating_mul(1_000);
+    let slow_log = LogKind::Slow.threshold(config).saturating_mul(1_000);
     match config.latency_monitor_threshold() {
         0 => slow_log,
         ms => slow_log.min(ms.saturating_mul(1_000_000)),

@@ -17,6 +17,7 @@
 //!    [`Session::spent_ns`]. Waiting does not count.
 
 use super::{Engine, Found};
+use commands::command_log::LogKind;
 use commands::table::Flags;
 use commands::{LatencyEvent, Row, Session};
 use quanta::Clock;
@@ -178,14 +179,18 @@ impl Engine {
         }
         let event = if flags.has(Flags::FAST) { LatencyEvent::FastCommand } else { LatencyEvent::Command };
         self.note_event(event, ns);
-        let us = ns / 1000;
-        let is_slow = u64::try_from(self.config.slowlog_log_slower_than()).is_ok_and(|limit| us >= limit);
-        if is_slow && !flags.has(Flags::SKIP_SLOWLOG) {
-            let (now_s, most) = (self.now.unix_ms() / 1000, self.config.slowlog_max_len());
-            let id = self.facts.node.slow_log.add(session, args, now_s, us, most);
-            if session.peer.is_empty() {
-                self.slow_entry = Some(id);
-            }
+        if flags.has(Flags::SKIP_SLOWLOG) {
+            return;
+        }
+        let id = self.facts.node.command_logs.note(
+            (LogKind::Slow, ns / 1000),
+            session,
+            args,
+            &self.config,
+            self.now,
+        );
+        if id.is_some() && session.peer.is_empty() {
+            self.slow_entry = id;
         }
     }
 

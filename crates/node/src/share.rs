@@ -93,6 +93,12 @@ impl Commands {
         self.batch.memory() + self.reply.capacity() + pieces * size_of::<Piece>() + ends * size_of::<Mark>()
     }
 
+    /// Returns an upper bound for the bytes of its commands, and for those of their replies.
+    pub fn size_bound(&self) -> usize {
+        let requests = if self.batch.is_empty() { 0 } else { self.batch.args(0).sent_len_bound() };
+        requests.max(self.reply.len() + self.late.iter().map(|(_, reply)| reply.len()).sum::<usize>())
+    }
+
     /// Returns the section that has a command.
     pub fn section_of(&self, command: usize) -> Section {
         let split = self.splits.iter().find(|(_, parts)| parts.contains(&command));
@@ -179,6 +185,7 @@ pub struct Section {
     protocol: Protocol,
     readonly: bool,
     no_touch: bool,
+    is_import_source: bool,
     family: Family,
     is_tls: bool,
 }
@@ -186,8 +193,8 @@ pub struct Section {
 impl Section {
     /// Commands of a client in this state.
     pub fn new(member: u32, first: usize, session: &Session) -> Section {
-        let Session { db, protocol, readonly, no_touch, family, is_tls, .. } = *session;
-        Section { member, first, db, protocol, readonly, no_touch, family, is_tls }
+        let Session { db, protocol, readonly, no_touch, is_import_source, family, is_tls, .. } = *session;
+        Section { member, first, db, protocol, readonly, no_touch, is_import_source, family, is_tls }
     }
 
     /// The database that the client has selected.
@@ -201,6 +208,7 @@ impl Section {
         session.protocol = self.protocol;
         session.readonly = self.readonly;
         session.no_touch = self.no_touch;
+        session.is_import_source = self.is_import_source;
         session.family = self.family;
         session.is_tls = self.is_tls;
     }

@@ -368,6 +368,18 @@ impl<'a> Args<'a> {
         digits(self.len()) + 3 + self.iter().map(argument).sum::<usize>()
     }
 
+    /// Returns an upper bound for [`Args::sent_len`] of all commands of the batch together, without a look at the arguments.
+    #[inline]
+    pub fn sent_len_bound(&self) -> usize {
+        // The line before an argument and its end, and the line before a command.
+        const FRAMING: usize = 32;
+        let Batch { args, unescaped, bigs, .. } = self.batch;
+        match bigs.is_empty() {
+            true => self.buffer.len() + unescaped.len() + args.len() * FRAMING,
+            false => usize::MAX,
+        }
+    }
+
     /// Returns the arguments from number `first` on.
     #[inline]
     pub fn from(&self, first: usize) -> Args<'a> {

@@ -9,6 +9,7 @@ use crate::functions;
 use crate::native::{command, fallible, log, Mode};
 use crate::sha1;
 use crate::wish::Replicate;
+use crate::Server;
 use mlua::{Function, Lua, Table, Value, Variadic};
 use resp::Protocol;
 use std::rc::Rc;
@@ -23,11 +24,11 @@ const TO_FILE: i64 = 1;
 const TO_REPLICAS: i64 = 2;
 
 /// Returns the functions and fields that scripts and functions of libraries have.
-pub fn common(lua: &Lua, desk: &Rc<Desk>, version: [u8; 3]) -> mlua::Result<Table> {
+pub fn common(lua: &Lua, desk: &Rc<Desk>, server: Server) -> mlua::Result<Table> {
     let api = lua.create_table()?;
     api.raw_set("call", command(lua, desk, Mode::Call)?)?;
     api.raw_set("pcall", command(lua, desk, Mode::Try)?)?;
-    add_log_and_version(lua, desk, version, &api)?;
+    add_log_and_version(lua, desk, server, &api)?;
     api.raw_set("setresp", function(lua, desk, set_protocol)?)?;
     api.raw_set("sha1hex", function(lua, desk, sha1_hex)?)?;
     api.raw_set("error_reply", function(lua, desk, error_reply)?)?;
@@ -50,27 +51,27 @@ pub fn add_for_scripts(lua: &Lua, desk: &Rc<Desk>, api: &Table) -> mlua::Result<
 }
 
 /// Returns what the code of a library has while it is loaded.
-pub fn for_libraries(lua: &Lua, desk: &Rc<Desk>, version: [u8; 3]) -> mlua::Result<Table> {
+pub fn for_libraries(lua: &Lua, desk: &Rc<Desk>, server: Server) -> mlua::Result<Table> {
     let api = lua.create_table()?;
     api.raw_set("register_function", function(lua, desk, functions::register)?)?;
-    add_log_and_version(lua, desk, version, &api)?;
+    add_log_and_version(lua, desk, server, &api)?;
     Ok(api)
 }
 
-fn add_log_and_version(lua: &Lua, desk: &Rc<Desk>, version: [u8; 3], api: &Table) -> mlua::Result<()> {
+fn add_log_and_version(lua: &Lua, desk: &Rc<Desk>, server: Server, api: &Table) -> mlua::Result<()> {
     api.raw_set("log", log(lua, desk)?)?;
     api.raw_set("LOG_DEBUG", 0)?;
     api.raw_set("LOG_VERBOSE", 1)?;
     api.raw_set("LOG_NOTICE", 2)?;
     api.raw_set("LOG_WARNING", 3)?;
-    let [major, minor, patch] = version.map(u32::from);
-    // Code that was written for Valkey reads the second name. Both had the same versions up to 7.2.4.
-    for name in ["REDIS_VERSION", "VALKEY_VERSION"] {
+    for (name, version) in
+        [("REDIS_VERSION", server.redis_version), ("VALKEY_VERSION", server.valkey_version)]
+    {
+        let [major, minor, patch] = version.map(u32::from);
         api.raw_set(format!("{name}_NUM"), (major << 16) | (minor << 8) | patch)?;
         api.raw_set(name, format!("{major}.{minor}.{patch}"))?;
     }
-    // HELLO tells the same name.
-    api.raw_set("SERVER_NAME", "redis")
+    api.raw_set("SERVER_NAME", server.name)
 }
 
 /// Makes a function of Lua from a safe one.

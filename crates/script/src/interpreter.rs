@@ -26,8 +26,26 @@ const STACK: usize = 16 << 20;
 pub struct Setup {
     /// How many bytes Lua may use, without its garbage. A script that needs more fails.
     pub memory_limit: usize,
-    /// The version that scripts see as `redis.REDIS_VERSION`.
-    pub version: [u8; 3],
+    /// What scripts see of the server.
+    pub server: Server,
+}
+
+/// The name and the versions that scripts see.
+#[derive(Clone, Copy, Debug)]
+pub struct Server {
+    /// `redis.SERVER_NAME`.
+    pub name: &'static str,
+    /// `redis.REDIS_VERSION`.
+    pub redis_version: [u8; 3],
+    /// `redis.VALKEY_VERSION`.
+    pub valkey_version: [u8; 3],
+}
+
+impl Server {
+    /// Returns a Redis of this version, which code that was written for Valkey finds under its own name, too.
+    pub const fn redis(version: [u8; 3]) -> Server {
+        Server { name: "redis", redis_version: version, valkey_version: version }
+    }
 }
 
 /// A state of Lua with its sandbox.
@@ -57,7 +75,7 @@ impl Interpreter {
         let desk = Rc::new(Desk::new(fiber.switch()));
         let libraries = StdLib::TABLE | StdLib::STRING | StdLib::MATH;
         let lua = Lua::new_with(libraries, LuaOptions::new().catch_rust_panics(true))?;
-        let environments = sandbox::build(&lua, &desk, setup.version)?;
+        let environments = sandbox::build(&lua, &desk, setup.server)?;
         let run = native::run(&lua, &desk, failure::handler(&lua)?, &environments)?;
         native::watch(&lua, &desk)?;
         let memory = Memory::new(&lua)?;

@@ -62,6 +62,6 @@ mod wish;
 pub use self::sha1::Sha;
 pub use functions::{FunctionFacts, Library};
 pub use header::Flags;
-pub use interpreter::Setup;
+pub use interpreter::{Server, Setup};
 pub use scripting::{Facts, LoadError, Scripting};
 pub use wish::{Answer, LogLevel, Replicate, Wish};

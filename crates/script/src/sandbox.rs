@@ -24,6 +24,7 @@ use crate::api;
 use crate::desk::Desk;
 use crate::libraries;
 use crate::native::{self, Environments};
+use crate::Server;
 use mlua::{Function, Lua, LuaString, Table, Value};
 use std::rc::Rc;
 
@@ -58,7 +59,7 @@ struct Sandbox<'a> {
 }
 
 /// Takes Lua's standard globals, and returns what scripts and functions have instead.
-pub fn build(lua: &Lua, desk: &Rc<Desk>, version: [u8; 3]) -> mlua::Result<Environments> {
+pub fn build(lua: &Lua, desk: &Rc<Desk>, server: Server) -> mlua::Result<Environments> {
     libraries::install(lua)?;
     let sandbox = Sandbox { lua, real_of: lua.create_table()?, refuse_write: native::refuse_write(lua)? };
     let standard = lua.globals();
@@ -73,13 +74,13 @@ pub fn build(lua: &Lua, desk: &Rc<Desk>, version: [u8; 3]) -> mlua::Result<Envir
             globals.raw_set(name, sandbox.read_only_value(standard.raw_get(name)?)?)?;
         }
     }
-    let api = api::common(lua, desk, version)?;
+    let api = api::common(lua, desk, server)?;
     functions.raw_set("redis", sandbox.read_only(&api)?)?;
-    let api = api::common(lua, desk, version)?;
+    let api = api::common(lua, desk, server)?;
     api::add_for_scripts(lua, desk, &api)?;
     scripts.raw_set("redis", sandbox.read_only(&api)?)?;
     let library = lua.create_table()?;
-    let api = api::for_libraries(lua, desk, version)?;
+    let api = api::for_libraries(lua, desk, server)?;
     library.raw_set("redis", sandbox.environment(&api)?)?;
     for globals in [&scripts, &functions, &library] {
         globals.raw_set("server", globals.raw_get::<Value>("redis")?)?;

@@ -6,7 +6,7 @@ use script::{Answer, LogLevel, Replicate, Scripting, Setup, Wish};
 const KILLED: &str = "-ERR Script killed by user with SCRIPT KILL... script: ";
 
 fn scripting() -> Scripting {
-    Scripting::new(Setup { memory_limit: 16 << 20, version: [7, 2, 4] })
+    Scripting::new(Setup { memory_limit: 16 << 20, server: script::Server::redis([7, 2, 4]) })
 }
 
 fn begin(scripting: &mut Scripting, body: &str) {
@@ -240,7 +240,8 @@ fn a_reply_that_names_one_value_many_times_is_not_copied() {
 
 #[test]
 fn a_script_is_killed_while_it_writes_much() {
-    let mut scripting = Scripting::new(Setup { memory_limit: 1 << 30, version: [7, 2, 4] });
+    let mut scripting =
+        Scripting::new(Setup { memory_limit: 1 << 30, server: script::Server::redis([7, 2, 4]) });
     for work in ["return u", "cjson.encode(u)", "cmsgpack.pack(u)"] {
         let reply = kill(
             &mut scripting,
@@ -252,7 +253,8 @@ fn a_script_is_killed_while_it_writes_much() {
 
 #[test]
 fn there_may_be_more_scripts_functions_and_arguments_than_mlua_has_handles() {
-    let mut scripting = Scripting::new(Setup { memory_limit: 256 << 20, version: [7, 2, 4] });
+    let mut scripting =
+        Scripting::new(Setup { memory_limit: 256 << 20, server: script::Server::redis([7, 2, 4]) });
     for number in 0..9000 {
         assert_eq!(run(&mut scripting, &format!("return {number}")), format!(":{number}\r\n"));
     }

@@ -24,7 +24,8 @@ const PROBE: &str = "
 
 #[test]
 fn no_script_changes_what_the_next_one_finds() {
-    let mut scripting = Scripting::new(Setup { memory_limit: 64 << 20, version: [7, 2, 4] });
+    let mut scripting =
+        Scripting::new(Setup { memory_limit: 64 << 20, server: script::Server::redis([7, 2, 4]) });
     run(&mut scripting, PROBE);
     let expected = run(&mut scripting, PROBE);
     assert!(expected.starts_with("*5\r\n$40\r\n"), "{expected}");

@@ -221,7 +221,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         scripts: Default::default(),
         audience: Arc::default(),
         functions: Default::default(),
-        slow_log: Arc::default(),
+        command_logs: Arc::default(),
         acl_log: Arc::default(),
         latency_events: Arc::default(),
         recent_samples: Arc::default(),

@@ -62,7 +62,10 @@ pub enum ToAdmin {
         is_interrupt: bool,
     },
     /// The cluster has found a successor for this node, or there is none. The node has to go on with its stop.
-    HandedOver,
+    HandedOver {
+        /// Whether this node still is a primary with slots.
+        leads: bool,
+    },
     /// Everything that had to come before the end is done. The process has to end at once.
     Stop,
     /// The last snapshot could not be written, so the node does not stop.
@@ -130,7 +133,10 @@ pub enum ToBus {
     Saved(u64, io::Result<()>),
     /// The process is about to end. The cluster has to find a successor, and then to send
     /// [`ToAdmin::HandedOver`].
-    HandOver,
+    HandOver {
+        /// How long a replica may take. With 0, none is asked.
+        timeout_s: u32,
+    },
     /// The process does not end after all, and needs no successor.
     Stay,
     /// The primary has opened or closed a slot.

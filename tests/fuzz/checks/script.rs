@@ -23,7 +23,8 @@ const DECLARATIONS: &[u8] = b"local a, b, f = {1, 'x', {}}, 'text', function(...
 
 /// Checks one input. If it begins with `#`, the rest is the code of a library, whose function `f` is called.
 pub fn check(input: &[u8]) {
-    let mut scripting = Scripting::new(Setup { memory_limit: MEMORY, version: [7, 2, 4] });
+    let mut scripting =
+        Scripting::new(Setup { memory_limit: MEMORY, server: script::Server::redis([7, 2, 4]) });
     let inputs = || [&b"key"[..]].into_iter();
     if let Some(input) = input.strip_prefix(b"#") {
         if scripting.begin_library(&[b"#!lua name=l\n", &expand(input)[..]].concat(), false).is_ok() {

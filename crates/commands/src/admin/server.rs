@@ -1,4 +1,4 @@
-//! LOLWUT, TIME and SHUTDOWN.
+//! TIME and SHUTDOWN.
 //!
 //! The other server commands have files of their own: `info.rs`, `config_cmd.rs`, `command.rs`, `debug.rs`. Commands
 //! that empty or count databases are in `keys/databases.rs`.
@@ -6,15 +6,13 @@
 use crate::error::CommandError;
 use crate::framework::table::{Command, Flags, Run};
 use crate::framework::{ControlAction, ControlExec, Exec};
-use crate::state::facts::REDIS_VERSION;
 use config::Shutdown;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply};
 
 type Result = std::result::Result<(), CommandError>;
 
-/// LOLWUT, TIME and SHUTDOWN.
+/// TIME and SHUTDOWN.
 pub const TABLE: &[Command] = &[
-    Command::running("lolwut", Run::Here(lolwut)).arity(-1).flags(&[Flags::READONLY, Flags::FAST]),
     Command::running("shutdown", Run::Control(shutdown)).arity(-1).flags(&[
         Flags::ADMIN,
         Flags::NOSCRIPT,
@@ -28,16 +26,6 @@ pub const TABLE: &[Command] = &[
         .flags(&[Flags::LOADING, Flags::STALE, Flags::FAST])
         .tips(&["nondeterministic_output"]),
 ];
-
-/// LOLWUT [VERSION version]. It names the server. There are no pictures.
-fn lolwut(_: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
-    if args.len() >= 3 && args.get(1).eq_ignore_ascii_case(b"version") {
-        parse_integer(args.get(2)).ok_or(CommandError::NotInteger)?;
-    }
-    let text = format!("Redis ver. {REDIS_VERSION} (Ringslot {})\n", env!("CARGO_PKG_VERSION"));
-    reply.verbatim("txt", text.as_bytes());
-    Ok(())
-}
 
 /// TIME. The reply is the unix time in seconds, and the microseconds of the current second.
 fn time(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {

@@ -14,9 +14,8 @@ use crate::admin::totals::add_core;
 use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait};
 use crate::framework::{Exec, Gathered, Table, Visit};
-use crate::state::facts::{
-    CoreFacts, DiskFault, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, WriteFacts, REDIS_VERSION,
-};
+use crate::state::command_log::LogKind;
+use crate::state::facts::{CoreFacts, DiskFault, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, WriteFacts};
 use crate::statistics::{Latencies, Totals};
 use config::{Config, Id};
 use keyspace::{Sizes, ValueType};
@@ -170,11 +169,19 @@ fn server(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     let CoreFacts { node, .. } = &*cx.facts;
     let uptime_s = cx.now.unix_ms().saturating_sub(node.started_ms) / 1000;
     report.section("Server");
-    report.field("redis_version", REDIS_VERSION);
+    let (announced, mode) =
+        (cx.config.announce_server(), if cx.config.cluster_enabled() { "cluster" } else { "standalone" });
+    report.field("redis_version", announced.redis_version().to_string());
+    if let Some(version) = announced.valkey_version() {
+        report.field("server_name", announced.name());
+        report.field("valkey_version", version.to_string());
+        report.field("valkey_release_stage", "ga");
+        report.field("server_mode", mode);
+    }
     report.field("redis_git_sha1", "00000000");
     report.field("redis_git_dirty", 0);
     report.field("redis_build_id", "0");
-    report.field("redis_mode", if cx.config.cluster_enabled() { "cluster" } else { "standalone" });
+    report.field("redis_mode", mode);
     report.field("os", &node.os);
     report.field("arch_bits", usize::BITS);
     report.field("multiplexing_api", if node.uses_epoll { "epoll" } else { "io_uring" });
@@ -669,7 +676,7 @@ fn unlisted(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.unlisted_section();
     report.field("start_time", node.started_ms / 1000);
     report.field("databases", cx.config.usable_databases());
-    report.field("slowlog_length", node.slow_log.entries().entries.len());
+    report.field("slowlog_length", node.command_logs.len(LogKind::Slow, cx.config));
     report.field("promotions", node.hub_counters.promotions.get());
     for row in &totals.by_core {
         let columns = [("awake", Value::Micros(row.awake_us)), ("cpu", Value::Micros(row.cpu_us))];

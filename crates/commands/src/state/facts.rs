@@ -55,8 +55,8 @@ pub struct NodeFacts {
     pub audience: Arc<crate::state::subscribers::Audience>,
     /// The libraries of functions.
     pub functions: Arc<crate::state::functions::Functions>,
-    /// The commands that took long.
-    pub slow_log: Arc<crate::state::SlowLog>,
+    /// The commands that took long, or had large requests or replies.
+    pub command_logs: Arc<crate::state::command_log::CommandLogs>,
     /// The commands and logins that were refused.
     pub acl_log: Arc<crate::state::acl_log::AclLog>,
     /// The events that took long.

@@ -1,4 +1,4 @@
-//! The arguments that the slow log and MONITOR must not show.
+//! The arguments that the command logs and MONITOR must not show.
 
 use resp::Args;
 

@@ -31,7 +31,7 @@ use commands::table::Joined;
 use commands::{Command, ReplyMode, Row, Session};
 use engine::{Caller, KeysAre, Request};
 use order::{Order, Stamp};
-use resp::{Args, Mark, Reply};
+use resp::{Args, Mark, OwnedBatch, Reply};
 use slot::Slot;
 use smallvec::SmallVec;
 use std::ops::Range;
@@ -480,7 +480,11 @@ impl Core {
         for (command, slow_entry) in std::mem::take(&mut commands.slow) {
             let Member { conn, .. } = entry.members[commands.section_of(command).member as usize];
             if let Some(connection) = self.connections.get(&conn) {
-                self.engine.facts.node.slow_log.set_client(slow_entry, &connection.session);
+                self.engine.facts.node.command_logs.set_slow_client(
+                    slow_entry,
+                    &connection.session,
+                    &self.engine.config,
+                );
             }
         }
         entry.shares[usize::from(core)] = Some(commands);
@@ -528,7 +532,11 @@ impl Core {
             connection.out.reuse(self.spare.take(connection.last_sent));
         }
         let mut replies = Replies { entry, member: at as u32, next: [usize::MAX; 64] };
+        let bound =
+            entry.shares.iter().flatten().fold(0_usize, |sum, share| sum.saturating_add(share.size_bound()));
+        let may_be_large = bound >= self.engine.settings.large_from;
         for source in &entry.sources[member_commands] {
+            let mark = connection.out.mark();
             match *source {
                 Source::Core(core) => {
                     let (reply, range) = replies.next(core);
@@ -537,6 +545,9 @@ impl Core {
                 Source::Joined(how, from, to) => {
                     replies.join(how, &entry.key_cores[from as usize..to as usize], &mut connection.out)
                 }
+            }
+            if may_be_large {
+                self.note_sizes(&replies, *source, &connection.session, connection.out.len_since(mark));
             }
         }
         let highest = entry.shares.iter().flatten().map(|share| share.highest).max();
@@ -552,6 +563,24 @@ impl Core {
             self.make_runnable(&mut connection);
         }
         self.put_back(connection);
+    }
+
+    /// Keeps the command whose reply of so many bytes was taken last, if it is large enough for COMMANDLOG.
+    #[cold]
+    fn note_sizes(&self, replies: &Replies<'_>, source: Source, session: &Session, reply: usize) {
+        let keys = match source {
+            Source::Core(core) => {
+                let (args, _) = replies.last(core);
+                return self.engine.note_sizes(session, args, args.sent_len(), reply);
+            }
+            Source::Joined(_, from, to) => &replies.entry.key_cores[from as usize..to as usize],
+        };
+        let cores = (0..self.cores).filter(|core| keys.contains(core));
+        let parts: usize = cores.map(|core| replies.last(core).0.sent_len()).sum();
+        if parts.max(reply) >= self.engine.settings.large_from {
+            let whole = replies.whole(keys);
+            self.engine.note_sizes(session, whole.args(0), whole.args(0).sent_len(), reply);
+        }
     }
 }
 
@@ -581,6 +610,27 @@ impl<'a> Replies<'a> {
             Some((_, late)) => (late, Mark::default()..late.mark()),
             None => (&share.reply, share.reply_of(*next - 1)),
         }
+    }
+
+    /// Returns the command on a core whose reply was taken last, with its row.
+    fn last(&self, core: u8) -> (Args<'a>, &'static Command) {
+        let share = self.entry.shares[usize::from(core)].as_ref().expect("all of them are here");
+        let command = self.next[usize::from(core)] - 1;
+        (share.batch.args(command), share.pieces[command].row())
+    }
+
+    /// Puts the command together again whose replies were joined last. `keys` are the cores of its keys.
+    fn whole(&self, keys: &[u8]) -> OwnedBatch {
+        let (part, row) = self.last(keys[0]);
+        let (first, step) = (usize::from(row.key_range().first), usize::from(row.key_range().step));
+        let mut words: Vec<&[u8]> = part.iter().take(first).collect();
+        let mut next = [first; 64];
+        for &core in keys {
+            let at = &mut next[usize::from(core)];
+            words.extend(self.last(core).0.from(*at).iter().take(step));
+            *at += step;
+        }
+        OwnedBatch::of(&words)
     }
 
     /// Makes one reply of those to the parts of a command. `keys` are the cores of its keys.

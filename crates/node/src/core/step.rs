@@ -299,6 +299,7 @@ impl Core {
         let (mark, mode) = (reply.mark(), begin_command(session));
         let succeeded = write(self, reply);
         self.engine.count(session, commands.args(*next), (index, row), succeeded);
+        self.engine.look_at_sizes(session, row, commands.args(*next), (reply, mark));
         self.engine.count_answer_for_slot(commands.args(*next), reply, mark);
         self.pass_on(session.id);
         after_command(session, reply, mark, mode, row);

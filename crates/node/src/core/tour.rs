@@ -202,7 +202,7 @@ impl Core {
             self.refresh_totals();
         }
         self.engine.look_at_audience();
-        let access = self.engine.access();
+        let access = self.engine.access(session);
         let (here, homes, locks) = (self.id, &self.homes, &self.locks);
         let owns_slot = |slot: slot::Slot| holder.unwrap_or(homes.of(slot)) == here;
         let (random, mut ended) = (&mut self.engine.random, Vec::new());

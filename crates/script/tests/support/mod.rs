@@ -15,7 +15,7 @@ pub fn redis() -> Server {
 
 /// Returns scripts with the limits of a small server.
 pub fn scripting() -> Scripting {
-    Scripting::new(script::Setup { memory_limit: 64 << 20, version: [7, 0, 15] })
+    Scripting::new(script::Setup { memory_limit: 64 << 20, server: script::Server::redis([7, 0, 15]) })
 }
 
 /// What a server says of a command.

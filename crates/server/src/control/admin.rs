@@ -197,8 +197,8 @@ async fn run(cx: Ctx, parts: Parts) {
                 admin.tls.log_counted_failures();
                 certificate_watch.handle_second(&cx, &admin.tls, &admin.config);
             }
-            ToAdmin::HandedOver if admin.awaits_successor => admin.finish_stop().await,
-            ToAdmin::HandedOver => {}
+            ToAdmin::HandedOver { leads } if admin.awaits_successor => admin.end_hand_over(leads).await,
+            ToAdmin::HandedOver { .. } => {}
             // The hub may have let writes run again since.
             ToAdmin::Stop | ToAdmin::StopFailed if !admin.said_abort.is_empty() => {}
             ToAdmin::Stop => break,
@@ -227,6 +227,11 @@ async fn run(cx: Ctx, parts: Parts) {
     }
     admin.store_users(&cx).await;
     admin.stop_cores().await;
+}
+
+/// Whether a stop is refused while the node has slots.
+fn keeps_slots(how: Shutdown) -> bool {
+    how.safe && !how.force
 }
 
 async fn tick(cx: Ctx, sender: Sender<ToAdmin>) {
@@ -413,20 +418,45 @@ impl Admin {
     }
 
     /// Begins the stop of the node: the bus lets a replica take over, the hub waits until the replicas have all writes, and
-    /// then sends [`ToAdmin::Stop`]. A stop that has begun goes on as it is, unless the new one is to be `now`.
+    /// then sends [`ToAdmin::Stop`]. A stop that has begun goes on as it is, unless the new one is to be `now`, and cannot
+    /// be refused.
     async fn begin_stop(&mut self, how: Shutdown) {
-        if self.stops.is_some() && !how.now || !self.said_abort.is_empty() {
+        if self.stops.is_some() && (!how.now || keeps_slots(how)) || !self.said_abort.is_empty() {
             return;
         }
         self.stops = Some(how);
-        std::mem::take(&mut self.supervisor).stopping();
+        // A service manager that has heard of a stop kills the node when it lasts too long.
+        if !keeps_slots(how) {
+            std::mem::take(&mut self.supervisor).stopping();
+        }
         match &self.bus {
-            Some(bus) if how.failover => {
+            Some(bus) if how.failover || keeps_slots(how) => {
+                let timeout_s = if how.failover { self.config.shutdown_timeout() } else { 0 };
                 self.awaits_successor = true;
-                self.begin_wait(self.config.shutdown_timeout());
-                let _ = bus.push(ToBus::HandOver).await;
+                self.begin_wait(timeout_s);
+                let _ = bus.push(ToBus::HandOver { timeout_s }).await;
             }
             _ => self.finish_stop().await,
+        }
+    }
+
+    /// Goes on with the stop, unless it has to be safe and this node still `leads`: it is a primary with slots.
+    async fn end_hand_over(&mut self, leads: bool) {
+        if !(leads && self.stops.is_some_and(keeps_slots)) {
+            return self.finish_stop().await;
+        }
+        tracing::warn!(
+            "This primary still has slots, can't exit. SHUTDOWN FORCE ends the node in spite of 'safe'."
+        );
+        self.keep_role().await;
+        self.cancel_stop().await;
+    }
+
+    /// Tells the bus that the node needs no successor.
+    async fn keep_role(&mut self) {
+        self.awaits_successor = false;
+        if let Some(bus) = &self.bus {
+            let _ = bus.push(ToBus::Stay).await;
         }
     }
 
@@ -434,6 +464,7 @@ impl Admin {
     async fn finish_stop(&mut self) {
         self.awaits_successor = false;
         if let Some(how) = self.stops {
+            std::mem::take(&mut self.supervisor).stopping();
             self.begin_wait(if how.now { 0 } else { self.config.shutdown_timeout() });
             let _ = self.hub.push(ToHub::Stopping(how)).await;
         }
@@ -458,10 +489,7 @@ impl Admin {
             return;
         }
         tracing::info!("Shutdown manually aborted.");
-        self.awaits_successor = false;
-        if let Some(bus) = &self.bus {
-            let _ = bus.push(ToBus::Stay).await;
-        }
+        self.keep_role().await;
         let _ = self.hub.push(ToHub::AbortStop).await;
     }
 

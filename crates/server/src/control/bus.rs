@@ -321,7 +321,7 @@ impl Driver {
                 }
             }
             ToBus::Users(message) => self.cluster.send_users(now_ms, message.to.as_deref(), message.text),
-            ToBus::HandOver => self.hand_over(now_ms),
+            ToBus::HandOver { timeout_s } => self.hand_over(now_ms, timeout_s),
             ToBus::Stay => {
                 self.ends_by_ms = None;
                 self.cluster.stay();

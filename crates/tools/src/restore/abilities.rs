@@ -29,6 +29,10 @@ impl Formats {
     /// Asks a node. Redis 7.2 and all later servers read version 11.
     pub fn of(node: &mut Client) -> Result<Formats, Box<dyn Error>> {
         let info = node.text(&["INFO", "server"])?;
+        // Ringslot may announce any server, and reads the same with each.
+        if info.lines().any(|line| line.starts_with("ringslot_version:")) {
+            return Ok(Formats { version: 11, is_valkey: false });
+        }
         let release = |field: &str| {
             let version = info.lines().find_map(|line| line.strip_prefix(field)).unwrap_or_default();
             let mut numbers = version.split('.').map(|number| number.trim().parse::<u32>().unwrap_or(0));

@@ -11,6 +11,21 @@ const FOLLOWED: [Argument; 1] = [one_of(
     ],
 )];
 
+/// The options of a SHUTDOWN that stops the server.
+const STOP: &[Argument] = &[
+    one_of("save-selector", &[token("nosave", "NOSAVE"), token("save", "SAVE")]).optional(),
+    token("now", "NOW").since("7.0.0").optional(),
+    token("force", "FORCE").since("7.0.0").optional(),
+    token("safe", "SAFE").since("9.0.0").optional(),
+    token("failover", "FAILOVER").since("9.0.0").optional(),
+];
+
+/// The log that COMMANDLOG is about.
+const LOG: Argument = one_of(
+    "type",
+    &[token("slow", "SLOW"), token("large-request", "LARGE-REQUEST"), token("large-reply", "LARGE-REPLY")],
+);
+
 pub(super) const DOCS: &[Doc] = &[
     doc("acl", "6.0.0", "By subcommand.", "Groups the commands about users and their rights."),
     doc("acl|cat", "6.0.0", "O(N), N: all commands", "Lists the ACL categories, or the commands in one.")
@@ -48,10 +63,10 @@ pub(super) const DOCS: &[Doc] = &[
     doc("acl|users", "6.0.0", "O(N), N: the users", "Lists the names of all users."),
     doc("acl|whoami", "6.0.0", "O(1)", "Tells the user of the connection."),
     doc("bgrewriteaof", "1.0.0", "O(1)", "Rewrites the journal in the background."),
-    doc("bgsave", "1.0.0", "O(1)", "Writes a snapshot in the background.").args(&[token(
-        "schedule", "SCHEDULE",
+    doc("bgsave", "1.0.0", "O(1)", "Writes a snapshot in the background.").args(&[one_of(
+        "operation",
+        &[token("schedule", "SCHEDULE").since("3.2.2"), token("cancel", "CANCEL").since("8.1.0")],
     )
-    .since("3.2.2")
     .optional()]),
     doc("bigkeys", "7.2.0", "By subcommand.", "Groups the commands about the keys that take most memory."),
     doc("bigkeys|get", "7.2.0", "O(N), N: the cores", "Lists the keys that take most memory.")
@@ -88,6 +103,12 @@ pub(super) const DOCS: &[Doc] = &[
     )
     .token("FILTERBY")
     .optional()]),
+    doc("commandlog", "8.1.0", "By subcommand.", "Tells which commands were slow or large."),
+    doc("commandlog|get", "8.1.0", "O(N), N: the commands shown", "Lists the newest commands of a log.")
+        .args(&[integer("count"), LOG]),
+    doc("commandlog|help", "8.1.0", "O(1)", "Lists the subcommands."),
+    doc("commandlog|len", "8.1.0", "O(1)", "Counts the commands in a log.").args(&[LOG]),
+    doc("commandlog|reset", "8.1.0", "O(N), N: the commands in the log", "Empties a log.").args(&[LOG]),
     doc("config", "2.0.0", "By subcommand.", "Groups the commands about the configuration."),
     doc("config|get", "2.0.0", "O(N), N: the patterns", "Reads the directives that match the patterns.")
         .args(&[string("parameter").multiple()]),
@@ -144,8 +165,11 @@ pub(super) const DOCS: &[Doc] = &[
     doc("latency|latest", "2.8.13", "O(1)", "Lists the latest and the longest time of each event."),
     doc("latency|reset", "2.8.13", "O(1)", "Forgets the times of events.")
         .args(&[string("event").optional().multiple()]),
-    doc("lolwut", "5.0.0", "O(1)", "Tells the version of the server.")
-        .args(&[integer("version").token("VERSION").optional()]),
+    doc("lolwut", "5.0.0", "O(1)", "Draws a picture, and tells the version of the server.").args(&[integer(
+        "version",
+    )
+    .token("VERSION")
+    .optional()]),
     doc("memory", "4.0.0", "Depends on the subcommand.", "Tells about the use of memory."),
     doc("memory|doctor", "4.0.0", "O(1)", "Says what stands out in the use of memory, and what may help."),
     doc("memory|help", "4.0.0", "O(1)", "Lists the subcommands."),
@@ -208,12 +232,11 @@ pub(super) const DOCS: &[Doc] = &[
         "O(N), N: all keys, when saving; otherwise O(1)",
         "Saves what has to be saved and stops the server.",
     )
-    .args(&[
-        one_of("save-selector", &[token("nosave", "NOSAVE"), token("save", "SAVE")]).optional(),
-        token("now", "NOW").since("7.0.0").optional(),
-        token("force", "FORCE").since("7.0.0").optional(),
-        token("abort", "ABORT").since("7.0.0").optional(),
-    ]),
+    .args(&[one_of(
+        "abort-selector",
+        &[block("save-selector-block", STOP), token("abort", "ABORT").since("7.0.0")],
+    )
+    .optional()]),
     doc("slaveof", "1.0.0", "O(1)", "Follows another server, or nobody.")
         .args(&FOLLOWED)
         .deprecated("5.0.0", "`REPLICAOF`"),

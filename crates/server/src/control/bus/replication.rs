@@ -28,9 +28,9 @@ impl Driver {
         }
     }
 
-    /// Prepares the end of the process: asks a replica to take over. The replica has `shutdown-timeout` for that.
-    pub(super) fn hand_over(&mut self, now_ms: u64) {
-        let timeout_ms = u64::from(self.config.shutdown_timeout()) * 1000;
+    /// Prepares the end of the process: asks a replica to take over. The replica has so many seconds for that.
+    pub(super) fn hand_over(&mut self, now_ms: u64, timeout_s: u32) {
+        let timeout_ms = u64::from(timeout_s) * 1000;
         if timeout_ms > 0 {
             self.cluster.hand_over(now_ms);
         }
@@ -49,7 +49,7 @@ impl Driver {
         let is_over = (is_replaced || is_alone) && self.saves.are_done();
         if is_over || runtime::clock::unix_ms() >= by_ms {
             self.ends_by_ms = None;
-            let _ = self.admin.push(ToAdmin::HandedOver).await;
+            let _ = self.admin.push(ToAdmin::HandedOver { leads: self.cluster.leads() }).await;
         }
     }
 
