@@ -172,12 +172,12 @@ pub const OF_REDIS_8: &[Difference] = &[
         },
     },
     Difference {
-        name: "encoding of expiring fields",
-        why: "Redis 8 has a name of its own for a listpack whose fields expire",
+        name: "digest of expiring fields",
+        why: "Redis 8 marks fields with an expiry in DEBUG DIGEST-VALUE; Valkey and we do not",
         ended_by: None,
-        level: |args, _, reference| {
-            if is(args, "OBJECT") && reference.text() == "listpackex" {
-                *reference = Value::Bulk(b"listpack".to_vec());
+        level: |args, subject, reference| {
+            if is(args, "DEBUG") && ends_with_expiring_hash(args) {
+                *reference = subject.clone();
             }
         },
     },
@@ -205,11 +205,10 @@ pub const OF_VALKEY: &[Difference] = &[
         why: "Valkey makes a hash a table when a field gets an expiry",
         ended_by: None,
         level: |args, subject, reference| {
-            let expires =
-                args.last().is_some_and(|key| key.strip_prefix(b"{t}").unwrap_or(key).starts_with(b"hf"));
-            if expires
-                && is(args, "OBJECT")
-                && subject.text() == "listpack"
+            let is_listpack = subject.text().starts_with("listpack");
+            if is(args, "OBJECT")
+                && ends_with_expiring_hash(args)
+                && is_listpack
                 && reference.text() == "hashtable"
             {
                 *reference = subject.clone();
@@ -392,6 +391,11 @@ pub fn avoid(args: &Args, cluster: bool, same_version: bool) -> Option<&'static 
         return Some("7.0 knows no WITHSCORE");
     }
     None
+}
+
+/// Returns whether the last argument is one of the keys that cases use for hashes whose fields expire.
+fn ends_with_expiring_hash(args: &Args) -> bool {
+    args.last().is_some_and(|key| key.strip_prefix(b"{t}").unwrap_or(key).starts_with(b"hf"))
 }
 
 fn is(args: &Args, name: &str) -> bool {
