@@ -54,15 +54,14 @@ pub(super) fn hgetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let hash = cx.keys.read::<HashRef>(&key)?;
     let new_expiry = new_expiry?;
     reply.array(fields.len());
-    for field in fields.iter() {
-        write_or_null(reply, hash.and_then(|hash| hash.get(field, now)));
-    }
     if new_expiry == NewExpiry::NotGiven || hash.is_none() {
+        fields.iter().for_each(|field| write_or_null(reply, hash.and_then(|hash| hash.get(field, now))));
         return Ok(());
     }
     let mut hash = cx.keys.edit::<Hash>(&key)?;
     let mut changed: Vec<&[u8]> = Vec::new();
     for field in fields.iter() {
+        write_or_null(reply, hash.as_ref().get(field, now));
         let Some(old) = hash.as_ref().expiry(field, now) else { continue };
         match new_expiry {
             NewExpiry::At(at_ms) => {
@@ -102,14 +101,18 @@ pub(super) fn hsetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (key, now, limits) = (cx.key(args, 1), field_time(cx), &cx.limits.hash);
     let new_expiry = options.new_expiry(cx);
     let mut hash = cx.keys.edit::<Hash>(&key)?;
-    let (new_expiry, existed) = (new_expiry?, !hash.is_empty());
+    if options.wanted_key.is_some_and(|wanted| (wanted == Wanted::Missing) != hash.is_empty()) {
+        reply.integer(0);
+        return Ok(());
+    }
+    let new_expiry = new_expiry?;
     let is_there = |field: &[u8]| hash.as_ref().contains(field, now);
     let is_met = match options.wanted {
         None => true,
         Some(Wanted::Missing) => !fields().any(is_there),
         Some(Wanted::There) => fields().all(is_there),
     };
-    if !is_met || options.wanted_key.is_some_and(|wanted| (wanted == Wanted::There) != existed) {
+    if !is_met {
         reply.integer(0);
         return Ok(());
     }
