@@ -387,15 +387,18 @@ mod tests {
         let (left, right) = (noise(1, 9000), noise(2, 9000));
         for len in (0..300).chain(8190..8195) {
             let (a, b) = (&left[len % 32..][..len], &right[len % 31..][..len]);
-            for operation in [Operation::And, Operation::Or, Operation::Xor, Operation::Not] {
+            use Operation::*;
+            for operation in [And, Or, Xor, Not, Diff, Diff1, AndOr, One] {
                 let byte = |(a, b): (&u8, &u8)| match operation {
-                    Operation::And => a & b,
-                    Operation::Or => a | b,
-                    Operation::Xor => a ^ b,
-                    Operation::Not => !a,
+                    And | AndOr => a & b,
+                    Or => a | b,
+                    Xor | One => a ^ b,
+                    Not => !a,
+                    Diff => a & !b,
+                    Diff1 => !a & b,
                 };
                 let expected: Vec<u8> = a.iter().zip(b).map(byte).collect();
-                let sources = &[a, b][..if operation == Operation::Not { 1 } else { 2 }];
+                let sources = &[a, b][..if operation == Not { 1 } else { 2 }];
                 assert_eq!(combine(operation, sources), expected, "{operation:?} of {len} bytes");
                 assert_eq!(combine_portably(operation, sources), expected, "{operation:?} of {len} bytes");
             }

@@ -185,7 +185,7 @@ fn searches_of_redis_s_tests_succeed() {
 
 #[test]
 fn searches_at_the_edges_of_redis_s_tests_succeed() {
-    type Case<'a> = (Option<(f64, f64)>, Shape, Unit, &'a [(f64, f64)], &'a [&'a str]);
+    type Case<'a> = (Option<(f64, f64)>, Shape<'a>, Unit, &'a [(f64, f64)], &'a [&'a str]);
     let circle = |radius| Shape::Circle { radius };
     let sides = |width, height| Shape::Box { width, height };
     let (m, km) = (Unit::Meters, Unit::Kilometers);
