@@ -16,6 +16,7 @@ pub(crate) mod limits;
 pub(crate) mod lookup;
 mod many_keys;
 pub(crate) mod notify;
+mod overwrite;
 pub(crate) mod removal;
 pub mod rights;
 pub mod table;

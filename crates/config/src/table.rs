@@ -417,7 +417,7 @@ impl Id {
         }
         match (self, value) {
             (Id::NotifyKeyspaceEvents, Value::Events(bits)) if bits & events::MISSING != 0 => {
-                Some(("the event classes 'ocaSTIV'", Value::Events(bits & !events::MISSING)))
+                Some(("the event classes 'aSTIV'", Value::Events(bits & !events::MISSING)))
             }
             _ => None,
         }

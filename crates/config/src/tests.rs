@@ -500,7 +500,7 @@ fn what_is_not_built_is_refused_and_in_a_file_told() {
 fn a_value_that_is_not_built_is_refused_and_in_a_file_replaced_by_the_nearest() {
     let by_client = SetContext { refuse_missing: true, ..SetContext::default() };
     for (name, value, instead) in
-        [("notify-keyspace-events", "AKEocaSTIV", "AKE"), ("notify-keyspace-events", "xEV", "xE")]
+        [("notify-keyspace-events", "AocKEaSTIV", "AocKE"), ("notify-keyspace-events", "xEV", "xE")]
     {
         let error = Config::default().set(&[(name, value)], by_client).expect_err(name).to_string();
         assert!(error.contains("Ringslot does not have"), "{error}");

@@ -100,11 +100,13 @@ pub mod events {
     pub const KEY_MISS: u32 = 1 << 11; // m
     pub const MODULE: u32 = 1 << 13; // d
     pub const NEW: u32 = 1 << 14; // n
-    /// `A`: all classes except misses and new keys.
+    pub const OVERWRITTEN: u32 = 1 << 15; // o
+    pub const TYPE_CHANGED: u32 = 1 << 16; // c
+    /// `A`: all classes except `m`, `n`, `o` and `c`.
     pub const ALL: u32 = GENERIC | STRING | LIST | SET | HASH | ZSET | EXPIRED | EVICTED | STREAM | MODULE;
 
-    /// The classes in the order in which they are shown: first those that `A` covers and `n`, then `OTHERS`.
-    pub(super) const COVERED: [(u8, u32); 11] = [
+    /// The classes in the order in which they are shown: first those that `A` covers, then `OTHERS`.
+    pub(super) const COVERED: [(u8, u32); 10] = [
         (b'g', GENERIC),
         (b'$', STRING),
         (b'l', LIST),
@@ -115,23 +117,23 @@ pub mod events {
         (b'e', EVICTED),
         (b't', STREAM),
         (b'd', MODULE),
-        (b'n', NEW),
     ];
-    pub(super) const OTHERS: [(u8, u32); 10] = [
+    pub(super) const OTHERS: [(u8, u32); 11] = [
+        (b'n', NEW),
+        (b'o', OVERWRITTEN),
+        (b'c', TYPE_CHANGED),
         (b'K', KEYSPACE),
         (b'E', KEYEVENT),
         (b'm', KEY_MISS),
-        (b'o', FIRST_MISSING),
-        (b'c', FIRST_MISSING << 1),
-        (b'a', FIRST_MISSING << 2),
-        (b'S', FIRST_MISSING << 3),
-        (b'T', FIRST_MISSING << 4),
-        (b'I', FIRST_MISSING << 5),
-        (b'V', FIRST_MISSING << 6),
+        (b'a', FIRST_MISSING),
+        (b'S', FIRST_MISSING << 1),
+        (b'T', FIRST_MISSING << 2),
+        (b'I', FIRST_MISSING << 3),
+        (b'V', FIRST_MISSING << 4),
     ];
     /// The classes of Redis 8.8 that Ringslot does not have. A file may ask for them, and they are never in force.
-    pub(crate) const MISSING: u32 = 0x7f * FIRST_MISSING;
-    const FIRST_MISSING: u32 = 1 << 15;
+    pub(crate) const MISSING: u32 = 0x1f * FIRST_MISSING;
+    const FIRST_MISSING: u32 = 1 << 17;
 }
 
 /// The most addresses that `bind` may have, as in Redis.
@@ -470,8 +472,8 @@ fn show_events(bits: u32) -> String {
         classes.iter().filter(|class| bits & class.1 != 0).for_each(|class| text.push(class.0 as char))
     };
     if bits & events::ALL == events::ALL {
-        // Redis leaves out `n` here. Then the line that CONFIG REWRITE writes would have one class less when read back.
-        add(&[(b'A', events::ALL), (b'n', events::NEW)]);
+        // Redis leaves out `n`, `o` and `c` behind `A`. Then the line that CONFIG REWRITE writes would lose them.
+        add(&[(b'A', events::ALL)]);
     } else {
         add(&events::COVERED);
     }

@@ -192,11 +192,9 @@ fn bitop(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 2);
     log_bitop(cx, args, operation, &result);
     if len > INLINE_MAX {
-        cx.keys.set(&key, NewValue::Shared(Arc::new(result), Form::Raw), ExpiryChange::Clear);
-        cx.changed(key, Event::SET, 1);
+        cx.overwrite(key, NewValue::Shared(Arc::new(result), Form::Raw), ExpiryChange::Clear, Event::SET, 1);
     } else if len > 0 {
-        cx.keys.set(&key, NewValue::Copy(&result, Form::Raw), ExpiryChange::Clear);
-        cx.changed(key, Event::SET, 1);
+        cx.overwrite(key, NewValue::Copy(&result, Form::Raw), ExpiryChange::Clear, Event::SET, 1);
     } else {
         cx.remove(key, Removal::Deleted);
     }

@@ -109,11 +109,13 @@ fn restore(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let expiry = expiry.map(|at| u64::try_from(at).unwrap_or(0));
     let clock = value::clock(cx.config.maxmemory_policy(), cx.now.unix_ms(), options.usage);
     let record = OwnedRecord { value: value::to_store(value), expiry, clock };
+    let db = cx.keys.db();
+    let before = cx.type_for_events(db, key);
     cx.keys.put(&key, record);
     cx.changed(key, Event::RESTORE, 1);
+    cx.overwritten(db, key, before);
     if let Usage::Idle(_) = options.usage {
         // Under an LRM policy the change has made the key young.
-        let db = cx.keys.db();
         cx.keys.keyspace().set_clock(db, key.place, key.bytes, clock);
     }
     log_restore(cx, args, expiry.filter(|_| !options.absolute), portable);

@@ -189,9 +189,12 @@ fn rename_unless(cx: &mut Exec, args: Args, keep_taken: bool) -> Result<bool, Co
         return Ok(false);
     }
     let record = cx.keys.take(&from).expect("it was there just now");
+    let db = cx.keys.db();
+    let before = cx.type_for_events(db, to);
     cx.keys.put(&to, record);
     cx.changed(from, Event::RENAME_FROM, 1);
     cx.happened(to, Event::RENAME_TO);
+    cx.overwritten(db, to, before);
     Ok(true)
 }
 
@@ -218,11 +221,13 @@ fn copy(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         reply.integer(0);
         return Ok(());
     };
+    let before = cx.type_for_events(db, to);
     let mut target = cx.keys.in_db(db);
     let free = target.find_for_write(&to).is_none();
     if free || replace {
         target.put(&to, record);
         cx.changed_in(db, to, Event::COPY_TO);
+        cx.overwritten(db, to, before);
     }
     reply.integer((free || replace).into());
     Ok(())

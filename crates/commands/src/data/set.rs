@@ -23,7 +23,7 @@ use crate::framework::{Event, Exec};
 use crate::spec::key_flags::{ACCESS, DELETE, INSERT, OW, RO, RW, UPDATE};
 use datatypes::listpack::Item;
 use datatypes::set::{Limits, Set, SetRef};
-use keyspace::{ExpiryChange, Key, OwnedValue, Stored, ValueType};
+use keyspace::{Stored, ValueType};
 use resp::{Args, Reply};
 
 type Outcome = Result<(), CommandError>;
@@ -272,10 +272,4 @@ fn write_member(reply: &mut Reply, item: Item) {
         Item::Int(number) => reply.bulk_integer(number),
         Item::Str(member) => reply.bulk(member),
     }
-}
-
-/// Stores a whole set in place of whatever the key held. A large old value is freed step by step.
-fn store(cx: &mut Exec, key: &Key, set: Set, expiry: ExpiryChange) {
-    let mut bytes = Vec::new();
-    cx.keys.set(key, OwnedValue::of(set).into_new(&mut bytes), expiry);
 }

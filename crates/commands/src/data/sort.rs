@@ -293,8 +293,13 @@ fn run(cx: &mut Exec, args: Args, may_store: bool, reply: &mut Reply) -> Outcome
     let destination = cx.key(args, store);
     if len > 0 {
         let mut bytes = Vec::new();
-        cx.keys.set(&destination, OwnedValue::of(list).into_new(&mut bytes), ExpiryChange::Clear);
-        cx.changed(destination, Event::SORTSTORE, len as u64);
+        cx.overwrite(
+            destination,
+            OwnedValue::of(list).into_new(&mut bytes),
+            ExpiryChange::Clear,
+            Event::SORTSTORE,
+            len as u64,
+        );
     } else {
         cx.remove(destination, Removal::Deleted);
     }

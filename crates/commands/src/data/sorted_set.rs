@@ -477,8 +477,7 @@ fn store_result(cx: &mut Exec, args: Args, event: Event, result: SortedSet, repl
     let key = cx.key(args, 1);
     let len = result.len();
     if len > 0 {
-        cx.keys.set(&key, OwnedValue::of(result).into_new(&mut Vec::new()), ExpiryChange::Clear);
-        cx.changed(key, event, 1);
+        cx.overwrite(key, OwnedValue::of(result).into_new(&mut Vec::new()), ExpiryChange::Clear, event, 1);
     } else {
         cx.remove(key, Removal::Deleted);
     }

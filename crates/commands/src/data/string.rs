@@ -190,8 +190,7 @@ fn getrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 fn set(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if args.len() == 3 {
         let key = cx.key(args, 1);
-        cx.keys.set(&key, value_of(args, 2), ExpiryChange::Clear);
-        cx.changed(key, Event::SET, 1);
+        cx.overwrite(key, value_of(args, 2), ExpiryChange::Clear, Event::SET, 1);
         reply.ok();
         return Ok(());
     }
@@ -233,8 +232,7 @@ fn setnx(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
     let free = KeyState::of(cx, &key) == KeyState::Missing;
     if free {
-        cx.keys.set(&key, value_of(args, 2), ExpiryChange::Clear);
-        cx.changed(key, Event::SET, 1);
+        cx.overwrite(key, value_of(args, 2), ExpiryChange::Clear, Event::SET, 1);
     }
     reply.integer(free.into());
     Ok(())
@@ -263,8 +261,7 @@ fn set_expiring(cx: &mut Exec, args: Args, reply: &mut Reply, unit: Unit, name: 
 fn getset(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
     write_old_value(cx, &key, reply)?;
-    cx.keys.set(&key, value_of(args, 2), ExpiryChange::Clear);
-    cx.changed(key, Event::SET, 1);
+    cx.overwrite(key, value_of(args, 2), ExpiryChange::Clear, Event::SET, 1);
     cx.log(&[b"SET", key.bytes, args.get(2)]);
     Ok(())
 }
@@ -372,8 +369,7 @@ fn set_all(cx: &mut Exec, args: Args, name: &'static str) -> Outcome {
         return Err(CommandError::WrongArity(name));
     }
     cx.for_each_key(args, 2, |cx, at, key| {
-        cx.keys.set(&key, value_of(args, at + 1), ExpiryChange::Clear);
-        cx.changed(key, Event::SET, 1);
+        cx.overwrite(key, value_of(args, at + 1), ExpiryChange::Clear, Event::SET, 1);
     });
     Ok(())
 }
@@ -586,8 +582,7 @@ fn write_old_value(cx: &mut Exec, key: &Key, reply: &mut Reply) -> Outcome {
 /// Sets a key, and notes the events of SET.
 #[inline]
 fn store(cx: &mut Exec, key: Key, value: NewValue, change: ExpiryChange) {
-    cx.keys.set(&key, value, change);
-    cx.changed(key, Event::SET, 1);
+    cx.overwrite(key, value, change, Event::SET, 1);
     if matches!(change, ExpiryChange::At(_)) {
         cx.happened(key, Event::EXPIRE);
     }

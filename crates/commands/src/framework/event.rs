@@ -5,7 +5,8 @@
 
 use crate::framework::Removal;
 use config::events::{
-    EVICTED, EXPIRED, GENERIC, HASH, KEY_MISS, LIST, NEW, SET, STREAM, STRING, ZSET as SORTED_SET,
+    EVICTED, EXPIRED, GENERIC, HASH, KEY_MISS, LIST, NEW, OVERWRITTEN, SET, STREAM, STRING, TYPE_CHANGED,
+    ZSET as SORTED_SET,
 };
 use keyspace::Noted;
 
@@ -15,6 +16,9 @@ pub const UNNAMED: u32 = 1 << 31;
 /// The mark of events that leave a key's value as it is: consumer groups of streams change, as in Redis, without a word to
 /// caches.
 pub const QUIET: u32 = 1 << 30;
+
+/// The classes that caches need not hear of: the key has not changed, or another event says so.
+pub(crate) const NOT_FOR_CACHES: u32 = KEY_MISS | NEW | OVERWRITTEN | TYPE_CHANGED;
 
 /// Something that can happen to a key: a reference to its class and its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,6 +57,8 @@ impl Event {
     pub const EXPIRED: Event = Event(&(EXPIRED, "expired"));
     pub const KEYMISS: Event = Event(&(KEY_MISS, "keymiss"));
     pub const NEW: Event = Event(&(NEW, "new"));
+    pub const OVERWRITTEN: Event = Event(&(OVERWRITTEN, "overwritten"));
+    pub const TYPE_CHANGED: Event = Event(&(TYPE_CHANGED, "type_changed"));
 
     pub const APPEND: Event = Event(&(STRING, "append"));
     pub const INCRBY: Event = Event(&(STRING, "incrby"));

@@ -8,6 +8,7 @@
 //!     cx.changed(key, Event::HSET, 2)             two fields were set
 //!     cx.shrunk(key, Event::HDEL, 1, is_gone)     a field was removed, and maybe the key with it
 //!     cx.happened(key, Event::EXPIRE)             one more event of the same change
+//!     cx.overwrite(key, value, ..)                the key gets a whole new value (`overwrite.rs`)
 //!     cx.remove(key, Removal::Deleted)            the key is removed (`removal.rs`)
 //! ```
 //!
@@ -18,12 +19,12 @@
 //! Not here: how effects become a log entry (`engine`); on which core a command runs (`table::Run`);
 //! commands that visit every core (`visit.rs`) or run on the control plane (`control.rs`).
 
+use crate::framework::event::NOT_FOR_CACHES;
 use crate::framework::{Event, Happened, Removal};
 use crate::state::event_topics::Heard;
 use crate::state::subscribers::{Published, Push, MONITORED, TRACKED};
 use crate::state::tracking::{Changed, Prefixes};
 use crate::state::Session;
-use config::events::{KEY_MISS, NEW};
 use keyspace::{Entry, Key, Keyspace, Note, Place, View};
 use resp::{write_command, Args};
 use std::sync::Arc;
@@ -151,12 +152,18 @@ impl Exec<'_> {
     /// `is_gone`, which is an event of its own.
     #[inline]
     pub fn shrunk(&mut self, key: Key<'_>, event: Event, count: u64, is_gone: bool) {
+        self.count_changes(key, count);
+        if self.effects.listened != 0 {
+            self.note_change(key.bytes, event, count, is_gone);
+        }
+    }
+
+    /// Counts changes of a key, and notes no event.
+    #[inline]
+    pub(super) fn count_changes(&mut self, key: Key<'_>, count: u64) {
         self.effects.dirty += count;
         if count != 0 {
             self.keys.note_modified(self.keys.db(), key);
-        }
-        if self.effects.listened != 0 {
-            self.note_change(key.bytes, event, count, is_gone);
         }
     }
 
@@ -227,7 +234,7 @@ impl Effects {
         self.attention = attention;
         self.heard = Heard::new(notify, attention);
         let published = self.heard.by_key | self.heard.by_event;
-        self.for_caches = if self.is_tracked() { !(published | KEY_MISS | NEW) } else { 0 };
+        self.for_caches = if self.is_tracked() { !(published | NOT_FOR_CACHES) } else { 0 };
         self.listen(published | self.for_caches, keyspace);
     }
 

@@ -7,14 +7,14 @@
 //! `expired` and `evicted` belong to no command: they may happen at any time. All other events are told in the order of a
 //! client's commands, which is why the node asks [`Effects::may_be_heard`] before it divides a pipeline.
 
-use crate::framework::event::QUIET;
+use crate::framework::event::{NOT_FOR_CACHES, QUIET};
 use crate::framework::table::Trait;
 use crate::framework::{Command, Effects, Event, Exec, Happened};
 use crate::state::event_topics::Heard;
 use crate::state::facts::NodeFacts;
 use crate::state::subscribers::Push;
 use crate::state::tracking::Changed;
-use config::events::{EVICTED, EXPIRED, KEY_MISS, NEW};
+use config::events::{EVICTED, EXPIRED, KEY_MISS};
 use keyspace::Keyspace;
 use resp::{format_integer, Args};
 use smallvec::SmallVec;
@@ -32,7 +32,7 @@ impl Effects {
         if self.is_tracked() {
             let changes = happened
                 .into_iter()
-                .filter(|happened| happened.event.class() & (KEY_MISS | NEW | QUIET) == 0);
+                .filter(|happened| happened.event.class() & (NOT_FOR_CACHES | QUIET) == 0);
             let of = |event: Event| if event == Event::EXPIRED { 0 } else { by };
             let changed: Vec<Changed> =
                 changes.map(|Happened { event, key, .. }| Changed { key, by: of(event) }).collect();

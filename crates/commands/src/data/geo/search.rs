@@ -176,9 +176,14 @@ fn search(cx: &mut Exec, args: Args, kind: Kind, reply: &mut Reply) -> Outcome {
     let len = result.len();
     if len > 0 {
         let mut bytes = Vec::new();
-        cx.keys.set(&destination, OwnedValue::of(result).into_new(&mut bytes), ExpiryChange::Clear);
         let event = if kind.is_search() { Event::GEOSEARCHSTORE } else { Event::GEORADIUSSTORE };
-        cx.changed(destination, event, len as u64);
+        cx.overwrite(
+            destination,
+            OwnedValue::of(result).into_new(&mut bytes),
+            ExpiryChange::Clear,
+            event,
+            len as u64,
+        );
     } else {
         cx.remove(destination, Removal::Deleted);
     }

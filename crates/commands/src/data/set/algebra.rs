@@ -11,11 +11,11 @@
 //! 3. A ..STORE command with an empty result removes its destination. If the destination did not exist, nothing
 //!    has changed.
 
-use super::{store, write_member, Outcome};
+use super::{write_member, Outcome};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec, Removal};
 use datatypes::set::{self, Set, SetRef};
-use keyspace::{Entry, ExpiryChange, Key, Readable, View};
+use keyspace::{Entry, ExpiryChange, Key, OwnedValue, Readable, View};
 use resp::{parse_integer, Args, Reply};
 
 /// SINTER key [key ...]
@@ -155,8 +155,7 @@ fn store_result(cx: &mut Exec, args: Args, event: Event, result: Set, reply: &mu
     let key = cx.key(args, 1);
     let len = result.len();
     if len > 0 {
-        store(cx, &key, result, ExpiryChange::Clear);
-        cx.changed(key, event, 1);
+        cx.overwrite(key, OwnedValue::of(result).into_new(&mut Vec::new()), ExpiryChange::Clear, event, 1);
     } else {
         cx.remove(key, Removal::Deleted);
     }

@@ -5,12 +5,12 @@
 //! 2. Each choice has the same probability. With a positive count, the members differ and their order has no
 //!    meaning. With a negative count, members are drawn one by one and may repeat.
 
-use super::{store, write_member, Outcome};
+use super::{write_member, Outcome};
 use crate::error::CommandError;
 use crate::framework::limits::longest_reply;
 use crate::framework::{Event, Exec, Removal};
 use datatypes::set::{Set, SetRef};
-use keyspace::{ExpiryChange, Stored};
+use keyspace::{ExpiryChange, OwnedValue, Stored};
 use resp::{parse_integer, Args, Reply};
 use std::mem;
 
@@ -80,7 +80,7 @@ fn pop_several(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         Some(large) => {
             let rest = mem::replace(&mut *set, Set::Large(large));
             drop(set);
-            store(cx, &key, rest, ExpiryChange::Keep);
+            cx.keys.set(&key, OwnedValue::of(rest).into_new(&mut Vec::new()), ExpiryChange::Keep);
         }
     }
     cx.changed(key, Event::SPOP, count as u64);

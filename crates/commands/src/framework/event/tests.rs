@@ -8,7 +8,9 @@ use std::fmt::Write;
 fn shown(node: &mut TestNode, line: &str) -> String {
     let (changes, happened) = node.events(line);
     let mut text = changes.to_string();
-    for (i, one) in happened.iter().filter(|one| !one.event.name().is_empty()).enumerate() {
+    // Redis 7.2 does not have the last two.
+    let is_shown = |name| !["", "overwritten", "type_changed"].contains(&name);
+    for (i, one) in happened.iter().filter(|one| is_shown(one.event.name())).enumerate() {
         let key = String::from_utf8_lossy(&one.key);
         write!(text, "{} {} {key}", if i > 0 { "," } else { "" }, one.event.name()).expect("a string");
         if one.db != 0 {
