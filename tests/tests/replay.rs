@@ -165,22 +165,6 @@ fn a_replica_that_has_stopped_is_refused_a_failover() {
     assert_eq!(count(&mut client, "replication", "stream_stopped"), 0);
 }
 
-with_peers!(a_replica_has_a_newer_command_of_its_primary_or_stops: valkey, redis_8);
-fn a_replica_has_a_newer_command_of_its_primary_or_stops(theirs: &Program) {
-    for command in ["SET a new IFEQ old", "MSETEX 1 a new EX 9999"] {
-        let (primary, replica) = (server(theirs.clone(), 1, &[]), server(Program::subject(), 2, &[]));
-        let (mut writer, mut client) = (primary.client(), replica.client());
-        writer.call(&["SET", "a", "old"]).ok();
-        follow(&mut client, primary.port());
-        wait_in_sync(&mut writer, &mut client);
-        assert!(!writer.call(&args(command)).is_error());
-        wait::until_ok(command, PATIENCE, || match client.call(&["GET", "a"]).text() {
-            value if value == "new" || count(&mut client, "replication", "stream_stopped") == 1 => Ok(()),
-            value => Err(value),
-        });
-    }
-}
-
 with_peers!(a_replica_takes_the_options_for_fields_as_its_primary_does: valkey, redis_8);
 fn a_replica_takes_the_options_for_fields_as_its_primary_does(theirs: &Program) {
     let (primary, replica) = (server(theirs.clone(), 1, &[]), server(Program::subject(), 2, &[]));
@@ -246,6 +230,35 @@ fn a_start_stops_at_such_a_command_unless_the_directive_skips_it() {
         server.await_log(&format!("The first: {problem}"));
         let values = server.client().call(&["MGET", "a", "z"]);
         assert_eq!(values.items().iter().map(Value::text).collect::<Vec<_>>(), ["old", "later"]);
+    }
+}
+
+/// The commands are as Redis 8.8 and Valkey 9.1 write them. The keys that they use have expired since.
+#[test]
+fn a_journal_of_a_newer_server_gives_its_data() {
+    let (stopped, _) = with_commands(&[
+        "MSETEX 4 a old b old c old d old PXAT 1000",
+        "SET a new IFEQ old XX",
+        "BITOP DIFF bits b none",
+        "MSETEX 2 b 1 c 2 XX EX 100 PXAT 4102444800000",
+        "SET d new IFDNE 0000000000000000",
+        "DELEX long",
+        "HSETEX h PXAT 1000 FIELDS 1 f v",
+        "HPERSIST h anything 1 f",
+        "GEOADD places 10 40 inside 20 40 outside",
+        "PEXPIREAT places 1000",
+        "GEOSEARCHSTORE found places BYPOLYGON 3 9 39 14 39 12 44",
+        "ZUNIONSTORE counts 2 places found AGGREGATE COUNT",
+    ]);
+    let server = stopped.start_again();
+    for (question, answer) in [
+        ("MGET a b c d bits", "new 1 2 new old"),
+        ("HMGET h f", "v"),
+        ("ZRANGE counts 0 -1 WITHSCORES", "outside 1 inside 2"),
+        ("KEYS l*", ""),
+    ] {
+        let reply = server.client().call(&args(question));
+        assert_eq!(reply.items().iter().map(Value::text).collect::<Vec<_>>().join(" "), answer, "{question}");
     }
 }
 

@@ -347,7 +347,7 @@ fn msetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if end > args.len() {
         return Err(CommandError::too_few_pairs());
     }
-    let options = Options::of_msetex(args, end)?;
+    let options = Options::of_msetex(args.from(end), cx.session)?;
     let change = options.change(cx.now, "msetex")?;
     let keys = (2..end).step_by(2);
     let is_met = options

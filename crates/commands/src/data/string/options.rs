@@ -4,6 +4,7 @@ use super::compare::{Comparison, Test};
 use super::{integer, Outcome};
 use crate::error::CommandError;
 use crate::framework::{Exec, Now};
+use crate::state::Session;
 use keyspace::{ExpiryChange, Key};
 use resp::{Args, ArgsIter};
 
@@ -81,7 +82,7 @@ pub(super) struct Options<'a> {
 
 impl<'a> Options<'a> {
     pub fn of_set(args: Args<'a>) -> Result<Options<'a>, CommandError> {
-        Options::read(args, 3, |options, option, rest| {
+        Options::read(args.from(3), false, |options, option, rest| {
             if option.eq_ignore_ascii_case(b"get") {
                 options.get = true;
                 return Ok(());
@@ -96,13 +97,14 @@ impl<'a> Options<'a> {
         })
     }
 
-    /// Reads the options of MSETEX, which begin at the index `from`.
-    pub fn of_msetex(args: Args<'a>, from: usize) -> Result<Options<'a>, CommandError> {
-        Options::read(args, from, |options, option, _| options.read_flag(option))
+    /// Reads the arguments behind the values of MSETEX. Of a repeated time, both families make only the last one PXAT for
+    /// their replicas, so a primary's stream may mix units.
+    pub fn of_msetex(options: Args<'a>, session: &Session) -> Result<Options<'a>, CommandError> {
+        Options::read(options, session.stream.is_some(), |options, option, _| options.read_flag(option))
     }
 
     pub fn of_getex(args: Args<'a>) -> Result<Options<'a>, CommandError> {
-        Options::read(args, 2, |options, option, _| {
+        Options::read(args.from(2), false, |options, option, _| {
             if !option.eq_ignore_ascii_case(b"persist") || options.expiry.is_some() {
                 return Err(CommandError::Syntax);
             }
@@ -139,17 +141,17 @@ impl<'a> Options<'a> {
     /// option is repeated, the last number counts. Options that contradict each other are refused.
     fn read(
         args: Args<'a>,
-        from: usize,
+        may_mix_units: bool,
         other: impl Fn(&mut Options<'a>, &[u8], &mut ArgsIter<'a>) -> Outcome,
     ) -> Result<Options<'a>, CommandError> {
         let mut options = Options::default();
-        let mut rest = args.from(from).iter();
+        let mut rest = args.iter();
         while let Some(option) = rest.next() {
             let Some(unit) = Unit::of(option) else {
                 other(&mut options, option, &mut rest)?;
                 continue;
             };
-            let contradicts = options.expiry.is_some_and(|before| before.unit != unit);
+            let contradicts = !may_mix_units && options.expiry.is_some_and(|before| before.unit != unit);
             if contradicts || options.keep_ttl || options.persist {
                 return Err(CommandError::Syntax);
             }
