@@ -32,6 +32,7 @@ pub mod crashes;
 pub mod duel;
 pub mod exceptions;
 pub mod generator;
+pub mod http;
 pub mod launcher;
 pub mod namespaces;
 pub mod nodes;

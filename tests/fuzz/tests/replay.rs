@@ -15,6 +15,8 @@ mod bus_secret;
 mod config_file;
 #[path = "../../../crates/rdb/tests/support/mod.rs"]
 mod dump_payload;
+#[path = "../checks/http_request.rs"]
+mod http_request;
 #[path = "../../../crates/aof/tests/support/mod.rs"]
 mod journal;
 #[path = "../../../crates/archive/tests/support/mod.rs"]
@@ -39,6 +41,11 @@ fn replay(target: &str, check: fn(&[u8])) {
 #[test]
 fn resp_request() {
     replay("resp_request", resp_request::check_all_ways);
+}
+
+#[test]
+fn http_request() {
+    replay("http_request", http_request::check);
 }
 
 #[test]
