@@ -8,9 +8,11 @@ import base64
 import itertools
 import os
 import signal
+import ssl
 import sys
 import threading
 import time
+import urllib.request
 from pathlib import Path
 from typing import Any
 
@@ -99,7 +101,7 @@ def install_with_tls() -> tuple[dict[tuple[str, str], Document], dict[str, Any]]
     run(*new, "-subj", "/CN=ca", "-addext", "keyUsage=keyCertSign", "-keyout", "ca.key", "-out", "ca.crt", cwd=WORK)
     signed = ["-CA", "ca.crt", "-CAkey", "ca.key", "-addext", "basicConstraints=CA:FALSE"]
     run(*new, "-subj", "/CN=node", *signed, "-keyout", "tls.key", "-out", "tls.crt", cwd=WORK)
-    objects = render(["tls.secret=certificates", "auth.usersSecret=users"])
+    objects = render(["tls.secret=certificates", "auth.usersSecret=users", "serviceMonitor.enabled=true"])
     objects["Secret", "users"] = secret({"users.conf": b"user shop on >secret ~* +@all\n"})
     objects["Secret", "certificates"] = secret(
         {one: (WORK / one).read_bytes() for one in ["ca.crt", "tls.crt", "tls.key"]}
@@ -111,8 +113,35 @@ def install_with_tls() -> tuple[dict[tuple[str, str], Document], dict[str, Any]]
 
 
 def install() -> tuple[dict[tuple[str, str], Document], dict[str, Any]]:
-    objects = render([])
+    objects = render(["serviceMonitor.enabled=true"])
     return objects, {"password": base64.b64decode(objects["Secret", "shop-ringslot"]["data"]["password"])}
+
+
+def scrape(objects: dict[tuple[str, str], Document], pod: Pod) -> str:
+    """Returns the metrics of a pod, which it finds and asks as the ServiceMonitor tells Prometheus to."""
+
+    def read(reference: Document) -> str:
+        return base64.b64decode(objects["Secret", reference["name"]]["data"][reference["key"]]).decode()
+
+    monitor = objects["ServiceMonitor", "shop-ringslot"]["spec"]
+    (endpoint,), wanted = monitor["endpoints"], monitor["selector"]["matchLabels"].items()
+    services = [one for (kind, _), one in objects.items() if kind == "Service"]
+    ports = [port for one in services if wanted <= one["metadata"]["labels"].items() for port in one["spec"]["ports"]]
+    (target,) = (port["targetPort"] for port in ports if port["name"] == endpoint["port"])
+    (container,) = objects["StatefulSet", "shop-ringslot"]["spec"]["template"]["spec"]["containers"]
+    (number,) = (port["containerPort"] for port in container["ports"] if port["name"] == target)
+    context = None
+    if tls := endpoint.get("tlsConfig"):
+        context = ssl.create_default_context(cadata=read(tls["ca"]["secret"]))
+        context.check_hostname = False
+        (WORK / "prometheus.pem").write_text(read(tls["keySecret"]) + read(tls["cert"]["secret"]))
+        context.load_cert_chain(WORK / "prometheus.pem")
+    login = ":".join(read(endpoint["basicAuth"][part]) for part in ["username", "password"])
+    request = urllib.request.Request(f"{endpoint.get('scheme', 'http')}://{pod.ip}:{number}/metrics")
+    request.add_header("Authorization", f"Basic {base64.b64encode(login.encode()).decode()}")
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+    with direct.open(request) as response:
+        return str(response.read().decode())
 
 
 def test(program: Path) -> None:
@@ -137,6 +166,7 @@ def test(program: Path) -> None:
         threading.Thread(target=client.write_forever, args=[tag], daemon=True).start()
     settle("after the installation")
     assert client.ask(pods[0], "INFO")["multiplexing_api"] == "epoll"
+    until("all pods are scraped", lambda: [pod.name for pod in pods if "_cluster_state 1" not in scrape(objects, pod)])
     stranger = Client(pods, {**login, "username": None, "password": None})
     assert not stranger.read(client.confirmed[TAGS[0]][:1]), "a client without a password is refused"
     assert not any(pod.zone and primary.zone == pod.zone for pod in pods if (primary := client.primary_of(pod)))

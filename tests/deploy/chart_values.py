@@ -17,6 +17,8 @@ OTHER_VALUES = [
     "auth.usersSecret=users",
     "existingSecret=own",
     "tls.secret=certificates",
+    "serviceMonitor.enabled=true",
+    "serviceMonitor.labels.release=prometheus",
     "persistence.enabled=false",
     "nodeSelector.disk=fast",
     "podAnnotations.team=shop",
@@ -43,10 +45,24 @@ def check_objects_fit_together(values: list[str], pods: int, secrets: set[str]) 
     assert (("Secret", NAME) in objects) == (NAME in secrets)
 
 
+def check_the_admin_port_is_off_unless_asked_for() -> None:
+    for values, has_port, has_monitor in [
+        ([], False, False),
+        (["admin=null", "serviceMonitor=null"], False, False),
+        (["admin.enabled=true"], True, False),
+        (["serviceMonitor.enabled=true"], True, True),
+    ]:
+        objects = render(values)
+        configuration = objects["ConfigMap", NAME]["data"]["ringslot.conf"]
+        assert ("admin-port" in configuration) == has_port, values
+        assert (("ServiceMonitor", NAME) in objects) == has_monitor, values
+
+
 def check_an_upgrade_keeps_the_secrets() -> None:
     """`lookup` needs an API server. So a copy of the chart has the Secret of an installation in the place of that call."""
     first, second = (render([])["Secret", NAME] for _ in range(2))
-    assert all(first["data"][key] != second["data"][key] for key in first["data"]), "each installation draws its own"
+    equal = [key for key in first["data"] if first["data"][key] == second["data"][key]]
+    assert equal == ["monitor-user"], "each installation draws its own"
     copy = Path(shutil.copytree(CHART, WORK / "upgraded"))
     template = copy / "templates/secret.yaml"
     lookup = 'lookup "v1" "Secret" .Release.Namespace (include "ringslot.name" .)'
@@ -54,7 +70,7 @@ def check_an_upgrade_keeps_the_secrets() -> None:
     assert render([], copy)["Secret", NAME]["data"] == first["data"]
     changed = render(["auth.password=new"], copy)["Secret", NAME]["data"]
     assert base64.b64decode(changed["password"]) == b"new"
-    assert all(changed[key] == first["data"][key] for key in ["cluster-secret", "node-password"])
+    assert all(changed[key] == first["data"][key] for key in ["cluster-secret", "node-password", "monitor-password"])
 
 
 def test(program: Path) -> None:
@@ -62,6 +78,7 @@ def test(program: Path) -> None:
     assert f" ringslot={chart['appVersion']} " in run(program, "--version")
     check_objects_fit_together([], 6, {NAME})
     check_objects_fit_together(OTHER_VALUES, 15, {"own", "users", "certificates"})
+    check_the_admin_port_is_off_unless_asked_for()
     check_an_upgrade_keeps_the_secrets()
     for wrong in ["shards=0", "replicasPerShard=-1", "antiAffinity=never", "replicas=6"]:
         assert wrong.split("=")[0] in failure_of(HELM, "template", CHART, *options([wrong])), wrong

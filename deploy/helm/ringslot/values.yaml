@@ -32,6 +32,17 @@ tls:
   # Whether clients need a certificate: "yes", "optional" or "no".
   authClients: "yes"
 
+admin:
+  # Opens the port 9121 of each pod, for metrics, probes and the console. It has the users and certificates of the nodes.
+  enabled: false
+
+serviceMonitor:
+  # Has the Prometheus Operator scrape all pods. This opens the admin port, too.
+  enabled: false
+  interval: 30s
+  # The labels by which your Prometheus selects its ServiceMonitors, such as {release: prometheus}.
+  labels: {}
+
 # Data cores of each node. Request as many CPUs.
 cores: 1
 # More lines for ringslot.conf. Set maxmemory here, well below a memory limit.

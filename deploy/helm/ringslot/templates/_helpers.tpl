@@ -21,6 +21,11 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
+{{/* Is not empty if the pods have an admin port. The values of `helm upgrade --reuse-values` may lack both keys. */}}
+{{- define "ringslot.admin" -}}
+{{ if or (.Values.admin).enabled (.Values.serviceMonitor).enabled }}yes{{ end }}
+{{- end }}
+
 {{/* The configuration of every node. What differs between pods is on their command line. */}}
 {{- define "ringslot.config" -}}
 dir /data
@@ -49,6 +54,12 @@ tls-cluster yes
 tls-replication yes
 # Certificates have names, and not the addresses of pods.
 cluster-preferred-endpoint-type hostname
+{{- end }}
+{{- if include "ringslot.admin" . }}
+admin-port 9121
+admin-bind * -::*
+{{- $service := printf "%s-nodes" (include "ringslot.name" .) }}
+admin-hosts {{ $service }} {{ $service }}.{{ .Release.Namespace }}.svc {{ include "ringslot.nodes" . }}
 {{- end }}
 include /etc/ringslot/secret/secret.conf
 {{- if .Values.auth.usersSecret }}

@@ -11,6 +11,9 @@ spec:
   ports:
     - {name: tcp-clients, port: 6379, targetPort: clients}
     - {name: tcp-bus, port: 16379, targetPort: bus}
+    {{- if include "ringslot.admin" . }}
+    - {name: tcp-admin, port: 9121, targetPort: admin}
+    {{- end }}
 ---
 # Clients begin here, at a pod that is ready, and learn the addresses of the others from it.
 apiVersion: v1

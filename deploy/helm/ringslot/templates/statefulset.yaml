@@ -87,6 +87,9 @@ spec:
           ports:
             - {name: clients, containerPort: 6379}
             - {name: bus, containerPort: 16379}
+            {{- if include "ringslot.admin" . }}
+            - {name: admin, containerPort: 9121}
+            {{- end }}
           # A node is alive while it loads, so it needs no startup probe. It may be silent for a minute, as in a slow command.
           livenessProbe:
             exec:
