@@ -191,6 +191,7 @@ pgo: compiler ## Build the server with profile-guided optimisation: target/pgo/r
 # The server is built together with tests. Alone, it would get other features of some dependencies, and a second build.
 .PHONY: test
 test: $(if $(CRATE),,$(if $(filter console,$(or $(SUITE),console)),browser))
+test: $(if $(CRATE),,$(if $(filter admin_port deploy,$(or $(SUITE),deploy)),prometheus))
 test: compiler redis $(if $(CRATE),,python node) $(if $(CRATE)$(SUITE)$(ONLY),,model) ## Run every test, or some [CRATE SUITE ONLY ENGINE]
 ifdef CRATE
 	@$(call run_tests,--manifest-path crates/$(CRATE)/Cargo.toml --tests,$(ONLY))
@@ -345,6 +346,29 @@ redis:
 	    echo "Set RINGSLOT_REFERENCE to the program of a newer one." >&2
 	    exit 1
 	fi
+
+# To install Debian's Prometheus would start a service, too. So its two programs are only taken out of the package.
+.PHONY: prometheus
+prometheus:
+	@if command -v prometheus >/dev/null && command -v promtool >/dev/null; then
+	    exit 0
+	fi
+	if ! command -v apt-get >/dev/null; then
+	    echo "Please install prometheus and promtool (there is no apt-get here to do it)." >&2
+	    exit 1
+	fi
+	if ! apt-get download --print-uris prometheus >/dev/null 2>&1; then
+	    $$([ "$$(id -u)" = 0 ] || echo sudo) apt-get update -q
+	fi
+	echo "==> unpacking with apt into $(TOOLS): prometheus"
+	stage="$$(mktemp -d)"
+	trap 'rm -rf "$$stage"' EXIT
+	cd "$$stage"
+	unpack() { apt-get download -q "$$1" && dpkg-deb --extract "$$1"_*.deb .; }
+	unpack prometheus || { echo "If the list of packages is old, run apt-get update and try again." >&2; exit 1; }
+	# Newer releases of Debian have it in a package of its own.
+	[ -e usr/bin/promtool ] || unpack promtool
+	install -D -t "$(TOOLS)/bin" usr/bin/prometheus usr/bin/promtool
 
 .PHONY: peers
 peers:
