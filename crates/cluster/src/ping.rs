@@ -175,8 +175,11 @@ impl Cluster {
     /// Sends a PING, PONG or MEET with gossip and extensions.
     pub(crate) fn heartbeat(&mut self, now_ms: u64, link: LinkId, body: fn(Heartbeat) -> Body) {
         self.tell_core_ports(link);
-        let heartbeat =
-            Heartbeat { gossip: self.pick_gossip(), gossip_dropped: 0, extensions: self.extensions(now_ms) };
+        let heartbeat = Heartbeat {
+            gossip: self.pick_gossip(),
+            gossip_dropped: 0,
+            extensions: self.extensions(now_ms, link),
+        };
         let mut message = self.message(body(heartbeat));
         message.header.message_flags = message.header.message_flags.with(MessageFlags::EXT_DATA);
         self.replace_unsaved_facts(&mut message.header);
@@ -239,7 +242,7 @@ impl Cluster {
     }
 
     /// Returns the extensions of our heartbeats (section 1.5), in the order in which Redis writes them.
-    fn extensions(&self, now_ms: u64) -> Vec<Extension> {
+    fn extensions(&self, now_ms: u64, link: LinkId) -> Vec<Extension> {
         let myself = self.me();
         let mut extensions = Vec::new();
         if !myself.hostname.is_empty() {
@@ -254,7 +257,10 @@ impl Cluster {
                 extensions.push(Extension::ClientAddress(family, address.clone().into_bytes()));
             }
         }
-        if !myself.zone.is_empty() {
+        // Redis would log a warning for each zone. It is told from Valkey and Ringslot by its lack of light headers.
+        let receiver = self.links.get(link).and_then(|link| self.nodes.get(link.node?));
+        let is_redis = receiver.is_some_and(|node| node.data_received_ms > 0 && !node.reads_light);
+        if !myself.zone.is_empty() && !is_redis {
             extensions.push(Extension::Zone(myself.zone.clone().into_bytes()));
         }
         let blacklisted_nodes = self.blacklisted_nodes(now_ms);

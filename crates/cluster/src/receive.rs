@@ -53,6 +53,7 @@ impl Cluster {
         if let Some(node) = sender.and_then(|key| self.nodes.get_mut(key)) {
             // 1. A node that sends anything is alive.
             node.data_received_ms = now_ms;
+            node.reads_light = header.flags.has(NodeFlags::LIGHT);
             // 2. The header tells epochs and offsets.
             if !node.in_handshake {
                 let sender = sender.expect("it was found by its key");
@@ -176,7 +177,6 @@ impl Cluster {
         }
         if let Some(node) = sender.and_then(|key| self.nodes.get_mut(key)) {
             node.no_failover = header.flags.has(NodeFlags::NOFAILOVER);
-            node.reads_light = header.flags.has(NodeFlags::LIGHT);
             if kind == HeartbeatKind::Ping && !node.in_handshake {
                 self.update_address(sender.expect("it was found by its key"), link, header);
             }

@@ -68,6 +68,20 @@ fn what_we_send_is_what_the_reference_wants() {
 }
 
 #[test]
+fn the_zone_is_not_sent_to_redis() {
+    let mut machine = TestMachine::new();
+    let settings = cluster::Settings { zone: "eu-1a".to_owned(), ..machine.cluster.settings().clone() };
+    machine.cluster.set_settings(settings, machine.now);
+    for (digit, is_valkey) in [('a', false), ('b', true)] {
+        let puppet =
+            machine.join(digit, |header| header.flags = header.flags.with_if(is_valkey, NodeFlags::LIGHT));
+        let (_, pong) = &sent(&machine.say(&puppet, puppet.from, ping()))[0];
+        let Body::Pong(beat) = &pong.body else { panic!("{pong:?}") };
+        assert_eq!(beat.extensions.contains(&Extension::Zone(b"eu-1a".to_vec())), is_valkey);
+    }
+}
+
+#[test]
 fn a_bus_over_tls_has_the_tls_port_first() {
     let mut machine = TestMachine::new();
     let settings =
