@@ -99,6 +99,11 @@ fn keys_of_a_moving_slot_are_looked_for_in_the_database_of_their_command() {
         (&source, &format!("CLUSTER SETSLOT 3300 NODE {to}"), "ERR Can't assign hashslot 3300"),
         (&source, "CLUSTER RESET", "ERR CLUSTER RESET can't be called"),
         (&source, "CLUSTER FLUSHSLOTS", "ERR DB must be empty"),
+        (
+            &source,
+            "ACL SETUSER u on nopass +@all db=0,1,2; ACL DRYRUN u CLUSTER FLUSHSLOT 1",
+            "User u has no",
+        ),
         (&source, "CLUSTERSCAN 0-{b}-0", again),
         (&target, "ASKING; CLUSTERSCAN 0-{b}-0", again),
         (&target, "SELECT 1; CLUSTER GETKEYSINSLOT 3300 9", "{b}0"),
