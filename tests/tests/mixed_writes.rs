@@ -193,9 +193,14 @@ fn described(client: &mut Client, key: &[u8]) -> String {
             for group in ask("XINFO GROUPS", &[]).items() {
                 parts.extend(fields(group, &["name", "last-delivered-id"]));
                 let pending = ask("XPENDING", &[group.items()[1].bytes(), b"-", b"+", b"100000"]);
-                let entry =
-                    |entry: &Value| format!("{} of {}", entry.items()[0].text(), shown(&entry.items()[1]));
-                parts.extend(pending.items().iter().map(entry));
+                for entry in pending.items() {
+                    // Other servers show the consumer that has the released entries, and drop those that were deleted.
+                    let (id, owner) = (entry.items()[0].bytes(), entry.items()[1].text());
+                    let owner = owner.trim_start_matches("ringslot:released");
+                    if !owner.is_empty() || !ask("XRANGE", &[id, id]).items().is_empty() {
+                        parts.push(format!("{} of {owner:?}", entry.items()[0].text()));
+                    }
+                }
             }
             parts
         }
@@ -203,12 +208,18 @@ fn described(client: &mut Client, key: &[u8]) -> String {
     format!("{kind} {} until {}", parts.join(" "), ask("PEXPIRETIME", &[]).integer())
 }
 
+/// Returns whether Redis 8.8 may send its replicas less than this command has done, so that its own replicas differ, too.
+fn is_sent_wrongly(args: &Args) -> bool {
+    is(args, &["XDELEX"]) && has(args, &["DELREF"])
+        || has(args, &["MINID"]) && has(args, &["~"]) && has(args, &["DELREF", "ACKED"])
+}
+
 with_peers!(ringslot_has_the_data_of_a_peer: valkey, redis_8);
 fn ringslot_has_the_data_of_a_peer(peer: &Program) {
     let directives =
         [("appendonly", "yes"), ("aof-use-rdb-preamble", "no"), ("auto-aof-rewrite-percentage", "0")];
     let primary = server(peer.clone(), 1, &directives);
-    let mut mix = Mix::new(&primary, groups(&[Family::of(peer)]), |_| false);
+    let mut mix = Mix::new(&primary, groups(&[Family::of(peer)]), is_sent_wrongly);
     mix.replicate(&primary, &server(Program::subject(), 4, &[]));
 
     // First the AOF has the commands as they ran. Then it has those that a rewrite makes of the data.
