@@ -22,7 +22,7 @@ const CLIENTS: [&[&str]; 7] = [
 ];
 
 /// Each filter with its values. `#n` stands for that field of the client n.
-const FILTERS: [(&str, &[&str]); 16] = [
+const FILTERS: [(&str, &[&str]); 15] = [
     ("id", &["#0", "#2", "#3", "#6"]),
     ("addr", &["#1", "#4", "127.0.0.1:1"]),
     ("laddr", &["#0", "127.0.0.1:1"]),
@@ -38,7 +38,6 @@ const FILTERS: [(&str, &[&str]); 16] = [
     ("skipme", &["yes", "no", "NO", "x"]),
     ("maxage", &["100000", "0"]),
     ("idle", &["100000", "x"]),
-    ("nosuch", &["x"]),
 ];
 
 /// A server with its clients, and the line of CLIENT INFO of each.

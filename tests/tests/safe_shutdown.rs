@@ -3,13 +3,18 @@
 use std::time::Duration;
 
 use ringslot_tests::nodes::{add_replica, await_synchronization, own_all_slots};
-use ringslot_tests::process;
 use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::{process, wait};
+
+const DEADLINE: Duration = Duration::from_secs(60);
 
 fn assert_ends_by(mut server: Server, command: &[&str]) {
-    let reply = server.client().try_call(command);
-    assert!(reply.is_err(), "{command:?}: {reply:?}");
-    assert!(server.wait_end(Duration::from_secs(60)).is_some_and(|status| status.success()));
+    // A primary refuses until it has heard on the bus that its replica has data.
+    wait::until_ok("the node hangs up", DEADLINE, || match server.client().try_call(command) {
+        Ok(reply) => Err(format!("{command:?}: {reply:?}")),
+        Err(_) => Ok(()),
+    });
+    assert!(server.wait_end(DEADLINE).is_some_and(|status| status.success()));
 }
 
 #[test]

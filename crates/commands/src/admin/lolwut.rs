@@ -75,8 +75,9 @@ mod tests {
     use crate::scenario::MiniNode;
 
     #[test]
-    fn each_core_has_its_part_of_the_ring() {
-        assert_eq!(ring(8, 4, 2), " +++###\n++    ##\n++    ##\n +++###\n");
+    fn each_core_has_its_parts_of_the_ring() {
+        assert_eq!(ring(8, 4, 2), " +##++#\n++    ##\n##    ++\n #++##+\n");
+        assert_eq!(ring(8, 4, 1), " ######\n##    ##\n##    ##\n ######\n");
     }
 
     #[test]

@@ -9,10 +9,9 @@
 //! ```
 //!
 //! 1. Names, types, tokens and versions of arguments are those of Redis 7.2.4, so that clients which build
-//!    their help from them show the same; a test compares them with `tests/documented.json`. There are some
-//!    additions: MAXAGE of CLIENT KILL, CLUSTER SLOT-STATS, CLUSTER FLUSHSLOT and HOTKEYS, which Valkey has, TRIMSLOTS and the
-//!    expiry of hash fields, as Redis 7.4 and 8 document them, CLIENT MAINT_NOTIFICATIONS, as clients send it, BIGKEYS and
-//!    STATSHISTORY.
+//!    their help from them show the same; a test compares them with `tests/documented.json`. Newer commands and
+//!    options are described as by the server that has them, and CLIENT MAINT_NOTIFICATIONS as clients send it. BIGKEYS and
+//!    STATSHISTORY are our own.
 //! 2. Summaries and complexities are our own texts.
 
 mod bitmap;

@@ -407,7 +407,7 @@ impl Core {
         !matches!(step, Step::Detour(_))
     }
 
-    /// After a new routing map: ends the waits of this core's clients that no write on this node will end.
+    /// After a new routing map or role: ends the waits of this core's clients that no write on this node will end.
     pub(super) fn redirect_waiters(&mut self) {
         let lost = self.connections.values().filter_map(|connection| match &connection.whereabouts {
             Whereabouts::Blocked(batch) => Some((connection.id, self.why_not_wait(batch)?)),
