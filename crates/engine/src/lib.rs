@@ -402,6 +402,9 @@ impl Engine {
     /// Shows a command to the clients that monitor.
     #[cold]
     pub fn show(&mut self, db: u16, session: &Session, args: Args<'_>) {
+        if session.is_own_inquiry() {
+            return;
+        }
         let line = commands::monitor::line(self.now, db, session, args);
         self.facts.node.audience.monitor(line, &mut self.effects.pushes);
     }

@@ -96,7 +96,7 @@ impl CommandLogs {
         config: &Config,
         now: Now,
     ) -> Option<i64> {
-        if value < kind.threshold(config) {
+        if value < kind.threshold(config) || session.is_own_inquiry() {
             return None;
         }
         let (client, client_name) = (Arc::clone(&session.peer), session.name.clone());

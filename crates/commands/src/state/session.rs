@@ -137,6 +137,11 @@ impl Session {
         queued + (watched + subscriptions + prefixes) * NAME_BYTES
     }
 
+    /// Returns whether the node itself asks, for the history of its console. MONITOR and the logs of commands leave that out.
+    pub fn is_own_inquiry(&self) -> bool {
+        self.is_inquiry && self.user == UserId::NODE
+    }
+
     /// Returns how the client has come, which decides the addresses and ports of nodes that it is told.
     pub fn kind(&self) -> cluster::ClientKind {
         cluster::ClientKind { family: self.family, is_tls: self.is_tls }
