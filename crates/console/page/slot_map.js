@@ -4,6 +4,8 @@ import { h, redraw } from "./dom.js";
 import { SLOTS } from "./shards.js";
 
 const SHADES = 64;
+/** The map has bands of so many slots, each with the number of its first one. */
+const BAND = 2048;
 const narrow = matchMedia("(max-width: 860px)");
 narrow.addEventListener("change", redraw);
 
@@ -54,6 +56,7 @@ export function slotMap(colourOf, describe) {
       "div.map",
       { tabindex: 0, role: "group", "aria-label": "Map of the slots", onpointermove, onpointerdown: onpointermove, onkeydown },
       h("canvas", { width: columns, height: rows, update: (canvas) => paint(canvas, colourOf) }),
+      h("ol.bands.muted", { "aria-hidden": "true" }, Array.from({ length: SLOTS / BAND }, (_, band) => h("li", null, band * BAND))),
       cursor !== null && h("span", { style: Object.fromEntries(Object.entries(place).map(([side, part]) => [side, `${part}%`])) }),
     ),
     h(

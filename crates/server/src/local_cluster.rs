@@ -196,7 +196,7 @@ impl Cluster {
             more.extend([directive.to_owned(), path]);
         }
         if options.load {
-            more.extend(["--cluster-slot-stats-enabled", "yes"].map(String::from));
+            more.extend(load::DIRECTIVES.map(String::from));
         }
         let mut admin_ports =
             admin_ports::choose(options.admin_port, &ports, admin_ports::is_free).into_iter();

@@ -21,12 +21,17 @@ use console::timeline::Timeline;
 use http::{Request, Response, Status};
 use peers::Peers;
 use rights::Identity;
+use runtime::clock;
+use runtime::control::Ctx;
 use std::cell::RefCell;
 use std::rc::Rc;
+use std::time::Duration;
 use viewer::{Subject, Viewer};
 
 /// The most logins whose figures are kept. One more displaces the one that has not asked for longest.
 const MOST_VIEWERS: usize = 8;
+/// For how long the figures and the password of a login are kept at least, after its last request.
+const KEPT_FOR: Duration = Duration::from_secs(300);
 
 /// The console of this node.
 pub struct Console {
@@ -34,14 +39,18 @@ pub struct Console {
     peers: Rc<Peers>,
     timeline: Rc<RefCell<Timeline>>,
     /// The viewer that has asked last is the last.
-    viewers: RefCell<Vec<Rc<Viewer>>>,
+    viewers: Used<Rc<Viewer>>,
 }
+
+/// Things with the time of their last use, on the monotonic clock.
+type Used<T> = Rc<RefCell<Vec<(u64, T)>>>;
 
 impl Console {
     /// Makes the console, and starts the tasks that keep its history and its timeline.
     pub fn start(node: &Rc<Node>) -> Console {
-        let timeline = recorder::start(node);
-        Console { node: Rc::clone(node), peers: Peers::start(node), timeline, viewers: RefCell::default() }
+        let (timeline, viewers) = (recorder::start(node), Rc::default());
+        node.cx.spawn_kept(drop_unused(node.cx.clone(), Rc::clone(&viewers), KEPT_FOR));
+        Console { node: Rc::clone(node), peers: Peers::start(node), timeline, viewers }
     }
 
     /// Returns the response to a request of a user, or `None` if the console has no such path.
@@ -69,14 +78,23 @@ impl Console {
         let config = self.node.config();
         let identity = Identity::of(client, &config);
         let mut viewers = self.viewers.borrow_mut();
-        let viewer = match viewers.iter().position(|viewer| *viewer.identity == identity) {
-            Some(at) => viewers.remove(at),
+        let viewer = match viewers.iter().position(|(_, viewer)| *viewer.identity == identity) {
+            Some(at) => viewers.remove(at).1,
             None => Rc::new(Viewer::new(identity, Rc::clone(&self.node), Rc::clone(&self.peers))),
         };
         if viewers.len() == MOST_VIEWERS {
             viewers.remove(0);
         }
-        viewers.push(Rc::clone(&viewer));
+        viewers.push((clock::mono_us(), Rc::clone(&viewer)));
         viewer
+    }
+}
+
+/// Drops, again and again, the things that have not been used for this time.
+async fn drop_unused<T>(cx: Ctx, things: Used<T>, time: Duration) {
+    loop {
+        let looked_us = clock::mono_us();
+        cx.sleep(time).await;
+        things.borrow_mut().retain(|(used_us, _)| *used_us >= looked_us);
     }
 }

@@ -35,7 +35,7 @@ mod tests {
         assert_eq!(choose(Some(6999), &ports, |_| true), [6999, 7003, 7004]);
         assert_eq!(choose(Some(17_001), &ports, |_| true), [17_003, 17_004, 17_005]);
         assert_eq!(choose(Some(65_535), &ports, |_| true), [65_535]);
-        assert_eq!(choose(None, &ports, |_| false), []);
-        assert_eq!(choose(Some(0), &ports, |_| true), []);
+        assert_eq!(choose(None, &ports, |_| false), [0; 0]);
+        assert_eq!(choose(Some(0), &ports, |_| true), [0; 0]);
     }
 }

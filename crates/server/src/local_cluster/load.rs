@@ -14,6 +14,10 @@ use std::io::Write;
 use std::time::{Duration, Instant};
 use tools::transport::Transport;
 
+/// Lets the nodes count the load by slot, and find the hot keys of a load as light as this one.
+pub const DIRECTIVES: [&str; 4] =
+    ["--cluster-slot-stats-enabled", "yes", "--hotkeys-sampling-percentage", "100"];
+
 const PAUSE: Duration = Duration::from_millis(50);
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// The mean number of commands between two pauses.

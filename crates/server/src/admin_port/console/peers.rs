@@ -5,6 +5,7 @@
 //! 3. Time, the size of replies and the number of connections have bounds. A refused password is not tried again at once.
 
 use super::rights::Identity;
+use super::{drop_unused, Used};
 use crate::admin_port::turns::Turns;
 use crate::admin_port::{Client, Node};
 use crate::control::stream::Stream;
@@ -13,7 +14,6 @@ use console::{Answer, Command};
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use resp::{write_command, Response, ResponseReader};
 use runtime::clock;
-use std::cell::RefCell;
 use std::io;
 use std::rc::Rc;
 use std::time::Duration;
@@ -36,7 +36,7 @@ const READ_AT_ONCE: usize = 16 << 10;
 pub struct Peers {
     node: Rc<Node>,
     turns: Turns,
-    kept: RefCell<Vec<Kept>>,
+    kept: Used<Kept>,
 }
 
 /// A node's client port, and who logs in there.
@@ -51,23 +51,14 @@ struct Kept {
     target: Target,
     /// The connection, or why the node has refused the login.
     connection: Result<Stream, String>,
-    since_us: u64,
 }
 
 impl Peers {
     /// Makes the way, and starts the task that closes unused connections.
     pub fn start(node: &Rc<Node>) -> Rc<Peers> {
-        let peers =
-            Rc::new(Peers { node: Rc::clone(node), turns: Turns::new(AT_ONCE), kept: RefCell::default() });
-        let own = Rc::clone(&peers);
-        node.cx.spawn_kept(async move {
-            loop {
-                let looked_us = clock::mono_us();
-                own.node.cx.sleep(KEPT_FOR).await;
-                own.kept.borrow_mut().retain(|kept| kept.since_us >= looked_us);
-            }
-        });
-        peers
+        let kept = Rc::default();
+        node.cx.spawn_kept(drop_unused(node.cx.clone(), Rc::clone(&kept), KEPT_FOR));
+        Rc::new(Peers { node: Rc::clone(node), turns: Turns::new(AT_ONCE), kept })
     }
 
     /// Asks each node what `questions` returns for it, all at the same time. Returns the answers in the order of the nodes.
@@ -156,15 +147,15 @@ impl Peers {
     /// Takes the kept connection to a target. Fails if the target has lately refused the login.
     fn take(&self, target: &Target) -> Result<Option<Stream>, String> {
         let mut all = self.kept.borrow_mut();
-        let Some(at) = all.iter().position(|kept| kept.target == *target) else { return Ok(None) };
-        all[at].connection.as_ref()?;
-        all.swap_remove(at).connection.map(Some)
+        let Some(at) = all.iter().position(|(_, kept)| kept.target == *target) else { return Ok(None) };
+        all[at].1.connection.as_ref()?;
+        all.swap_remove(at).1.connection.map(Some)
     }
 
     fn keep(&self, target: Target, connection: Result<Stream, String>) {
         let mut all = self.kept.borrow_mut();
         if all.len() < MOST_KEPT {
-            all.push(Kept { target, connection, since_us: clock::mono_us() });
+            all.push((clock::mono_us(), Kept { target, connection }));
         }
     }
 }

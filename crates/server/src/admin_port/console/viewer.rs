@@ -27,6 +27,7 @@ const HISTORY_LASTS: u64 = 3500;
 const KEYS_LAST: u64 = 3500;
 const SLOTS_LAST: u64 = 9500;
 const CLIENTS_LAST: u64 = 3500;
+const FAILURE_LASTS: u64 = 5500;
 /// Figures last at least so long for each node, and a list of clients for each client, in milliseconds.
 const FOR_EACH_NODE: u64 = 40;
 const FOR_EACH_CLIENT: u64 = 3;
@@ -60,8 +61,8 @@ struct Known {
     adviser: Adviser,
     history: History,
     slots: SlotMeter,
-    /// Until when the figures of a subject last, on the monotonic clock, and their JSON if it is kept.
-    fresh: HashMap<Subject, (u64, Vec<u8>)>,
+    /// Until when the figures of a subject last, on the monotonic clock, and the result if it is kept.
+    fresh: HashMap<Subject, (u64, Json)>,
 }
 
 #[derive(Serialize)]
@@ -78,12 +79,7 @@ impl Viewer {
     }
 
     /// Returns the JSON of a subject. Fails with a sentence if the user may not see the nodes, or if there is no answer.
-    pub async fn json(
-        &self,
-        subject: Subject,
-        client: &Client,
-        timeline: &RefCell<Timeline>,
-    ) -> Result<Vec<u8>, String> {
+    pub async fn json(&self, subject: Subject, client: &Client, timeline: &RefCell<Timeline>) -> Json {
         let _turn = self.turns.take().await;
         let now_ms = clock::mono_us() / 1000;
         self.known.borrow_mut().fresh.retain(|_, (until_ms, _)| *until_ms > now_ms);
@@ -99,7 +95,13 @@ impl Viewer {
             Subject::History(only) => Ok(self.history(client, &nodes, only.as_deref()).await),
             Subject::Slots => self.kept(&subject, self.slots(client, &nodes)).await,
             Subject::Keys => self.kept(&subject, self.keys(client, &nodes)).await,
-            Subject::Clients(id) => self.kept(&subject, self.clients(client, &nodes, id.as_ref())).await,
+            Subject::Clients(id) => {
+                let is_meant = |node: &&nodes::Node| {
+                    id.as_ref().map_or(node.way == nodes::Way::Here, |id| node.id == *id)
+                };
+                let node = nodes.iter().find(is_meant).ok_or("There is no such node.")?;
+                self.kept(&subject, self.clients(client, node)).await
+            }
         }
     }
 
@@ -114,7 +116,7 @@ impl Viewer {
             let mut known = self.known.borrow_mut();
             known.findings = known.adviser.handle_nodes(clock::mono_us() / 1000, is_cluster, &nodes);
             known.nodes = nodes.into();
-            known.note(Subject::Nodes, NODES_LAST, Vec::new());
+            known.note(Subject::Nodes, NODES_LAST, Ok(Vec::new()));
         }
         Ok(Rc::clone(&self.known.borrow().nodes))
     }
@@ -126,7 +128,7 @@ impl Viewer {
                 self.ask(client, nodes, |node| self.known.borrow().history.questions(now_ms, node)).await;
             let mut known = self.known.borrow_mut();
             known.history.handle_answers(now_ms, nodes, &answers);
-            known.note(Subject::History(None), HISTORY_LASTS, Vec::new());
+            known.note(Subject::History(None), HISTORY_LASTS, Ok(Vec::new()));
         }
         to_json(&self.known.borrow().history.series(clock::unix_ms(), nodes, only))
     }
@@ -145,9 +147,7 @@ impl Viewer {
         Ok((to_json(&Keys::read(nodes, &answers, &KeyRights(user))), KEYS_LAST))
     }
 
-    async fn clients(&self, client: &Client, nodes: &[nodes::Node], id: Option<&String>) -> Renewed {
-        let is_meant = |node: &&nodes::Node| id.map_or(node.way == nodes::Way::Here, |id| node.id == *id);
-        let node = nodes.iter().find(is_meant).ok_or("There is no such node.")?;
+    async fn clients(&self, client: &Client, node: &nodes::Node) -> Renewed {
         let refusal = |reason| format!("The clients of {} are not listed: {reason}.", node.address);
         let question = clients::question(node).map_err(refusal)?;
         let answers = self.ask(client, std::slice::from_ref(node), |_| vec![question]).await;
@@ -156,12 +156,15 @@ impl Viewer {
     }
 
     /// Returns the JSON of a subject while it lasts. After that, `renew` makes a new one.
-    async fn kept(&self, subject: &Subject, renew: impl Future<Output = Renewed>) -> Result<Vec<u8>, String> {
+    async fn kept(&self, subject: &Subject, renew: impl Future<Output = Renewed>) -> Json {
         if !self.is_fresh(subject) {
-            let (json, lasts_ms) = renew.await?;
+            let (json, lasts_ms) = match renew.await {
+                Ok((json, lasts_ms)) => (Ok(json), lasts_ms),
+                Err(reason) => (Err(reason), FAILURE_LASTS),
+            };
             self.known.borrow_mut().note(subject.clone(), lasts_ms, json);
         }
-        Ok(self.known.borrow().fresh[subject].1.clone())
+        self.known.borrow().fresh[subject].1.clone()
     }
 
     async fn ask(
@@ -178,16 +181,18 @@ impl Viewer {
     }
 }
 
+/// JSON, or a sentence that says why there is none.
+type Json = Result<Vec<u8>, String>;
 /// New JSON with the milliseconds for which it lasts, or why there is none.
 type Renewed = Result<(Vec<u8>, u64), String>;
 
 impl Known {
-    fn note(&mut self, subject: Subject, lasts_ms: u64, json: Vec<u8>) {
+    fn note(&mut self, subject: Subject, lasts_ms: u64, json: Json) {
         let lasts_ms = lasts_ms.max(self.nodes.len() as u64 * FOR_EACH_NODE);
         self.fresh.insert(subject, (clock::mono_us() / 1000 + lasts_ms, json));
     }
 }
 
 fn to_json(value: &impl Serialize) -> Vec<u8> {
-    serde_json::to_vec(value).expect("the figures have no maps")
+    serde_json::to_vec(value).expect("JSON can hold all figures")
 }
