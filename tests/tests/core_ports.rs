@@ -78,7 +78,7 @@ fn reaches_each_key_at_its_core(prefix: &str, mut script: Command) {
     assert!(first.iter().all(|&slot| core_of(slot) == 0), "a command for the second core came to the first");
     assert!(second.iter().all(|&slot| core_of(slot) == 1), "a command for the first core came to the second");
     assert!(first.len() > 15_000 && second.len() > 15_000, "{} and {}", first.len(), second.len());
-    assert_eq!(keyed(&shared), [], "the node's own port is for finding the others");
+    assert_eq!(keyed(&shared), [0; 0], "the node's own port is for finding the others");
 }
 
 #[test]

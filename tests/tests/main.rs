@@ -20,6 +20,7 @@ mod cluster_secret;
 mod command_logs;
 mod compatibility;
 mod configuration;
+mod console;
 mod core_ports;
 mod cores;
 mod deploy;

@@ -1,0 +1,105 @@
+// Drives the console in headless Chromium: console.mjs node PORT..., with the ports of three primaries and then of their
+// replicas. The environment has the address of the first node's console in CONSOLE, and the browser's path in CHROMIUM.
+//
+// The page is loaded once. All that it shows later, it has learned by itself.
+
+import { check, checkEqual, connectAll, finish, load, until, waitFor } from "./checks.mjs";
+
+const { chromium } = load("playwright-core");
+
+/** Names of keys, each with the text that stands for it. The tag puts them into slot 3300, which the first node has. */
+const KEYS = new Map([
+  [Buffer.from("{b}<img src=x onerror=alert(1)>"), "{b}<img src=x onerror=alert(1)>"],
+  [Buffer.from(`{b}"'</code><script>alert(2)</script>&amp;`), `{b}"'</code><script>alert(2)</script>&amp;`],
+  [Buffer.from("{b}two\r\nlines\xff\x00", "latin1"), String.raw`{b}two\r\nlines\xff\x00`],
+]);
+const CLIENT = `"'><img/src=x/onerror=alert(3)>`;
+
+const nodes = connectAll();
+const addresses = nodes.map((node) => `127.0.0.1:${node.options.port}`);
+const ids = await Promise.all(nodes.map((node) => node.cluster("MYID")));
+
+const args = ["--disable-gpu", "--disable-quic"];
+const browser = await waitFor("the browser", chromium.launch({ executablePath: process.env.CHROMIUM, args }));
+const page = await browser.newPage({ viewport: { width: 1200, height: 800 } });
+page.on("pageerror", (error) => check(false, `the page throws ${error}`));
+page.on("dialog", (dialog) => check(false, `a name runs as a script: ${dialog.message()}`));
+page.on("console", (message) => /Content.Security/.test(message.text()) && check(false, message.text()));
+page.on("request", (request) => request.url().startsWith(process.env.CONSOLE) || check(false, `a request to ${request.url()}`));
+
+/** Waits until an element has this text. */
+async function sees(selector, text) {
+  await until(`${selector} with ${text}`, async () => (await page.locator(selector).allTextContents()).some((one) => one.includes(text)));
+  check(true, text);
+}
+
+async function open(view) {
+  await page.getByRole("navigation").getByRole("link", { name: view }).press("Enter");
+  await sees("nav [aria-current]", view);
+}
+
+async function namesStayText() {
+  await nodes[0].client("SETNAME", CLIENT);
+  await nodes[0].config("SET", "slowlog-log-slower-than", 0, "hotkeys-sampling-percentage", 100);
+  for (const key of KEYS.keys()) await nodes[0].set(key, "x".repeat(5000));
+  await nodes[0].config("SET", "slowlog-log-slower-than", -1);
+  const use = setInterval(() => [...KEYS.keys()].forEach((key) => nodes[0].strlen(key)), 100);
+  await open("Keys");
+  for (const list of ["Hot keys", "Big keys", "Slow commands"]) {
+    for (const text of KEYS.values()) await sees(`[data-key="${list}"] code`, text);
+  }
+  clearInterval(use);
+  checkEqual(await page.locator("main img, main script").count(), 0, "elements from names of keys");
+  await open("Clients");
+  await sees("main code", CLIENT);
+  checkEqual(await page.locator("main img").count(), 0, "elements from the name of a client");
+}
+
+async function reshardingIsShown() {
+  await open("Slots");
+  await page.getByRole("group", { name: "Map of the slots" }).press("ArrowRight");
+  await sees(".readout", `Slot 0 · shard 1, ${addresses[0]}`);
+  const colour = () => page.evaluate(() => [...document.querySelector("canvas").getContext("2d").getImageData(0, 0, 1, 1).data].join());
+  const before = await colour();
+  for (const slot of [0, 1, 2]) {
+    await nodes[1].cluster("SETSLOT", slot, "IMPORTING", ids[0]);
+    await nodes[0].cluster("SETSLOT", slot, "MIGRATING", ids[1]);
+  }
+  await sees(".readout", "being moved");
+  for (const slot of [0, 1, 2]) for (const node of [nodes[1], nodes[0]]) await node.cluster("SETSLOT", slot, "NODE", ids[1]);
+  await sees(".readout", `Slot 0 · shard 2, ${addresses[1]}`);
+  check((await colour()) !== before, "the slot has another colour");
+  checkEqual(await page.evaluate(() => document.activeElement.className), "map", "the focus after several refreshes");
+  await open("Timeline");
+  await sees(".events li", `3 slots moved from ${addresses[0]} to ${addresses[1]}`);
+}
+
+async function kill(number) {
+  const pid = Number((await nodes[number].info("server")).match(/process_id:(\d+)/)[1]);
+  nodes[number].disconnect();
+  process.kill(pid, "SIGKILL");
+}
+
+async function failoverIsShown() {
+  await open("Overview");
+  await sees('.shard[data-key="3"] tr', `${addresses[5]}replica`);
+  await kill(2);
+  await sees('.shard[data-key="3"] tr', `${addresses[5]}primary`);
+  await sees('.shard[data-key="others"] tr', `${addresses[2]}failed`);
+  await sees(".events li", `${addresses[5]} took over from ${addresses[2]}`);
+  await sees('[data-key="A shard has no working replica"] li', addresses[5]);
+}
+
+await page.goto(process.env.CONSOLE);
+await sees("#verdict", "Healthy");
+await sees(".facts", "6 of 6");
+await namesStayText();
+await reshardingIsShown();
+await failoverIsShown();
+await open("Nodes");
+await sees(".cores", "Core 0");
+await sees('[data-key="Memory"] dd', "iB");
+await kill(0);
+await sees("#outage", "The node does not answer");
+await browser.close();
+finish();

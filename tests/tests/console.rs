@@ -1,0 +1,178 @@
+//! Tests the console: its page in a browser, what it shows to which user, and what it knows of other kinds of nodes.
+
+use std::net::TcpListener;
+use std::time::Duration;
+
+use ringslot_tests::certificates::Authority;
+use ringslot_tests::client::Client;
+use ringslot_tests::http::{get, login, start};
+use ringslot_tests::launcher::{free_row, Launcher};
+use ringslot_tests::nodes::{self, agree, AGREE};
+use ringslot_tests::program::{installed, Program};
+use ringslot_tests::scripts::{ioredis, run_checks};
+use ringslot_tests::server::{Server, Setup, TempDir};
+use ringslot_tests::{replicas, wait, with_reference_and_peers};
+use serde_json::Value;
+
+const DEADLINE: Duration = Duration::from_secs(60);
+
+/// Asks for a subject until its JSON is as wanted, and returns that.
+#[track_caller]
+fn await_json(port: u16, subject: &str, headers: &[&str], is_wanted: impl Fn(&Value) -> bool) -> Value {
+    wait::until_ok(subject, DEADLINE, || {
+        let response = get(port, &format!("/api/{subject}"), headers);
+        serde_json::from_str(&response.body).ok().filter(&is_wanted).ok_or(response.body)
+    })
+}
+
+/// Returns a field of each row, as sorted texts.
+fn column(rows: &Value, field: &str) -> Vec<String> {
+    let rows = rows.as_array().into_iter().flatten();
+    let mut texts: Vec<String> = rows.filter_map(|row| Some(row.pointer(field)?.as_str()?.into())).collect();
+    texts.sort();
+    texts
+}
+
+/// Makes a cluster of two nodes. The first has the key `b`, and the second has `a`.
+#[track_caller]
+fn join(first: &Server, second: &Server) {
+    first.client().call(&["CLUSTER", "ADDSLOTSRANGE", "0", "8191"]).ok();
+    second.client().call(&["CLUSTER", "ADDSLOTSRANGE", "8192", "16383"]).ok();
+    first.client().call(&["CLUSTER", "MEET", "127.0.0.1", &second.port().to_string()]).ok();
+    wait::until_ok("both agree", AGREE, || agree(&[first, second]));
+}
+
+#[test]
+fn a_browser_shows_a_resharding_and_a_failover_and_names_stay_text() {
+    let (dir, console) = (TempDir::new("console"), free_row(6).to_string());
+    let cluster = Launcher::with_options(dir.path(), 6, &["--replicas", "1", "--admin-port", &console]);
+    let address = format!("http://127.0.0.1:{console}/");
+    cluster.wait_for(&format!("The console is at {address}"), 1);
+    let mut script = ioredis("console.mjs");
+    script
+        .env("CONSOLE", address)
+        .env("CHROMIUM", installed("chromium", "chromium"))
+        .env("DEADLINE_S", "240");
+    run_checks(34, script.arg("node").args(cluster.ports().iter().map(u16::to_string)));
+}
+
+#[test]
+fn the_local_cluster_passes_over_a_taken_admin_port_and_has_load_in_its_history() {
+    let (dir, first) = (TempDir::new("console"), free_row(3));
+    let _taken = TcpListener::bind(("127.0.0.1", first)).expect("the port is ours");
+    let options = ["--nodes", "2", "--load", "--admin-port", &first.to_string()];
+    let cluster = Launcher::with_options(dir.path(), 2, &options);
+    cluster.wait_for(&format!("The console is at http://127.0.0.1:{}/", first + 1), 1);
+    // The second node has taken these samples before anybody has looked.
+    let mut other = Client::to_port(cluster.ports()[1]);
+    wait::until(DEADLINE, || (other.call(&["STATSHISTORY"]).items().len() >= 2).then_some(()))
+        .expect("samples");
+    let known =
+        |values: &Value| values.as_array().into_iter().flatten().filter(|value| !value.is_null()).count();
+    let subject = format!("history?node={}", nodes::my_id(&mut other));
+    let history = await_json(first + 1, &subject, &[], |history| known(&history["p99_us"]) > 0);
+    assert!(known(&history["ops_of_primaries"]) >= 2 && history["without_history"][0].is_null(), "{history}");
+    let is_used = |slots: &Value| slots["load"].as_array().is_some_and(|load| load.iter().any(|us| us != 0));
+    await_json(first + 1, "slots", &[], is_used);
+}
+
+#[test]
+fn each_user_sees_what_acl_allows_on_all_nodes_of_a_cluster_with_tls() {
+    let ca = Authority::new("console");
+    let setup = || Setup::subject(1).cluster().tls(&ca).with("tls-cluster", "yes");
+    let ((first, port), second) = (start(setup().with("admin-tls", "no")), setup().start());
+    join(&first, &second);
+    let manual = include_str!("../../docs/manual/console.md");
+    let rules =
+        manual.lines().find_map(|line| line.trim().strip_prefix("ACL SETUSER console ")).expect("a user");
+    let [mut here, mut there] = [first.client(), second.client()];
+    for (client, key) in [(&mut here, "b"), (&mut there, "a")] {
+        client.call(&["CONFIG", "SET", "slowlog-log-slower-than", "0"]).ok();
+        client.call(&["SET", key, &"private ".repeat(1000)]).ok();
+        client.call(&["CONFIG", "SET", "slowlog-log-slower-than", "-1"]).ok();
+        for (user, more) in [("all", "on"), ("some", "resetkeys ~a -client|list"), ("none", "-@all")] {
+            client.call(&format!("ACL SETUSER {user} {rules} {more}").split(' ').collect::<Vec<_>>()).ok();
+        }
+    }
+    here.call(&["ACL", "SETUSER", "local", "on", ">secret", "+@all", "~*"]).ok();
+    let [all, some, none, local] = ["all", "some", "none", "local"].map(|user| login(user, "secret"));
+
+    let is_whole = |keys: &Value| ["hot", "big", "slow"].iter().all(|list| keys[list]["gaps"][0].is_null());
+    let keys = await_json(port, "keys", &[&all], |keys| {
+        is_whole(keys) && column(&keys["big"]["rows"], "/name") == ["a", "b"]
+    });
+    assert!(keys.to_string().contains("private"), "{keys}");
+    await_json(port, "slots", &[&all], |slots| slots["keys"][15_495] == 1);
+    await_json(port, "history", &[&all], |history| {
+        history["without_history"].as_array().map(Vec::len) == Some(1)
+    });
+    let of_second = format!("clients?node={}", nodes::my_id(&mut there));
+    await_json(port, &of_second, &[&all], |clients| {
+        column(&clients["largest"], "/user").contains(&"all".into())
+    });
+
+    let keys = await_json(port, "keys", &[&some], |keys| {
+        is_whole(keys) && column(&keys["big"]["rows"], "/name") == ["a"]
+    });
+    assert!(!keys.to_string().contains("private") && !keys["slow"]["rows"][0].is_null(), "{keys}");
+    for (user, subject) in
+        [(&some, of_second.as_str()), (&none, "nodes"), (&none, "timeline"), (&none, "keys")]
+    {
+        let ask =
+            || Some(get(port, &format!("/api/{subject}"), &[user])).filter(|response| response.status != 503);
+        assert_eq!(wait::until(DEADLINE, ask).map(|response| response.status), Some(403), "{subject}");
+    }
+    assert!(there.call(&["ACL", "LOG"]).items().is_empty(), "nothing that is forbidden was tried");
+
+    await_json(port, "nodes", &[&local], |json| {
+        column(&json["nodes"], "/silence") == ["it refuses the login with WRONGPASS"]
+    });
+    await_json(port, "keys", &[&all], is_whole);
+    here.call(&["ACL", "SETUSER", "all", "resetkeys"]).ok();
+    let keys = await_json(port, "keys", &[&all], |_| true);
+    assert!(keys["big"]["rows"][0].is_null(), "a change of a user holds at once: {keys}");
+}
+
+with_reference_and_peers!(a_node_of_another_kind_is_shown_with_what_it_tells);
+fn a_node_of_another_kind_is_shown_with_what_it_tells(theirs: &Program) {
+    let ((ours, port), theirs) = (start(Setup::subject(1).cluster()), Setup::of(theirs).cluster().start());
+    join(&ours, &theirs);
+    theirs.client().call(&["SET", "a", "1"]).ok();
+    let product =
+        if theirs.client().call(&["INFO"]).text().contains("valkey_version") { "Valkey" } else { "Redis" };
+    let mut products = ["Ringslot", product];
+    products.sort();
+    let json = await_json(port, "nodes", &[], |json| column(&json["nodes"], "/figures/product") == products);
+    assert!(column(&json["findings"], "/title").contains(&"A shard has no working replica".into()), "{json}");
+    let subject = format!("history?node={}", nodes::my_id(&mut theirs.client()));
+    await_json(port, &subject, &[], |history| history["memory_of_primaries"][179].as_u64() > Some(0));
+}
+
+#[test]
+fn a_standalone_node_shows_its_replica_without_a_connection_to_it() {
+    let ((primary, port), replica) =
+        (start(Setup::subject(1).with("repl-diskless-sync-delay", "0")), Setup::subject(1).start());
+    let mut client = replica.client();
+    replicas::follow(&mut client, primary.port());
+    let mut connections = || replicas::info(&mut client, "stats", "total_connections_received");
+    let before = connections();
+    let json = await_json(port, "nodes", &[], |json| json["nodes"][1]["link"] == "up");
+    assert_eq!(json["nodes"][1]["address"], format!("127.0.0.1:{}", replica.port()));
+    await_json(port, "keys", &[], |_| true);
+    assert_eq!(connections(), before);
+}
+
+#[test]
+fn what_a_node_asks_itself_is_neither_monitored_nor_logged() {
+    let (server, _) = start(Setup::subject(1).cluster().with("slowlog-log-slower-than", "0"));
+    let [mut monitor, mut client] = [server.client(), server.client()];
+    monitor.call(&["MONITOR"]).ok();
+    client.call(&["CONFIG", "RESETSTAT"]).ok();
+    let mut has_asked = || client.call(&["INFO", "commandstats"]).text().contains("cmdstat_cluster|nodes");
+    wait::until(DEADLINE, || has_asked().then_some(())).expect("the node asks itself");
+    client.call(&["ECHO", "end"]);
+    let lines = std::iter::repeat_with(|| monitor.try_read().expect("a line").text());
+    assert!(lines.take_while(|line| !line.contains("ECHO")).all(|line| !line.contains("CLUSTER")));
+    let log = client.call(&["SLOWLOG", "GET", "-1"]);
+    assert!(log.items().iter().all(|entry| entry.items()[3].items()[0].text() != "CLUSTER"), "{log:?}");
+}
