@@ -12,6 +12,7 @@
 
 use crate::error::CommandError;
 use crate::framework::blocking::until_of_milliseconds;
+use crate::framework::control::parse_slot;
 use crate::framework::table::{Command, Flags, Run, Trait};
 use crate::framework::{ClusterExec, Exec, ToCount};
 use crate::state::core_ports::{divide_shards, divide_slots};
@@ -95,12 +96,6 @@ pub(crate) fn may_count_keys(row: &Command) -> bool {
 }
 
 // Subcommands that add and remove slots.
-
-/// Reads a slot.
-pub(crate) fn parse_slot(arg: &[u8]) -> Result<Slot> {
-    let number = parse_integer(arg).and_then(|number| u16::try_from(number).ok());
-    number.and_then(Slot::new).ok_or_else(CommandError::bad_slot)
-}
 
 fn parse_slots(args: Args<'_>) -> Result<Vec<Slot>> {
     args.from(2).iter().map(parse_slot).collect()

@@ -9,8 +9,8 @@
 //! `cluster-slot-stats-enabled`. Each core has counters of its own ([`SlotUses`](crate::statistics::SlotUses)), which `engine`
 //! raises.
 
-use crate::admin::cluster::parse_slot;
 use crate::error::CommandError;
+use crate::framework::control::parse_slot;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, SlotFigures, Visit};
 use crate::statistics::is_ours;

@@ -6,6 +6,7 @@
 //!     ReplicationExec    REPLICAOF, WAIT        where the links to the primary and to replicas are
 //! ```
 
+use crate::error::CommandError;
 use crate::framework::Now;
 use crate::state::Session;
 use slot::{Slot, SlotSet};
@@ -167,4 +168,10 @@ pub struct ReplicationExec<'a> {
     pub now: Now,
     /// The task for the shell.
     pub action: Option<ReplicationAction>,
+}
+
+/// Reads an argument that names a slot.
+pub(crate) fn parse_slot(arg: &[u8]) -> Result<Slot, CommandError> {
+    let number = resp::parse_integer(arg).and_then(|number| u16::try_from(number).ok());
+    number.and_then(Slot::new).ok_or_else(CommandError::bad_slot)
 }

@@ -14,8 +14,8 @@
 //! 3. A slot that is moving has keys on two nodes. A step ends in front of it, and admission answers TRYAGAIN to its cursor.
 
 use super::{collection, write_keys, Filter, Found, Outcome};
-use crate::admin::cluster::parse_slot;
 use crate::error::CommandError;
+use crate::framework::control::parse_slot;
 use crate::framework::table::{at, Categories, Command, EveryCore, Flags, Run, Trait};
 use crate::framework::visit::ScanStep;
 use crate::framework::{Exec, Gathered, Visit};
