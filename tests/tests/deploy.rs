@@ -1,13 +1,13 @@
 //! Tests the files of deploy/ without a container engine. The image's entry point runs with another program instead of
-//! `ringslot`, and the systemd unit is read as a text. The programs in tests/deploy run the packages, the compose file and
-//! the Helm chart.
+//! `ringslot`, and the systemd unit is read as a text. The programs in tests/deploy run the packages, the compose file,
+//! the Helm chart, and Prometheus with our rules and dashboard.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use ringslot_tests::program::Program;
+use ringslot_tests::program::{installed, Program};
 use ringslot_tests::server::TempDir;
 
 fn source(file: &str) -> PathBuf {
@@ -76,6 +76,14 @@ fn run_isolated(program: &str, arguments: &[&str]) {
 #[test]
 fn the_tarball_and_the_debian_package_each_run_a_cluster() {
     run_isolated("packages.py", &[]);
+}
+
+#[test]
+fn prometheus_scrapes_a_cluster_and_our_dashboard_and_rules_have_data() {
+    for program in ["prometheus", "promtool"] {
+        installed(program, "prometheus");
+    }
+    run_isolated("monitoring.py", &[]);
 }
 
 /// These tests need helm, which `make test-peers` installs.

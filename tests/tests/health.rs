@@ -1,4 +1,4 @@
-//! Tests `ringslot health` against nodes in each state.
+//! Tests `ringslot health`, and the probes of the admin port, against nodes in each state.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -9,7 +9,7 @@ use std::time::Duration;
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::reply::encode;
 use ringslot_tests::server::{free_port, Server, Setup, TempDir};
-use ringslot_tests::{nodes, process, replicas, tools, wait};
+use ringslot_tests::{http, nodes, process, replicas, tools, wait};
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -30,6 +30,25 @@ fn await_state(port: u16, line: &str) {
     });
 }
 
+/// Checks that the admin port gives this line, with the status that goes with it, and has metrics in this state.
+#[track_caller]
+fn assert_state_by_http(port: u16, line: &str) {
+    for (path, is_good) in [("/health/live", true), ("/health/ready", line.starts_with("ready"))] {
+        let response = http::get(port, path, &[]);
+        assert_eq!((response.status, response.body.trim_end()), (if is_good { 200 } else { 503 }, line));
+    }
+    let (metrics, is_ready) = (
+        http::get(port, "/metrics", &[&http::login("default", "secret")]).body,
+        u8::from(line.starts_with("ready")),
+    );
+    assert!(
+        metrics.contains("\nredis_up 1\n") && metrics.contains(&format!("\nringslot_ready {is_ready}\n")),
+        "{metrics}"
+    );
+}
+
+const BUSY: &str = "alive, not ready: a script keeps the node busy";
+const LOADING: &str = "alive, not ready: the node is loading its data";
 const PRIMARY: &str = "ready: the node is a primary";
 
 #[test]
@@ -48,11 +67,13 @@ fn a_node_is_found_by_its_port_and_by_its_directory() {
 #[test]
 fn a_probe_needs_no_password_no_certificate_and_no_place_among_the_clients() {
     let authority = Authority::new("health");
-    let server = Setup::subject(1).tls(&authority).with("requirepass", "secret").start();
+    let setup = Setup::subject(1).tls(&authority).with("requirepass", "secret").with("admin-tls", "no");
+    let (server, admin_port) = http::start(setup);
     let mut client = server.client();
     client.call(&["AUTH", "secret"]).ok();
     client.call(&["CONFIG", "SET", "maxclients", "1"]).ok();
     await_state(server.port(), PRIMARY);
+    assert_state_by_http(admin_port, PRIMARY);
 }
 
 #[test]
@@ -92,10 +113,11 @@ fn a_node_with_a_core_that_hangs_is_not_alive() {
 
 #[test]
 fn a_busy_node_is_alive_and_not_ready() {
-    let server = Setup::subject(2).with("busy-reply-threshold", "10").start();
+    let (server, admin_port) = http::start(Setup::subject(2).with("busy-reply-threshold", "10"));
     let mut client = server.client();
     client.send(&["EVAL", "while true do end", "0"]).expect("the node runs");
-    await_state(server.port(), "alive, not ready: a script keeps the node busy");
+    await_state(server.port(), BUSY);
+    assert_state_by_http(admin_port, BUSY);
     server.client().call(&["SCRIPT", "KILL"]).ok();
     await_state(server.port(), PRIMARY);
 }
@@ -112,13 +134,15 @@ impl Drop for Loading {
 
 #[test]
 fn a_loading_node_is_alive_and_not_ready() {
-    let (dir, port) = (TempDir::new("health"), free_port());
+    let (dir, port, admin_port) = (TempDir::new("health"), free_port(), free_port());
     // This load never ends.
     fs::write(dir.path().join("appendonly.aof"), encode(&["EVAL", "while true do end", "0"]))
         .expect("our own");
-    let mut command = Setup::subject(2).with("appendonly", "yes").command(port, dir.path());
+    let setup = Setup::subject(2).with("appendonly", "yes").with("admin-port", &admin_port.to_string());
+    let mut command = setup.command(port, dir.path());
     let _node = Loading(command.stdout(Stdio::null()).spawn().expect("the node starts"));
-    await_state(port, "alive, not ready: the node is loading its data");
+    await_state(port, LOADING);
+    assert_state_by_http(admin_port, LOADING);
 }
 
 #[test]

@@ -4,6 +4,7 @@ mod access_clocks;
 mod acl;
 mod acl_cluster;
 mod acl_rules;
+mod admin_port;
 mod announcing;
 mod architecture;
 mod atomic_moves;
