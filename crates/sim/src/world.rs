@@ -9,6 +9,7 @@
 
 mod help;
 mod hold;
+mod inquiries;
 pub(crate) mod replay;
 mod workload;
 
@@ -73,6 +74,7 @@ pub(crate) struct World {
     cut_at: Option<u64>,
     snapshot: cut::Snapshot,
     hold: Hold,
+    inquiries: inquiries::Inquiries,
     /// Whether a turn takes everything that has come for the core, as under load. Otherwise it takes one thing.
     has_full_turns: bool,
     /// Whether most messages are delivered in helped turns.
@@ -121,6 +123,7 @@ fn interleave(seed: u64, helps: bool) -> Result<(), Failure> {
         _ => World::new(seed, World::op),
     };
     world.helps = helps;
+    world.inquiries.planned = if seed % 7 == 5 { 4 } else { 0 };
     world.use_scripts_sometimes(seed);
     let checked = world.run_to_rest().and_then(|()| check_history(&world)).and_then(|()| world.check_log());
     checked.map_err(|what| Failure { seed, what: format!("{what}\n{}", world.described()) })
@@ -228,6 +231,7 @@ impl World {
             cut_at: None,
             snapshot: cut::Snapshot::default(),
             hold: Hold::Over,
+            inquiries: Default::default(),
             has_full_turns: false,
             helps: false,
             awaits_answers: false,
@@ -280,6 +284,9 @@ impl World {
             self.count_step()?;
             self.run_all_cores();
         }
+        if !self.inquiries.open.is_empty() {
+            return Err(format!("the inquiries {:?} have no answer", self.inquiries.open));
+        }
         let left: Vec<_> = self.cores.iter().map(Core::under_way).collect();
         match left.iter().all(Vec::is_empty) {
             true => Ok(()),
@@ -301,6 +308,7 @@ impl World {
             && self.shares.iter().flatten().all(VecDeque::is_empty)
             && !self.cores.iter().any(Core::is_due_in_order)
             && self.shipments.is_empty()
+            && self.inquiries.at_hub.is_empty()
             && !self.hold.is_under_way()
             && !self.clients.iter().any(|client| client.moves)
     }
@@ -344,6 +352,9 @@ impl World {
             return self.turn(core, |core| core.handle_control(FromControl::Cut(CUT)));
         }
         self.advance_hold();
+        if self.advance_inquiries() {
+            return;
+        }
         if !self.shipments.is_empty() && self.random.below(10) == 0 {
             let shipment = self.shipments.pop_front().expect("just seen");
             return self.ship(shipment);
@@ -578,6 +589,7 @@ impl World {
                     self.cores[number].handle_detached(conn, Box::new(()), &[]);
                 }
                 Output::Adopt(newcomer) => self.arrive(number, *newcomer),
+                Output::Answer(ticket, answer) => self.inquiry_is_answered(ticket, *answer),
                 _ => {}
             }
         }
@@ -592,6 +604,9 @@ impl World {
                 ) => {}
                 ToControl::Replication(ToReplication::Snapshot(part)) => self.snapshot.push(part),
                 ToControl::Replication(ToReplication::WritesHeld(held)) => self.writes_are_held(held),
+                ToControl::Replication(ToReplication::Request(request)) => {
+                    self.inquiries.at_hub.push_back((number, request.conn))
+                }
                 ToControl::Admin(ToAdmin::Ship(shipment)) => self.shipments.push_back(*shipment),
                 _ => panic!("the workload asks nothing else of the control plane: {request:?}"),
             }
