@@ -41,7 +41,7 @@ impl Engine {
     /// Keeps a command in the logs whose thresholds the bytes of its request and of its reply reach.
     pub fn note_sizes(&self, session: &Session, args: Args<'_>, request: usize, reply: usize) {
         for size in [(LogKind::LargeRequest, request as u64), (LogKind::LargeReply, reply as u64)] {
-            self.facts.node.command_logs.note(size, session, args, &self.config, self.now);
+            self.facts.node.command_logs.note(size, session, args, &self.config, self.now.unix_ms());
         }
     }
 }

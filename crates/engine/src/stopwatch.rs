@@ -187,7 +187,7 @@ impl Engine {
             session,
             args,
             &self.config,
-            self.now,
+            self.now.unix_ms(),
         );
         if id.is_some() && session.peer.is_empty() {
             self.slow_entry = id;

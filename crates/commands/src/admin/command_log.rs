@@ -146,7 +146,7 @@ mod tests {
     use std::sync::Arc;
 
     fn note(node: &mut MiniNode, measure: (LogKind, u64), words: &[&str]) {
-        let (session, config, now) = (node.session.clone(), Arc::clone(&node.config), node.now);
+        let (session, config, now) = (node.session.clone(), Arc::clone(&node.config), node.now.unix_ms());
         node.facts(1).node.command_logs.note(measure, &session, OwnedBatch::of(words).args(0), &config, now);
     }
 

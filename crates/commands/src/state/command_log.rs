@@ -11,7 +11,6 @@
 //!
 //! Not here: how long and how large a command is (`engine`).
 
-use crate::framework::Now;
 use crate::state::secrets::is_secret;
 use crate::state::Session;
 use config::Config;
@@ -87,20 +86,20 @@ impl CommandLogs {
         self.open(kind, config).entries.len()
     }
 
-    /// Adds a command that has ended now, if its value reaches the log's threshold. Returns the id of its entry.
+    /// Adds a command that has ended at `now_ms`, if its value reaches the log's threshold. Returns the id of its entry.
     pub fn note(
         &self,
         (kind, value): (LogKind, u64),
         session: &Session,
         args: Args<'_>,
         config: &Config,
-        now: Now,
+        now_ms: u64,
     ) -> Option<i64> {
         if value < kind.threshold(config) || session.is_own_inquiry() {
             return None;
         }
         let (client, client_name) = (Arc::clone(&session.peer), session.name.clone());
-        let (arguments, ended_s) = (shortened(args, config), now.unix_ms() / 1000);
+        let (arguments, ended_s) = (shortened(args, config), now_ms / 1000);
         let mut log = self.open(kind, config);
         let id = log.next_id;
         log.next_id += 1;
