@@ -155,6 +155,12 @@ fn batches(pipeline: &[Step]) -> impl Iterator<Item = &[Step]> {
 fn run_batch(pair: &Pair, connections: &mut [Both], batch: &[Step], tally: &mut Tally) -> Result<(), String> {
     match batch {
         [Step::RandomKey { connection }] => random_key(&mut connections[*connection]),
+        // Valkey refuses an unknown type. Redis 7.2 finds no key of it.
+        [Step::Scan { options, .. }]
+            if pair.reference.program().is_valkey() && options.contains(&b"nosuch".to_vec()) =>
+        {
+            Ok(())
+        }
         [Step::Scan { connection, options }] => scan(&mut connections[*connection], options),
         [Step::Payload { connection, by_subject, from, restore }] => {
             payload(&mut connections[*connection], *by_subject, from, restore)

@@ -21,7 +21,7 @@ impl Generator {
             (1, _) => vec![b"GET".to_vec(), key],
             (2, _) => return (vec![b"PEXPIRETIME".to_vec(), key], Mask::Near(5_000)),
             (3..=6, _) => self.set_if(family, key),
-            (7..=9, _) => self.msetex(key),
+            (7..=9, _) => self.msetex(family, key),
             (10, _) => self.zadd(zset),
             (11 | 12, Family::Redis) => {
                 let condition = if self.random.one_in(5) { Vec::new() } else { self.comparison(true) };
@@ -34,7 +34,8 @@ impl Generator {
             (11..=13, Family::Valkey) => vec![b"DELIFEQ".to_vec(), key, self.one_of(COMPARED)],
             (14 | 15, Family::Valkey) => {
                 let mut args = self.zscan(zset);
-                args.insert(3, b"NOSCORES".to_vec());
+                // Redis 7.2 takes an empty cursor, and Valkey does not.
+                args.splice(2..3, [b"0".to_vec(), b"NOSCORES".to_vec()]);
                 return (args, Mask::Shape);
             }
             (16 | 17, Family::Valkey) => self.geoadd(map),
@@ -79,7 +80,7 @@ impl Generator {
         self.shuffle(options);
     }
 
-    fn msetex(&mut self, mut key: Vec<u8>) -> Args {
+    fn msetex(&mut self, family: Family, mut key: Vec<u8>) -> Args {
         let count = 1 + self.random.below(4);
         let number = match self.random.one_in(30) {
             true => self.one_of(&["0", "-1", "x", "100", "4294967297"]),
@@ -88,7 +89,12 @@ impl Generator {
         let mut args = vec![b"MSETEX".to_vec(), number];
         for _ in 0..count {
             args.extend([key.clone(), self.one_of(COMPARED)]);
-            key = self.partner(&key);
+            let next = self.partner(&key);
+            // Valkey 9.1 does not check the slots of all keys.
+            if !self.cluster || family == Family::Redis || key.starts_with(b"{t}") && next.starts_with(b"{t}")
+            {
+                key = next;
+            }
         }
         let mut options = Vec::new();
         while self.random.one_in(3) {
