@@ -159,6 +159,19 @@ pub const DIFFERENCES: &[Difference] = &[
 /// The differences to Redis 8 in the commands that are newer than 7.2.
 pub const OF_REDIS_8: &[Difference] = &[
     Difference {
+        name: "unknown progress",
+        why:
+            "Redis 8 forgets how far a group has read when its last entry is deleted; Redis 7.2 and we do not",
+        ended_by: None,
+        level: |args, subject, reference| {
+            if is(args, "XINFO") && lacks_progress(reference) {
+                [subject, reference]
+                    .into_iter()
+                    .for_each(|value| drop_field(value, &["entries-read", "lag"]));
+            }
+        },
+    },
+    Difference {
         name: "errors about fields",
         why: "the commands for the expiry of fields have Valkey's errors",
         ended_by: None,
@@ -442,6 +455,22 @@ fn shortest(text: &str) -> Option<String> {
     let last = exponent + 1 - digits;
     let plain = if last >= 0 { exponent < digits + 7 } else { last > -7 || exponent.abs() < 4 };
     Some(if plain { number.to_string() } else { format!("{mantissa}e{exponent:+}") })
+}
+
+/// Returns whether a group in a reply of XINFO has read entries, and their number is unknown.
+fn lacks_progress(value: &Value) -> bool {
+    let flat: Vec<&Value> = match value {
+        Value::Array(items) => items.iter().collect(),
+        Value::Map(pairs) => pairs.iter().flat_map(|(name, item)| [name, item]).collect(),
+        _ => return false,
+    };
+    let is_unknown = |three: &[&Value]| match three {
+        [Value::Bulk(last_id), Value::Bulk(name), Value::Null] => {
+            name == b"entries-read" && last_id != b"0-0"
+        }
+        _ => false,
+    };
+    flat.windows(3).any(is_unknown) || flat.into_iter().any(lacks_progress)
 }
 
 /// Removes fields from maps, which are flat arrays in RESP2.
