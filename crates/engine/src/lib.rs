@@ -393,7 +393,8 @@ impl Engine {
     fn remember_keys(&mut self, session: &Session, row: &Command, args: Args<'_>) {
         let Some(tracker) = &session.tracker else { return };
         let (is_wanted, most) = (tracker.options().wants_keys(session.caching), self.settings.tracked_keys);
-        if is_wanted && !row.flags.has(Flags::PUBSUB) {
+        // Channels and the cursor of CLUSTERSCAN are only routed like keys.
+        if is_wanted && !row.flags.has(Flags::PUBSUB) && !row.has(Trait::LooksAtAllKeys) {
             let (caches, pushes) = (&self.facts.node.audience.caches, &mut self.effects.pushes);
             let _ = row.for_each_key(args, |at| caches.remember(args.get(at), tracker, most, pushes));
         }
