@@ -49,14 +49,14 @@ fn groups(families: &[Family]) -> Vec<Group> {
     older.chain(families.iter().flat_map(|family| family.groups())).collect()
 }
 
-/// Returns the steps of a round.
-fn round(seed: u64, groups: &[Group]) -> Vec<Step> {
+/// Returns the pipelines of a round.
+fn round(seed: u64, groups: &[Group]) -> Vec<Vec<Step>> {
     let further = FURTHER.iter().flat_map(|group| group.split('|')).map(|line| Step::Command {
         connection: 0,
         args: line.split(' ').map(Vec::from).collect(),
         mask: ringslot_tests::compare::Mask::Exact,
     });
-    Generator::new(seed, false, groups).sequence(STEPS).into_iter().flatten().chain(further).collect()
+    Generator::new(seed, false, groups).sequence(STEPS).into_iter().chain([further.collect()]).collect()
 }
 
 /// Sends rounds of commands to a primary.
@@ -79,23 +79,27 @@ impl Mix {
     fn write(&mut self) {
         self.seed += 1;
         self.sent.clear();
-        for step in round(self.seed, &self.groups) {
-            let (connection, args) = match step {
-                Step::Command { connection, args, .. } => (connection, args),
-                Step::Payload { connection, from, mut restore, .. } => {
-                    let Value::Bulk(payload) = self.clients[connection].call(&[b"DUMP", &from[..]]) else {
-                        continue;
-                    };
-                    restore.insert(2, payload);
-                    (connection, [vec![b"RESTORE".to_vec()], restore].concat())
+        for steps in round(self.seed, &self.groups) {
+            let (mut client, mut pipeline) = (0, Vec::new());
+            for step in steps {
+                match step {
+                    Step::Command { connection, args, .. } => {
+                        client = connection;
+                        pipeline.push(args);
+                    }
+                    Step::Payload { connection, from, mut restore, .. } => {
+                        if let Value::Bulk(payload) = self.clients[connection].call(&[b"DUMP", &from[..]]) {
+                            restore.insert(2, payload);
+                            pipeline.push([vec![b"RESTORE".to_vec()], restore].concat());
+                        }
+                    }
+                    Step::RandomKey { .. } | Step::Scan { .. } => {}
                 }
-                Step::RandomKey { .. } | Step::Scan { .. } => continue,
-            };
-            // Both servers keep their settings, because some of them decide which entries a stream trims.
-            if !is(&args, &["CONFIG"]) && !(self.lacks)(&args) {
-                self.clients[connection].call(&args);
-                self.sent.push(args);
             }
+            // Both servers keep their settings, because some of them decide which entries a stream trims.
+            pipeline.retain(|args| !is(args, &["CONFIG"]) && !(self.lacks)(args));
+            self.clients[client].pipeline(&pipeline);
+            self.sent.extend(pipeline);
         }
     }
 
@@ -174,13 +178,16 @@ fn described(client: &mut Client, key: &[u8]) -> String {
         }
         "hash" => {
             let all = ask("HGETALL", &[]);
-            let field = |pair: &[Value]| {
+            let (names, count) = (all.items().iter().step_by(2), (all.items().len() / 2).to_string());
+            let more: Vec<&[u8]> =
+                [b"FIELDS", count.as_bytes()].into_iter().chain(names.map(Value::bytes)).collect();
+            let times = ask("HPEXPIRETIME", &more);
+            let field = |(at, pair): (usize, &[Value])| {
                 // Redis 7.2 does not know the command, and has no such times.
-                let time = ask("HPEXPIRETIME", &[b"FIELDS", b"1", pair[0].bytes()]);
-                let time = if time.is_error() { -1 } else { time.items()[0].integer() };
+                let time = if times.is_error() { -1 } else { times.items()[at].integer() };
                 format!("{}={} until {time}", shown(&pair[0]), shown(&pair[1]))
             };
-            Vec::from_iter(all.items().chunks(2).map(field).collect::<BTreeSet<_>>())
+            Vec::from_iter(all.items().chunks(2).enumerate().map(field).collect::<BTreeSet<_>>())
         }
         _ => {
             let fields = |map: &Value, names: &[&str]| -> Vec<String> {
@@ -269,7 +276,8 @@ fn the_mix_has_all_write_commands() {
         Step::RandomKey { .. } | Step::Scan { .. } => String::new(),
     };
     let groups = groups(&[Family::Redis, Family::Valkey]);
-    let drawn: BTreeSet<String> = (0..100).flat_map(|seed| round(seed, &groups)).map(name).collect();
+    let drawn: BTreeSet<String> =
+        (0..100).flat_map(|seed| round(seed, &groups)).flatten().map(name).collect();
     let writes =
         server(Program::subject(), 1, &[]).client().call(&["COMMAND", "LIST", "FILTERBY", "ACLCAT", "write"]);
     let mut missing: Vec<String> = writes.items().iter().map(Value::text).collect();
