@@ -46,6 +46,12 @@ pub enum ClusterError {
     /// SETSLOT NODE gives away a slot that still has keys here.
     #[error("Can't assign hashslot {0} to a different node while I still hold keys for this hash slot.")]
     SlotHasKeys(u16),
+    /// SETSLOT STABLE would give up keys in a slot of another node, and this node has several databases.
+    #[error(
+        "Hash slot {0} still has keys here, perhaps in another database. \
+         'valkey-cli --cluster fix' moves them to the owner, and CLUSTER FLUSHSLOT deletes them."
+    )]
+    OpenSlotHasKeys(u16),
     /// FORGET names this node.
     #[error("I tried hard but I can't forget myself...")]
     ForgetMyself,

@@ -51,6 +51,13 @@ impl Cluster {
         self.slot_changed(now_ms)
     }
 
+    /// Returns whether a slot is open here and not ours. Once it is closed, its keys here count as stale copies.
+    pub fn is_open_and_foreign(&self, slot: Slot) -> bool {
+        let is_open =
+            self.slots.importing_from.contains_key(&slot) || self.slots.migrating_to.contains_key(&slot);
+        is_open && self.slots.owner(slot) != Some(self.myself)
+    }
+
     /// Returns whether [`Cluster::set_slot_owner`] needs the number of keys: when the slot leaves this node, or is
     /// marked as migrating. Otherwise the slot has another owner already, as on every node except the source, and on
     /// the source once the target has claimed the slot.

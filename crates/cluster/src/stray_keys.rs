@@ -112,7 +112,7 @@ impl Cluster {
             slots.iter().for_each(|slot| self.keep_keys(slot));
             let text = format!(
                 "This node still has keys in {} slot(s) that it does not own. They may be the only copy, and are kept: \
-                 'redis-cli --cluster fix' moves them to the owner.",
+                 'redis-cli --cluster fix' moves them to the owner. With several databases, use valkey-cli 9.",
                 slots.len()
             );
             self.log(LogLevel::Warning, text);
