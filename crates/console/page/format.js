@@ -13,6 +13,7 @@ export const count = (value) => scaled(value, 1000, ["", "k", "M", "G"]);
 export const bytes = (value) => scaled(value, 1024, [" B", " KiB", " MiB", " GiB", " TiB"]);
 export const micros = (value) => scaled(value, 1000, [" µs", " ms", " s"]);
 export const whole = (value) => value?.toLocaleString("en") ?? NONE;
+export const percent = (part) => (part == null ? NONE : `${(100 * part).toFixed(1)} %`);
 export const plural = (value, noun) => `${whole(value)} ${noun}${value === 1 ? "" : "s"}`;
 
 /** Returns a number of seconds in its largest unit. */

@@ -16,7 +16,7 @@ export function group({ nodes, is_cluster }) {
   const follows = (node, primary) => (is_cluster ? node.primary === primary.id : node !== primary);
   const shards = nodes
     .filter(leads)
-    .sort((a, b) => a.slots[0]?.[0] - b.slots[0]?.[0])
+    .sort((a, b) => position(a) - position(b))
     .map((primary) => ({
       primary,
       nodes: [primary, ...nodes.filter((node) => follows(node, primary))],
@@ -25,6 +25,11 @@ export function group({ nodes, is_cluster }) {
   number(shards);
   const members = new Set(shards.flatMap((shard) => shard.nodes));
   return { shards: shards.sort((a, b) => a.number - b.number), others: nodes.filter((node) => !members.has(node)) };
+}
+
+/** Returns where a node's longest range begins. A move of some slots does not change that much. */
+function position(node) {
+  return node.slots.reduce((best, range) => (range[1] - range[0] > best[1] - best[0] ? range : best), [0, -1])[0];
 }
 
 function number(shards) {

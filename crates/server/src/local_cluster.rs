@@ -313,19 +313,17 @@ impl Cluster {
 
     /// Prints where the console is, and how to give it something to show.
     fn print_console(&self, options: &Options) {
-        let mut ports = self.nodes.iter().filter_map(|node| node.admin_port);
-        match (ports.next(), ports.next_back()) {
-            (None, _) if options.admin_port == Some(0) => return,
-            (None, _) => {
-                return say("There is no console: its ports are taken. Choose others with --admin-port.\n")
+        let Some(port) = self.nodes.iter().find_map(|node| node.admin_port) else {
+            if options.admin_port != Some(0) {
+                say("There is no console: its ports are taken. Choose others with --admin-port.\n");
             }
-            (Some(first), None) => say(&format!("The console is at http://127.0.0.1:{first}/")),
-            (Some(first), Some(last)) => {
-                say(&format!(
-                    "The console is at http://127.0.0.1:{first}/ (each node has it, up to port {last})."
-                ));
-            }
-        }
+            return;
+        };
+        let (scheme, needs) = match options.tls.tls {
+            true => ("https", " (for a browser with a client certificate)"),
+            false => ("http", ""),
+        };
+        say(&format!("The console is at {scheme}://127.0.0.1:{port}/{needs}"));
         say(match options.load {
             true => "A light load runs on keys that begin with demo:.\n",
             false => "For some load to look at, start with --load (make cluster LOAD=yes).\n",

@@ -13,7 +13,7 @@ export function show(cluster, _, result) {
     table(rows, empty, [
       ["Key", "long", (key) => h("code", null, key.name)],
       ["Where", "optional.muted.small", (key) => [key.kind && `${key.kind} · `, place(key)]],
-      ["", "", (key) => meter(key.figure / rows[0].figure)],
+      ["", "optional", (key) => meter(key.figure / rows[0].figure)],
       [title, "number", (key) => format(key.figure)],
     ]);
   return loaded(result, ({ hot, big, slow }) => [

@@ -56,6 +56,7 @@ function shard({ number, colour, slots, primary, nodes }, isCluster) {
 
 function group(key, title, aside, nodes) {
   const role = (node) => trouble(node) ?? (node.primary === null ? "primary" : h("span.muted", null, "replica"));
+  const lag = ["Lag", "number", (node) => (node.primary === null ? "" : bytes(node.lag))];
   const product = ({ figures }) => figures && figures.product !== "Ringslot" && hint(`${figures.product} ${figures.version}`);
   return h(
     "section.card.stack.shard",
@@ -66,7 +67,7 @@ function group(key, title, aside, nodes) {
       ["Role", "", role],
       ["Ops/s", "number", (node) => count(node.figures?.ops_per_s)],
       ["Memory", "number.optional", (node) => bytes(node.figures?.memory)],
-      ["Lag", "number", (node) => (node.primary === null ? "" : bytes(node.lag))],
+      ...(nodes.some((node) => node.primary !== null) ? [lag] : []),
     ]),
   );
 }

@@ -1,7 +1,7 @@
 // The slots: their map by owner, by keys or by load, and the share of each shard.
 
 import { h } from "../dom.js";
-import { count, micros, plural, some, whole } from "../format.js";
+import { count, micros, percent, plural, some, whole } from "../format.js";
 import { card, gaps, hint, meter, nodeLink, sum, swatch, table } from "../parts.js";
 import { SLOTS } from "../shards.js";
 import { heat, slotMap, themeColour } from "../slot_map.js";
@@ -9,7 +9,7 @@ import { heat, slotMap, themeColour } from "../slot_map.js";
 const MOST_RANKED = 10;
 const FIGURES = new Map([
   ["keys", { title: "Keys", ranking: "Slots with most keys", format: count }],
-  ["load", { title: "CPU time per second", ranking: "Busiest slots", format: micros }],
+  ["load", { title: "CPU time/s", ranking: "Busiest slots", format: micros }],
 ]);
 
 export const TITLE = "Slots";
@@ -29,7 +29,7 @@ export function show(cluster, by, stats) {
     by === "load" && values && ` · ${micros(values[slot])} of CPU time per second`,
   ];
   const [colourOf, legend] = figure ? byFigure(figure, values, stats) : byOwner(owners, open);
-  const shards = shardTable(cluster.shards, figure, values);
+  const shards = shardTable(cluster.shards, figure, values, stats?.data?.gaps);
   return [
     card("Map of the slots", choices(figure ? by : ""), slotMap(colourOf, describe), legend, by === "load" && uncounted(stats.data)),
     values ? h("div.columns.wide", null, shards, ranking(figure, values, owners)) : shards,
@@ -69,17 +69,18 @@ function uncounted(data) {
   return h("p", null, `Load by slot is not counted on ${some(data.uncounted, 3)}. To count it, send each node `, command);
 }
 
-function shardTable(shards, figure, values) {
+function shardTable(shards, figure, values, gaps) {
+  const isKnown = (shard) => !values || !gaps.some((gap) => gap.node === shard.primary.address);
   const ranges = (shard) => shard.primary.slots.map(([first, last]) => (first === last ? first : `${first}–${last}`));
   const amount = (shard) => (values ? sum(shard.primary.slots.map(([first, last]) => sum(values.slice(first, last + 1)))) : shard.slots);
-  const rows = shards.map((shard) => ({ ...shard, id: shard.number, amount: amount(shard) }));
+  const rows = shards.map((shard) => ({ ...shard, id: shard.number, amount: isKnown(shard) ? amount(shard) : null }));
   const total = values ? sum(values) : SLOTS;
   const columns = [
     ["Shard", "", (shard) => [!values && swatch(shard.colour), String(shard.number)]],
     ["Primary", "", (shard) => nodeLink(shard.primary)],
     ["Ranges", "long.optional.muted", (shard) => some(ranges(shard), values ? 1 : 6)],
     [values ? figure.title : "Slots", "number", (shard) => (values ? figure.format : whole)(shard.amount)],
-    ["Share", "number", (shard) => `${(total ? (100 * shard.amount) / total : 0).toFixed(1)} %`],
+    ["Share", "number", (shard) => percent(total && shard.amount !== null ? shard.amount / total : null)],
   ];
   return card("Shards", null, table(rows, "No node has slots.", columns));
 }

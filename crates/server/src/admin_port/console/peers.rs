@@ -26,8 +26,7 @@ const MOST_KEPT: usize = 128;
 pub const FILES: u64 = (AT_ONCE + MOST_KEPT) as u64;
 /// For how long an unused connection, or the refusal of a password, is kept at least.
 const KEPT_FOR: Duration = Duration::from_secs(15);
-/// The time for all answers to one round of questions. A request may need two rounds.
-const ANSWERS_WITHIN: Duration = Duration::from_millis(1500);
+const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 /// The most bytes of one node's answer. The longest is the list of its clients.
 const LONGEST_ANSWER: usize = 16 << 20;
 const READ_AT_ONCE: usize = 16 << 10;
@@ -61,11 +60,13 @@ impl Peers {
         Rc::new(Peers { node: Rc::clone(node), turns: Turns::new(AT_ONCE), kept })
     }
 
-    /// Asks each node what `questions` returns for it, all at the same time. Returns the answers in the order of the nodes.
+    /// Asks each node what `questions` returns for it, all at the same time, and waits for the time `within` at most.
+    /// Returns the answers in the order of the nodes.
     pub async fn ask_all(
         self: &Rc<Self>,
         (client, identity): (&Client, &Rc<Identity>),
         nodes: &[nodes::Node],
+        within: Duration,
         questions: impl Fn(&nodes::Node) -> Vec<Command>,
     ) -> Vec<Answer> {
         let ask = |node: &nodes::Node| {
@@ -81,7 +82,7 @@ impl Peers {
                         Way::None => Ok(Vec::new()),
                     }
                 };
-                let answer = peers.node.cx.timeout(ANSWERS_WITHIN, asking).await;
+                let answer = peers.node.cx.timeout(within, asking).await;
                 answer.unwrap_or_else(|| Err("it has not answered in time".into()))
             })
         };
@@ -130,7 +131,7 @@ impl Peers {
         }
         let by_tls = self.node.config().tls_cluster();
         let mut stream =
-            self.node.connect(&target.ip, target.port, by_tls, ANSWERS_WITHIN).await.map_err(failure)?;
+            self.node.connect(&target.ip, target.port, by_tls, CONNECT_WITHIN).await.map_err(failure)?;
         let Some(password) = password else { return Ok(stream) };
         let mut request = Vec::new();
         write_command(&mut request, [&b"AUTH"[..], user, password]);

@@ -20,6 +20,7 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::future::Future;
 use std::rc::Rc;
+use std::time::Duration;
 
 /// For how long figures last, in milliseconds.
 const NODES_LAST: u64 = 1000;
@@ -31,6 +32,9 @@ const FAILURE_LASTS: u64 = 5500;
 /// Figures last at least so long for each node, and a list of clients for each client, in milliseconds.
 const FOR_EACH_NODE: u64 = 40;
 const FOR_EACH_CLIENT: u64 = 3;
+/// The time for the answers about the nodes, and for those about another subject. A request may need both.
+const NODES_WITHIN: Duration = Duration::from_millis(1500);
+const OTHERS_WITHIN: Duration = Duration::from_secs(3);
 /// How many events come with the nodes.
 const LATEST_EVENTS: usize = 5;
 
@@ -111,7 +115,8 @@ impl Viewer {
             let listing = ask_here(client, &[nodes::first_question(is_cluster)]).await;
             let mut nodes = nodes::list(is_cluster, &listing)
                 .map_err(|reason| format!("The node does not tell which nodes there are: {reason}."))?;
-            let answers = self.ask(client, &nodes, |node| node.questions(is_cluster)).await;
+            let questions = |node: &nodes::Node| node.questions(is_cluster);
+            let answers = self.peers.ask_all((client, &self.identity), &nodes, NODES_WITHIN, questions).await;
             nodes::handle_answers(&mut nodes, &answers);
             let mut known = self.known.borrow_mut();
             known.findings = known.adviser.handle_nodes(clock::mono_us() / 1000, is_cluster, &nodes);
@@ -173,7 +178,7 @@ impl Viewer {
         nodes: &[nodes::Node],
         questions: impl Fn(&nodes::Node) -> Vec<Command>,
     ) -> Vec<Answer> {
-        self.peers.ask_all((client, &self.identity), nodes, questions).await
+        self.peers.ask_all((client, &self.identity), nodes, OTHERS_WITHIN, questions).await
     }
 
     fn is_fresh(&self, subject: &Subject) -> bool {
