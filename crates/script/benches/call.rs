@@ -11,7 +11,8 @@ const BATCHES: u32 = 4_000;
 const ROUNDS: u32 = 100;
 
 fn main() {
-    let mut scripting = Scripting::new(Setup { memory_limit: 64 << 20, version: [7, 2, 4] });
+    let mut scripting =
+        Scripting::new(Setup { memory_limit: 64 << 20, server: script::Server::redis([7, 2, 4]) });
     let scripts = [
         "return 1",
         "return redis.call('get', KEYS[1])",
