@@ -41,6 +41,8 @@ struct Track {
     /// The run id of a Ringslot process that has not given its history.
     refused_by: Option<String>,
     sampler: Sampler,
+    /// When the sampler was last given an answer.
+    read_ms: u64,
 }
 
 /// Figures for each step, beginning with the oldest. A step without a sample has `None`.
@@ -79,8 +81,13 @@ impl History {
             let keeps_its_own = self.keeps_its_own(node);
             let track = self.0.entry(node.id.clone()).or_default();
             if !keeps_its_own {
-                let sample = track.sampler.handle_answer(now_ms, answer);
-                track.samples.extend(sample.map(|sample| (now_ms / STEP_MS, sample)));
+                if let Some(sample) = track.sampler.handle_answer(now_ms, answer) {
+                    // The sample stands for all steps since the reading before.
+                    let last = now_ms / STEP_MS;
+                    let first = (track.read_ms / STEP_MS + 1).min(last);
+                    track.samples.extend((first..=last).map(|step| (step, sample.clone())));
+                }
+                track.read_ms = now_ms;
             } else if let Ok(rows) = array_reply(answer, 0) {
                 let step = |age_ms| (now_ms + STEP_MS / 2).saturating_sub(age_ms) / STEP_MS;
                 let samples = rows.iter().take(STEPS).filter_map(Sample::from_row);
@@ -191,6 +198,9 @@ mod tests {
             (series.ops_of_primaries[STEPS - 1], series.without_history),
             (Some(10), vec!["h:1".into()])
         );
+        history.handle_answers(NOW_MS + 4 * STEP_MS, &nodes, &[reading(350, "1 350")]);
+        let late = history.series(NOW_MS + 4 * STEP_MS, &nodes, None).ops_of_primaries;
+        assert_eq!(late[STEPS - 4..], [10, 20, 20, 20].map(Some), "a late reading leaves no gap");
         nodes[0].figures.as_mut().expect("figures").signs.run_id = "new".into();
         assert_eq!(history.questions(NOW_MS, &nodes[0]), [ALL_SAMPLES]);
     }
