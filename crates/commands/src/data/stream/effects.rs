@@ -11,7 +11,7 @@
 //! Each of these commands states the result, so it may be applied twice.
 
 use crate::framework::Effects;
-use datatypes::stream::{Delivery, Group, StreamId};
+use datatypes::stream::{Delivery, Group, StreamId, RELEASED};
 use resp::format_integer;
 
 use super::id_text;
@@ -63,6 +63,22 @@ impl Named<'_> {
             b"JUSTID",
             b"LASTID",
             &id_text(last_id),
+        ]);
+    }
+
+    /// Logs that a pending entry is released which is no longer in the stream (`release.rs`, rule 3).
+    pub fn log_released_without_entry(self, effects: &mut Effects, id: StreamId, delivery_count: u64) {
+        let (id, count) = (id_text(id), format_integer(delivery_count as i64));
+        effects.log(&[
+            b"XCLAIM",
+            self.key,
+            self.group,
+            RELEASED,
+            b"0",
+            &id,
+            b"RETRYCOUNT",
+            &count,
+            b"JUSTID",
         ]);
     }
 

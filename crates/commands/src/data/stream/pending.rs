@@ -184,7 +184,8 @@ pub(super) fn xclaim(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let ids: Vec<StreamId> =
         args.from(5).iter().map_while(|argument| StreamId::parse_strict(argument, 0)).collect();
     let (claim, up_to) = read_claim(args.from(5 + ids.len()), min_idle, now)?;
-    if name == RELEASED && claim.just_id {
+    let drops = || claim.force && ids.iter().any(|&id| edit.get(id).is_none());
+    if name == RELEASED && claim.just_id && !drops() {
         drop(edit);
         return release::claim(cx, args, ids, &claim, reply);
     }

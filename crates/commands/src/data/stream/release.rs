@@ -6,7 +6,9 @@
 //!
 //! 1. A released entry belongs to the consumer [`RELEASED`], and was delivered at the time 0. It is logged as the XCLAIM that
 //!    says so. On a replica without XNACK it is then idle for longer than any claim asks for.
-//! 2. Such an XCLAIM releases the entry here, too, even if it is no longer in the stream. Other servers then drop it.
+//! 2. Such an XCLAIM releases the entry here, too.
+//! 3. For an entry that is no longer in the stream it has no FORCE, because with FORCE it is what every server logs when it
+//!    drops a pending entry. Other servers drop the entry in both cases.
 
 use super::effects::Named;
 use super::{ids_of, write_id, Outcome};
@@ -72,8 +74,9 @@ impl Request {
         let stream = edit.quietly();
         self.ids.retain(|&id| {
             let pending = stream.group(group).and_then(|group| group.pending_one(id));
-            let forced = || (self.force && stream.get(id).is_some()).then_some(0);
-            let Some(before) = pending.map(|pending| pending.delivery_count).or_else(forced) else {
+            let exists = stream.get(id).is_some();
+            let forced = (self.force && exists).then_some(0);
+            let Some(before) = pending.map(|pending| pending.delivery_count).or(forced) else {
                 return false;
             };
             let delivery_count = match self.count {
@@ -83,8 +86,13 @@ impl Request {
             };
             let mut state = stream.group_mut(group).expect("the caller has found it");
             state.release(id, delivery_count);
-            let delivery = Delivery { id, consumer: RELEASED, delivery_time: 0, delivery_count };
-            Named { key: key.bytes, group }.log_claim(cx.effects, &delivery, state.last_id());
+            let named = Named { key: key.bytes, group };
+            if exists {
+                let delivery = Delivery { id, consumer: RELEASED, delivery_time: 0, delivery_count };
+                named.log_claim(cx.effects, &delivery, state.last_id());
+            } else {
+                named.log_released_without_entry(cx.effects, id, delivery_count);
+            }
             true
         });
         if !self.ids.is_empty() {

@@ -61,11 +61,23 @@ fn a_released_entry_has_no_consumer_until_it_is_claimed() {
 }
 
 #[test]
-fn the_logged_form_of_xnack_releases_a_deleted_entry_too() {
-    let mut node = delivered();
-    node.run("XDEL s 2");
-    node.check_log(&released(2, 4), &released(2, 4));
-    assert!(node.run("XPENDING s g 2 2 1").ends_with(":-1 :4"));
+fn a_replica_releases_and_drops_a_deleted_entry_as_its_primary_does() {
+    let (mut primary, mut replica) = (delivered(), delivered());
+    replica.follow_a_primary();
+    for (line, logged, pending) in [
+        ("XDEL s 2", "XDEL s 2", ":3"),
+        (
+            "XNACK s g FAIL IDS 1 2 RETRYCOUNT 4",
+            "XCLAIM s g ringslot:released 0 2-0 RETRYCOUNT 4 JUSTID",
+            ":3",
+        ),
+        ("XCLAIM s g c 0 2", &released(2, 4), ":2"),
+    ] {
+        primary.check_log(line, logged);
+        replica.check_log(logged, logged);
+        assert!(replica.run("XPENDING s g").starts_with(&format!("*4 {pending} ")), "{line}");
+        assert_eq!(replica.run("XPENDING s g - + 9"), primary.run("XPENDING s g - + 9"), "{line}");
+    }
 }
 
 #[test]
