@@ -166,15 +166,14 @@ impl StreamLarge {
         let StreamLarge { nodes, groups, groups_heap, .. } = self;
         let Some(group) = groups.get_mut(group) else { return 0 };
         let entry_of = |id| Entries::new(nodes, id, id, false).next();
-        let (mut read, mut first, before) = (0, None, group.memory());
+        let (mut read, before) = (0, group.memory());
         while count == 0 || read < count {
             let Some((id, old)) = group.most_idle(|id| entry_of(id).is_some()) else { break };
             let idle = now.saturating_sub(old.delivery_time);
-            // A claimed entry goes behind all others that are due, and is due again if `min_idle` is 0.
-            if idle < min_idle || first == Some(id) {
+            // An entry that this read has claimed is due again if `min_idle` is 0.
+            if idle < min_idle || (idle == 0 && group.deliveries_since(&old) < read) {
                 break;
             }
-            first.get_or_insert(id);
             let new = Pending::new(consumer, now, Pending::next_count(old.delivery_count));
             group.assign(id, new);
             group.set_active(consumer, now);

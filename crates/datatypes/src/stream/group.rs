@@ -386,6 +386,11 @@ impl Group {
         Some((id, *pending.get(id).expect("the index has only pending entries")))
     }
 
+    /// Returns how many deliveries the group has made after this one, if that was not long ago.
+    pub(super) fn deliveries_since(&self, pending: &Pending) -> usize {
+        self.last_turn.wrapping_sub(pending.turn) as usize
+    }
+
     pub(super) fn pending_copy(&self, id: StreamId) -> Option<Pending> {
         self.pending.get(id).copied()
     }
@@ -511,5 +516,24 @@ impl<'a> Iterator for Deliveries<'a> {
             Whose::Nobody => return None,
         };
         (id <= self.end).then(|| self.group.delivery(id, pending))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::stream::{Limits, NewId, Stream, StreamId};
+
+    #[test]
+    fn a_read_claims_each_entry_once_when_the_numbers_of_deliveries_wrap_around() {
+        let mut stream = Stream::new();
+        for _ in 0..3 {
+            let limits = Limits { node_bytes: 0, node_entries: 4 };
+            stream.add(NewId::Auto, [(&b"f"[..], &b"v"[..])].into_iter(), limits, 1).unwrap();
+        }
+        stream.create_group(b"g", StreamId::MIN, None);
+        let (consumer, _) = stream.group_mut(b"g").unwrap().see_consumer(b"c", 1);
+        stream.read_new(b"g", consumer, 0, false, 1, drop);
+        stream.group_mut(b"g").unwrap().last_turn = u32::MAX - 1;
+        assert_eq!(stream.read_idle(b"g", consumer, 0, 100, 2, |_| {}), 3);
     }
 }
