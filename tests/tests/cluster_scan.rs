@@ -4,8 +4,11 @@ use std::collections::BTreeSet;
 
 use ringslot_tests::client::Client;
 use ringslot_tests::launcher::free_row;
-use ringslot_tests::nodes::{add_replica, agree, await_synchronization, join_halves, moved_to, AGREE};
+use ringslot_tests::nodes::{
+    add_replica, agree, await_synchronization, join_halves, moved_to, own_all_slots, AGREE,
+};
 use ringslot_tests::program::Program;
+use ringslot_tests::random::Random;
 use ringslot_tests::replicas::{info, wait_in_sync};
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup};
@@ -83,4 +86,51 @@ fn cursors_pass_between_ringslot_and_valkey(valkey: &Program) {
     let ours = Program::subject();
     scan_through_a_failover(node(&ours, 2), node(valkey, 1), node(valkey, 1));
     scan_through_a_failover(node(valkey, 1), node(&ours, 4), node(&ours, 2));
+}
+
+/// Returns the keys of a whole scan of one node with these options, or its error.
+fn keys_with(client: &mut Client, options: &[&str]) -> Result<BTreeSet<String>, String> {
+    let (mut cursor, mut keys) = ("0".to_owned(), BTreeSet::new());
+    loop {
+        let reply = client.call(&[&["CLUSTERSCAN", &cursor], options].concat());
+        if reply.is_error() {
+            return Err(reply.text());
+        }
+        cursor = reply.items()[0].text();
+        keys.extend(reply.items()[1].items().iter().map(Value::text));
+        if cursor == "0" {
+            return Ok(keys);
+        }
+    }
+}
+
+with_peers!(random_options_find_the_same_keys: valkey);
+fn random_options_find_the_same_keys(valkey: &Program) {
+    const OPTIONS: [(&str, &[&str]); 4] = [
+        ("MATCH", &["*", "key:1*", "{b}*", "{b}1?", "*{b}7", "{[ab]}*", "key:7", "\\{b}2*", "{b*", ""]),
+        ("TYPE", &["string", "LIST", "hash", "string", "list", "x"]),
+        ("SLOT", &["3300", "3300", "15495", "0", "16383", "16384"]),
+        ("COUNT", &["3", "10", "50", "1000", "100000", "0"]),
+    ];
+    let servers =
+        [node(valkey, 1), node(&Program::subject(), 1), node(&Program::subject(), 4)].map(Setup::start);
+    let mut clients = servers.each_ref().map(|server| {
+        own_all_slots(server);
+        fill(server);
+        let mut client = server.client();
+        for key in ["{b}list", "{a}list", "key:1list"] {
+            assert_eq!(client.call(&["RPUSH", key, "v"]), Value::Integer(1));
+        }
+        client
+    });
+    let mut random = Random::new(1);
+    for _ in 0..20 {
+        let mut options = Vec::new();
+        for _ in 0..=random.below(3) {
+            let (name, values) = random.pick(&OPTIONS);
+            options.extend([*name, *random.pick(values)]);
+        }
+        let [theirs, ours @ ..] = clients.each_mut().map(|client| keys_with(client, &options));
+        ours.iter().for_each(|ours| assert_eq!(ours, &theirs, "{options:?}"));
+    }
 }
