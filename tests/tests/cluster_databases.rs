@@ -126,6 +126,41 @@ fn keys_of_a_moving_slot_are_looked_for_in_the_database_of_their_command() {
 }
 
 #[test]
+fn a_slot_is_not_closed_over_keys_that_were_left_in_other_databases() {
+    let (source, target) = halves(ours(), ours());
+    let (from, to) = (my_id(&mut source.client()), my_id(&mut target.client()));
+    fill(&source, "b");
+    // This is what redis-cli does, which sees only database 0.
+    assert_eq!(say(&target, &format!("CLUSTER SETSLOT 3300 IMPORTING {from}")), "OK");
+    assert_eq!(say(&source, &format!("CLUSTER SETSLOT 3300 MIGRATING {to}")), "OK");
+    assert_eq!(say(&target, &format!("CLUSTER SETSLOT 3300 NODE {to}")), "OK");
+    source.await_log("still has keys in 1 slot(s)");
+    let said = say(&source, "CLUSTER SETSLOT 3300 STABLE");
+    assert!(said.starts_with("ERR Hash slot 3300 still has keys here"), "{said}");
+    assert!(say(&source, "CLUSTER NODES").contains(&format!("[3300-<-{to}]")));
+    for (db, keys) in [(1, "{b}0"), (2, "{b}0 {b}1"), (3, "{b}0 {b}1 {b}2")] {
+        let migrate = format!("SELECT {db}; MIGRATE 127.0.0.1 {}  {db} 60000 KEYS {keys}", target.port());
+        assert_eq!(say(&source, &migrate), "OK");
+    }
+    assert_eq!([say(&source, "CLUSTER SETSLOT 3300 STABLE"), sizes(&target)], ["OK", "0 1 2 3"]);
+}
+
+#[test]
+fn migrate_sends_no_key_to_a_target_that_lacks_its_database() {
+    let (source, target) = (alone(ours()), alone(ours().with("cluster-databases", "2")));
+    fill(&source, "b");
+    assert_eq!(say(&target, "SET {b}0 0"), "OK");
+    let migrate = |db| {
+        say(&source, &format!("SELECT {db}; MIGRATE 127.0.0.1 {} {{b}}0 {db} 60000 REPLACE", target.port()))
+    };
+    let refused = "ERR Target instance replied with error: ERR DB index is out of range";
+    // The connection is new at first, and in database 1 at last.
+    assert_eq!([migrate(3), migrate(1), migrate(2)], [refused, "OK", refused]);
+    assert_eq!([say(&target, "GET {b}0"), say(&target, "SELECT 1; GET {b}0")], ["0", "1"]);
+    assert_eq!(sizes(&source), "0 0 2 3");
+}
+
+#[test]
 fn deleted_and_lost_slots_leave_no_key_in_any_database() {
     deleted_and_lost_slots_reach_a_replica(&Program::subject());
 }

@@ -213,7 +213,15 @@ fn setslot(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Resul
     let routing = match (&action[..], id) {
         (b"migrating", Some(id)) => cx.cluster.set_slot_migrating(now_ms, slot, id),
         (b"importing", Some(id)) => cx.cluster.set_slot_importing(now_ms, slot, id),
-        (b"stable", None) => Ok(cx.cluster.set_slot_stable(now_ms, slot)),
+        (b"stable", None) => {
+            // redis-cli sees only database 0, and would close the slot over the only copy of other keys.
+            let must_count = cx.config.usable_databases() > 1 && cx.cluster.is_open_and_foreign(slot);
+            match if must_count { cx.has_keys(ToCount::Slot(slot)) } else { Some(false) } {
+                None => return Ok(()),
+                Some(true) => Err(ClusterError::OpenSlotHasKeys(slot.get())),
+                Some(false) => Ok(cx.cluster.set_slot_stable(now_ms, slot)),
+            }
+        }
         (b"node", Some(id)) => {
             let keys = match cx.cluster.must_count_keys(slot, id) {
                 true => cx.has_keys(ToCount::Slot(slot)).map(u64::from),

@@ -11,6 +11,7 @@
 //!    sent, and expires here.
 //! 3. A hash whose fields expire is sent in the form of Redis. If the target refuses that, it is sent again in the form of
 //!    Valkey.
+//! 4. No key is sent before the target has agreed to change its database. It would put the key into the wrong one.
 
 use crate::error::CommandError;
 use crate::framework::table::{at, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, Trait};
@@ -230,6 +231,16 @@ impl<'m> Dialogue<'m> {
             return None;
         }
         Some(agrees && !self.login_failed)
+    }
+
+    /// Whether the keys have to wait for the answers to the login (rule 4). A new connection is in database 0.
+    pub fn changes_database(&self, selected: Option<i64>) -> bool {
+        selected.unwrap_or(0) != self.migration.db
+    }
+
+    /// Whether the target has refused AUTH or SELECT.
+    pub fn has_login_failed(&self) -> bool {
+        self.login_failed
     }
 
     /// Whether the target has answered AUTH and SELECT.

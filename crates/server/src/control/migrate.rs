@@ -208,6 +208,12 @@ impl Carrier {
             Try { arrived: vec![false; parcels.len()], error: None, broken: None, has_answered: false };
         let talk = async {
             self.write(stream, &dialogue.login(selected), timeout).await?;
+            if dialogue.changes_database(selected) {
+                self.read_login(stream, &mut dialogue, &mut Vec::new(), timeout).await?;
+                if dialogue.has_login_failed() {
+                    return Ok(());
+                }
+            }
             let all = parcels.iter().enumerate();
             let refused = self.exchange(stream, &mut dialogue, all, timeout, &mut result).await?;
             if !refused.is_empty() {
@@ -242,9 +248,7 @@ impl Carrier {
             }
         }
         let (mut buffer, mut refused) = (Vec::new(), Vec::new());
-        while !dialogue.is_login_answered() {
-            dialogue.handle_reply(&self.read_line(stream, &mut buffer, timeout).await?);
-        }
+        self.read_login(stream, dialogue, &mut buffer, timeout).await?;
         for (number, parcel) in sent {
             let line = self.read_line(stream, &mut buffer, timeout).await?;
             result.has_answered = true;
@@ -254,6 +258,20 @@ impl Carrier {
             }
         }
         Ok(refused)
+    }
+
+    /// Reads the answers to AUTH and SELECT that are still missing.
+    async fn read_login(
+        &self,
+        stream: &mut Stream,
+        dialogue: &mut Dialogue<'_>,
+        buffer: &mut Vec<u8>,
+        timeout: Duration,
+    ) -> Result<(), Broken> {
+        while !dialogue.is_login_answered() {
+            dialogue.handle_reply(&self.read_line(stream, buffer, timeout).await?);
+        }
+        Ok(())
     }
 
     /// Brings parcels into the form of Valkey, on another thread.

@@ -86,7 +86,12 @@ impl Fleet {
             }
             self.note_move(number);
             self.log(format!("slot {} of host {} is closed", open.slot, open.host));
-            self.expect_ok(open.host, &["CLUSTER", "SETSLOT", &open.slot, "STABLE"])?;
+            match self.ask(open.host, &["CLUSTER", "SETSLOT", &open.slot, "STABLE"])? {
+                Answer::Status(_) => {}
+                // With several databases, a slot stays open for a key that has come meanwhile.
+                Answer::Error(error) if error.contains("still has keys here") => continue,
+                other => return Err(format!("host {} answers STABLE with {other:?}", open.host)),
+            }
             if owner != open.host && !self.keys_in(open.host, &open.slot)?.is_empty() {
                 // A writer has followed an ASK meanwhile. Its key goes back the next time.
                 let from = self.hosts[owner].name.clone();
