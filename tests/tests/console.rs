@@ -149,6 +149,18 @@ fn a_node_of_another_kind_is_shown_with_what_it_tells(theirs: &Program) {
 }
 
 #[test]
+fn a_node_that_announces_a_host_name_has_figures() {
+    let (first, port) = start(Setup::subject(1).cluster());
+    let second = Setup::subject(1).cluster().with("cluster-announce-ip", "localhost").start();
+    first.client().call(&["CLUSTER", "MEET", "127.0.0.1", &second.port().to_string()]).ok();
+    let named = format!("localhost:{}", second.port());
+    await_json(port, "nodes", &[], |json| {
+        column(&json["nodes"], "/address").contains(&named)
+            && column(&json["nodes"], "/figures/product").len() == 2
+    });
+}
+
+#[test]
 fn a_standalone_node_shows_its_replica_without_a_connection_to_it() {
     let ((primary, port), replica) =
         (start(Setup::subject(1).with("repl-diskless-sync-delay", "0")), Setup::subject(1).start());

@@ -9,11 +9,11 @@ use crate::messages::Inbound;
 use commands::facts::NodeFacts;
 use config::Config;
 use node::{Answer, Inquiry};
-use runtime::control::Ctx;
+use runtime::control::{resolve, Ctx};
 use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
 use std::cell::Cell;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +24,8 @@ const PATIENCE: Duration = Duration::from_secs(3);
 const MOST_INQUIRIES: usize = 32;
 /// The most probes that wait for the next verdict. A node whose cores do not answer so many is not alive.
 const MOST_PROBES: usize = 1024;
+/// The most lookups of host names, with those that nobody waits for any more. Each has a thread.
+const MOST_LOOKUPS: usize = 32;
 
 /// The way to the cores, the configuration and other nodes.
 pub struct Node {
@@ -37,13 +39,16 @@ pub struct Node {
     /// Each inquiry that a core has holds a clone.
     inquiries: Arc<()>,
     last_ticket: Cell<u64>,
+    /// Each lookup that is under way holds a clone.
+    lookups: Rc<()>,
 }
 
 impl Node {
     pub(super) fn start(cx: Ctx, access: Access, facts: Arc<NodeFacts>) -> Rc<Node> {
         let (probes, waiting) = mailbox(MOST_PROBES, Notify::Task);
         cx.spawn_kept(answer_probes(cx.clone(), access.cores.clone(), waiting));
-        Rc::new(Node { cx, facts, access, probes, inquiries: Arc::default(), last_ticket: Cell::new(0) })
+        let (inquiries, last_ticket, lookups) = Default::default();
+        Rc::new(Node { cx, facts, access, probes, inquiries, last_ticket, lookups })
     }
 
     /// Returns the configuration in force.
@@ -62,11 +67,30 @@ impl Node {
         self.cx.timeout(PATIENCE, verdict.recv()).await?
     }
 
-    /// Connects to the client port of another node. `timeout` holds for the connection, and again for the handshake.
-    pub async fn connect(&self, ip: &str, port: u16, by_tls: bool, timeout: Duration) -> io::Result<Stream> {
-        let address = ip.parse().map_err(|_| io::Error::other("it has no address"))?;
-        let tls = by_tls.then(|| tls_to(self.tls(), ip)).transpose()?;
+    /// Connects to the client port of another node, by TLS if `tls-cluster` is set. `timeout` holds for the connection, and
+    /// again for the handshake.
+    pub async fn connect(&self, host: &str, port: u16, timeout: Duration) -> io::Result<Stream> {
+        let address = match host.parse() {
+            Ok(address) => address,
+            Err(_) => self.look_up(host.to_owned()).await?,
+        };
+        let tls = self.config().tls_cluster().then(|| tls_to(self.tls(), host)).transpose()?;
         Stream::connect(&self.cx, SocketAddr::new(address, port), tls, timeout).await
+    }
+
+    /// Returns the address of a name in `cluster-announce-ip`: the first one, to which the bus connects, too.
+    async fn look_up(&self, name: String) -> io::Result<IpAddr> {
+        if Rc::strong_count(&self.lookups) > MOST_LOOKUPS {
+            return Err(io::Error::other("too many host names are being looked up"));
+        }
+        let ((tell, mut told), count) = (mailbox(1, Notify::Task), Rc::clone(&self.lookups));
+        // A lookup cannot be cancelled, so a task of its own counts it until its end.
+        self.cx.spawn_kept(async move {
+            tell.try_push(resolve(&name).await).unwrap_or_default();
+            drop(count);
+        });
+        let found = told.recv().await.transpose()?.unwrap_or_default();
+        found.first().copied().ok_or_else(|| io::Error::other("its name has no address"))
     }
 
     /// Has a core answer an inquiry; the cores take turns. Returns `None` if there is no answer in time.

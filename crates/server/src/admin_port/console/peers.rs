@@ -129,9 +129,7 @@ impl Peers {
         if password.is_none() && user != b"default" {
             return Err("a login by certificate holds only on this node".into());
         }
-        let by_tls = self.node.config().tls_cluster();
-        let mut stream =
-            self.node.connect(&target.ip, target.port, by_tls, CONNECT_WITHIN).await.map_err(failure)?;
+        let mut stream = self.node.connect(&target.ip, target.port, CONNECT_WITHIN).await.map_err(failure)?;
         let Some(password) = password else { return Ok(stream) };
         let mut request = Vec::new();
         write_command(&mut request, [&b"AUTH"[..], user, password]);
