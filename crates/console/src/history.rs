@@ -14,7 +14,7 @@ mod sample;
 pub use sample::{Sample, Sampler, READING};
 
 use crate::nodes::Node;
-use crate::replies::{array_reply, Answer, Command};
+use crate::replies::{array_reply, reply, Answer, Command};
 use sample::{percentile, BUCKETS};
 use serde::Serialize;
 use std::collections::{BTreeMap, HashMap};
@@ -93,7 +93,7 @@ impl History {
                 let samples = rows.iter().take(STEPS).filter_map(Sample::from_row);
                 track.samples.extend(samples.map(|(age_ms, sample)| (step(age_ms), sample)));
                 track.copied_ms = Some(now_ms);
-            } else {
+            } else if !is_passing(answer) {
                 track.refused_by = Some(figures.signs.run_id.clone());
             }
         }
@@ -131,6 +131,12 @@ impl History {
         let refused_by = self.0.get(&node.id).and_then(|track| track.refused_by.as_ref());
         node.is_ringslot() && refused_by != node.figures.as_ref().map(|figures| &figures.signs.run_id)
     }
+}
+
+/// Returns whether an answer is an error that says only that the node cannot answer at the moment.
+fn is_passing(answer: &Answer) -> bool {
+    reply(answer, 0)
+        .is_err_and(|error| ["BUSY ", "LOADING ", "TIMEOUT "].iter().any(|code| error.starts_with(code)))
 }
 
 impl Series {
@@ -183,6 +189,18 @@ mod tests {
         assert_eq!(history.series(NOW_MS, &[], Some("b")).ops_of_primaries[STEPS - 1], Some(1));
         history.handle_answers(NOW_MS + 200 * STEP_MS, &[], &[]);
         assert!(history.0.is_empty());
+    }
+
+    #[test]
+    fn a_node_that_was_busy_is_asked_for_its_history_again() {
+        let nodes = answering(&["a master -"]);
+        let mut history = History::default();
+        for (error, next) in
+            [("BUSY a script", &[ALL_SAMPLES][..]), ("TIMEOUT late", &[ALL_SAMPLES]), ("NOPERM no", &READING)]
+        {
+            history.handle_answers(NOW_MS, &nodes, &[Ok(vec![Response::Error(error.into())])]);
+            assert_eq!(history.questions(NOW_MS, &nodes[0]), next, "{error}");
+        }
     }
 
     #[test]
