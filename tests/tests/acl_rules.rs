@@ -43,7 +43,11 @@ fn rows(client: &mut Client) -> Vec<Row> {
     let row = |info: &Value| {
         let info = info.items();
         let flags: Vec<String> = info[2].items().iter().map(Value::text).collect();
-        let has_keys = !info[8].items().is_empty() && !flags.contains(&"pubsub".to_owned());
+        // A channel, or the cursor of CLUSTERSCAN, only chooses the node.
+        let is_key = |spec: &Value| {
+            !field(spec, "flags").expect("flags").items().iter().any(|flag| flag.text() == "not_key")
+        };
+        let has_keys = info[8].items().iter().any(is_key);
         Row { name: info[0].text(), arity: info[1].integer(), flags, has_keys }
     };
     let mut rows: Vec<Row> = all.map(row).collect();

@@ -86,7 +86,8 @@ fn names_and_defaults_are_those_of_redis() {
                        cluster-core-base-port 0\ncluster-core-ports no\ncluster-secret\ncluster-secret-also\ncores 0\n\
                        hotkeys-sampling-percentage 1\nhotkeys-top-k 16\nhotkeys-window-seconds 1\nio-engine auto\n\
                        locale-collate\nset-max-listpack-entries 128\nset-max-listpack-value 64\nsnapshot-format rdb\n\
-                       rdb-unknown-types refuse\nreplay-errors stop\naof-write-before-reply yes\nscript-memory-limit 1073741824\n";
+                       rdb-unknown-types refuse\nreplay-errors stop\naof-write-before-reply yes\nscript-memory-limit 1073741824\n\
+                       admin-port 0\nadmin-bind 127.0.0.1 -::1\nadmin-hosts\nadmin-tls auto\n";
     // Directives that 7.0 shows and later versions hide.
     const HIDDEN_SINCE: [&str; 1] = ["aof-disable-auto-gc"];
     // Directives with another value here. That server had them on its command line, or the shell sets them, or Ringslot

@@ -204,9 +204,7 @@ impl Request<'_> {
     /// Calls `f` with the command, or with each command that EXEC will run, and with the database in which it runs.
     fn for_each_command(&self, session: &Session, mut f: impl FnMut(u16, &Command, Args<'_>)) {
         match (self.caller, &session.transaction) {
-            (Caller::Exec, Some(transaction)) => {
-                transaction.for_each(session.db, |db, row, args| f(db, row, args))
-            }
+            (Caller::Exec, Some(transaction)) => transaction.for_each(session.db, f),
             (Caller::Queue, _) => f(session.next_db(), self.row, self.args),
             _ => f(session.db, self.row, self.args),
         }

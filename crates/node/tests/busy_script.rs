@@ -275,9 +275,8 @@ fn commands_for_the_session_pass_on_every_core() {
         }
         let incr = format!("INCR {key}");
         assert_eq!(pipe(&mut node, client, &["CLIENT REPLY SKIP", &incr, &incr]), ":3 ");
-        for line in ["ASKING", "READONLY", "READWRITE"] {
-            assert!(pipe(&mut node, client, &[line]).contains("cluster support disabled"), "{line}");
-        }
+        assert!(pipe(&mut node, client, &["ASKING"]).contains("cluster support disabled"));
+        assert_eq!(pipe(&mut node, client, &["READONLY", "READWRITE"]), "+OK +OK ");
         assert_eq!(pipe(&mut node, client, &["MULTI", "SELECT 4", "DISCARD"]), "+OK +QUEUED +OK ");
         node.send(0, &[&[b"SCRIPT", b"KILL"]]);
         see_end_of_script(&mut node, 0);
