@@ -234,7 +234,8 @@ fn a_scrape_is_no_client_and_passes_a_pause() {
     run(&mut client, "CONFIG SET maxclients 1");
     run(&mut client, "CONFIG RESETSTAT");
     run(&mut client, "CLIENT PAUSE 600000 ALL");
-    let metrics = (0..3).map(|_| get(port, "/metrics", &[]).body).last().expect("three of them");
+    (0..2).for_each(|_| drop(get(port, "/metrics", &[])));
+    let metrics = get(port, "/metrics", &[]).body;
     for (series, wanted) in [
         ("redis_cluster_state", Some(1.0)),
         ("redis_connections_received_total", Some(0.0)),

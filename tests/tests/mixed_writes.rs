@@ -215,9 +215,10 @@ fn described(client: &mut Client, key: &[u8]) -> String {
     format!("{kind} {} until {}", parts.join(" "), ask("PEXPIRETIME", &[]).integer())
 }
 
-/// Returns whether Redis 8.8 may send its replicas less than this command has done, so that its own replicas differ, too.
+/// Returns whether a peer may send its replicas less than this command has done, so that its own replicas differ, too.
 fn is_sent_wrongly(args: &Args) -> bool {
     is(args, &["XDELEX"]) && has(args, &["DELREF"])
+        || is(args, &["BITFIELD"]) && has(args, &["FAIL"])
         || has(args, &["MINID"]) && has(args, &["~"]) && has(args, &["DELREF", "ACKED"])
 }
 
