@@ -222,6 +222,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         audience: Arc::default(),
         functions: Default::default(),
         slow_log: Arc::default(),
+        migrations: Arc::default(),
         acl_log: Arc::default(),
         latency_events: Arc::default(),
         recent_samples: Arc::default(),

@@ -57,6 +57,8 @@ pub struct NodeFacts {
     pub functions: Arc<crate::state::functions::Functions>,
     /// The commands that took long.
     pub slow_log: Arc<crate::state::SlowLog>,
+    /// The atomic slot migrations, open and past.
+    pub migrations: Arc<migration::Jobs>,
     /// The commands and logins that were refused.
     pub acl_log: Arc<crate::state::acl_log::AclLog>,
     /// The events that took long.
