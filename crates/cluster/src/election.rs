@@ -29,6 +29,7 @@
 //!    epoch, we take the next one at once. If the votes are split, rule 4 applies.
 
 use crate::codec::{kind, Body};
+use crate::handover::Answers;
 use crate::machine::Cluster;
 use crate::manual_failover::ManualFailover;
 use crate::nodes::{Node, NodeKey};
@@ -65,6 +66,8 @@ pub(crate) struct Election {
     obstacle: Option<(&'static str, u64)>,
     /// Whether the primary has come back without its data (rule 5).
     pub primary_is_empty: bool,
+    /// What the targets of the primary's atomic migrations have answered since the votes came (`atomic_slots.rs`).
+    pub targets: Answers,
 }
 
 #[derive(Debug)]
@@ -163,6 +166,9 @@ impl Cluster {
 
     /// Asks for votes again if this node has won the epoch in which we have asked (rule 8).
     pub(crate) fn note_winner(&mut self, now_ms: u64, key: NodeKey) {
+        if self.nodes[key].is_primary() {
+            self.forget_candidate(key);
+        }
         let node = &self.nodes[key];
         let is_lost = |request: &mut Request| {
             request.has_rival && node.is_primary() && node.config_epoch == request.epoch
@@ -261,6 +267,7 @@ impl Cluster {
         // votes in this epoch.
         self.last_vote_epoch = epoch;
         self.election.tries += 1;
+        self.election.targets = Answers::default();
         self.election.request = Some(Request {
             epoch,
             sent_ms: now_ms,
@@ -289,6 +296,10 @@ impl Cluster {
         if votes >= quorum {
             let (epoch, took_ms) = (request.epoch, now_ms.saturating_sub(request.sent_ms));
             if self.manual.is_ready() && (!self.is_all_saved() || self.manual.is_too_late(now_ms + took_ms)) {
+                return;
+            }
+            let is_coordinated = matches!(self.manual, ManualFailover::Wanted { target: Some(_), .. });
+            if !is_coordinated && !self.have_targets_answered(now_ms) {
                 return;
             }
             self.log(LogLevel::Notice, "Failover election won: I'm the new master.".to_owned());

@@ -38,6 +38,9 @@ impl Cluster {
         // A replica's header has the epoch of its primary. Only the primary itself may tell it.
         if header.role == ClaimedRole::Primary && header.config_epoch > node.config_epoch {
             node.config_epoch = header.config_epoch;
+            // Only heartbeats are read as claims. But we must not tell others that the node claims more under this epoch.
+            let given_up = node.slots.iter().filter(|&slot| !header.slots.contains(slot));
+            given_up.for_each(|slot| _ = self.slots.mark_not_claimed(slot));
             self.todo.save_first();
         }
     }

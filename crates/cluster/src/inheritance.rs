@@ -115,7 +115,7 @@ impl Cluster {
                 self.slots.migrating_to.insert(slot, target);
             }
         }
-        let mut imports = with_keys.clone();
+        let mut imports = self.drop_copies(with_keys);
         imports.extend(told.importing.keys().copied());
         imports.difference_with(&self.me().slots);
         imports.iter().for_each(|slot| self.keep_keys(slot));

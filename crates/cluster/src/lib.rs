@@ -36,6 +36,7 @@
 //! - slots: `epochs`, `slots`, `routing` (the data cores' map), `stray_keys` (keys in slots of other nodes)
 //! - moving slots: `resharding`, `given_slots` (slots moved to another node), `gained_slots` (slots moved here),
 //!   `open_slots` (what replicas are told), `inheritance` (what a successor does)
+//! - atomic migration: `handover` (the source), `takeover` (the target), `atomic_slots` (what replicas are told)
 //! - replicas: `replication` (which node this one follows), `election`, `voting`, `manual_failover`, `succession`,
 //!   `replica_migration`
 //! - files: `nodes_conf`, `disk` (which outputs wait for nodes.conf)
@@ -47,6 +48,7 @@
 //!
 //! Not here: copying data. The outputs `Follow` and `Lead` tell the shell which node to copy from and when to stop.
 
+mod atomic_slots;
 mod blacklist;
 mod client_address;
 pub mod codec;
@@ -62,6 +64,7 @@ mod forming;
 mod gained_slots;
 mod given_slots;
 mod gossip;
+mod handover;
 mod handshake;
 mod health;
 mod inheritance;
@@ -90,6 +93,7 @@ mod slots;
 mod stray_keys;
 mod stuck_cores;
 mod succession;
+mod takeover;
 mod text;
 mod users;
 mod verbs;
@@ -100,6 +104,7 @@ pub use client_address::{ClientAddresses, ClientKind, Family};
 pub use core_ports::CorePorts;
 pub use error::ClusterError;
 pub use flags::{MessageFlags, NodeFlags};
+pub use handover::Handover;
 pub use links::LinkId;
 pub use listing::ListedNode;
 pub use machine::Cluster;
@@ -112,4 +117,5 @@ pub use output::{LogLevel, Output};
 pub use replication::Replication;
 pub use routing::{ClusterState, RoutingMap, RoutingNode, UNASSIGNED};
 pub use settings::{EndpointType, Seed, Settings};
+pub use takeover::{ImportError, Takeover, LEASE_MS};
 pub use views::{Direction, LinkView, NodeHealth, NodeView, ShardNodeView, ShardView, SlotRangeView, HELP};

@@ -11,6 +11,7 @@
 //! So a turn with many changes has one save and one routing version. A staged output that depends on a save is held
 //! until the save is on disk (`disk.rs`).
 
+use crate::atomic_slots::AtomicSlots;
 use crate::codec::{kind, kind_of};
 use crate::discovery::Discovery;
 use crate::disk::Saves;
@@ -18,6 +19,7 @@ use crate::election::Election;
 use crate::forming::Forming;
 use crate::gained_slots::GainedSlots;
 use crate::given_slots::GivenSlots;
+use crate::handover::Offer;
 use crate::health::Evaluation;
 use crate::inheritance::Inheritance;
 use crate::links::{Link, Links, MAX_STRANGER_MESSAGE};
@@ -32,6 +34,7 @@ use crate::routing::RoutingState;
 use crate::slots::SlotTable;
 use crate::stray_keys::StrayKeys;
 use crate::succession::Succession;
+use crate::takeover::Imports;
 use crate::{text, LinkId, LogLevel, Output, Settings, ShardId};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -66,6 +69,9 @@ pub struct Cluster {
     pub(crate) given_slots: GivenSlots,
     pub(crate) gained_slots: GainedSlots,
     pub(crate) open_slots: OpenSlots,
+    pub(crate) offers: Vec<Offer>,
+    pub(crate) imports: Imports,
+    pub(crate) atomic_slots: AtomicSlots,
     pub(crate) stray_keys: StrayKeys,
     pub(crate) inheritance: Inheritance,
     pub(crate) maintenance: Maintenance,
@@ -177,6 +183,9 @@ impl Cluster {
             given_slots: GivenSlots::default(),
             gained_slots: GainedSlots::default(),
             open_slots: OpenSlots::default(),
+            offers: Vec::new(),
+            imports: Imports::default(),
+            atomic_slots: AtomicSlots::default(),
             stray_keys: StrayKeys::default(),
             inheritance: Inheritance::default(),
             maintenance: Maintenance::default(),
@@ -246,6 +255,8 @@ impl Cluster {
         self.consider_migration(now_ms);
         self.seek_successor();
         self.reclaim_slots();
+        self.tick_offers(now_ms);
+        self.age_atomic_slots();
         self.tell_of_moves(now_ms);
         self.ask_owners();
         self.form(now_ms);
@@ -411,8 +422,15 @@ impl Cluster {
                 | Output::Users { .. }
                 | Output::FindKeys(_)
                 | Output::AwaitOffset(_)
+                | Output::Handover(..)
+                | Output::Takeover(..)
         );
-        self.staged.push((output, !passes));
+        self.stage_waiting(output, !passes);
+    }
+
+    /// Stages an output that `waits` for the saves that are due, or does not.
+    pub(crate) fn stage_waiting(&mut self, output: Output, waits: bool) {
+        self.staged.push((output, waits));
     }
 
     pub(crate) fn emit(&mut self, output: Output) {
@@ -425,7 +443,7 @@ impl Cluster {
 
     /// Sends a message if the link is up and this node is not silent.
     pub(crate) fn send(&mut self, link: LinkId, kind: u16, bytes: Arc<[u8]>) {
-        if self.links.is_up(link) && !self.is_silent {
+        if self.links.is_up(link) && !self.is_silent && !(kind == kind::PONG && self.must_not_answer(link)) {
             self.stats.sent[kind as usize] += 1;
             if let Some(link) = self.links.get_mut(link) {
                 link.pings += u64::from(matches!(kind, kind::PING | kind::MEET));
@@ -508,6 +526,8 @@ impl Cluster {
     /// Forgets the slot moves in which this node had a part, because it becomes a replica or is reset.
     pub(crate) fn forget_moves(&mut self) {
         self.slots.close_open_slots();
+        self.forget_offers();
+        self.atomic_slots = AtomicSlots::default();
         self.given_slots = GivenSlots::default();
         self.open_slots.of_primary = Default::default();
         self.stray_keys = StrayKeys::default();
@@ -536,6 +556,8 @@ impl Cluster {
 
     /// Ends a turn; the top of this file shows the order.
     pub(crate) fn finish_turn(&mut self, now_ms: u64) {
+        self.review_offers();
+        self.review_imports();
         if self.todo.routing {
             self.watch_unclaimed_keys();
         }
@@ -550,6 +572,7 @@ impl Cluster {
                 self.outputs.push_back(Output::Routing(map));
             }
             self.tell_open_slots();
+            self.tell_atomic_slots();
         }
         if std::mem::take(&mut self.todo.role) {
             self.note_role_version();

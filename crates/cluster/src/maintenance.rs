@@ -75,6 +75,11 @@ struct Moves {
 }
 
 impl Maintenance {
+    /// Notes that slots begin to move atomically.
+    pub(crate) fn note_begun(&mut self, target: NodeId, slots: &SlotSet) {
+        self.begun.by_node.entry(target).or_default().union_with(slots);
+    }
+
     /// Returns the slots that have moved and that clients may not know of.
     pub(crate) fn given_lately(&self) -> SlotSet {
         let mut slots = SlotSet::new();
@@ -106,12 +111,7 @@ impl Message {
         for (source, destination, slots) in &self.moves {
             bytes.extend_from_slice(source.as_bytes());
             bytes.extend_from_slice(destination.as_bytes());
-            let ranges: Vec<(Slot, Slot)> = slots.ranges().collect();
-            bytes.extend_from_slice(&(ranges.len() as u16).to_be_bytes());
-            for (first, last) in ranges {
-                bytes.extend_from_slice(&first.get().to_be_bytes());
-                bytes.extend_from_slice(&last.get().to_be_bytes());
-            }
+            crate::open_slots::write_ranges(slots, &mut bytes);
         }
         bytes
     }
@@ -212,7 +212,10 @@ impl Cluster {
             let Some(key) = self.find_id(Some(node)) else { return false };
             match is_over {
                 true => self.nodes.get(key).is_some_and(|node| node.slots.contains(slot)),
-                false => self.slots.migrating_to.get(&slot) == Some(&key),
+                false => {
+                    let is_offered = self.target_of(slot) == Some(node) && self.me().slots.contains(slot);
+                    is_offered || self.slots.migrating_to.get(&slot) == Some(&key)
+                }
             }
         };
         let mut message = Message { number: 0, is_over, moves: Vec::new() };

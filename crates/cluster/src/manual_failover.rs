@@ -206,7 +206,9 @@ impl Cluster {
     /// Tells the shell to hold writes, or to let them go on (rule 2), if it has not been told yet.
     pub(crate) fn tell_shell_about_writes(&mut self) {
         let makes_way = matches!(self.manual, ManualFailover::Granted { .. });
-        if makes_way && !self.writes_paused {
+        // The final offset goes with a header whose slots are final, too.
+        let slots_are_known = || self.granted_below(u64::MAX).is_empty() && !self.imports.has_unclaimed();
+        if makes_way && !self.writes_paused && slots_are_known() {
             self.writes_paused = true;
             self.stage(Output::PauseWrites);
         } else if !makes_way && self.writes_paused && self.is_role_applied() {

@@ -19,7 +19,7 @@ use crate::rng::Rng;
 use crate::settings::BUS_PORT_OFFSET;
 use crate::views::Reader;
 use crate::{text, Family, LogLevel, NodeFlags, NodeId, Settings, ShardId};
-use slot::{Slot, SlotRange};
+use slot::{Slot, SlotRange, SlotSet};
 
 /// Why a file cannot be read, and in which line.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -97,6 +97,8 @@ impl Cluster {
             elected_epoch: 0,
             not_claimed: Vec::new(),
             moved_away: Vec::new(),
+            atomic: Vec::new(),
+            offers: Vec::new(),
             promise: None,
             founded: 0,
         };
@@ -148,6 +150,12 @@ impl Cluster {
             cluster.slots.mark_not_claimed(slot);
         }
         moved_away.iter().flat_map(|range| range.slots()).for_each(|slot| cluster.note_moved_away(slot));
+        if !loader.atomic.is_empty() {
+            cluster.note_atomic_move(&set_of(&loader.atomic));
+        }
+        for (slots, target, epoch) in loader.offers {
+            cluster.restore_offer(slots, target, epoch);
+        }
         for (slot, key, is_import) in open {
             let table =
                 if is_import { &mut cluster.slots.importing_from } else { &mut cluster.slots.migrating_to };
@@ -185,15 +193,18 @@ impl Cluster {
             out.push_str(&format!(" electedEpoch {}", self.elected_epoch));
         }
         // Without the first we would, after a restart, claim such slots for their former owner, and with a newer epoch
-        // than that of its claim. Without the second we would not take back slots that no node claims.
-        for (name, slots) in
-            [("notClaimed", self.slots.not_claimed()), ("movedAway", self.given_slots.slots())]
-        {
+        // than that of its claim. Without the second we would not take back slots that no node claims. The digit in a name is the version of its value.
+        for (name, slots) in [
+            ("notClaimed", self.slots.not_claimed()),
+            ("movedAway", self.given_slots.slots()),
+            ("atomicSlots1", self.atomic_slots.slots()),
+        ] {
             if !slots.is_empty() {
-                let ranges = slots.ranges().filter_map(|(first, last)| SlotRange::new(first, last));
-                let ranges: Vec<String> = ranges.map(|range| range.to_string()).collect();
-                out.push_str(&format!(" {name} {}", ranges.join(",")));
+                out.push_str(&format!(" {name} {}", text_of(slots)));
             }
+        }
+        for (slots, target, epoch) in self.stored_offers() {
+            out.push_str(&format!(" offered1 {target}:{epoch}:{}", text_of(slots)));
         }
         if let Some(promise) = self.forming.promise {
             out.push_str(&format!(" promised {promise}"));
@@ -220,6 +231,8 @@ struct Loader {
     elected_epoch: u64,
     not_claimed: Vec<SlotRange>,
     moved_away: Vec<SlotRange>,
+    atomic: Vec<SlotRange>,
+    offers: Vec<(SlotSet, NodeId, u64)>,
     promise: Option<Promise>,
     founded: u64,
 }
@@ -240,6 +253,13 @@ impl Loader {
                 self.not_claimed = ranges(pair[1])?;
             } else if pair[0].eq_ignore_ascii_case("movedAway") {
                 self.moved_away = ranges(pair[1])?;
+            } else if pair[0].eq_ignore_ascii_case("atomicSlots1") {
+                self.atomic = ranges(pair[1])?;
+            } else if pair[0].eq_ignore_ascii_case("offered1") {
+                let [target, epoch, slots] = pair[1].split(':').collect::<Vec<_>>()[..] else {
+                    return Err(LoadProblem::Fields);
+                };
+                self.offers.push((set_of(&ranges(slots)?), id(target)?, number(epoch)?));
             } else if pair[0].eq_ignore_ascii_case("promised") {
                 self.promise =
                     Some(Promise::parse(pair[1]).ok_or_else(|| LoadProblem::Promise(pair[1].to_owned()))?);
@@ -418,6 +438,15 @@ fn read_slots(line: &mut Line, field: &str) -> Result<(), LoadProblem> {
     let slot = slot.parse().ok().and_then(Slot::new).ok_or_else(bad)?;
     list.push((slot, id(node)?));
     Ok(())
+}
+
+fn text_of(slots: &SlotSet) -> String {
+    let ranges = slots.ranges().filter_map(|(first, last)| SlotRange::new(first, last));
+    ranges.map(|range| range.to_string()).collect::<Vec<_>>().join(",")
+}
+
+fn set_of(ranges: &[SlotRange]) -> SlotSet {
+    ranges.iter().flat_map(|range| range.slots()).collect()
 }
 
 fn ranges(field: &str) -> Result<Vec<SlotRange>, LoadProblem> {

@@ -78,38 +78,54 @@ impl Moves {
             for (node, slots) in by_node {
                 bytes.push(direction);
                 bytes.extend_from_slice(node.as_bytes());
-                bytes.extend_from_slice(&(slots.ranges().count() as u16).to_be_bytes());
-                let bounds = slots.ranges().flat_map(|(first, last)| [first, last]);
-                bytes.extend(bounds.flat_map(|slot| slot.get().to_be_bytes()));
+                write_ranges(&slots, &mut bytes);
             }
         }
         bytes
     }
 
     fn decode(bytes: &[u8]) -> Option<Moves> {
-        let two = |bytes: &[u8]| u16::from_be_bytes([bytes[0], bytes[1]]);
         let mut moves = Moves::default();
         let mut rest = bytes.strip_prefix(&[VERSION])?;
         while !rest.is_empty() {
-            let (head, tail) = rest.split_at_checked(43)?;
+            let (head, tail) = rest.split_at_checked(1 + NodeId::LEN)?;
             let slots = match head[0] {
                 0 => &mut moves.migrating,
                 1 => &mut moves.importing,
                 _ => return None,
             };
-            let node = NodeId::parse(&head[1..41])?;
-            let (ranges, tail) = tail.split_at_checked(4 * usize::from(two(&head[41..])))?;
-            for range in ranges.chunks_exact(4) {
-                let range = SlotRange::new(Slot::new(two(range))?, Slot::new(two(&range[2..]))?)?;
-                // A slot is named once, which also limits the work for a message.
-                if range.slots().any(|slot| slots.insert(slot, node).is_some()) {
-                    return None;
-                }
-            }
+            let node = NodeId::parse(&head[1..])?;
             rest = tail;
+            if read_ranges(&mut rest)?.iter().any(|slot| slots.insert(slot, node).is_some()) {
+                return None;
+            }
         }
         Some(moves)
     }
+}
+
+/// Appends slots to a message: a count, and so many ranges.
+pub(crate) fn write_ranges(slots: &SlotSet, bytes: &mut Vec<u8>) {
+    bytes.extend_from_slice(&(slots.ranges().count() as u16).to_be_bytes());
+    let bounds = slots.ranges().flat_map(|(first, last)| [first, last]);
+    bytes.extend(bounds.flat_map(|slot| slot.get().to_be_bytes()));
+}
+
+/// Takes what [`write_ranges`] has written from the front of a message.
+pub(crate) fn read_ranges(bytes: &mut &[u8]) -> Option<SlotSet> {
+    let two = |bytes: &[u8]| u16::from_be_bytes([bytes[0], bytes[1]]);
+    let (count, rest) = bytes.split_at_checked(2)?;
+    let (ranges, rest) = rest.split_at_checked(4 * usize::from(two(count)))?;
+    let mut slots = SlotSet::new();
+    for range in ranges.chunks_exact(4) {
+        let range = SlotRange::new(Slot::new(two(range))?, Slot::new(two(&range[2..]))?)?;
+        // A slot is named once, which also limits the work for a message.
+        if !range.slots().all(|slot| slots.insert(slot)) {
+            return None;
+        }
+    }
+    *bytes = rest;
+    Some(slots)
 }
 
 impl Cluster {
@@ -133,8 +149,9 @@ impl Cluster {
         }
     }
 
-    /// Repeats our open slots for a node, if there are some and it is our replica.
+    /// Repeats our open slots and those of atomic moves for a node, if there are some and it is our replica.
     pub(crate) fn repeat_open_slots(&mut self, key: NodeKey) {
+        self.repeat_atomic_slots(key);
         let replica = self.nodes.get(key).filter(|node| node.replica_of() == Some(self.myself));
         if let Some(link) =
             replica.and_then(|node| node.outbound).filter(|_| !self.open_slots.told.is_empty())

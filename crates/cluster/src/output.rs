@@ -1,6 +1,6 @@
 //! What the machine asks the shell to do.
 
-use crate::{LinkId, RoutingMap, SlotNotice};
+use crate::{Handover, LinkId, RoutingMap, SlotNotice, Takeover};
 use slot::SlotSet;
 use std::sync::Arc;
 
@@ -27,6 +27,10 @@ pub enum Output {
     DropKeys(Box<SlotSet>),
     /// Find out which of these slots have keys on this node, and answer with `handle_keys_found`.
     FindKeys(Box<SlotSet>),
+    /// Tell the job that has asked to grant these slots.
+    Handover(Box<SlotSet>, Handover),
+    /// Tell the import with this number.
+    Takeover(u64, Takeover),
     /// Replicate this primary until told otherwise, and reconnect whenever the link is lost. If this node already
     /// replicates this primary, its address has changed: continue there.
     Follow {

@@ -100,6 +100,9 @@ impl Cluster {
             (Body::Module { id: open_slots::MODULE, payload, .. }, Some(sender)) => {
                 self.receive_open_slots(sender, &payload)
             }
+            (Body::Module { id: crate::atomic_slots::MODULE, payload, .. }, Some(sender)) => {
+                self.receive_atomic_slots(sender, &payload)
+            }
             (Body::Module { id: crate::users::MODULE, payload, .. }, Some(sender)) => {
                 self.stage(Output::Users { from: self.nodes[sender].id, payload })
             }
@@ -199,6 +202,9 @@ impl Cluster {
         // 7. Only now do we know which node owns the slots in the header.
         self.learn_slots(sender, header);
         self.note_arrivals(sender, &header.slots);
+        if kind == HeartbeatKind::Pong {
+            self.note_answer(sender, link, &header.slots);
+        }
         self.resolve_collision(sender, header);
         self.note_winner(now_ms, sender);
         if heartbeat.gossip_dropped > 0 {

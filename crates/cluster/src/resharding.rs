@@ -28,6 +28,7 @@ impl Cluster {
         }
         let target = self.other_end(id)?;
         self.slots.migrating_to.insert(slot, target);
+        self.atomic_slots.forget(slot);
         Ok(self.slot_changed(now_ms))
     }
 
@@ -130,6 +131,7 @@ impl Cluster {
     fn leave_to_operator(&mut self, slot: Slot) {
         self.stray_keys.in_question.remove(slot);
         self.inheritance.imports.remove(slot);
+        self.atomic_slots.forget(slot);
     }
 
     fn slot_changed(&mut self, now_ms: u64) -> u64 {

@@ -56,6 +56,10 @@ pub struct RoutingMap {
     /// Slots of ours that have moved to another node a moment ago. Clients that hear of such moves in time are sent there
     /// with ASK, and not made to fetch the map of slots again for each of them.
     pub given_lately: SlotSet,
+    /// Slots of ours that the target of an atomic migration may have taken. They are not served until that is known.
+    pub in_doubt: SlotSet,
+    /// Slots of other shards whose keys on this node are coming by atomic migration, or have left by it.
+    pub hidden: SlotSet,
     /// Whether this node is a replica.
     pub is_replica: bool,
     /// The primary that this node replicates, as an index into `nodes`; `None` on a primary, and while a replica's
@@ -122,6 +126,7 @@ impl RoutingMap {
         let mut served = SlotSet::new();
         if self.state == ClusterState::Ok {
             served.union_with(&self.mine);
+            served.difference_with(&self.in_doubt);
             for &slot in self.migrating.keys() {
                 served.remove(slot);
             }
@@ -134,10 +139,11 @@ impl RoutingMap {
         self.primary.is_some_and(|primary| self.owners[slot.index()] == primary)
     }
 
-    /// Returns whether this node is a replica, and another shard owns the slot. Keys of such a slot are still coming to its
-    /// primary, or about to be deleted there.
+    /// Returns whether keys of this slot are still coming, or about to be deleted. On a replica, that holds for all slots of
+    /// other shards.
     pub fn hides(&self, slot: Slot) -> bool {
-        self.primary.is_some_and(|primary| ![primary, UNASSIGNED].contains(&self.owners[slot.index()]))
+        self.hidden.contains(slot)
+            || self.primary.is_some_and(|primary| ![primary, UNASSIGNED].contains(&self.owners[slot.index()]))
     }
 }
 
@@ -232,6 +238,7 @@ impl Cluster {
     pub(crate) fn claimed_slots(&self) -> SlotSet {
         let mut claimed = self.me().slots.clone();
         claimed.intersect_with(self.routing.claimable());
+        claimed.difference_with(&self.granted_below(self.my_config_epoch()));
         claimed
     }
 
@@ -241,6 +248,7 @@ impl Cluster {
         if let Some(last) = self.routing.last.clone() {
             self.note_moves(&last, &map);
             map.given_lately = self.maintenance.given_lately();
+            map.given_lately.difference_with(self.atomic_slots.slots());
         }
         if let Some(last) = &self.routing.last {
             map.version = last.version;
@@ -270,7 +278,11 @@ impl Cluster {
     fn build_routing_map(&self) -> RoutingMap {
         let primary = self.me().replica_of();
         let open = || self.slots.migrating_to.iter().chain(&self.slots.importing_from);
-        let named: BTreeSet<NodeKey> = open().map(|(_, &key)| key).chain(primary).collect();
+        let named: BTreeSet<NodeKey> = open()
+            .map(|(_, &key)| key)
+            .chain(primary)
+            .chain(self.unsaved_imports().map(|(_, source)| source))
+            .collect();
         let others = self
             .nodes
             .iter()
@@ -286,6 +298,13 @@ impl Cluster {
                 owners[first.index()..=last.index()].fill(index);
             }
         }
+        let (mut mine, mut hidden) = (self.me().slots.clone(), self.slots_with_copies());
+        for (slots, source) in self.unsaved_imports() {
+            for slot in slots.iter().filter(|&slot| mine.remove(slot)) {
+                owners[slot.index()] = indices[&source];
+                hidden.insert(slot);
+            }
+        }
         let indexed = |slots: &BTreeMap<Slot, NodeKey>| {
             slots.iter().map(|(&slot, key)| (slot, indices[key])).collect::<BTreeMap<_, _>>()
         };
@@ -297,11 +316,13 @@ impl Cluster {
             require_full_coverage: self.settings.require_full_coverage,
             allow_reads_when_down: self.settings.allow_reads_when_down,
             allow_pubsubshard_when_down: self.settings.allow_pubsubshard_when_down,
-            mine: self.me().slots.clone(),
+            mine,
             owners,
             migrating,
             importing: indexed(&self.slots.importing_from),
             given_lately: SlotSet::new(),
+            in_doubt: self.slots_in_doubt(),
+            hidden,
             is_replica: self.me().is_replica(),
             primary: primary.map(|key| indices[&key]),
             nodes,

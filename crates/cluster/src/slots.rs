@@ -19,7 +19,8 @@
 //!    keys that have moved, and clients are sent there (-ASK).
 //! 6. A primary that loses its last slot to a claim has been replaced. It becomes a replica of the node that has the
 //!    slot, and so do its replicas.
-//! 7. A primary deletes the keys of a slot that it loses, unless it was migrating that slot (`stray_keys.rs`).
+//! 7. A primary deletes the keys of a slot that it loses, unless it was migrating that slot (`stray_keys.rs`), or has
+//!    granted it (`handover.rs`).
 
 use crate::codec::{Body, Header};
 use crate::machine::Cluster;
@@ -133,6 +134,7 @@ impl Cluster {
         let (mut lost, mut open) = (SlotSet::new(), SlotSet::new());
         let is_other_shard = self.nodes[claimant].shard != self.me().shard;
         let (mut taken, mut rebound) = (0, false);
+        let granted = self.granted_below(epoch);
         for slot in Slot::all() {
             let owner = self.slots.owner(slot);
             if !claim.contains(slot) {
@@ -146,7 +148,9 @@ impl Cluster {
                 self.slots.mark_claimed(slot);
                 continue;
             }
-            let is_older = owner.is_some_and(|owner| self.nodes[owner].config_epoch < epoch);
+            let is_older = owner.is_some_and(|owner| {
+                self.nodes[owner].config_epoch < epoch || owner == self.myself && granted.contains(slot)
+            });
             if !(is_older || self.slots.is_unclaimed(slot)) {
                 continue;
             }
@@ -175,6 +179,7 @@ impl Cluster {
         if !is_replaced {
             self.question_slots(open);
         }
+        lost.difference_with(&self.granted_slots());
         if !lost.is_empty() {
             let (count, winner) = (lost.len(), self.nodes[claimant].label());
             let text = format!("Lost {count} slot(s) to {winner}, which claims them with a newer epoch");

@@ -72,6 +72,7 @@ impl Cluster {
 
     fn sort_out_keys(&mut self, with_keys: &SlotSet) {
         self.settle_open_slots(self.slots.migrating_to.keys().copied().collect(), with_keys);
+        let with_keys = self.drop_copies(with_keys);
         let is_stray =
             |slot: &Slot| !self.me().slots.contains(*slot) && !self.slots.importing_from.contains_key(slot);
         let (unclaimed, foreign): (SlotSet, SlotSet) =
@@ -152,7 +153,12 @@ impl Cluster {
     /// whether this node follows it at once.
     pub(crate) fn follow_unless_keys_are_left(&mut self, successor: NodeKey) -> bool {
         let open = self.open_and_unclaimed_slots();
-        let follows = open.is_empty() || self.nodes[successor].shard == self.me().shard;
+        let is_own_shard = self.nodes[successor].shard == self.me().shard;
+        if !is_own_shard && !self.granted_slots().is_empty() {
+            // The end of the last offer brings us here again.
+            return false;
+        }
+        let follows = open.is_empty() || is_own_shard;
         if follows {
             self.follow_successor(successor);
         } else {

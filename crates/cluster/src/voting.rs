@@ -17,6 +17,7 @@ use crate::{LogLevel, MessageFlags};
 impl Cluster {
     /// Handles an AUTH_REQUEST of a known node: sends a vote, or nothing.
     pub(crate) fn consider_vote(&mut self, now_ms: u64, candidate: NodeKey, request: &Header) {
+        self.note_candidate(candidate);
         let label = self.nodes[candidate].label();
         let primary = match self.may_vote(now_ms, candidate, request) {
             Ok(primary) => primary,

@@ -35,6 +35,8 @@ fn map(change: impl FnOnce(&mut RoutingMap)) -> Arc<RoutingMap> {
         migrating: Default::default(),
         importing: Default::default(),
         given_lately: SlotSet::new(),
+        in_doubt: SlotSet::new(),
+        hidden: SlotSet::new(),
         is_replica: false,
         primary: None,
         nodes: vec![other(7000), other(7001), other(7002)],

@@ -83,6 +83,16 @@ impl SlotSet {
         Ranges { set: self, from: 0 }
     }
 
+    /// Returns whether the other set has a slot of this one.
+    pub fn intersects(&self, other: &SlotSet) -> bool {
+        self.words.iter().zip(&other.words).any(|(word, other)| word & other != 0)
+    }
+
+    /// Returns whether the other set has all slots of this one.
+    pub fn is_subset(&self, other: &SlotSet) -> bool {
+        self.words.iter().zip(&other.words).all(|(word, other)| word & !other == 0)
+    }
+
     /// Adds the slots of the other set.
     pub fn union_with(&mut self, other: &SlotSet) {
         for (word, other) in self.words.iter_mut().zip(&other.words) {

@@ -147,6 +147,9 @@ impl World {
                         self.after(LATENCY, Event::Closed { wire, end: 1 - end });
                     }
                 }
+                Output::Handover(..) | Output::Takeover(..) => {
+                    unreachable!("the simulator moves slots atomically")
+                }
                 Output::Users { .. } => unreachable!("no member shares users"),
                 Output::SlotsMove(notice) => self.members[index].notices.push(notice),
                 Output::Publish { shard, channel, message } => {

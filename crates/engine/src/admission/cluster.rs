@@ -51,6 +51,7 @@ impl Engine {
             let _ = row.for_each_key(args, |at| {
                 let slot = slot::slot_of(args.get(at));
                 must_wait |= is_moving(routing, slot) && self.needs_whole_slot(db, row, args);
+                must_wait |= routing.in_doubt.contains(slot) && !are_channels;
                 is_crossed |= *first.get_or_insert(slot) != slot;
                 may_cross &= is_own(slot) || matches!(caller, Caller::Script(_)) && is_served(slot);
             });

@@ -360,6 +360,8 @@ impl Driver {
                     let slots = Arc::new(*slots);
                     self.to_all_cores(|| FromControl::DropSlots(Arc::clone(&slots))).await;
                 }
+                Output::Handover(..) => {}
+                Output::Takeover(..) => {}
                 Output::FindKeys(slots) => self.find_keys(Purpose::Asked(slots)).await,
                 Output::Follow { ip, port, id, accepts_empty } => {
                     self.tell_hub(ForCluster::Follow { ip, port, id: id.to_string(), accepts_empty }).await;
