@@ -4,6 +4,7 @@
 //! or a removed key leaves is put aside here, and [`Keyspace::background`](crate::Keyspace::background) frees it.
 
 use crate::chunk::give_back_within;
+use crate::dropped::Dropped;
 use crate::record::{Boxed, MOST_GATHERED};
 use crate::reuse::Reusable;
 use crate::table::Table;
@@ -25,6 +26,8 @@ pub(crate) const FREE_STEP: usize = 2 << 20;
 #[derive(Default)]
 pub(crate) struct Garbage {
     pub tables: Vec<Table>,
+    /// Tables whose keys are named before they are freed.
+    pub dropped: Vec<Dropped>,
     buffers: Vec<Arc<Vec<u8>>>,
     collections: Vec<Large>,
     /// The huge buffer that is being freed, and how many of its bytes were given back.
@@ -78,7 +81,8 @@ impl Garbage {
 
     /// Returns how many values wait to be freed.
     pub fn waiting(&self) -> usize {
-        let in_tables: usize = self.tables.iter().map(|table| table.keys as usize).sum();
+        let tables = self.tables.iter().chain(self.dropped.iter().map(|dropped| &dropped.table));
+        let in_tables: usize = tables.map(|table| table.keys as usize).sum();
         in_tables
             + self.buffers.len()
             + self.collections.len()

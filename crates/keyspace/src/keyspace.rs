@@ -177,7 +177,7 @@ pub struct Keyspace {
     setup: Setup,
     pub(crate) memory: Memory,
     pub(crate) databases: Vec<Option<Box<Database>>>,
-    garbage: Garbage,
+    pub(crate) garbage: Garbage,
     pub(crate) expiry_walk: ExpiryWalk,
     pub(crate) eviction_sample: Sample,
     defragmenter: Defragmenter,
@@ -702,11 +702,17 @@ impl Keyspace {
 
     /// Removes all keys of a slot in all databases. [`Keyspace::background`] frees them.
     pub fn drop_slot(&mut self, slot: Slot) {
+        let tables = self.take_slot(slot);
+        self.garbage.tables.extend(tables.into_iter().map(|(_, table)| table));
+    }
+
+    /// Removes all keys of a slot. Returns their tables, each with its database.
+    pub(crate) fn take_slot(&mut self, slot: Slot) -> Vec<(u16, Table)> {
         self.keep_all_pinned(|_, of| of == slot);
         self.watch.lose(slot);
         let LentSlot { parts, pins, .. } = self.detach(slot);
-        self.garbage.tables.extend(parts.into_iter().map(|(_, table)| table));
         self.pins.join(pins);
+        parts
     }
 
     /// Empties a database at once. [`Keyspace::background`] frees the memory.
@@ -984,6 +990,7 @@ impl Keyspace {
     /// Frees everything. This is for the orderly end of several keyspaces in one process: first all are dismantled,
     /// then each gets the blocks that the others freed, and only then are they dropped.
     pub fn dismantle(&mut self) -> Vec<FreeChain> {
+        self.garbage.tables.extend(self.garbage.dropped.drain(..).map(|dropped| dropped.table));
         self.flush_all();
         while self.background(usize::MAX) {}
         self.memory.take_foreign().collect()

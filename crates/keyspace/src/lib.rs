@@ -8,6 +8,7 @@ mod bulk;
 mod chunk;
 mod cursor;
 mod defragment;
+mod dropped;
 mod edit;
 mod entry;
 mod evict;

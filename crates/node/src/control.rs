@@ -56,6 +56,8 @@ pub enum FromControl {
     /// Another node has these slots under a newer epoch: their keys go. A routing map without them came
     /// before.
     DropSlots(Arc<slot::SlotSet>),
+    /// Answer with [`ToReplication::Dropped`] and this number when all keys of the slots before are gone, and that is logged.
+    AwaitDrops(u64),
     /// Have these commands run.
     Run(Box<Errand>),
     /// Take a cut through all cores. To any one core, and one cut at a time.
@@ -167,6 +169,13 @@ pub enum ToReplication {
     Flushed {
         /// Whether those of all databases were.
         all: bool,
+    },
+    /// The answer to [`FromControl::AwaitDrops`].
+    Dropped {
+        /// The number of the question.
+        version: u64,
+        /// This core's last log number.
+        highest: u64,
     },
     /// A part of a full synchronisation is stored, or cannot be.
     Loaded(Loaded),

@@ -134,7 +134,8 @@ impl Core {
             self.end_unread();
         }
         let loads = self.loading.is_some() && self.load_some();
-        works || frees || loads || self.fullness.is_evicting
+        let drops = self.engine.keyspace.has_unnamed() && self.log_some_drops();
+        works || frees || loads || drops || self.fullness.is_evicting
     }
 
     /// Keeps the table of tracked keys within its limit, which may have been lowered.

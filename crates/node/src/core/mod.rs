@@ -22,6 +22,7 @@
 //! | `blocked.rs`, `pushes.rs`, `hearing.rs` | clients that wait for keys (R7), and Pub/Sub (R14) |
 //! | `jobs.rs`, `migrate.rs`, `huge.rs`, `scripts.rs` | commands that take many turns (R13) |
 //! | `roles.rs`, `write_pause.rs`, `errand.rs`, `loading.rs`, `hand_over.rs`, `own_keys.rs` | what replication asks for |
+//! | `lost_slots.rs` | keys of slots that another node has taken over |
 //! | `inquiry.rs` | what the admin port asks |
 //! | `background.rs`, `evict.rs`, `waste.rs`, `client_memory.rs` | expiry, eviction, defragmentation, timeouts |
 //!
@@ -48,6 +49,7 @@ mod inquiry;
 mod jobs;
 mod lease;
 mod loading;
+mod lost_slots;
 pub(crate) mod migrate;
 mod order;
 pub(crate) mod own_keys;
@@ -550,6 +552,7 @@ impl Core {
             }
             FromControl::MigrateConnections(count) => self.engine.facts.migrate_connections = count,
             FromControl::DropSlots(slots) => self.roles.pending.drops.push(slots),
+            FromControl::AwaitDrops(version) => self.roles.awaited_drops.push(version),
             FromControl::Run(errand) => self.run_errand(*errand),
             FromControl::Cut(cut) => self.start_cut(cut),
             FromControl::SnapshotTaken { id, bytes } => self.engine.snapshot_taken(id, bytes),
@@ -602,6 +605,7 @@ impl Core {
         self.highest = self.engine.log.seal(number);
         self.answer_roles();
         self.answer_holds();
+        self.answer_drops();
         if let Some(all) = self.engine.flushed.take() {
             self.tell(ToReplication::Flushed { all });
         }
@@ -721,20 +725,9 @@ impl Core {
             self.roles.pending.drops.clear();
         }
         for slots in std::mem::take(&mut self.roles.pending.drops) {
-            if self.id == 0 {
-                self.engine
-                    .facts
-                    .node
-                    .audience
-                    .caches
-                    .invalidate_slots(&slots, &mut self.engine.effects.pushes);
-            }
-            for slot in slots.iter() {
-                self.log_dropped(slot);
-                self.engine.keyspace.drop_slot(slot);
-            }
-            self.engine.facts.hot_keys.retain(|_, name| !slots.contains(slot::slot_of(name)));
+            self.drop_slots(&slots);
         }
+        self.log_urgent_drops();
         self.pass_on(0);
         self.locks.open();
         true

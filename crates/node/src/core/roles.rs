@@ -57,6 +57,8 @@ pub(super) struct Roles {
     /// Versions of the facts that are answered at the end of this turn.
     applied: Vec<u64>,
     pub holds: Holds,
+    /// Questions that are answered when the removal of all lost slots is logged.
+    pub awaited_drops: Vec<u64>,
     /// Writes are held back because the log is not read fast enough: this core's, or that of all cores.
     log_is_long: bool,
     log_is_behind: bool,
@@ -189,21 +191,6 @@ impl Core {
         }
         if self.id == 0 && cut.keep_log {
             self.engine.log.append_cut(cut.id);
-        }
-    }
-
-    /// Logs the removal of all keys of a slot that another node has taken over.
-    pub(super) fn log_dropped(&mut self, slot: Slot) {
-        if !self.engine.log.wanted {
-            return;
-        }
-        for db in self.engine.keyspace.databases_with_keys() {
-            for key in self.engine.keyspace.keys_in_slot(db, slot, usize::MAX) {
-                self.engine.log.append(db, |bytes| {
-                    commands::write_command(bytes, [&b"DEL"[..], &key]);
-                    1
-                });
-            }
         }
     }
 

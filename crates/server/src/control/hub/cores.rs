@@ -5,6 +5,7 @@ use crate::control::replication::Replication;
 use commands::facts::ReplicationFacts;
 use node::{Cut, Errand, FromControl, Ran};
 use resp::OwnedBatch;
+use slot::SlotSet;
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::rc::Rc;
@@ -27,6 +28,8 @@ struct State {
     version: u64,
     /// For each core the version of the facts that it uses, and its last log number when it began to use them.
     applied: HashMap<u8, (u64, u64)>,
+    /// For each core the last question for dropped slots that it has answered, and its last log number then.
+    dropped: HashMap<u8, (u64, u64)>,
     /// The last cut that all cores have taken.
     cut_taken: u64,
     /// The ticket of the last errand that is done, and the error with which it was answered.
@@ -50,6 +53,10 @@ impl Cores {
 
     pub(super) fn handle_applied(&self, core: u8, version: u64, highest: u64) {
         self.state.borrow_mut().applied.insert(core, (version, highest));
+    }
+
+    pub(super) fn handle_dropped(&self, core: u8, version: u64, highest: u64) {
+        self.state.borrow_mut().dropped.insert(core, (version, highest));
     }
 
     pub(super) fn handle_cut_taken(&self, cut: u64) {
@@ -82,9 +89,23 @@ impl Cores {
     /// Waits until all cores use this version of the facts or a newer one. Returns the highest log number that any core
     /// had drawn by then.
     pub async fn applied(&self, version: u64) -> u64 {
-        let count = || self.state.borrow().applied.values().filter(|(used, _)| *used >= version).count();
+        self.answered(version, |state| &state.applied).await
+    }
+
+    /// Deletes all keys of these slots, and waits until every core has logged that. Returns the highest log number that any
+    /// core had drawn by then.
+    pub async fn drop_slots(&self, slots: Arc<SlotSet>) -> u64 {
+        let version = self.env.new_number();
+        self.env.outbox.send_all(|| FromControl::DropSlots(Arc::clone(&slots)));
+        self.env.outbox.send_all(|| FromControl::AwaitDrops(version));
+        self.answered(version, |state| &state.dropped).await
+    }
+
+    /// Waits until every core has answered the question with this number, or a later one. Returns their highest log number.
+    async fn answered(&self, version: u64, answers: fn(&State) -> &HashMap<u8, (u64, u64)>) -> u64 {
+        let count = || answers(&self.state.borrow()).values().filter(|(last, _)| *last >= version).count();
         self.env.until(|| count() == usize::from(self.env.outbox.cores())).await;
-        self.state.borrow().applied.values().map(|(_, highest)| *highest).max().unwrap_or(0)
+        answers(&self.state.borrow()).values().map(|(_, highest)| *highest).max().unwrap_or(0)
     }
 
     /// Makes a cut, and waits until all cores have taken it.

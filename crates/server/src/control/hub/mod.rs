@@ -221,6 +221,10 @@ impl Hub {
             ToReplication::Flushed { all } => self.storage.handle_flushed(all),
             ToReplication::Snapshot(part) => self.snapshots.handle_part(part),
             ToReplication::CutTaken(cut) => self.cores.handle_cut_taken(cut),
+            ToReplication::Dropped { version, highest } => {
+                self.log.hurry(highest);
+                self.cores.handle_dropped(core, version, highest)
+            }
             ToReplication::WritesHeld(held) => {
                 self.log.hurry(held.highest);
                 self.holds.handle_held(core, held)
