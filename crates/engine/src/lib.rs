@@ -11,6 +11,7 @@
 mod admission;
 mod alone;
 mod confined;
+mod exports;
 mod functions;
 mod lend;
 mod random;
@@ -134,6 +135,8 @@ pub struct Engine {
     pub audience: Arc<Audience>,
     /// The snapshot that is being written.
     pub snapshot: Option<Box<Snapshot>>,
+    /// The slots that move atomically to other nodes.
+    exports: exports::Exports,
     /// The other cores whose keys are here, all of them.
     pub guests: Vec<LentCore>,
     /// Scripts, and the one that runs.
@@ -172,6 +175,7 @@ impl Engine {
             restored: None,
             effects,
             snapshot: None,
+            exports: exports::Exports::default(),
             guests: Vec::new(),
             scripts: Scripts::default(),
             last_transaction: None,
@@ -410,6 +414,10 @@ impl Engine {
             return;
         }
         self.facts.totals.dirty += effects.dirty;
+        if self.log_crossing(db, args) {
+            return self.effects.clear();
+        }
+        let effects = &mut self.effects;
         self.log.append(db, |bytes| match effects.logged.is_empty() {
             true => {
                 commands::write_command(bytes, args.iter());

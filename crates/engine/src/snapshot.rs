@@ -16,6 +16,7 @@
 //!    where its slot is lent it is written at once.
 //! 5. The walk stops while the receiver has not taken [`SNAPSHOT_AHEAD`] bytes. What commands add cannot wait: the
 //!    receiver's output limit is its bound.
+//! 6. A snapshot may be of some slots only. The others count as written, and the walk leaves them out.
 //!
 //! The parts of all cores together are the entries of one file: in any order, but for a part that ends within an entry
 //! (`transfer::joiner`).
@@ -37,6 +38,7 @@ use rdb::file::Usage;
 use resp::Args;
 use slot::{Slot, SlotSet};
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 use writer::EntryWriter;
 
@@ -123,7 +125,9 @@ pub struct Snapshot {
     at: Option<(u16, Cursor)>,
     /// Keys that the walk has not passed, and that were changed or made since the cut.
     changed: Changed,
-    /// Slots that were written because they were lent.
+    /// The slots that are wanted, in ascending order.
+    wanted: Vec<Range<u16>>,
+    /// Slots that are not wanted, or that were written because they were lent.
     ahead: SlotSet,
     /// Slots that are lent to be read, and not written yet.
     away: BTreeSet<Slot>,
@@ -154,6 +158,7 @@ impl Snapshot {
     /// Writes an entry as a whole; compressed where no command waits for it.
     fn write(&mut self, db: u16, entry: Entry<'_>, compresses: bool) {
         self.writer.set_compresses(compresses && self.config.rdbcompression());
+        self.writer.set_huge(entry.memory() > HUGE);
         let value = to_write(entry.value());
         let usage = usage(&self.config, self.now_ms, entry.clock());
         self.writer.begin(db, entry.key(), entry.expiry(), usage, value, &mut self.part);
@@ -186,7 +191,7 @@ impl Snapshot {
         keyspace: &Keyspace,
         db: u16,
         from: Cursor,
-        slots: std::ops::Range<u16>,
+        slots: Range<u16>,
         keys: usize,
         mut huge: Option<&mut Vec<Vec<u8>>>,
     ) -> Cursor {
@@ -215,7 +220,10 @@ impl Snapshot {
     fn advance(&mut self, keyspace: &Keyspace, (db, cursor): (u16, Cursor)) -> Vec<Vec<u8>> {
         let mut huge = Vec::new();
         let end = self.next_away(cursor).map_or(slot::SLOTS, Slot::get);
-        let next = self.walk(keyspace, db, cursor, 0..end, KEYS, Some(&mut huge));
+        let here = cursor.slot().map_or(slot::SLOTS, Slot::get);
+        let wanted = self.wanted.get(self.wanted.partition_point(|range| range.end <= here));
+        let slots = wanted.map_or(end..end, |range| range.start..range.end.min(end));
+        let next = self.walk(keyspace, db, cursor, slots, KEYS, Some(&mut huge));
         self.at = match next == Cursor::START {
             false => Some((db, next)),
             true if db + 1 < keyspace.setup().databases => Some((db + 1, Cursor::START)),
@@ -257,9 +265,11 @@ impl Snapshot {
 }
 
 impl Engine {
-    /// The keys as they are now are to be written. An older snapshot is given up.
-    pub fn begin_snapshot(&mut self, id: u64, format: SnapshotFormat) {
+    /// The keys of these slots are to be written as they are now. An older snapshot is given up.
+    pub fn begin_snapshot(&mut self, id: u64, format: SnapshotFormat, slots: &SlotSet) {
         self.give_up_snapshot();
+        let mut ahead = SlotSet::full();
+        ahead.difference_with(slots);
         let core = u32::from(self.keyspace.setup().core);
         self.snapshot = Some(Box::new(Snapshot {
             id,
@@ -269,7 +279,8 @@ impl Engine {
             expiries: Expiries::new(format, self.log.wanted),
             at: Some((0, Cursor::START)),
             changed: Changed::default(),
-            ahead: SlotSet::new(),
+            wanted: slots.ranges().map(|(first, last)| first.get()..last.get() + 1).collect(),
+            ahead,
             away: BTreeSet::new(),
             huge: VecDeque::new(),
             huge_writer: EntryWriter::new(format, 2 * core + 1),
@@ -449,6 +460,7 @@ impl Engine {
         if !std::mem::replace(&mut huge.begun, true) {
             snapshot.keys += 1;
             snapshot.with_producers += u64::from(value.has_producers());
+            snapshot.huge_writer.set_huge(true);
             snapshot.huge_writer.begin_part();
             snapshot.huge_writer.begin(huge.db, &huge.key, huge.expiry, huge.usage, value, &mut bytes);
         }

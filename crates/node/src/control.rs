@@ -79,6 +79,10 @@ pub enum FromControl {
     HoldWrites(HeldBy, u64),
     /// This holder lets writes run again. They do so unless the other one holds them, too.
     ReleaseWrites(HeldBy),
+    /// Hold the writes to these slots back, and those to no others; with a number to acknowledge.
+    HoldSlots(u64, Arc<slot::SlotSet>),
+    /// No other slots than these are exported any more ([`Cut::exported`]).
+    KeepExports(Arc<slot::SlotSet>),
     /// Tell under this number how many keys the core holds, in one slot or in all. While all cores hold writes back,
     /// the sum is what there is.
     CountKeys(u64, Option<Slot>),
@@ -188,6 +192,8 @@ pub enum ToReplication {
     },
     /// Writes are held back here.
     WritesHeld(WritesHeld),
+    /// The writes to the slots of [`FromControl::HoldSlots`] are held back here.
+    SlotsHeld(WritesHeld),
 }
 
 /// A part of the control plane that holds writes back.
@@ -197,9 +203,11 @@ pub enum HeldBy {
     Cluster,
     /// Replication, which gets [`ToReplication::WritesHeld`].
     Replication,
+    /// The exports of slots, which hold only these and get [`ToReplication::SlotsHeld`].
+    Export,
 }
 
-/// The answer to [`FromControl::HoldWrites`].
+/// The answer to [`FromControl::HoldWrites`] or [`FromControl::HoldSlots`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WritesHeld {
     /// The number of the demand.

@@ -273,7 +273,7 @@ pub struct Reopened {
 }
 
 /// Why a tour is made.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub enum Purpose {
     /// For the next command of its batch.
     Command,
@@ -286,7 +286,7 @@ pub enum Purpose {
 }
 
 /// A cut: one moment in the history of all cores.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cut {
     /// The name of the cut, in the log too.
     pub id: u64,
@@ -294,6 +294,8 @@ pub struct Cut {
     pub keep_log: bool,
     /// Whether the keys as they are now are written out, and in which format.
     pub snapshot: Option<SnapshotFormat>,
+    /// The slots that are exported from here on. If there are any, only their keys are written out.
+    pub exported: Option<std::sync::Arc<slot::SlotSet>>,
 }
 
 /// A visit of every core in ascending order.

@@ -20,7 +20,12 @@ fn node() -> Node {
 fn cut(node: &mut Node, version: u16) {
     node.control(
         0,
-        FromControl::Cut(Cut { id: 9, keep_log: true, snapshot: Some(SnapshotFormat::Rdb(version)) }),
+        FromControl::Cut(Cut {
+            id: 9,
+            keep_log: true,
+            snapshot: Some(SnapshotFormat::Rdb(version)),
+            exported: None,
+        }),
     );
 }
 

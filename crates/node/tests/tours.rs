@@ -14,7 +14,7 @@ fn each_core_logs_the_keys_that_a_visit_finds_expired() {
         for key in &keys {
             assert_eq!(node.ask(0, &["SET", key, "v", "PX", "1000"]), "+OK\r\n");
         }
-        node.control(0, FromControl::Cut(Cut { id: 9, keep_log: true, snapshot: None }));
+        node.control(0, FromControl::Cut(Cut { id: 9, keep_log: true, snapshot: None, exported: None }));
         node.pass_ms(1001);
         assert_eq!(node.ask(0, words), answer);
         let (mut merge, mut log) = (Merge::starting_at(9), Vec::new());

@@ -22,5 +22,8 @@ mod response;
 pub use args::{Arg, Args, ArgsIter, Batch, CommandFrame, OwnedBatch};
 pub use integer::{format_integer, parse_integer, IntegerText};
 pub use reply::{Deferred, Mark, Protocol, Reply, Segments, Splice, SPLICE_FROM};
-pub use request::{parse, write_command, Limits, Partial, Progress, ProtocolError, State, MAX_OFFSET};
+pub use request::{
+    for_each_command, parse, write_bulk, write_command, Limits, Partial, Progress, ProtocolError, State,
+    MAX_OFFSET,
+};
 pub use response::{read_response, BadResponse, Response, ResponseReader};

@@ -35,7 +35,7 @@
 //! line ends only at the size limit. There is one difference on purpose: Redis notices a line that is too long only if
 //! a read ends inside it. By rule 2 we always notice it.
 
-use crate::args::{Arg, Batch, CommandFrame};
+use crate::args::{Arg, Args, Batch, CommandFrame};
 use crate::integer::{format_integer, parse_integer};
 use crate::Reply;
 use std::sync::Arc;
@@ -187,12 +187,34 @@ where
     into.extend_from_slice(&format_integer(args.len() as i64));
     into.extend_from_slice(b"\r\n");
     for arg in args {
-        let arg = arg.as_ref();
-        into.push(b'$');
-        into.extend_from_slice(&format_integer(arg.len() as i64));
-        into.extend_from_slice(b"\r\n");
-        into.extend_from_slice(arg);
-        into.extend_from_slice(b"\r\n");
+        write_bulk(into, arg.as_ref());
+    }
+}
+
+/// Appends one argument of a command.
+#[inline]
+pub fn write_bulk(into: &mut Vec<u8>, arg: &[u8]) {
+    into.push(b'$');
+    into.extend_from_slice(&format_integer(arg.len() as i64));
+    into.extend_from_slice(b"\r\n");
+    into.extend_from_slice(arg);
+    into.extend_from_slice(b"\r\n");
+}
+
+/// Calls `f` with the arguments and the bytes of each whole command at the front of `bytes`, however long it is. Returns how
+/// many bytes these commands have.
+pub fn for_each_command(bytes: &[u8], mut f: impl FnMut(Args<'_>, &[u8])) -> Result<usize, ProtocolError> {
+    let most = MAX_OFFSET;
+    let limits = Limits { max_bulk: most, max_query: most, big_threshold: most, ..Limits::default() };
+    let (mut batch, mut at) = (Batch::new(), 0);
+    loop {
+        let rest = &bytes[at..];
+        let consumed = parse(rest, &mut Partial::default(), &limits, 1, &mut batch)?.consumed;
+        if batch.is_empty() {
+            return Ok(at + consumed);
+        }
+        f(batch.args(rest, 0), &rest[..consumed]);
+        at += consumed;
     }
 }
 

@@ -9,7 +9,7 @@ use rdb::Value;
 use std::collections::BTreeMap;
 
 /// The cut of a run. There is at most one.
-pub const CUT: Cut = Cut { id: 1, keep_log: true, snapshot: Some(SnapshotFormat::Rdb(12)) };
+pub const CUT: Cut = Cut { id: 1, keep_log: true, snapshot: Some(SnapshotFormat::Rdb(12)), exported: None };
 
 /// The snapshot that the cores write at the cut.
 #[derive(Default)]

@@ -17,6 +17,7 @@ impl FileWriter {
         match format {
             SnapshotFormat::Rdb(version) => FileWriter::Rdb(rdb::file::FileWriter::new(version)),
             SnapshotFormat::Native => FileWriter::Native(archive::FileWriter::new()),
+            SnapshotFormat::Commands => unreachable!("commands are no file"),
         }
     }
 

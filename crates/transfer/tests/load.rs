@@ -28,7 +28,7 @@ fn payload(node: &mut Node, format: SnapshotFormat) -> Vec<u8> {
     let (mut payload, mut frame) = (Vec::new(), FileWriter::new(format));
     frame.begin(&ORIGIN, 16, FUNCTIONS.into_iter(), &mut payload);
     node.told.clear();
-    node.control(0, FromControl::Cut(Cut { id: 1, keep_log: false, snapshot: Some(format) }));
+    node.control(0, FromControl::Cut(Cut { id: 1, keep_log: false, snapshot: Some(format), exported: None }));
     let mut joiner = Joiner::new(1, node.cores.len() as u8);
     while !joiner.is_complete() {
         for told in std::mem::take(&mut node.told) {

@@ -113,7 +113,7 @@ fn with_the_log_behind_its_cut_it_gives_the_keys_as_they_are() {
         node.settle();
         node.told.clear();
         let at_the_cut = node.contents();
-        let cut = Cut { id: 9, keep_log: true, snapshot: Some(format) };
+        let cut = Cut { id: 9, keep_log: true, snapshot: Some(format), exported: None };
         node.control(0, FromControl::Cut(cut));
 
         let mut snapshot = parts(&mut node);
@@ -164,7 +164,10 @@ fn a_slow_receiver_stops_the_walk_and_not_the_node() {
         let value: String = (0..10_000).map(|_| char::from(33 + random.below(94) as u8)).collect();
         (0..1000).for_each(|i| drop(node.ask(0, &["SET", &format!("key:{i}"), &value])));
         node.told.clear();
-        node.control(0, FromControl::Cut(Cut { id: 1, keep_log: true, snapshot: Some(format) }));
+        node.control(
+            0,
+            FromControl::Cut(Cut { id: 1, keep_log: true, snapshot: Some(format), exported: None }),
+        );
         let size = |parts: &[SnapshotPart]| parts.iter().map(|part| part.bytes.len()).sum::<usize>();
         (0..1000).for_each(|_| drop(node.ask(0, &["PING"])));
         let first = parts(&mut node);
@@ -188,7 +191,10 @@ fn slots_that_are_lent_to_be_read_are_not_written_at_once() {
         keys.iter().for_each(|key| drop(node.ask(0, &["SET", key, &value])));
         node.settle();
         node.told.clear();
-        node.control(0, FromControl::Cut(Cut { id: 9, keep_log: true, snapshot: Some(format) }));
+        node.control(
+            0,
+            FromControl::Cut(Cut { id: 9, keep_log: true, snapshot: Some(format), exported: None }),
+        );
         let mut words = vec!["MGET"];
         words.extend(keys.iter().map(String::as_str));
         node.ask(0, &words);
@@ -211,7 +217,10 @@ fn exchanged_databases_break_it() {
     for format in FORMATS {
         let mut node = Node::new(2);
         (0..10_000).for_each(|i| drop(node.ask(0, &["SET", &format!("key:{i}"), "x"])));
-        node.control(0, FromControl::Cut(Cut { id: 1, keep_log: true, snapshot: Some(format) }));
+        node.control(
+            0,
+            FromControl::Cut(Cut { id: 1, keep_log: true, snapshot: Some(format), exported: None }),
+        );
         node.ask(1, &["SWAPDB", "0", "1"]);
         let broken = parts(&mut node).into_iter().filter(|part| part.state == SnapshotState::Broken);
         assert_eq!(broken.count(), 2);

@@ -48,7 +48,7 @@ pub(super) enum Gate {
     ReadOnlyScript,
     /// `script-memory-limit` bounds what a script writes.
     ScriptLog,
-    /// A script with a header stays in one slot of a cluster.
+    /// A script with a header stays in one slot of a cluster. No script goes on to change a slot that is held.
     ScriptSlot,
 }
 
@@ -107,6 +107,8 @@ pub struct Gates {
     pub stuck_somewhere: bool,
     /// Writes wait: the node hands over, or whoever reads the log is behind.
     pub writes_held: bool,
+    /// Writes to some slots wait: these are about to move.
+    pub slots_held: bool,
     /// CLIENT PAUSE.
     pub pause: Pause,
 }
@@ -124,6 +126,7 @@ impl Gates {
         busy_script: None,
         stuck_somewhere: false,
         writes_held: false,
+        slots_held: false,
         pause: Pause { until_ms: 0, writes_only: false },
     };
 
@@ -192,6 +195,9 @@ impl Engine {
             Gate::Pause if gates.hold_writes() && self.is_paused(session, request, flags) => {
                 return Err(Shut::Paused)
             }
+            Gate::Pause if gates.slots_held && self.changes_held_slot(session, request) => {
+                return Err(Shut::Paused)
+            }
             Gate::InTransaction if flags.has(Flags::NO_MULTI) => CommandError::not_in_transaction(),
             Gate::AfterMulti if session.transaction.is_none() => CommandError::without_multi("EXEC"),
             Gate::AllQueued if session.transaction.as_ref().is_some_and(|queued| queued.has_failed) => {
@@ -239,6 +245,20 @@ impl Engine {
         let mut has_keys = false;
         request.for_each_key(session, |_, _| has_keys = true);
         self.facts.node.scripts.stuck().filter(|_| !has_keys)
+    }
+
+    /// Whether a command may change a key of a slot that is held, or all keys.
+    #[cold]
+    fn changes_held_slot(&self, session: &Session, request: &Request<'_>) -> bool {
+        let (Some(held), mut changes) = (&self.exports.held, false) else { return false };
+        request.for_each_command(session, |_, row, args| match row.run {
+            Run::EveryCore(_) => changes |= row.is_write(),
+            Run::Keys(_) | Run::Script(_) if row.may_write() && !self.calls_reader(row, args) => {
+                let _ = row.for_each_key(args, |at| changes |= held.contains(slot::slot_of(args.get(at))));
+            }
+            _ => {}
+        });
+        changes
     }
 
     /// Whether a command waits while writes are held back. Scripts may write, unless they declare that they do not.

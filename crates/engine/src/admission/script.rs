@@ -87,9 +87,26 @@ impl Engine {
             Gate::ScriptSlot if is_other_slot && !rights.crosses_slots && self.facts.routing.is_some() => {
                 "ERR Script attempted to access keys that do not hash to the same slot"
             }
+            Gate::ScriptSlot
+                if self.gates.slots_held && may_write && self.reaches_held_slot(request, rights) =>
+            {
+                return Err(worded(CommandError::TryAgain))
+            }
             _ => return Ok(()),
         };
         Err(CommandError::Text(text.into()))
+    }
+
+    /// Whether a script's command has a key in a held slot that is not the script's own. A script cannot wait in its middle, so
+    /// it gets the error that it would get after the move.
+    #[cold]
+    fn reaches_held_slot(&self, &Request { row, args, .. }: &Request<'_>, rights: &ScriptRights) -> bool {
+        let (Some(held), Run::Keys(_), mut reaches) = (&self.exports.held, row.run, false) else {
+            return false;
+        };
+        let is_meant = |slot: Slot| held.contains(slot) && Some(slot) != rights.slot;
+        let _ = row.for_each_key(args, |at| reaches |= is_meant(slot::slot_of(args.get(at))));
+        reaches
     }
 
     /// Whether a command calls a script or a function which declares that it does not write.

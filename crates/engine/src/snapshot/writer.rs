@@ -1,5 +1,6 @@
 //! Writing entries in the format that the receiver of a snapshot reads.
 
+use commands::dump::replay::CommandWriter;
 use rdb::file::Usage;
 use rdb::ValueRef;
 
@@ -10,12 +11,15 @@ pub enum SnapshotFormat {
     Rdb(u16),
     /// The native format of Ringslot, for restarts.
     Native,
+    /// Commands, for the target of an atomic slot migration. They are no file.
+    Commands,
 }
 
 /// Writes the entries of a core.
 pub(super) enum EntryWriter {
     Rdb(rdb::file::EntryWriter),
     Native(archive::EntryWriter),
+    Commands(CommandWriter),
 }
 
 impl EntryWriter {
@@ -24,6 +28,7 @@ impl EntryWriter {
         match format {
             SnapshotFormat::Rdb(version) => EntryWriter::Rdb(rdb::file::EntryWriter::new(version)),
             SnapshotFormat::Native => EntryWriter::Native(archive::EntryWriter::new(number)),
+            SnapshotFormat::Commands => EntryWriter::Commands(CommandWriter::default()),
         }
     }
 
@@ -31,6 +36,13 @@ impl EntryWriter {
     pub fn set_compresses(&mut self, compresses: bool) {
         if let EntryWriter::Rdb(writer) = self {
             writer.set_compresses(compresses);
+        }
+    }
+
+    /// Sets whether the next value is huge. Commands have another form for such a value.
+    pub fn set_huge(&mut self, is_huge: bool) {
+        if let EntryWriter::Commands(writer) = self {
+            writer.set_huge(is_huge);
         }
     }
 
@@ -47,6 +59,7 @@ impl EntryWriter {
         match self {
             EntryWriter::Rdb(writer) => writer.begin(db, key, expiry, usage, value, into),
             EntryWriter::Native(writer) => writer.begin(db, key, expiry, usage, value, into),
+            EntryWriter::Commands(writer) => writer.begin(db, key, expiry, value, into),
         }
     }
 
@@ -55,20 +68,25 @@ impl EntryWriter {
         match self {
             EntryWriter::Rdb(writer) => writer.step(value, budget, into),
             EntryWriter::Native(writer) => writer.step(value, budget, into),
+            EntryWriter::Commands(writer) => writer.step(value, into),
         }
     }
 
     /// Begins a part: entries of other writers may stand before it.
     pub fn begin_part(&mut self) {
-        if let EntryWriter::Rdb(writer) = self {
-            writer.begin_part();
+        match self {
+            EntryWriter::Rdb(writer) => writer.begin_part(),
+            EntryWriter::Native(_) => {}
+            EntryWriter::Commands(writer) => writer.begin_part(),
         }
     }
 
-    /// Appends what the writer has kept back to fill a frame. Called after the last entry.
+    /// Appends what the writer has kept back to fill a frame or a command. Called after the last entry.
     pub fn finish(&mut self, into: &mut Vec<u8>) {
-        if let EntryWriter::Native(writer) = self {
-            writer.end_part(into);
+        match self {
+            EntryWriter::Rdb(_) => {}
+            EntryWriter::Native(writer) => writer.end_part(into),
+            EntryWriter::Commands(writer) => writer.finish(into),
         }
     }
 }

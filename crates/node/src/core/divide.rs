@@ -148,7 +148,7 @@ impl Core {
             && session.monitor.is_none()
             // While a script runs, lines for monitors wait for its end.
             && !(self.engine.effects.is_monitored() && self.engine.has_script());
-        if !is_plain {
+        if !is_plain || self.roles.holds.await_entries() {
             return (0, from);
         }
         let is_calm = self.is_calm();

@@ -561,6 +561,8 @@ impl Core {
             FromControl::Role(version, facts) => self.take_role(version, facts),
             FromControl::HoldWrites(by, version) => self.roles.pending.holds.push((by, Some(version))),
             FromControl::ReleaseWrites(by) => self.roles.pending.holds.push((by, None)),
+            FromControl::HoldSlots(version, slots) => self.roles.pending.held_slots.push((version, slots)),
+            FromControl::KeepExports(slots) => self.engine.keep_exported(&slots),
             FromControl::CountKeys(version, slot) => self.count_keys(version, slot),
             FromControl::Push(pushes) => self.deliver(&pushes),
             FromControl::SlotsMove(notice) => self.tell_of_moves(&notice),
@@ -716,7 +718,7 @@ impl Core {
             self.redirect_waiters();
             self.wake(Event::KeysChangeHands);
             // Writes that are held for a failover are redirected now. The hold ends only when nodes.conf is on disk.
-            if self.roles.holds.are_in_force() {
+            if self.roles.holds.are_in_force() || self.engine.gates.slots_held {
                 self.wake(Event::GateOpened);
             }
         }

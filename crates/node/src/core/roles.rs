@@ -20,7 +20,7 @@ use crate::wait::Event;
 use commands::facts::{FailoverState, ReplicationFacts};
 use commands::CommandError;
 use engine::{Gates, Loading};
-use slot::Slot;
+use slot::{Slot, SlotSet};
 use std::sync::Arc;
 
 /// Bytes of the log that wait to be taken, above which writes are held back.
@@ -35,18 +35,20 @@ pub(super) struct Pending {
     role: Option<(u64, Arc<ReplicationFacts>)>,
     /// Holds of writes with the numbers of their demands, and releases, in order.
     pub holds: Vec<(HeldBy, Option<u64>)>,
+    /// The slots whose writes are to wait, with the numbers of the demands, in order.
+    pub held_slots: Vec<(u64, Arc<SlotSet>)>,
     /// Questions for the number of keys.
     counts: Vec<(u64, Option<Slot>)>,
     /// A new routing map.
     pub routing: Option<Arc<cluster::RoutingMap>>,
     /// Slots that another node has taken over.
-    pub drops: Vec<Arc<slot::SlotSet>>,
+    pub drops: Vec<Arc<SlotSet>>,
 }
 
 impl Pending {
     pub fn is_empty(&self) -> bool {
         (self.role.is_none() && self.holds.is_empty() && self.counts.is_empty())
-            && (self.routing.is_none() && self.drops.is_empty())
+            && (self.routing.is_none() && self.drops.is_empty() && self.held_slots.is_empty())
     }
 }
 
@@ -101,6 +103,9 @@ impl Core {
         }
         for (by, demand) in std::mem::take(&mut self.roles.pending.holds) {
             self.set_hold(by, demand);
+        }
+        for (version, slots) in std::mem::take(&mut self.roles.pending.held_slots) {
+            self.hold_slots(version, slots);
         }
         for (version, slot) in std::mem::take(&mut self.roles.pending.counts) {
             let (keyspace, databases) = (&self.engine.keyspace, self.engine.keyspace.databases_with_keys());
@@ -182,11 +187,23 @@ impl Core {
     }
 
     /// This core's part of a cut.
-    pub(super) fn cut(&mut self, cut: Cut) {
+    pub(super) fn cut(&mut self, cut: &Cut) {
         self.want_log(cut.keep_log);
         if let Some(format) = cut.snapshot {
-            self.engine.begin_snapshot(cut.id, format);
-            let (keys, changes) = (self.keys() as u64, self.engine.facts.totals.dirty);
+            self.engine.begin_snapshot(cut.id, format, cut.exported.as_deref().unwrap_or(&SlotSet::full()));
+            let keys = match &cut.exported {
+                Some(slots) => {
+                    self.engine.add_exported(slots);
+                    let (keyspace, databases) =
+                        (&self.engine.keyspace, self.engine.keyspace.databases_with_keys());
+                    databases
+                        .iter()
+                        .flat_map(|&db| slots.iter().map(move |slot| keyspace.slot_len(db, slot)))
+                        .sum()
+                }
+                None => self.keys(),
+            };
+            let (keys, changes) = (keys as u64, self.engine.facts.totals.dirty);
             self.tell(ToReplication::SnapshotBegins { id: cut.id, keys, changes });
         }
         if self.id == 0 && cut.keep_log {

@@ -82,7 +82,8 @@ impl Core {
     /// A tour has this core.
     pub(super) fn core_is_closed(&mut self, closing: Closing) {
         // The first core alone logs what a tour changes. Once it has said that writes are held, they are.
-        let shut = self.engine.gates.hold_writes() || self.engine.gates.read_only;
+        let gates = &self.engine.gates;
+        let shut = gates.hold_writes() || gates.slots_held || gates.read_only;
         let must_wait =
             self.id == 0 && closing.writes && shut || closing.is_exact && self.order.has_late_commands();
         // A busy key is being read or moved, and nobody may change it.
@@ -170,7 +171,7 @@ impl Core {
         match tour.purpose {
             _ if tour.called_off.is_some() => {}
             Purpose::Command | Purpose::Script => self.visit_for_command(&mut tour),
-            Purpose::Cut(cut) => self.cut(cut),
+            Purpose::Cut(ref cut) => self.cut(cut),
             Purpose::Transaction => unreachable!("it visits nobody"),
         }
         self.reopen_after(tour.name);

@@ -9,12 +9,16 @@
 //!    when no core has any there.
 //! 2. Such a write may wait for a key that MIGRATE has sent. So MIGRATE goes on deleting keys until then.
 //! 3. The cluster and replication hold writes independently. Writes run when neither does.
+//! 4. An export holds the writes to its slots only. Until this core has said that its entries are answered, commands travel
+//!    to their cores and are not divided: otherwise there might always be an entry.
 
 use super::Core;
 use crate::control::{HeldBy, ToCluster, ToReplication, WritesHeld};
 use crate::message::Message;
 use crate::wait::Event;
+use slot::SlotSet;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// How far the hold of one part of the control plane is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -30,8 +34,10 @@ enum Stage {
 /// The holds of one core. A demand is named by its holder and its number.
 #[derive(Debug, Default)]
 pub(super) struct Holds {
-    /// By [`HeldBy`].
+    /// By [`HeldBy`], for the holders of all writes.
     stages: [Stage; 2],
+    /// The last demand to hold slots, until it is answered.
+    slots: Option<u64>,
     /// Demands for which this core has not said that its writes are done.
     begun: Vec<(HeldBy, u64)>,
     /// How many cores have said so, for each demand that is not answered.
@@ -46,7 +52,13 @@ impl Holds {
 
     /// Whether the control plane waits for the answer to a hold.
     pub fn are_awaited(&self) -> bool {
-        self.stages.iter().any(|stage| matches!(stage, Stage::Begun(_)))
+        self.stages.iter().any(|stage| matches!(stage, Stage::Begun(_))) || self.slots.is_some()
+    }
+
+    /// Whether a demand waits for the entries of this core.
+    #[inline]
+    pub fn await_entries(&self) -> bool {
+        !self.begun.is_empty()
     }
 
     /// Whether the control plane relies on it that no key changes.
@@ -80,6 +92,14 @@ impl Core {
         self.set_gates();
     }
 
+    /// Lets the writes to these slots wait, and those to no others.
+    pub(super) fn hold_slots(&mut self, version: u64, slots: Arc<SlotSet>) {
+        self.engine.hold_slots(slots);
+        self.roles.holds.begun.push((HeldBy::Export, version));
+        self.roles.holds.slots = Some(version);
+        self.wake(Event::GateOpened);
+    }
+
     /// At the seal: tells the other cores and the control plane how far the demands are.
     pub(super) fn answer_holds(&mut self) {
         let Holds { begun, done, .. } = &self.roles.holds;
@@ -95,15 +115,18 @@ impl Core {
                 .filter(|&to| to != here)
                 .for_each(|to| self.send(to, Message::WritesDone(by, version)));
         }
-        let Holds { stages, done, .. } = &mut self.roles.holds;
+        let Holds { stages, slots, done, .. } = &mut self.roles.holds;
         for ((by, version), _) in done.extract_if(.., |_, done| *done == cores) {
-            if stages[by as usize] == Stage::Begun(version) {
+            if by == HeldBy::Export {
+                slots.take_if(|last| *last == version);
+            } else if stages[by as usize] == Stage::Begun(version) {
                 stages[by as usize] = Stage::Answered;
             }
             let held = WritesHeld { version, highest: self.highest };
             self.control.push_back(match by {
                 HeldBy::Cluster => ToCluster::WritesHeld(held).into(),
                 HeldBy::Replication => ToReplication::WritesHeld(held).into(),
+                HeldBy::Export => ToReplication::SlotsHeld(held).into(),
             });
         }
     }

@@ -6,23 +6,20 @@
 //!
 //! 1. The value grows under another name in the same slot, its *draft*. So the key never has a part of its value, also if the
 //!    connection breaks. The name depends on the key alone, so the next run removes what this one has left.
-//! 2. Commands cannot say when the key was used, or when the consumers of a stream were seen, or how many messages
-//!    its producers have sent.
+//! 2. Commands cannot say when the key was used.
 
 use super::abilities::Limits;
 use super::writer::{now_ms, Existing};
 use crate::client::Client;
 use crate::snapshot::hexadecimal;
+use commands::dump::pieces::Pieces;
 use commands::dump::portable::expiry_commands;
-use datatypes::stream::{Producers, StreamId, StreamLarge};
 use rdb::Value;
 use resp::{write_command, Response};
 use sha2::{Digest, Sha256};
-use std::borrow::Cow;
-use std::collections::BTreeSet;
 use std::error::Error;
 
-/// About how many bytes a command has, and how many are sent before the replies are read.
+/// About how many bytes are sent before the replies are read.
 const PIECE: usize = 128 << 10;
 
 /// A key with a large value.
@@ -117,153 +114,23 @@ struct Draft<'a> {
 impl Draft<'_> {
     /// Writes all elements. Returns the command that tells the length of the value, and that length.
     fn fill(&mut self, value: &Value) -> Step<(&'static str, usize)> {
-        Ok(match value {
-            Value::String(text) => {
-                text.chunks(PIECE).try_for_each(|piece| self.push(&[b"APPEND", self.name, piece]))?;
-                ("STRLEN", text.len())
-            }
-            Value::List(list) => {
-                self.add("RPUSH", list.as_ref().iter().map(|element| [element.to_bytes()]))?;
-                ("LLEN", list.as_ref().len())
-            }
-            Value::Set(set) => {
-                self.add("SADD", set.as_ref().iter().map(|member| [member.to_bytes()]))?;
-                ("SCARD", set.len())
-            }
-            Value::SortedSet(set) => {
-                let text = |score: f64| Cow::Owned(format!("{score:?}").into_bytes());
-                self.add(
-                    "ZADD",
-                    set.as_ref().iter().map(|(member, score)| [text(score), member.to_bytes()]),
-                )?;
-                ("ZCARD", set.len())
-            }
-            Value::Hash(hash) => {
-                let entries = hash.as_ref().entries();
-                self.add("HSET", entries.map(|entry| [entry.field.to_bytes(), entry.value.to_bytes()]))?;
-                ("HLEN", hash.as_ref().len())
-            }
-            Value::Stream(stream) => {
-                self.fill_stream(stream)?;
-                ("XLEN", stream.len() as usize)
-            }
+        let (name, mut pieces, mut pushed) = (self.name, Pieces::default(), Ok(()));
+        let mut is_complete = false;
+        while !is_complete && pushed.is_ok() {
+            is_complete = pieces.step(name, value.as_ref(), &mut |command| {
+                if pushed.is_ok() {
+                    pushed = self.push(command);
+                }
+            });
+        }
+        pushed.map(|()| match value {
+            Value::String(text) => ("STRLEN", text.len()),
+            Value::List(list) => ("LLEN", list.as_ref().len()),
+            Value::Set(set) => ("SCARD", set.len()),
+            Value::SortedSet(set) => ("ZCARD", set.len()),
+            Value::Hash(hash) => ("HLEN", hash.as_ref().len()),
+            Value::Stream(stream) => ("XLEN", stream.as_ref().get().len() as usize),
         })
-    }
-
-    /// Adds elements, each of which is `N` arguments, with as few commands as their size allows.
-    fn add<'v, const N: usize>(
-        &mut self,
-        name: &str,
-        elements: impl Iterator<Item = [Cow<'v, [u8]>; N]>,
-    ) -> Step {
-        let size = |element: &[Cow<'_, [u8]>; N]| element.iter().map(|part| part.len() + 16).sum::<usize>();
-        let mut elements = elements.peekable();
-        while elements.peek().is_some() {
-            let (mut parts, mut bytes) = (Vec::new(), 0);
-            while let Some(element) = elements.next_if(|next| bytes == 0 || bytes + size(next) <= PIECE) {
-                bytes += size(&element);
-                parts.extend(element);
-            }
-            let mut command = vec![name.as_bytes(), self.name];
-            command.extend(parts.iter().map(|part| &part[..]));
-            self.push(&command)?;
-        }
-        Ok(())
-    }
-
-    /// Writes a stream with its groups and producers. These can only name an entry that exists, so entries that were deleted
-    /// are there for a while, without contents.
-    fn fill_stream(&mut self, stream: &StreamLarge) -> Step {
-        let pending =
-            stream.groups().flat_map(|(_, group)| group.pending(StreamId::MIN, StreamId::MAX, None));
-        let producers = stream.producers().into_iter().flat_map(Producers::iter);
-        let sent = producers.flat_map(|(_, producer)| producer.messages().map(|(_, entry)| entry));
-        let deleted: BTreeSet<StreamId> =
-            pending.map(|one| one.id).chain(sent).filter(|&id| stream.get(id).is_none()).collect();
-        self.add_entries(stream, &deleted)?;
-        let counters = stream.counters();
-        let [last, added, highest_deleted] = [
-            counters.last_id.to_string(),
-            counters.entries_added.to_string(),
-            counters.max_deleted_id.to_string(),
-        ]
-        .map(String::into_bytes);
-        self.push(&[
-            b"XSETID",
-            self.name,
-            &last,
-            b"ENTRIESADDED",
-            &added,
-            b"MAXDELETEDID",
-            &highest_deleted,
-        ])?;
-        self.add_groups(stream)?;
-        stream.producers().map_or(Ok(()), |producers| self.add_producers(producers))?;
-        // Unlike XDEL, XTRIM leaves the highest deleted id as it is.
-        let first = stream.iter().next().map_or(StreamId::MAX, |entry| entry.id());
-        self.add("XDEL", deleted.range(first..).map(|id| [Cow::Owned(id.to_string().into_bytes())]))?;
-        self.push(&[b"XTRIM", self.name, b"MAXLEN", stream.len().to_string().as_bytes()])
-    }
-
-    fn add_entries(&mut self, stream: &StreamLarge, deleted: &BTreeSet<StreamId>) -> Step {
-        if stream.is_empty() && deleted.is_empty() {
-            return self.push(&[b"XADD", self.name, b"MAXLEN", b"0", b"0-1", b"", b""]);
-        }
-        let mut deleted = deleted.iter().peekable();
-        for entry in stream.iter().map(Some).chain([None]) {
-            while let Some(id) = deleted.next_if(|&&id| entry.as_ref().is_none_or(|entry| id < entry.id())) {
-                self.push(&[b"XADD", self.name, id.to_string().as_bytes(), b"", b""])?;
-            }
-            let Some(entry) = entry else { break };
-            let id = entry.id().to_string();
-            let parts: Vec<_> =
-                entry.fields().flat_map(|(field, value)| [field.to_bytes(), value.to_bytes()]).collect();
-            let mut command = vec![b"XADD", self.name, id.as_bytes()];
-            command.extend(parts.iter().map(|part| &part[..]));
-            self.push(&command)?;
-        }
-        Ok(())
-    }
-
-    fn add_groups(&mut self, stream: &StreamLarge) -> Step {
-        for (name, group) in stream.groups() {
-            let last = group.last_id().to_string();
-            let read = group.entries_read().map_or("-1".to_owned(), |read| read.to_string());
-            self.push(&[
-                b"XGROUP",
-                b"CREATE",
-                self.name,
-                name,
-                last.as_bytes(),
-                b"ENTRIESREAD",
-                read.as_bytes(),
-            ])?;
-            for (_, consumer) in group.consumers() {
-                self.push(&[b"XGROUP", b"CREATECONSUMER", self.name, name, consumer.name()])?;
-            }
-            for one in group.pending(StreamId::MIN, StreamId::MAX, None) {
-                let rest = format!(
-                    "0 {} TIME {} RETRYCOUNT {} FORCE JUSTID",
-                    one.id, one.delivery_time, one.delivery_count
-                );
-                let mut command = vec![b"XCLAIM", self.name, name, one.consumer];
-                command.extend(rest.split(' ').map(str::as_bytes));
-                self.push(&command)?;
-            }
-        }
-        Ok(())
-    }
-
-    fn add_producers(&mut self, producers: &Producers) -> Step {
-        let window = producers.window();
-        let [duration, size] = [window.duration_s, window.size].map(|number| number.to_string().into_bytes());
-        self.push(&[b"XCFGSET", self.name, b"IDMP-DURATION", &duration, b"IDMP-MAXSIZE", &size])?;
-        for (name, producer) in producers.iter() {
-            for (message, entry) in producer.messages() {
-                self.push(&[b"XIDMPRECORD", self.name, name, message, entry.to_string().as_bytes()])?;
-            }
-        }
-        Ok(())
     }
 
     /// Gives the fields of a hash their expiry.

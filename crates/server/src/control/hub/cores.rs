@@ -3,7 +3,7 @@
 use super::env::{Env, Peer, Peers};
 use crate::control::replication::Replication;
 use commands::facts::ReplicationFacts;
-use node::{Cut, Errand, FromControl, Ran};
+use node::{Cut, Errand, FromControl, Ran, WritesHeld};
 use resp::OwnedBatch;
 use slot::SlotSet;
 use std::cell::RefCell;
@@ -30,6 +30,8 @@ struct State {
     applied: HashMap<u8, (u64, u64)>,
     /// For each core the last question for dropped slots that it has answered, and its last log number then.
     dropped: HashMap<u8, (u64, u64)>,
+    /// The same for the demands to hold the writes to some slots.
+    held: HashMap<u8, (u64, u64)>,
     /// The last cut that all cores have taken.
     cut_taken: u64,
     /// The ticket of the last errand that is done, and the error with which it was answered.
@@ -57,6 +59,10 @@ impl Cores {
 
     pub(super) fn handle_dropped(&self, core: u8, version: u64, highest: u64) {
         self.state.borrow_mut().dropped.insert(core, (version, highest));
+    }
+
+    pub(super) fn handle_slots_held(&self, core: u8, held: WritesHeld) {
+        self.state.borrow_mut().held.insert(core, (held.version, held.highest));
     }
 
     pub(super) fn handle_cut_taken(&self, cut: u64) {
@@ -101,6 +107,18 @@ impl Cores {
         self.answered(version, |state| &state.dropped).await
     }
 
+    /// Has all cores hold the writes to these slots, and those to no others. Returns the number of this demand.
+    pub fn hold_slots(&self, slots: Arc<SlotSet>) -> u64 {
+        let version = self.env.new_number();
+        self.env.outbox.send_all(|| FromControl::HoldSlots(version, Arc::clone(&slots)));
+        version
+    }
+
+    /// Waits until no write to the slots of a demand runs any more. Returns the highest log number that such a write may have.
+    pub async fn slots_held(&self, version: u64) -> u64 {
+        self.answered(version, |state| &state.held).await
+    }
+
     /// Waits until every core has answered the question with this number, or a later one. Returns their highest log number.
     async fn answered(&self, version: u64, answers: fn(&State) -> &HashMap<u8, (u64, u64)>) -> u64 {
         let count = || answers(&self.state.borrow()).values().filter(|(last, _)| *last >= version).count();
@@ -110,8 +128,9 @@ impl Cores {
 
     /// Makes a cut, and waits until all cores have taken it.
     pub async fn cut(&self, cut: Cut) {
+        let id = cut.id;
         self.env.outbox.send(0, FromControl::Cut(cut));
-        self.env.until(|| self.state.borrow().cut_taken == cut.id).await;
+        self.env.until(|| self.state.borrow().cut_taken == id).await;
     }
 
     /// Runs a command that concerns all cores, and waits until it is done. Returns the error with which it was answered, if

@@ -225,6 +225,10 @@ impl Hub {
                 self.log.hurry(highest);
                 self.cores.handle_dropped(core, version, highest)
             }
+            ToReplication::SlotsHeld(held) => {
+                self.log.hurry(held.highest);
+                self.cores.handle_slots_held(core, held)
+            }
             ToReplication::WritesHeld(held) => {
                 self.log.hurry(held.highest);
                 self.holds.handle_held(core, held)

@@ -103,7 +103,7 @@ impl Log {
     /// Has the cores keep a log from this cut on. Returns when all of them have taken the cut.
     pub async fn begin(&self, cut: u64) {
         self.merge_from_cut(cut);
-        self.cores.cut(Cut { id: cut, keep_log: true, snapshot: None }).await;
+        self.cores.cut(Cut { id: cut, keep_log: true, snapshot: None, exported: None }).await;
     }
 
     /// Begins a merge at a cut that the caller makes. In a cluster it makes no transactions of unrelated slots.
@@ -116,7 +116,7 @@ impl Log {
 
     /// Has the cores keep no log any more.
     pub async fn end(&self) {
-        self.cores.cut(Cut { id: self.env.new_number(), keep_log: false, snapshot: None }).await;
+        self.cores.cut(Cut { id: self.env.new_number(), keep_log: false, snapshot: None, exported: None }).await;
         self.stream.borrow_mut().merge = None;
     }
 

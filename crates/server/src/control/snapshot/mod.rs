@@ -162,7 +162,7 @@ impl Snapshots {
             has_begun: false,
         }));
         let cut = async |keep_log: bool| {
-            self.cores.cut(Cut { id, keep_log, snapshot }).await;
+            self.cores.cut(Cut { id, keep_log, snapshot, exported: None }).await;
             if !keep_log {
                 // No merge meets the cut.
                 self.begin(id);
