@@ -8,7 +8,9 @@
 //!
 //! The node table and nodes.conf have both ports under their own names, whatever `tls-cluster` says.
 
+use crate::machine::Cluster;
 use crate::nodes::Node;
+use crate::NodeId;
 use crate::Settings;
 
 impl Settings {
@@ -45,5 +47,13 @@ impl Settings {
             true => node.tls_port,
             false => node.port,
         }
+    }
+}
+
+impl Cluster {
+    /// Returns the address and the port at which this node would replicate a node, if it knows that node.
+    pub fn replication_address(&self, id: NodeId) -> Option<(String, u16)> {
+        let node = self.nodes.get(self.find_id(Some(id))?)?;
+        Some((node.ip.clone(), self.settings.replication_port(node)))
     }
 }

@@ -11,6 +11,7 @@ pub mod monitor;
 pub(crate) mod persistence;
 pub(crate) mod replication;
 pub(crate) mod server;
+pub(crate) mod slot_export;
 pub(crate) mod slot_removal;
 pub(crate) mod slot_stats;
 pub(crate) mod slow_log;

@@ -24,6 +24,7 @@ mod replication;
 mod scan;
 mod server;
 mod set;
+mod slot_export;
 mod sort;
 mod sorted_set;
 mod stream;

@@ -22,7 +22,9 @@ pub mod table;
 pub(crate) mod visit;
 
 pub use blocking::Wait;
-pub use control::{ClusterExec, ControlAction, ControlExec, ReplicationAction, ReplicationExec, ToCount};
+pub use control::{
+    ClusterExec, ControlAction, ControlExec, ExportOrder, ReplicationAction, ReplicationExec, ToCount,
+};
 pub use event::{Event, Happened};
 pub use exec::{Effects, Exec, Now, Told};
 pub use later::{Later, ScriptStop, Steps};

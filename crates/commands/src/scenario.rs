@@ -246,6 +246,7 @@ impl MiniNode {
                     after_promotion: false,
                     after_save: false,
                     after_lookup: None,
+                    exports: Vec::new(),
                 };
                 let mut result = handler(&mut cx, args, reply);
                 if cx.to_count.take().is_some() {

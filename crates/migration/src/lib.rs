@@ -8,6 +8,7 @@
 //!
 //! Not here: sockets, keys, and who owns a slot (`cluster`).
 
+pub mod export;
 mod jobs;
 mod ranges;
 mod step;

@@ -100,6 +100,8 @@ pub enum ToHub {
     Config(Arc<config::Config>),
     /// The cluster asks for this.
     Cluster(ForCluster),
+    /// The cluster tells the exports of slots this.
+    Exports(ForExports),
     /// The connection of the replica with this number has ended, for this reason.
     ReplicaEnded(u64, String),
     /// The node is about to stop. The hub has to send [`ToAdmin::Stop`] when all replicas have everything and the data is
@@ -149,6 +151,10 @@ pub enum ToBus {
     PrimaryIsEmpty,
     /// Writes are held, and the replication stream ends at this offset.
     StreamEnds(u64),
+    /// The target of an export asks for these slots. The answers are [`ForExports::Handover`].
+    GrantSlots(Arc<slot::SlotSet>),
+    /// The export of these slots has ended in this way.
+    ExportEnded(Arc<slot::SlotSet>, Box<migration::Job>),
     /// A hundred milliseconds have passed.
     Tick,
 }
@@ -180,6 +186,16 @@ pub enum ForCluster {
         /// Whether the node keeps its keys. Otherwise all are deleted.
         keeps_data: bool,
     },
+}
+
+/// What the cluster tells the exports of slots.
+pub enum ForExports {
+    /// An operator asks for this.
+    Order(commands::exec::ExportOrder),
+    /// The cores have been sent this routing map.
+    Routing(Arc<cluster::RoutingMap>),
+    /// The hand-over of these slots has come to this step.
+    Handover(Box<slot::SlotSet>, cluster::Handover),
 }
 
 /// Something that has happened on a link of the bus.

@@ -17,5 +17,6 @@ pub mod imports;
 pub mod joiner;
 mod lanes;
 pub mod load;
+pub mod slot_reader;
 
 pub use file_writer::FileWriter;

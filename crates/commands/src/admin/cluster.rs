@@ -10,6 +10,7 @@
 //! 2. The reply to a subcommand that changes something leaves when the change is in nodes.conf, and when every
 //!    core routes by it (rule R3).
 
+use super::slot_export::{cancelslotmigrations, check_no_job, getslotmigrations, migrateslots};
 use crate::error::CommandError;
 use crate::framework::blocking::until_of_milliseconds;
 use crate::framework::table::{Command, Flags, Run, Trait};
@@ -49,6 +50,7 @@ pub const TABLE: &[Command] = &[Command::container(
         on_cluster("cluster|addslots", addslots).arity(-3).flags(CHANGES),
         on_cluster("cluster|addslotsrange", addslotsrange).arity(-4).flags(CHANGES),
         on_cluster("cluster|bumpepoch", bumpepoch).arity(2).flags(CHANGES).tips(VARIES),
+        on_cluster("cluster|cancelslotmigrations", cancelslotmigrations).arity(2).flags(CHANGES),
         on_cluster("cluster|count-failure-reports", count_failure_reports).arity(3).flags(ADMIN).tips(VARIES),
         in_slot("cluster|countkeysinslot", countkeysinslot).arity(3).flags(ASKS),
         on_cluster("cluster|delslots", delslots).arity(-3).flags(CHANGES),
@@ -58,11 +60,13 @@ pub const TABLE: &[Command] = &[Command::container(
         on_cluster("cluster|flushslots", flushslots).arity(2).flags(CHANGES),
         on_cluster("cluster|forget", forget).arity(3).flags(CHANGES),
         in_slot("cluster|getkeysinslot", getkeysinslot).arity(4).flags(ASKS).tips(VARIES),
+        on_cluster("cluster|getslotmigrations", getslotmigrations).arity(2).flags(CHANGES),
         here("cluster|help", help).arity(2).flags(QUIET),
         on_cluster("cluster|info", info).arity(2).flags(ASKS).tips(VARIES),
         here("cluster|keyslot", keyslot).arity(3).flags(ASKS),
         on_cluster("cluster|links", links).arity(2).flags(ASKS).tips(VARIES),
         on_cluster("cluster|meet", meet).arity(-4).flags(CHANGES),
+        on_cluster("cluster|migrateslots", migrateslots).arity(-4).flags(CHANGES),
         on_cluster("cluster|myid", myid).arity(2).flags(ASKS),
         on_cluster("cluster|myshardid", myshardid).arity(2).flags(ASKS).tips(VARIES),
         on_cluster("cluster|nodes", nodes).arity(2).flags(ASKS).tips(VARIES),
@@ -203,6 +207,7 @@ fn flushslots(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Resul
 fn setslot(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let now_ms = cx.now.unix_ms();
     cx.cluster.may_set_slots().map_err(|error| CommandError::cluster(&error))?;
+    check_no_job(cx)?;
     let slot = parse_slot(args.get(2))?;
     let action = args.get(3).to_ascii_lowercase();
     let id = args.try_get(4).filter(|_| action != b"stable");
@@ -564,6 +569,8 @@ const HELP: &[&str] = &[
     "    Takes ranges of slots that nobody owns.",
     "BUMPEPOCH",
     "    Raises the configuration epoch of this node.",
+    "CANCELSLOTMIGRATIONS",
+    "    Ends all atomic migrations of which this node is the source.",
     "COUNT-FAILURE-REPORTS <node-id>",
     "    How many nodes report this one as failing.",
     "COUNTKEYSINSLOT <slot>",
@@ -582,6 +589,8 @@ const HELP: &[&str] = &[
     "    Removes a node from this node's table.",
     "GETKEYSINSLOT <slot> <count>",
     "    So many keys of the slot in the selected database.",
+    "GETSLOTMIGRATIONS",
+    "    The atomic migrations of this node, newest first.",
     "INFO",
     "    The state of the cluster as this node sees it.",
     "KEYSLOT <key>",
@@ -590,6 +599,8 @@ const HELP: &[&str] = &[
     "    The bus links to and from other nodes.",
     "MEET <ip> <port> [<bus-port>]",
     "    Joins this node with another.",
+    "MIGRATESLOTS SLOTSRANGE <start slot> <end slot> [<start slot> <end slot> ...] NODE <node-id> [SLOTSRANGE ...]",
+    "    Moves slots of this node to other nodes, atomically.",
     "MYID",
     "    The id of this node.",
     "MYSHARDID",

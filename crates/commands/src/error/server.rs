@@ -3,12 +3,12 @@
 use super::{first_bytes, fixed, CommandError};
 use std::borrow::Cow;
 
-fn made(text: String) -> CommandError {
+pub(super) fn made(text: String) -> CommandError {
     CommandError::Text(Cow::Owned(text))
 }
 
 /// Makes a text that quotes input of a client up to the first zero byte, as C prints it.
-fn quoting(before: &str, quoted: &[u8], after: &str) -> CommandError {
+pub(super) fn quoting(before: &str, quoted: &[u8], after: &str) -> CommandError {
     CommandError::Bytes([before.as_bytes(), first_bytes(quoted, usize::MAX), after.as_bytes()].concat())
 }
 

@@ -35,6 +35,24 @@ pub struct ClusterExec<'a> {
     pub after_save: bool,
     /// A host name that the reply waits for, and the error that replaces the reply if the name has no address.
     pub after_lookup: Option<(String, crate::error::CommandError)>,
+    /// What the command asks of the exports of slots.
+    pub exports: Vec<ExportOrder>,
+}
+
+/// What an operator asks of the exports of slots.
+#[derive(Debug)]
+pub enum ExportOrder {
+    /// Run this job.
+    Begin {
+        /// The job, which is in the node's list.
+        job: Box<migration::Job>,
+        /// The address of its target.
+        ip: String,
+        /// The target's client port: with `tls-replication`, that for TLS.
+        port: u16,
+    },
+    /// End all jobs.
+    Cancel,
 }
 
 /// Keys that a cluster command wants to have counted.

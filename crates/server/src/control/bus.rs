@@ -11,6 +11,7 @@
 //! nodes.conf is saved, and until the replicas know of new slots.
 
 mod ask;
+mod exports;
 mod handshakes;
 mod holds;
 mod keys;
@@ -25,7 +26,7 @@ mod settings;
 mod watch;
 
 use crate::core::lines::Lines;
-use crate::messages::{ForCluster, Inbound, ToAdmin, ToBus, ToHub};
+use crate::messages::{ForCluster, ForExports, Inbound, ToAdmin, ToBus, ToHub};
 use cluster::{Cluster, LinkId, LogLevel, Output, RoutingMap};
 use commands::facts::NodeFacts;
 use commands::Published;
@@ -328,6 +329,8 @@ impl Driver {
             }
             ToBus::Replication(replication) => self.cluster.set_replication(now_ms, replication),
             ToBus::SlotOfPrimary(slot, state) => self.cluster.handle_slot_of_primary(slot, state),
+            ToBus::GrantSlots(slots) => self.cluster.grant_slots(now_ms, &slots),
+            ToBus::ExportEnded(slots, job) => self.end_export(now_ms, &slots, *job),
             ToBus::Led => self.find_keys(Purpose::Led).await,
             ToBus::Loaded => self.find_keys(Purpose::Loaded).await,
             ToBus::NodesTold(text) => self.cluster.handle_nodes_told(now_ms, &text),
@@ -355,12 +358,15 @@ impl Driver {
         while let Some(output) = self.later.pop_front().or_else(|| self.cluster.poll_output()) {
             match output {
                 Output::Save { version, text, fsync } => self.save(version, text, fsync),
-                Output::Routing(map) => self.to_all_cores(|| FromControl::Routing(Arc::clone(&map))).await,
+                Output::Routing(map) => {
+                    self.to_all_cores(|| FromControl::Routing(Arc::clone(&map))).await;
+                    self.tell_exports(ForExports::Routing(map)).await;
+                }
                 Output::DropKeys(slots) => {
                     let slots = Arc::new(*slots);
                     self.to_all_cores(|| FromControl::DropSlots(Arc::clone(&slots))).await;
                 }
-                Output::Handover(..) => {}
+                Output::Handover(slots, step) => self.tell_exports(ForExports::Handover(slots, step)).await,
                 Output::Takeover(..) => {}
                 Output::FindKeys(slots) => self.find_keys(Purpose::Asked(slots)).await,
                 Output::Follow { ip, port, id, accepts_empty } => {

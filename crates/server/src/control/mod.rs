@@ -8,6 +8,7 @@
 //!     replication  has the links to replicas and to a primary, and changes the role
 //!     storage      writes and loads RDB files and the AOF
 //!     snapshot     makes snapshots for replication and storage
+//!     export       sends slots to the targets of atomic migrations
 //!     migrate      sends keys to the targets of MIGRATE, on the thread of `admin`
 //!     stream       is a connection of any of these: plain, or encrypted
 //!
@@ -16,6 +17,7 @@
 pub mod admin;
 pub mod bus;
 mod certificates;
+mod export;
 pub mod hub;
 mod log;
 mod migrate;

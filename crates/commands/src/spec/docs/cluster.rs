@@ -11,6 +11,12 @@ pub(super) const DOCS: &[Doc] = &[
         .args(&[block("range", &[integer("start-slot"), integer("end-slot")]).multiple()]),
     doc("cluster|bumpepoch", "3.0.0", "O(1)", "Raises the configuration epoch of this node."),
     doc(
+        "cluster|cancelslotmigrations",
+        "9.0.0",
+        "O(N), N: the jobs",
+        "Ends all atomic migrations of which this node is the source.",
+    ),
+    doc(
         "cluster|count-failure-reports",
         "3.0.0",
         "O(N), N: the reports",
@@ -48,6 +54,12 @@ pub(super) const DOCS: &[Doc] = &[
         .args(&[string("node-id")]),
     doc("cluster|getkeysinslot", "3.0.0", "O(N), N: the keys asked for", "Lists keys of a slot.")
         .args(&[integer("slot"), integer("count")]),
+    doc(
+        "cluster|getslotmigrations",
+        "9.0.0",
+        "O(N), N: the jobs",
+        "Lists the atomic migrations of this node.",
+    ),
     doc("cluster|help", "5.0.0", "O(1)", "Lists the subcommands."),
     doc("cluster|info", "3.0.0", "O(1)", "Tells the state of the cluster as this node sees it."),
     doc("cluster|keyslot", "3.0.0", "O(N), N: the bytes of the key", "Tells the slot of a key.")
@@ -58,6 +70,17 @@ pub(super) const DOCS: &[Doc] = &[
         integer("port"),
         integer("cluster-bus-port").since("4.0.0").optional(),
     ]),
+    doc("cluster|migrateslots", "9.0.0", "O(N), N: the slots", "Moves slots to other nodes, atomically.")
+        .args(&[block(
+            "migration-group",
+            &[
+                token("slotsrange-token", "SLOTSRANGE"),
+                block("range", &[integer("start-slot"), integer("end-slot")]).multiple(),
+                token("node-token", "NODE"),
+                string("node-id"),
+            ],
+        )
+        .multiple()]),
     doc("cluster|myid", "3.0.0", "O(1)", "Tells the id of this node."),
     doc("cluster|myshardid", "7.2.0", "O(1)", "Tells the id of the shard of this node."),
     doc("cluster|nodes", "3.0.0", "O(N), N: the nodes", "Describes all nodes, a line each."),

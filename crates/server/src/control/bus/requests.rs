@@ -14,8 +14,8 @@
 
 use super::holds::Question;
 use super::Driver;
-use crate::messages::Inbound;
-use commands::exec::ToCount;
+use crate::messages::{ForExports, Inbound};
+use commands::exec::{ExportOrder, ToCount};
 use commands::{ClusterExec, CommandError, Run, Table};
 use node::{ConnId, ControlRequest, FromControl};
 use resp::Reply;
@@ -29,6 +29,8 @@ pub(super) struct Requests {
     /// Requests that need the number of keys. Writes are held for the first one.
     counting: VecDeque<(u8, ControlRequest, ToCount)>,
     question: Question,
+    /// What requests have asked of the exports, until the hub is told.
+    export_orders: Vec<ExportOrder>,
     /// The version of the routing until which writes are held, after a request has run.
     held_until: Option<u64>,
 }
@@ -73,6 +75,9 @@ impl Driver {
                 self.requests.question = self.hold_writes().await;
             }
         }
+        for order in std::mem::take(&mut self.requests.export_orders) {
+            self.tell_exports(ForExports::Order(order)).await;
+        }
     }
 
     /// Runs a request's handler with the slots that have keys, if these are known. If the handler needs them first,
@@ -98,6 +103,7 @@ impl Driver {
             after_promotion: false,
             after_save: false,
             after_lookup: None,
+            exports: Vec::new(),
         };
         let result = match Table::standard().find(args) {
             Some((_, row)) => match row.run {
@@ -110,6 +116,7 @@ impl Driver {
             return exec.to_count;
         }
         let (version, after_promotion) = (exec.after_routing.unwrap_or(0), exec.after_promotion);
+        self.requests.export_orders.append(&mut exec.exports);
         let (after_save, lookup) = (exec.after_save, exec.after_lookup);
         if let Err(error) = result {
             reply.clear();

@@ -3,6 +3,7 @@
 use super::operations::Operations;
 use super::outbox::Outbox;
 use super::signal::Signal;
+use crate::control::export::Exports;
 use crate::control::replication::Replication;
 use crate::control::snapshot::Snapshots;
 use crate::control::storage::Storage;
@@ -67,6 +68,7 @@ pub struct Peers {
     pub snapshots: Peer<Snapshots>,
     pub storage: Peer<Storage>,
     pub replication: Peer<Replication>,
+    pub exports: Peer<Exports>,
 }
 
 /// A reference to a part that is made after its caller. The reference is weak, so that a simulated node can be dropped.

@@ -29,6 +29,7 @@ use self::env::{Env, Peers};
 use self::holds::WriteHolds;
 use self::operations::{Operation, Operations};
 use self::outbox::Outbox;
+use super::export::Exports;
 use super::log::Log;
 use super::replication::Replication;
 use super::snapshot::Snapshots;
@@ -96,6 +97,7 @@ struct Hub {
     snapshots: Rc<Snapshots>,
     storage: Rc<Storage>,
     replication: Rc<Replication>,
+    exports: Rc<Exports>,
     /// The task that prepares the stop of the node. It ends when it is dropped.
     stop: RefCell<Option<Task<()>>>,
 }
@@ -157,8 +159,20 @@ impl Hub {
         let base = Base { env, cores, log, holds, loading, snapshots };
         let storage = peers.storage.set(Storage::new(&base, &peers));
         let replication = peers.replication.set(Replication::new(&base, &storage, events, primary));
+        let exports = peers.exports.set(Exports::new(&base));
         let Base { env, cores, log, holds, loading, snapshots } = base;
-        Hub { env, cores, log, holds, loading, snapshots, storage, replication, stop: RefCell::default() }
+        Hub {
+            env,
+            cores,
+            log,
+            holds,
+            loading,
+            snapshots,
+            storage,
+            replication,
+            exports,
+            stop: RefCell::default(),
+        }
     }
 
     async fn tick(self: Rc<Self>) {
@@ -168,6 +182,7 @@ impl Hub {
             self.log.handle_tick();
             self.replication.handle_tick();
             self.storage.handle_tick();
+            self.exports.handle_tick();
             if self.loading.is_under_way() {
                 // Commands wait only for a short load. The cores look at the time when they get this message.
                 self.cores.tell();
@@ -192,6 +207,7 @@ impl Hub {
                 self.replication.replica_arrives((core, conn), socket, tls, received)
             }
             ToHub::Cluster(request) => self.replication.handle_cluster(request),
+            ToHub::Exports(message) => self.exports.handle_cluster(message),
             ToHub::ReplicaEnded(id, why) => self.replication.replica_ended(id, &why),
             ToHub::Stopping(how) => {
                 drop(self.stop.replace(Some(self.env.cx.spawn(Rc::clone(self).prepare_stop(how)))))

@@ -2,6 +2,7 @@
 
 use super::outbox::{Answer, Client};
 use super::Hub;
+use crate::control::export::FLUSHED;
 use crate::control::replication::{Attach, Handover};
 use crate::control::storage::Stored;
 use commands::debug::Loads;
@@ -48,7 +49,7 @@ pub enum Operation {
         /// The reply to send when that is done.
         answer: Option<Answer>,
     },
-    /// End the log and the history, because there have been no replicas for long.
+    /// End the log and the history, because there have been no replicas for long, or only an export has needed them.
     Forget,
     /// Let a replica take this node's place.
     HandOver(Handover),
@@ -90,7 +91,10 @@ impl Hub {
         while let Some(operation) = operations.recv().await {
             match operation {
                 Operation::Restore { stored, follows } => self.restore(stored, follows).await,
-                Operation::Reload(what, answer) => reply(Some(self.reload(what, answer).await)),
+                Operation::Reload(what, answer) => {
+                    self.exports.fail_all(FLUSHED);
+                    reply(Some(self.reload(what, answer).await))
+                }
                 Operation::TurnAof => self.storage.turn_aof().await,
                 Operation::SingleAof => self.storage.begin_single_aof(),
                 Operation::Snapshot => self.snapshots.take().await,
@@ -104,6 +108,7 @@ impl Hub {
                 }
                 Operation::HandOver(handover) => self.replication.hand_over(handover).await,
                 Operation::TakeOver(client, attach) => self.replication.take_over(client, attach).await,
+                Operation::Forget if self.exports.needs_log() => {}
                 Operation::Forget => self.replication.forget_history().await,
             }
         }

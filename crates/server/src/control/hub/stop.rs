@@ -12,6 +12,7 @@ impl Hub {
     pub async fn prepare_stop(self: Rc<Self>, how: Shutdown) {
         // The hub's own task goes on first.
         self.env.cx.yield_now().await;
+        self.exports.fail_all("The node is shutting down");
         if !how.now {
             self.replication.feed_all().await;
         }

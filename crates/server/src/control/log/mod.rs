@@ -1,7 +1,7 @@
 //! The merged log: puts the changes of all cores into one stream, and tells the cores how far that is committed.
 //!
 //! ```text
-//!     cores --Sealed--> merge --> Stream --> Replication::send_stream, Storage::append, Snapshots::begin
+//!     cores --Sealed--> merge --> Stream --> Replication::send_stream, Storage::append, Exports::append, Snapshots::begin
 //!     cores <--Lines-- CommitPoint <-- Storage::feed_commit_point
 //! ```
 //!
@@ -15,6 +15,7 @@ pub use history::new_id;
 pub use release::Promise;
 
 use self::release::Release;
+use super::export::Exports;
 use super::hub::cores::Cores;
 use super::hub::env::{Env, Peer, Peers};
 use super::hub::signal::Signal;
@@ -25,7 +26,7 @@ use crate::messages::ToBus;
 use config::AppendFsync;
 use node::Cut;
 use replication::log::Sealed;
-use replication::{AofProgress, CommitPoint, Gather, Hold, Merge, Origin, Stream, GATHER_US};
+use replication::{AofProgress, Appended, CommitPoint, Gather, Hold, Merge, Origin, Stream, GATHER_US};
 use runtime::clock::mono_us;
 use runtime::mailbox::Receiver;
 use std::cell::{Cell, Ref, RefCell};
@@ -48,6 +49,7 @@ pub struct Log {
     snapshots: Peer<Snapshots>,
     storage: Peer<Storage>,
     replication: Peer<Replication>,
+    exports: Peer<Exports>,
     /// Everything that the cores have changed, until it is merged.
     sealed: RefCell<Receiver<Sealed>>,
     /// The batches that are being merged. The list is kept for its room.
@@ -76,6 +78,7 @@ impl Log {
             snapshots: peers.snapshots.clone(),
             storage: peers.storage.clone(),
             replication: peers.replication.clone(),
+            exports: peers.exports.clone(),
             sealed: RefCell::new(sealed),
             stream: RefCell::new(Stream::new(new_id())),
             taken: Cell::default(),
@@ -116,7 +119,9 @@ impl Log {
 
     /// Has the cores keep no log any more.
     pub async fn end(&self) {
-        self.cores.cut(Cut { id: self.env.new_number(), keep_log: false, snapshot: None, exported: None }).await;
+        self.cores
+            .cut(Cut { id: self.env.new_number(), keep_log: false, snapshot: None, exported: None })
+            .await;
         self.stream.borrow_mut().merge = None;
     }
 
@@ -195,12 +200,20 @@ impl Log {
     /// Appends to the stream everything that is in order, begins the snapshots whose cuts it meets, and wakes its readers.
     fn advance(&self) {
         let (storage, replication, before) = (self.storage.get(), self.replication.get(), self.offset());
-        let next_cut = || self.stream.borrow_mut().poll_cut(|appended| storage.append(appended));
+        let exports = self.exports.get();
+        let read = |appended: Appended<'_>| {
+            if let Appended::Bytes(bytes) = appended {
+                exports.append(bytes);
+            }
+            storage.append(appended);
+        };
+        let next_cut = || self.stream.borrow_mut().poll_cut(read);
         while let Some(cut) = next_cut() {
             self.snapshots.get().begin(cut);
         }
         if self.offset() != before {
             replication.send_stream();
+            exports.advance();
         }
         storage.wake_writer();
         self.tell_final_offset();

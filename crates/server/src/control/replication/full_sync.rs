@@ -70,6 +70,7 @@ impl Replication {
             match &plan.way {
                 Way::Marked(mark) => replica.queue(Item::text(format!("$EOF:{mark}\r\n"))),
                 Way::File(_) => replica.awaits_file = true,
+                Way::Target { .. } => unreachable!("an export has no replicas"),
             }
         }
     }

@@ -57,7 +57,7 @@ impl Replication {
         self.log.end_history();
         // A replica that has just connected has to synchronise again.
         self.disconnect_replicas("nobody had followed for long");
-        tracing::info!("Replication backlog freed, as nobody has followed for repl-backlog-ttl seconds");
+        tracing::info!("Replication backlog freed, as nobody follows this node");
     }
 
     /// Makes this node a replica of another primary. Its writes as a primary, and those of the old primary's stream,

@@ -1,4 +1,5 @@
-//! Makes snapshots: for an RDB file, for an AOF rewrite, or for all replicas that wait for a full synchronisation.
+//! Makes snapshots: for an RDB file, for an AOF rewrite, for all replicas that wait for a full synchronisation, or for the target
+//! of an atomic slot migration.
 //!
 //! ```text
 //!     cut --+--> core 0: parts --.
@@ -10,8 +11,8 @@
 //! 1. A snapshot belongs to the offset at which the merge meets its cut. Everything after it is the stream.
 //! 2. A core continues when its parts have been written to every replica: the last replica drops the [`Part`], and that
 //!    tells the core. So a slow replica delays the others, but its limits bound for how long.
-//! 3. One snapshot is made at a time. Storage and replication say whether they want one, in this order, and make its
-//!    [`Plan`].
+//! 3. One snapshot is made at a time. Storage, replication and the exports say whether they want one, in this order, and make
+//!    its [`Plan`].
 
 mod item;
 pub mod spool;
@@ -19,6 +20,7 @@ pub mod spool;
 pub use item::Item;
 
 use self::item::Part;
+use super::export::Exports;
 use super::hub::cores::Cores;
 use super::hub::env::{Env, Peer, Peers};
 use super::hub::operations::Operation;
@@ -26,12 +28,15 @@ use super::log::Log;
 use super::replication::Replication;
 use super::storage::{Loading, Storage};
 use commands::facts::REDIS_VERSION;
+use migration::export::Export;
 use node::core::SnapshotPart;
 use node::{Cut, FromControl, SnapshotFormat};
 use rdb::file::{holds_producers, Origin};
 use runtime::mailbox::Sender;
+use slot::SlotSet;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
+use std::sync::Arc;
 use transfer::joiner::Joiner;
 use transfer::FileWriter;
 
@@ -43,6 +48,8 @@ pub enum Purpose {
     /// The next base of the AOF.
     Rewrite,
     FullSync,
+    /// An atomic slot migration.
+    Export,
 }
 
 /// Where a snapshot goes.
@@ -51,9 +58,11 @@ pub enum Way {
     Marked(String),
     /// A task writes the parts to a file, and then calls [`Snapshots::finish`]. The task ends when this sender is dropped.
     File(Sender<Item>),
+    /// The export with this number gets each part at once. There is no frame, and there are only the keys of these slots.
+    Target { job: u64, slots: Arc<SlotSet> },
 }
 
-/// The snapshot that storage or replication wants.
+/// The snapshot that storage, replication or an export wants.
 pub struct Plan {
     pub purpose: Purpose,
     pub way: Way,
@@ -90,6 +99,7 @@ pub struct Snapshots {
     loading: Rc<Loading>,
     storage: Peer<Storage>,
     replication: Peer<Replication>,
+    exports: Peer<Exports>,
     open: RefCell<Option<Snapshot>>,
     /// Whether a snapshot is queued as an operation that has not begun.
     is_queued: Cell<bool>,
@@ -110,6 +120,7 @@ impl Snapshots {
             loading: Rc::clone(loading),
             storage: peers.storage.clone(),
             replication: peers.replication.clone(),
+            exports: peers.exports.clone(),
             open: RefCell::new(None),
             is_queued: Cell::new(false),
         }
@@ -133,7 +144,9 @@ impl Snapshots {
         if self.purpose().is_some() || self.is_queued.get() || self.loading.is_under_way() {
             return;
         }
-        let is_wanted = self.storage.get().wants_snapshot() || self.replication.get().wants_snapshot();
+        let is_wanted = self.storage.get().wants_snapshot()
+            || self.replication.get().wants_snapshot()
+            || self.exports.get().wants_snapshot();
         self.is_queued.set(is_wanted && self.env.operations.try_push(Operation::Snapshot));
     }
 
@@ -145,10 +158,9 @@ impl Snapshots {
             // A load or another snapshot has begun since this one was ordered. This one is ordered again when that ends.
             return;
         }
-        let Some(plan) = self.storage.get().plan_snapshot(id).or_else(|| replication.plan_snapshot(id))
-        else {
-            return;
-        };
+        let plan = self.storage.get().plan_snapshot(id).or_else(|| replication.plan_snapshot(id));
+        let Some(plan) = plan.or_else(|| self.exports.get().plan_snapshot(id)) else { return };
+        let exported = if let Way::Target { slots, .. } = &plan.way { Some(Arc::clone(slots)) } else { None };
         let (purpose, snapshot) = (plan.purpose, plan.entries);
         let joiner = Joiner::new(id, snapshot.map_or(0, |_| self.env.outbox.cores()));
         self.open.replace(Some(Snapshot {
@@ -162,7 +174,12 @@ impl Snapshots {
             has_begun: false,
         }));
         let cut = async |keep_log: bool| {
-            self.cores.cut(Cut { id, keep_log, snapshot, exported: None }).await;
+            self.cores.cut(Cut { id, keep_log, snapshot, exported: exported.clone() }).await;
+            if self.open.borrow().is_none() {
+                // If the snapshot was given up meanwhile, some cores have heard of that before its cut.
+                self.env.outbox.send_all(|| FromControl::EndSnapshot(id));
+                self.exports.get().tell_exported();
+            }
             if !keep_log {
                 // No merge meets the cut.
                 self.begin(id);
@@ -183,6 +200,12 @@ impl Snapshots {
     pub fn begin(&self, cut: u64) {
         let mut open = self.open.borrow_mut();
         let Some(begun) = open.as_mut().filter(|open| open.id == cut) else { return };
+        begun.has_begun = true;
+        if let Way::Target { job, .. } = begun.plan.way {
+            drop(open);
+            self.exports.get().with_job(job, Export::handle_cut);
+            return self.pass_parts_on();
+        }
         let (replication, is_aof_base) = (self.replication.get(), begun.plan.purpose == Purpose::Rewrite);
         let (db, id) = (replication.current_db(), self.log.history().id().to_string());
         if is_aof_base {
@@ -203,7 +226,6 @@ impl Snapshots {
             writer.begin(&origin, self.env.config().usable_databases().into(), codes, &mut header);
         }
         self.deliver(&begun.plan, Item::Bytes(Rc::new(header)));
-        begun.has_begun = true;
         drop(open);
         self.pass_parts_on();
     }
@@ -227,19 +249,34 @@ impl Snapshots {
     /// Sends the parts of the cores, if the offset is known. Ends the snapshot after the last part.
     fn pass_parts_on(&self) {
         let mut borrowed = self.open.borrow_mut();
-        let Some(open) = borrowed.as_mut().filter(|open| open.has_begun && open.plan.writer.is_some()) else {
+        let is_open = |plan: &Plan| plan.writer.is_some() || plan.purpose == Purpose::Export;
+        let Some(open) = borrowed.as_mut().filter(|open| open.has_begun && is_open(&open.plan)) else {
             return;
         };
         while let Some(SnapshotPart { id, core, bytes, keys, with_producers, .. }) = open.joiner.poll_part() {
             open.plan.writer.iter_mut().for_each(|writer| writer.part(&bytes));
             open.written += keys;
             open.with_producers += with_producers;
-            let part = Part { bytes, core, snapshot: id, env: Rc::downgrade(&self.env) };
-            self.deliver(&open.plan, Item::Part(Rc::new(part)));
+            let part = Item::Part(Rc::new(Part { bytes, core, snapshot: id, env: Rc::downgrade(&self.env) }));
+            match open.plan.way {
+                Way::Target { job, .. } => self.exports.get().handle_part(job, part, keys, open.keys),
+                _ => self.deliver(&open.plan, part),
+            }
         }
         let (is_broken, is_complete) = (open.joiner.is_broken(), open.joiner.is_complete());
+        let job = if let Way::Target { job, .. } = open.plan.way { Some(job) } else { None };
         drop(borrowed);
-        if is_broken {
+        if let Some(job) = job {
+            if is_broken {
+                self.exports.get().with_job(job, |export, now_ms| {
+                    export.fail(now_ms, "The snapshot could not be completed")
+                });
+            } else if is_complete {
+                self.open.take();
+                self.exports.get().with_job(job, Export::handle_snapshot_end);
+                self.consider();
+            }
+        } else if is_broken {
             self.give_up_full_sync("databases were exchanged while its snapshot was made");
             self.storage.get().repeat_snapshot();
         } else if is_complete {
@@ -276,7 +313,7 @@ impl Snapshots {
                 Purpose::FullSync => {
                     "Its replicas do not tell that they know XADD with IDMP, and may miss such entries"
                 }
-                Purpose::Save | Purpose::Rewrite => {
+                Purpose::Save | Purpose::Rewrite | Purpose::Export => {
                     "Valkey's format has no room for them: see snapshot-format"
                 }
             };
@@ -292,6 +329,7 @@ impl Snapshots {
             Way::Marked(_) => self.replication.get().queue_for(&plan.members, &item),
             // This mailbox has no bound, so the item always fits.
             Way::File(file) => drop(file.try_push(item)),
+            Way::Target { .. } => unreachable!("an export gets parts only"),
         }
     }
 

@@ -1,0 +1,64 @@
+//! The connection of an export to its target.
+
+use super::Exports;
+use crate::control::snapshot::Item;
+use crate::control::stream::{tls_to, ReadHalf, Stream, WriteHalf};
+use futures_lite::future::or;
+use futures_lite::AsyncReadExt;
+use migration::export::Export;
+use runtime::mailbox::Receiver;
+use std::io;
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::time::Duration;
+
+/// How long to wait for the connection, and for the handshake of TLS.
+const CONNECTING: Duration = Duration::from_secs(10);
+/// Bytes that are read at once. A target sends short messages only.
+const READ: usize = 1024;
+
+impl Exports {
+    /// Connects a job to its target, and serves the link until it ends.
+    pub(super) async fn run_link(self: Rc<Self>, id: u64, ip: String, port: u16, items: Receiver<Item>) {
+        let (reader, writer) = match self.connect(&ip, port).await {
+            Ok(stream) => stream.split(),
+            Err(error) => {
+                let message = format!("Unable to connect to target node: {error}");
+                return self.with_job(id, |export, now_ms| export.fail(now_ms, &message));
+            }
+        };
+        let config = self.env.config();
+        let login: Vec<&[u8]> = match config.masterauth() {
+            Some(password) => config.masteruser().into_iter().chain([password]).collect(),
+            None => Vec::new(),
+        };
+        self.with_job(id, |export, now_ms| export.handle_connected(now_ms, &login));
+        or(self.read(id, reader), self.write(id, writer, items)).await;
+        self.with_job(id, Export::handle_closed);
+    }
+
+    async fn connect(&self, ip: &str, port: u16) -> io::Result<Stream> {
+        let address = ip.parse().map_err(|_| io::Error::other("it has no address"))?;
+        let tls = self.env.config().tls_replication().then(|| tls_to(&self.env.tls, ip)).transpose()?;
+        Stream::connect(&self.env.cx, SocketAddr::new(address, port), tls, CONNECTING).await
+    }
+
+    async fn read(self: &Rc<Self>, id: u64, mut reader: ReadHalf) {
+        let mut bytes = vec![0; READ];
+        while let Ok(length @ 1..) = reader.read(&mut bytes).await {
+            self.with_job(id, |export, now_ms| export.handle_bytes(now_ms, &bytes[..length]));
+        }
+    }
+
+    async fn write(self: &Rc<Self>, id: u64, mut writer: WriteHalf, mut items: Receiver<Item>) {
+        while let Some(item) = items.recv().await {
+            // A part of the snapshot tells its core by itself that it is written.
+            let own = if let Item::Bytes(bytes) = &item { Some(bytes.len()) } else { None };
+            if item.write(&self.env.cx, &mut writer).await.is_err() {
+                return;
+            }
+            own.into_iter()
+                .for_each(|bytes| self.with_job(id, |export, now_ms| export.handle_written(now_ms, bytes)));
+        }
+    }
+}
