@@ -67,6 +67,7 @@ mod roles;
 mod script_writes;
 mod scripting;
 mod sentinel;
+mod slot_export;
 mod slot_keys;
 mod slow;
 mod supervised;
