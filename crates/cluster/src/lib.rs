@@ -31,7 +31,8 @@
 //!
 //! - bytes: [`codec`], [`packet_reader`]; tables: `nodes`, `links`
 //! - messages: `receive` (what each message does, in order), `handshake`, `ping` (what is sent, and when), `gossip`
-//! - a cluster that forms itself: `discovery` (names and probes), `forming` (founding, and later nodes)
+//! - a cluster that forms itself: `discovery` (names and probes), `forming` (founding, later nodes, growing),
+//!   [`balance`] (which slots move where)
 //! - failures: `failure_detection`, `stuck_cores` (stuck data cores), `health` (whether the cluster is up)
 //! - slots: `epochs`, `slots`, `routing` (the data cores' map), `stray_keys` (keys in slots of other nodes)
 //! - moving slots: `resharding`, `given_slots` (slots moved to another node), `gained_slots` (slots moved here),
@@ -49,6 +50,7 @@
 //! Not here: copying data. The outputs `Follow` and `Lead` tell the shell which node to copy from and when to stop.
 
 mod atomic_slots;
+pub mod balance;
 mod blacklist;
 mod client_address;
 pub mod codec;
