@@ -37,6 +37,8 @@ const MOST_IDLE: usize = 64;
 const IDLE_MS: u64 = 10_000;
 /// The longest line that a target may answer.
 const LONGEST_LINE: usize = 64 * 1024;
+/// Up to so many bytes of commands are copied together for one write, so that small keys share a system call and a packet.
+const GATHERED: usize = 64 * 1024;
 
 /// Sends keys to other servers.
 #[derive(Clone)]
@@ -207,14 +209,13 @@ impl Carrier {
         let mut result =
             Try { arrived: vec![false; parcels.len()], error: None, broken: None, has_answered: false };
         let talk = async {
-            self.write(stream, &dialogue.login(selected), timeout).await?;
-            let all = parcels.iter().enumerate();
-            let refused = self.exchange(stream, &mut dialogue, all, timeout, &mut result).await?;
+            let (login, all) = (dialogue.login(selected), parcels.iter().enumerate());
+            let refused = self.exchange(stream, &mut dialogue, login, all, timeout, &mut result).await?;
             if !refused.is_empty() {
                 let again =
                     self.for_valkey(refused.iter().map(|&number| parcels[number].clone()).collect()).await?;
-                self.exchange(stream, &mut dialogue, refused.into_iter().zip(&again), timeout, &mut result)
-                    .await?;
+                let again = refused.into_iter().zip(&again);
+                self.exchange(stream, &mut dialogue, Vec::new(), again, timeout, &mut result).await?;
             }
             Ok(())
         };
@@ -222,12 +223,13 @@ impl Carrier {
         Try { error: dialogue.first_error(), broken, ..result }
     }
 
-    /// Writes the commands of parcels, which come with their numbers, and then reads all answers. Returns the numbers of those
-    /// that are to be sent in the form of Valkey.
+    /// Writes `unsent` and the commands of parcels, which come with their numbers, and then reads all answers. Returns the
+    /// numbers of those that are to be sent in the form of Valkey.
     async fn exchange(
         &self,
         stream: &mut Stream,
         dialogue: &mut Dialogue<'_>,
+        mut unsent: Vec<u8>,
         parcels: impl Iterator<Item = (usize, &Parcel)>,
         timeout: Duration,
         result: &mut Try,
@@ -238,9 +240,17 @@ impl Carrier {
             sent.push((number, parcel));
             let payload = parcel.payload.iter().map(|piece| &piece[..]);
             for piece in std::iter::once(&front[..]).chain(payload).chain([&back[..]]) {
-                self.write(stream, piece, timeout).await?;
+                if unsent.len() + piece.len() > GATHERED {
+                    self.write(stream, &unsent, timeout).await?;
+                    unsent.clear();
+                }
+                match piece.len() > GATHERED {
+                    true => self.write(stream, piece, timeout).await?,
+                    false => unsent.extend_from_slice(piece),
+                }
             }
         }
+        self.write(stream, &unsent, timeout).await?;
         let (mut buffer, mut refused) = (Vec::new(), Vec::new());
         while !dialogue.is_login_answered() {
             dialogue.handle_reply(&self.read_line(stream, &mut buffer, timeout).await?);
