@@ -20,6 +20,7 @@ mod disks;
 mod faults;
 mod foreign;
 mod forming;
+mod growing;
 mod homes;
 mod host;
 mod kills;
@@ -146,6 +147,11 @@ pub fn run_databases(seed: u64, seconds: u64) -> Result<Summary, Failure> {
 /// Starts nodes with `cluster-join` in any order and among faults, and checks that they form one cluster.
 pub fn run_forming(seed: u64) -> Result<Summary, Failure> {
     Fleet::cluster(seed).run_scenario(Fleet::form_among_faults)
+}
+
+/// Starts further nodes with a higher `cluster-shards` among faults, and checks that the cluster grows.
+pub fn run_growing(seed: u64) -> Result<Summary, Failure> {
+    Fleet::cluster(seed).run_scenario(Fleet::grow_among_faults)
 }
 
 /// Kills a standalone node again and again, and checks that its AOF has all acknowledged writes.

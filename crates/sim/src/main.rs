@@ -21,10 +21,12 @@ enum Part {
     Crowds,
     /// A standalone node that is killed, and whose disk fails
     Disks,
-    /// A whole cluster; in every fifth seed also one with a secret, one that shares its users, and one with three databases
+    /// A whole cluster; in every fifth seed also one with a secret, one that shares its users, one that grows, and one with three databases
     Clusters,
     /// Only clusters that form themselves
     Forming,
+    /// Only clusters that grow
+    Growing,
 }
 
 /// Runs seeds of the simulator until one fails, and prints that failure
@@ -100,6 +102,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         }
         Part::Crowds => sim::crowd::run(seed),
         Part::Forming => fleet::run_forming(seed).map(print),
+        Part::Growing => fleet::run_growing(seed).map(print),
         Part::Disks => {
             fleet::run_kills(seed).and_then(|_| fleet::run_disk(seed, options.length / DISK_PART)).map(print)
         }
@@ -110,6 +113,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
                 scenario(seed)?;
             }
             if seed.is_multiple_of(5) {
+                fleet::run_growing(seed)?;
                 fleet::run_secret(seed, options.length / SECRET_PART)?;
                 fleet::run_users(seed, options.length / SECRET_PART)?;
                 fleet::run_databases(seed, options.length)?;

@@ -142,6 +142,12 @@ fn a_cluster_forms_itself_among_faults() {
 }
 
 #[test]
+fn a_cluster_grows_among_faults() {
+    // The first seed has no fault, the next four have a failover of a shard that grows, and the last has any faults.
+    assert!(run_all(3..9, fleet::run_growing).iter().all(|run| run.acknowledged > 0));
+}
+
+#[test]
 fn a_seed_replays_a_run_exactly() {
     let run = || (run_all(1..3, |seed| fleet::run(seed, 30)), run_all(1..3, |seed| fleet::run_disk(seed, 5)));
     assert_eq!(run(), run());

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 impl Fleet {
     /// Runs the scenario.
     pub(super) fn form_among_faults(&mut self) -> Result<(), String> {
-        self.settings.forms_itself = true;
+        self.settings.shards = PRIMARIES;
         let mut ranges = BTreeSet::new();
         while self.hosts.iter().any(|host| host.name.is_empty()) {
             self.make_or_end_a_fault();
@@ -58,10 +58,10 @@ impl Fleet {
     }
 
     /// Waits until the cluster is healthy, and every node has slots or is a replica.
-    fn wait_for_shards(&mut self) -> Result<(), String> {
+    pub(super) fn wait_for_shards(&mut self) -> Result<(), String> {
         for _ in 0..10 {
             self.wait_until_healthy()?;
-            if (0..self.hosts.len()).filter(|&host| self.is_primary(host)).count() == PRIMARIES {
+            if (0..self.hosts.len()).filter(|&host| self.is_primary(host)).count() == self.settings.shards {
                 return Ok(());
             }
         }

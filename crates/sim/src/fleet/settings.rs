@@ -23,8 +23,8 @@ pub(super) struct Settings {
     pub secret_also: String,
     /// `acl-cluster`
     pub shares_users: bool,
-    /// Whether the nodes have `cluster-join` and `cluster-shards`.
-    pub forms_itself: bool,
+    /// `cluster-shards`. Unless it is 0, the nodes have `cluster-join`, too.
+    pub shards: usize,
     /// `cluster-databases`
     pub databases: usize,
 }
@@ -43,7 +43,7 @@ impl Settings {
             secret: String::new(),
             secret_also: String::new(),
             shares_users: false,
-            forms_itself: false,
+            shards: 0,
             databases: 1,
         }
     }
@@ -66,8 +66,8 @@ impl Settings {
             ("cluster-secret", &self.secret),
             ("cluster-secret-also", &self.secret_also),
             ("acl-cluster", yes(self.shares_users)),
-            ("cluster-join", if self.forms_itself { ALL_HOSTS } else { "" }),
-            ("cluster-shards", &if self.forms_itself { PRIMARIES } else { 0 }.to_string()),
+            ("cluster-join", if self.shards > 0 { ALL_HOSTS } else { "" }),
+            ("cluster-shards", &self.shards.to_string()),
             ("availability-zone", &(host.0 % PRIMARIES).to_string()),
             ("repl-diskless-sync", self.diskless_sync),
             ("repl-diskless-sync-delay", "0"),
