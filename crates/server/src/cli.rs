@@ -20,7 +20,7 @@ use std::io::Read;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tools::{backup, check, export, restore};
+use tools::{backup, check, export, rebalance, restore};
 
 const HELP: &str = "\
 Ringslot: a Redis-compatible cluster node.
@@ -34,6 +34,8 @@ Usage: ringslot [/path/to/ringslot.conf] [--directive value ...] [-]
        ringslot restore [options]    (restore a backup or an RDB file to a cluster or a node)
        ringslot export [options]     (export a node to an RDB file for Redis or Valkey)
        ringslot check file           (verify or repair a backup, an RDB file or an AOF)
+       ringslot rebalance [options]  (give each shard of a cluster its part of the slots)
+       ringslot drain node ...       (move all slots of a primary to the other shards)
        ringslot --check-system       (the same as doctor)
        ringslot -v or --version
        ringslot -h or --help         (each subcommand has --help, too)
@@ -47,7 +49,8 @@ Examples:
 ";
 
 /// The subcommands that `redis-server` does not have.
-const OWN: [&str; 7] = ["backup", "check", "cluster", "doctor", "export", "health", "restore"];
+const OWN: [&str; 9] =
+    ["backup", "check", "cluster", "doctor", "drain", "export", "health", "rebalance", "restore"];
 /// The exit code for arguments that a subcommand does not understand.
 const USAGE: u8 = 2;
 
@@ -169,6 +172,10 @@ enum OwnCommand {
     Export(export::Options),
     /// Verify a backup, an RDB file or an AOF, show its contents, and repair it if asked
     Check(check::Options),
+    /// Give each shard of a cluster its part of the slots, by atomic migration
+    Rebalance(rebalance::RebalanceOptions),
+    /// Move all slots of some primaries to the other shards, by atomic migration
+    Drain(rebalance::DrainOptions),
 }
 
 /// Runs a subcommand of our own, and returns its exit code.
@@ -191,6 +198,8 @@ fn own(mut args: Vec<OsString>) -> Result<ExitCode, Box<dyn Error>> {
         OwnCommand::Restore(options) => restore::run(&options),
         OwnCommand::Export(options) => export::run(&options),
         OwnCommand::Check(options) => check::run(&options),
+        OwnCommand::Rebalance(options) => rebalance::rebalance(&options),
+        OwnCommand::Drain(options) => rebalance::drain(&options),
     }
 }
 

@@ -1,10 +1,11 @@
-//! The tools of operators for data at rest: `ringslot check`, `export`, `backup` and `restore`.
+//! The tools of operators: `ringslot check`, `export`, `backup`, `restore`, `rebalance` and `drain`.
 //!
 //! ```text
 //!     check     files --> key_reader, aof --> what they have, what is damaged --> repaired files
 //!     export    node  --> snapshot --> an RDB file --> rdb_writer, if it has to be of another version
 //!     backup    nodes --> snapshot --> an RDB file for each primary, and a manifest
 //!     restore   a backup or a snapshot --> key_reader, native_reader --> RESTORE --> nodes
+//!     rebalance, drain: nodes --> a plan --> CLUSTER MIGRATESLOTS --> nodes
 //! ```
 //!
 //! The tools are clients, also of Redis and Valkey nodes. They use blocking sockets and threads, because they have no core to
@@ -22,6 +23,7 @@ mod native_reader;
 mod output;
 mod progress;
 mod rdb_writer;
+pub mod rebalance;
 pub mod restore;
 mod snapshot;
 pub mod transport;

@@ -25,6 +25,8 @@ pub struct Primary {
     pub leaving: BTreeMap<Slot, String>,
     /// The slots that are arriving. Only the node itself tells this.
     pub arriving: Vec<Slot>,
+    /// The id and the address of each replica.
+    pub replicas: Vec<(String, Address)>,
     is_myself: bool,
     has_failed: bool,
 }
@@ -38,9 +40,15 @@ impl Primary {
             slots: Slot::all().collect(),
             leaving: BTreeMap::new(),
             arriving: Vec::new(),
+            replicas: Vec::new(),
             is_myself: true,
             has_failed: false,
         }
+    }
+
+    /// Returns the ids of the node and of its replicas.
+    pub fn members(&self) -> impl Iterator<Item = &str> {
+        std::iter::once(self.id.as_str()).chain(self.replicas.iter().map(|(id, _)| id.as_str()))
     }
 
     /// Returns whether the node may have keys.
@@ -70,7 +78,12 @@ pub fn primaries(client: &mut Client) -> Result<Option<Vec<Primary>>, Box<dyn Er
     };
     let all = ListedNode::parse_all(&text);
     let all = all.ok_or_else(|| format!("{} describes its cluster in an unknown way", client.address()))?;
-    Ok(Some(all.iter().filter_map(|node| primary(node, client.address())).collect()))
+    let with_replicas = |primary: Primary| {
+        let replicas = all.iter().filter(|node| node.primary == Some(primary.id.as_str()));
+        let replicas = replicas.map(|node| (node.id.to_owned(), address(node, client.address()))).collect();
+        Primary { replicas, ..primary }
+    };
+    Ok(Some(all.iter().filter_map(|node| primary(node, client.address())).map(with_replicas).collect()))
 }
 
 /// Returns the slots of a cluster node, or those of its primary if it is a replica.
@@ -128,17 +141,22 @@ fn primary(node: &ListedNode<'_>, asked: &Address) -> Option<Primary> {
     if !node.flags.has(NodeFlags::MASTER) || node.flags.any(NodeFlags::HANDSHAKE.with(NodeFlags::NOADDR)) {
         return None;
     }
-    // A node that has met no other does not know its own address.
-    let host = if node.ip.is_empty() { &asked.host } else { node.ip };
     Some(Primary {
         id: node.id.to_owned(),
-        address: Address { host: host.to_owned(), port: node.port },
+        address: address(node, asked),
         slots: node.slots.iter().flat_map(|range| range.slots()).collect(),
         leaving: node.migrating.iter().map(|&(slot, target)| (slot, target.to_owned())).collect(),
         arriving: node.importing.iter().map(|&(slot, _)| slot).collect(),
+        replicas: Vec::new(),
         is_myself: node.flags.has(NodeFlags::MYSELF),
         has_failed: node.flags.has(NodeFlags::FAIL),
     })
+}
+
+fn address(node: &ListedNode<'_>, asked: &Address) -> Address {
+    // A node that has met no other does not know its own address.
+    let host = if node.ip.is_empty() { &asked.host } else { node.ip };
+    Address { host: host.to_owned(), port: node.port }
 }
 
 #[cfg(test)]

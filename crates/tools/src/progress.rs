@@ -20,10 +20,18 @@ impl Progress {
             Some(_) => "{bar:30} {bytes} of {total_bytes}, {bytes_per_sec}, {eta} left",
             None => "{spinner} {bytes}, {bytes_per_sec}",
         };
-        let style = ProgressStyle::with_template(&format!("{{prefix}}  {numbers}"));
         let bar = total.map_or_else(ProgressBar::no_length, ProgressBar::new);
-        let bar = self.0.add(bar.with_prefix(name.to_owned()));
-        bar.set_style(style.expect("the template is valid"));
+        self.add(bar.with_prefix(name.to_owned()), &format!("{{prefix}}  {numbers}"))
+    }
+
+    /// Adds a bar for slots that move.
+    pub fn slots(&self, total: u64) -> ProgressBar {
+        self.add(ProgressBar::new(total), "{bar:30} {pos} of {len} slots, {eta} left  {msg}")
+    }
+
+    fn add(&self, bar: ProgressBar, template: &str) -> ProgressBar {
+        let bar = self.0.add(bar);
+        bar.set_style(ProgressStyle::with_template(template).expect("the template is valid"));
         bar
     }
 
