@@ -56,6 +56,9 @@ pub enum ImportError {
     /// A replica has taken the place of this node, or one is about to take that of either node.
     #[error("A failover occurred during slot import")]
     Failover,
+    /// The lease is over.
+    #[error("The source has granted the slots too late")]
+    TooLate,
     /// The cluster is down.
     #[error("The cluster is down")]
     ClusterDown,
@@ -71,6 +74,8 @@ pub enum Takeover {
     Open {
         /// How many replicas must have the keys before the slots are taken.
         replicas: usize,
+        /// The id of this node.
+        target: NodeId,
     },
     /// The slots are this node's. The import is over.
     Taken,
@@ -125,10 +130,12 @@ impl Cluster {
         self.finish_turn(now_ms);
     }
 
-    /// Takes the slots of an import. The source has granted them under `epoch`, and so many replicas have all keys.
-    pub fn take_slots(&mut self, now_ms: u64, number: u64, epoch: u64, replicas: usize) {
+    /// Takes the slots of an import. The source has granted them under `epoch`, `age_ms` after it was asked, and so many
+    /// replicas have all keys.
+    pub fn take_slots(&mut self, now_ms: u64, number: u64, epoch: u64, age_ms: u64, replicas: usize) {
         let Some(mut import) = self.imports.open.remove(&number) else { return };
         let obstacle = self.end_of(&import).or(match () {
+            () if age_ms > LEASE_MS => Some(ImportError::TooLate),
             () if self.state() != crate::ClusterState::Ok => Some(ImportError::ClusterDown),
             () if !self.is_settled() || self.has_candidate(import.source) => Some(ImportError::Failover),
             () if replicas < self.live_replicas() => Some(ImportError::ReplicaLacksKeys),
@@ -169,7 +176,7 @@ impl Cluster {
                 && self.saved_version() >= import.save
                 && !self.offered_slots().intersects(&import.slots);
             if is_ready && import.replicas != Some(replicas) {
-                let news = Output::Takeover(number, Takeover::Open { replicas });
+                let news = Output::Takeover(number, Takeover::Open { replicas, target: self.my_id() });
                 // The news stays behind the `DropKeys` of that offer.
                 self.stage_waiting(news, true);
                 import.replicas = Some(replicas);

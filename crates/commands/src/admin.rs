@@ -12,6 +12,7 @@ pub(crate) mod persistence;
 pub(crate) mod replication;
 pub(crate) mod server;
 pub(crate) mod slot_export;
+mod slot_import;
 pub(crate) mod slot_removal;
 pub(crate) mod slot_stats;
 pub(crate) mod slow_log;

@@ -25,6 +25,7 @@ mod scan;
 mod server;
 mod set;
 mod slot_export;
+mod slot_import;
 mod sort;
 mod sorted_set;
 mod stream;

@@ -23,7 +23,8 @@ pub(crate) mod visit;
 
 pub use blocking::Wait;
 pub use control::{
-    ClusterExec, ControlAction, ControlExec, ExportOrder, ReplicationAction, ReplicationExec, ToCount,
+    ClusterExec, ControlAction, ControlExec, ExportOrder, ImportOrder, ReplicationAction, ReplicationExec,
+    ToCount,
 };
 pub use event::{Event, Happened};
 pub use exec::{Effects, Exec, Now, Told};

@@ -247,6 +247,7 @@ impl MiniNode {
                     after_save: false,
                     after_lookup: None,
                     exports: Vec::new(),
+                    import: None,
                 };
                 let mut result = handler(&mut cx, args, reply);
                 if cx.to_count.take().is_some() {

@@ -159,6 +159,7 @@ impl Request<'_> {
     fn gates(&self, session: &Session) -> &'static [Gate] {
         use Gate::*;
         match self.caller {
+            Caller::Client if session.is_import() => &[Memory, Disk, ReadOnly, Loading, Pause],
             // The primary has decided for its stream, and EXEC for the commands of its transaction.
             Caller::Client if session.is_decided() => &[ClusterMode],
             Caller::Script(_) if session.stream.is_some() => &[InScript, ReadOnlyScript, ClusterMode],

@@ -9,6 +9,7 @@
 //! Not here: sockets, keys, and who owns a slot (`cluster`).
 
 pub mod export;
+pub mod import;
 mod jobs;
 mod ranges;
 mod step;

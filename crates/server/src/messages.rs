@@ -82,7 +82,7 @@ pub enum ToHub {
         /// Its message.
         message: node::ToReplication,
     },
-    /// A core hands over the connection of a replica.
+    /// A core hands over the connection of a replica, or of the source of an import.
     Replica {
         /// The core.
         core: u8,
@@ -102,6 +102,10 @@ pub enum ToHub {
     Cluster(ForCluster),
     /// The cluster tells the exports of slots this.
     Exports(ForExports),
+    /// The cluster tells the import with this number this.
+    Import(u64, cluster::Takeover),
+    /// An operator ends the import with this name, or all.
+    CancelImports(Option<String>),
     /// The connection of the replica with this number has ended, for this reason.
     ReplicaEnded(u64, String),
     /// The node is about to stop. The hub has to send [`ToAdmin::Stop`] when all replicas have everything and the data is
@@ -155,6 +159,8 @@ pub enum ToBus {
     GrantSlots(Arc<slot::SlotSet>),
     /// The export of these slots has ended in this way.
     ExportEnded(Arc<slot::SlotSet>, Box<migration::Job>),
+    /// The import with this number asks for this.
+    Import(u64, FromImport),
     /// A hundred milliseconds have passed.
     Tick,
 }
@@ -196,6 +202,23 @@ pub enum ForExports {
     Routing(Arc<cluster::RoutingMap>),
     /// The hand-over of these slots has come to this step.
     Handover(Box<slot::SlotSet>, cluster::Handover),
+}
+
+/// What an import of slots asks of the cluster. The answers are [`ToHub::Import`].
+pub enum FromImport {
+    /// These slots are to come from the node with this id.
+    Begin(Arc<slot::SlotSet>, String),
+    /// The source has granted the slots.
+    Take {
+        /// The epoch that it has told.
+        epoch: u64,
+        /// How many replicas have all keys.
+        replicas: usize,
+        /// When it was asked for the slots, on the monotonic clock.
+        asked_ms: u64,
+    },
+    /// The import is over. If it has failed, its keys are deleted.
+    End,
 }
 
 /// Something that has happened on a link of the bus.

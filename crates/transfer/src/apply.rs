@@ -16,17 +16,17 @@
 //! 4. At a command that this node does not have, or that fails, the applier stops for good ([`Applier::stop`]), unless its
 //!    rules let it skip such commands. An unknown command ends its window. After one that fails, its core runs no further
 //!    command and the window does not count as processed, although other cores have done their parts.
+//! 5. The link of an atomic slot migration is applied in the same way ([`Applier::of_import`]). It may only write to its slots.
 //!
 //! Not here: the link, its offsets in the primary's count, and acknowledgements (the shell's hub).
 
-use crate::imports::Import;
 use acl::{Name, Renames};
-use commands::problems::is_about_migration;
 pub use commands::problems::{Problem, Problems};
 use commands::table::Flags;
 use commands::{Command, Run, Table};
 use node::{Errand, Ran};
 use resp::{Args, Limits, OwnedBatch, Partial, ProtocolError, State};
+use slot::SlotSet;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -34,6 +34,8 @@ use std::sync::Arc;
 const CHUNK: usize = 1024;
 /// Bytes of the stream in a window, about: some milliseconds of work for a core.
 const WINDOW: usize = 1 << 20;
+/// The same for an import, beside which the cores serve their clients.
+const IMPORT_WINDOW: usize = 256 << 10;
 /// Bytes of a transaction that are kept to be applied as one. The stream ends at a longer one: an errand has less than 4 GB.
 const UNIT: usize = 3 << 30;
 
@@ -47,8 +49,8 @@ pub enum Step {
     Run(u8, Errand),
     /// The primary asks how far we are: up to here.
     Acknowledge(u64),
-    /// The primary tells of an atomic slot migration.
-    Import(Import),
+    /// This CLUSTER SYNCSLOTS has come; `None` if it is no step of Valkey. Outside of a transaction, all before it is applied.
+    Import(Option<migration::Step>),
     /// The primary has run this CLUSTER SETSLOT, which Valkey tells its replicas.
     SetSlot(OwnedBatch),
 }
@@ -131,6 +133,8 @@ pub struct Applier {
     renames: Arc<Renames>,
     /// Whether clients may read meanwhile. If not, nobody can see half of a transaction, and more of them run side by side.
     has_readers: bool,
+    /// The slots of an import.
+    imported: Option<Arc<SlotSet>>,
     limits: Limits,
     /// Received and not wholly in windows that are over; the chunk begins at `front`.
     buffer: Vec<u8>,
@@ -175,6 +179,7 @@ impl Applier {
             rules,
             renames: Arc::default(),
             has_readers: true,
+            imported: None,
             limits: Limits { max_bulk: usize::MAX / 2, max_query: usize::MAX, ..Limits::default() },
             buffer: Vec::new(),
             front: 0,
@@ -204,6 +209,13 @@ impl Applier {
     /// Returns an applier for commands that a node has stored, from the beginning of a file on. No client reads meanwhile.
     pub fn of_stored(rules: Rules) -> Applier {
         Applier { has_readers: false, ..Applier::new(rules, 0, 0) }
+    }
+
+    /// Returns an applier for the link of an import of these slots, whose keys no client sees. Arguments may have `max_bulk`
+    /// bytes. Its errands have tickets above `first_ticket`.
+    pub fn of_import(rules: Rules, slots: Arc<SlotSet>, max_bulk: usize, first_ticket: u64) -> Applier {
+        let limits = Limits { max_bulk, max_query: UNIT, ..Limits::default() };
+        Applier { imported: Some(slots), limits, next_ticket: first_ticket, ..Applier::of_stored(rules) }
     }
 
     /// Sets whether later commands that cannot be applied are left out.
@@ -344,8 +356,8 @@ impl Applier {
 
     /// Takes commands of the chunk into a window, until it is full or one must run alone.
     fn gather(&mut self) {
-        let mut bytes = 0;
-        while self.next < self.chunk.len() && bytes < WINDOW && !self.has_enough_alone() {
+        let (mut bytes, most) = (0, if self.imported.is_some() { IMPORT_WINDOW } else { WINDOW });
+        while self.next < self.chunk.len() && bytes < most && !self.has_enough_alone() {
             let frame = self.chunk.commands()[self.next];
             self.offset = self.base + u64::from(frame.start);
             let chunk = std::mem::take(&mut self.chunk);
@@ -396,7 +408,7 @@ impl Applier {
             }
             Some(_) => self.push_to_unit(args),
             None if is(b"multi") => self.unit = Some(Unit::default()),
-            None if is(b"replconf") && is_gathering => return false,
+            None if is_gathering && (is(b"replconf") || migration::Step::is_one(args)) => return false,
             None if is(b"replconf") => {
                 if args.try_get(1).is_some_and(|word| word.eq_ignore_ascii_case(b"getack")) {
                     self.steps.push_back(Step::Acknowledge(self.window_end));
@@ -504,17 +516,23 @@ impl Applier {
             self.db = db.unwrap_or(u16::MAX);
             return Place::Nowhere;
         }
+        if migration::Step::is_one(args) {
+            self.steps.push_back(Step::Import(migration::Step::parse(args).ok()));
+            return Place::Nowhere;
+        }
         let Some((_, row)) = Table::standard().find(args) else {
-            match is_about_migration(args) {
-                true => self.steps.push_back(Step::Import(Import::of(args))),
-                false => {
-                    self.problems.unknown += 1;
-                    self.note_problem(Problem::unknown(self.offset, args), !self.rules.skips);
-                }
-            }
+            self.problems.unknown += 1;
+            self.note_problem(Problem::unknown(self.offset, args), !self.rules.skips);
             return Place::Nowhere;
         };
-        let place = self.place_of(row, args);
+        let place = match &self.imported {
+            Some(slots) => self.place_in_import(slots, row, args),
+            None => Some(self.place_of(row, args)),
+        };
+        let Some(place) = place else {
+            self.note_problem(Problem::outside_of_import(self.offset, row.name), true);
+            return Place::Nowhere;
+        };
         if matches!(place, Place::Nowhere) && row.name == "cluster|setslot" {
             let mut command = OwnedBatch::new();
             command.push(args);
@@ -527,6 +545,20 @@ impl Applier {
             return Place::Nowhere;
         }
         place
+    }
+
+    /// Returns `None` unless a command is PING, or a write to keys of one of these slots.
+    fn place_in_import(&self, slots: &SlotSet, row: &Command, args: Args<'_>) -> Option<Place> {
+        if !matches!(row.run, Run::Keys(_)) || !row.is_write() {
+            return (row.name == "ping").then_some(Place::Nowhere);
+        }
+        let (mut first, mut is_crossed) = (None, false);
+        let _ = row.for_each_key(args, |at| {
+            let slot = slot::slot_of(args.get(at));
+            is_crossed |= *first.get_or_insert(slot) != slot;
+        });
+        let slot = first.filter(|&slot| slots.contains(slot) && !is_crossed)?;
+        Some(Place::Core(slot::home_of(slot, self.rules.cores)))
     }
 
     fn place_of(&self, row: &Command, args: Args<'_>) -> Place {
@@ -590,7 +622,8 @@ impl Applier {
         self.running.push((self.next_ticket, offsets));
         let (ticket, stops_at_error) = (self.next_ticket, !self.rules.skips);
         // Nothing comes between the commands of an errand that has all keys.
-        let errand = Errand { ticket, db, commands, atomic: atomic && !alone, alone, stops_at_error };
+        let (atomic, is_import) = (atomic && !alone, self.imported.is_some());
+        let errand = Errand { ticket, db, commands, atomic, alone, stops_at_error, is_import };
         self.steps.push_back(Step::Run(core, errand));
     }
 }

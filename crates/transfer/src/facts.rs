@@ -1,7 +1,7 @@
 //! What a file, or the payload of a full synchronisation, tells about itself.
 
 use crate::file_reader::{FileReader, Piece};
-use crate::imports::{Import, OpenImports};
+use crate::imports::OpenImports;
 use rdb::file::SlotImport;
 
 /// Facts that a payload states about itself.
@@ -48,12 +48,12 @@ impl Facts {
     /// Adds a fact of an RDB file. An unknown one, or one that makes no sense, is passed over, as in Redis.
     pub(crate) fn note(&mut self, name: &[u8], value: &[u8]) {
         if let Some(import) = SlotImport::of_fact(name, value) {
-            return self.imports.note(Import::Begins(import.name.into_bytes()));
+            return self.imports.note_stored(import);
         }
         let value = String::from_utf8_lossy(value);
         match name {
             b"redis-ver" | b"valkey-ver" => self.version = value.into_owned(),
-            b"cluster-asm-task" if !value.is_empty() => self.imports.note(Import::GoesOn),
+            b"cluster-asm-task" if !value.is_empty() => self.imports.note(None),
             b"repl-stream-db" => self.stream_db = value.parse().unwrap_or(0),
             b"repl-id" => self.replication_id = Some(value.into_owned()),
             b"repl-offset" => self.offset = value.parse().ok(),

@@ -1,75 +1,68 @@
-//! The atomic slot migrations of a Valkey primary that are under way, as its replica knows them.
+//! The atomic slot migrations to this shard that its stream has begun and not ended.
 //!
 //! ```text
 //!     CLUSTER SYNCSLOTS ESTABLISH .. NAME n ..      the keys of the slots      CLUSTER SYNCSLOTS FINISH .. NAME n
 //! ```
 //!
 //! The cores need none of these commands: the bus alone tells who owns a slot. But a Valkey replica hides the slots until it
-//! gets FINISH, and deletes their keys if it is promoted before. So a node that becomes a primary ends each open import.
+//! gets FINISH, and deletes their keys if it is promoted before. So a full synchronisation names the open imports, and a node
+//! that becomes a primary ends each of them.
 
-use resp::{write_command, Args};
-use std::collections::BTreeSet;
-
-/// The length of the name of an import.
-const NAME: usize = 40;
-
-/// What a command of the stream says about an import, and the name of the import.
-#[derive(Debug, PartialEq, Eq)]
-pub enum Import {
-    /// The keys of its slots begin to come.
-    Begins(Vec<u8>),
-    /// It has succeeded or failed.
-    Ends(Vec<u8>),
-    /// Another step of Valkey, or any of Redis.
-    GoesOn,
-}
-
-impl Import {
-    /// Reads CLUSTER SYNCSLOTS.
-    pub(crate) fn of(args: Args<'_>) -> Import {
-        Import::named(args).unwrap_or(Import::GoesOn)
-    }
-
-    fn named(args: Args<'_>) -> Option<Import> {
-        let named_at = (3..args.len()).step_by(2).find(|&at| args.get(at).eq_ignore_ascii_case(b"name"))?;
-        let name = args.try_get(named_at + 1)?.to_vec();
-        match args.get(2) {
-            step if step.eq_ignore_ascii_case(b"establish") => Some(Import::Begins(name)),
-            step if step.eq_ignore_ascii_case(b"finish") => Some(Import::Ends(name)),
-            _ => None,
-        }
-    }
-}
+use migration::{SlotRanges, Step};
+use rdb::file::SlotImport;
+use slot::Slot;
+use std::collections::BTreeMap;
 
 /// The imports that have begun and not ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OpenImports {
-    names: BTreeSet<Vec<u8>>,
+    by_name: BTreeMap<String, SlotRanges>,
     /// Whether the primary has taken part in any atomic migration.
     pub are_used: bool,
 }
 
 impl OpenImports {
-    /// Notes a step of an import. At most one is open for each slot.
-    pub fn note(&mut self, import: Import) {
+    /// Returns the name and the slots of each import.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &SlotRanges)> {
+        self.by_name.iter().map(|(name, ranges)| (name.as_str(), ranges))
+    }
+
+    /// Returns the imports as an RDB file has them.
+    pub fn for_file(&self) -> Vec<SlotImport> {
+        let import = |(name, ranges): (&str, &SlotRanges)| SlotImport {
+            name: name.to_owned(),
+            ranges: ranges.iter().map(|range| range.first.get()..=range.last.get()).collect(),
+        };
+        self.iter().map(import).collect()
+    }
+
+    /// Notes a CLUSTER SYNCSLOTS of the stream. Those of Redis are no step.
+    pub fn note(&mut self, step: Option<&Step>) {
         self.are_used = true;
-        match import {
-            Import::Begins(name) if name.len() == NAME && self.names.len() < slot::SLOT_COUNT => {
-                self.names.insert(name);
-            }
-            Import::Begins(_) | Import::GoesOn => {}
-            Import::Ends(name) => drop(self.names.remove(&name)),
+        match step {
+            Some(Step::Establish { name, ranges, .. }) => self.begin(name.clone(), ranges.clone()),
+            Some(Step::Finish { name, .. }) => drop(self.by_name.remove(name)),
+            _ => {}
         }
     }
 
-    /// Ends all imports. Returns the commands that tell replicas of it.
-    pub fn give_up(&mut self) -> Vec<u8> {
-        let mut commands = Vec::new();
-        for name in std::mem::take(self).names {
-            let before = ["CLUSTER", "SYNCSLOTS", "FINISH", "STATE", "FAILED", "NAME"].map(str::as_bytes);
-            let after: [&[u8]; 3] = [&name, b"MESSAGE", b"A failover occurred during slot import"];
-            write_command(&mut commands, [&before[..], &after].concat());
+    /// Notes an import of an RDB file.
+    pub(crate) fn note_stored(&mut self, import: SlotImport) {
+        self.are_used = true;
+        let slots = import.ranges.into_iter().flatten().filter_map(Slot::new).collect();
+        self.begin(import.name, SlotRanges::from_set(&slots));
+    }
+
+    /// Ends all imports. Returns the steps that tell replicas of it.
+    pub fn give_up(&mut self, message: &str) -> Vec<Step> {
+        let finish = |name| Step::Finish { name, has_succeeded: false, message: message.to_owned() };
+        std::mem::take(self).by_name.into_keys().map(finish).collect()
+    }
+
+    /// At most one import is open for each slot.
+    fn begin(&mut self, name: String, ranges: SlotRanges) {
+        if name.len() == migration::NAME_LEN && self.by_name.len() < slot::SLOT_COUNT {
+            self.by_name.insert(name, ranges);
         }
-        commands
     }
 }

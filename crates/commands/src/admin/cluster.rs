@@ -11,6 +11,7 @@
 //!    core routes by it (rule R3).
 
 use super::slot_export::{cancelslotmigrations, check_no_job, getslotmigrations, migrateslots};
+use super::slot_import::{migration, syncslots};
 use crate::error::CommandError;
 use crate::framework::blocking::until_of_milliseconds;
 use crate::framework::table::{Command, Flags, Run, Trait};
@@ -67,6 +68,7 @@ pub const TABLE: &[Command] = &[Command::container(
         on_cluster("cluster|links", links).arity(2).flags(ASKS).tips(VARIES),
         on_cluster("cluster|meet", meet).arity(-4).flags(CHANGES),
         on_cluster("cluster|migrateslots", migrateslots).arity(-4).flags(CHANGES),
+        on_cluster("cluster|migration", migration).arity(-4).flags(CHANGES),
         on_cluster("cluster|myid", myid).arity(2).flags(ASKS),
         on_cluster("cluster|myshardid", myshardid).arity(2).flags(ASKS).tips(VARIES),
         on_cluster("cluster|nodes", nodes).arity(2).flags(ASKS).tips(VARIES),
@@ -84,6 +86,7 @@ pub const TABLE: &[Command] = &[Command::container(
             .flags(QUIET)
             .tips(&["nondeterministic_output", "request_policy:all_shards"]),
         on_cluster("cluster|slots", slots).arity(2).flags(QUIET).tips(VARIES),
+        Command::running("cluster|syncslots", Run::Replication(syncslots)).arity(-3).flags(CHANGES),
     ],
 )];
 
@@ -601,6 +604,8 @@ const HELP: &[&str] = &[
     "    Joins this node with another.",
     "MIGRATESLOTS SLOTSRANGE <start slot> <end slot> [<start slot> <end slot> ...] NODE <node-id> [SLOTSRANGE ...]",
     "    Moves slots of this node to other nodes, atomically.",
+    "MIGRATION IMPORT <start slot> <end slot> [<start slot> <end slot> ...] | STATUS|CANCEL ID <id>|ALL",
+    "    Brings slots to this node atomically, shows the jobs, or ends them.",
     "MYID",
     "    The id of this node.",
     "MYSHARDID",

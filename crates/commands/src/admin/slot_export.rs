@@ -96,7 +96,7 @@ pub(super) fn cancelslotmigrations(cx: &mut ClusterExec<'_>, _: Args<'_>, reply:
     if !cx.node.migrations.is_open(Operation::Export) {
         return Err(CommandError::no_exports());
     }
-    cx.exports.push(ExportOrder::Cancel);
+    cx.exports.push(ExportOrder::Cancel(None));
     reply.ok();
     Ok(())
 }

@@ -63,7 +63,7 @@ fn flush_here(visit: &mut Visit<'_>, args: Args<'_>, _: &mut Gathered) {
 /// TRIMSLOTS RANGES count first last [first last ...]
 fn check_trim(cx: &Exec<'_>, args: Args<'_>) -> Result {
     check_cluster(cx)?;
-    let slots = parse_ranges(args)?;
+    let slots = parse_counted(args)?;
     let routing = cx.facts.routing.as_deref().filter(|_| cx.session.stream.is_none());
     let is_served = |slot: &Slot| {
         routing.is_some_and(|routing| routing.mine.contains(*slot) || routing.importing.contains_key(slot))
@@ -72,7 +72,7 @@ fn check_trim(cx: &Exec<'_>, args: Args<'_>) -> Result {
     served.map_or(Ok(()), |slot| Err(CommandError::slot_is_served(slot)))
 }
 
-fn parse_ranges(args: Args<'_>) -> Result<SlotSet> {
+fn parse_counted(args: Args<'_>) -> Result<SlotSet> {
     if !args.get(1).eq_ignore_ascii_case(b"ranges") {
         return Err(CommandError::missing_ranges());
     }
@@ -80,8 +80,13 @@ fn parse_ranges(args: Args<'_>) -> Result<SlotSet> {
     if count.checked_mul(2) != Some(args.len() as i64 - 3) {
         return Err(CommandError::bad_number_of_ranges());
     }
+    parse_ranges(args, 3)
+}
+
+/// Reads the pairs of slots from this argument to the last one, with the errors of Redis.
+pub(super) fn parse_ranges(args: Args<'_>, from: usize) -> Result<SlotSet> {
     let mut slots = SlotSet::new();
-    for at in (3..args.len()).step_by(2) {
+    for at in (from..args.len()).step_by(2) {
         let (first, last) = (parse_slot(args.get(at))?, parse_slot(args.get(at + 1))?);
         let reversed = ClusterError::RangeReversed { first: first.get(), last: last.get() };
         let range = SlotRange::new(first, last).ok_or_else(|| CommandError::cluster(&reversed))?;
@@ -94,7 +99,7 @@ fn parse_ranges(args: Args<'_>) -> Result<SlotSet> {
 
 fn trim_here(visit: &mut Visit<'_>, args: Args<'_>, _: &mut Gathered) {
     // The keys have moved, and are not deleted for those who listen.
-    remove_here(visit, &parse_ranges(args).expect("the check has passed"), None);
+    remove_here(visit, &parse_counted(args).expect("the check has passed"), None);
 }
 
 /// Deletes this core's keys of these slots, in all databases. Clients that listen get the `event` for each key.

@@ -63,6 +63,11 @@ impl Problem {
         Problem::of_row(offset, "multi", "begins a transaction that takes more than 3 GB".to_owned())
     }
 
+    /// Describes a command that the link of an import must not have.
+    pub fn outside_of_import(offset: u64, name: &str) -> Problem {
+        Problem::of_row(offset, name, "is no write to one of the slots that are imported".to_owned())
+    }
+
     fn of_row(offset: u64, name: &str, reason: String) -> Problem {
         Problem { offset, command: name.replace('|', " ").to_uppercase(), reason }
     }
@@ -72,13 +77,6 @@ impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the command {} at offset {} {}", self.command, self.offset, self.reason)
     }
-}
-
-/// Returns whether a command is one by which Valkey or Redis tells replicas of an atomic slot migration. The table
-/// does not have these commands, and they are no problem.
-pub fn is_about_migration(args: Args<'_>) -> bool {
-    let is = |at: usize, word: &[u8]| args.try_get(at).is_some_and(|arg| arg.eq_ignore_ascii_case(word));
-    is(0, b"cluster") && is(1, b"syncslots")
 }
 
 /// Returns the first characters of a text, with a question mark for each that could end a line or steer a terminal.

@@ -277,6 +277,10 @@ fn keys_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
     let pattern = Some(args.get(1)).filter(|pattern| *pattern != b"*");
     let filter = Filter { pattern, type_name: None, count: 0 };
     let (mut found, hiding) = (Found::new(), visit.hiding());
+    if hiding.is_some() && visit.access.expired == keyspace::Expired::Remove {
+        // Only the source of an import lets its keys expire.
+        visit.access.expired = keyspace::Expired::Hide;
+    }
     let is_hidden = |key: &[u8]| hiding.as_ref().is_some_and(|routing| routing.hides(slot::slot_of(key)));
     filter.scan(&mut visit.keys(), Cursor::START, 0..SLOTS, usize::MAX, |candidate| match candidate {
         Candidate::Matching(key) if !is_hidden(key) => found.push(key),

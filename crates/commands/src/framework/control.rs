@@ -37,6 +37,8 @@ pub struct ClusterExec<'a> {
     pub after_lookup: Option<(String, crate::error::CommandError)>,
     /// What the command asks of the exports of slots.
     pub exports: Vec<ExportOrder>,
+    /// What the command asks of the imports of slots. The shell sends the reply when that is done.
+    pub import: Option<ImportOrder>,
 }
 
 /// What an operator asks of the exports of slots.
@@ -51,8 +53,24 @@ pub enum ExportOrder {
         /// The target's client port: with `tls-replication`, that for TLS.
         port: u16,
     },
-    /// End all jobs.
-    Cancel,
+    /// End the job with this name, or all.
+    Cancel(Option<String>),
+}
+
+/// What an operator asks of the imports of slots.
+#[derive(Debug)]
+pub enum ImportOrder {
+    /// Ask the owner of these slots to migrate them to this node, and reply with the name of the job.
+    Fetch {
+        /// The slots.
+        ranges: migration::SlotRanges,
+        /// The address of their owner.
+        ip: String,
+        /// The port at which nodes ask the owner as clients.
+        port: u16,
+    },
+    /// End the job with this name, or all.
+    Cancel(Option<String>),
 }
 
 /// Keys that a cluster command wants to have counted.
@@ -139,6 +157,15 @@ pub enum ReplicationAction {
         known: Option<(Vec<u8>, i64)>,
         /// Whether the replica was this node's primary and hands over to it. Then this node first becomes a primary.
         takes_over: bool,
+    },
+    /// Take over the client's connection, because it is the link of an atomic slot migration to this node.
+    Import {
+        /// The id of the source.
+        source: String,
+        /// The name of the job.
+        name: String,
+        /// Its slots.
+        ranges: migration::SlotRanges,
     },
     /// Reply with the number of replicas that have what the client wrote, as soon as there are enough.
     Wait {

@@ -158,8 +158,9 @@ pub struct CoreFacts {
 
 impl CoreFacts {
     /// Returns the routing map if this node [hides](cluster::RoutingMap::hides) the keys of other shards' slots. Keys that
-    /// MIGRATE brings are whole, so only the replica of a primary with atomic migrations does.
+    /// MIGRATE brings are whole, so only a shard with atomic migrations does.
     pub fn hiding(&self) -> Option<&Arc<cluster::RoutingMap>> {
-        self.routing.as_ref().filter(|routing| routing.is_replica && self.replication.has_atomic_moves)
+        let is_told = self.replication.has_atomic_moves;
+        self.routing.as_ref().filter(|routing| routing.is_replica && is_told || !routing.hidden.is_empty())
     }
 }

@@ -124,6 +124,8 @@ pub struct StreamErrors {
     pub command: Option<(usize, &'static str)>,
     /// Whether no command runs after one has failed.
     pub stops: bool,
+    /// Whether the stream is that of an atomic slot migration to this node.
+    pub is_import: bool,
 }
 
 impl Session {
@@ -268,6 +270,11 @@ impl Session {
     #[inline]
     pub fn is_decided(&self) -> bool {
         self.stream.is_some() || self.in_exec
+    }
+
+    /// Whether the commands come from the source of an atomic slot migration.
+    pub fn is_import(&self) -> bool {
+        self.stream.as_ref().is_some_and(|stream| stream.is_import)
     }
 
     /// Whether the node may send the client something without being asked.

@@ -180,6 +180,9 @@ impl Engine {
             },
             Gate::Replicas if gates.no_replicas && writes => CommandError::NoReplicas,
             Gate::ReadOnly if gates.read_only && writes => CommandError::ReadOnly,
+            Gate::ReadOnly if self.facts.replication.is_replica && session.is_import() => {
+                CommandError::ReadOnly
+            }
             Gate::Stale if gates.stale && !flags.has(Flags::STALE) => CommandError::MasterDown,
             Gate::Loading if gates.loading != Loading::No && !flags.has(Flags::LOADING) => {
                 match gates.loading {

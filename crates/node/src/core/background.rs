@@ -9,13 +9,16 @@
 use super::hand_over::is_blocked;
 use super::Core;
 use crate::connection::Connection;
+use crate::locks::Locks;
 use crate::message::ConnId;
 use crate::output::Output;
 use crate::wait::{Event, Queue};
-use cluster::LogLevel;
+use cluster::{LogLevel, RoutingMap};
 use commands::{LatencyEvent, Removal};
 use engine::Engine;
 use keyspace::Gone;
+use slot::Slot;
+use std::sync::Arc;
 
 /// Milliseconds between two calls of [`Core::handle_timer`].
 pub const TICK_MS: u64 = 100;
@@ -179,7 +182,7 @@ impl Core {
             let progress = keyspace.active_expire(
                 now_ms,
                 EXPIRE_BATCH,
-                |slot| !locks.is_held(slot),
+                |slot| may_remove(locks, &facts.routing, slot),
                 |db, _slot, gone| {
                     facts.totals.expired += u64::from(matches!(gone, Gone::Key(_)));
                     log.append(db, |bytes| {
@@ -285,6 +288,11 @@ impl Core {
         totals.excused_memory = self.clients.excused;
         totals.startup_memory = CORE_BYTES;
     }
+}
+
+/// Returns whether a core may expire or evict keys of a slot. Those of an import change as its source says.
+pub(super) fn may_remove(locks: &Locks, routing: &Option<Arc<RoutingMap>>, slot: Slot) -> bool {
+    !locks.is_held(slot) && routing.as_ref().is_none_or(|routing| !routing.hidden.contains(slot))
 }
 
 /// Writes the command that tells replicas what expired: for a key `removal`, which is DEL or UNLINK.

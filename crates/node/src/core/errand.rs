@@ -33,6 +33,8 @@ pub struct Errand {
     pub alone: bool,
     /// Whether no command runs after one has failed.
     pub stops_at_error: bool,
+    /// Whether the commands come from the source of an atomic slot migration. They wait and are refused as writes of clients are.
+    pub is_import: bool,
 }
 
 /// The result of an errand.
@@ -88,8 +90,9 @@ impl Core {
     }
 
     pub(super) fn errand_batch(&self, errand: Errand) -> Box<Batch> {
-        let Errand { ticket, db, commands, atomic, stops_at_error, .. } = errand;
-        let stream = Some(Box::new(StreamErrors { stops: stops_at_error, ..StreamErrors::default() }));
+        let Errand { ticket, db, commands, atomic, stops_at_error, is_import, .. } = errand;
+        let stream =
+            Some(Box::new(StreamErrors { stops: stops_at_error, is_import, ..StreamErrors::default() }));
         let session = Session { db, reply_mode: ReplyMode::Off, stream, ..Session::nobody() };
         let reply = Reply::new(session.protocol);
         Box::new(Batch {

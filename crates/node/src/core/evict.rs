@@ -18,6 +18,7 @@
 //!
 //! As in Redis, a node may be above its limit for a while: eviction that takes long is done in steps, beside the commands.
 
+use super::background::may_remove;
 use super::background::CORE_BYTES;
 use super::waste::PROCESS_BYTES;
 use super::Core;
@@ -188,8 +189,9 @@ impl Core {
         };
         // Otherwise the keys may be those of other cores, or be there.
         if !locks.exclusive() && !engine.has_script() {
-            let merit =
-                engine.keyspace.merit_of_victims(victims, engine.now.unix_ms(), |slot| !locks.is_held(slot));
+            let merit = engine.keyspace.merit_of_victims(victims, engine.now.unix_ms(), |slot| {
+                may_remove(locks, &engine.facts.routing, slot)
+            });
             fullness.merit = Some((merit, engine.keyspace.memory().used));
         }
     }
@@ -290,7 +292,7 @@ impl Core {
             victims,
             now_ms,
             Demand { bytes, steps: helped.eviction_steps(budget), bar },
-            |slot| !locks.is_held(slot),
+            |slot| may_remove(locks, &facts.routing, slot),
             |db, key| {
                 log.append(db, |bytes| {
                     write_command(bytes, [removal, key]);

@@ -4,9 +4,12 @@
 //!     243 | name: string | number of ranges: length | first slot, last slot of each: lengths
 //! ```
 //!
-//! Their keys are in the file, and may be incomplete. Readers get such an item as a fact about the file.
+//! Their keys are in the file, and may be incomplete. Readers get such an item as a fact about the file. In the
+//! versions of Redis, which have no such item, Ringslot writes that fact.
 
+use super::opcode;
 use crate::read::Reader;
+use crate::write::{length, Writer};
 use crate::Corrupt;
 use std::ops::RangeInclusive;
 
@@ -25,6 +28,23 @@ pub struct SlotImport {
 }
 
 impl SlotImport {
+    /// Appends the item.
+    pub(super) fn write(&self, into: &mut Vec<u8>) {
+        into.push(opcode::SLOT_IMPORT);
+        Writer::new().string(self.name.as_bytes(), into);
+        length(self.ranges.len() as u64, into);
+        let bounds = self.ranges.iter().flat_map(|range| [*range.start(), *range.end()]);
+        bounds.for_each(|slot| length(slot.into(), into));
+    }
+
+    /// Appends the fact that readers make of the item.
+    pub(super) fn write_as_fact(&self, into: &mut Vec<u8>) {
+        let ranges = self.ranges.iter().map(|range| format!(" {}-{}", range.start(), range.end()));
+        let value: String = [self.name.clone()].into_iter().chain(ranges).collect();
+        into.push(opcode::AUX);
+        [FACT, value.as_bytes()].into_iter().for_each(|text| Writer::new().string(text, into));
+    }
+
     /// Returns the import that a fact of a file tells of, if it does.
     pub fn of_fact(name: &[u8], value: &[u8]) -> Option<SlotImport> {
         let mut words = std::str::from_utf8(value).ok().filter(|_| name == FACT)?.split(' ');

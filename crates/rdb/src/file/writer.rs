@@ -1,6 +1,6 @@
 //! Writing the beginning and the end of a file, and the checksum of everything.
 
-use super::opcode;
+use super::{opcode, SlotImport, FIELD_EXPIRY};
 use crate::crc64::Checksum;
 use crate::write::{self, Writer};
 use crate::FIRST_VALKEY_VERSION;
@@ -76,6 +76,17 @@ impl FileWriter {
             aux("repl-offset", &offset.to_string());
         }
         aux("aof-base", if origin.is_aof_base { "1" } else { "0" });
+        self.checksum.update(&into[start..]);
+    }
+
+    /// Appends the imports of slots that are under way, if readers of this version know them. They stand before the first part.
+    pub fn imports(&mut self, imports: &[SlotImport], into: &mut Vec<u8>) {
+        let start = into.len();
+        match self.version {
+            FIRST_VALKEY_VERSION.. => imports.iter().for_each(|import| import.write(into)),
+            FIELD_EXPIRY.. => imports.iter().for_each(|import| import.write_as_fact(into)),
+            _ => {}
+        }
         self.checksum.update(&into[start..]);
     }
 

@@ -14,6 +14,7 @@ mod ask;
 mod exports;
 mod handshakes;
 mod holds;
+mod imports;
 mod keys;
 mod links;
 mod messages;
@@ -331,6 +332,7 @@ impl Driver {
             ToBus::SlotOfPrimary(slot, state) => self.cluster.handle_slot_of_primary(slot, state),
             ToBus::GrantSlots(slots) => self.cluster.grant_slots(now_ms, &slots),
             ToBus::ExportEnded(slots, job) => self.end_export(now_ms, &slots, *job),
+            ToBus::Import(number, request) => self.handle_import(now_ms, number, request),
             ToBus::Led => self.find_keys(Purpose::Led).await,
             ToBus::Loaded => self.find_keys(Purpose::Loaded).await,
             ToBus::NodesTold(text) => self.cluster.handle_nodes_told(now_ms, &text),
@@ -367,7 +369,7 @@ impl Driver {
                     self.to_all_cores(|| FromControl::DropSlots(Arc::clone(&slots))).await;
                 }
                 Output::Handover(slots, step) => self.tell_exports(ForExports::Handover(slots, step)).await,
-                Output::Takeover(..) => {}
+                Output::Takeover(number, news) => drop(self.hub.push(ToHub::Import(number, news)).await),
                 Output::FindKeys(slots) => self.find_keys(Purpose::Asked(slots)).await,
                 Output::Follow { ip, port, id, accepts_empty } => {
                     self.tell_hub(ForCluster::Follow { ip, port, id: id.to_string(), accepts_empty }).await;

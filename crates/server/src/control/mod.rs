@@ -19,6 +19,7 @@ pub mod bus;
 mod certificates;
 mod export;
 pub mod hub;
+pub mod import;
 mod log;
 mod migrate;
 mod replication;

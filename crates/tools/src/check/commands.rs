@@ -5,7 +5,7 @@
 
 use aof::{Piece, Reader};
 use commands::facts::CoreFacts;
-use commands::problems::{is_about_migration, Problem};
+use commands::problems::Problem;
 use commands::statistics::Totals;
 use commands::{Now, ReplyMode, Run, Session, Table};
 use engine::{Engine, How};
@@ -59,7 +59,7 @@ impl Trial {
     fn try_command(&mut self, session: &mut Session, args: Args<'_>, offset: u64) -> Option<Problem> {
         let found = self.engine.find(args);
         let Some((_, row)) = found.row else {
-            return (!is_about_migration(args)).then(|| Problem::unknown(offset, args));
+            return Some(Problem::unknown(offset, args));
         };
         let how = How { at_once: true, ..How::default() };
         let error = match row.run {

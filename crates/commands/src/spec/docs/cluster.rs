@@ -2,6 +2,9 @@
 
 use super::*;
 
+const JOBS: Argument =
+    one_of("jobs", &[block("id", &[token("id-token", "ID"), string("task-id")]), token("all", "ALL")]);
+
 pub(super) const DOCS: &[Doc] = &[
     doc("asking", "3.0.0", "O(1)", "Lets the next command reach a slot that is being imported."),
     doc("cluster", "3.0.0", "By subcommand.", "Groups the commands about the cluster."),
@@ -81,6 +84,22 @@ pub(super) const DOCS: &[Doc] = &[
             ],
         )
         .multiple()]),
+    doc("cluster|migration", "8.4.0", "O(N), N: the slots", "Begins, shows or ends atomic migrations.").args(
+        &[one_of(
+            "subcommand",
+            &[
+                block(
+                    "import",
+                    &[
+                        token("import-token", "IMPORT"),
+                        block("range", &[integer("start-slot"), integer("end-slot")]).multiple(),
+                    ],
+                ),
+                block("cancel", &[token("cancel-token", "CANCEL"), JOBS]),
+                block("status", &[token("status-token", "STATUS"), JOBS]),
+            ],
+        )],
+    ),
     doc("cluster|myid", "3.0.0", "O(1)", "Tells the id of this node."),
     doc("cluster|myshardid", "7.2.0", "O(1)", "Tells the id of the shard of this node."),
     doc("cluster|nodes", "3.0.0", "O(N), N: the nodes", "Describes all nodes, a line each."),
@@ -160,6 +179,12 @@ pub(super) const DOCS: &[Doc] = &[
         string("type").token("TYPE").optional(),
         integer("slot").token("SLOT").optional(),
     ]),
+    doc(
+        "cluster|syncslots",
+        "9.0.0",
+        "O(N), N: the slots",
+        "Opens the link of an atomic migration. Only nodes use it.",
+    ),
     doc("readonly", "3.0.0", "O(1)", "Lets this connection read from a replica."),
     doc("readwrite", "3.0.0", "O(1)", "Ends what READONLY began."),
 ];

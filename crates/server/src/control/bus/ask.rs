@@ -2,6 +2,7 @@
 //!
 //!     connect, [AUTH], CLUSTER FAILOVER [FORCE] --> the log      (`cluster::succession`)
 //!     connect, [AUTH], CLUSTER NODES ------------> its text      (`cluster::inheritance`)
+//!     connect, [AUTH], CLUSTER MIGRATESLOTS -----> a job         (CLUSTER MIGRATION IMPORT)
 //!
 //! The state machine sees a failover on the bus, so it gets an event only if the replica refuses.
 
@@ -73,6 +74,14 @@ impl Asker {
             // The state machine asks again.
             Err(error) => tracing::debug!("{}:{} did not answer CLUSTER NODES: {error}", self.ip, self.port),
         }
+    }
+
+    /// Asks the owner of slots to migrate them to the node with this id. Fails if it refuses.
+    pub async fn migrate_slots(self, ranges: &migration::SlotRanges, target: &str) -> io::Result<()> {
+        let slots: Vec<String> = ranges.arguments().collect();
+        let words =
+            ["CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"].into_iter().chain(slots.iter().map(String::as_str));
+        self.ask(&words.chain(["NODE", target]).map(str::as_bytes).collect::<Vec<_>>()).await.map(drop)
     }
 
     /// Logs in as a replica would, sends a command, and returns the text of its reply. Fails if one of the two is

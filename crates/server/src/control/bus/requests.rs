@@ -104,6 +104,7 @@ impl Driver {
             after_save: false,
             after_lookup: None,
             exports: Vec::new(),
+            import: None,
         };
         let result = match Table::standard().find(args) {
             Some((_, row)) => match row.run {
@@ -117,6 +118,10 @@ impl Driver {
         }
         let (version, after_promotion) = (exec.after_routing.unwrap_or(0), exec.after_promotion);
         self.requests.export_orders.append(&mut exec.exports);
+        if let Some(order) = exec.import {
+            self.order_import(order, (core, request.conn), reply);
+            return None;
+        }
         let (after_save, lookup) = (exec.after_save, exec.after_lookup);
         if let Err(error) = result {
             reply.clear();

@@ -136,8 +136,14 @@ impl Exports {
         let now_ms = unix_ms();
         match message {
             ForExports::Order(ExportOrder::Begin { job, ip, port }) => self.begin(*job, ip, port),
-            ForExports::Order(ExportOrder::Cancel) => {
-                self.open.borrow_mut().values_mut().for_each(|open| open.export.cancel(now_ms))
+            ForExports::Order(ExportOrder::Cancel(name)) => {
+                let is_meant =
+                    |open: &&mut Open| name.as_ref().is_none_or(|name| *name == open.export.job().name);
+                self.open
+                    .borrow_mut()
+                    .values_mut()
+                    .filter(is_meant)
+                    .for_each(|open| open.export.cancel(now_ms))
             }
             ForExports::Routing(map) => {
                 self.open.borrow_mut().values_mut().for_each(|open| handle_routing(open, &map, now_ms))

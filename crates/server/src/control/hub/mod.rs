@@ -30,10 +30,12 @@ use self::holds::WriteHolds;
 use self::operations::{Operation, Operations};
 use self::outbox::Outbox;
 use super::export::Exports;
+use super::import::Imports;
 use super::log::Log;
 use super::replication::Replication;
 use super::snapshot::Snapshots;
 use super::storage::{Loading, Storage, Stored};
+use super::stream::Stream;
 use crate::core::lines::Lines;
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use commands::facts::{NodeFacts, PrimaryFacts};
@@ -98,6 +100,7 @@ struct Hub {
     storage: Rc<Storage>,
     replication: Rc<Replication>,
     exports: Rc<Exports>,
+    imports: Rc<Imports>,
     /// The task that prepares the stop of the node. It ends when it is dropped.
     stop: RefCell<Option<Task<()>>>,
 }
@@ -160,6 +163,7 @@ impl Hub {
         let storage = peers.storage.set(Storage::new(&base, &peers));
         let replication = peers.replication.set(Replication::new(&base, &storage, events, primary));
         let exports = peers.exports.set(Exports::new(&base));
+        let imports = Rc::new(Imports::new(&base, &storage, &replication));
         let Base { env, cores, log, holds, loading, snapshots } = base;
         Hub {
             env,
@@ -171,6 +175,7 @@ impl Hub {
             storage,
             replication,
             exports,
+            imports,
             stop: RefCell::default(),
         }
     }
@@ -204,10 +209,19 @@ impl Hub {
                 self.replication.handle_config();
             }
             ToHub::Replica { core, conn, socket, tls, received } => {
-                self.replication.replica_arrives((core, conn), socket, tls, received)
+                let stream = self.env.cx.adopt(socket).map(Stream::from).map(|stream| match tls {
+                    Some(session) => stream.resume_tls(session),
+                    None => stream,
+                });
+                match self.imports.awaits((core, conn)) {
+                    true => self.imports.handle_connection((core, conn), stream, received),
+                    false => self.replication.replica_arrives((core, conn), stream, received),
+                }
             }
             ToHub::Cluster(request) => self.replication.handle_cluster(request),
             ToHub::Exports(message) => self.exports.handle_cluster(message),
+            ToHub::Import(number, news) => self.imports.handle_cluster(number, news),
+            ToHub::CancelImports(name) => self.imports.cancel(name.as_deref()),
             ToHub::ReplicaEnded(id, why) => self.replication.replica_ended(id, &why),
             ToHub::Stopping(how) => {
                 drop(self.stop.replace(Some(self.env.cx.spawn(Rc::clone(self).prepare_stop(how)))))
@@ -223,9 +237,11 @@ impl Hub {
                 self.handle_request(core, *request)
             }
             ToReplication::EndWait { conn, with_error } => {
+                self.imports.handle_gone((core, conn));
                 self.replication.end_wait((core, conn), with_error)
             }
             ToReplication::Ran(ran) if Cores::is_own(&ran) => self.cores.handle_ran(ran),
+            ToReplication::Ran(ran) if Imports::is_own(&ran) => self.imports.handle_ran(ran),
             ToReplication::Ran(ran) if self.loading.replays() => self.loading.handle_ran(ran),
             ToReplication::Ran(ran) => self.replication.handle_ran(ran),
             ToReplication::Loaded(loaded) => self.loading.handle_loaded(loaded),
@@ -234,7 +250,10 @@ impl Hub {
             ToReplication::SnapshotBegins { id, keys, changes } => {
                 self.snapshots.handle_counts(id, keys, changes)
             }
-            ToReplication::Flushed { all } => self.storage.handle_flushed(all),
+            ToReplication::Flushed { all } => {
+                self.imports.handle_flushed();
+                self.storage.handle_flushed(all)
+            }
             ToReplication::Snapshot(part) => self.snapshots.handle_part(part),
             ToReplication::CutTaken(cut) => self.cores.handle_cut_taken(cut),
             ToReplication::Dropped { version, highest } => {

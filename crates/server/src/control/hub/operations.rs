@@ -93,6 +93,7 @@ impl Hub {
                 Operation::Restore { stored, follows } => self.restore(stored, follows).await,
                 Operation::Reload(what, answer) => {
                     self.exports.fail_all(FLUSHED);
+                    self.imports.handle_flushed();
                     reply(Some(self.reload(what, answer).await))
                 }
                 Operation::TurnAof => self.storage.turn_aof().await,

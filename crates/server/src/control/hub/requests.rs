@@ -80,6 +80,9 @@ impl Hub {
             ReplicationAction::Attach { known, takes_over } => {
                 return replication.attach(answer, request.session, known, takes_over);
             }
+            ReplicationAction::Import { source, name, ranges } => {
+                return self.imports.establish(answer, source, name, ranges);
+            }
             ReplicationAction::Wait { replicas, on_disk, here, until_ms } => {
                 let (client, number) = ((answer.client, request.session.protocol), request.highest);
                 return replication.wait(Wait { client, number, replicas, on_disk, here, until_ms });

@@ -4,7 +4,6 @@ use super::Log;
 use config::Id;
 use replication::{Appended, History, Offsets, ReplicationId, PING};
 use std::cell::{Ref, RefMut};
-use transfer::imports::OpenImports;
 
 /// Returns a new random id for a history.
 pub fn new_id() -> ReplicationId {
@@ -30,11 +29,6 @@ impl Log {
     /// Returns whether there is a backlog. Without one, the offset does not count changes.
     pub fn has_backlog(&self) -> bool {
         self.history().backlog().is_some()
-    }
-
-    /// Returns the atomic slot migrations that the stream of another server has begun and not ended.
-    pub fn imports(&self) -> RefMut<'_, OpenImports> {
-        self.imports.borrow_mut()
     }
 
     /// Applies `repl-backlog-size`.
@@ -75,14 +69,14 @@ impl Log {
             // before the next one.
             self.append_unstored(PING);
         }
-        self.begin_own_writes();
+        self.store_id();
         tracing::info!("Replication backlog created, my new replication ID is '{}'", self.history().id());
     }
 
     /// Gives the history a new id, under which it has this node's own writes. The caller begins the log.
     pub fn branch_history(&self) {
         self.history_mut().branch(new_id());
-        self.begin_own_writes();
+        self.store_id();
         // These offsets of log numbers are from an earlier time as a primary, and belong to another stream.
         self.stream.borrow_mut().offsets = Offsets::default();
         tracing::info!("New replication ID is {}; the former is valid up to here", self.history().id());
@@ -114,12 +108,6 @@ impl Log {
     /// Gives up the backlog, the id and the offset.
     pub fn reset_history(&self) {
         *self.history_mut() = History::new(new_id());
-    }
-
-    /// Tells replicas and the AOF that no slots move to this node, whose own history begins here.
-    fn begin_own_writes(&self) {
-        self.store_id();
-        self.append_changes(&self.imports().give_up());
     }
 
     fn store_id(&self) {

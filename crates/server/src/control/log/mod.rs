@@ -9,6 +9,7 @@
 //! are those of [`Stream`], [`Gather`] and [`CommitPoint`].
 
 mod history;
+mod imports;
 mod release;
 
 pub use history::new_id;
@@ -62,7 +63,7 @@ pub struct Log {
     /// How often the hub has shown the cores its commit point.
     shown: Cell<u64>,
     commit_point: RefCell<CommitPoint>,
-    /// The atomic slot migrations that the stream of another server has begun and not ended.
+    /// The atomic slot migrations that the stream has begun and not ended.
     imports: RefCell<OpenImports>,
     /// Whether the writer of the AOF is busy with a batch. It takes the log by itself after that.
     is_writer_busy: Cell<bool>,

@@ -22,7 +22,7 @@ use node::core::SNAPSHOT_AHEAD;
 use node::FromControl;
 use replication::{Feeder, FullSyncNeeded, Hold, OutputLimit, ReplicaFacts, ReplicaStage, PING};
 use resp::{write_command, Args};
-use runtime::control::{Socket, Task};
+use runtime::control::Task;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -151,6 +151,12 @@ impl Replication {
         self.to_send.notify();
     }
 
+    /// Returns how many bytes of the stream wait for the replica that is furthest behind.
+    pub fn most_unsent(&self) -> u64 {
+        let (down, history) = (self.downstream.borrow(), self.log.history());
+        down.replicas.values().map(|replica| replica.feeder.pending(&history)).max().unwrap_or(0)
+    }
+
     /// Appends a command to the stream for DEBUG REPLICATE, if this node is a primary whose stream may grow.
     pub fn replicate(&self, command: Args<'_>) {
         if !self.has_primary() && self.may_append() {
@@ -178,15 +184,13 @@ impl Replication {
     pub fn replica_arrives(
         self: &Rc<Self>,
         client: Client,
-        socket: Socket,
-        tls: Option<tls::Session>,
+        stream: std::io::Result<Stream>,
         received: Vec<u8>,
     ) {
         let Some(attach) = self.downstream.borrow_mut().arriving.remove(&client) else { return };
-        let stream = match (self.env.cx.adopt(socket).map(Stream::from), tls) {
-            (Ok(stream), Some(session)) => stream.resume_tls(session),
-            (Ok(stream), None) => stream,
-            (Err(error), _) => return tracing::warn!("A replica's connection cannot be used: {error}"),
+        let stream = match stream {
+            Ok(stream) => stream,
+            Err(error) => return tracing::warn!("A replica's connection cannot be used: {error}"),
         };
         let now_ms = runtime::clock::unix_ms();
         let id = self.env.new_number();

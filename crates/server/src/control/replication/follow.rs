@@ -291,7 +291,7 @@ impl Replication {
                 Step::Acknowledge(_) => wants_offset = true,
                 Step::Import(import) => {
                     let is_first = !self.log.imports().are_used;
-                    self.log.imports().note(import);
+                    self.log.note_import(import.as_ref());
                     if is_first {
                         // The cores hide the keys before the first one comes.
                         self.cores.tell();

@@ -79,7 +79,7 @@ impl Replication {
         let facts =
             loaded.map_err(|error| End::Data(format!("the master's data cannot be loaded: {error}")))?;
         self.log.adopt_history(id, offset);
-        *self.log.imports() = facts.imports;
+        self.log.load_imports(facts.imports);
         self.upstream.borrow_mut().standing = Standing::default();
         self.upstream.borrow_mut().db = facts.stream_db;
         self.loading.set_whole_data(true);

@@ -42,9 +42,9 @@ impl Replication {
             self.downstream.borrow_mut().timers.alone_since_ms = unix_ms();
             self.upstream.borrow_mut().db = facts.stream_db;
         }
-        *self.log.imports() = facts.imports;
+        self.log.load_imports(facts.imports);
         if !follows {
-            self.begin_own_history(known.is_some()).await;
+            self.begin_own_history(known.is_some(), "Process restarted").await;
         }
     }
 
@@ -135,7 +135,7 @@ impl Replication {
         if self.upstream.borrow().standing.needs_new_aof(keeps_data, self.has_writers_beside_aof()) {
             self.storage.restart_aof();
         }
-        self.begin_own_history(self.log.has_backlog()).await;
+        self.begin_own_history(self.log.has_backlog(), &cluster::ImportError::Failover.to_string()).await;
         // The data counts as complete and current.
         self.upstream.borrow_mut().primary = None;
         self.upstream.borrow_mut().standing = Standing::default();
@@ -157,8 +157,9 @@ impl Replication {
         self.drain_received().await;
     }
 
-    /// Begins the log, if something reads it. This node's own writes belong to a history of its own.
-    async fn begin_own_history(&self, has_backlog: bool) {
+    /// Begins the log, if something reads it. This node's own writes belong to a history of its own. Imports that are
+    /// open fail for the reason `why`.
+    async fn begin_own_history(&self, has_backlog: bool, why: &str) {
         match OwnHistory::choose(has_backlog, self.storage.has_aof()) {
             Some(OwnHistory::Branch) => {
                 self.log.branch_history();
@@ -170,8 +171,9 @@ impl Replication {
                     .for_each(|replica| replica.is_outdated = true);
             }
             Some(OwnHistory::Begin) => self.log.begin_history(),
-            None => return,
+            None => return self.log.give_up_imports(why, false),
         }
+        self.log.give_up_imports(why, true);
         self.log.begin(self.env.new_number()).await;
     }
 

@@ -3,7 +3,7 @@
 use super::{Downstream, Replication};
 use crate::control::hub::outbox::{Answer, Client};
 use commands::CommandError;
-use replication::{Hold, Wait, Waits, GET_ACK};
+use replication::{Wait, Waits, GET_ACK};
 use resp::{Protocol, Reply};
 use std::rc::Rc;
 use std::time::Duration;
@@ -59,12 +59,24 @@ impl Replication {
         }
         let Some(wanted) = down.waits.wanted(&stream.offsets) else { return };
         let is_asked = (wanted..=stream.history.offset()).contains(&down.asked_at);
-        if !is_asked && stream.hold == Hold::No && !down.replicas.is_empty() {
-            drop(stream);
+        drop((down, stream));
+        if !is_asked {
+            self.ask_for_offsets();
+        }
+    }
+
+    /// Asks the replicas how far they are, unless the stream may not grow.
+    pub fn ask_for_offsets(&self) {
+        if !self.log.is_held() && self.has_replicas() && !self.has_primary() && self.log.has_backlog() {
             self.log.append_unstored(GET_ACK);
-            down.asked_at = self.log.offset();
+            self.downstream.borrow_mut().asked_at = self.log.offset();
             self.wake_writers();
         }
+    }
+
+    /// Returns how many replicas have acknowledged the stream up to this offset.
+    pub fn count_acknowledged(&self, offset: u64) -> usize {
+        self.downstream.borrow().online().filter(|replica| replica.feeder.received() >= offset).count()
     }
 
     /// Ends a client's WAIT because the client is gone or was unblocked. Answers with the number of replicas so far, or

@@ -224,6 +224,9 @@ impl Snapshots {
         if let Some(writer) = &mut begun.plan.writer {
             let codes = functions.iter().map(|library| &*library.code);
             writer.begin(&origin, self.env.config().usable_databases().into(), codes, &mut header);
+            if let (FileWriter::Rdb(writer), Purpose::FullSync) = (writer, begun.plan.purpose) {
+                writer.imports(&self.log.imports().for_file(), &mut header);
+            }
         }
         self.deliver(&begun.plan, Item::Bytes(Rc::new(header)));
         drop(open);

@@ -36,7 +36,7 @@ use node::SnapshotFormat;
 use runtime::clock::unix_ms;
 use runtime::control::Worker;
 use runtime::mailbox::{mailbox, Notify};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::future::Future;
 use std::rc::Rc;
 use transfer::FileWriter;
@@ -60,6 +60,8 @@ pub struct Storage {
     saves: RefCell<Saves<Answer>>,
     aof: RefCell<Option<Aof>>,
     orders: RefCell<Orders>,
+    /// The highest log numbers for which an import has waited: to be written, and to be fsynced.
+    awaited: Cell<(u64, u64)>,
     /// Wakes the writer of the AOF.
     to_write: Signal,
     /// The thread that writes the files of the AOF.
@@ -81,6 +83,7 @@ impl Storage {
             saves: RefCell::new(Saves::new(unix_ms())),
             aof: RefCell::new(None),
             orders: RefCell::default(),
+            awaited: Cell::default(),
             to_write: Signal::default(),
             write_worker: Worker::new("journal"),
             fsync_worker: Worker::new("fsync"),

@@ -59,8 +59,8 @@ impl Storage {
             return;
         }
         let begun_us = mono_us();
-        let covered =
-            self.aof_of(writer).filter(|_| begun_us >= fsyncs.next_us).map(|aof| aof.appender.covered());
+        let is_due = begun_us >= fsyncs.next_us || self.is_awaited().1;
+        let covered = self.aof_of(writer).filter(|_| is_due).map(|aof| aof.appender.covered());
         let Some((covered, file)) = covered.zip(files.syncer()) else { return };
         let (this, result) = (Rc::clone(self), Rc::default());
         fsyncs.running = Some(Running { length: file.length(), covered, result: Rc::clone(&result) });

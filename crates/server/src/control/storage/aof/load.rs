@@ -231,7 +231,7 @@ impl Loading {
         while let Some(step) = self.with_load(|load| load.applier.as_mut()?.poll_step()) {
             match step {
                 Step::Run(core, errand) => self.env.outbox.send(core, FromControl::Run(Box::new(errand))),
-                Step::Import(import) => self.with_load(|load| load.imports.note(import)),
+                Step::Import(import) => self.with_load(|load| load.imports.note(import.as_ref())),
                 Step::Acknowledge(_) | Step::SetSlot(_) => {}
             }
         }

@@ -18,7 +18,7 @@ use aof::{Batch, Record};
 use canary::{is_planted, Bug};
 use commands::LatencyEvent;
 use config::{AppendFsync, Id};
-use replication::Durability;
+use replication::{AofProgress, Durability};
 use runtime::clock::{mono_us, unix_ms};
 use runtime::control::remove_file;
 use std::cell::Cell;
@@ -134,6 +134,27 @@ impl Storage {
         self.log.commit(self.with_appender(|aof| aof.progress(durability)));
     }
 
+    /// Waits until the AOF, if there is one, has all changes up to this number, and until they are fsynced if it `syncs`. That
+    /// fsync does not wait for its second.
+    pub async fn await_aof(&self, number: u64, syncs: bool) {
+        self.awaited
+            .update(|(written, fsynced)| (written.max(number), fsynced.max(if syncs { number } else { 0 })));
+        self.wake_writer();
+        let is_there =
+            |aof: AofProgress| aof.is_complete && number <= if syncs { aof.fsynced } else { aof.written };
+        self.env.until(|| self.progress().is_none_or(is_there)).await;
+    }
+
+    /// Returns whether an import waits for a write, and whether one waits for an fsync.
+    pub(super) fn is_awaited(&self) -> (bool, bool) {
+        let (written, fsynced) = self.awaited.get();
+        self.progress().map_or((false, false), |aof| (aof.written < written, aof.fsynced < fsynced))
+    }
+
+    fn progress(&self) -> Option<AofProgress> {
+        self.with_appender(|aof| aof.progress(Durability::Written))
+    }
+
     /// Writes the AOF until it is turned off.
     pub(super) async fn write_aof(self: Rc<Self>, writer: u64, mut files: AofFiles) {
         let (mut group, mut fsyncs, lines) = (GroupCommit::default(), Fsyncs::default(), &self.env.lines);
@@ -197,7 +218,8 @@ impl Storage {
             (self.env.config().latency_monitor_threshold(), self.always_fsyncs());
         let promise =
             batch.is_plain().then(|| self.log.promise(batch.covered.end.number, batch.syncs)).flatten();
-        let is_awaited = self.is_behind() || self.replication.get().has_waits();
+        let is_awaited =
+            self.is_behind() || self.replication.get().has_waits() || self.is_awaited() != (false, false);
         let is_quiet = promise.is_some() && !is_loaded.get() && !is_awaited;
         let write = move || {
             let written = write_batch(&mut files, batch);

@@ -1,0 +1,207 @@
+//! The link of an import: its commands go to the cores, and its steps to the state machine.
+//!
+//! ```text
+//!     socket --> reader --> Applier --errands--> cores --> log --> replicas, AOF
+//!        ^                     '--steps--> Import <--secured--------'
+//!        '-----------------------------------'
+//! ```
+//!
+//! The socket is not read while the cores or a replica are behind, and the cores hold the errands while the AOF is. The source
+//! then slows down its snapshot.
+
+use super::{Imports, Open, LINK_LOST};
+use crate::control::stream::{ReadHalf, WriteHalf};
+use crate::messages::FromImport;
+use cluster::ImportError;
+use config::{AppendFsync, Id};
+use futures_lite::{AsyncReadExt, AsyncWriteExt};
+use migration::import::{Import, Output};
+use node::{FromControl, Ran};
+use runtime::clock::{mono_us, unix_ms};
+use slot::SlotSet;
+use std::cell::Cell;
+use std::rc::Rc;
+use std::sync::Arc;
+use transfer::apply::{Applier, Rules, Step};
+
+/// Bytes read from the link at once.
+const READ: usize = 256 << 10;
+/// Bytes that may wait to be applied.
+const UNAPPLIED: usize = 2 << 20;
+/// Bytes of the stream that may wait for a replica: well below `client-output-buffer-limit replica`.
+const UNSENT: u64 = 16 << 20;
+
+const OUT_OF_MEMORY: &str = "Ran out of memory (OOM) during slot import";
+const NOT_APPLIED: &str = "Failed to process command during slot migration. Check logs for more information";
+
+/// What the tasks that read and secure tell the task of the import.
+#[derive(Default)]
+struct Progress {
+    /// Bytes that were read.
+    received: Cell<u64>,
+    /// Whether the link is not read for now.
+    is_held: Cell<bool>,
+    /// How many replicas have confirmed the keys, when these have just been secured.
+    secured: Cell<Option<usize>>,
+}
+
+fn now_ms() -> u64 {
+    mono_us() / 1000
+}
+
+impl Open {
+    pub(super) fn handle_ran(&self, ran: Ran) {
+        if ran.errors.first.as_ref().is_some_and(|error| error.contains("OOM ")) {
+            self.fail(OUT_OF_MEMORY);
+        }
+        let result = self.applier.borrow_mut().handle_ran(ran);
+        result.err().into_iter().for_each(|error| self.refuse(&error));
+    }
+
+    fn handle_bytes(&self, bytes: &[u8]) {
+        let result = self.applier.borrow_mut().handle_bytes(bytes);
+        result.err().into_iter().for_each(|error| self.refuse(&error));
+    }
+
+    fn refuse(&self, what: &dyn std::fmt::Display) {
+        tracing::warn!("The import {} cannot go on: {what}", self.name);
+        self.fail(NOT_APPLIED);
+    }
+}
+
+impl Imports {
+    /// Returns the applier for a link that may change these slots.
+    pub(super) fn applier(&self, slots: &Arc<SlotSet>, first_ticket: u64) -> Applier {
+        let config = self.env.config();
+        let rules =
+            Rules { cores: self.env.outbox.cores(), databases: config.usable_databases(), skips: false };
+        Applier::of_import(rules, Arc::clone(slots), config.proto_max_bulk_len() as usize, first_ticket)
+    }
+
+    /// Takes the connection of the source, applies what comes, and takes the slots. Fails with the message for operators.
+    pub(super) async fn receive(self: &Rc<Self>, open: &Rc<Open>) -> Result<(), String> {
+        let timeout_ms = self.env.config().number(Id::ReplTimeout) as u64 * 1000;
+        self.env.outbox.send(open.client.0, FromControl::HandOver(open.client.1));
+        let by_ms = now_ms() + timeout_ms;
+        self.env.until(|| open.connection.borrow().is_some() || open.is_gone.get() || now_ms() > by_ms).await;
+        open.is_gone.set(true);
+        let (stream, received) = open.connection.take().ok_or(LINK_LOST)?;
+        let (reader, mut writer) = stream.split();
+        writer.write_all(b"+OK\r\n").await.map_err(|_| LINK_LOST)?;
+        open.handle_bytes(&received);
+        let progress = Rc::new(Progress::default());
+        let _reader = self.env.cx.spawn(Rc::clone(self).read(Rc::clone(open), reader, Rc::clone(&progress)));
+        let take = self.converse(open, Import::new(now_ms(), timeout_ms), &mut writer, &progress).await?;
+        // From here on only the cluster decides.
+        self.tell_cluster(open, take).await;
+        self.env.until(|| open.outcome.get().is_some()).await;
+        open.outcome.get().expect("just awaited").map_err(|error| error.to_string())
+    }
+
+    /// Runs the state machine until the source has granted the slots. Returns the request to take them.
+    async fn converse(
+        self: &Rc<Self>,
+        open: &Rc<Open>,
+        mut import: Import,
+        writer: &mut WriteHalf,
+        progress: &Rc<Progress>,
+    ) -> Result<FromImport, String> {
+        let (mut _securing, mut replicas, mut received) = (None, 0, 0);
+        loop {
+            if self.replication.is_replica() {
+                open.fail(&ImportError::Failover.to_string());
+            }
+            open.check()?;
+            self.apply(open, &mut import)?;
+            let has_heard = std::mem::replace(&mut received, progress.received.get()) != received;
+            if has_heard || progress.is_held.get() {
+                import.handle_heard(now_ms());
+            }
+            if let Some(confirmed) = progress.secured.take() {
+                replicas = confirmed;
+                import.handle_secured(now_ms());
+            }
+            import.handle_time(now_ms());
+            self.env.node.migrations.update(&open.name, |job| {
+                job.set_state(import.state(), unix_ms());
+                job.progress.bytes_done = received;
+                job.acked_ms = if has_heard { unix_ms() } else { job.acked_ms };
+            });
+            match import.poll_output() {
+                None => self.env.changed.changed().await,
+                Some(Output::Send(step)) => {
+                    let mut command = Vec::new();
+                    step.write(&mut command);
+                    writer.write_all(&command).await.map_err(|_| LINK_LOST)?;
+                }
+                Some(Output::Secure { has_time }) => {
+                    let secure = Rc::clone(self).secure(Rc::clone(open), has_time, Rc::clone(progress));
+                    _securing = Some(self.env.cx.spawn(secure));
+                }
+                Some(Output::Take { epoch, asked_ms }) => {
+                    return Ok(FromImport::Take { epoch, replicas, asked_ms })
+                }
+                Some(Output::Fail(why)) => return Err(why.to_owned()),
+            }
+        }
+    }
+
+    /// Sends the applier's errands to the cores, and its steps to the state machine.
+    fn apply(&self, open: &Open, import: &mut Import) -> Result<(), String> {
+        let mut applier = open.applier.borrow_mut();
+        while let Some(step) = applier.poll_step() {
+            match step {
+                Step::Run(core, errand) => {
+                    import.handle_write();
+                    open.errands.update(|errands| errands + 1);
+                    self.env.outbox.send(core, FromControl::Run(Box::new(errand)));
+                }
+                Step::Import(Some(step)) => import.handle_step(now_ms(), &step),
+                Step::Import(None) => open.refuse(&"the source has sent an unknown CLUSTER SYNCSLOTS"),
+                Step::Acknowledge(_) | Step::SetSlot(_) => {}
+            }
+        }
+        applier.stop().into_iter().for_each(|problem| open.refuse(problem));
+        open.check()
+    }
+
+    async fn read(self: Rc<Self>, open: Rc<Open>, mut reader: ReadHalf, progress: Rc<Progress>) {
+        let mut buffer = vec![0; READ];
+        let is_behind = || {
+            let applier = open.applier.borrow();
+            applier.buffered() >= UNAPPLIED && !applier.is_idle() || self.replication.most_unsent() > UNSENT
+        };
+        while let Ok(length @ 1..) = reader.read(&mut buffer).await {
+            progress.received.update(|received| received + length as u64);
+            self.env.node.hub_counters.received.add(length as u64);
+            open.handle_bytes(&buffer[..length]);
+            self.env.changed.notify();
+            progress.is_held.set(true);
+            self.env.until(|| !is_behind()).await;
+            progress.is_held.set(false);
+            // A socket that always has bytes must not keep the other tasks from running.
+            self.env.cx.yield_now().await;
+        }
+        open.fail(LINK_LOST);
+        self.env.changed.notify();
+    }
+
+    /// Waits until the AOF and enough replicas have everything that the cores have done so far.
+    async fn secure(self: Rc<Self>, open: Rc<Open>, has_time: bool, progress: Rc<Progress>) {
+        let highest = self.cores.applied(self.cores.tell()).await;
+        self.env.until(|| self.log.stream().has_passed(highest) && !self.log.is_held()).await;
+        // Without a log, a replica gets the keys by a full synchronisation that has not begun.
+        let offset = if self.log.is_kept() { self.log.offset() } else { 1 };
+        self.replication.ask_for_offsets();
+        let syncs = match self.env.config().appendfsync() {
+            AppendFsync::Always => true,
+            AppendFsync::EverySec => has_time,
+            AppendFsync::No => false,
+        };
+        self.storage.await_aof(highest, syncs).await;
+        let confirmed = || self.replication.count_acknowledged(offset);
+        self.env.until(|| Some(confirmed()) >= open.replicas.get()).await;
+        progress.secured.set(Some(confirmed()));
+        self.env.changed.notify();
+    }
+}
