@@ -14,6 +14,8 @@
 //!    and may lose far less (`losses.rs`).
 //! 3. After each fault, a node has to be able to start from the disk, with what it has confirmed (`promises.rs`).
 
+mod adder;
+mod atomic_moves;
 mod checks;
 mod connection;
 mod disks;
@@ -125,6 +127,13 @@ pub fn run_impossible_command(seed: u64) -> Result<Summary, Failure> {
 /// Sends a replica an atomic slot migration that fails, and checks that none of its keys is seen or stays.
 pub fn run_failed_import(seed: u64) -> Result<Summary, Failure> {
     Fleet::cluster(seed).run_scenario(Fleet::send_import_that_fails)
+}
+
+/// Moves slots atomically under load, with a fault at one step, and checks that they have one owner with all keys.
+pub fn run_atomic_move(seed: u64) -> Result<Summary, Failure> {
+    let mut fleet = Fleet::cluster(seed);
+    fleet.settings.databases = 1 + (seed % 3) as usize;
+    fleet.run_scenario(Fleet::move_slots_with_a_fault)
 }
 
 /// Runs a cluster with `cluster-secret` and faults for this number of simulated seconds, and changes the secret all the time.

@@ -27,6 +27,8 @@ enum Part {
     Forming,
     /// Only clusters that grow
     Growing,
+    /// Only atomic slot migrations, each with a fault
+    Moves,
 }
 
 /// Runs seeds of the simulator until one fails, and prints that failure
@@ -103,13 +105,18 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Crowds => sim::crowd::run(seed),
         Part::Forming => fleet::run_forming(seed).map(print),
         Part::Growing => fleet::run_growing(seed).map(print),
+        Part::Moves => fleet::run_atomic_move(seed).map(print),
         Part::Disks => {
             fleet::run_kills(seed).and_then(|_| fleet::run_disk(seed, options.length / DISK_PART)).map(print)
         }
         Part::Clusters => {
-            for scenario in
-                [fleet::run_load, fleet::run_lost_target, fleet::run_lost_slots, fleet::run_forming]
-            {
+            for scenario in [
+                fleet::run_load,
+                fleet::run_lost_target,
+                fleet::run_lost_slots,
+                fleet::run_forming,
+                fleet::run_atomic_move,
+            ] {
                 scenario(seed)?;
             }
             if seed.is_multiple_of(5) {

@@ -113,6 +113,13 @@ fn a_replica_that_cannot_apply_a_command_neither_acknowledges_nor_takes_over() {
 }
 
 #[test]
+fn slots_that_move_atomically_have_one_owner_with_all_keys() {
+    let runs = run_all(0..16, fleet::run_atomic_move);
+    let moved: u64 = runs.iter().map(|run| run.moved).sum();
+    assert!((1..16).contains(&moved), "some moves succeed and some fail: {runs:?}");
+}
+
+#[test]
 fn no_key_of_an_import_that_fails_is_seen_or_stays() {
     run_all(0..12, fleet::run_failed_import);
 }

@@ -188,7 +188,7 @@ impl Fleet {
     }
 
     /// Fails unless each replica has the same keys as its primary.
-    fn replicas_are_equal(&mut self) -> Result<(), String> {
+    pub(super) fn replicas_are_equal(&mut self) -> Result<(), String> {
         let nodes = self.nodes(0)?;
         let mut digests = BTreeMap::new();
         for host in 0..self.hosts.len() {
