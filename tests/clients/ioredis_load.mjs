@@ -29,6 +29,7 @@ const tried = new Array(KEYS).fill(0);
 const name = (number) => `ioredis:${number}`;
 let [next, writes, errors, lost, gap, inARow, last] = [0, 0, 0, 0, 0, 0, "-"];
 let running = false;
+let increments = false;
 let whenSteady = null;
 let workers = [];
 
@@ -50,7 +51,7 @@ async function work() {
     try {
       compare(number, await cluster.get(name(number)));
       tried[number] += 1;
-      await cluster.set(name(number), tried[number]);
+      await (increments ? cluster.incr(name(number)) : cluster.set(name(number), tried[number]));
     } catch (error) {
       errors += 1;
       inARow = 0;
@@ -85,6 +86,7 @@ const orders = {
     writes += 1;
   }),
   verify: () => every(async (number) => compare(number, await cluster.get(name(number)))),
+  count: () => (increments = true),
   run() {
     running = true;
     workers = Array.from({ length: WORKERS }, work);

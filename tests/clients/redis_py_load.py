@@ -3,6 +3,7 @@
 With the three files, it connects by TLS. Each line of standard input is an order:
 
     fill     write every key once
+    count    write with INCR from now on, which shows a write that is done twice
     run      read a key and write it, key after key, until the next order
     steady   do the same, and answer when a thousand keys in a row had no error
     rest     stop
@@ -43,6 +44,7 @@ class Load:
         self.tried = [0] * KEYS
         self.number = self.writes = self.errors = self.lost = self.in_a_row = 0
         self.gap = 0.0
+        self.increments = False
         self.wrote_at = None
         self.last = "-"
 
@@ -64,6 +66,9 @@ class Load:
     def fill(self):
         self.writes += sum(len(numbers) for numbers, _ in self.batches(lambda p, key: p.set(key, 0)))
 
+    def count(self):
+        self.increments = True
+
     def verify(self):
         for numbers, values in self.batches(lambda p, key: p.get(key)):
             for number, value in zip(numbers, values):
@@ -83,7 +88,10 @@ class Load:
         try:
             self.compare(number, self.cluster.get(key))
             self.tried[number] += 1
-            self.cluster.set(key, self.tried[number])
+            if self.increments:
+                self.cluster.incr(key)
+            else:
+                self.cluster.set(key, self.tried[number])
         except (RedisError, OSError) as error:
             self.errors += 1
             self.in_a_row = 0

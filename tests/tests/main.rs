@@ -7,6 +7,7 @@ mod acl_rules;
 mod architecture;
 mod atomic_moves;
 mod backup;
+mod balance;
 mod changes_under_load;
 mod check;
 mod clients;
