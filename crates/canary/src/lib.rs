@@ -34,8 +34,6 @@ pub enum Bug {
     BusRunsDuringLoad,
     /// The source of an atomic migration deletes its keys as soon as it has heard the target's claim.
     SourceDeletesEarly,
-    /// The source of an atomic migration serves granted slots again after a time, without an answer of the target.
-    SourceResumesUnasked,
     /// The target of an atomic migration takes the slots before its replicas have the keys.
     TargetIgnoresReplicas,
 }

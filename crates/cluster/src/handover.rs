@@ -324,7 +324,7 @@ impl Cluster {
         let receivers = self.receivers(offer);
         let is_gone = |key: NodeKey| self.nodes[key].has_failed() || self.is_replaced(key);
         let lacks_slots = |&key: &NodeKey| is_gone(key) || offer.answers.of(key) == Some(false);
-        if !receivers.iter().all(lacks_slots) && !canary::is_planted(canary::Bug::SourceResumesUnasked) {
+        if !receivers.iter().all(lacks_slots) {
             return false;
         }
         let may_be_claimed = |&key: &NodeKey| is_gone(key) && !self.nodes[key].is_replica();
