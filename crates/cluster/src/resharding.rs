@@ -77,6 +77,12 @@ impl Cluster {
         if was_mine && key != self.myself && keys > 0 {
             return Err(ClusterError::SlotHasKeys(slot.get()));
         }
+        let is_open =
+            self.slots.migrating_to.contains_key(&slot) || self.slots.importing_from.contains_key(&slot);
+        if self.slots.owner(slot) == Some(key) && !is_open && !self.slots.not_claimed().contains(slot) {
+            // The new owner's claim has come before the operator, as it mostly does. No further save is needed.
+            return Ok(self.routing_version());
+        }
         if keys == 0 {
             self.slots.migrating_to.remove(&slot);
         }
