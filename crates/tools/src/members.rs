@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::time::{Duration, Instant};
 
-/// How long to ask again while a slot seems to have no owner.
-const AGREE_WITHIN: Duration = Duration::from_secs(3);
-const PAUSE: Duration = Duration::from_millis(100);
+/// How long to ask again while the nodes do not agree, as when a slot or a role has just changed hands.
+pub const AGREE_WITHIN: Duration = Duration::from_secs(3);
+pub const PAUSE: Duration = Duration::from_millis(100);
 
 /// A primary with slots, or one to which slots move.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -13,17 +13,18 @@ mod mover;
 mod sizes;
 
 use crate::client::{Access, Address, Client, Login};
-use crate::members::{ask_all, connect_any, ranges, Primary};
+use crate::members::{self, ask_all, connect_any, ranges, Primary, AGREE_WITHIN, PAUSE};
 use cluster::balance::{plan, Givers, Share, Transfer};
 use cluster::NodeId;
 use indicatif::HumanBytes;
 use mover::Mover;
 use resp::Response;
 use sizes::Sizes;
-use slot::{Slot, SlotSet};
+use slot::{Slot, SlotSet, SLOT_COUNT};
 use std::error::Error;
 use std::process::ExitCode;
 use std::str::FromStr;
+use std::time::Instant;
 
 /// The weight of a shard for which none is given.
 const ONE: u32 = 1_000_000;
@@ -153,13 +154,25 @@ fn run(options: &Common, weights: &[Weight], givers: Givers) -> Result<ExitCode,
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns what the primaries say about themselves, in the order of their addresses.
+/// Returns what the primaries say about themselves, in the order of their addresses. Fails if they do not agree in time.
 fn survey(seeds: &[Address], login: &Login) -> Result<Vec<Primary>, Box<dyn Error>> {
-    let mut seed = connect_any(seeds, login)?;
-    let primaries = ask_all(&mut seed, login)?;
-    let mut primaries = primaries.ok_or_else(|| format!("{} is not a node of a cluster.", seed.address()))?;
-    primaries.sort_by(|a, b| a.address.cmp(&b.address));
-    Ok(primaries)
+    let (mut seed, began) = (connect_any(seeds, login)?, Instant::now());
+    members::primaries(&mut seed)?
+        .ok_or_else(|| format!("{} is not a node of a cluster.", seed.address()))?;
+    loop {
+        let why = match ask_all(&mut seed, login).map(Option::unwrap_or_default) {
+            Ok(mut all) if all.iter().map(|primary| primary.slots.len()).sum::<usize>() == SLOT_COUNT => {
+                all.sort_by(|a, b| a.address.cmp(&b.address));
+                return Ok(all);
+            }
+            Ok(_) => "Two primaries claim the same slots.".into(),
+            Err(why) => why,
+        };
+        if began.elapsed() > AGREE_WITHIN {
+            return Err(why);
+        }
+        std::thread::sleep(PAUSE);
+    }
 }
 
 /// Returns the primaries when no migration runs any more, such as the last step of an interrupted run. Fails if slots move in
@@ -191,13 +204,8 @@ fn resting_primaries(
                 has_waited = true;
             }
         }
-        // A slot that has just moved may be claimed by both nodes.
-        let claimed: usize = primaries.iter().map(|primary| primary.slots.len()).sum();
-        if !has_waited && claimed == slot::SLOT_COUNT {
-            return Ok(primaries);
-        }
         if !has_waited {
-            return Err("Two primaries claim the same slots. Start again when they agree.".into());
+            return Ok(primaries);
         }
     }
 }
