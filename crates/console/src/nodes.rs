@@ -42,6 +42,8 @@ pub struct Node {
     pub(crate) slots: Vec<SlotRange>,
     /// The slots that are migrating or importing.
     pub(crate) open_slots: Vec<u16>,
+    /// The atomic migrations in which a primary has a part.
+    pub(crate) migrations: Vec<Migration>,
     /// A replica's link to its primary.
     pub(crate) link: Option<Link>,
     /// How many bytes of its primary's stream a replica lacks.
@@ -49,6 +51,32 @@ pub struct Node {
     pub(crate) figures: Option<Figures>,
     /// Why a node that should have figures has none.
     pub(crate) silence: Option<String>,
+}
+
+/// An atomic migration that runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Migration {
+    /// The same on both nodes.
+    name: String,
+    /// The id of the source.
+    source: String,
+    /// The id of the target.
+    target: String,
+    slots: u64,
+    state: String,
+    keys_done: u64,
+    /// 0 if the node does not know it.
+    keys_expected: u64,
+}
+
+impl Migration {
+    fn read(line: Info<'_>) -> Migration {
+        let [name, source, target, state] =
+            ["name", "source", "target", "state"].map(|name| printable(line.text(name).as_bytes()));
+        let [slots, keys_done, keys_expected] =
+            ["slots", "keys_done", "keys_expected"].map(|name| line.number(name));
+        Migration { name, source, target, slots, state, keys_done, keys_expected }
+    }
 }
 
 /// How a node is asked.
@@ -195,6 +223,9 @@ impl Node {
             () if info.text("master_sync_in_progress") == "1" => Link::Syncing,
             () => Link::Down,
         });
+        if self.primary.is_none() {
+            self.migrations = info.numbered("slot_migration").map(Migration::read).collect();
+        }
         let listing = String::from_utf8_lossy(text_reply(answer, 1).unwrap_or_default());
         if let Some(own) = listing.lines().find(|line| line.starts_with(&self.id)).and_then(ListedNode::parse)
         {
@@ -260,7 +291,8 @@ mod tests {
         let answers = [
             texts(&[
                 "ringslot_version:1.0\r\nmaster_repl_offset:500\r\ndb0:keys=3,expires=1\r\ndb12:keys=4\r\n\
-                 core1:busy_perc=2.50\r\ncore0:busy_perc=90.00\r\ncores:2\r\n",
+                 core1:busy_perc=2.50\r\ncore0:busy_perc=90.00\r\ncores:2\r\n\
+                 slot_migration0:name=j,source=a,target=x,slots=2,state=snapshotting,keys_done=1,keys_expected=3\r\n",
                 "a h:1@1 myself,master - 0 0 0 connected 0-9 [4->-x]\n",
             ]),
             texts(&["redis_version:7.2.4\nvalkey_version:9.1.0\nrole:slave\nmaster_link_status:up\nslave_repl_offset:420"]),
@@ -269,6 +301,8 @@ mod tests {
         handle_answers(&mut nodes, &answers);
         let [own, other] = [0, 1].map(|index| nodes[index].figures.clone().expect("figures"));
         assert_eq!((own.product, own.keys, &nodes[0].open_slots[..]), ("Ringslot", 7, &[4][..]));
+        let [job] = &nodes[0].migrations[..] else { panic!("{:?}", nodes[0].migrations) };
+        assert_eq!((job.target.as_str(), job.slots, job.keys_done, job.keys_expected), ("x", 2, 1, 3));
         assert_eq!(own.cores.iter().map(|core| core.busy).collect::<Vec<_>>(), [90.0, 2.5]);
         assert_eq!((other.product, other.version.as_str(), nodes[1].lag), ("Valkey", "9.1.0", Some(80)));
         assert_eq!((nodes[2].silence.as_deref(), nodes[2].lag), (Some("it does not answer"), None));

@@ -200,6 +200,11 @@ impl Jobs {
         self.list().iter().cloned().collect()
     }
 
+    /// Returns the jobs that have not ended, newest first.
+    pub fn open(&self) -> Vec<Job> {
+        self.list().iter().filter(|job| !job.state.is_final()).cloned().collect()
+    }
+
     /// Returns whether a job of this kind has not ended.
     pub fn is_open(&self, operation: Operation) -> bool {
         self.list().iter().any(|job| job.operation == operation && !job.state.is_final())

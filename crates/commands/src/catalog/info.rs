@@ -619,6 +619,18 @@ fn latencystats(report: &mut Report, cx: &Exec<'_>, latencies: &Latencies) {
 fn cluster(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     report.section("Cluster");
     report.field("cluster_enabled", u8::from(cx.config.cluster_enabled()));
+    for (number, job) in cx.facts.node.migrations.open().into_iter().enumerate() {
+        let columns = [
+            ("name", Value::from(job.name)),
+            ("source", job.source.unwrap_or_default().into()),
+            ("target", job.target.unwrap_or_default().into()),
+            ("slots", job.ranges.set().len().into()),
+            ("state", job.state.word().into()),
+            ("keys_done", job.progress.keys_done.into()),
+            ("keys_expected", job.progress.keys_expected.into()),
+        ];
+        report.row("slot_migration", number, columns);
+    }
 }
 
 fn keyspace_section(report: &mut Report, _: &Exec<'_>, totals: &Totals) {

@@ -3,7 +3,7 @@
 import { h } from "../dom.js";
 import { bytes, count, plural, whole } from "../format.js";
 import { charts } from "../history.js";
-import { card, hint, loaded, nodeLink, sum, swatch, table, trouble } from "../parts.js";
+import { card, hint, loaded, meter, nodeLink, sum, swatch, table, trouble } from "../parts.js";
 import { eventList } from "./timeline.js";
 
 const MOST_PLACES = 8;
@@ -16,6 +16,7 @@ export function show(cluster, _, history) {
   return [
     cluster.findings.map(finding),
     totals(cluster),
+    migrations(cluster.nodes),
     loaded(history, charts),
     h("div.tiles", { "data-key": "shards" }, cluster.shards.map((one) => shard(one, cluster.is_cluster)), others),
     card("Latest events", h("a.small", { href: "#timeline" }, "Timeline"), eventList(cluster.events)),
@@ -46,6 +47,29 @@ function totals({ nodes, shards, is_cluster }) {
     ["Clients", count(total(nodes, "clients"))],
   ];
   return h("dl.card.facts", null, facts.filter(Boolean).map(([name, value]) => h("div", null, h("dt", null, name), h("dd", null, value))));
+}
+
+/** Returns the running migrations, each as its source sees it. Only the target tells of one that comes from Valkey. */
+function migrations(nodes) {
+  const jobs = new Map();
+  for (const node of nodes) {
+    for (const job of node.migrations) if (job.source === node.id || !jobs.has(job.name)) jobs.set(job.name, { ...job, id: job.name });
+  }
+  if (jobs.size === 0) return null;
+  const link = (id) => nodes.filter((node) => node.id === id).map(nodeLink);
+  const keys = (job) => count(job.keys_done) + (job.keys_expected > 0 ? ` of ${count(job.keys_expected)}` : "");
+  return card(
+    "Moving slots",
+    "",
+    table([...jobs.values()], "", [
+      ["From", "long", (job) => link(job.source)],
+      ["To", "long", (job) => link(job.target)],
+      ["Slots", "number", (job) => whole(job.slots)],
+      ["State", "optional", (job) => job.state],
+      ["Keys", "number", keys],
+      ["Progress", "optional", (job) => job.keys_expected > 0 && meter(job.keys_done / job.keys_expected)],
+    ]),
+  );
 }
 
 function shard({ number, colour, slots, primary, nodes }, isCluster) {
