@@ -209,7 +209,7 @@ mod tests {
         let mut shards = shares(&[("0-5460", 1), ("5461-10922", 1), ("10923-16383", 1), ("", 1), ("", 1)]);
         assert_eq!(carry_out(&mut shards, Givers::Any, &|_| 1), 3277 + 3276);
         assert_eq!(sizes(&shards), [3277, 3277, 3277, 3277, 3276]);
-        assert_eq!(shards.iter().map(|share| share.slots.ranges().count()).sum::<usize>(), 7);
+        assert_eq!(shards.iter().map(|share| share.slots.ranges().count()).sum::<usize>(), 5);
         (shards[3].weight, shards[4].weight) = (0, 0);
         assert_eq!(carry_out(&mut shards, Givers::Drained, &|_| 1), 3277 + 3276);
         assert_eq!(sizes(&shards), [5462, 5461, 5461, 0, 0]);

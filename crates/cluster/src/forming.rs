@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!     a primary without slots --no node has slots--> founding.rs --> a primary with slots, or a replica
-//!                             --some node has------> joining.rs  --> a replica
+//!                             --some node has------> joining.rs  --> a replica, or growth.rs --> the primary of a new shard
 //! ```
 //!
 //! 1. Such a node *waits*. It tells all others its [`Status`] several times a second, and they answer with theirs.
@@ -12,10 +12,12 @@
 //! Not here: how nodes find each other (`discovery.rs`).
 
 mod founding;
+mod growth;
 mod joining;
 mod layout;
 mod status;
 
+pub(crate) use growth::{Phase, MODULE as GROWTH_MODULE};
 pub(crate) use status::{Promise, MODULE};
 
 use crate::codec::{kind, Body};
@@ -23,6 +25,7 @@ use crate::machine::Cluster;
 use crate::nodes::NodeKey;
 use crate::{LogLevel, NodeId, Output};
 use founding::Offer;
+use growth::Growth;
 use joining::Picture;
 use slot::{Slot, SlotSet, SLOT_COUNT};
 use status::{Place, Stage, Status};
@@ -37,6 +40,7 @@ pub(crate) struct Forming {
     pub promise: Option<Promise>,
     /// The ballot by which this node has founded its cluster with the others; 0 if it has not. It is stored in nodes.conf.
     pub founded: u64,
+    pub growth: Growth,
     offer: Option<Offer>,
     stage: Stage,
     /// The last status of each node.
@@ -60,9 +64,10 @@ impl Forming {
 }
 
 impl Cluster {
-    /// Returns what this node waits for before it has a part in a cluster, in words.
+    /// Returns what this node waits for before it has a part in a cluster, or all slots of that part, in words.
     pub fn waits_for(&self) -> Option<&str> {
-        self.forming.waits_for.as_ref().filter(|_| self.is_waiting()).map(|(what, _)| what.as_str())
+        let waits = self.is_waiting() || self.forming.growth.phase == Phase::Growing;
+        self.forming.waits_for.as_ref().filter(|_| waits).map(|(what, _)| what.as_str())
     }
 
     /// Takes the next step. Called at each tick.
@@ -72,7 +77,10 @@ impl Cluster {
             self.forget_replaced(now_ms);
             self.meet_again(now_ms);
         }
-        let waits_for = self.is_waiting().then(|| self.seek_part()).flatten();
+        let waits_for = match self.is_waiting() {
+            true => self.seek_part(),
+            false => self.grow(),
+        };
         if !self.is_waiting() {
             (self.forming.stage, self.forming.offer, self.forming.has_keys) = (Stage::Settled, None, None);
             if self.is_placed(self.myself) && self.forming.promise.take().is_some() {
@@ -93,9 +101,10 @@ impl Cluster {
         self.is_waiting() && !self.others().any(|(key, _)| self.is_placed(key) && self.answers(key))
     }
 
-    /// Returns whether this node or that one waits for a part. Messages then come so often that they say nothing about our link to it.
+    /// Returns whether this node or that one waits for a part, or a shard grows. Messages then come so often that they say nothing
+    /// about our link to it.
     pub(crate) fn is_chatty(&self, key: NodeKey) -> bool {
-        self.is_waiting() || self.status_if_waiting(key).is_some()
+        self.is_waiting() || self.status_if_waiting(key).is_some() || self.hears_of_growth()
     }
 
     pub(crate) fn is_known_to_be_empty(&self) -> bool {
@@ -138,6 +147,13 @@ impl Cluster {
     /// Takes a step towards a part. Returns what this node still waits for.
     fn seek_part(&mut self) -> Option<String> {
         self.forming.stage = Stage::Waiting;
+        if self.forming.founded == 0 && !self.others().any(|(key, _)| self.is_placed(key)) {
+            self.note_newcomer();
+        }
+        if !self.imports.is_empty() {
+            self.forming.stage = Stage::Joining;
+            return Some("slots that are on their way".to_owned());
+        }
         let is_due = self.forming.has_keys.is_none()
             || (!self.is_known_to_be_empty() && self.ticks.is_multiple_of(SECOND));
         if is_due && !self.forming.is_counting && self.applied_routing_version() == self.routing_version() {

@@ -422,6 +422,7 @@ impl Cluster {
                 | Output::Users { .. }
                 | Output::FindKeys(_)
                 | Output::AwaitOffset(_)
+                | Output::Export(..)
                 | Output::Handover(..)
                 | Output::Takeover(..)
         );
@@ -558,6 +559,7 @@ impl Cluster {
     pub(crate) fn finish_turn(&mut self, now_ms: u64) {
         self.review_offers();
         self.review_imports();
+        self.review_growth();
         if self.todo.routing {
             self.watch_unclaimed_keys();
         }

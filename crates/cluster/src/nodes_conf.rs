@@ -12,7 +12,7 @@
 //! start with them, and each heartbeat tells the zone again. The functions here take and return bytes; the shell reads
 //! and writes the file.
 
-use crate::forming::Promise;
+use crate::forming::{Phase, Promise};
 use crate::machine::Cluster;
 use crate::nodes::{Health, Node, NodeKey, Nodes, Role};
 use crate::rng::Rng;
@@ -101,6 +101,7 @@ impl Cluster {
             offers: Vec::new(),
             promise: None,
             founded: 0,
+            growth: Phase::Settled,
         };
         let mut lines = Vec::new();
         for (index, line) in file.split(|&byte| byte == b'\n').enumerate() {
@@ -137,6 +138,7 @@ impl Cluster {
         }
         let mut cluster = Cluster::assemble(settings, loader.rng, loader.nodes, myself);
         (cluster.forming.promise, cluster.forming.founded) = (loader.promise, loader.founded);
+        cluster.forming.growth.phase = loader.growth;
         for line in &lines {
             for slot in line.slots.iter().flat_map(|range| range.slots()) {
                 match cluster.slots.owner(slot) {
@@ -206,6 +208,9 @@ impl Cluster {
         for (slots, target, epoch) in self.stored_offers() {
             out.push_str(&format!(" offered1 {target}:{epoch}:{}", text_of(slots)));
         }
+        if let Some(phase) = self.forming.growth.phase.word() {
+            out.push_str(&format!(" growth1 {phase}"));
+        }
         if let Some(promise) = self.forming.promise {
             out.push_str(&format!(" promised {promise}"));
         }
@@ -235,6 +240,7 @@ struct Loader {
     offers: Vec<(SlotSet, NodeId, u64)>,
     promise: Option<Promise>,
     founded: u64,
+    growth: Phase,
 }
 
 impl Loader {
@@ -265,6 +271,8 @@ impl Loader {
                     Some(Promise::parse(pair[1]).ok_or_else(|| LoadProblem::Promise(pair[1].to_owned()))?);
             } else if pair[0].eq_ignore_ascii_case("founded") {
                 self.founded = number(pair[1])?;
+            } else if pair[0].eq_ignore_ascii_case("growth1") {
+                self.growth = Phase::parse(pair[1]);
             }
             // Other versions write other variables, which we do not need.
         }

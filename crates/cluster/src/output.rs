@@ -27,6 +27,8 @@ pub enum Output {
     DropKeys(Box<SlotSet>),
     /// Find out which of these slots have keys on this node, and answer with `handle_keys_found`.
     FindKeys(Box<SlotSet>),
+    /// Move these slots to this node, as CLUSTER MIGRATESLOTS does.
+    Export(Box<SlotSet>, crate::NodeId),
     /// Tell the job that has asked to grant these slots.
     Handover(Box<SlotSet>, Handover),
     /// Tell the import with this number.

@@ -109,6 +109,9 @@ impl Cluster {
             (Body::Module { id: crate::forming::MODULE, payload, .. }, Some(sender)) => {
                 self.receive_status(sender, &payload)
             }
+            (Body::Module { id: crate::forming::GROWTH_MODULE, payload, .. }, Some(sender)) => {
+                self.receive_growth(sender, &payload)
+            }
             (Body::Module { id, payload, .. }, Some(_)) => self.receive_notice(id, &payload),
         }
     }

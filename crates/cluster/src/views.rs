@@ -219,6 +219,10 @@ impl Cluster {
             line(&format!("cluster_stats_messages_{direction}"), &counts.iter().sum::<u64>());
         }
         line("total_cluster_links_buffer_limit_exceeded", &self.stats.links_over_limit);
+        if let Some((has, part)) = self.growth_progress() {
+            line("cluster_growing_slots", &has);
+            line("cluster_growing_slots_wanted", &part);
+        }
         if let Some(what) = self.waits_for() {
             // redis-py fails at a line with a second colon, as in an IPv6 address.
             line("cluster_waits_for", &what.replace(':', "-"));

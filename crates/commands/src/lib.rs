@@ -40,6 +40,7 @@ pub mod statistics;
 mod testing;
 
 pub use admin::cluster::only_shows_cluster;
+pub use admin::slot_export::begin_export;
 pub use admin::{debug, monitor};
 pub use application::scripting;
 pub use catalog::info::{needs_hub, needs_no_counters, report, whole_report};

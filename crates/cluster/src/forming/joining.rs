@@ -2,7 +2,8 @@
 //!
 //! 1. A node joins when all slots are served, and what it sees of the cluster has not changed for a second. Of several, the one with
 //!    the smallest name is first, so that they do not all choose the same shard.
-//! 2. Each node forgets a dead one by itself, and tells no other. A node that was forgotten by mistake sends MEET again.
+//! 2. While there are fewer shards than `cluster-shards` and none lacks a replica, that node founds a shard (`growth.rs`).
+//! 3. Each node forgets a dead one by itself, and tells no other. A node that was forgotten by mistake sends MEET again.
 
 use super::status::Stage;
 use super::SECOND;
@@ -19,11 +20,14 @@ const DEAD_TIMEOUTS: u64 = 3;
 /// How long a node that answers may take to link back before it gets a MEET, milliseconds.
 const LINK_BACK_MS: u64 = 2_000;
 
+/// For how many ticks a node that could found a shard waits for a replica that is down, before it takes that one's place.
+const RETURN_TICKS: u64 = 30 * SECOND;
+
 /// For each node that answers: its name, its primary, and whether it waits.
 pub(super) type Picture = Vec<(NodeId, Option<NodeKey>, bool)>;
 
 impl Cluster {
-    /// Becomes a replica of the shard with the fewest, if it is time to (rule 1). Returns what this node waits for.
+    /// Becomes a replica of the shard with the fewest, or founds a shard, if it is time to (rule 1). Returns what this node waits for.
     pub(super) fn join(&mut self) -> Option<String> {
         if self.seeks_cluster() {
             return Some("an answer from its cluster".to_owned());
@@ -37,7 +41,10 @@ impl Cluster {
             return Some("an answer from a primary".to_owned());
         };
         let (size, wanted) = (self.size(), usize::from(self.settings.shards));
-        if size < wanted && self.rank_of_shard(primary).0 >= usize::from(self.settings.replicas) {
+        let replicas = usize::from(self.settings.replicas);
+        let (answering_replicas, known_replicas, ..) = self.rank_of_shard(primary);
+        let founds = size < wanted && answering_replicas >= replicas;
+        if founds && !self.may_found_shard() {
             return Some(format!("slots, as the cluster has {size} of {wanted} shards"));
         }
         self.forming.stage = Stage::Joining;
@@ -60,6 +67,13 @@ impl Cluster {
         if self.ticks <= self.forming.picture.1 + SECOND {
             return Some("answers from all nodes".to_owned());
         }
+        if founds {
+            return self.ask_for_slots();
+        }
+        if size < wanted && known_replicas >= replicas && self.ticks <= self.forming.picture.1 + RETURN_TICKS
+        {
+            return Some(format!("a replica of node {} to come back", self.nodes[primary].id));
+        }
         let text = format!("This node joins the cluster as a replica of {}", self.nodes[primary].id);
         self.log(LogLevel::Notice, text);
         self.become_replica_of(primary);
@@ -67,12 +81,19 @@ impl Cluster {
         None
     }
 
-    /// Returns how many replicas of a primary answer, and whether the primary is in our zone and on our machine. Less is better.
-    fn rank_of_shard(&self, primary: NodeKey) -> (usize, bool, bool) {
+    /// Returns how many replicas of a primary answer, how many have an address, and whether the primary is in our zone and on our
+    /// machine. Less is better.
+    fn rank_of_shard(&self, primary: NodeKey) -> (usize, usize, bool, bool) {
         let replicas = self.nodes.replicas_of(primary).filter(|&(key, _)| self.answers(key)).count();
         let (mine, theirs) = (self.my_place(), self.status_of(primary).map(|status| &status.place));
+        // A primary that was replaced is in the shard, and becomes a replica when it is back.
+        let is_member =
+            |node: &Node| node.replica_of() == Some(primary) || node.shard == self.nodes[primary].shard;
         (
             replicas,
+            self.others()
+                .filter(|&(key, node)| key != primary && is_member(node) && !node.no_address)
+                .count(),
             theirs.is_some_and(|place| place.zone == mine.zone),
             theirs.is_some_and(|place| place.machine == mine.machine),
         )
@@ -123,7 +144,7 @@ impl Cluster {
         self.forming.forgotten.contains(id)
     }
 
-    /// Sends MEET to the nodes that answer our pings and send none, because they do not know us (rule 2).
+    /// Sends MEET to the nodes that answer our pings and send none, because they do not know us (rule 3).
     ///
     /// Such a node may as well have been reset, and be in another cluster. So a node that has a part sends MEET only if it is a
     /// replica that no node knows. Otherwise gossip tells the rest of it.

@@ -3,6 +3,7 @@
 use crate::chaos::{end_faults, is_well, seeds, Random};
 use crate::shell::{Data, Disk};
 use crate::world::{World, NAME, NODE_TIMEOUT};
+use cluster::balance::Memory;
 use cluster::{Seed, Settings};
 use slot::{Slot, SlotSet};
 use std::collections::BTreeSet;
@@ -138,12 +139,53 @@ fn a_node_with_keys_is_left_to_the_operator() {
     settle(&mut world);
 }
 
+/// Returns the size and the target of each migration that the nodes have asked for.
+fn exports(world: &World) -> Vec<(usize, String)> {
+    let all = world.members.iter().flat_map(|member| &member.exports);
+    all.map(|(slots, target)| (slots.len(), target.to_string())).collect()
+}
+
 #[test]
-fn a_later_node_stays_a_primary_while_shards_are_missing() {
+fn one_later_node_asks_for_a_slot_and_failures_are_tried_again_ever_more_slowly() {
+    let mut world = formed();
+    (0..2).for_each(|_| world.add(joining(4, 1)));
+    world.run_while(20_000, "they are no replicas", |world| {
+        (6..8).all(|index| !world.node(index).is_replica())
+    });
+    let first = (6..8).min_by_key(|&index| world.id(index)).expect("two nodes");
+    assert_eq!(exports(&world), vec![(1, world.id(first)); 5]);
+    assert!(waits_for(&world, first).ends_with("whose last migration has failed"));
+}
+
+#[test]
+fn a_later_node_gets_no_slot_for_which_it_has_no_room() {
     let mut world = formed();
     world.add(joining(4, 1));
-    world.run_while(10_000, "it is no replica", |world| !world.node(6).is_replica());
-    assert_eq!(waits_for(&world, 6), "slots, as the cluster has 3 of 4 shards");
+    for index in 0..7 {
+        let limit = if index == 6 { 10_000_000 } else { 0 };
+        world.with_node(index, |node, _| node.set_memory(Memory { used: 8_999_000, limit }));
+    }
+    world.run_while(10_000, "nothing moves", |world| exports(world).is_empty());
+    assert_eq!(waits_for(&world, 6), "a higher maxmemory, to take more slots");
+    world.with_node(6, |node, _| node.set_memory(Memory { used: 8_999_000, limit: 20_000_000 }));
+    world.run_until(1_000, "a slot moves", |world| !exports(world).is_empty());
+}
+
+#[test]
+fn a_node_that_has_had_a_part_founds_no_shard() {
+    let mut world = World::with(4, |_| Settings { allow_replica_migration: false, ..joining(4, 0) });
+    settle(&mut world);
+    let (heir, map) = (world.id(0), world.node(3).routing_map());
+    let ranges: Vec<(Slot, Slot)> = map.mine.ranges().collect();
+    for index in 0..4 {
+        world.with_node(index, |node, now| node.del_slots_ranges(now, &ranges)).expect("they are served");
+    }
+    world.with_node(0, |node, now| node.add_slots_ranges(now, &ranges)).expect("they are free");
+    world.run_until(10_000, "the heir has all", |world| world.slots_of(3, &heir) == world.slots_of(0, &heir));
+    world.kill(3);
+    world.start(3);
+    world.run_while(10_000, "nothing moves", |world| exports(world).is_empty());
+    assert_eq!(waits_for(&world, 3), "slots, as the cluster has 3 of 4 shards");
 }
 
 #[test]

@@ -147,6 +147,7 @@ impl World {
                         self.after(LATENCY, Event::Closed { wire, end: 1 - end });
                     }
                 }
+                Output::Export(slots, target) => self.members[index].exports.push((*slots, target)),
                 Output::Handover(..) | Output::Takeover(..) => {
                     unreachable!("the simulator moves slots atomically")
                 }

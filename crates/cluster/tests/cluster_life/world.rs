@@ -52,6 +52,8 @@ pub struct Member {
     pub published: Vec<(bool, String, String)>,
     /// What clients have been told of slots that move.
     pub notices: Vec<std::sync::Arc<cluster::SlotNotice>>,
+    /// The migrations that the machine has asked for, each with its target. None of them is carried out.
+    pub exports: Vec<(SlotSet, cluster::NodeId)>,
     pub log: String,
 }
 
@@ -160,6 +162,7 @@ impl World {
             with_keys: SlotSet::new(),
             published: Vec::new(),
             notices: Vec::new(),
+            exports: Vec::new(),
             log: String::new(),
         });
         self.start(index);

@@ -4,9 +4,10 @@
 
 use crate::error::CommandError;
 use crate::framework::exec::ExportOrder;
-use crate::framework::ClusterExec;
-use cluster::{NodeId, RoutingMap};
-use config::Id;
+use crate::framework::{ClusterExec, Now};
+use crate::state::facts::NodeFacts;
+use cluster::{Cluster, NodeId, RoutingMap};
+use config::{Config, Id};
 use migration::{Job, Operation, SlotRanges, State};
 use replication::ReplicationId;
 use resp::{Args, Reply};
@@ -16,7 +17,7 @@ type Result<T = ()> = std::result::Result<T, CommandError>;
 
 /// CLUSTER MIGRATESLOTS SLOTSRANGE start end [start end ...] NODE node-id [SLOTSRANGE ... NODE node-id ...]
 pub(super) fn migrateslots(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
-    let (map, now_ms) = (cx.cluster.routing_map(), cx.now.unix_ms());
+    let map = cx.cluster.routing_map();
     match () {
         () if map.is_replica => return Err(CommandError::export_on_replica()),
         () if !map.importing.is_empty() => return Err(CommandError::slots_move_by_hand(Operation::Import)),
@@ -41,21 +42,34 @@ pub(super) fn migrateslots(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut
         groups.push((ranges, find_target(cx, name)?));
         at += 2;
     }
-    for (ranges, (target, ip, port)) in groups {
-        let name =
-            ReplicationId::random(|| (cx.node.shell.secret_bits)().unwrap_or(cx.now.unix_us)).to_string();
-        let mut job = Job::new(name, Operation::Export, ranges, State::Connecting, now_ms);
-        (job.source, job.target) = (Some(cx.cluster.my_id().to_string()), Some(target.to_string()));
-        if cx.cluster.offer_slots(now_ms, &job.ranges.set(), target) {
-            cx.exports.push(ExportOrder::Begin { job: Box::new(job.clone()), ip, port });
-        } else {
-            (job.state, job.message) =
-                (State::Failed, "An earlier migration of these slots has not been settled".into());
-        }
-        cx.node.migrations.add(job, most_jobs(cx));
+    for (ranges, target) in groups {
+        cx.exports.extend(begin_export(cx.cluster, cx.node, cx.config, cx.now, ranges, target));
     }
     reply.ok();
     Ok(())
+}
+
+/// Offers slots to a target, and adds the job to the node's list. Returns the order that runs it, or `None` if the target is
+/// unknown or the job has failed at once.
+pub fn begin_export(
+    cluster: &mut Cluster,
+    node: &NodeFacts,
+    config: &Config,
+    now: Now,
+    ranges: SlotRanges,
+    target: NodeId,
+) -> Option<ExportOrder> {
+    let (ip, port) = cluster.replication_address(target)?;
+    let name = ReplicationId::random(|| (node.shell.secret_bits)().unwrap_or(now.unix_us)).to_string();
+    let mut job = Job::new(name, Operation::Export, ranges, State::Connecting, now.unix_ms());
+    (job.source, job.target) = (Some(cluster.my_id().to_string()), Some(target.to_string()));
+    let is_offered = cluster.offer_slots(now.unix_ms(), &job.ranges.set(), target);
+    if !is_offered {
+        (job.state, job.message) =
+            (State::Failed, "An earlier migration of these slots has not been settled".into());
+    }
+    node.migrations.add(job.clone(), most_jobs(config));
+    is_offered.then(|| ExportOrder::Begin { job: Box::new(job), ip, port })
 }
 
 /// Checks that all slots of a job are this node's, and not `moving`.
@@ -75,20 +89,20 @@ fn check_slots(map: &RoutingMap, ranges: &SlotRanges, moving: &SlotSet) -> Resul
         .map_or(Ok(()), |slot| Err(CommandError::exported_already(slot)))
 }
 
-/// Returns the id, the address and the port of the node with this name.
-fn find_target(cx: &ClusterExec<'_>, name: &[u8]) -> Result<(NodeId, String, u16)> {
+/// Returns the id of the node with this name.
+fn find_target(cx: &ClusterExec<'_>, name: &[u8]) -> Result<NodeId> {
     if name.len() != NodeId::LEN {
         return Err(CommandError::bad_target_name(name));
     }
-    let known = NodeId::parse(name).and_then(|id| Some((id, cx.cluster.replication_address(id)?)));
+    let known = NodeId::parse(name).filter(|&id| cx.cluster.replication_address(id).is_some());
     match known.ok_or_else(|| CommandError::unknown_target(name))? {
-        (id, _) if id == cx.cluster.my_id() => Err(CommandError::export_to_myself()),
-        (id, (ip, port)) => Ok((id, ip, port)),
+        id if id == cx.cluster.my_id() => Err(CommandError::export_to_myself()),
+        id => Ok(id),
     }
 }
 
-fn most_jobs(cx: &ClusterExec<'_>) -> usize {
-    cx.config.number(Id::ClusterSlotMigrationLogMaxLen) as usize
+fn most_jobs(config: &Config) -> usize {
+    config.number(Id::ClusterSlotMigrationLogMaxLen) as usize
 }
 
 /// CLUSTER CANCELSLOTMIGRATIONS
@@ -103,7 +117,7 @@ pub(super) fn cancelslotmigrations(cx: &mut ClusterExec<'_>, _: Args<'_>, reply:
 
 /// CLUSTER GETSLOTMIGRATIONS: the fields of Valkey, and then the progress.
 pub(super) fn getslotmigrations(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    cx.node.migrations.trim(most_jobs(cx));
+    cx.node.migrations.trim(most_jobs(cx.config));
     let jobs = cx.node.migrations.all();
     reply.array(jobs.len());
     jobs.iter().for_each(|job| write_job(job, reply));

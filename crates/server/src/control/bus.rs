@@ -28,6 +28,7 @@ mod watch;
 
 use crate::core::lines::Lines;
 use crate::messages::{ForCluster, ForExports, Inbound, ToAdmin, ToBus, ToHub};
+use cluster::balance::Memory;
 use cluster::{Cluster, LinkId, LogLevel, Output, RoutingMap};
 use commands::facts::NodeFacts;
 use commands::Published;
@@ -301,6 +302,8 @@ impl Driver {
                 self.facts.fullness.set_link_buffers(waiting);
                 self.cluster.ignore_messages(self.facts.debug.dropped_messages());
                 self.cluster.handle_cores(now_ms, self.watch.tick(TICK.as_millis() as u64));
+                self.cluster
+                    .set_memory(Memory { used: self.watch.used_memory(), limit: self.config.maxmemory() });
                 self.cluster.handle_tick(now_ms);
             }
             ToBus::Config(number, config) => {
@@ -368,6 +371,7 @@ impl Driver {
                     let slots = Arc::new(*slots);
                     self.to_all_cores(|| FromControl::DropSlots(Arc::clone(&slots))).await;
                 }
+                Output::Export(slots, target) => self.begin_export(&slots, target).await,
                 Output::Handover(slots, step) => self.tell_exports(ForExports::Handover(slots, step)).await,
                 Output::Takeover(number, news) => drop(self.hub.push(ToHub::Import(number, news)).await),
                 Output::FindKeys(slots) => self.find_keys(Purpose::Asked(slots)).await,

@@ -191,6 +191,11 @@ impl Lines {
         self.lines.iter().map(|line| line.changes.load(Ordering::Relaxed)).sum()
     }
 
+    /// Returns how many bytes of all cores count for `maxmemory`.
+    pub fn used_memory(&self) -> u64 {
+        self.lines.iter().map(|line| line.used_memory.load(Ordering::Relaxed)).sum::<i64>().max(0) as u64
+    }
+
     /// Sets how many bytes of a core count for `maxmemory`, whether it may have keys that can be evicted, and the merit
     /// of these. Returns the same of all other cores.
     pub fn exchange_memory(&self, core: usize, used: i64, has_victims: bool, merit: u64) -> Elsewhere {

@@ -2,7 +2,8 @@
 
 use super::Driver;
 use crate::messages::{ForExports, ToHub};
-use migration::{Job, Operation};
+use cluster::NodeId;
+use migration::{Job, Operation, SlotRanges};
 use slot::SlotSet;
 
 impl Driver {
@@ -10,6 +11,16 @@ impl Driver {
     pub(super) async fn tell_exports(&self, message: ForExports) {
         if self.facts.migrations.is_open(Operation::Export) {
             let _ = self.hub.push(ToHub::Exports(message)).await;
+        }
+    }
+
+    /// Begins an export that no operator has asked for.
+    pub(super) async fn begin_export(&mut self, slots: &SlotSet, target: NodeId) {
+        let (now, ranges) = (crate::core::commands_now(), SlotRanges::from_set(slots));
+        if let Some(order) =
+            commands::begin_export(&mut self.cluster, &self.facts, &self.config, now, ranges, target)
+        {
+            self.tell_exports(ForExports::Order(order)).await;
         }
     }
 

@@ -23,6 +23,11 @@ impl Watch {
         self.beats = beats;
         self.still_ms
     }
+
+    /// Returns how many bytes of the cores count for `maxmemory`.
+    pub fn used_memory(&self) -> u64 {
+        self.lines.used_memory()
+    }
 }
 
 #[cfg(test)]

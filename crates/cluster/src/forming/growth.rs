@@ -1,0 +1,295 @@
+//! A cluster that grows: a new node founds a shard, and asks the other shards for its part of the slots.
+//!
+//! ```text
+//!     Settled --waits, and knows no cluster--> Newcomer --an import that it has asked for--> Growing --has its part--> Settled
+//!
+//!     new primary   plans (`balance.rs`), Ask(slots, room) -->                      imports, and plans anew
+//!     giver                                                   Output::Export: one step
+//! ```
+//!
+//! 1. Only a node that has never had a part founds a shard. So neither a drained node nor an upgrade sets slots moving.
+//! 2. The new shard asks for as many slots as it has in a cluster of `cluster-shards` equal shards. Nothing moves between the others.
+//! 3. A giver runs one step at a time, and none while an operator moves its slots or beyond the room that was told.
+//! 4. The first step is one slot, which makes the node a shard that waiting nodes can join. The rest follows when they have.
+//! 5. Growing ends for good when the shard gives a slot away, or has a `cluster-shards` below the number of shards.
+//! 6. The phase is in nodes.conf, and replicas have that of their primary. All else follows from the table of slots.
+
+mod message;
+
+use super::status::Stage;
+use super::SECOND;
+use crate::balance::{plan, step, Givers, Memory, Share};
+use crate::codec::Body;
+use crate::machine::Cluster;
+use crate::nodes::NodeKey;
+use crate::{ClusterState, LogLevel, NodeId, Output};
+use message::{Answer, Message};
+use slot::{SlotSet, SLOT_COUNT};
+
+pub(crate) use message::MODULE;
+
+/// Ticks from one request to the next, and from the end of an import to the next request. By then its keys count as used memory.
+const PACE: u64 = 3;
+/// For how many ticks a request or an answer counts.
+const RECENT: u64 = 10 * SECOND;
+/// The longest pause of a giver after migrations that have failed, in ticks.
+const LONGEST_PAUSE: u64 = 64 * SECOND;
+
+/// How far this node's shard is from having its slots.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Phase {
+    /// This node asks for no slots.
+    #[default]
+    Settled,
+    /// This node has never had a part in a cluster.
+    Newcomer,
+    /// This node's shard is getting its part of the slots.
+    Growing,
+}
+
+impl Phase {
+    /// Returns the word of nodes.conf, which has none for a settled node.
+    pub fn word(self) -> Option<&'static str> {
+        match self {
+            Phase::Settled => None,
+            Phase::Newcomer => Some("newcomer"),
+            Phase::Growing => Some("growing"),
+        }
+    }
+
+    /// Reads a word of nodes.conf. With an unknown one, no slots move.
+    pub fn parse(word: &str) -> Phase {
+        [Phase::Newcomer, Phase::Growing]
+            .into_iter()
+            .find(|phase| phase.word() == Some(word))
+            .unwrap_or_default()
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Growth {
+    pub phase: Phase,
+    memory: Memory,
+    /// The tick before which this node asks for no slots.
+    rests_until: u64,
+    /// The node that was asked last, and the tick of that.
+    asked: Option<(NodeId, u64)>,
+    /// The last answer, with its sender and its tick.
+    answer: Option<(NodeId, Answer, u64)>,
+    /// The tick at which another node has last asked this one.
+    was_asked: Option<u64>,
+    gift: Option<Gift>,
+}
+
+/// The last step that this node has begun to give.
+#[derive(Debug)]
+struct Gift {
+    slots: SlotSet,
+    tick: u64,
+    /// For how many ticks from its beginning no step follows if this one fails.
+    pause: u64,
+}
+
+impl Cluster {
+    /// Tells how full this node is. Call this before each tick.
+    pub fn set_memory(&mut self, memory: Memory) {
+        self.forming.growth.memory = memory;
+    }
+
+    /// Returns how many slots this node's shard has and is to get, while it grows.
+    pub(crate) fn growth_progress(&self) -> Option<(usize, usize)> {
+        let has = self.nodes[self.primary_or_myself()].slots.len();
+        let part = SLOT_COUNT / usize::from(self.settings.shards).max(1);
+        (self.forming.growth.phase == Phase::Growing).then_some((has, part.max(has)))
+    }
+
+    /// Returns whether messages about growth may be coming several times a second.
+    pub(super) fn hears_of_growth(&self) -> bool {
+        let growth = &self.forming.growth;
+        growth.phase == Phase::Growing || growth.was_asked.is_some_and(|tick| self.is_recent(tick))
+    }
+
+    /// Rule 1.
+    pub(super) fn may_found_shard(&self) -> bool {
+        self.forming.growth.phase != Phase::Settled
+    }
+
+    /// Notes that this node waits for a part, and knows no node that has one.
+    pub(super) fn note_newcomer(&mut self) {
+        if self.forming.growth.phase == Phase::Settled {
+            self.enter_phase(Phase::Newcomer);
+        }
+    }
+
+    /// Follows the changes of a turn with the phase, so that one save has both.
+    pub(crate) fn review_growth(&mut self) {
+        let Growth { phase, asked, .. } = self.forming.growth;
+        let has_asked = asked.is_some_and(|(_, tick)| self.is_recent(tick));
+        match phase {
+            Phase::Newcomer if self.is_placed(self.myself) => self.enter_phase(Phase::Settled),
+            Phase::Newcomer if has_asked && !self.imports.is_empty() => {
+                self.log(
+                    LogLevel::Notice,
+                    "This node founds a shard, and gets its part of the slots".to_owned(),
+                );
+                self.enter_phase(Phase::Growing);
+            }
+            Phase::Growing if !self.offers.is_empty() || !self.slots.migrating_to.is_empty() => {
+                self.end_growth("an operator moves its slots")
+            }
+            _ => {}
+        }
+    }
+
+    /// Goes on with the growth of a shard that has slots. Called at each tick. Returns what this node waits for.
+    pub(super) fn grow(&mut self) -> Option<String> {
+        if self.forming.growth.phase != Phase::Growing {
+            return None;
+        }
+        if self.is_replica() {
+            if let Some(primary) = self.me().replica_of().filter(|_| self.ticks.is_multiple_of(SECOND)) {
+                self.tell_growth(primary, &Message::StillGrowing);
+            }
+            return None;
+        }
+        if usize::from(self.settings.shards) < self.size() {
+            self.end_growth("the cluster has more shards than cluster-shards");
+            return None;
+        }
+        if self.ticks.is_multiple_of(PACE) {
+            self.tell_replicas_of_growth(&Message::Growing);
+        }
+        let replicas = self.nodes.replicas_of(self.myself).count();
+        let is_joining =
+            |key| self.status_if_waiting(key).is_some_and(|status| status.stage == Stage::Joining);
+        if replicas < usize::from(self.settings.replicas)
+            && self.others().any(|(key, _)| self.answers(key) && is_joining(key))
+        {
+            return Some("a replica, before it gets more slots".to_owned());
+        }
+        self.ask_for_slots()
+    }
+
+    /// Asks for the next step if it is time to. Returns what this node waits for.
+    pub(super) fn ask_for_slots(&mut self) -> Option<String> {
+        if self.state() != ClusterState::Ok || self.served_slots() < SLOT_COUNT {
+            return Some("all slots to be served".to_owned());
+        }
+        if !self.imports.is_empty() || !self.slots.importing_from.is_empty() {
+            self.forming.growth.rests_until = self.ticks + PACE;
+            return Some("slots that are on their way".to_owned());
+        }
+        if self.ticks >= self.forming.growth.rests_until {
+            let Some((giver, mut slots)) = self.next_giver() else {
+                self.end_growth("it has its part");
+                return None;
+            };
+            if self.me().slots.is_empty() {
+                slots = slots.iter().take(1).collect();
+            }
+            let (id, growth) = (self.nodes[giver].id, &mut self.forming.growth);
+            (growth.rests_until, growth.asked) = (self.ticks + PACE, Some((id, self.ticks)));
+            let (shards, room) = (self.settings.shards, growth.memory.room());
+            self.tell_growth(giver, &Message::Ask { shards, room, slots: Box::new(slots) });
+        }
+        let Some((id, _)) = self.forming.growth.asked else { return Some("slots".to_owned()) };
+        let answer = self.forming.growth.answer.filter(|&(from, _, tick)| from == id && self.is_recent(tick));
+        Some(match answer.map(|(_, answer, _)| answer) {
+            None => format!("an answer about slots from node {id}, which needs atomic slot migration"),
+            Some(Answer::Giving | Answer::Busy) => format!("slots from node {id}"),
+            Some(Answer::Failed) => format!("slots from node {id}, whose last migration has failed"),
+            Some(Answer::NoRoom) => "a higher maxmemory, to take more slots".to_owned(),
+        })
+    }
+
+    /// Handles a message of another node about growth.
+    pub(crate) fn receive_growth(&mut self, sender: NodeKey, payload: &[u8]) {
+        let (id, is_from_primary) = (self.nodes[sender].id, self.me().replica_of() == Some(sender));
+        match Message::decode(payload) {
+            Some(Message::Ask { shards, room, slots }) => {
+                self.forming.growth.was_asked = Some(self.ticks);
+                let answer = self.give_step(sender, shards, room, &slots);
+                self.tell_growth(sender, &Message::Answer(answer));
+            }
+            Some(Message::Answer(answer)) => self.forming.growth.answer = Some((id, answer, self.ticks)),
+            Some(Message::Growing) if is_from_primary => self.enter_phase(Phase::Growing),
+            Some(Message::Grown) if is_from_primary => self.enter_phase(Phase::Settled),
+            Some(Message::StillGrowing)
+                if !self.is_replica() && self.forming.growth.phase != Phase::Growing =>
+            {
+                self.tell_growth(sender, &Message::Grown)
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns a shard that has slots for this one, and these slots (rule 2). Returns `None` if this shard has its part.
+    fn next_giver(&self) -> Option<(NodeKey, SlotSet)> {
+        let mut shards: Vec<NodeKey> =
+            self.others().filter(|(_, node)| node.is_voter()).map(|(key, _)| key).collect();
+        shards.push(self.myself);
+        // Shards that grow at the same time make the same plan.
+        shards.sort_by_key(|&key| self.nodes[key].id);
+        let share = |slots: SlotSet| Share { slots, weight: 1 };
+        let mut shares: Vec<Share> = shards.iter().map(|&key| share(self.nodes[key].slots.clone())).collect();
+        shares.resize(shares.len().max(usize::from(self.settings.shards)), share(SlotSet::new()));
+        let mut transfers = plan(&shares, Givers::Any, &|_| 1).into_iter();
+        let transfer = transfers.find(|transfer| shards.get(transfer.to) == Some(&self.myself))?;
+        Some((shards[transfer.from], transfer.slots))
+    }
+
+    /// Begins to move the first of these slots to a growing shard, if rule 3 allows it.
+    fn give_step(&mut self, target: NodeKey, shards: u16, room: u64, wanted: &SlotSet) -> Answer {
+        let is_moving = !self.offers.is_empty()
+            || !self.imports.is_empty()
+            || !self.slots.migrating_to.is_empty()
+            || !self.slots.importing_from.is_empty();
+        // Another node may have founded the last shard since this one has asked.
+        let is_one_too_many = self.nodes[target].slots.is_empty() && self.size() >= usize::from(shards);
+        let may_give = self.owns_all(wanted) && wanted.len() < self.me().slots.len();
+        let are_ready = self.is_settled() && self.nodes[target].is_primary() && self.answers(target);
+        if is_moving || is_one_too_many || !may_give || !are_ready || self.may_found_shard() {
+            return Answer::Busy;
+        }
+        let growth = &self.forming.growth;
+        let failed = growth.gift.as_ref().filter(|gift| self.owns_all(&gift.slots));
+        if failed.is_some_and(|gift| self.ticks < gift.tick + gift.pause) {
+            return Answer::Failed;
+        }
+        let pause = failed.map_or(SECOND, |gift| LONGEST_PAUSE.min(2 * gift.pause));
+        let bytes_of_slot = growth.memory.used.div_ceil(self.me().slots.len() as u64);
+        let slots = step(wanted, &|_| bytes_of_slot, room);
+        if slots.is_empty() {
+            return Answer::NoRoom;
+        }
+        self.forming.growth.gift = Some(Gift { slots: slots.clone(), tick: self.ticks, pause });
+        self.stage(Output::Export(Box::new(slots), self.nodes[target].id));
+        Answer::Giving
+    }
+
+    fn end_growth(&mut self, why: &str) {
+        let text = format!("This shard stops growing at {} slots, because {why}", self.me().slots.len());
+        self.log(LogLevel::Notice, text);
+        self.enter_phase(Phase::Settled);
+        self.tell_replicas_of_growth(&Message::Grown);
+    }
+
+    fn enter_phase(&mut self, phase: Phase) {
+        if std::mem::replace(&mut self.forming.growth.phase, phase) != phase {
+            self.todo.save_first();
+        }
+    }
+
+    fn is_recent(&self, tick: u64) -> bool {
+        self.ticks < tick + RECENT
+    }
+
+    fn tell_replicas_of_growth(&mut self, message: &Message) {
+        let replicas: Vec<NodeKey> = self.nodes.replicas_of(self.myself).map(|(key, _)| key).collect();
+        replicas.into_iter().for_each(|key| self.tell_growth(key, message));
+    }
+
+    fn tell_growth(&mut self, key: NodeKey, message: &Message) {
+        self.send_to(key, Body::Module { id: MODULE, kind: 0, payload: message.encode() });
+    }
+}
