@@ -57,12 +57,26 @@ def check_an_upgrade_keeps_the_secrets() -> None:
     assert all(changed[key] == first["data"][key] for key in ["cluster-secret", "node-password"])
 
 
+def check_growing_and_shrinking() -> None:
+    """A copy of the chart finds ten running pods in the place of `lookup`."""
+    three, five = (render([f"shards={shards}"])["StatefulSet", NAME]["spec"] for shards in (3, 5))
+    assert (five["replicas"], five["template"]) == (10, three["template"]), "growing restarts no pod"
+    copy = Path(shutil.copytree(CHART, WORK / "grown"))
+    template = copy / "templates/_helpers.tpl"
+    lookup = 'lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ringslot.name" .)'
+    template.write_text(template.read_text().replace(lookup, 'fromJson `{"spec": {"replicas": 10}}`'))
+    for values, pods in [([], 10), (["pods=9"], 9), (["shards=6", "pods=9"], 12)]:
+        assert render(values, copy)["StatefulSet", NAME]["spec"]["replicas"] == pods, values
+    assert "by one in each upgrade" in failure_of(HELM, "template", copy, *options(["pods=8"]))
+
+
 def test(program: Path) -> None:
     (chart,) = read_yaml((CHART / "Chart.yaml").read_text())
     assert f" ringslot={chart['appVersion']} " in run(program, "--version")
     check_objects_fit_together([], 6, {NAME})
     check_objects_fit_together(OTHER_VALUES, 15, {"own", "users", "certificates"})
     check_an_upgrade_keeps_the_secrets()
+    check_growing_and_shrinking()
     for wrong in ["shards=0", "replicasPerShard=-1", "antiAffinity=never", "replicas=6"]:
         assert wrong.split("=")[0] in failure_of(HELM, "template", CHART, *options([wrong])), wrong
 

@@ -8,9 +8,11 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# The cluster is founded with these numbers, and has shards * (1 + replicasPerShard) pods.
+# The cluster is founded with these numbers, and grows when they are raised. It has shards * (1 + replicasPerShard) pods.
 shards: 3
 replicasPerShard: 1
+# Lower numbers delete no pod. After a drain, lower this number of pods, by one in each upgrade. With 0, it follows from the above.
+pods: 0
 
 # Whether two pods may share a host if there is no other place (`preferred`), or never (`required`).
 antiAffinity: preferred

@@ -21,6 +21,17 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
+{{/* The number of pods. Kubernetes deletes the last ones all at once, and these may be a whole shard. So an upgrade deletes one at most. */}}
+{{- define "ringslot.pods" -}}
+{{- $needed := mul .Values.shards (add1 .Values.replicasPerShard) -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ringslot.name" .) | dig "spec" "replicas" 0 | int -}}
+{{- $pods := max $needed (int .Values.pods | default $running) -}}
+{{- if lt $pods (sub $running 1) -}}
+{{- fail (printf "%d pods run. Lower the value pods by one in each upgrade, so that no shard loses all its nodes." $running) -}}
+{{- end -}}
+{{- $pods -}}
+{{- end }}
+
 {{/* The configuration of every node. What differs between pods is on their command line. */}}
 {{- define "ringslot.config" -}}
 dir /data

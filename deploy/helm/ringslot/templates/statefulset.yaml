@@ -6,7 +6,7 @@ metadata:
   labels: {{- include "ringslot.labels" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}-nodes
-  replicas: {{ mul .Values.shards (add1 .Values.replicasPerShard) }}
+  replicas: {{ include "ringslot.pods" . }}
   # No pod is ready before the cluster has formed, and that takes all of them.
   podManagementPolicy: Parallel
   # One pod at a time gets SIGTERM, on which a primary hands its slots to a replica.
@@ -19,8 +19,8 @@ spec:
     metadata:
       labels: {{- include "ringslot.labels" . | nindent 8 }}
       annotations:
-        # A change of the configuration restarts the pods.
-        checksum/config: {{ include "ringslot.config" . | sha256sum | quote }}
+        # A change of the configuration restarts the pods. The number of shards matters only to new ones.
+        checksum/config: {{ regexReplaceAll "cluster-shards [0-9]+" (include "ringslot.config" .) "" | sha256sum | quote }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
