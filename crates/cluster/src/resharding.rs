@@ -28,6 +28,7 @@ impl Cluster {
         }
         let target = self.other_end(id)?;
         self.slots.migrating_to.insert(slot, target);
+        self.atomic_slots.forget(slot);
         Ok(self.slot_changed(now_ms))
     }
 
@@ -83,6 +84,12 @@ impl Cluster {
         if was_mine && key != self.myself && keys > 0 {
             return Err(ClusterError::SlotHasKeys(slot.get()));
         }
+        let is_open =
+            self.slots.migrating_to.contains_key(&slot) || self.slots.importing_from.contains_key(&slot);
+        if self.slots.owner(slot) == Some(key) && !is_open && !self.slots.not_claimed().contains(slot) {
+            // The new owner's claim has come before the operator, as it mostly does. No further save is needed.
+            return Ok(self.routing_version());
+        }
         if keys == 0 {
             self.slots.migrating_to.remove(&slot);
         }
@@ -137,6 +144,7 @@ impl Cluster {
     fn leave_to_operator(&mut self, slot: Slot) {
         self.stray_keys.in_question.remove(slot);
         self.inheritance.imports.remove(slot);
+        self.atomic_slots.forget(slot);
     }
 
     fn slot_changed(&mut self, now_ms: u64) -> u64 {

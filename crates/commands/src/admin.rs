@@ -13,6 +13,8 @@ pub mod monitor;
 pub(crate) mod persistence;
 pub(crate) mod replication;
 pub(crate) mod server;
+pub(crate) mod slot_export;
+mod slot_import;
 pub(crate) mod slot_removal;
 pub(crate) mod slot_stats;
 pub(crate) mod stats_history;

@@ -24,6 +24,8 @@ mod replication;
 mod scan;
 mod server;
 mod set;
+mod slot_export;
+mod slot_import;
 mod sort;
 mod sorted_set;
 mod stream;

@@ -14,12 +14,15 @@
 //!    and may lose far less (`losses.rs`).
 //! 3. After each fault, a node has to be able to start from the disk, with what it has confirmed (`promises.rs`).
 
+mod adder;
+mod atomic_moves;
 mod checks;
 mod connection;
 mod disks;
 mod faults;
 mod foreign;
 mod forming;
+mod growing;
 mod homes;
 mod host;
 mod kills;
@@ -126,6 +129,13 @@ pub fn run_failed_import(seed: u64) -> Result<Summary, Failure> {
     Fleet::cluster(seed).run_scenario(Fleet::send_import_that_fails)
 }
 
+/// Moves slots atomically under load, with a fault at one step, and checks that they have one owner with all keys.
+pub fn run_atomic_move(seed: u64) -> Result<Summary, Failure> {
+    let mut fleet = Fleet::cluster(seed);
+    fleet.settings.databases = 1 + (seed % 3) as usize;
+    fleet.run_scenario(Fleet::move_slots_with_a_fault)
+}
+
 /// Runs a cluster with `cluster-secret` and faults for this number of simulated seconds, and changes the secret all the time.
 pub fn run_secret(seed: u64, seconds: u64) -> Result<Summary, Failure> {
     Fleet::cluster(seed).run_scenario(|fleet| fleet.live_with_secret(seconds))
@@ -146,6 +156,11 @@ pub fn run_databases(seed: u64, seconds: u64) -> Result<Summary, Failure> {
 /// Starts nodes with `cluster-join` in any order and among faults, and checks that they form one cluster.
 pub fn run_forming(seed: u64) -> Result<Summary, Failure> {
     Fleet::cluster(seed).run_scenario(Fleet::form_among_faults)
+}
+
+/// Starts further nodes with a higher `cluster-shards` among faults, and checks that the cluster grows.
+pub fn run_growing(seed: u64) -> Result<Summary, Failure> {
+    Fleet::cluster(seed).run_scenario(Fleet::grow_among_faults)
 }
 
 /// Kills a standalone node again and again, and checks that its AOF has all acknowledged writes.

@@ -113,6 +113,13 @@ fn a_replica_that_cannot_apply_a_command_neither_acknowledges_nor_takes_over() {
 }
 
 #[test]
+fn slots_that_move_atomically_have_one_owner_with_all_keys() {
+    let runs = run_all(0..16, fleet::run_atomic_move);
+    let moved: u64 = runs.iter().map(|run| run.moved).sum();
+    assert!((1..16).contains(&moved), "some moves succeed and some fail: {runs:?}");
+}
+
+#[test]
 fn no_key_of_an_import_that_fails_is_seen_or_stays() {
     run_all(0..12, fleet::run_failed_import);
 }
@@ -139,6 +146,12 @@ fn a_cluster_with_several_databases_survives_faults_and_moves() {
 #[test]
 fn a_cluster_forms_itself_among_faults() {
     assert!(run_all(0..6, fleet::run_forming).iter().all(|run| run.faults > 0 && run.acknowledged > 0));
+}
+
+#[test]
+fn a_cluster_grows_among_faults() {
+    // The first seed has no fault, the next four have a failover of a shard that grows, and the last has any faults.
+    assert!(run_all(3..9, fleet::run_growing).iter().all(|run| run.acknowledged > 0));
 }
 
 #[test]

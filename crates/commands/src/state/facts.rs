@@ -57,6 +57,8 @@ pub struct NodeFacts {
     pub functions: Arc<crate::state::functions::Functions>,
     /// The commands that took long, or had large requests or replies.
     pub command_logs: Arc<crate::state::command_log::CommandLogs>,
+    /// The atomic slot migrations, open and past.
+    pub migrations: Arc<migration::Jobs>,
     /// The commands and logins that were refused.
     pub acl_log: Arc<crate::state::acl_log::AclLog>,
     /// The events that took long.
@@ -156,8 +158,9 @@ pub struct CoreFacts {
 
 impl CoreFacts {
     /// Returns the routing map if this node [hides](cluster::RoutingMap::hides) the keys of other shards' slots. Keys that
-    /// MIGRATE brings are whole, so only the replica of a primary with atomic migrations does.
+    /// MIGRATE brings are whole, so only a shard with atomic migrations does.
     pub fn hiding(&self) -> Option<&Arc<cluster::RoutingMap>> {
-        self.routing.as_ref().filter(|routing| routing.is_replica && self.replication.has_atomic_moves)
+        let is_told = self.replication.has_atomic_moves;
+        self.routing.as_ref().filter(|routing| routing.is_replica && is_told || !routing.hidden.is_empty())
     }
 }

@@ -20,7 +20,7 @@ use crate::wait::Event;
 use commands::facts::{FailoverState, ReplicationFacts};
 use commands::CommandError;
 use engine::{Gates, Loading};
-use slot::Slot;
+use slot::{Slot, SlotSet};
 use std::sync::Arc;
 
 /// Bytes of the log that wait to be taken, above which writes are held back.
@@ -35,18 +35,20 @@ pub(super) struct Pending {
     role: Option<(u64, Arc<ReplicationFacts>)>,
     /// Holds of writes with the numbers of their demands, and releases, in order.
     pub holds: Vec<(HeldBy, Option<u64>)>,
+    /// The slots whose writes are to wait, with the numbers of the demands, in order.
+    pub held_slots: Vec<(u64, Arc<SlotSet>)>,
     /// Questions for the number of keys.
     counts: Vec<(u64, Option<Slot>)>,
     /// A new routing map.
     pub routing: Option<Arc<cluster::RoutingMap>>,
     /// Slots that another node has taken over.
-    pub drops: Vec<Arc<slot::SlotSet>>,
+    pub drops: Vec<Arc<SlotSet>>,
 }
 
 impl Pending {
     pub fn is_empty(&self) -> bool {
         (self.role.is_none() && self.holds.is_empty() && self.counts.is_empty())
-            && (self.routing.is_none() && self.drops.is_empty())
+            && (self.routing.is_none() && self.drops.is_empty() && self.held_slots.is_empty())
     }
 }
 
@@ -57,6 +59,8 @@ pub(super) struct Roles {
     /// Versions of the facts that are answered at the end of this turn.
     applied: Vec<u64>,
     pub holds: Holds,
+    /// Questions that are answered when the removal of all lost slots is logged.
+    pub awaited_drops: Vec<u64>,
     /// Writes are held back because the log is not read fast enough: this core's, or that of all cores.
     log_is_long: bool,
     log_is_behind: bool,
@@ -99,6 +103,9 @@ impl Core {
         }
         for (by, demand) in std::mem::take(&mut self.roles.pending.holds) {
             self.set_hold(by, demand);
+        }
+        for (version, slots) in std::mem::take(&mut self.roles.pending.held_slots) {
+            self.hold_slots(version, slots);
         }
         for (version, slot) in std::mem::take(&mut self.roles.pending.counts) {
             let (keyspace, databases) = (&self.engine.keyspace, self.engine.keyspace.databases_with_keys());
@@ -180,30 +187,27 @@ impl Core {
     }
 
     /// This core's part of a cut.
-    pub(super) fn cut(&mut self, cut: Cut) {
+    pub(super) fn cut(&mut self, cut: &Cut) {
         self.want_log(cut.keep_log);
         if let Some(format) = cut.snapshot {
-            self.engine.begin_snapshot(cut.id, format);
-            let (keys, changes) = (self.keys() as u64, self.engine.facts.totals.dirty);
+            self.engine.begin_snapshot(cut.id, format, cut.exported.as_deref().unwrap_or(&SlotSet::full()));
+            let keys = match &cut.exported {
+                Some(slots) => {
+                    self.engine.add_exported(slots);
+                    let (keyspace, databases) =
+                        (&self.engine.keyspace, self.engine.keyspace.databases_with_keys());
+                    databases
+                        .iter()
+                        .flat_map(|&db| slots.iter().map(move |slot| keyspace.slot_len(db, slot)))
+                        .sum()
+                }
+                None => self.keys(),
+            };
+            let (keys, changes) = (keys as u64, self.engine.facts.totals.dirty);
             self.tell(ToReplication::SnapshotBegins { id: cut.id, keys, changes });
         }
         if self.id == 0 && cut.keep_log {
             self.engine.log.append_cut(cut.id);
-        }
-    }
-
-    /// Logs the removal of all keys of a slot that another node has taken over.
-    pub(super) fn log_dropped(&mut self, slot: Slot) {
-        if !self.engine.log.wanted {
-            return;
-        }
-        for db in self.engine.keyspace.databases_with_keys() {
-            for key in self.engine.keyspace.keys_in_slot(db, slot, usize::MAX) {
-                self.engine.log.append(db, |bytes| {
-                    commands::write_command(bytes, [&b"DEL"[..], &key]);
-                    1
-                });
-            }
         }
     }
 

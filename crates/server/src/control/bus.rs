@@ -11,8 +11,10 @@
 //! nodes.conf is saved, and until the replicas know of new slots.
 
 mod ask;
+mod exports;
 mod handshakes;
 mod holds;
+mod imports;
 mod keys;
 mod links;
 mod messages;
@@ -25,7 +27,8 @@ mod settings;
 mod watch;
 
 use crate::core::lines::Lines;
-use crate::messages::{ForCluster, Inbound, ToAdmin, ToBus, ToHub};
+use crate::messages::{ForCluster, ForExports, Inbound, ToAdmin, ToBus, ToHub};
+use cluster::balance::Memory;
 use cluster::{Cluster, LinkId, LogLevel, Output, RoutingMap};
 use commands::facts::NodeFacts;
 use commands::Published;
@@ -299,6 +302,8 @@ impl Driver {
                 self.facts.fullness.set_link_buffers(waiting);
                 self.cluster.ignore_messages(self.facts.debug.dropped_messages());
                 self.cluster.handle_cores(now_ms, self.watch.tick(TICK.as_millis() as u64));
+                self.cluster
+                    .set_memory(Memory { used: self.watch.used_memory(), limit: self.config.maxmemory() });
                 self.cluster.handle_tick(now_ms);
             }
             ToBus::Config(number, config) => {
@@ -328,6 +333,9 @@ impl Driver {
             }
             ToBus::Replication(replication) => self.cluster.set_replication(now_ms, replication),
             ToBus::SlotOfPrimary(slot, state) => self.cluster.handle_slot_of_primary(slot, state),
+            ToBus::GrantSlots(slots) => self.cluster.grant_slots(now_ms, &slots),
+            ToBus::ExportEnded(slots, job) => self.end_export(now_ms, &slots, *job),
+            ToBus::Import(number, request) => self.handle_import(now_ms, number, request),
             ToBus::Led => self.find_keys(Purpose::Led).await,
             ToBus::Loaded => self.find_keys(Purpose::Loaded).await,
             ToBus::NodesTold(text) => self.cluster.handle_nodes_told(now_ms, &text),
@@ -355,11 +363,17 @@ impl Driver {
         while let Some(output) = self.later.pop_front().or_else(|| self.cluster.poll_output()) {
             match output {
                 Output::Save { version, text, fsync } => self.save(version, text, fsync),
-                Output::Routing(map) => self.to_all_cores(|| FromControl::Routing(Arc::clone(&map))).await,
+                Output::Routing(map) => {
+                    self.to_all_cores(|| FromControl::Routing(Arc::clone(&map))).await;
+                    self.tell_exports(ForExports::Routing(map)).await;
+                }
                 Output::DropKeys(slots) => {
                     let slots = Arc::new(*slots);
                     self.to_all_cores(|| FromControl::DropSlots(Arc::clone(&slots))).await;
                 }
+                Output::Export(slots, target) => self.begin_export(&slots, target).await,
+                Output::Handover(slots, step) => self.tell_exports(ForExports::Handover(slots, step)).await,
+                Output::Takeover(number, news) => drop(self.hub.push(ToHub::Import(number, news)).await),
                 Output::FindKeys(slots) => self.find_keys(Purpose::Asked(slots)).await,
                 Output::Follow { ip, port, id, accepts_empty } => {
                     self.tell_hub(ForCluster::Follow { ip, port, id: id.to_string(), accepts_empty }).await;

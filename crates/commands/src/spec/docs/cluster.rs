@@ -2,6 +2,9 @@
 
 use super::*;
 
+const JOBS: Argument =
+    one_of("jobs", &[block("id", &[token("id-token", "ID"), string("task-id")]), token("all", "ALL")]);
+
 pub(super) const DOCS: &[Doc] = &[
     doc("asking", "3.0.0", "O(1)", "Lets the next command reach a slot that is being imported."),
     doc("cluster", "3.0.0", "By subcommand.", "Groups the commands about the cluster."),
@@ -10,6 +13,12 @@ pub(super) const DOCS: &[Doc] = &[
     doc("cluster|addslotsrange", "7.0.0", "O(N), N: the slots", "Takes ranges of slots that nobody owns.")
         .args(&[block("range", &[integer("start-slot"), integer("end-slot")]).multiple()]),
     doc("cluster|bumpepoch", "3.0.0", "O(1)", "Raises the configuration epoch of this node."),
+    doc(
+        "cluster|cancelslotmigrations",
+        "9.0.0",
+        "O(N), N: the jobs",
+        "Ends all atomic migrations of which this node is the source.",
+    ),
     doc(
         "cluster|count-failure-reports",
         "3.0.0",
@@ -48,6 +57,12 @@ pub(super) const DOCS: &[Doc] = &[
         .args(&[string("node-id")]),
     doc("cluster|getkeysinslot", "3.0.0", "O(N), N: the keys asked for", "Lists keys of a slot.")
         .args(&[integer("slot"), integer("count")]),
+    doc(
+        "cluster|getslotmigrations",
+        "9.0.0",
+        "O(N), N: the jobs",
+        "Lists the atomic migrations of this node.",
+    ),
     doc("cluster|help", "5.0.0", "O(1)", "Lists the subcommands."),
     doc("cluster|info", "3.0.0", "O(1)", "Tells the state of the cluster as this node sees it."),
     doc("cluster|keyslot", "3.0.0", "O(N), N: the bytes of the key", "Tells the slot of a key.")
@@ -58,6 +73,33 @@ pub(super) const DOCS: &[Doc] = &[
         integer("port"),
         integer("cluster-bus-port").since("4.0.0").optional(),
     ]),
+    doc("cluster|migrateslots", "9.0.0", "O(N), N: the slots", "Moves slots to other nodes, atomically.")
+        .args(&[block(
+            "migration-group",
+            &[
+                token("slotsrange-token", "SLOTSRANGE"),
+                block("range", &[integer("start-slot"), integer("end-slot")]).multiple(),
+                token("node-token", "NODE"),
+                string("node-id"),
+            ],
+        )
+        .multiple()]),
+    doc("cluster|migration", "8.4.0", "O(N), N: the slots", "Begins, shows or ends atomic migrations.").args(
+        &[one_of(
+            "subcommand",
+            &[
+                block(
+                    "import",
+                    &[
+                        token("import-token", "IMPORT"),
+                        block("range", &[integer("start-slot"), integer("end-slot")]).multiple(),
+                    ],
+                ),
+                block("cancel", &[token("cancel-token", "CANCEL"), JOBS]),
+                block("status", &[token("status-token", "STATUS"), JOBS]),
+            ],
+        )],
+    ),
     doc("cluster|myid", "3.0.0", "O(1)", "Tells the id of this node."),
     doc("cluster|myshardid", "7.2.0", "O(1)", "Tells the id of the shard of this node."),
     doc("cluster|nodes", "3.0.0", "O(N), N: the nodes", "Describes all nodes, a line each."),
@@ -137,6 +179,12 @@ pub(super) const DOCS: &[Doc] = &[
         string("type").token("TYPE").optional(),
         integer("slot").token("SLOT").optional(),
     ]),
+    doc(
+        "cluster|syncslots",
+        "9.0.0",
+        "O(N), N: the slots",
+        "Opens the link of an atomic migration. Only nodes use it.",
+    ),
     doc("readonly", "3.0.0", "O(1)", "Lets this connection read from a replica."),
     doc("readwrite", "3.0.0", "O(1)", "Ends what READONLY began."),
 ];
