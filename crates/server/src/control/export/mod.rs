@@ -13,10 +13,10 @@
 mod link;
 
 use super::hub::cores::Cores;
-use super::hub::env::Env;
+use super::hub::env::{Env, Peer, Peers};
 use super::hub::operations::Operation;
-use super::hub::Base;
 use super::log::Log;
+use super::replication::Replication;
 use super::snapshot::{Item, Plan, Purpose, Snapshots, Way};
 use crate::messages::{ForExports, ToBus};
 use cluster::{Handover, RoutingMap};
@@ -49,6 +49,8 @@ pub struct Exports {
     cores: Rc<Cores>,
     log: Rc<Log>,
     snapshots: Rc<Snapshots>,
+    /// Keeps all other parts while a task of an export runs.
+    replication: Peer<Replication>,
     /// By a number that grows, so the oldest is first.
     open: RefCell<BTreeMap<u64, Open>>,
     /// Whether the log was begun for an export (rule 3).
@@ -76,12 +78,19 @@ impl Open {
 }
 
 impl Exports {
-    pub fn new(base: &Base) -> Exports {
+    pub fn new(
+        env: &Rc<Env>,
+        cores: &Rc<Cores>,
+        log: &Rc<Log>,
+        snapshots: &Rc<Snapshots>,
+        peers: &Peers,
+    ) -> Exports {
         Exports {
-            env: Rc::clone(&base.env),
-            cores: Rc::clone(&base.cores),
-            log: Rc::clone(&base.log),
-            snapshots: Rc::clone(&base.snapshots),
+            env: Rc::clone(env),
+            cores: Rc::clone(cores),
+            log: Rc::clone(log),
+            snapshots: Rc::clone(snapshots),
+            replication: peers.replication.clone(),
             open: RefCell::default(),
             has_begun_log: Cell::new(false),
             ended: RefCell::default(),
@@ -216,7 +225,8 @@ impl Exports {
         tracing::info!("Slot migration {} begins: slots {} go to {ip}:{port}", job.name, job.ranges);
         let (id, slots, (queue, items)) =
             (self.env.new_number(), Arc::new(job.ranges.set()), mailbox(usize::MAX, Notify::Task));
-        let link = self.env.cx.spawn(Rc::clone(self).run_link(id, ip, port, items));
+        let link =
+            self.env.cx.spawn(self.replication.keep_for(Rc::clone(self).run_link(id, ip, port, items)));
         let (export, reader) = (Export::new(job, self.limits()), SlotReader::new(Arc::clone(&slots)));
         self.open
             .borrow_mut()
@@ -227,11 +237,11 @@ impl Exports {
     fn hold(self: &Rc<Self>, job: u64) {
         let (exports, version) =
             (Rc::clone(self), self.cores.hold_slots(self.slots_of(Export::holds_writes)));
-        self.env.cx.spawn_kept(async move {
+        self.env.cx.spawn_kept(self.replication.keep_for(async move {
             let highest = exports.cores.slots_held(version).await;
             exports.env.until(|| exports.log.stream().has_passed(highest)).await;
             exports.with_job(job, Export::handle_held);
-        });
+        }));
     }
 
     fn end(&self, job: u64) {

@@ -88,6 +88,7 @@ pub struct Base {
     pub holds: Rc<WriteHolds>,
     pub loading: Rc<Loading>,
     pub snapshots: Rc<Snapshots>,
+    pub exports: Rc<Exports>,
 }
 
 struct Hub {
@@ -159,12 +160,12 @@ impl Hub {
         let holds = Rc::new(WriteHolds::new(&env, &log));
         let loading = Rc::new(Loading::new(&env, &cores));
         let snapshots = peers.snapshots.set(Snapshots::new(&env, &cores, &log, &loading, &peers));
-        let base = Base { env, cores, log, holds, loading, snapshots };
+        let exports = peers.exports.set(Exports::new(&env, &cores, &log, &snapshots, &peers));
+        let base = Base { env, cores, log, holds, loading, snapshots, exports };
         let storage = peers.storage.set(Storage::new(&base, &peers));
         let replication = peers.replication.set(Replication::new(&base, &storage, events, primary));
-        let exports = peers.exports.set(Exports::new(&base));
         let imports = Rc::new(Imports::new(&base, &storage, &replication));
-        let Base { env, cores, log, holds, loading, snapshots } = base;
+        let Base { env, cores, log, holds, loading, snapshots, exports } = base;
         Hub {
             env,
             cores,

@@ -109,7 +109,6 @@ impl Hub {
                 }
                 Operation::HandOver(handover) => self.replication.hand_over(handover).await,
                 Operation::TakeOver(client, attach) => self.replication.take_over(client, attach).await,
-                Operation::Forget if self.exports.needs_log() => {}
                 Operation::Forget => self.replication.forget_history().await,
             }
         }

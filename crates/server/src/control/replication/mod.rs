@@ -35,6 +35,7 @@ use self::primary::Primary;
 use self::standing::Standing;
 use self::timers::Timers;
 use self::waits::Waiter;
+use super::export::Exports;
 use super::hub::cores::Cores;
 use super::hub::env::Env;
 use super::hub::holds::WriteHolds;
@@ -62,6 +63,7 @@ pub struct Replication {
     loading: Rc<Loading>,
     snapshots: Rc<Snapshots>,
     storage: Rc<Storage>,
+    exports: Rc<Exports>,
     /// The hub's mailbox (rule 1).
     events: Sender<ToHub>,
     downstream: RefCell<Downstream>,
@@ -121,6 +123,7 @@ impl Replication {
             loading: Rc::clone(&base.loading),
             snapshots: Rc::clone(&base.snapshots),
             storage: Rc::clone(storage),
+            exports: Rc::clone(&base.exports),
             events,
             downstream: RefCell::default(),
             upstream: RefCell::new(Upstream { first_primary, ..Upstream::default() }),

@@ -48,9 +48,10 @@ impl Replication {
         }
     }
 
-    /// Ends the log and the history, unless a replica has come meanwhile.
+    /// Ends the log and the history, unless a replica has come meanwhile, or an export reads them.
     pub async fn forget_history(&self) {
-        if self.has_primary() || self.has_replicas() || self.storage.has_aof() || !self.log.has_backlog() {
+        let is_read = self.has_replicas() || self.storage.has_aof() || self.exports.needs_log();
+        if self.has_primary() || is_read || !self.log.has_backlog() {
             return;
         }
         self.log.end().await;
