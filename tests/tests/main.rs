@@ -76,6 +76,7 @@ mod script_writes;
 mod scripting;
 mod sentinel;
 mod slot_export;
+mod slot_import;
 mod slot_keys;
 mod slow;
 mod standalone_redirects;

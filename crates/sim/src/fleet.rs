@@ -133,7 +133,12 @@ pub fn run_failed_import(seed: u64) -> Result<Summary, Failure> {
 pub fn run_atomic_move(seed: u64) -> Result<Summary, Failure> {
     let mut fleet = Fleet::cluster(seed);
     fleet.settings.databases = 1 + (seed % 3) as usize;
-    fleet.run_scenario(Fleet::move_slots_with_a_fault)
+    fleet.run_scenario(|fleet| fleet.move_slots_with_a_fault(false))
+}
+
+/// Does the same as [`run_atomic_move`], and the fault is the death of a target that its replica has not heard lately.
+pub fn run_unheard_target(seed: u64) -> Result<Summary, Failure> {
+    Fleet::cluster(seed).run_scenario(|fleet| fleet.move_slots_with_a_fault(true))
 }
 
 /// Runs a cluster with `cluster-secret` and faults for this number of simulated seconds, and changes the secret all the time.

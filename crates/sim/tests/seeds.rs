@@ -253,6 +253,21 @@ mod canary {
     }
 
     #[test]
+    fn a_target_that_does_not_wait_for_its_replica_is_noticed() {
+        assert_found(Bug::TargetIgnoresReplicas, 0..40, fleet::run_unheard_target, &["a write is lost"]);
+    }
+
+    #[test]
+    fn a_source_that_deletes_its_keys_early_is_noticed() {
+        assert_found(
+            Bug::SourceDeletesEarly,
+            0..40,
+            fleet::run_unheard_target,
+            &["nobody serves", "a write is lost"],
+        );
+    }
+
+    #[test]
     fn a_bus_that_runs_during_the_load_is_noticed() {
         assert_found(Bug::BusRunsDuringLoad, 0..1, fleet::run_lost_slots, &["and not its slot"]);
     }

@@ -195,6 +195,9 @@ impl World {
                 | Output::SlotsMove(_)
                 | Output::Resolve(_)
                 | Output::Users { .. }
+                | Output::Export(..)
+                | Output::Handover(..)
+                | Output::Takeover(..)
                 | Output::Log { .. } => {}
             }
         }

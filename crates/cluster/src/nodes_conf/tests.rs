@@ -57,6 +57,17 @@ vars currentEpoch 12 lastVoteEpoch 11 electedEpoch 9 notClaimed 10-12,16383 move
 }
 
 #[test]
+fn slots_that_were_offered_before_a_restart_are_in_doubt() {
+    const STORED: &str =
+        " atomicSlots1 5-7,9,6000 offered1 58b084472198cd896a8bf6a590ae277df611b7bd:1:5-7,9\n";
+    let cluster = load(&format!("{}{STORED}", OF_REDIS_72.trim_end())).unwrap();
+    let numbers = |slots: &SlotSet| slots.iter().map(Slot::get).collect::<Vec<_>>();
+    assert_eq!(numbers(&cluster.routing_map().in_doubt), [5, 6, 7, 9]);
+    assert_eq!(numbers(&cluster.routing_map().hidden), [6000]);
+    assert!(written(&cluster).ends_with(STORED));
+}
+
+#[test]
 fn a_replica_is_one_again_after_a_restart() {
     let text = "\
 1111111111111111111111111111111111111111 127.0.0.1:7000@17000,,tls-port=0,shard-id=2222222222222222222222222222222222222222 myself,slave 2222222222222222222222222222222222222222 0 0 8 connected

@@ -81,7 +81,8 @@ fn slots_of(primary: usize) -> (u16, u16) {
 }
 
 impl Fleet {
-    pub(super) fn move_slots_with_a_fault(&mut self) -> Result<(), String> {
+    /// If the run `is_aimed`, the target dies for long while its replica lacks the keys or the claim.
+    pub(super) fn move_slots_with_a_fault(&mut self, is_aimed: bool) -> Result<(), String> {
         self.form_with_empty_shard()?;
         let source = self.random(PRIMARIES as u64) as usize;
         let target = [(source + 1) % PRIMARIES, PRIMARIES][self.random(2) as usize];
@@ -91,8 +92,13 @@ impl Fleet {
             .into();
         self.run_load(&mut adders, 20 * BUSY_US, 10 * LAG_US, |_| false)?;
 
-        let ((side, step), fault) =
-            (STEPS[self.random(STEPS.len() as u64) as usize], self.any_fault(source, target));
+        let ((side, step), fault) = match is_aimed {
+            true => (
+                (Side::Source, [State::Connecting, State::FailoverGranted][usize::from(target == PRIMARIES)]),
+                Fault::DiesUnheard(target, target + SHARDS),
+            ),
+            false => (STEPS[self.random(STEPS.len() as u64) as usize], self.any_fault(source, target)),
+        };
         let slots = match target == PRIMARIES && self.random(3) == 0 {
             true => slots_of(source),
             false => (adders[0].slot.min(adders[1].slot), adders[0].slot.max(adders[1].slot)),
@@ -114,9 +120,10 @@ impl Fleet {
         let fault_us = self.world.now_us();
         self.make(fault, &mut adders)?;
         let length_us = [self.random(SECOND_US), self.random(LONG_US), LONG_US][self.random(3) as usize];
+        let length_us = if is_aimed { LONG_US } else { length_us };
         self.run_load(&mut adders, BUSY_US, LAG_US, |_| false)?;
         self.run_load(&mut adders, CALM_US, length_us, |_| false)?;
-        if matches!(fault, Fault::Dies(_)) && length_us == LONG_US {
+        if matches!(fault, Fault::Dies(_) | Fault::DiesUnheard(..)) && length_us == LONG_US {
             self.check_slots_are_served(&adders)?;
         }
         self.end_all_faults();
