@@ -34,6 +34,7 @@ use crate::routing::RoutingState;
 use crate::slots::SlotTable;
 use crate::stray_keys::StrayKeys;
 use crate::succession::Succession;
+use crate::sync::SyncState;
 use crate::takeover::Imports;
 use crate::{text, LinkId, LogLevel, Output, Settings, ShardId};
 use std::collections::{BTreeMap, VecDeque};
@@ -66,6 +67,7 @@ pub struct Cluster {
     pub(crate) election: Election,
     pub(crate) manual: ManualFailover,
     pub(crate) succession: Succession,
+    pub(crate) sync: SyncState,
     pub(crate) given_slots: GivenSlots,
     pub(crate) gained_slots: GainedSlots,
     pub(crate) open_slots: OpenSlots,
@@ -180,6 +182,7 @@ impl Cluster {
             election: Election::default(),
             manual: ManualFailover::default(),
             succession: Succession::default(),
+            sync: SyncState::default(),
             given_slots: GivenSlots::default(),
             gained_slots: GainedSlots::default(),
             open_slots: OpenSlots::default(),

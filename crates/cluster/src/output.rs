@@ -79,6 +79,8 @@ pub enum Output {
     },
     /// Refuse replicas that want to synchronise from this node (`true`), or accept them again (`false`).
     RefuseReplicas(bool),
+    /// Obey these orders of sync commit, and answer with `set_sync_report`.
+    Sync(crate::SyncOrders),
     /// Find the addresses of a host name. Answer with `handle_resolved`, also if it has none.
     Resolve(String),
     /// Connect to a node's bus port. Answer with `handle_connected` or `handle_connect_failed`.

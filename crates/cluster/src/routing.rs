@@ -67,6 +67,8 @@ pub struct RoutingMap {
     pub primary: Option<u16>,
     /// This node first, then every owner of a slot and every other node that the fields above refer to.
     pub nodes: Vec<RoutingNode>,
+    /// The state of sync commit in this node's shard.
+    pub sync: crate::SyncStatus,
 }
 
 /// What a redirection (`-MOVED`) needs to know of a node.
@@ -326,6 +328,7 @@ impl Cluster {
             is_replica: self.me().is_replica(),
             primary: primary.map(|key| indices[&key]),
             nodes,
+            sync: self.sync.status.clone(),
         }
     }
 }

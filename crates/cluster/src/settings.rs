@@ -89,6 +89,12 @@ pub struct Settings {
     pub zone: String,
     /// A text that the nodes of one machine have in common, also in different containers.
     pub machine: String,
+    /// Whether this node, as a primary, turns sync commit on for its shard.
+    pub sync_commit: bool,
+    /// How many replicas the in-sync set keeps, even dead ones.
+    pub min_sync_replicas: usize,
+    /// The longest lease that this node gives its leader.
+    pub sync_commit_lease_ms: u64,
 }
 
 impl Default for Settings {
@@ -125,6 +131,9 @@ impl Default for Settings {
             replicas: 1,
             zone: String::new(),
             machine: String::new(),
+            sync_commit: false,
+            min_sync_replicas: 0,
+            sync_commit_lease_ms: 7_500,
         }
     }
 }

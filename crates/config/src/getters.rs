@@ -247,6 +247,8 @@ impl Config {
         cluster_replica_no_failover = ClusterReplicaNoFailover;
         /// Ringslot only: whether a command may use several slots of this node, instead of failing with CROSSSLOT.
         cluster_allow_cross_slot = ClusterAllowCrossSlot;
+        /// Ringslot only: whether this node, as a primary, turns sync commit on for its shard.
+        sync_commit = SyncCommit;
         /// Ringslot only: whether changes of users are shared with all nodes of the cluster.
         acl_cluster = AclCluster;
         /// Ringslot only: whether each core has a port of its own, which clients are told for its slots.
@@ -368,6 +370,8 @@ impl Config {
         cluster_shards: u16 = ClusterShards;
         /// Ringslot only: how many replicas each of these shards gets.
         cluster_replicas: u16 = ClusterReplicas;
+        /// Ringslot only: how many replicas the in-sync set of sync commit keeps, even dead ones.
+        min_sync_replicas: u16 = MinSyncReplicas;
         /// How many replicas a primary must keep when one of them migrates.
         cluster_migration_barrier: u32 = ClusterMigrationBarrier;
         /// How many node timeouts old a replica's data may be when it stands for election; 0 means any age.
@@ -501,6 +505,11 @@ impl Config {
     /// Whether every link of the cluster bus is authenticated and encrypted.
     pub fn has_private_bus(&self) -> bool {
         self.tls_cluster() || self.cluster_secret().is_some()
+    }
+
+    /// Ringslot only: the lease of sync commit, which is half the node timeout unless the directive names one.
+    pub fn sync_commit_lease_ms(&self) -> u64 {
+        u64::try_from(self.number(Id::SyncCommitLease)).unwrap_or(self.cluster_node_timeout() / 2)
     }
 
     /// The directory in which files are kept.

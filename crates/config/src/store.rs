@@ -175,6 +175,9 @@ impl Config {
             {
                 Some("cluster-join and cluster-shards need cluster-enabled yes")
             }
+            _ if !self.cluster_enabled() && self.sync_commit() => {
+                Some("sync-commit needs cluster-enabled yes")
+            }
             _ => None,
         }
     }

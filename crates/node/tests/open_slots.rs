@@ -40,6 +40,7 @@ fn map(change: impl FnOnce(&mut RoutingMap)) -> Arc<RoutingMap> {
         is_replica: false,
         primary: None,
         nodes: vec![other(7000), other(7001), other(7002)],
+        sync: Default::default(),
     };
     change(&mut map);
     map.mine = Slot::all().filter(|slot| map.owners[slot.index()] == 0).collect();

@@ -149,6 +149,8 @@ pub enum ToBus {
     SlotOfPrimary(slot::Slot, cluster::SlotState),
     /// The current state of replication.
     Replication(cluster::Replication),
+    /// The current state of sync commit.
+    Sync(cluster::SyncReport),
     /// Stored data has been loaded, and all cores know it.
     Loaded,
     /// Another node has given this reply to CLUSTER NODES.
@@ -182,6 +184,8 @@ pub enum ForCluster {
     Resume,
     /// Whether the hub has to refuse replicas that ask for synchronisation.
     RefuseReplicas(bool),
+    /// The hub has to obey these orders of sync commit, and to send [`ToBus::Sync`].
+    Sync(cluster::SyncOrders),
     /// The node has to follow this primary.
     Follow {
         /// The primary's address.

@@ -191,6 +191,7 @@ impl World {
                 | Output::AskFailover { .. }
                 | Output::AskNodes { .. }
                 | Output::RefuseReplicas(_)
+                | Output::Sync(_)
                 | Output::Publish { .. }
                 | Output::SlotsMove(_)
                 | Output::Resolve(_)

@@ -151,6 +151,7 @@ impl World {
                 Output::Handover(..) | Output::Takeover(..) => {
                     unreachable!("the simulator moves slots atomically")
                 }
+                Output::Sync(_) => unreachable!("no member has sync commit"),
                 Output::Users { .. } => unreachable!("no member shares users"),
                 Output::SlotsMove(notice) => self.members[index].notices.push(notice),
                 Output::Publish { shard, channel, message } => {

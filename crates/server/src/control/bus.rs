@@ -160,6 +160,8 @@ fn save_at_start(
     parts: &Parts,
 ) -> Result<VecDeque<Output>, Box<dyn Error>> {
     let mut later = VecDeque::new();
+    let tell_hub =
+        |request| parts.hub.try_push(ToHub::Cluster(request)).map_err(|_| "the replication hub is not there");
     let version = cluster.routing_version();
     if parts.loads {
         cluster.await_keys();
@@ -177,11 +179,9 @@ fn save_at_start(
                 })?;
                 cluster.handle_saved(runtime::clock::unix_ms(), version, Ok(()));
             }
-            // The hub has to know this before the first replica can ask for synchronisation.
-            Output::RefuseReplicas(refuses) => {
-                let request = ToHub::Cluster(ForCluster::RefuseReplicas(refuses));
-                parts.hub.try_push(request).map_err(|_| "the replication hub is not there")?;
-            }
+            // The hub has to know these before the first replica can ask for synchronisation.
+            Output::RefuseReplicas(refuses) => tell_hub(ForCluster::RefuseReplicas(refuses))?,
+            Output::Sync(orders) => tell_hub(ForCluster::Sync(orders))?,
             // The cores start with this routing.
             Output::Routing(_) => {}
             output => later.push_back(output),
@@ -332,6 +332,7 @@ impl Driver {
                 self.cluster.stay();
             }
             ToBus::Replication(replication) => self.cluster.set_replication(now_ms, replication),
+            ToBus::Sync(report) => self.cluster.set_sync_report(now_ms, report),
             ToBus::SlotOfPrimary(slot, state) => self.cluster.handle_slot_of_primary(slot, state),
             ToBus::GrantSlots(slots) => self.cluster.grant_slots(now_ms, &slots),
             ToBus::ExportEnded(slots, job) => self.end_export(now_ms, &slots, *job),
@@ -387,6 +388,7 @@ impl Driver {
                 }
                 Output::AskNodes { ip, port } => self.cx.spawn_kept(self.asker(ip, port).nodes()),
                 Output::RefuseReplicas(refuses) => self.tell_hub(ForCluster::RefuseReplicas(refuses)).await,
+                Output::Sync(orders) => self.tell_hub(ForCluster::Sync(orders)).await,
                 Output::Resolve(name) => self.cx.spawn_kept(resolve(self.events.clone(), name)),
                 Output::Connect { link, ip, port } => self.connect(link, ip, port),
                 Output::Send { link, bytes } => self.send(link, bytes),

@@ -53,6 +53,9 @@ pub(super) fn settings(config: &Config, bus_port: u16, core_ports: CorePorts) ->
         replicas: config.cluster_replicas(),
         zone: text(config.availability_zone()).unwrap_or_default(),
         machine: runtime::machine_id(),
+        sync_commit: config.sync_commit(),
+        min_sync_replicas: config.min_sync_replicas().into(),
+        sync_commit_lease_ms: config.sync_commit_lease_ms(),
         ..Settings::default()
     }
 }

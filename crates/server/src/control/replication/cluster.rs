@@ -29,6 +29,7 @@ impl Replication {
             }
             ForCluster::Resume => self.log.hold(Hold::No),
             ForCluster::RefuseReplicas(refuses) => self.downstream.borrow_mut().refuses_replicas = refuses,
+            ForCluster::Sync(orders) => tracing::error!("This node cannot obey {orders:?}"),
             ForCluster::Follow { ip, port, id, accepts_empty } => {
                 self.env.operations.push(Operation::Follow {
                     host: ip,
