@@ -36,6 +36,30 @@ pub enum Bug {
     SourceDeletesEarly,
     /// The target of an atomic migration takes the slots before its replicas have the keys.
     TargetIgnoresReplicas,
+    /// With sync commit, a reply leaves before the members have its write.
+    RepliesUncommitted,
+    /// With sync commit, a read does not wait for the writes that it shows.
+    ReadsUncommitted,
+    /// A leader answers reads without a lease.
+    ReadsWithoutLease,
+    /// A core compares the lease with the time at which its turn began.
+    LeaseClockReadEarly,
+    /// A successor does not wait for the end of its leader's lease.
+    SuccessorSkipsWait,
+    /// A voter that starts again has forgotten its promises and records.
+    VoterForgetsRecord,
+    /// A copy that is no member may change the record, and lead.
+    OutsiderLeads,
+    /// A leader stops awaiting a member as soon as it proposes to drop it.
+    DropsMemberEarly,
+    /// A leader proposes a replica that has not caught up.
+    JoinsBehind,
+    /// The voters are the primaries that a node knows of, and not those that the record names.
+    VotersFromGossip,
+    /// A copy that may have lost writes keeps its name.
+    CopyKeepsName,
+    /// A new leader continues a log of the former term that is longer than its own was.
+    ForkIgnored,
 }
 
 thread_local! {
