@@ -43,8 +43,8 @@ pub fn random_u64() -> std::io::Result<u64> {
 
 /// A text that all processes under one kernel have in common, also in containers. It is empty if the system does not tell it.
 pub fn machine_id() -> String {
-    match simulated::running_host() {
-        Some((host, _)) => host.0.to_string(),
+    match simulated::here() {
+        Some(here) => here.boot_id(),
         None => {
             std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default().trim().to_owned()
         }

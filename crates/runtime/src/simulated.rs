@@ -16,13 +16,17 @@
 //!    bytes back, as TCP would, until it is mended or somebody gives up.
 //! 3. A host that loses its power is silent; one whose process is killed closes its connections. [`disk`] tells what
 //!    is left of its files, and how its calls fail.
+//! 4. Each host has a monotonic clock of its own, which may run at a wrong rate or stand still. Times of the [`World`] are true
+//!    times, and code on a host sees only that host's clocks.
 
+mod clock;
 mod data;
 mod dice;
 pub(crate) mod disk;
 mod net;
 
 use async_executor::LocalExecutor;
+use clock::Clock;
 use dice::Dice;
 use disk::Disk;
 use net::Net;
@@ -104,6 +108,11 @@ struct Host {
     disk: Disk,
     /// How far its wall clock is from the truth, milliseconds.
     skew_ms: i64,
+    clock: Clock,
+    /// How often it has lost its power.
+    boots: u64,
+    /// Whether its tasks stand still, as after SIGSTOP.
+    is_paused: bool,
     ending: Option<Ending>,
 }
 
@@ -157,7 +166,15 @@ impl World {
 
     fn add_host_with(&self, disk: Disk) -> HostId {
         let mut hosts = self.0.hosts.borrow_mut();
-        hosts.push(Host { executors: Vec::new(), disk, skew_ms: 0, ending: None });
+        hosts.push(Host {
+            executors: Vec::new(),
+            disk,
+            skew_ms: 0,
+            clock: Clock::TRUE,
+            boots: 0,
+            is_paused: false,
+            ending: None,
+        });
         HostId(hosts.len() - 1)
     }
 
@@ -186,6 +203,29 @@ impl World {
         self.0.hosts.borrow_mut()[host.0].skew_ms = skew_ms;
     }
 
+    /// Lets a host's monotonic clock run at so many percent of the true rate from now on. With 0 it stands still.
+    pub fn set_clock_rate(&self, host: HostId, percent: u64) {
+        self.0.hosts.borrow_mut()[host.0].clock.set_rate(self.now_us(), percent);
+        // The alarms were set for the old rate. A task that is woken too early sets its alarm again.
+        let alarms: Vec<_> =
+            self.0.timers.borrow_mut().extract_if(.., |_, due| matches!(due, Due::Task(_))).collect();
+        alarms.into_iter().for_each(|(_, due)| self.ring(due));
+    }
+
+    fn clock(&self, host: HostId) -> Clock {
+        self.0.hosts.borrow()[host.0].clock
+    }
+
+    /// Stops the tasks of a host, or lets them go on. Its connections stay open. A crash ends the pause.
+    pub fn set_paused(&self, host: HostId, is_paused: bool) {
+        self.0.hosts.borrow_mut()[host.0].is_paused = is_paused;
+    }
+
+    /// Returns whether the tasks of a host are stopped.
+    pub fn is_paused(&self, host: HostId) -> bool {
+        self.0.hosts.borrow()[host.0].is_paused
+    }
+
     /// A number of the seed's sequence.
     pub fn random(&self) -> u64 {
         self.0.dice.number()
@@ -204,7 +244,7 @@ impl World {
     }
 
     fn run_task_of(&self, host: HostId) -> bool {
-        if self.ending(host).is_some() {
+        if self.ending(host).is_some() || self.is_paused(host) {
             return false;
         }
         let executor = |index: usize| self.0.hosts.borrow()[host.0].executors.get(index).cloned();
@@ -240,12 +280,16 @@ impl World {
         self.0.now_us.set(self.now_us().max(next.unwrap_or(to_us)));
         while self.next_event_us().is_some_and(|at| at <= self.now_us()) {
             let timer = self.0.timers.borrow_mut().pop_first();
-            match timer.expect("just seen").1 {
-                Due::Task(waker) => waker.wake(),
-                Due::Core(host) => self.stir(host),
-            }
+            self.ring(timer.expect("just seen").1);
         }
         next.is_some()
+    }
+
+    fn ring(&self, alarm: Due) {
+        match alarm {
+            Due::Task(waker) => waker.wake(),
+            Due::Core(host) => self.stir(host),
+        }
     }
 
     /// Ends all that runs on a host.
@@ -256,10 +300,11 @@ impl World {
         self.on(host, || drop(executors));
         self.stir_all();
         let host = &mut self.0.hosts.borrow_mut()[host.0];
-        host.ending = None;
+        (host.ending, host.is_paused) = (None, false);
         host.disk.end_process();
         if how == Crash::PowerLoss {
             host.disk.lose_power();
+            host.boots += 1;
         }
     }
 
@@ -291,7 +336,12 @@ impl World {
 impl Here {
     /// The monotonic clock, microseconds.
     pub fn mono_us(&self) -> u64 {
-        self.world.now_us()
+        self.world.clock(self.host).read(self.world.now_us())
+    }
+
+    /// A text that differs from host to host, and after each loss of power.
+    pub fn boot_id(&self) -> String {
+        format!("{}-{}", self.host.0, self.world.0.hosts.borrow()[self.host.0].boots)
     }
 
     /// The wall clock, microseconds.
@@ -319,7 +369,7 @@ impl Here {
 
     /// Waits until a time on the monotonic clock.
     pub fn sleep_until(&self, at_us: u64) -> Sleep {
-        Sleep { world: self.world.clone(), at_us }
+        Sleep { here: self.clone(), at_us }
     }
 
     /// A disk or a busy thread takes its time.
@@ -347,9 +397,9 @@ impl Here {
     }
 }
 
-/// Waits for a time.
+/// Waits for a time on a host's monotonic clock.
 pub(crate) struct Sleep {
-    world: World,
+    here: Here,
     at_us: u64,
 }
 
@@ -357,10 +407,11 @@ impl Future for Sleep {
     type Output = ();
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        if self.world.now_us() >= self.at_us {
+        if self.here.mono_us() >= self.at_us {
             return Poll::Ready(());
         }
-        self.world.wake_at(self.at_us, cx.waker().clone());
+        let Here { world, host } = &self.here;
+        world.wake_at(world.clock(*host).when_shows(self.at_us), cx.waker().clone());
         Poll::Pending
     }
 }

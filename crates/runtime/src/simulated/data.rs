@@ -51,6 +51,8 @@ pub struct SimulatedIo {
     conns: BTreeMap<u64, Conn>,
     next: u32,
     deadline_us: Option<u64>,
+    /// The time that the next turn has read already ([`SimulatedCore::interrupt`]).
+    early_now: Option<Now>,
     closed: Vec<ConnId>,
     handed_over: VecDeque<(ConnId, Socket)>,
     woken: Vec<usize>,
@@ -85,8 +87,10 @@ impl SimulatedIo {
 
 impl Io for SimulatedIo {
     fn now(&self) -> Now {
-        let unix_ms = self.world.unix_us(self.host) / 1_000;
-        Now { mono_us: self.world.now_us(), unix_ms }
+        self.early_now.unwrap_or_else(|| Now {
+            mono_us: self.world.clock(self.host).read(self.world.now_us()),
+            unix_ms: self.world.unix_us(self.host) / 1_000,
+        })
     }
 
     fn core(&self) -> usize {
@@ -233,6 +237,7 @@ impl<A: CoreApp> SimulatedCore<A> {
             conns: BTreeMap::new(),
             next: 0,
             deadline_us: None,
+            early_now: None,
             closed: Vec::new(),
             handed_over: VecDeque::new(),
             woken: Vec::new(),
@@ -250,9 +255,17 @@ impl<A: CoreApp> SimulatedCore<A> {
         self.app
     }
 
-    /// When it wants a turn although nothing happens, on the monotonic clock.
+    /// When it wants a turn although nothing happens, in true time.
     pub fn deadline_us(&self) -> Option<u64> {
-        self.io.deadline_us.into_iter().chain(self.turn_deadline_us).min()
+        let at_us = self.io.deadline_us.into_iter().chain(self.turn_deadline_us).min()?;
+        Some(self.io.world.clock(self.io.host).when_shows(at_us))
+    }
+
+    /// Lets the next turn read its time now, as if its thread lost the processor right after that. The turn then finds bytes
+    /// that are younger than its time.
+    pub fn interrupt(&mut self) {
+        self.app.woke();
+        (self.io.early_now, self.is_awake) = (Some(self.io.now()), true);
     }
 
     /// Ends the sleep of the core, because another core has asked for that.
@@ -299,6 +312,7 @@ impl<A: CoreApp> SimulatedCore<A> {
             app.on_timer(io, now);
         }
         let turn = app.end_of_turn(io);
+        io.early_now = None;
         for conn in std::mem::take(&mut io.closed) {
             io.conns.remove(&conn.to_u64());
         }
