@@ -37,6 +37,11 @@ pub enum ClusterError {
     /// SETSLOT was sent to a replica.
     #[error("Please use SETSLOT only with masters.")]
     SetslotOnReplica,
+    /// SETSLOT, MIGRATE, DELSLOTS or FLUSHSLOTS would move a slot or its keys without the shard's record.
+    #[error(
+        "With sync commit, slots move only by CLUSTER MIGRATESLOTS, 'ringslot rebalance' or 'ringslot drain'"
+    )]
+    MovesOnlyAtomically,
     /// SETSLOT MIGRATING names a slot that is not ours.
     #[error("I'm not the owner of hash slot {0}")]
     NotTheOwner(u16),

@@ -121,16 +121,21 @@ impl Cluster {
         Ok(self.slot_changed(now_ms))
     }
 
-    /// Checks that this node may run CLUSTER SETSLOT. A replica may not, as it has no slots of its own.
+    /// Checks that this node may run CLUSTER SETSLOT. A replica may not, as it has no slots of its own, and no node with sync commit.
     pub fn may_set_slots(&self) -> Result<(), ClusterError> {
-        match self.me().is_replica() {
-            true => Err(ClusterError::SetslotOnReplica),
-            false => Ok(()),
+        match () {
+            () if self.me().is_replica() => Err(ClusterError::SetslotOnReplica),
+            () if self.sync.status.is_on => Err(ClusterError::MovesOnlyAtomically),
+            () => Ok(()),
         }
     }
 
     /// Finds the node that a slot goes to or comes from.
     fn other_end(&self, id: &[u8]) -> Result<NodeKey, ClusterError> {
+        // A new node has no record yet. The source would refuse, and leave the slot open here.
+        if self.settings.sync_commit {
+            return Err(ClusterError::MovesOnlyAtomically);
+        }
         let key = self
             .node_of(id)
             .ok_or_else(|| ClusterError::UnknownOtherEnd(String::from_utf8_lossy(id).into_owned()))?;

@@ -76,12 +76,14 @@ impl Cluster {
     /// CLUSTER DELSLOTS.
     pub fn del_slots(&mut self, now_ms: u64, slots: &[Slot]) -> Result<u64, ClusterError> {
         let slots = self.check_slots(slots.iter().copied(), false)?;
+        self.may_release(&slots)?;
         Ok(self.change_slots(now_ms, &slots, false))
     }
 
     /// CLUSTER DELSLOTSRANGE.
     pub fn del_slots_ranges(&mut self, now_ms: u64, ranges: &[(Slot, Slot)]) -> Result<u64, ClusterError> {
         let slots = self.check_ranges(ranges, false)?;
+        self.may_release(&slots)?;
         Ok(self.change_slots(now_ms, &slots, false))
     }
 
@@ -90,6 +92,7 @@ impl Cluster {
         if has_keys {
             return Err(ClusterError::FlushNeedsEmptyDb);
         }
+        self.may_release(&self.me().slots)?;
         self.release_slots_of(self.myself);
         self.todo.membership();
         self.finish_turn(now_ms);
@@ -177,6 +180,14 @@ impl Cluster {
     /// Finds the node with this id.
     pub(crate) fn node_of(&self, id: &[u8]) -> Option<NodeKey> {
         self.nodes.find(&NodeId::parse(id)?)
+    }
+
+    /// Checks that an operator may take these slots from their owners. With sync commit, this node keeps its own.
+    fn may_release(&self, slots: &SlotSet) -> Result<(), ClusterError> {
+        match self.sync.status.is_on && slots.intersects(&self.me().slots) {
+            true => Err(ClusterError::MovesOnlyAtomically),
+            false => Ok(()),
+        }
     }
 
     fn close_all_links(&mut self) {
