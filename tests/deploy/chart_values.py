@@ -58,6 +58,18 @@ def check_the_admin_port_is_off_unless_asked_for() -> None:
         assert (("ServiceMonitor", NAME) in objects) == has_monitor, values
 
 
+def check_sync_commit_is_off_unless_asked_for() -> None:
+    for values, lines in [
+        ([], []),
+        (["syncCommit=null"], []),
+        (["syncCommit.enabled=true", "syncCommit.minReplicas=1"], ["sync-commit yes", "min-sync-replicas 1"]),
+    ]:
+        configuration = render(values)["ConfigMap", NAME]["data"]["ringslot.conf"].splitlines()
+        assert [line for line in configuration if line.startswith(("sync-", "min-sync-"))] == lines, values
+    too_many = options(["syncCommit.enabled=true", "syncCommit.minReplicas=2"])
+    assert "no shard could serve" in failure_of(HELM, "template", CHART, *too_many)
+
+
 def check_an_upgrade_keeps_the_secrets() -> None:
     """`lookup` needs an API server. So a copy of the chart has the Secret of an installation in the place of that call."""
     first, second = (render([])["Secret", NAME] for _ in range(2))
@@ -92,6 +104,7 @@ def test(program: Path) -> None:
     check_objects_fit_together([], 6, {NAME})
     check_objects_fit_together(OTHER_VALUES, 15, {"own", "users", "certificates"})
     check_the_admin_port_is_off_unless_asked_for()
+    check_sync_commit_is_off_unless_asked_for()
     check_an_upgrade_keeps_the_secrets()
     check_growing_and_shrinking()
     for wrong in ["shards=0", "replicasPerShard=-1", "antiAffinity=never", "replicas=6"]:

@@ -14,6 +14,14 @@ replicasPerShard: 1
 # Lower numbers delete no pod. After a drain, lower this number of pods, by one in each upgrade. With 0, it follows from the above.
 pods: 0
 
+syncCommit:
+  # Replies wait for the replicas, so that no failover loses an acknowledged write. docs/manual/sync-commit.md has the cost.
+  # To end the mode, set this to false, and then send CLUSTER SYNC OFF to each primary.
+  enabled: false
+  # A shard refuses clients while fewer of its replicas are in sync. With 1, they are refused during each restart of a pod, unless
+  # replicasPerShard is 2 or more.
+  minReplicas: 0
+
 # Whether two pods may share a host if there is no other place (`preferred`), or never (`required`).
 antiAffinity: preferred
 

@@ -50,6 +50,13 @@ cluster-replica-validity-factor 0
 cluster-join {{ include "ringslot.nodes" . }}
 cluster-shards {{ int .Values.shards }}
 cluster-replicas {{ int .Values.replicasPerShard }}
+{{- if (.Values.syncCommit).enabled }}
+{{- if gt (int .Values.syncCommit.minReplicas) (int .Values.replicasPerShard) }}
+{{- fail "syncCommit.minReplicas is above replicasPerShard, so no shard could serve" }}
+{{- end }}
+sync-commit yes
+min-sync-replicas {{ int .Values.syncCommit.minReplicas }}
+{{- end }}
 {{- if not .Values.auth.enabled }}
 protected-mode no
 {{- end }}
