@@ -33,6 +33,22 @@ groups:
           summary: "{{ $labels.instance }} was promoted to a primary"
           description: Unless this was planned, find out why its primary has failed.
 
+      - alert: RingslotSyncCommitWaits
+        expr: ringslot_sync_commit_waiting{job=~".*ringslot.*"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Sync commit waits on {{ $labels.instance }}: {{ $labels.reason }}"
+          description: docs/manual/sync-commit.md tells what to do for each reason.
+
+      - alert: RingslotSingleCopy
+        expr: ringslot_sync_commit_members{job=~".*ringslot.*"} == 1 and ringslot_sync_commit_leads == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has the only in-sync copy of its shard"
+          description: No replica can take over. Start or add one, and read its log if it does not catch up.
+
       - alert: RingslotShardWithoutReplica
         expr: |
           redis_connected_slaves{job=~".*ringslot.*"} == 0

@@ -28,11 +28,12 @@ PORTS = [7000, 7001, 7002, 7003]
 PASSWORD = "secret"
 # The values that Grafana gives its variables.
 VARIABLES = {"$job": "ringslot", "$instance": ".*", "$__rate_interval": "1m", "$__range": "1h"}
-# No node of this test has these at its end: they need TLS, or a load or a failure at that moment.
+# No node of this test has these at its end: they need TLS, sync commit, or a load or a failure at that moment.
 ABSENT = {
     "ringslot_tls_certificate_remaining_seconds",
     "ringslot_loading_progress_ratio",
     "ringslot_replication_link_down_seconds",
+    *(f"ringslot_sync_commit_{name}" for name in ["enabled", "leads", "term", "members", "member_info", "waiting"]),
 }
 
 # The metrics without labels, after `redis_`, with their fields in INFO or CLUSTER INFO.

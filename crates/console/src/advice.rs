@@ -69,6 +69,7 @@ fn look(is_cluster: bool, nodes: &[Node]) -> Seen {
         let mut add = |problem, remark| drop(seen.insert((problem, node.address.clone()), remark));
         of_health(node, nodes, &mut add);
         of_replication(node, &mut add);
+        of_sync_commit(node, &mut add);
         if let Some(figures) = &node.figures {
             of_resources(figures, &mut add);
             of_cores(&figures.cores, &mut add);
@@ -110,6 +111,17 @@ fn of_replication(node: &Node, add: &mut impl FnMut(Problem, Option<String>)) {
         (Some(Link::Syncing), _) => add(problems::SYNCING, None),
         (_, Some(lag @ FAR_BEHIND..)) => add(problems::LAGGING, Some(format!("{} MiB", lag >> 20))),
         _ => {}
+    }
+}
+
+fn of_sync_commit(node: &Node, add: &mut impl FnMut(Problem, Option<String>)) {
+    let Some(sync) = &node.sync_commit else { return };
+    let is_down = sync.is_on && !node.slots.is_empty() && (!sync.leads || sync.lacks_replicas);
+    match &sync.waits_for {
+        reason if is_down => add(problems::SYNC_STOPS_SHARD, reason.clone()),
+        Some(reason) => add(problems::SYNC_WAITS, Some(reason.clone())),
+        None if sync.leads && sync.members.len() == 1 => add(problems::SINGLE_COPY, None),
+        None => {}
     }
 }
 
@@ -214,6 +226,21 @@ mod tests {
         assert_eq!(lasting(&shard("", "master_link_status:down")), [finding(LINK_DOWN, &["h:2"])]);
         let stopped = [finding(STREAM_STOPPED, &["h:2"]), finding(NO_REPLICA, &["h:1"])];
         assert_eq!(lasting(&shard("", "stream_stopped:1")), stopped);
+    }
+
+    #[test]
+    fn sync_commit_tells_why_a_shard_waits() {
+        let cases = [
+            ("enabled:1 leads:1 member0:node=a member1:node=b", None),
+            ("enabled:1 leads:1 member0:node=a", Some(finding(SINGLE_COPY, &["h:1"]))),
+            ("enabled:1 leads:0 waits_for:voters", Some(finding(SYNC_STOPS_SHARD, &["h:1 (voters)"]))),
+            ("enabled:1 leads:1 lacks_replicas:1", Some(finding(SYNC_STOPS_SHARD, &["h:1"]))),
+            ("enabled:0 leads:0 waits_for:consent", Some(finding(SYNC_WAITS, &["h:1 (consent)"]))),
+        ];
+        for (fields, expected) in cases {
+            let info = format!(" {fields}").replace(' ', " sync_commit_");
+            assert_eq!(lasting(&shard(&info, "")), Vec::from_iter(expected), "{fields}");
+        }
     }
 
     #[test]

@@ -48,6 +48,8 @@ pub struct Node {
     pub(crate) link: Option<Link>,
     /// How many bytes of its primary's stream a replica lacks.
     pub(crate) lag: Option<u64>,
+    /// What the node tells of sync commit, if the mode is on or about to be.
+    pub(crate) sync_commit: Option<SyncCommit>,
     pub(crate) figures: Option<Figures>,
     /// Why a node that should have figures has none.
     pub(crate) silence: Option<String>,
@@ -76,6 +78,31 @@ impl Migration {
         let [slots, keys_done, keys_expected] =
             ["slots", "keys_done", "keys_expected"].map(|name| line.number(name));
         Migration { name, source, target, slots, state, keys_done, keys_expected }
+    }
+}
+
+/// Sync commit in a shard, as one of its nodes sees it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct SyncCommit {
+    pub is_on: bool,
+    pub leads: bool,
+    pub lacks_replicas: bool,
+    /// The ids of the in-sync set.
+    pub members: Vec<String>,
+    pub waits_for: Option<String>,
+}
+
+impl SyncCommit {
+    fn read(info: &Info<'_>) -> Option<SyncCommit> {
+        let field = |name: &str| info.text(&format!("sync_commit_{name}"));
+        let member = |line: Info<'_>| printable(line.text("node").as_bytes());
+        (!field("enabled").is_empty()).then(|| SyncCommit {
+            is_on: field("enabled") == "1",
+            leads: field("leads") == "1",
+            lacks_replicas: field("lacks_replicas") == "1",
+            members: info.numbered("sync_commit_member").take(MOST_ASKED).map(member).collect(),
+            waits_for: Some(printable(field("waits_for").as_bytes())).filter(|reason| !reason.is_empty()),
+        })
     }
 }
 
@@ -223,6 +250,7 @@ impl Node {
             () if info.text("master_sync_in_progress") == "1" => Link::Syncing,
             () => Link::Down,
         });
+        self.sync_commit = SyncCommit::read(&info);
         if self.primary.is_none() {
             self.migrations = info.numbered("slot_migration").map(Migration::read).collect();
         }

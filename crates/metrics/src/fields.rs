@@ -157,6 +157,11 @@ pub const OF_NODE: &[Metric] = &[
     metric("ringslot_replication_stopped", "stream_stopped", "Whether this replica has stopped at a command that it cannot apply."),
     metric("ringslot_replication_link_down_seconds", "master_link_down_since_seconds", "For how long the link to the primary has been down; -1 if it was never up."),
     metric("ringslot_failovers_total", "promotions", "Times that this node was promoted from a replica to a primary."),
+    // Sync commit.
+    metric("ringslot_sync_commit_enabled", "sync_commit_enabled", "Whether sync commit is on in this node's shard."),
+    metric("ringslot_sync_commit_term", "sync_commit_term", "The last term in which this node has led or followed."),
+    metric("ringslot_sync_commit_leads", "sync_commit_leads", "Whether this node leads its shard."),
+    metric("ringslot_sync_commit_members", "sync_commit_members", "Copies in the in-sync set, with that of the primary."),
 ];
 
 /// Metrics of a replica, with the address of its primary.

@@ -78,6 +78,7 @@ impl Scrape<'_> {
         certificates(&mut text, report);
         link(&mut text, report);
         replicas(&mut text, report);
+        sync_commit(&mut text, report);
         databases(&mut text, report);
         rows(&mut text, fields::OF_CORE, "core", &all(report, "core"));
         rows(&mut text, fields::OF_CORE_TIME, "core", &all(report, "time_of_core"));
@@ -135,6 +136,17 @@ fn cluster(text: &mut Text, info: &str) {
         });
         metric.family(text).add(&[], number);
     }
+}
+
+fn sync_commit(text: &mut Text, report: &Report) {
+    let mut members =
+        text.family("ringslot_sync_commit_member_info", Kind::Gauge, "A node of the in-sync set.");
+    for (_, row) in report.rows("sync_commit_member") {
+        members.add(&labels([("node", row.get("node"))]), 1.0);
+    }
+    let reason = report.get("sync_commit_waits_for");
+    text.family("ringslot_sync_commit_waiting", Kind::Gauge, "1 while the shard waits, with the reason.")
+        .add(&labels([("reason", reason)]), reason.map(|_| 1.0));
 }
 
 fn identity(text: &mut Text, report: &Report) {

@@ -8,6 +8,7 @@
 //!    change here, and are shown because tools are known to read them. Our own fields end their section.
 
 pub mod report;
+mod sync_commit;
 
 use crate::admin::memory::figures::{bytes, ratio, Figures};
 use crate::admin::totals::add_core;
@@ -513,6 +514,9 @@ fn replication(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     }
     if let Some(command) = &facts.stopped_by {
         report.field("stream_stopped_reason", command);
+    }
+    if let Some(routing) = &cx.facts.routing {
+        sync_commit::write(report, &routing.sync);
     }
 }
 

@@ -3,7 +3,7 @@
 import { h } from "../dom.js";
 import { bytes, count, plural, whole } from "../format.js";
 import { charts } from "../history.js";
-import { card, hint, loaded, meter, nodeLink, sum, swatch, table, trouble } from "../parts.js";
+import { card, hint, loaded, meter, nodeLink, status, sum, swatch, table, trouble } from "../parts.js";
 import { eventList } from "./timeline.js";
 
 const MOST_PLACES = 8;
@@ -81,6 +81,9 @@ function shard({ number, colour, slots, primary, nodes }, isCluster) {
 function group(key, title, aside, nodes) {
   const role = (node) => trouble(node) ?? (node.primary === null ? "primary" : h("span.muted", null, "replica"));
   const lag = ["Lag", "number", (node) => (node.primary === null ? "" : bytes(node.lag))];
+  // Without its primary, a shard is shown as its replicas know it.
+  const members = nodes.map((node) => node.sync_commit).find((sync) => sync?.is_on)?.members;
+  const inSync = ["In sync", "", (node) => (members.includes(node.id) ? "yes" : status("warning", "no"))];
   const product = ({ figures }) => figures && figures.product !== "Ringslot" && hint(`${figures.product} ${figures.version}`);
   return h(
     "section.card.stack.shard",
@@ -92,6 +95,7 @@ function group(key, title, aside, nodes) {
       ["Ops/s", "number", (node) => count(node.figures?.ops_per_s)],
       ["Memory", "number.optional", (node) => bytes(node.figures?.memory)],
       ...(nodes.some((node) => node.primary !== null) ? [lag] : []),
+      ...(members && key !== "others" ? [inSync] : []),
     ]),
   );
 }

@@ -108,6 +108,24 @@ pub const LAGGING: Problem = problem(
     "A replica is far behind its primary",
     "A failover would lose these writes. Check the replica's load and the network.",
 );
+pub const SYNC_STOPS_SHARD: Problem = problem(
+    Critical,
+    2,
+    "Sync commit keeps a shard from serving",
+    "Bring back the nodes that it waits for. If every in-sync copy is lost for good, CLUSTER SYNC ACCEPT-LOSS goes on with another one.",
+);
+pub const SYNC_WAITS: Problem = problem(
+    Warning,
+    5,
+    "Sync commit waits",
+    "Check the nodes that it waits for, and the cluster bus to them.",
+);
+pub const SINGLE_COPY: Problem = problem(
+    Warning,
+    5,
+    "A primary has the only in-sync copy of its shard",
+    "No replica can take over. Start or add one, and read its log if it does not catch up.",
+);
 pub const LOADING: Problem = problem(
     Note,
     0,
