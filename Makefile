@@ -51,6 +51,8 @@ FUZZ_SECONDS ?= 60
 SEED ?=
 SEEDS ?= 1000
 HOURS ?=
+# How many failovers `make test-failovers` forces, with sync commit and again without.
+FAILOVERS ?= 100
 # The arguments of benches/run for `make bench`, in place of --compare. For `make bench-cores`, more arguments.
 BENCH_ARGS ?=
 
@@ -192,7 +194,7 @@ pgo: compiler ## Build the server with profile-guided optimisation: target/pgo/r
 .PHONY: test
 test: $(if $(CRATE),,$(if $(filter console,$(or $(SUITE),console)),browser))
 test: $(if $(CRATE),,$(if $(filter admin_port deploy,$(or $(SUITE),deploy)),prometheus))
-test: compiler redis $(if $(CRATE),,python node) $(if $(CRATE)$(SUITE)$(ONLY),,model) ## Run every test, or some [CRATE SUITE ONLY ENGINE]
+test: compiler redis $(if $(CRATE),,python node namespaces) $(if $(CRATE)$(SUITE)$(ONLY),,model) ## Run every test, or some [CRATE SUITE ONLY ENGINE]
 ifdef CRATE
 	@$(call run_tests,--manifest-path crates/$(CRATE)/Cargo.toml --tests,$(ONLY))
 else
@@ -219,6 +221,12 @@ test-peers: compiler redis peers ## Run the tests with Valkey, newer versions of
 	export RUST_TEST_THREADS="$${RUST_TEST_THREADS:-$$((4 * $$(nproc)))}"
 	export NEXTEST_TEST_THREADS="$${NEXTEST_TEST_THREADS:-$$RUST_TEST_THREADS}"
 	$(call run_tests,--workspace --tests,--ignored peers::)
+
+.PHONY: test-failovers
+test-failovers: compiler redis namespaces ## Count lost writes in many failovers, with sync commit and without [FAILOVERS SEED]
+	@cargo build --workspace --test suites --bin ringslot
+	export RINGSLOT_FAILOVERS="$(FAILOVERS)" RINGSLOT_SEED="$(or $(SEED),1)"
+	cargo test --workspace --test suites -- --nocapture sync_failovers::
 
 .PHONY: test-samples
 test-samples: compiler ## Read the RDB files of redis/librdb, test/dumps [RINGSLOT_RDB_SAMPLES]
@@ -405,6 +413,11 @@ node:
 	    npm install --silent --no-save --no-audit --no-fund --prefix "$(NODE)" $(NODE_PACKAGES)
 	    echo "$(NODE_PACKAGES)" >"$(NODE)/installed"
 	fi
+
+# The tests that make network namespaces need no administrator, but a system that allows user namespaces.
+.PHONY: namespaces
+namespaces:
+	@$(call install_missing,ip:iproute2 unshare:util-linux nsenter:util-linux)
 
 .PHONY: browser
 browser:

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::io::{ErrorKind, Read, Write};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -105,6 +105,13 @@ impl Client {
             Address::Unix(path) => Stream::Unix(UnixStream::connect(path)?),
         };
         Ok(Client { stream, received: Vec::new(), taken: 0, deadline: REPLY_DEADLINE })
+    }
+
+    /// Connects to a server on another host. The connection, and each reply, may take so long.
+    pub fn connect_to(address: SocketAddr, deadline: Duration) -> std::io::Result<Client> {
+        let stream = TcpStream::connect_timeout(&address, deadline)?;
+        stream.set_nodelay(true)?;
+        Ok(Client { stream: Stream::Tcp(stream), received: Vec::new(), taken: 0, deadline })
     }
 
     /// Connects to a TLS port, and does the handshake. With TLS 1.3, a server's refusal shows only at the first reply.

@@ -1,6 +1,6 @@
 //! Shared parts of the black-box suites: servers, clients that send raw bytes, and the comparison of replies.
 //!
-//! Nothing here uses a crate of the workspace. A suite sees what any client sees: a binary with a command line, and
+//! Nothing here uses a crate of the server. A suite sees what any client sees: a binary with a command line, and
 //! sockets. Replies are compared with those of the distribution's `redis-server`, the *reference*. They have to be
 //! equal byte for byte.
 //!
@@ -31,6 +31,7 @@ pub mod counters;
 pub mod crashes;
 pub mod duel;
 pub mod exceptions;
+pub mod failovers;
 pub mod generator;
 pub mod http;
 pub mod launcher;

@@ -39,4 +39,5 @@ fn run(namespace: &str, prepare: &str, test: impl FnOnce()) {
         output.status.success() && text.contains(" 1 passed"),
         "{name} has failed in `unshare --user --map-root-user {namespace}`:\n{text}"
     );
+    print!("{text}");
 }

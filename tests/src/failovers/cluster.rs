@@ -1,0 +1,203 @@
+//! Three shards with a replica each, every node on a host of its own.
+
+use super::network::{ip_of, Network};
+use crate::client::Client;
+use crate::nodes::{nodes, redis_cli_ok, slots};
+use crate::reply::Value;
+use crate::server::{Setup, TempDir};
+use crate::wait;
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::process::{Child, Stdio};
+use std::time::Duration;
+
+pub const NODES: usize = 6;
+/// The port of the first node. Each node has another one, so that a port tells the node.
+const FIRST_PORT: u16 = 7000;
+/// How long a node may take to answer an operator.
+const ANSWER: Duration = Duration::from_secs(5);
+/// How long the cluster may take to become whole. The machine may be busy.
+const RECOVERY: Duration = Duration::from_secs(120);
+
+/// Opens a connection to a node.
+pub fn connect(node: usize) -> Result<Client, String> {
+    let client = Client::connect_to((ip_of(node), FIRST_PORT + node as u16).into(), ANSWER);
+    client.map_err(|error| format!("node {node}: {error}"))
+}
+
+/// Returns the node to which a MOVED leads.
+pub fn node_at(error: &str) -> Option<usize> {
+    crate::nodes::moved_to(&Value::Error(error.to_owned())).map(node_of)
+}
+
+fn node_of(port: u16) -> usize {
+    usize::from(port - FIRST_PORT)
+}
+
+/// Sends a command on a new connection. Fails without a reply, or if that is an error.
+pub fn call(node: usize, command: &[&str]) -> Result<Value, String> {
+    match connect(node)?.try_call(command) {
+        Ok(reply) if !reply.is_error() => Ok(reply),
+        other => Err(format!("node {node} answers {command:?} with {other:?}")),
+    }
+}
+
+/// Fails unless the node's INFO has this line.
+pub fn shows(node: usize, line: &str) -> Result<(), String> {
+    let info = call(node, &["INFO"])?.text();
+    info.lines()
+        .any(|other| other == line)
+        .then_some(())
+        .ok_or_else(|| format!("node {node} lacks {line}: {info}"))
+}
+
+/// The line of INFO that tells that both nodes of a shard are in its in-sync set.
+pub const BOTH_IN_SYNC: &str = "sync_members:2";
+
+/// A shard of a whole cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Shard {
+    pub primary: usize,
+    pub replica: usize,
+    /// The node id of the primary.
+    pub name: String,
+    /// The first and the last slot of each range.
+    pub slots: Vec<(i64, i64)>,
+}
+
+pub struct Cluster {
+    pub network: Network,
+    setup: Setup,
+    is_sync: bool,
+    processes: [Option<Child>; NODES],
+    /// This is `None` only when the value is dropped.
+    dir: Option<TempDir>,
+}
+
+impl Cluster {
+    /// Starts the nodes, and joins them with redis-cli.
+    pub fn create(is_sync: bool) -> Cluster {
+        let setup = Setup::subject(2)
+            .cluster()
+            .with("protected-mode", "no")
+            .with("appendonly", "yes")
+            .with("cluster-node-timeout", "1000")
+            .with("cluster-allow-replica-migration", "no")
+            .with("repl-diskless-sync-delay", "0");
+        let setup = if is_sync { setup.with("sync-commit", "yes") } else { setup };
+        let (network, dir) = (Network::new(NODES), Some(TempDir::new("failovers")));
+        let mut cluster = Cluster { network, setup, is_sync, processes: Default::default(), dir };
+        cluster.start_all();
+        let addresses: Vec<String> =
+            (0..NODES).map(|node| format!("{}:{}", ip_of(node), FIRST_PORT + node as u16)).collect();
+        (0..NODES)
+            .for_each(|node| drop(wait::until_ok("a node starts", RECOVERY, || call(node, &["DBSIZE"]))));
+        let addresses: Vec<&str> = addresses.iter().map(String::as_str).collect();
+        redis_cli_ok(
+            &[&["--cluster", "create"], &addresses[..], &["--cluster-replicas", "1", "--cluster-yes"]]
+                .concat(),
+        );
+        cluster
+    }
+
+    fn dir_of(&self, node: usize) -> PathBuf {
+        self.dir.as_ref().expect("it is there until the end").path().join(node.to_string())
+    }
+
+    /// Starts the nodes that were killed.
+    pub fn start_all(&mut self) {
+        for node in 0..NODES {
+            if self.processes[node].is_some() {
+                continue;
+            }
+            let dir = self.dir_of(node);
+            fs::create_dir_all(&dir).expect("a directory of our own");
+            let log =
+                || File::options().create(true).append(true).open(dir.join("log")).expect("our own file");
+            let setup = self.setup.clone().with("bind", &ip_of(node).to_string());
+            let mut command = self.network.on(node, &setup.command(FIRST_PORT + node as u16, &dir));
+            let process = command.stdin(Stdio::null()).stdout(log()).stderr(log()).spawn();
+            self.processes[node] = Some(process.expect("util-linux is installed"));
+        }
+    }
+
+    /// Returns the process id of a node that runs.
+    pub fn pid(&self, node: usize) -> u32 {
+        self.processes[node].as_ref().expect("the node runs").id()
+    }
+
+    /// Ends a node with SIGKILL.
+    pub fn kill(&mut self, node: usize) {
+        if let Some(mut process) = self.processes[node].take() {
+            let _ = process.kill();
+            let _ = process.wait();
+        }
+    }
+
+    /// Removes the data of a node that was killed. Its nodes.conf stays.
+    pub fn remove_data(&self, node: usize) {
+        fs::remove_dir_all(self.dir_of(node).join("appendonlydir")).expect("the node has an AOF");
+    }
+
+    /// Waits until all nodes agree, no slot is moving, and each shard has a replica that may take over. Returns the shards, in
+    /// an order that failovers do not change.
+    pub fn await_whole(&self) -> Vec<Shard> {
+        wait::until_ok("the cluster is whole", RECOVERY, || {
+            std::thread::sleep(Duration::from_millis(100));
+            let shards = shards_of(0)?;
+            for node in 1..NODES {
+                match shards_of(node)? {
+                    same if same == shards => {}
+                    other => return Err(format!("node 0 sees {shards:?}, and node {node} sees {other:?}")),
+                }
+            }
+            for shard in &shards {
+                shows(shard.replica, "master_link_status:up")?;
+                if self.is_sync {
+                    shows(shard.primary, BOTH_IN_SYNC)?;
+                }
+                if let Some(state) = state_of_move(shard.primary)? {
+                    return Err(format!("a move of node {} is in the state {state}", shard.primary));
+                }
+            }
+            Ok(shards)
+        })
+    }
+}
+
+/// Returns the state of a node's newest migration, unless that has ended.
+pub fn state_of_move(node: usize) -> Result<Option<String>, String> {
+    let jobs = call(node, &["CLUSTER", "GETSLOTMIGRATIONS"])?;
+    let fields = jobs.items().first().map_or(&[][..], Value::items);
+    let state = fields.chunks(2).find(|pair| pair[0].text() == "state").map(|pair| pair[1].text());
+    Ok(state.filter(|state| !["success", "failed", "cancelled"].contains(&state.as_str())))
+}
+
+/// Returns the shards as a node sees them. Fails unless it sees a whole cluster.
+fn shards_of(node: usize) -> Result<Vec<Shard>, String> {
+    let mut client = connect(node)?;
+    let (lines, ranges) = (nodes(&mut client)?, slots(&mut client)?);
+    let shard = |(_, replica): (_, &crate::nodes::NodeLine)| {
+        let name = replica.primary.clone().filter(|_| replica.flags == ["slave"])?;
+        let primary = lines.get(&name).filter(|primary| primary.flags == ["master"])?;
+        let slots = ranges.iter().filter(|range| range.3 == name).map(|range| (range.0, range.1)).collect();
+        Some(Shard { primary: node_of(primary.port), replica: node_of(replica.port), name, slots })
+    };
+    let mut shards: Vec<Shard> = lines.iter().filter_map(shard).collect();
+    shards.sort_by_key(|shard| shard.primary.min(shard.replica));
+    let is_ok = crate::nodes::info(&mut client, "cluster_state").is_ok_and(|state| state == "ok");
+    match is_ok && 2 * shards.len() == NODES {
+        true => Ok(shards),
+        false => Err(format!("node {node} sees {lines:#?}")),
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        (0..NODES).for_each(|node| self.kill(node));
+        if let Some(dir) = self.dir.take_if(|_| std::thread::panicking()) {
+            eprintln!("The files and logs of the nodes stay in {}", dir.path().display());
+            std::mem::forget(dir);
+        }
+    }
+}
