@@ -37,6 +37,7 @@ mod request;
 mod rivals;
 mod secrets;
 mod settings;
+mod sync;
 mod users;
 mod votes;
 mod writer;
@@ -50,6 +51,8 @@ use losses::Holdings;
 use runtime::simulated::{Crash, World};
 use settings::Settings;
 use std::collections::{BTreeMap, BTreeSet};
+use sync::SyncState;
+pub use sync::{Plot, SyncRun};
 use votes::Votes;
 use writer::Writer;
 
@@ -87,6 +90,12 @@ pub struct Summary {
     pub disks_checked: u64,
     /// Confirmed values that such nodes had.
     pub promises_checked: u64,
+    /// With sync commit: stale reads, as wild clocks with a lease allow.
+    pub stale: u64,
+    /// With sync commit: shards whose members had all lost their copies.
+    pub accepted_losses: u64,
+    /// With sync commit: the longest time for which a dead replica has stopped writes, microseconds.
+    pub longest_stall_us: u64,
 }
 
 /// Ends a primary while its replica is loading all of its data, and checks that the replica takes over with that data.
@@ -211,6 +220,7 @@ struct Fleet {
     failure: Option<String>,
     holdings: Holdings,
     votes: Votes,
+    sync: SyncState,
     /// The faults and other events of the run. They are printed with a failure.
     events: Vec<String>,
 }
@@ -248,6 +258,7 @@ impl Fleet {
             failure: None,
             holdings: Holdings::default(),
             votes: Votes::default(),
+            sync: SyncState::default(),
         }
     }
 
@@ -392,6 +403,9 @@ impl Fleet {
             true => self.watch_votes()?,
             false => self.watch_secrecy()?,
         }
+        if self.sync.is_audited() {
+            return self.watch_members();
+        }
         self.watch_holdings()?;
         self.watch_epochs()
     }
@@ -409,6 +423,7 @@ impl Fleet {
             for writer in &mut self.writers {
                 happened |= writer.turn(&self.world, &mut self.hosts);
             }
+            happened |= self.sync.clients.turn(&self.world, &self.hosts);
             if !happened {
                 break;
             }
@@ -421,7 +436,8 @@ impl Fleet {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }
-        let deadlines = self.hosts.iter().filter_map(Host::deadline_us);
+        let deadlines =
+            self.hosts.iter().filter_map(Host::deadline_us).chain(self.sync.clients.deadline_us());
         let next = deadlines.chain(self.writers.iter().map(Writer::deadline_us)).min();
         self.world.advance(end_us.min(next.unwrap_or(end_us).max(self.world.now_us() + 1)));
         Ok(())

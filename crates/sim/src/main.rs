@@ -1,7 +1,7 @@
 //! Runs seeds of the simulator until one fails, and prints that failure.
 
 use clap::{Parser, ValueEnum};
-use sim::fleet::{self, Summary};
+use sim::fleet::{self, Plot, Summary, SyncRun};
 use sim::Failure;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -29,12 +29,14 @@ enum Part {
     Growing,
     /// Only atomic slot migrations, each with a fault
     Moves,
+    /// Only clusters with sync commit, whose histories have to be linearizable
+    Sync,
 }
 
 /// Runs seeds of the simulator until one fails, and prints that failure
 #[derive(Parser)]
 struct Options {
-    /// What each seed runs [default: cores, disks and clusters]
+    /// What each seed runs [default: cores, disks, clusters and sync]
     part: Option<Part>,
     /// Run this one seed
     #[arg(long)]
@@ -51,6 +53,12 @@ struct Options {
     /// How long a cluster runs, in seconds of simulated time
     #[arg(long, default_value_t = 600)]
     length: u64,
+    /// With sync: play only this plot
+    #[arg(long)]
+    plot: Option<Plot>,
+    /// With sync: leave the mode off, and so let the checks fail
+    #[arg(long)]
+    off: bool,
     /// Print the log of the nodes
     #[arg(long)]
     log: bool,
@@ -91,7 +99,8 @@ fn main() -> ExitCode {
 
 fn run(seed: u64, options: &Options) -> Result<(), Failure> {
     let print = |summary: Summary| println!("seed {seed}: {summary:?}");
-    let parts = options.part.map_or(vec![Part::Cores, Part::Disks, Part::Clusters], |part| vec![part]);
+    let parts =
+        options.part.map_or(vec![Part::Cores, Part::Disks, Part::Clusters, Part::Sync], |part| vec![part]);
     parts.into_iter().try_for_each(|part| match part {
         Part::Cores => {
             sim::run(seed).and_then(|()| sim::run_with_help(seed)).and_then(|()| match seed % 100 {
@@ -106,6 +115,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Forming => fleet::run_forming(seed).map(print),
         Part::Growing => fleet::run_growing(seed).map(print),
         Part::Moves => fleet::run_atomic_move(seed).map(print),
+        Part::Sync => SyncRun { plot: options.plot, is_off: options.off }.run(seed).map(print),
         Part::Disks => {
             fleet::run_kills(seed).and_then(|_| fleet::run_disk(seed, options.length / DISK_PART)).map(print)
         }

@@ -1,7 +1,7 @@
 //! A client that adds a new key with each write. No write hides an earlier one, so each loss is seen.
 
 use super::connection::Connection;
-use super::host::Host;
+use super::host::{moved_to, Host};
 use crate::model::Answer;
 use runtime::simulated::World;
 
@@ -101,7 +101,6 @@ impl Adder {
             return self.added.push(Added { key: self.key(), host, at_us });
         };
         assert!(!error.starts_with("ASK"), "host {host} answers {error}, and no slot moves key by key");
-        let to = error.strip_prefix("MOVED ").and_then(|rest| rest.split(' ').nth(1)?.parse().ok());
-        (self.link, self.next_host) = (None, hosts.iter().position(|host| Some(host.address()) == to));
+        (self.link, self.next_host) = (None, moved_to(&error, hosts));
     }
 }

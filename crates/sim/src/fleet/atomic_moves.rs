@@ -26,13 +26,13 @@ const CALM_US: u64 = 100_000;
 const LONG_US: u64 = 8 * SECOND_US;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Side {
+pub(super) enum Side {
     Source,
     Target,
 }
 
 /// The steps, each as the state that one side has reached. The last ones come several times, because most can go wrong there.
-const STEPS: [(Side, State); 16] = [
+pub(super) const STEPS: [(Side, State); 16] = [
     (Side::Source, State::Connecting),
     (Side::Source, State::ReadingEstablishResponse),
     (Side::Target, State::WaitingForAck),
@@ -83,7 +83,8 @@ fn slots_of(primary: usize) -> (u16, u16) {
 impl Fleet {
     /// If the run `is_aimed`, the target dies for long while its replica lacks the keys or the claim.
     pub(super) fn move_slots_with_a_fault(&mut self, is_aimed: bool) -> Result<(), String> {
-        self.form_with_empty_shard()?;
+        self.hosts.extend([(); 2].map(|()| Host::new(self.world.add_host())));
+        self.form_shards(SHARDS)?;
         let source = self.random(PRIMARIES as u64) as usize;
         let target = [(source + 1) % PRIMARIES, PRIMARIES][self.random(2) as usize];
         let third = (source + 2) % PRIMARIES;
@@ -136,8 +137,8 @@ impl Fleet {
         self.check_added(&adders, |added| victims.contains(&added.host) && lossy_us.contains(&added.at_us))
     }
 
-    fn form_with_empty_shard(&mut self) -> Result<(), String> {
-        self.hosts.extend([(); 2].map(|()| Host::new(self.world.add_host())));
+    /// Starts the nodes, and makes so many shards of them. Only the first three get slots.
+    pub(super) fn form_shards(&mut self, shards: usize) -> Result<(), String> {
         self.start_all();
         for host in 0..self.hosts.len() {
             if host < PRIMARIES {
@@ -146,14 +147,15 @@ impl Fleet {
             }
             self.expect_ok(host, &["CLUSTER", "SET-CONFIG-EPOCH", &(host + 1).to_string()])?;
         }
-        for (host, other) in (0..2 * SHARDS).flat_map(|host| (0..host).map(move |other| (host, other))) {
+        for (host, other) in (0..self.hosts.len()).flat_map(|host| (0..host).map(move |other| (host, other)))
+        {
             let ip = self.hosts[other].id.ip().to_string();
             self.expect_ok(host, &["CLUSTER", "MEET", &ip, &PORT.to_string()])?;
         }
         self.pass(SECOND_US)?;
-        for primary in 0..SHARDS {
-            let name = self.hosts[primary].name.clone();
-            self.expect_ok(primary + SHARDS, &["CLUSTER", "REPLICATE", &name])?;
+        for replica in shards..self.hosts.len() {
+            let name = self.hosts[replica % shards].name.clone();
+            self.expect_ok(replica, &["CLUSTER", "REPLICATE", &name])?;
         }
         self.wait_until_healthy()
     }
@@ -219,7 +221,7 @@ impl Fleet {
     }
 
     /// Returns the state that a host shows for the job of the source with this id.
-    fn state_of_move(&self, host: usize, source: &str) -> Option<State> {
+    pub(super) fn state_of_move(&self, host: usize, source: &str) -> Option<State> {
         let jobs = self.hosts[host].process.as_ref()?.facts.migrations.all();
         jobs.iter().find(|job| job.source.as_deref() == Some(source)).map(|job| job.state)
     }

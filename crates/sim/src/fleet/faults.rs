@@ -87,7 +87,11 @@ impl Fleet {
         self.forget_dropped_keys(host);
         self.end_process(host, how);
         self.record_troubles();
-        if let Err(why) = self.check_disk(host) {
+        if self.sync.is_audited() {
+            if !self.settings.keeps_writes(how) {
+                self.sync.shaken.insert(host);
+            }
+        } else if let Err(why) = self.check_disk(host) {
             self.fail(why);
         }
     }
@@ -124,7 +128,7 @@ impl Fleet {
         self.record_troubles();
     }
 
-    fn repair_network(&mut self) {
+    pub(super) fn repair_network(&mut self) {
         for (from, to) in self.cuts.clone() {
             self.cut(from, to, false);
         }

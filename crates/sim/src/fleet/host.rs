@@ -4,9 +4,11 @@ use super::process::Process;
 use super::promises::Promises;
 use super::request::database_of;
 use super::settings::Settings;
+use cluster::RoutingMap;
 use runtime::simulated::{Crash, HostId, World};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 /// The port of clients.
 pub(super) const PORT: u16 = 7000;
@@ -31,6 +33,12 @@ pub(super) struct Host {
     pub process: Option<Process>,
 }
 
+/// Returns the host to which an error leads, if it is a MOVED.
+pub(super) fn moved_to(error: &str, hosts: &[Host]) -> Option<usize> {
+    let to: SocketAddr = error.strip_prefix("MOVED ")?.split(' ').nth(1)?.parse().ok()?;
+    hosts.iter().position(|host| host.address() == to)
+}
+
 impl Host {
     pub fn new(id: HostId) -> Host {
         Host {
@@ -50,6 +58,27 @@ impl Host {
 
     pub fn is_up(&self) -> bool {
         self.process.is_some()
+    }
+
+    /// Returns the newest routing map that a core of the node has.
+    pub fn routing(&self) -> Option<Arc<RoutingMap>> {
+        self.process
+            .as_ref()?
+            .of_cores(|core| core.facts().routing.clone())
+            .flatten()
+            .max_by_key(|map| map.version)
+    }
+
+    /// Returns the length of a string in the node's memory, or 0.
+    pub fn length_of(&self, key: &str) -> usize {
+        let length = |core: &node::Core| {
+            let (keys, key) = (core.keyspace(), key.as_bytes());
+            match keys.find(0, keys.locate(key), key).map(|entry| entry.value()) {
+                Some(keyspace::ValueRef::Str(value)) => value.bytes().len(),
+                _ => 0,
+            }
+        };
+        self.process.iter().flat_map(|process| process.of_cores(length)).sum()
     }
 
     /// Returns the writers' keys in the node's memory, with their values. Panics if one is in the wrong database.

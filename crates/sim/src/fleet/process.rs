@@ -79,6 +79,30 @@ impl Process {
         core
     }
 
+    /// Does the same as [`Process::stall_a_core`], right after the core has read the clock.
+    pub fn interrupt_a_core(&mut self, world: &World, us: u64) -> usize {
+        let core = self.stall_a_core(world, us);
+        world.on(self.host, || self.threads[core].core.interrupt());
+        core
+    }
+
+    /// Stops all threads, as SIGSTOP does. Each core may have read the clock for its next turn.
+    pub fn pause(&mut self, world: &World) {
+        world.set_paused(self.host, true);
+        for thread in &mut self.threads {
+            thread.resting_until_us = u64::MAX;
+            if world.random_below(2) == 0 {
+                world.on(self.host, || thread.core.interrupt());
+            }
+        }
+    }
+
+    /// Ends a pause.
+    pub fn resume(&mut self, world: &World) {
+        world.set_paused(self.host, false);
+        self.threads.iter_mut().for_each(|thread| thread.resting_until_us = 0);
+    }
+
     /// Gives one turn to a core that has something to do, after which it rests for `rest_us`. Returns whether there was one.
     pub fn turn(&mut self, world: &World, rest_us: u64) -> bool {
         if world.take_stirred(self.host) {

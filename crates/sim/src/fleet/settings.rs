@@ -3,10 +3,28 @@
 use super::host::PORT;
 use super::PRIMARIES;
 use config::Config;
-use runtime::simulated::{HostId, World, ALL_HOSTS};
+use runtime::simulated::{Crash, HostId, World, ALL_HOSTS};
 
 /// `cluster-node-timeout`, milliseconds.
-const NODE_TIMEOUT_MS: u64 = 1_000;
+pub(super) const NODE_TIMEOUT_MS: u64 = 1_000;
+
+/// The directives of a node with `sync-commit yes`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SyncCommit {
+    /// Whether `sync-commit-lease` has its default, and not 0.
+    pub has_lease: bool,
+    /// `min-sync-replicas`
+    pub min_replicas: u64,
+}
+
+impl SyncCommit {
+    pub fn directives(self) -> impl Iterator<Item = (&'static str, String)> {
+        let lease = (!self.has_lease).then(|| ("sync-commit-lease", "0".to_owned()));
+        lease
+            .into_iter()
+            .chain([("min-sync-replicas", self.min_replicas.to_string()), ("sync-commit", "yes".to_owned())])
+    }
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct Settings {
@@ -27,6 +45,7 @@ pub(super) struct Settings {
     pub shards: usize,
     /// `cluster-databases`
     pub databases: usize,
+    pub sync_commit: Option<SyncCommit>,
 }
 
 impl Settings {
@@ -45,12 +64,18 @@ impl Settings {
             shares_users: false,
             shards: 0,
             databases: 1,
+            sync_commit: None,
         }
     }
 
     /// Returns whether each reply to a write says that the write is on the disk.
     pub fn syncs_always(&self) -> bool {
         self.appendfsync == Some("always")
+    }
+
+    /// Returns whether a node finds all that it had written after such a crash.
+    pub fn keeps_writes(&self, how: Crash) -> bool {
+        self.syncs_always() || self.appendfsync.is_some() && how == Crash::Killed
     }
 
     /// Returns the configuration of a host's node.
@@ -79,8 +104,10 @@ impl Settings {
             ("appendfsync", self.appendfsync.unwrap_or("no")),
             ("auto-aof-rewrite-min-size", self.rewrite_size),
         ]
-        .map(|(name, value)| [format!("--{name}"), value.to_owned()]);
-        config::from_command_line(directives.as_flattened(), &mut NoFiles).expect("good directives").config
+        .map(|(name, value)| (name, value.to_owned()));
+        let all = directives.into_iter().chain(self.sync_commit.into_iter().flat_map(SyncCommit::directives));
+        let arguments: Vec<String> = all.flat_map(|(name, value)| [format!("--{name}"), value]).collect();
+        config::from_command_line(&arguments, &mut NoFiles).expect("good directives").config
     }
 }
 
