@@ -70,6 +70,13 @@ pub(crate) struct Election {
     pub targets: Answers,
 }
 
+impl Election {
+    /// Returns whether this node is not asking for votes.
+    pub fn is_idle(&self) -> bool {
+        self.request.is_none()
+    }
+}
+
 #[derive(Debug)]
 struct Request {
     epoch: u64,
@@ -85,7 +92,8 @@ impl Cluster {
     /// Notes that the primary offered a full synchronisation without keys, and that the shell did not accept it. If
     /// this node has no keys either, the shell is told to accept.
     pub fn handle_primary_is_empty(&mut self, now_ms: u64, has_keys: bool) {
-        if !has_keys {
+        // With sync commit, a leader has all that was acknowledged.
+        if !has_keys || self.sync.is_on() {
             self.accept_empty_primary();
             return self.finish_turn(now_ms);
         }
@@ -109,8 +117,10 @@ impl Cluster {
             return;
         }
         let is_manual = self.manual.is_ready();
-        let is_due = is_manual || self.nodes[primary].has_failed() || self.election.primary_is_empty;
-        if !is_due || (self.settings.no_failover && !is_manual) || self.nodes[primary].slots.is_empty() {
+        let is_due = is_manual || self.nodes[primary].has_failed() || self.must_replace_live_primary();
+        // A shard with a record may be about to get slots.
+        let matters = !self.nodes[primary].slots.is_empty() || self.sync.is_on();
+        if !is_due || (self.settings.no_failover && !is_manual) || !matters {
             self.election.obstacle = None;
             return;
         }
@@ -119,8 +129,10 @@ impl Cluster {
             self.election.request = None;
             return self.log_obstacle(now_ms, reason);
         }
-        // Old data is better than none. If our primary is empty, the age of our data does not matter.
-        if !is_manual && !self.election.primary_is_empty && self.is_data_too_old(now_ms) {
+        // Old data is better than none. If our primary is empty, the age of our data does not matter. A member lacks
+        // nothing.
+        if !is_manual && !self.election.primary_is_empty && !self.is_member() && self.is_data_too_old(now_ms)
+        {
             let reason = "Disconnected from master for longer than allowed. Please check the \
                           'cluster-replica-validity-factor' configuration option.";
             return self.log_obstacle(now_ms, reason);
@@ -137,6 +149,11 @@ impl Cluster {
             return self.log_obstacle(now_ms, "Waiting the delay before I can start a new failover.");
         }
         self.request_votes(now_ms);
+    }
+
+    /// Returns whether our primary is up, and cannot serve because it lacks data (rule 5).
+    pub(crate) fn must_replace_live_primary(&self) -> bool {
+        self.election.primary_is_empty || self.has_primary_resigned()
     }
 
     /// Counts the vote of a primary for this node.
@@ -191,7 +208,8 @@ impl Cluster {
         let Replication { last_heard_ms, .. } = self.replication;
         let is_coordinated = matches!(self.manual, ManualFailover::Wanted { target: Some(_), .. });
         match () {
-            () if !self.replication.has_data() => Some(
+            () if self.is_outsider() => Some("This replica is not in the in-sync set of sync commit."),
+            () if !self.replication.has_data() && !self.is_member() => Some(
                 "This replica has no whole data set: its synchronization with the master is not finished.",
             ),
             // In a manual failover the primary holds its writes for a replica that has all its data. This one has not.
@@ -303,7 +321,7 @@ impl Cluster {
                 return;
             }
             self.log(LogLevel::Notice, "Failover election won: I'm the new master.".to_owned());
-            return self.lead(Promotion::Elected(epoch));
+            return self.promote(Promotion::Elected(epoch));
         }
         if now_ms.saturating_sub(request.sent_ms) > timeout {
             return self.log_obstacle(now_ms, "Failover attempt expired.");

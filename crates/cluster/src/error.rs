@@ -87,6 +87,39 @@ pub enum ClusterError {
         "This replica has no complete copy of its master's data. Please wait until master_link_status is up"
     )]
     FailoverWithoutData,
+    /// FAILOVER was sent to a replica whose copy may lack acknowledged writes.
+    #[error(
+        "This replica is not in the in-sync set of sync commit. If every copy of the set is lost, use CLUSTER SYNC ACCEPT-LOSS"
+    )]
+    FailoverOfOutsider,
+    /// SYNC ACCEPT-LOSS was sent to a node whose shard is not in the mode.
+    #[error("Sync commit is off in this shard")]
+    SyncIsOff,
+    /// SYNC ACCEPT-LOSS was sent while a member is up.
+    #[error("Node {0} is up and in the in-sync set, so there is no loss to accept")]
+    NoLossToAccept(NodeId),
+    /// SYNC OFF was sent to a node that would turn the mode on again.
+    #[error(
+        "This node would turn sync commit on again. Set sync-commit to no on all nodes of the shard first"
+    )]
+    SyncIsWanted,
+    /// SYNC OFF was sent to a node that does not lead.
+    #[error("CLUSTER SYNC OFF needs the primary that serves the shard. If most voters are lost for good, add FORCE")]
+    SyncOffWithoutLeading,
+    /// Another request still waits for the record.
+    #[error("Another request is waiting for a change of the in-sync set")]
+    SyncRequestOpen,
+    /// The change that a request needs has not succeeded.
+    #[error(
+        "The voters of sync commit have not confirmed the change, or another node has made one. It may still take effect"
+    )]
+    RecordNotChanged,
+    /// REPLICATE was sent to a member, and its leader has not dropped it.
+    #[error(
+        "This replica is in the in-sync set of sync commit, and its master has not let it go. \
+         The master may be down, or min-sync-replicas may keep the replica"
+    )]
+    MemberNotDropped,
     /// REPLICAS names a replica.
     #[error("The specified node is not a master")]
     NotAPrimary,

@@ -101,10 +101,13 @@ impl Cluster {
         self.is_waiting() && !self.others().any(|(key, _)| self.is_placed(key) && self.answers(key))
     }
 
-    /// Returns whether this node or that one waits for a part, or a shard grows. Messages then come so often that they say nothing
-    /// about our link to it.
+    /// Returns whether this node or that one waits for a part, a shard grows, or that node takes part in sync commit. Messages
+    /// then come so often that they say nothing about our link to it.
     pub(crate) fn is_chatty(&self, key: NodeKey) -> bool {
-        self.is_waiting() || self.status_if_waiting(key).is_some() || self.hears_of_growth()
+        self.is_waiting()
+            || self.status_if_waiting(key).is_some()
+            || self.hears_of_growth()
+            || self.nodes[key].knows_sync
     }
 
     pub(crate) fn is_known_to_be_empty(&self) -> bool {

@@ -75,7 +75,8 @@ impl Cluster {
             self.evaluation.minority_ms = now_ms;
         }
         let is_covered = !self.settings.require_full_coverage || self.served_slots() == SLOT_COUNT;
-        let state = if is_covered && !is_minority { ClusterState::Ok } else { ClusterState::Fail };
+        let serves = is_covered && !is_minority && !self.sync.holds_clients;
+        let state = if serves { ClusterState::Ok } else { ClusterState::Fail };
         if state == self.evaluation.state {
             return;
         }

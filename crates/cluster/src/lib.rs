@@ -40,6 +40,7 @@
 //! - atomic migration: `handover` (the source), `takeover` (the target), `atomic_slots` (what replicas are told)
 //! - replicas: `replication` (which node this one follows), `election`, `voting`, `manual_failover`, `succession`,
 //!   `replica_migration`
+//! - sync commit: `sync` (the record of a shard's in-sync set, and who may lead)
 //! - files: `nodes_conf`, `disk` (which outputs wait for nodes.conf)
 //! - operators: `verbs` (CLUSTER subcommands that change something), `views` (CLUSTER NODES, INFO, SLOTS, SHARDS and
 //!   LINKS), `blacklist` (CLUSTER FORGET), `client_address`, `core_ports`

@@ -12,7 +12,7 @@
 //! until the save is on disk (`disk.rs`).
 
 use crate::atomic_slots::AtomicSlots;
-use crate::codec::{kind, kind_of};
+use crate::codec::{kind, kind_of, Body};
 use crate::discovery::Discovery;
 use crate::disk::Saves;
 use crate::election::Election;
@@ -257,6 +257,7 @@ impl Cluster {
         self.stand_for_election(now_ms);
         self.consider_migration(now_ms);
         self.seek_successor();
+        self.tick_sync();
         self.reclaim_slots();
         self.tick_offers(now_ms);
         self.age_atomic_slots();
@@ -473,6 +474,13 @@ impl Cluster {
         self.staged[before..].iter_mut().for_each(|(_, waits)| *waits = false);
     }
 
+    /// Like [`Cluster::send_to`], for a message that waits for the disk although its kind does not.
+    pub(crate) fn send_after_saves(&mut self, key: NodeKey, body: Body) {
+        let before = self.staged.len();
+        self.send_to(key, body);
+        self.staged[before..].iter_mut().for_each(|(_, waits)| *waits = true);
+    }
+
     pub(crate) fn close_link(&mut self, link: LinkId) {
         if self.links.get(link).is_some() {
             self.forget_link(link);
@@ -560,6 +568,7 @@ impl Cluster {
 
     /// Ends a turn; the top of this file shows the order.
     pub(crate) fn finish_turn(&mut self, now_ms: u64) {
+        self.review_sync();
         self.review_offers();
         self.review_imports();
         self.review_growth();
@@ -612,6 +621,11 @@ impl Cluster {
             }
         }
         self.outputs.push_back(Output::Save { version: new.0, text: new.1, fsync: new.2 });
+    }
+
+    /// Returns whether the other nodes are still to be told of a change to our slots.
+    pub(crate) fn is_announcing(&self) -> bool {
+        self.todo.announce || self.announce_at.is_some()
     }
 
     fn announce_if_due(&mut self, now_ms: u64) {

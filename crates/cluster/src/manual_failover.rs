@@ -94,23 +94,30 @@ impl Cluster {
         if kind == FailoverKind::Coordinated && is_down {
             return Err(ClusterError::FailoverNeedsForce);
         }
+        if self.is_outsider() {
+            return Err(ClusterError::FailoverOfOutsider);
+        }
+        let has_data = self.replication.has_data() || self.is_member();
         // TAKEOVER is the last resort when the data is lost. As long as the primary is up, the data is there.
-        if !self.replication.has_data() && (kind != FailoverKind::TakeOver || !is_down) {
+        if !has_data && (kind != FailoverKind::TakeOver || !is_down) {
             return Err(ClusterError::FailoverWithoutData);
+        }
+        if kind == FailoverKind::TakeOver {
+            self.await_takeover()?;
         }
         self.end_manual_failover();
         let is_ready = kind != FailoverKind::Coordinated;
         let text = match kind {
             FailoverKind::Coordinated => "Manual failover user request accepted.",
             FailoverKind::Force => "Forced failover user request accepted.",
-            FailoverKind::TakeOver if !self.replication.has_data() => {
+            FailoverKind::TakeOver if !has_data => {
                 "Taking over the master without a complete copy of its data (user request)."
             }
             FailoverKind::TakeOver => "Taking over the master (user request).",
         };
         self.log(LogLevel::Notice, text.to_owned());
         match kind {
-            FailoverKind::TakeOver => self.lead(Promotion::TakeOver),
+            FailoverKind::TakeOver => self.promote(Promotion::TakeOver),
             _ => {
                 self.manual = ManualFailover::Wanted { end_ms: now_ms + TIMEOUT_MS, target: None, is_ready };
                 // An election that was under way counts its votes by other rules.

@@ -54,6 +54,10 @@ pub(crate) struct Node {
     pub no_failover: bool,
     /// Whether the node reads publications with light headers.
     pub reads_light: bool,
+    /// Whether this process has had a message of sync commit from the node.
+    pub knows_sync: bool,
+    /// Whether this process has had a heartbeat of the node, which tells its shard.
+    pub has_told_shard: bool,
     pub ip: String,
     pub port: u16,
     pub tls_port: u16,
@@ -98,6 +102,8 @@ impl Node {
             migrate_to: false,
             no_failover: false,
             reads_light: false,
+            knows_sync: false,
+            has_told_shard: false,
             ip: String::new(),
             port: 0,
             tls_port: 0,

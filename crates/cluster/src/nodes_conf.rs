@@ -17,6 +17,7 @@ use crate::machine::Cluster;
 use crate::nodes::{Health, Node, NodeKey, Nodes, Role};
 use crate::rng::Rng;
 use crate::settings::BUS_PORT_OFFSET;
+use crate::sync::{Stored, SyncState};
 use crate::views::Reader;
 use crate::{text, Family, LogLevel, NodeFlags, NodeId, Settings, ShardId};
 use slot::{Slot, SlotRange, SlotSet};
@@ -58,6 +59,9 @@ pub enum LoadProblem {
     /// The variable `promised` is not of the form `founder,ballot,part`.
     #[error("{0:?} is no promise")]
     Promise(String),
+    /// A variable of sync commit is damaged, or of a later version.
+    #[error("the variable {0:?} of sync commit cannot be read")]
+    Sync(String),
     /// An earlier line gives the slot to another node.
     #[error("slot {0} has two owners")]
     SlotTwice(u16),
@@ -102,6 +106,7 @@ impl Cluster {
             promise: None,
             founded: 0,
             growth: Phase::Settled,
+            sync: Stored::default(),
         };
         let mut lines = Vec::new();
         for (index, line) in file.split(|&byte| byte == b'\n').enumerate() {
@@ -139,6 +144,7 @@ impl Cluster {
         let mut cluster = Cluster::assemble(settings, loader.rng, loader.nodes, myself);
         (cluster.forming.promise, cluster.forming.founded) = (loader.promise, loader.founded);
         cluster.forming.growth.phase = loader.growth;
+        cluster.sync = SyncState::from_stored(loader.sync);
         for line in &lines {
             for slot in line.slots.iter().flat_map(|range| range.slots()) {
                 match cluster.slots.owner(slot) {
@@ -217,6 +223,7 @@ impl Cluster {
         if self.forming.founded != 0 {
             out.push_str(&format!(" founded {}", self.forming.founded));
         }
+        self.sync.write_variables(&mut out);
         out.push('\n');
         out.into_bytes()
     }
@@ -241,6 +248,7 @@ struct Loader {
     promise: Option<Promise>,
     founded: u64,
     growth: Phase,
+    sync: Stored,
 }
 
 impl Loader {
@@ -273,6 +281,8 @@ impl Loader {
                 self.founded = number(pair[1])?;
             } else if pair[0].eq_ignore_ascii_case("growth1") {
                 self.growth = Phase::parse(pair[1]);
+            } else {
+                self.sync.read(pair[0], pair[1])?;
             }
             // Other versions write other variables, which we do not need.
         }

@@ -210,7 +210,7 @@ impl Cluster {
         let myself = self.me();
         let primary = &self.nodes[self.primary_or_myself()];
         let is_primary = primary.id == myself.id;
-        let asks_anyway = self.manual.is_ready() || self.election.primary_is_empty;
+        let asks_anyway = self.manual.is_ready() || self.must_replace_live_primary();
         let message_flags = match (&body, self.paused_offset()) {
             (Body::AuthRequest, _) if asks_anyway => MessageFlags::FORCEACK,
             (_, Some(_)) => MessageFlags::PAUSED,

@@ -113,6 +113,9 @@ impl Cluster {
             (Body::Module { id: crate::forming::GROWTH_MODULE, payload, .. }, Some(sender)) => {
                 self.receive_growth(sender, &payload)
             }
+            (Body::Module { id: crate::sync::MODULE, payload, .. }, Some(sender)) => {
+                self.receive_sync(sender, &payload)
+            }
             (Body::Module { id, payload, .. }, Some(_)) => self.receive_notice(id, &payload),
         }
     }
@@ -334,7 +337,7 @@ impl Cluster {
             self.learn_shard(sender, shard);
         }
         let Some(node) = self.nodes.get_mut(sender) else { return };
-        node.zone = zone;
+        (node.zone, node.has_told_shard) = (zone, true);
         let is_news = node.hostname != hostname
             || node.human_nodename != human_nodename
             || node.client_addresses != client_addresses;

@@ -51,7 +51,8 @@ impl Cluster {
         let Some((target, _)) = self.nodes.iter().find(|(_, node)| is_due(node)) else { return };
         let is_candidate = |node: &Node| node.replica_of().is_some_and(|primary| of(primary).kept == most);
         let first = self.nodes.iter().filter(|(_, node)| is_candidate(node)).map(|(_, node)| node.id).min();
-        if first == Some(self.my_id()) {
+        // A member of an in-sync set has itself dropped first.
+        if first == Some(self.my_id()) && !self.leave_set() {
             let text = format!("Migrating to orphaned master {}", self.nodes[target].id);
             self.log(LogLevel::Notice, text);
             self.become_replica_of(target);

@@ -74,9 +74,13 @@ impl Cluster {
         self.me().is_replica()
     }
 
-    /// Returns whether `Lead` was put out and `handle_led` has not been called yet. A reply to TAKEOVER or RESET waits
-    /// for it.
+    /// Returns whether this node is about to become a primary. A reply to TAKEOVER or RESET waits for that.
     pub fn is_being_promoted(&self) -> bool {
+        self.is_told_to_lead() || self.is_succeeding()
+    }
+
+    /// Returns whether `Lead` was put out and `handle_led` has not been called yet.
+    pub(crate) fn is_told_to_lead(&self) -> bool {
         self.replication_orders.promotion.is_some()
     }
 
@@ -115,7 +119,9 @@ impl Cluster {
         if self.me().is_primary() && (has_keys || !self.me().slots.is_empty()) {
             return Err(ClusterError::ReplicateNeedsEmptyNode);
         }
-        self.become_replica_of(primary);
+        if !self.leave_set_for(primary)? {
+            self.become_replica_of(primary);
+        }
         self.finish_turn(now_ms);
         Ok(self.routing_version())
     }
@@ -139,6 +145,7 @@ impl Cluster {
 
     /// Makes this replica a primary without slots, and has the shell delete its keys.
     pub(crate) fn become_empty_primary(&mut self) {
+        self.forget_record();
         self.set_primary(self.myself);
         self.lead(Promotion::Reset);
         self.todo.role = true;
@@ -157,6 +164,7 @@ impl Cluster {
     /// Makes this node, which has no slots, a replica of `primary`.
     pub(crate) fn become_replica_of(&mut self, primary: NodeKey) {
         assert!(self.me().slots.is_empty(), "a replica owns no slots");
+        self.note_new_primary(primary);
         self.forget_moves();
         // Within a shard, the keys here are an older copy of the primary's. From another shard, they are of no use.
         self.replication_orders.has_foreign_keys |= self.me().shard != self.nodes[primary].shard;
@@ -274,9 +282,10 @@ impl Cluster {
         self.me().replica_of().unwrap_or(self.myself)
     }
 
-    /// Returns the other replicas of our primary.
+    /// Returns the other replicas of our primary, but for those that sync commit does not let succeed it.
     pub(crate) fn siblings(&self) -> Vec<NodeKey> {
         let Some(primary) = self.me().replica_of() else { return Vec::new() };
-        self.nodes.replicas_of(primary).map(|(key, _)| key).filter(|&key| key != self.myself).collect()
+        let replicas = self.nodes.replicas_of(primary).filter(|(_, node)| self.sync.may_succeed(node.id));
+        replicas.map(|(key, _)| key).filter(|&key| key != self.myself).collect()
     }
 }

@@ -58,7 +58,8 @@ impl Cluster {
     /// Tells up to which replication offset this node has stored data, or that it has none. Call it once, before the first
     /// routing version is applied.
     pub fn handle_loaded(&mut self, now_ms: u64, offset: Option<u64>) {
-        if self.me().is_voter() && self.nodes.iter().any(|(key, _)| key != self.myself) {
+        if self.me().is_voter() && !self.sync.is_on() && self.nodes.iter().any(|(key, _)| key != self.myself)
+        {
             self.succession = Succession::CameBack { ask_at: self.ticks, offset };
             self.stage(Output::RefuseReplicas(true));
         }
@@ -71,6 +72,7 @@ impl Cluster {
     /// Asks a replica to take over, because this node will stop soon. Returns whether there is a replica that could.
     /// The handover is done when [`Cluster::leads`] returns `false`.
     pub fn hand_over(&mut self, now_ms: u64) -> bool {
+        self.note_stop(true);
         let has_successor = self.leads() && !self.settings.no_failover && self.successor().is_some();
         if has_successor {
             self.succession = Succession::Leaving {
@@ -87,6 +89,7 @@ impl Cluster {
 
     /// Ends what [`Cluster::hand_over`] began, because this node does not stop. A replica that was asked may still take over.
     pub fn stay(&mut self) {
+        self.note_stop(false);
         if self.awaits_successor() {
             self.end_succession();
         }
@@ -194,7 +197,8 @@ impl Cluster {
                 && !node.has_failed()
                 && !node.is_suspected()
                 && node.data_received_ms > 0
-                && node.offset > least
+                && (node.offset > least || self.sync.is_on())
+                && self.sync.may_succeed(node.id)
         };
         let has_refused = |key: &NodeKey| match &self.succession {
             Succession::Leaving { refused, .. } => refused.contains(key),

@@ -1,22 +1,431 @@
-//! Sync commit: the record of each shard's in-sync set.
+//! Sync commit: the record that says which copies of a shard have all acknowledged writes, and so may lead it.
+//!
+//! ```text
+//!     idle --elected, or a primary--> candidate --its change succeeds--> successor --leases are over--> leader
+//!       ^------------ the record is another node's, lacks this copy, or this node follows another ---------'
+//! ```
+//!
+//! The election of Redis still chooses a successor, but safety does not depend on it. The numbers are those of
+//! `docs/internals/design/0022-sync-commit.md`; the shell keeps rules 1, 2 and 9.
+//!
+//! 3. A successor leads when every lease that its node has given is over, also one from before a restart.
+//! 4. Every change of the record is two rounds of Paxos (`proposer.rs`, `votes.rs`). No message leaves before nodes.conf is on disk.
+//! 5. Only a member changes the record, and a node leads only after a change of its own (`changes.rs`).
+//! 6. A member is awaited until the change that drops it has succeeded (`leader.rs`).
+//! 7. A replica is awaited before it is proposed.
+//! 8. The record names its voters, and the first one needs the consent of all primaries and the whole shard (`founding.rs`).
+//! 10. A node follows no older term than its last one, and saves a term before it leads or follows (`receive.rs`).
+//!
+//! A node whose shard has no record, and that has no `sync-commit yes`, only answers.
 
+mod changes;
+mod founding;
+mod leader;
+mod message;
+mod proposer;
+mod receive;
+mod record;
+mod requests;
 mod shell;
+mod status;
+mod stored;
+mod votes;
 
+pub(crate) use message::MODULE;
 pub use shell::{Member, Progress, SyncOrders, SyncReport, SyncRole, SyncStatus, Term};
+pub(crate) use stored::Stored;
 
+use crate::codec::Body;
 use crate::machine::Cluster;
+use crate::nodes::{Health, Node, NodeKey};
+use crate::{NodeId, Output};
+use changes::{Candidacy, Successor};
+use leader::{Leader, Primary};
+use message::{Message, Standing};
+use proposer::Proposer;
+use record::{Ballot, Record, Stage};
+use requests::Requests;
+use std::collections::{BTreeSet, VecDeque};
+use votes::Votes;
+
+/// The length of a tick in milliseconds. Time is counted in ticks, because the wall clock may jump.
+const TICK_MS: u64 = 100;
+/// The ticks after which a question without an answer is repeated.
+const REPEAT: u64 = 2;
+/// The ticks after which a node tells its shard the record again.
+const TELL_EVERY: u64 = 10;
+/// For how many ticks it counts that a node has called itself a member, or an outsider.
+const HEARD: u64 = 3 * TELL_EVERY;
 
 /// This node's part in sync commit.
 #[derive(Debug, Default)]
 pub(crate) struct SyncState {
+    /// The state of this node's own shard, if that has a record.
+    shard: Option<Shard>,
+    votes: Votes,
+    /// Messages of this node to itself as a voter, and back, each with the save for which it waits.
+    own_mail: VecDeque<(u64, Message)>,
+    requests: Requests,
+    /// The last orders to the shell.
+    orders: Option<SyncOrders>,
     report: SyncReport,
+    /// The version of the first orders with the present record, or `u64::MAX` if they are still to come.
+    record_since: u64,
     pub status: SyncStatus,
+    /// Whether the shard has served clients without the mode. Then it goes on while the mode is being turned on.
+    has_served: bool,
+    /// Whether this node has slots, and may not serve them.
+    pub holds_clients: bool,
+    /// The tick at which the leases are over that this node gave before its start.
+    old_leases_end: u64,
+}
+
+#[derive(Debug)]
+struct Shard {
+    proposer: Proposer,
+    /// The ballot with which the last leader began whom this node has followed, or has been.
+    term: Option<Ballot>,
+    /// The save that has the term.
+    term_save: u64,
+    /// The longest lease that this node may have given in that term.
+    lease_ms: u64,
+    part: Part,
+    /// The tick before which no change begins.
+    next_try: u64,
+    /// The tick at which the change under way began.
+    began_at: u64,
+    /// The nodes that have agreed to the draft.
+    consents: BTreeSet<NodeId>,
+    /// The nodes that have lately been told the record.
+    told: BTreeSet<NodeKey>,
+    /// Another node that has said that it is a member, and the tick at which it did.
+    live_member: Option<(NodeId, u64)>,
+    /// The tick at which our primary has said that it is no member.
+    resigned_at: Option<u64>,
+}
+
+#[derive(Debug)]
+enum Part {
+    Idle,
+    Candidate(Candidacy),
+    Successor(Successor),
+    Leader(Leader),
+}
+
+impl Shard {
+    fn new(known: Record) -> Shard {
+        Shard {
+            proposer: Proposer::new(known, 0),
+            term: None,
+            term_save: 0,
+            lease_ms: 0,
+            part: Part::Idle,
+            next_try: 0,
+            began_at: 0,
+            consents: BTreeSet::new(),
+            told: BTreeSet::new(),
+            live_member: None,
+            resigned_at: None,
+        }
+    }
+
+    fn known(&self) -> &Record {
+        &self.proposer.known
+    }
+}
+
+impl SyncState {
+    /// Returns whether the mode is on in this node's shard.
+    pub fn is_on(&self) -> bool {
+        self.known().is_some_and(|record| record.stage != Stage::Draft)
+    }
+
+    /// Returns whether a node of this shard may succeed its primary, as far as we know.
+    pub fn may_succeed(&self, node: NodeId) -> bool {
+        let has_it = |members: &BTreeSet<Member>| {
+            members.is_empty() || members.iter().any(|member| member.node == node)
+        };
+        self.known().is_none_or(|record| has_it(&record.members))
+    }
+
+    fn known(&self) -> Option<&Record> {
+        self.shard.as_ref().map(Shard::known)
+    }
+
+    fn leader(&self) -> Option<&Leader> {
+        match &self.shard.as_ref()?.part {
+            Part::Leader(leader) => Some(leader),
+            _ => None,
+        }
+    }
+
+    fn leader_mut(&mut self) -> Option<&mut Leader> {
+        match &mut self.shard.as_mut()?.part {
+            Part::Leader(leader) => Some(leader),
+            _ => None,
+        }
+    }
+
+    /// Returns whether nothing is left to do or to take back, if the shard has no record.
+    fn is_at_rest(&self) -> bool {
+        let has_no_orders = self.orders.as_ref().is_none_or(|orders| orders.record.is_none());
+        has_no_orders
+            && self.own_mail.is_empty()
+            && !self.requests.is_open()
+            && self.status == SyncStatus::default()
+    }
+
+    fn next_version(&self) -> u64 {
+        self.orders.as_ref().map_or(1, |orders| orders.version + 1)
+    }
 }
 
 impl Cluster {
     /// Tells what the shell knows of sync commit.
     pub fn set_sync_report(&mut self, now_ms: u64, report: SyncReport) {
-        self.sync.report = report;
+        // A report about another record has the name of another copy.
+        if report.version >= self.sync.record_since {
+            let is_offered = report.offered.is_some() && report.offered != self.sync.report.offered;
+            self.sync.report = report;
+            self.review_replicas();
+            if let Some(primary) = self.me().replica_of().filter(|_| is_offered) {
+                // The primary may not know yet that we are its replica.
+                self.ping(now_ms, primary);
+                self.query_primary();
+            }
+        }
         self.finish_turn(now_ms);
+    }
+
+    /// Returns whether this node's copy is in its shard's in-sync set, as far as it knows.
+    pub(crate) fn is_member(&self) -> bool {
+        self.sync.known().zip(self.own_copy()).is_some_and(|(record, own)| record.members.contains(&own))
+    }
+
+    /// Returns whether this node's shard has a record that this node may not change.
+    pub(crate) fn is_outsider(&self) -> bool {
+        self.sync.known().is_some_and(|record| !self.own_copy().is_some_and(|own| record.admits(own)))
+    }
+
+    /// Returns whether our primary is up, but has said that its copy is not in the set.
+    pub(crate) fn has_primary_resigned(&self) -> bool {
+        self.sync
+            .shard
+            .as_ref()
+            .and_then(|shard| shard.resigned_at)
+            .is_some_and(|tick| self.ticks < tick + HEARD)
+    }
+
+    /// Notes that this node is about to become a replica of `primary`.
+    pub(crate) fn note_new_primary(&mut self, primary: NodeKey) {
+        // A primary that waits for the mode learns of its replicas at once.
+        self.todo.announce |= self.settings.sync_commit || self.sync.shard.is_some();
+        self.step_down();
+        if let Some(shard) = &mut self.sync.shard {
+            (shard.resigned_at, shard.live_member) = (None, None);
+            let name = shard.known().name;
+            self.send_sync(self.nodes[primary].id, &Message::Query { name });
+        }
+    }
+
+    /// Forgets the record, because this node leaves its shard or the mode has ended. The name of its copy ends with that.
+    pub(crate) fn forget_record(&mut self) {
+        self.step_down();
+        if self.sync.shard.take().is_some() {
+            self.sync.report = SyncReport::default();
+            self.sync.record_since = u64::MAX;
+            self.todo.save_first();
+        }
+    }
+
+    /// Forgets what this node has promised as a voter, because it has taken another name.
+    pub(crate) fn forget_votes(&mut self) {
+        self.sync.votes = Votes::default();
+    }
+
+    /// Repeats what has no answer, and tells the shard the record. Called at each tick.
+    pub(crate) fn tick_sync(&mut self) {
+        if self.sync.shard.is_none() && !self.wants_record() {
+            return;
+        }
+        let primaries = self.primaries();
+        if let Some(leader) = self.sync.leader_mut() {
+            leader.handle_tick(&primaries);
+        }
+        self.review_replicas();
+        if self.ticks.is_multiple_of(REPEAT) {
+            self.ask_voters();
+            self.ask_for_consent();
+        }
+        if self.ticks.is_multiple_of(TELL_EVERY / 2) {
+            self.greet_strangers();
+            self.query_voters();
+        }
+        if let Some(shard) = self.sync.shard.as_mut().filter(|_| self.ticks.is_multiple_of(TELL_EVERY)) {
+            shard.told.clear();
+        }
+        self.tell_shard();
+        self.ask_to_be_dropped();
+    }
+
+    /// Takes the steps that have become possible, and gives the shell its orders. Called at the end of each turn.
+    pub(crate) fn review_sync(&mut self) {
+        self.note_service();
+        if self.sync.shard.is_none() && !self.settings.sync_commit && self.sync.is_at_rest() {
+            return;
+        }
+        let saved = self.saved_version();
+        while let Some((_, message)) = self.sync.own_mail.pop_front_if(|(save, _)| *save <= saved) {
+            self.handle_sync(self.myself, message);
+        }
+        self.draft_record();
+        self.review_part();
+        self.review_request();
+        if self.is_in_another_shard() {
+            self.forget_record();
+        }
+        self.give_orders();
+        self.review_status();
+    }
+
+    fn review_replicas(&mut self) {
+        let version = self.sync.next_version();
+        if let Some(Shard { part: Part::Leader(leader), .. }) = &mut self.sync.shard {
+            leader.handle_report(&self.sync.report, version);
+        }
+    }
+
+    fn give_orders(&mut self) {
+        let Some(role) = self.sync_role() else { return };
+        let (node, record) = (self.my_id(), self.sync.known().map(|record| record.name));
+        let last = self.sync.orders.as_ref();
+        if last.map_or((None, &SyncRole::Off), |last| (last.record, &last.role)) == (record, &role) {
+            return;
+        }
+        let orders = SyncOrders { version: self.sync.next_version(), node, record, role };
+        if record.is_some() && self.sync.record_since == u64::MAX {
+            self.sync.record_since = orders.version;
+        }
+        self.sync.orders = Some(orders.clone());
+        // The shell knows that it leads before the cores serve.
+        self.emit(Output::Sync(orders));
+    }
+
+    /// Returns the role that the shell should have, or `None` if it has to keep its orders for a moment.
+    fn sync_role(&self) -> Option<SyncRole> {
+        let Some(shard) = self.sync.shard.as_ref().filter(|_| self.sync.is_on()) else {
+            // Cores that still serve the slots of a former leader would acknowledge writes.
+            let has_waited = self.sync.orders.as_ref().is_some_and(|orders| orders.role == SyncRole::Waiting);
+            return (!has_waited || (!self.todo.role && self.is_role_applied())).then_some(SyncRole::Off);
+        };
+        let is_saved = self.saved_version() >= shard.term_save;
+        let term = |number| Term { record: shard.known().name, number };
+        Some(match (&shard.part, shard.term) {
+            (Part::Leader(_), _) if !is_saved => return None,
+            (Part::Leader(leader), _) => {
+                SyncRole::Leader { term: term(leader.term), awaited: leader.awaited() }
+            }
+            (Part::Successor(successor), _) => SyncRole::Successor { paused_at: successor.paused_at },
+            (_, Some(last)) if is_saved && self.is_replica() && last.node != self.my_id() => {
+                SyncRole::Follower(term(last.number))
+            }
+            _ => SyncRole::Waiting,
+        })
+    }
+
+    fn own_copy(&self) -> Option<Member> {
+        self.sync.report.copy.map(|copy| Member { node: self.my_id(), copy })
+    }
+
+    /// Returns whether this node follows a primary of another shard than its record's. The shard id of a node that we know only
+    /// by gossip is made up.
+    fn is_in_another_shard(&self) -> bool {
+        let primary =
+            self.me().replica_of().map(|key| &self.nodes[key]).filter(|primary| primary.has_told_shard);
+        primary.zip(self.sync.known()).is_some_and(|(primary, record)| primary.shard != record.shard)
+    }
+
+    fn primaries(&self) -> Vec<Primary> {
+        let primaries = self.nodes.iter().filter(|(_, node)| node.is_voter());
+        primaries.map(|(key, node)| Primary { id: node.id, answers: self.can_vote(key, node) }).collect()
+    }
+
+    fn can_vote(&self, key: NodeKey, node: &Node) -> bool {
+        key == self.myself || (node.knows_sync && node.health == Health::Online && self.is_linked(key))
+    }
+
+    /// Asks the nodes that could be voters, or have to agree to a record, whether they know sync commit.
+    fn greet_strangers(&mut self) {
+        let matters = |node: &Node| node.is_voter() || node.replica_of() == Some(self.myself);
+        let strangers = self.others().filter(|(_, node)| !node.knows_sync && matters(node));
+        for id in strangers.map(|(_, node)| node.id).collect::<Vec<_>>() {
+            self.send_sync(id, &Message::Hello);
+        }
+    }
+
+    /// Returns the record as this node tells it to its shard.
+    fn own_tell(&self) -> Option<Message> {
+        let shard = self.sync.shard.as_ref()?;
+        Some(match &shard.part {
+            Part::Leader(leader) => Message::Tell(leader.settled.clone(), Standing::Leader(leader.term)),
+            _ if self.is_outsider() && self.own_copy().is_some() => {
+                Message::Tell(shard.known().clone(), Standing::Outsider)
+            }
+            _ => Message::Tell(shard.known().clone(), Standing::Member),
+        })
+    }
+
+    /// Tells the record to the nodes of the shard that have not been told lately.
+    fn tell_shard(&mut self) {
+        // A new leader claims its slots first, so that the old one redirects its clients and does not refuse them.
+        if !self.sync.is_on() || !self.is_role_applied() || self.is_being_promoted() || self.is_announcing() {
+            return;
+        }
+        let Some(tell) = self.own_tell() else { return };
+        let peers = self.others().filter(|&(key, node)| node.shard == self.me().shard && self.is_linked(key));
+        for (key, id) in peers.map(|(key, node)| (key, node.id)).collect::<Vec<_>>() {
+            if self.sync.shard.as_mut().is_some_and(|shard| shard.told.insert(key)) {
+                self.send_sync(id, &tell);
+            }
+        }
+    }
+
+    /// Asks our primary for the record whose term it has offered.
+    fn query_primary(&mut self) {
+        if let Some((primary, term)) = self.me().replica_of().zip(self.sync.report.offered) {
+            self.send_sync(self.nodes[primary].id, &Message::Query { name: term.record });
+        }
+    }
+
+    /// Asks the voters for the record while no leader tells it: a newer one may have this node's copy, or may have ended.
+    fn query_voters(&mut self) {
+        self.query_primary();
+        let Some(shard) = self.sync.shard.as_ref().filter(|shard| matches!(shard.part, Part::Idle)) else {
+            return;
+        };
+        let primary = &self.nodes[self.primary_or_myself()];
+        let has_leader = self.is_replica()
+            && shard.term.is_some_and(|term| term.node == primary.id)
+            && primary.health == Health::Online
+            && self.sync.report.offered.is_none()
+            && !self.has_primary_resigned();
+        if !has_leader {
+            let query = Message::Query { name: shard.known().name };
+            for voter in shard.known().all_voters().collect::<Vec<_>>() {
+                self.send_sync(voter, &query);
+            }
+        }
+    }
+
+    /// Sends a message when all that this node has noted so far is on disk. A node without a link does not get it.
+    fn send_sync(&mut self, to: NodeId, message: &Message) {
+        if to == self.my_id() {
+            let save = if self.todo.fsync { self.saves.asked + 1 } else { self.saves.due() };
+            if self.sync.own_mail.iter().all(|(_, waiting)| waiting != message) {
+                self.sync.own_mail.push_back((save, message.clone()));
+            }
+        } else if let Some(key) = self.nodes.find(&to) {
+            self.send_after_saves(key, Body::Module { id: MODULE, kind: 0, payload: message.encode() });
+        }
     }
 }

@@ -143,6 +143,7 @@ impl Cluster {
         } else if has_keys {
             return Err(ClusterError::ResetNeedsEmptyDb);
         }
+        self.forget_record();
         self.end_manual_failover();
         self.election = Default::default();
         self.forget_moves();
@@ -162,6 +163,7 @@ impl Cluster {
             self.current_epoch = 0;
             self.last_vote_epoch = 0;
             self.elected_epoch = 0;
+            self.forget_votes();
             let (id, shard) = (NodeId::random(&mut self.rng), ShardId::random(&mut self.rng));
             self.nodes.rename(self.myself, id);
             let myself = self.me_mut();

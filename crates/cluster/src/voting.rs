@@ -26,6 +26,11 @@ impl Cluster {
                 return self.log(LogLevel::Warning, format!("Failover auth denied to {label}: {reason}"));
             }
         };
+        if !self.brief_candidate(candidate, primary) {
+            let text =
+                format!("Failover auth withheld from {label} until it shows that it knows sync commit");
+            return self.log(LogLevel::Verbose, text);
+        }
         if !canary::is_planted(canary::Bug::SecondVote) {
             self.last_vote_epoch = self.current_epoch;
         }
@@ -71,10 +76,10 @@ impl Cluster {
         if !primary.has_failed() && !request.message_flags.has(MessageFlags::FORCEACK) {
             return Err(Some("its master is up".to_owned()));
         }
-        // 5. We have not voted for another replica of this primary lately.
+        // 5. We have not voted for another replica of this primary lately. If the shard has a record, that one may be no member.
         let wait = self.settings.node_timeout_ms.saturating_mul(2);
         let since = now_ms.saturating_sub(primary.voted_ms);
-        if since < wait && !has_our_vote {
+        if since < wait && !has_our_vote && !self.has_record_of(primary_key) {
             let left = wait - since;
             return Err(Some(format!("can't vote about this master before {left} milliseconds")));
         }

@@ -53,10 +53,10 @@ const LATER: &[&str] = &[
     "XNACK",
 ];
 
-/// Commands that no published server has: clients send CLIENT MAINT_NOTIFICATIONS to services, and BIGKEYS and STATSHISTORY
+/// Commands that no published server has: clients send CLIENT MAINT_NOTIFICATIONS to services, and the others
 /// are Ringslot's own.
 const OURS: &[&str] =
-    &["BIGKEYS", "BIGKEYS GET", "BIGKEYS HELP", "CLIENT MAINT_NOTIFICATIONS", "STATSHISTORY"];
+    &["BIGKEYS", "BIGKEYS GET", "BIGKEYS HELP", "CLIENT MAINT_NOTIFICATIONS", "CLUSTER SYNC", "STATSHISTORY"];
 
 /// Groups of which every command is built, except for those in [`NOT_BUILT`].
 const WHOLE: &[&str] = &[

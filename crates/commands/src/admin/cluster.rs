@@ -87,6 +87,7 @@ pub const TABLE: &[Command] = &[Command::container(
             .flags(QUIET)
             .tips(&["nondeterministic_output", "request_policy:all_shards"]),
         on_cluster("cluster|slots", slots).arity(2).flags(QUIET).tips(VARIES),
+        on_cluster("cluster|sync", sync).arity(-3).flags(CHANGES),
         Command::running("cluster|syncslots", Run::Replication(syncslots)).arity(-3).flags(CHANGES),
     ],
 )];
@@ -335,6 +336,19 @@ fn failover(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Resu
     cx.after_save = true;
     reply.ok();
     Ok(())
+}
+
+/// CLUSTER SYNC ACCEPT-LOSS | OFF \[FORCE\]
+fn sync(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+    let is = |at: usize, word: &[u8]| args.get(at).eq_ignore_ascii_case(word);
+    let begun = match args.len() {
+        3 if is(2, b"accept-loss") => cx.cluster.accept_loss(cx.now.unix_ms()),
+        3 if is(2, b"off") => cx.cluster.end_sync(cx.now.unix_ms(), false),
+        4 if is(2, b"off") && is(3, b"force") => cx.cluster.end_sync(cx.now.unix_ms(), true),
+        _ => return Err(CommandError::Syntax),
+    };
+    let routing = begun.map(|()| cx.cluster.routing_version());
+    changed(cx, routing, reply)
 }
 
 /// CLUSTER BUMPEPOCH

@@ -180,6 +180,19 @@ pub(super) const DOCS: &[Doc] = &[
         integer("slot").token("SLOT").optional(),
     ]),
     doc(
+        "cluster|sync",
+        "7.2.0",
+        "O(1)",
+        "Ends sync commit in a shard, or accepts the loss of its in-sync set.",
+    )
+    .args(&[one_of(
+        "subcommand",
+        &[
+            token("accept-loss", "ACCEPT-LOSS"),
+            block("off", &[token("off", "OFF"), token("force", "FORCE").optional()]),
+        ],
+    )]),
+    doc(
         "cluster|syncslots",
         "9.0.0",
         "O(N), N: the slots",

@@ -38,15 +38,15 @@ impl Driver {
     }
 
     /// Lets the node stop when another node has this node's slots and every core redirects clients to it, or when no
-    /// replica is left that could take over. All saves of nodes.conf have to be done, too. After `shutdown-timeout`,
-    /// the process ends in any case.
+    /// replica is left that could take over. All saves of nodes.conf have to be done, too, and a member of an in-sync set
+    /// has itself dropped. After `shutdown-timeout`, the process ends in any case.
     pub(super) async fn end_hand_over(&mut self) {
         let Some(by_ms) = self.ends_by_ms else { return };
         let is_replaced = !self.cluster.leads()
             && self.pause.is_none()
             && self.cluster.applied_routing_version() >= self.cluster.routing_version();
         let is_alone = self.cluster.leads() && !self.cluster.awaits_successor();
-        let is_over = (is_replaced || is_alone) && self.saves.are_done();
+        let is_over = (is_replaced || is_alone) && !self.cluster.awaits_drop() && self.saves.are_done();
         if is_over || runtime::clock::unix_ms() >= by_ms {
             self.ends_by_ms = None;
             let _ = self.admin.push(ToAdmin::HandedOver { leads: self.cluster.leads() }).await;

@@ -45,6 +45,8 @@ struct Waiting {
     claim: u64,
     /// Whether the reply waits for the promotion under way, and then for the routing and the save that it makes.
     after_promotion: bool,
+    /// Whether the reply waits for a change of the record of sync commit, which may fail.
+    after_record: bool,
     /// The name that has to be resolved, and the reply if it has no address.
     lookup: Option<(String, CommandError)>,
     core: u8,
@@ -91,6 +93,7 @@ impl Driver {
         let mut reply = Reply::new(request.session.protocol);
         let args = request.command.args(0);
         let claim_before = self.cluster.claim_version();
+        let had_sync_request = self.cluster.has_sync_request();
         let mut exec = ClusterExec {
             cluster: &mut self.cluster,
             session: &request.session,
@@ -134,6 +137,7 @@ impl Driver {
             save,
             claim,
             after_promotion,
+            after_record: !had_sync_request && self.cluster.has_sync_request(),
             lookup,
             core,
             conn: request.conn,
@@ -175,6 +179,13 @@ impl Driver {
         let mut kept = Vec::new();
         let is_being_promoted = self.cluster.is_being_promoted();
         for mut waiting in std::mem::take(&mut self.requests.waiting) {
+            if let Some(answer) = waiting.after_record.then(|| self.cluster.take_sync_answer()).flatten() {
+                (waiting.after_record, waiting.after_promotion) = (false, true);
+                if let Err(error) = answer {
+                    waiting.reply.clear();
+                    CommandError::cluster(&error).write(&mut waiting.reply);
+                }
+            }
             if waiting.after_promotion && !is_being_promoted {
                 waiting.after_promotion = false;
                 waiting.version = self.cluster.routing_version();
@@ -182,7 +193,7 @@ impl Driver {
             }
             let is_saved = waiting.save <= self.cluster.saved_version();
             let is_confirmed = waiting.claim <= self.cluster.confirmed_claim_version();
-            let is_due = !waiting.after_promotion && waiting.lookup.is_none();
+            let is_due = !waiting.after_promotion && !waiting.after_record && waiting.lookup.is_none();
             match is_due && is_saved && is_confirmed && waiting.version <= applied {
                 true => {
                     let message = Inbound::Node(FromControl::Reply(waiting.conn, waiting.reply));

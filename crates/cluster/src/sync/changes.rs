@@ -1,0 +1,357 @@
+//! When this node changes its shard's record, what it proposes, and how it comes to lead (rules 3 and 5).
+//!
+//! ```text
+//!     replica   elected --change--> term saved, link ended, leases over --Lead--> primary, leader
+//!     primary   at its start, or deposed --change--> the same, without Lead
+//! ```
+//!
+//! The successor waits after its change. If it ended its link first, a primary that is up would drop it during the wait.
+
+use super::leader::{keep_minimum, Leader};
+use super::message::{Message, Standing};
+use super::record::{list, Record, Stage};
+use super::{Member, Part, Shard, TICK_MS};
+use crate::machine::Cluster;
+use crate::manual_failover::ManualFailover;
+use crate::replication::Promotion;
+use crate::{LogLevel, NodeId};
+use canary::{is_planted, Bug};
+
+/// For how many ticks a primary leaves the shard to a node whose record it has found. That node may be about to claim the slots.
+const COURTESY: u64 = 20;
+/// The fewest ticks that a replica, or an operator's request, has for its change. Otherwise that is two node timeouts.
+const MIN_PATIENCE: u64 = 20;
+
+/// Why a node that does not lead changes the record.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Candidacy {
+    /// How a replica becomes a primary afterwards.
+    pub promotion: Option<Promotion>,
+    /// The offset at which the primary has paused for a manual failover.
+    pub paused_at: Option<u64>,
+    /// Whether an operator has said that this copy is to be the only member, whatever it lacks.
+    pub accepts_loss: bool,
+    /// The tick at which the node gives up. A primary that is a member never does.
+    pub until: Option<u64>,
+    /// Whether the proposal turns the mode on.
+    pub is_first: bool,
+}
+
+/// A node whose change has succeeded, and that does not lead yet.
+#[derive(Debug)]
+pub(super) struct Successor {
+    record: Record,
+    own: Member,
+    /// `None` on a primary, and once the shell has been told to lead.
+    promotion: Option<Promotion>,
+    pub paused_at: Option<u64>,
+    /// The version of the orders to end the link; `None` when that is done and the leases are over.
+    awaits: Option<u64>,
+}
+
+impl Cluster {
+    /// Makes this replica a primary: at once, or after a change of the record if its shard has one.
+    pub(crate) fn promote(&mut self, promotion: Promotion) {
+        if self.sync.shard.is_none() {
+            return self.lead(promotion);
+        }
+        let paused_at = match self.manual {
+            ManualFailover::Wanted { target, .. } => target,
+            _ => None,
+        };
+        if !self.is_being_promoted() {
+            let until = Some(self.deadline());
+            self.stand(Candidacy { promotion: Some(promotion), paused_at, until, ..Candidacy::default() });
+        }
+    }
+
+    /// Returns whether this replica is changing the record in order to lead, or waits for the end of a lease.
+    pub(crate) fn is_succeeding(&self) -> bool {
+        self.is_replica() && self.sync.shard.as_ref().is_some_and(|shard| !matches!(shard.part, Part::Idle))
+    }
+
+    /// Returns the tick by which a change that begins now is given up.
+    pub(super) fn deadline(&self) -> u64 {
+        self.ticks + (self.settings.node_timeout_ms / TICK_MS * 2).max(MIN_PATIENCE)
+    }
+
+    pub(super) fn stand(&mut self, candidacy: Candidacy) {
+        if let Some(shard) = &mut self.sync.shard {
+            shard.proposer.give_up();
+            (shard.part, shard.next_try, shard.began_at) = (Part::Candidate(candidacy), 0, self.ticks);
+        }
+    }
+
+    /// Ends this node's term, or its attempt to begin one.
+    pub(super) fn step_down(&mut self) {
+        if self.is_succeeding() {
+            // The votes are used up.
+            self.election = Default::default();
+            self.end_manual_failover();
+        }
+        let Some(shard) = &mut self.sync.shard else { return };
+        shard.proposer.give_up();
+        shard.told.clear();
+        if let Part::Leader(leader) = std::mem::replace(&mut shard.part, Part::Idle) {
+            self.log(
+                LogLevel::Notice,
+                format!("Sync commit: this node no longer leads in term {}", leader.term),
+            );
+            // The shell must not take a later `Off` for a reason to send the replies that it holds.
+            self.give_orders();
+        }
+    }
+
+    /// Takes the next step of this node's part, if one is due.
+    pub(super) fn review_part(&mut self) {
+        if self.came_back() && self.sync.is_on() {
+            // The record decides who has the data, and not the offsets.
+            self.end_succession();
+        }
+        let Some(shard) = self.sync.shard.as_mut() else { return };
+        if shard.term.is_some()
+            && self.nodes[self.myself].is_replica()
+            && shard.lease_ms < self.settings.sync_commit_lease_ms
+        {
+            shard.lease_ms = self.settings.sync_commit_lease_ms;
+            self.todo.save_first();
+        }
+        let Some(shard) = self.sync.shard.as_ref().filter(|_| self.routing.started()) else { return };
+        let is_renamed = |own: Member| self.own_copy().is_some_and(|now| now != own);
+        match &shard.part {
+            Part::Idle if self.ticks >= shard.next_try && self.must_stand() => {
+                self.stand(Candidacy::default())
+            }
+            Part::Candidate(candidacy) if candidacy.until.is_some_and(|until| self.ticks >= until) => {
+                self.log(
+                    LogLevel::Warning,
+                    "Sync commit: no majority of the voters has answered in time".to_owned(),
+                );
+                self.step_down();
+            }
+            Part::Successor(Successor { own, .. }) | Part::Leader(Leader { own, .. }) if is_renamed(*own) => {
+                self.step_down()
+            }
+            Part::Successor(_) => self.succeed(),
+            _ => {}
+        }
+        self.begin_change();
+    }
+
+    /// Returns whether this node is a primary that needs a change of its own before it can serve, or can forget a draft.
+    fn must_stand(&self) -> bool {
+        let awaits_consent = self.is_founder() && self.objectors().next().is_some();
+        !self.is_replica() && !self.is_outsider() && !awaits_consent && !self.came_back()
+    }
+
+    fn begin_change(&mut self) {
+        let Some(shard) = &self.sync.shard else { return };
+        let is_wanted = match &shard.part {
+            Part::Candidate(_) => true,
+            // A change that was cut short may have left a record that this leader does not want any more.
+            Part::Leader(leader) => {
+                shard.proposer.last_number > leader.settled.ballot.number
+                    || self.sync.requests.wants_end()
+                    || leader.wants_change(self.settings.min_sync_replicas)
+            }
+            Part::Idle | Part::Successor(_) => false,
+        };
+        if !is_wanted
+            || shard.proposer.is_changing()
+            || self.ticks < shard.next_try
+            || self.own_copy().is_none()
+        {
+            return;
+        }
+        let (id, ticks) = (self.my_id(), self.ticks);
+        let Some(shard) = &mut self.sync.shard else { return };
+        shard.proposer.begin(id);
+        (shard.began_at, shard.next_try) = (ticks, ticks + 1);
+        self.todo.save_first();
+        self.ask_voters();
+    }
+
+    /// Sends the question of this round to the voters that have not answered.
+    pub(super) fn ask_voters(&mut self) {
+        if is_planted(Bug::VotersFromGossip) {
+            let seen =
+                self.primaries().into_iter().filter(|primary| primary.answers).map(|primary| primary.id);
+            let seen = seen.chain([self.my_id()]).collect();
+            if let Some(shard) = &mut self.sync.shard {
+                (shard.proposer.known.voters, shard.proposer.known.next_voters) = (seen, Default::default());
+            }
+        }
+        let Some((message, voters)) = self.sync.shard.as_ref().and_then(|shard| shard.proposer.question())
+        else {
+            return;
+        };
+        voters.into_iter().for_each(|voter| self.send_sync(voter, &message));
+    }
+
+    /// Takes a record of our shard that another node has told.
+    pub(super) fn learn_record(&mut self, record: Record) {
+        let is_foreign = record.ballot.node != self.my_id();
+        let Some(shard) = &mut self.sync.shard else { return };
+        if !shard.proposer.learn(record) {
+            return;
+        }
+        self.todo.save_first();
+        // A replica that stands expects the record of its primary.
+        let expects_it = matches!(shard.part, Part::Candidate(Candidacy { until: Some(_), .. }));
+        if is_foreign && !expects_it {
+            shard.next_try = self.ticks + COURTESY;
+            if !matches!(shard.part, Part::Idle) {
+                self.step_down();
+            }
+        }
+        self.ask_voters();
+    }
+
+    /// Begins the second round, with what follows from the newest record.
+    pub(super) fn propose(&mut self) {
+        let Some(next) = self.next_record() else { return self.step_down() };
+        let Some(shard) = &mut self.sync.shard else { return };
+        if let Part::Candidate(candidacy) = &mut shard.part {
+            candidacy.is_first = shard.proposer.known.stage == Stage::Draft;
+        }
+        shard.proposer.propose(Record { shard: self.nodes[self.myself].shard, ..next });
+        self.ask_voters();
+    }
+
+    /// Derives the next record from the newest one. Returns `None` if this node may not change it.
+    fn next_record(&self) -> Option<Record> {
+        let shard = self.sync.shard.as_ref()?;
+        let (newest, min) = (shard.known(), self.settings.min_sync_replicas);
+        let own = self.sync.leader().map(|leader| leader.own).or(self.own_copy())?;
+        let accepts_loss = matches!(shard.part, Part::Candidate(Candidacy { accepts_loss: true, .. }));
+        if !newest.admits(own) && !accepts_loss {
+            return None;
+        }
+        let alone = || Record { stage: Stage::On, members: [own].into(), ..newest.clone() };
+        Some(match (&shard.part, newest.stage) {
+            (Part::Idle | Part::Successor(_), _) => return None,
+            (_, Stage::Draft) if self.is_founder() => alone(),
+            (Part::Leader(leader), Stage::On) if !self.sync.requests.wants_end() => {
+                leader.next_record(newest, min)
+            }
+            (Part::Candidate(_), Stage::On) if accepts_loss => alone(),
+            (Part::Candidate(candidacy), Stage::On) => {
+                let failed = self.me().replica_of().filter(|_| candidacy.paused_at.is_none());
+                let is_gone = |member: &Member| {
+                    member.node == own.node || failed.is_some_and(|key| self.nodes[key].id == member.node)
+                };
+                let others = newest.members.iter().copied().filter(|&member| member != own);
+                let staying = others.clone().filter(|member| !is_gone(member));
+                Record { members: keep_minimum(own, staying, others.filter(is_gone), min), ..newest.clone() }
+            }
+            _ => Record { stage: Stage::Ending, ..newest.clone() },
+        })
+    }
+
+    /// Goes on after a change of this node has succeeded.
+    pub(super) fn settle(&mut self, record: Record) {
+        let (version, save) = (self.sync.next_version(), self.saves.asked + 1);
+        let own = self.own_copy().filter(|own| record.members.contains(own));
+        let Some(shard) = &mut self.sync.shard else { return };
+        self.todo.save_first();
+        shard.next_try = 0;
+        match (&mut shard.part, own) {
+            (part, _) if record.stage == Stage::Ending => {
+                let promotion =
+                    if let Part::Candidate(candidacy) = part { candidacy.promotion } else { None };
+                *part = Part::Idle;
+                self.end_everywhere(&record);
+                promotion.into_iter().for_each(|promotion| self.lead(promotion));
+            }
+            (Part::Leader(leader), _) => {
+                let has_other_members = leader.settled.members != record.members;
+                leader.settle(record, version);
+                shard.told.clear();
+                if has_other_members {
+                    self.log_members();
+                }
+                self.tell_shard();
+            }
+            (Part::Candidate(candidacy), Some(own))
+                if shard.term.is_none_or(|term| term.number < record.ballot.number) =>
+            {
+                let Candidacy { promotion, paused_at, is_first, .. } = *candidacy;
+                (shard.term, shard.term_save) = (Some(record.ballot), save);
+                // The shard goes on serving while the mode begins: no node has led it before.
+                match is_first {
+                    true => self.begin_term(record, own),
+                    false => {
+                        shard.part = Part::Successor(Successor {
+                            record,
+                            own,
+                            promotion,
+                            paused_at,
+                            awaits: Some(version),
+                        })
+                    }
+                }
+            }
+            _ => self.step_down(),
+        }
+    }
+
+    /// Rule 3: lets a successor lead when its term is saved, its link is ended and all leases are over.
+    fn succeed(&mut self) {
+        let (saved, is_replica, is_told) = (self.saved_version(), self.is_replica(), self.is_told_to_lead());
+        let state = &mut self.sync;
+        let Some(Shard { part: Part::Successor(successor), term_save, .. }) = &mut state.shard else {
+            return;
+        };
+        // A primary that pauses has given up all leases, and this process has had bytes of it since.
+        let are_old_leases_over = self.ticks >= state.old_leases_end
+            || successor.paused_at.is_some()
+            || is_planted(Bug::SuccessorSkipsWait);
+        let is_fenced = |version: &mut u64| state.report.version >= *version && state.report.is_fenced;
+        successor.awaits.take_if(|version| is_fenced(version) && are_old_leases_over && saved >= *term_save);
+        if successor.awaits.is_some() || is_told {
+            return;
+        }
+        let (record, own) = (successor.record.clone(), successor.own);
+        match successor.promotion.take() {
+            _ if !is_replica => self.begin_term(record, own),
+            Some(promotion) => self.lead(promotion),
+            None => self.step_down(),
+        }
+    }
+
+    fn begin_term(&mut self, record: Record, own: Member) {
+        let (version, term) = (self.sync.next_version(), record.ballot.number);
+        let Some(shard) = &mut self.sync.shard else { return };
+        shard.part = Part::Leader(Leader::new(record, own, version));
+        shard.told.clear();
+        (shard.lease_ms, shard.resigned_at) = (0, None);
+        self.todo.save();
+        self.log(LogLevel::Notice, format!("Sync commit: this node leads in term {term}"));
+        self.log_members();
+    }
+
+    /// Ends the mode, and tells all nodes: each of them may have been a voter.
+    pub(super) fn end_everywhere(&mut self, record: &Record) {
+        self.end_record(record);
+        let tell = Message::Tell(record.ended(), Standing::Voter);
+        let nodes: Vec<NodeId> = self.others().map(|(_, node)| node.id).collect();
+        nodes.into_iter().for_each(|id| self.send_sync(id, &tell));
+    }
+
+    /// Notes that the mode has ended in the shard that had this record.
+    pub(super) fn end_record(&mut self, record: &Record) {
+        self.sync.votes.end(record);
+        self.save_votes();
+        if self.sync.known().is_some_and(|known| known.name == record.name) {
+            self.forget_record();
+            self.log(LogLevel::Notice, "Sync commit is off in this shard".to_owned());
+        }
+    }
+
+    fn log_members(&mut self) {
+        if let Some(record) = self.sync.known() {
+            let nodes = list(record.members.iter().map(|member| member.node));
+            self.log(LogLevel::Notice, format!("Sync commit: the in-sync set is {nodes}"));
+        }
+    }
+}
