@@ -16,7 +16,7 @@ mod cluster;
 mod gates;
 mod script;
 
-pub use gates::{Gates, Loading, Pause};
+pub use gates::{Gates, Loading, Pause, SyncGate};
 pub use script::ScriptRights;
 
 use crate::Engine;
@@ -165,20 +165,20 @@ impl Request<'_> {
             Caller::Script(_) if session.stream.is_some() => &[InScript, ReadOnlyScript, ClusterMode],
             Caller::Client => &[
                 ClusterMode, Slots, MovingKeys, Redirect, Subscribed,
-                Memory, Disk, Replicas, ReadOnly, Stale, Loading, BusyScript, Pause,
+                Memory, Disk, Replicas, ReadOnly, Stale, Loading, BusyScript, Sync, Pause,
             ],
             Caller::Queue => &[
                 InTransaction, ClusterMode, Slots, MovingKeys, Redirect,
-                Memory, Disk, Replicas, ReadOnly, Stale, Loading, BusyScript, Pause,
+                Memory, Disk, Replicas, ReadOnly, Stale, Loading, BusyScript, Sync, Pause,
             ],
             Caller::Exec => &[
                 AfterMulti, Slots, Redirect,
-                Memory, Disk, Replicas, ReadOnly, Stale, Loading, BusyScript, Pause, AllQueued, MovingKeys,
+                Memory, Disk, Replicas, ReadOnly, Stale, Loading, BusyScript, Sync, Pause, AllQueued, MovingKeys,
             ],
             // One core must not refuse its part of an MSET that other cores do.
-            Caller::Share if self.row.joined.is_some() => &[Slots, MovingKeys, Loading, BusyScript],
+            Caller::Share if self.row.joined.is_some() => &[Slots, MovingKeys, Loading, BusyScript, Sync],
             // No pause holds back what stands in the order.
-            Caller::Share => &[Slots, MovingKeys, Memory, Disk, Replicas, ReadOnly, Stale, Loading, BusyScript],
+            Caller::Share => &[Slots, MovingKeys, Memory, Disk, Replicas, ReadOnly, Stale, Loading, BusyScript, Sync],
             Caller::Script(_) => &[
                 InScript, Stale, ReadOnlyScript, ReadOnly, Disk, Replicas, ScriptLog, Memory,
                 Slots, ScriptSlot, ClusterMode, MovingKeys,

@@ -20,13 +20,14 @@ mod renames;
 mod samples;
 mod script;
 mod settings;
+mod shown;
 mod sizes;
 mod snapshot;
 mod stopwatch;
 mod transaction;
 mod undo;
 
-pub use admission::{Caller, Gates, KeysAre, Loading, Pause, Request, ScriptRights, Shut};
+pub use admission::{Caller, Gates, KeysAre, Loading, Pause, Request, ScriptRights, Shut, SyncGate};
 use commands::facts::CoreFacts;
 use commands::later::Restored;
 use commands::statistics::CommandCounters;
@@ -238,9 +239,11 @@ impl Engine {
         | Run::Origin(handler)) = row.run
         else {
             if let Run::Script(call) = row.run {
+                self.note_any_shown(session, row);
                 return self.run_script(session, reply, args, found, call, how);
             }
             assert!(matches!(row.run, Run::Transaction(_)), "{} does not run on one core", row.name);
+            self.note_shown_by_exec(session);
             self.run_transaction(session, reply, args, found);
             if self.effects.is_monitored() {
                 self.show(session.db, session, args);
@@ -283,6 +286,9 @@ impl Engine {
             // A command that waits is answered and counted when it is served. CLIENT REPLY SKIP holds until then.
             session.spent_ns += self.stopwatch.lap();
             session.reply_mode = mode;
+            if matches!(self.later, Some(Later::Steps(_))) {
+                self.note_any_shown(session, row);
+            }
             return false;
         }
         match () {
@@ -304,7 +310,10 @@ impl Engine {
         if self.effects.is_monitored() && !how.is_shown && commands::monitor::is_shown(row) {
             self.show(db, session, args);
         }
-        self.log_effects(db, args);
+        match self.notes_shown() {
+            true => self.log_and_note_shown(session, db, args, found),
+            false => self.log_effects(db, args),
+        }
         after_command(session, reply, mark, mode, row);
         true
     }
@@ -416,6 +425,11 @@ impl Engine {
 
     /// Turns what a command changed into its part of the log.
     pub fn log_effects(&mut self, db: u16, args: Args<'_>) {
+        self.log_effects_in(None, db, args);
+    }
+
+    /// Does the same as [`Engine::log_effects`]. With a `slot`, the command has changed no other one.
+    fn log_effects_in(&mut self, slot: Option<Slot>, db: u16, args: Args<'_>) {
         if self.keyspace.has_expired() {
             self.log_expired();
         }
@@ -428,7 +442,7 @@ impl Engine {
             return self.effects.clear();
         }
         let effects = &mut self.effects;
-        self.log.append(db, |bytes| match effects.logged.is_empty() {
+        self.log.append_in(slot, db, |bytes| match effects.logged.is_empty() {
             true => {
                 commands::write_command(bytes, args.iter());
                 1
@@ -462,7 +476,8 @@ impl Engine {
 
     fn log_removed(&mut self, gone: &ExpiredKey) {
         let removal = Removal::Expired.command(&self.config);
-        self.log.append(gone.db, |bytes| {
+        let slot = self.notes_shown().then(|| slot::slot_of(&gone.key));
+        self.log.append_in(slot, gone.db, |bytes| {
             commands::write_command(bytes, &[removal, &gone.key]);
             1
         });

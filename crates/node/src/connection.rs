@@ -16,6 +16,7 @@ use crate::message::{Batch, ConnId};
 use crate::pushes::Unsent;
 use crate::waiters::WaitedKey;
 use commands::Session;
+use replication::sync::Shown;
 use resp::{Partial, Reply};
 use slot::Slot;
 use std::ops::Range;
@@ -344,6 +345,26 @@ impl Connection {
         match self.of_eviction {
             0 => 0,
             bytes => self.output_memory().saturating_sub(self.output_bytes().saturating_sub(bytes)),
+        }
+    }
+
+    /// Takes the replies that a batch has so far.
+    pub fn take_replies(&mut self, batch: &mut Batch) {
+        self.out.append(batch.reply.take_segments());
+        self.session.shown.add(std::mem::take(&mut batch.session.shown));
+    }
+
+    /// Takes the client's state from its batch. What the replies show stays with the replies.
+    pub fn take_session(&mut self, session: Session) {
+        self.session = Session { shown: self.session.shown, ..session };
+    }
+
+    /// Returns what the replies show that are about to be sent. Pushes that stay behind may show the same.
+    #[inline]
+    pub fn take_shown(&mut self) -> Shown {
+        match self.unsent.is_empty() {
+            true => std::mem::take(&mut self.session.shown),
+            false => self.session.shown,
         }
     }
 

@@ -35,7 +35,7 @@ pub use crate::core::{
     Answer, ClientMemory, Core, Elsewhere, Errand, Inquiry, KeysHere, LoadError, LoadFormat, LoadPart,
     LoadState, Loaded, Newcomer, Ran, Setup, Shipment, Shipped, MAX_STRING,
 };
-pub use crate::output::Output;
+pub use crate::output::{Output, Replies};
 pub use commands::Now;
 pub use engine::{Random, SnapshotFormat, SnapshotPart, SnapshotState};
 pub use message::{ConnId, Cut, Message};

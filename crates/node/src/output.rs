@@ -3,6 +3,8 @@
 use crate::core::{Answer, Newcomer};
 use crate::message::ConnId;
 use cluster::LogLevel;
+use replication::sync::Shown;
+use resp::Segments;
 
 /// A request to the shell.
 #[derive(Debug)]
@@ -48,4 +50,17 @@ pub enum Output {
     Log(LogLevel, String),
     /// Hold this core for so long (DEBUG SLEEP), microseconds.
     Sleep(u64),
+}
+
+/// Replies and pushes of one connection, to be sent in one piece.
+#[derive(Debug)]
+pub struct Replies {
+    /// The connection.
+    pub conn: ConnId,
+    /// The bytes.
+    pub segments: Segments,
+    /// Whether something waits for the end of the send, so that the shell must tell of it promptly.
+    pub is_awaited: bool,
+    /// What has to be confirmed before they leave (sync commit).
+    pub shown: Shown,
 }

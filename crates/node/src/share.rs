@@ -12,6 +12,7 @@ use commands::{Command, Session, Table};
 use engine::How;
 use keyspace::Place;
 use order::Stamp;
+use replication::sync::Shown;
 use resp::{Mark, OwnedBatch, Protocol, Reply};
 use slot::Slot;
 use std::ops::Range;
@@ -68,6 +69,8 @@ pub struct Commands {
     pub splits: Vec<(usize, Range<usize>)>,
     /// Commands that took long, by their index, and the ids of their entries in the slow log.
     pub slow: Vec<(usize, i64)>,
+    /// What the replies show, by the numbers of their clients as members (sync commit).
+    pub shown: Vec<(u32, Shown)>,
     /// No change that these commands made or saw has a higher log number.
     pub highest: u64,
 }
@@ -113,6 +116,15 @@ impl Commands {
         let at = self.trackers.binary_search_by_key(&section.member, |(member, _)| *member);
         session.tracker = at.ok().map(|at| Arc::clone(&self.trackers[at].1));
         session.id = session.tracker.as_ref().map_or(0, |tracker| tracker.id());
+    }
+
+    /// Keeps what the reply of a command shows, which has just run in this session.
+    pub fn keep_shown(&mut self, member: u32, session: &mut Session) {
+        let shown = std::mem::take(&mut session.shown);
+        match self.shown.last_mut() {
+            Some((last, all)) if *last == member => all.add(shown),
+            _ => self.shown.push((member, shown)),
+        }
     }
 
     /// Where a reply lies in `reply`.
@@ -225,6 +237,8 @@ pub struct Member {
     pub missing: u64,
     /// Commands that it sent behind these, which could not be divided.
     pub rest: Option<OwnedBatch>,
+    /// What the replies show that have come.
+    pub shown: Shown,
 }
 
 /// The slot, database and name of a key that may be changed.

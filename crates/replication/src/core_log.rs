@@ -13,7 +13,9 @@
 //! 5. The bytes that wait to be taken are counted. Above a limit, the core holds writes back.
 
 use crate::log::{Sealed, Unit};
+use crate::sync::{Shown, SlotNumbers};
 use resp::{format_integer, write_command};
+use slot::Slot;
 use std::collections::VecDeque;
 
 /// The most bytes of memory that are kept for the next transaction.
@@ -51,14 +53,29 @@ pub struct CoreLog {
     transaction_bytes: Vec<u8>,
     /// The place among an entry's commands of the command that runs now; 0 if it belongs to no entry.
     tag: u32,
+    /// The number of each slot's last change, while replies depend on it.
+    slots: Option<SlotNumbers>,
 }
 
 impl CoreLog {
     /// Notes that a command has changed something in `db`. If the log is read, `write_commands` is called: it writes
     /// complete commands and returns how many.
     pub fn append(&mut self, db: u16, write_commands: impl FnOnce(&mut Vec<u8>) -> u32) {
+        self.append_in(None, db, write_commands);
+    }
+
+    /// Does the same as [`CoreLog::append`]. With a `slot`, the change concerns no other one.
+    pub fn append_in(
+        &mut self,
+        slot: Option<Slot>,
+        db: u16,
+        write_commands: impl FnOnce(&mut Vec<u8>) -> u32,
+    ) {
         if self.is_muted {
             return;
+        }
+        if let Some(slots) = &mut self.slots {
+            slots.handle_change(slot);
         }
         if self.in_transaction {
             let unit = self.transaction.get_or_insert(Unit { db, last_db: db, ..Unit::default() });
@@ -83,6 +100,23 @@ impl CoreLog {
         let commands = write_commands(&mut self.bytes);
         let len = self.bytes.len() - before;
         self.units.push(Unit { db, last_db: db, commands, len, cut: None, tag: self.tag });
+    }
+
+    /// Begins or ends to keep the number of each slot's last change. Earlier changes count as number 0.
+    pub fn keep_slot_numbers(&mut self, keeps: bool) {
+        self.slots = keeps.then(|| self.slots.take().unwrap_or_default());
+    }
+
+    /// Returns whether the number of each slot's last change is kept.
+    #[inline]
+    pub fn keeps_slot_numbers(&self) -> bool {
+        self.slots.is_some()
+    }
+
+    /// Returns a number that is not below that of the last change of a slot that is here, whichever core has made it.
+    #[inline]
+    pub fn number_of(&self, slot: Slot) -> u64 {
+        self.slots.as_ref().map_or(Shown::LATEST, |slots| slots.of(slot).max(self.floor))
     }
 
     /// What is appended from here on takes effect as a whole, and gets its number after [`CoreLog::end_transaction`].
@@ -166,8 +200,7 @@ impl CoreLog {
             let late = std::mem::take(&mut self.late) + is_late;
             return self.publish(Sealed { number, parts, late, ..Sealed::default() });
         }
-        self.changed = false;
-        self.last = number;
+        self.give_number(number);
         let (units, bytes) = (std::mem::take(&mut self.units), std::mem::take(&mut self.bytes));
         let (late, completes) = (std::mem::take(&mut self.late), std::mem::take(&mut self.owed));
         self.publish(Sealed { number, parts, late, completes, units, bytes });
@@ -182,13 +215,21 @@ impl CoreLog {
     pub fn seal(&mut self, number: Option<u64>) -> u64 {
         if let Some(number) = number {
             // The changes may have gone with a part of an entry meanwhile. The number is sealed even then.
-            (self.changed, self.last) = (false, number);
+            self.give_number(number);
             let (units, bytes) = (std::mem::take(&mut self.units), std::mem::take(&mut self.bytes));
             let (late, completes) = (std::mem::take(&mut self.late), std::mem::take(&mut self.owed));
             self.publish(Sealed { number, parts: 1, late, completes, units, bytes });
         }
         assert!(!self.changed, "what was changed has a number");
         self.last
+    }
+
+    fn give_number(&mut self, number: u64) {
+        (self.changed, self.last) = (false, number);
+        // The changes of a transaction that goes on get a later number.
+        if let Some(slots) = self.slots.as_mut().filter(|_| !self.in_transaction) {
+            slots.handle_seal(number);
+        }
     }
 
     fn publish(&mut self, sealed: Sealed) {

@@ -13,6 +13,7 @@
 //!    would stand in the middle of the stream.
 
 use crate::history::History;
+use crate::sync::CopyFacts;
 use resp::{parse, parse_integer, Args, Batch, Limits, Partial, ProtocolError, State};
 use std::sync::Arc;
 
@@ -33,6 +34,8 @@ pub struct ReplicaFacts {
     pub without: Without,
     /// The version of RDB files that the replica is known to read, and that holds most.
     pub rdb_version: u16,
+    /// The replica's copy, if it takes part in sync commit.
+    pub copy: Option<CopyFacts>,
 }
 
 /// The parts that a snapshot leaves out (REPLCONF rdb-filter-only).
@@ -64,6 +67,7 @@ impl Default for ReplicaFacts {
             snapshot_only: false,
             without: Without::default(),
             rdb_version: RDB_OF_UNKNOWN,
+            copy: None,
         }
     }
 }
@@ -110,6 +114,8 @@ pub struct Feeder {
     next: u64,
     received: u64,
     on_disk: u64,
+    /// The offset that the replica's copy holds, until that is taken.
+    held: Option<u64>,
     /// When the replica was last heard from, in unix milliseconds.
     heard_ms: u64,
     awaits_ack: bool,
@@ -130,6 +136,7 @@ impl Feeder {
             next: 0,
             received: 0,
             on_disk: 0,
+            held: None,
             heard_ms: now_ms,
             awaits_ack: false,
             silent,
@@ -225,7 +232,8 @@ impl Feeder {
             for at in 0..self.batch.len() {
                 let args = self.batch.args(&self.input, at);
                 match ReplicaMessage::of(args)? {
-                    ReplicaMessage::Acknowledged { received, on_disk } => {
+                    ReplicaMessage::Acknowledged { received, on_disk, held } => {
+                        self.held = self.held.max(held.filter(|_| self.stage == ReplicaStage::Online));
                         self.received = self.received.max(received);
                         self.on_disk = self.on_disk.max(on_disk);
                         self.awaits_ack = false;
@@ -240,6 +248,11 @@ impl Feeder {
                 State::Big { .. } => return Err(Misuse::Protocol(ProtocolError::QueryTooBig)),
             }
         }
+    }
+
+    /// Takes the offset up to which the replica's copy holds the stream, if it has told one since the last call.
+    pub fn poll_held(&mut self) -> Option<u64> {
+        self.held.take()
     }
 
     /// Returns whether the replica has been silent for longer than `repl-timeout`.
@@ -282,7 +295,7 @@ fn in_force(limit: u64, history: &History) -> Option<u64> {
 
 /// A message of a replica.
 enum ReplicaMessage {
-    Acknowledged { received: u64, on_disk: u64 },
+    Acknowledged { received: u64, on_disk: u64, held: Option<u64> },
     Nothing,
 }
 
@@ -293,8 +306,10 @@ impl ReplicaMessage {
         let offset = |at: usize| parse_integer(args.get(at)).and_then(|offset| u64::try_from(offset).ok());
         if is(0, "replconf") && is(1, "ack") && args.len() >= 3 {
             let Some(received) = offset(2) else { return Ok(ReplicaMessage::Nothing) };
-            let on_disk = if is(3, "fack") && args.len() >= 5 { offset(4) } else { None };
-            return Ok(ReplicaMessage::Acknowledged { received, on_disk: on_disk.unwrap_or(0) });
+            let after =
+                |word| (3..args.len() - 1).step_by(2).find(|&at| is(at, word)).and_then(|at| offset(at + 1));
+            let (on_disk, held) = (after("fack").unwrap_or(0), after("held"));
+            return Ok(ReplicaMessage::Acknowledged { received, on_disk, held });
         }
         match (is(0, "replconf") && is(1, "getack")) || is(0, "psync") || is(0, "sync") {
             true => Ok(ReplicaMessage::Nothing),
@@ -351,6 +366,16 @@ mod tests {
         assert_eq!(replica.handle_bytes(b"GET k\r\n", 0), Err(Misuse::Command("GET".to_string())));
         assert!(matches!(feeder().handle_bytes(b"*1\r\n:3\r\n", 0), Err(Misuse::Protocol(_))));
         assert!(matches!(feeder().handle_bytes(&[b'x'; 70_000], 0), Err(Misuse::Protocol(_))));
+    }
+
+    #[test]
+    fn what_a_copy_holds_counts_once_the_replica_gets_the_stream() {
+        let mut replica = feeder();
+        replica.handle_bytes(&crate::acknowledgement(9, None, Some(9)), 0).expect("an acknowledgement");
+        assert_eq!(replica.poll_held(), None);
+        replica.go_online(1, false, 0);
+        replica.handle_bytes(&crate::acknowledgement(9, Some(7), Some(8)), 0).expect("an acknowledgement");
+        assert_eq!((replica.on_disk(), replica.poll_held(), replica.poll_held()), (7, Some(8), None));
     }
 
     #[test]

@@ -15,6 +15,7 @@
 //!    offset that no longer grows would promise data that is not there.
 
 use crate::backlog::Backlog;
+use canary::{is_planted, Bug};
 use std::fmt;
 
 /// The name of a history: forty random characters.
@@ -140,7 +141,7 @@ impl History {
             _ => return Err(FullSyncNeeded::OtherHistory(String::from_utf8_lossy(id).into_owned())),
         };
         let Ok(wanted) = u64::try_from(from) else { return Err(FullSyncNeeded::NotInBacklog(from)) };
-        if wanted > shared {
+        if wanted > shared && !is_planted(Bug::ForkIgnored) {
             return Err(FullSyncNeeded::Parted { asked: from, shared });
         }
         let held = self.backlog.as_ref().map(|backlog| backlog.first()..=self.offset + 1);

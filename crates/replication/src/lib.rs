@@ -4,6 +4,7 @@
 //!     cores --Sealed--> Merge --bytes--> History (backlog) --> Feeder, one per replica --> sockets
 //!     a primary's socket --> Link --> snapshot, then the stream --> cores, and our own History
 //!     Stream (Merge and History) --> the AOF --> CommitPoint --> HeldReplies, on each core
+//!     Stream, acknowledgements --> `sync`: replies wait for replicas, too
 //! ```
 //!
 //! Not here: sockets and files (`server`), running the commands of the stream (`node`), snapshots
@@ -19,6 +20,7 @@ mod link;
 pub mod log;
 mod merge;
 mod stream;
+pub mod sync;
 mod waits;
 
 pub use backlog::Backlog;

@@ -14,6 +14,7 @@
 //! Not here: SYNC, the protocol of primaries older than Redis 2.8, which has neither histories nor offsets.
 
 use crate::history::ReplicationId;
+use crate::sync::{CopyFacts, Term};
 use resp::{format_integer, parse_integer, write_command};
 use std::collections::VecDeque;
 
@@ -38,6 +39,8 @@ pub struct Greeting {
     pub failover: bool,
     /// In a cluster, the node id of the primary.
     pub primary_id: Option<String>,
+    /// With sync commit, the replica's copy.
+    pub copy: Option<CopyFacts>,
 }
 
 /// The meaning of received bytes.
@@ -50,6 +53,8 @@ pub enum Event<'a> {
         /// The primary's reply.
         reply: String,
     },
+    /// The primary leads in this term. The answer to PSYNC follows.
+    Term(Term),
     /// The stream continues where it ended, perhaps under a new name.
     Continue(Option<ReplicationId>),
     /// A snapshot of this history will come, taken at this offset.
@@ -132,16 +137,14 @@ pub struct Link {
 }
 
 /// Returns the command REPLCONF ACK, which says that everything up to this offset has been applied, and up to which offset
-/// it is on the disk of a node with a journal.
-pub fn acknowledgement(offset: u64, on_disk: Option<u64>) -> Vec<u8> {
-    let mut command = Vec::with_capacity(64);
-    let applied = format_integer(offset as i64);
-    match on_disk.map(|offset| format_integer(offset as i64)) {
-        None => write_command(&mut command, [&b"REPLCONF"[..], b"ACK", &applied]),
-        Some(on_disk) => {
-            write_command(&mut command, [&b"REPLCONF"[..], b"ACK", &applied, b"FACK", &on_disk]);
-        }
-    }
+/// it is on the disk of a node with a journal, and `held` by a copy in sync commit.
+pub fn acknowledgement(offset: u64, on_disk: Option<u64>, held: Option<u64>) -> Vec<u8> {
+    let offsets = [(&b"ACK"[..], Some(offset)), (b"FACK", on_disk), (b"HELD", held)];
+    let offsets = offsets.map(|(word, offset)| offset.map(|offset| (word, format_integer(offset as i64))));
+    let mut words = vec![&b"REPLCONF"[..]];
+    offsets.iter().flatten().for_each(|(word, offset)| words.extend([*word, &offset[..]]));
+    let mut command = Vec::with_capacity(96);
+    write_command(&mut command, words);
     command
 }
 
@@ -279,6 +282,10 @@ impl Link {
             write_command(into, ["REPLCONF", "expect-node-id", id]);
             asked.push_back(AwaitedReply::Identity);
         }
+        if let Some(copy) = &greeting.copy {
+            write_command(into, ["REPLCONF", "sync-copy", &copy.value()]);
+            asked.push_back(AwaitedReply::Optional("REPLCONF sync-copy"));
+        }
         // A Valkey primary sends hashes whose fields expire to replicas of Valkey 9 only. Others refuse the option.
         write_command(into, ["REPLCONF", "version", VALKEY_VERSION]);
         asked.push_back(AwaitedReply::Any);
@@ -302,6 +309,9 @@ impl Link {
     fn handle_psync(&mut self, line: &[u8]) -> Result<Event<'static>, LinkError> {
         let mut fields = line.split(|&byte| byte == b' ');
         match fields.next() {
+            Some(b"+TERM") if self.greeting.copy.take().is_some() => {
+                Term::parse(line).map(Event::Term).ok_or_else(|| LinkError::Unexpected(text(line)))
+            }
             Some(b"+CONTINUE") => {
                 self.stage = LinkStage::Stream;
                 Ok(Event::Continue(fields.next().and_then(ReplicationId::parse)))
@@ -459,6 +469,19 @@ mod tests {
             talk(&mut link, &[b"\n\n+CONTINUE ", other.as_bytes(), b"\r\n*1\r\n", b"$4"]),
             Ok(vec![format!("Continue(Some({other}))"), "stream *1\r\n$4".to_string()])
         );
+    }
+
+    #[test]
+    fn a_replica_that_names_its_copy_is_told_one_term() {
+        let copy = Some(CopyFacts { node: ID.to_owned(), copy: 5, lease_ms: 100 });
+        let mut link = greeted(Greeting { copy, ..Greeting::default() });
+        assert_eq!(
+            talk(&mut link, &[b"+TERM 7 2\r\n"]),
+            Ok(vec!["Term(Term { record: 7, number: 2 })".into()])
+        );
+        for mut link in [link, greeted(Greeting::default())] {
+            assert!(matches!(talk(&mut link, &[b"+TERM 7 3\r\n"]), Err(LinkError::Unexpected(_))));
+        }
     }
 
     #[test]

@@ -46,6 +46,14 @@ pub fn mono_us() -> u64 {
     }
 }
 
+/// Microseconds on a clock that never goes back, and that goes on while the machine is suspended. For leases.
+pub fn boot_us() -> u64 {
+    match simulated::here() {
+        None => sys::clock_ns(libc::CLOCK_BOOTTIME) / 1_000,
+        Some(here) => here.mono_us(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -15,6 +15,7 @@ use crate::framework::{blocking, Exec, ReplicationAction, ReplicationExec};
 use crate::state::facts::FailoverState;
 use rdb::file::{FIELD_EXPIRY, PRODUCERS};
 use rdb::FIRST_VALKEY_VERSION;
+use replication::sync::CopyFacts;
 use replication::Without;
 use resp::{parse_integer, Args, Reply};
 use std::sync::Arc;
@@ -109,6 +110,8 @@ fn replconf(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
                     return Err(CommandError::another_node());
                 }
             }
+            // Ringslot's own, for sync commit.
+            b"sync-copy" => facts.copy = Some(CopyFacts::parse(value).ok_or(CommandError::Syntax)?),
             b"ack" | b"getack" => return Ok(()),
             b"rdb-only" => match integer(value)? {
                 only @ 0..=1 => facts.snapshot_only = only == 1,

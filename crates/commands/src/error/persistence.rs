@@ -51,6 +51,11 @@ impl CommandError {
         fixed("ERR Error trying to load the RDB dump, check server logs.")
     }
 
+    /// DEBUG RELOAD and DEBUG LOADAOF could take committed writes back.
+    pub fn reload_in_sync_commit() -> CommandError {
+        fixed("ERR Data cannot be loaded again while sync commit is on")
+    }
+
     /// Clients may not write, because nothing of it would be kept.
     pub fn disk_fault(fault: DiskFault) -> CommandError {
         let DiskFault::Journal(number) = fault else {

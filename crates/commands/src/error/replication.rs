@@ -24,6 +24,11 @@ impl CommandError {
         fixed("NOMASTERLINK Can't SYNC while not connected with my master")
     }
 
+    /// A replica in sync commit sends PSYNC to a node that does not lead its shard.
+    pub fn no_sync_without_term() -> CommandError {
+        fixed("NOMASTERLINK Can't SYNC while not leading my shard")
+    }
+
     /// PSYNC asks for a part of the data, but the replica cannot read a snapshot of unknown length.
     pub fn filter_without_eof() -> CommandError {
         fixed("ERR Filtered replica requires EOF capability")

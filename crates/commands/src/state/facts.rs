@@ -11,7 +11,8 @@ mod stop;
 pub use self::certificates::{CertificateFacts, Certificates};
 pub use self::persistence::{JournalFacts, PersistenceFacts, WriteFacts};
 pub use self::replication::{
-    FailoverState, LinkClient, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, ReplicationFacts, Traffic,
+    FailoverState, LinkClient, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, ReplicationFacts, SyncFacts,
+    Traffic,
 };
 pub use self::shell::Shell;
 pub use self::stop::StopDeadline;

@@ -4,6 +4,7 @@ use crate::state::subscribers::{Kind, Seat, Subscriptions};
 use crate::state::tracking::{Options, Tracker};
 use crate::state::transaction::{Transaction, Watched};
 use acl::{UserId, Users};
+use replication::sync::Shown;
 use resp::Protocol;
 use std::sync::Arc;
 
@@ -103,6 +104,8 @@ pub struct Session {
     pub in_exec: bool,
     /// Whether a script calls the commands.
     pub in_script: bool,
+    /// What the replies show that have not left yet (sync commit).
+    pub shown: Shown,
     /// The facts that the client has sent by REPLCONF, if it may be a replica.
     pub replica: Option<Arc<replication::ReplicaFacts>>,
     /// Set if the commands come from the primary's stream. The primary has already accepted them, so no gate of
@@ -201,6 +204,7 @@ impl Session {
             may_publish: false,
             in_exec: false,
             in_script: false,
+            shown: Shown::default(),
             replica: None,
             stream: None,
         }

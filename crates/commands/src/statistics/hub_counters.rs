@@ -23,6 +23,8 @@ pub struct HubCounters {
     pub delayed_fsyncs: Counter,
     /// How many times the node has been a replica, and has become a primary with its data.
     pub promotions: Counter,
+    /// Connections that were closed because sync commit could not confirm their replies.
+    pub unknown_outcomes: Counter,
 }
 
 impl HubCounters {
@@ -38,6 +40,7 @@ impl HubCounters {
             &self.rewrites,
             &self.delayed_fsyncs,
             &self.promotions,
+            &self.unknown_outcomes,
         ] {
             number.store(0, Relaxed);
         }

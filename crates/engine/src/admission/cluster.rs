@@ -42,7 +42,7 @@ impl Engine {
         let is_served = |slot: Slot| {
             is_own(slot)
                 || routing.importing.contains_key(&slot) && (asks(session, row) || row.has(Trait::MovesKeys))
-                || (are_channels || session.readonly && !writes) && routing.replicates(slot)
+                || (are_channels || reads_on_replica(routing, session) && !writes) && routing.replicates(slot)
         };
         let (mut first, mut is_crossed, mut may_cross) =
             (None, false, self.settings.cross_slot && !are_channels);
@@ -167,7 +167,7 @@ impl Engine {
             return Err(CommandError::ClusterDown);
         }
         let owner = routing.owner(slot).ok_or(CommandError::SlotNotServed)?;
-        let reads_here = session.readonly && !row.is_write() && routing.replicates(slot);
+        let reads_here = reads_on_replica(routing, session) && !row.is_write() && routing.replicates(slot);
         match owner.is_myself || routing.importing_from(slot).is_some() || reads_here {
             true => Ok(()),
             false => Err(CommandError::moved(slot, self.address(owner, slot, session))),
@@ -178,6 +178,11 @@ impl Engine {
 /// Whether a slot is on its way to or from this node.
 fn is_moving(routing: &RoutingMap, slot: Slot) -> bool {
     routing.migrating.contains_key(&slot) || routing.importing.contains_key(&slot)
+}
+
+/// Whether a client may read on a replica. With sync commit it may not: a replica does not know what is committed.
+fn reads_on_replica(routing: &RoutingMap, session: &Session) -> bool {
+    session.readonly && !routing.sync.is_on
 }
 
 /// Whether a client knows that it uses a slot which is being imported.

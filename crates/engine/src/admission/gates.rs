@@ -1,10 +1,12 @@
 //! The gates: reasons in the state of a node to refuse a command, or to let it wait.
 
 use super::{Caller, KeysAre, Request, Shut};
+use crate::shown::has_data;
 use crate::Engine;
 use commands::facts::{DiskFault, FailoverState};
 use commands::table::Flags;
 use commands::{CommandError, Run, Session};
+use replication::sync::Stage;
 use resp::Protocol;
 
 /// A gate, named for what it looks at.
@@ -34,6 +36,8 @@ pub(super) enum Gate {
     Loading,
     /// A script has passed `busy-reply-threshold`.
     BusyScript,
+    /// With sync commit, only a leader serves data.
+    Sync,
     /// CLIENT PAUSE, and writes that the node holds back.
     Pause,
     /// Some commands cannot be queued.
@@ -84,6 +88,22 @@ pub enum Loading {
     Long,
 }
 
+/// What sync commit does to commands with data.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum SyncGate {
+    /// The commands run.
+    #[default]
+    Open,
+    /// The node is a replica. It does not know what is committed, and serves no command with keys.
+    Replica,
+    /// The node is a primary that does not lead.
+    Down,
+    /// The in-sync set has fewer replicas than `min-sync-replicas`.
+    NoReplicas,
+    /// The node is about to serve, or to hand over: the commands wait.
+    Pause,
+}
+
 /// The state of the gates that are the same for all clients, each true where it is shut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Gates {
@@ -109,6 +129,8 @@ pub struct Gates {
     pub writes_held: bool,
     /// Writes to some slots wait: these are about to move.
     pub slots_held: bool,
+    /// Sync commit.
+    pub sync: SyncGate,
     /// CLIENT PAUSE.
     pub pause: Pause,
 }
@@ -127,6 +149,7 @@ impl Gates {
         stuck_somewhere: false,
         writes_held: false,
         slots_held: false,
+        sync: SyncGate::Open,
         pause: Pause { until_ms: 0, writes_only: false },
     };
 
@@ -195,6 +218,7 @@ impl Engine {
                 Some(is_function) => CommandError::busy_script(is_function),
                 None => return Ok(()),
             },
+            Gate::Sync if gates.sync != SyncGate::Open => return self.meet_sync_gate(session, request),
             Gate::Pause if gates.hold_writes() && self.is_paused(session, request, flags) => {
                 return Err(Shut::Paused)
             }
@@ -212,6 +236,35 @@ impl Engine {
             _ => return Ok(()),
         };
         Err(error.into())
+    }
+
+    /// Returns what [`Gates::sync`] has to be. The cluster and the hub tell the cores of a change one after the other.
+    pub fn sync_gate(&self) -> SyncGate {
+        let Some(routing) = &self.facts.routing else { return SyncGate::Open };
+        let (status, facts) = (&routing.sync, &self.facts.replication);
+        match facts.sync.periods.stage() {
+            Stage::Off if !status.is_on => SyncGate::Open,
+            _ if facts.is_replica => SyncGate::Replica,
+            _ if status.is_on && !status.leads => SyncGate::Down,
+            _ if status.lacks_replicas => SyncGate::NoReplicas,
+            Stage::Serves => SyncGate::Open,
+            Stage::Off | Stage::Waits | Stage::Pauses => SyncGate::Pause,
+        }
+    }
+
+    #[cold]
+    fn meet_sync_gate(&self, session: &Session, request: &Request<'_>) -> Result<(), Shut> {
+        let (mut shows, mut has_keys) = (false, false);
+        request.for_each_command(session, |_, row, _| shows |= has_data(row) && !session.is_inquiry);
+        request.for_each_key(session, |_, _| has_keys = true);
+        match self.gates.sync {
+            SyncGate::Replica if shows && has_keys => Err(CommandError::ClusterDown.into()),
+            SyncGate::Down if shows => Err(CommandError::ClusterDown.into()),
+            SyncGate::NoReplicas if shows => Err(CommandError::NoReplicas.into()),
+            // A command of the order cannot wait. Its reply does.
+            SyncGate::Pause if shows && !matches!(request.caller, Caller::Share) => Err(Shut::Paused),
+            _ => Ok(()),
+        }
     }
 
     /// Checks that a command which writes or reads keys need not go to the primary of this standalone replica.

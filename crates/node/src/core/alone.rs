@@ -208,6 +208,7 @@ impl Core {
     /// Puts the commands of a transaction in the place of EXEC, and answers it with the length of its reply.
     fn unroll(&mut self, mut batch: Box<Batch>, has_all_keys: bool) {
         let now_ms = self.engine.now.unix_ms();
+        self.engine.note_shown_by_exec(&mut batch.session);
         let (queued, watched) = batch.session.end_transaction();
         let queued = queued.expect("EXEC without MULTI is refused");
         let have_changed = watched.is_some_and(|watched| watched.have_changed(&self.engine.keyspace, now_ms));

@@ -183,9 +183,9 @@ impl Core {
                 now_ms,
                 EXPIRE_BATCH,
                 |slot| may_remove(locks, &facts.routing, slot),
-                |db, _slot, gone| {
+                |db, slot, gone| {
                     facts.totals.expired += u64::from(matches!(gone, Gone::Key(_)));
-                    log.append(db, |bytes| {
+                    log.append_in(Some(slot), db, |bytes| {
                         write_removal(bytes, removal, gone);
                         1
                     });

@@ -124,11 +124,11 @@ impl Core {
         let Some(mut connection) = self.connections.remove(&batch.conn) else {
             return self.leave_queues(batch.conn, &batch.wait.take().expect("just seen"));
         };
-        connection.out.append(batch.reply.take_segments());
+        connection.take_replies(&mut batch);
         if self.has_lost_rights(&mut batch.session) && !connection.gone {
             self.end_connection(&mut connection);
         }
-        connection.session = batch.session.clone();
+        connection.take_session(batch.session.clone());
         self.note_replies(&mut connection);
         let missed = std::mem::take(&mut connection.missed);
         self.put_back(connection);

@@ -321,7 +321,13 @@ impl Core {
         }
         let rest = (until < scratch.found.len()).then(|| scratch.batch.to_owned(bytes, until));
         let commands = first..entry.sources.len();
-        entry.members.push(Member { conn: connection.id, commands, missing: homes, rest });
+        entry.members.push(Member {
+            conn: connection.id,
+            commands,
+            missing: homes,
+            rest,
+            shown: Default::default(),
+        });
         self.entries.entries[number as usize] = entry;
         connection.whereabouts = Whereabouts::Away;
         connection.session.last_command =
@@ -487,6 +493,7 @@ impl Core {
                 );
             }
         }
+        commands.shown.drain(..).for_each(|(member, shown)| entry.members[member as usize].shown.add(shown));
         entry.shares[usize::from(core)] = Some(commands);
         entry.out -= 1;
         for at in 0..entry.members.len() {
@@ -520,13 +527,14 @@ impl Core {
 
     /// Puts the replies of a connection together, and lets it go on.
     fn answer_member(&mut self, entry: &mut Entry, at: usize) {
-        let Member { conn, ref commands, .. } = entry.members[at];
+        let Member { conn, ref commands, shown, .. } = entry.members[at];
         let member_commands = commands.clone();
         let rest = entry.members[at].rest.take();
         // As long as the client's commands are under way, its cache is told in front of their replies, too.
         self.deliver_here();
         let Some(mut connection) = self.connections.remove(&conn) else { return };
         self.pushes.note_answered(connection.session.id);
+        connection.session.shown.add(shown);
         connection.whereabouts = Whereabouts::Ready;
         if connection.out.is_empty() {
             connection.out.reuse(self.spare.take(connection.last_sent));

@@ -38,6 +38,7 @@ impl Core {
         if let (true, Whereabouts::Waiting(batch)) = (is_blocked, &mut connection.whereabouts) {
             // Replies to the commands before the one that waits.
             connection.out.append(batch.reply.take_segments());
+            connection.session.shown.add(batch.session.shown);
             self.note_replies(connection);
         }
         self.stay(connection);

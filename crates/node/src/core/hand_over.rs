@@ -36,7 +36,7 @@ impl Core {
     pub(super) fn hand_over(&mut self, conn: ConnId) {
         let Some(mut batch) = self.take_answered(conn) else { return };
         let mut connection = self.connections.remove(&conn).expect("it had the batch");
-        connection.out.append(batch.reply.take_segments());
+        connection.take_replies(&mut batch);
         connection.leaves = true;
         if connection.big.is_some() {
             // No replica sends a huge value behind PSYNC.

@@ -71,7 +71,7 @@ use crate::control::{FromControl, ToAdmin, ToCluster, ToControl, ToReplication};
 use crate::loans::Loans;
 use crate::locks::{Admits, Locks, Ready, Waiter};
 use crate::message::{Batch, ConnId, Message};
-use crate::output::Output;
+use crate::output::{Output, Replies};
 pub use crate::pushes::Post;
 use crate::pushes::Pushes;
 use crate::spare::SpareBuffers;
@@ -654,9 +654,14 @@ impl Core {
         self.engine.log.unpoll_sealed(sealed);
     }
 
-    /// The next connection with replies to send and no send in flight, those replies, and whether something
-    /// waits for their end, so that the shell must tell of it promptly.
+    /// Does the same as [`Core::poll_replies`], for a shell without sync commit.
     pub fn poll_send(&mut self) -> Option<(ConnId, Segments, bool)> {
+        self.poll_replies().map(|replies| (replies.conn, replies.segments, replies.is_awaited))
+    }
+
+    /// The replies of the next connection that has some to send, and no send in flight.
+    #[inline]
+    pub fn poll_replies(&mut self) -> Option<Replies> {
         while let Some(conn) = self.replying.pop().or_else(|| self.next_pushed()) {
             let Some(connection) = self.connections.get_mut(&conn) else { continue };
             connection.has_replies = false;
@@ -666,8 +671,9 @@ impl Core {
             connection.in_flight = connection.out.len();
             connection.in_flight_memory = connection.out.memory();
             let ends = connection.close_after_replies || connection.half_closed || connection.leaves;
-            let awaited = ends || !connection.input.is_empty() || !connection.unsent.is_empty();
-            return Some((conn, connection.out.take_segments(), awaited));
+            let is_awaited = ends || !connection.input.is_empty() || !connection.unsent.is_empty();
+            let shown = connection.take_shown();
+            return Some(Replies { conn, segments: connection.out.take_segments(), is_awaited, shown });
         }
         None
     }
@@ -714,6 +720,9 @@ impl Core {
         if let Some(map) = self.roles.pending.routing.take() {
             self.tell(ToCluster::RoutingApplied(map.version));
             self.engine.set_routing(map);
+            if self.engine.gates.sync != self.engine.sync_gate() {
+                self.set_gates();
+            }
             self.end_foreign_channels();
             self.redirect_waiters();
             self.wake(Event::KeysChangeHands);

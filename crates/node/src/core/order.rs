@@ -212,6 +212,9 @@ impl Core {
             if let Some(entry) = self.engine.slow_entry.take() {
                 commands.slow.push((i, entry));
             }
+            if !guest.shown.is_nothing() {
+                commands.keep_shown(commands.sections[next - 1].member, &mut guest);
+            }
             commands.ends.push(commands.reply.mark());
         }
         self.engine.log.set_tag(0);
@@ -377,6 +380,9 @@ impl Core {
                     self.engine.log.complete();
                 }
             }
+        }
+        if !guest.shown.is_nothing() {
+            commands.keep_shown(commands.section_of(delayed.command).member, &mut guest);
         }
         self.order.keep_guest(guest);
         match missing {

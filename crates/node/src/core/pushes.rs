@@ -123,6 +123,7 @@ impl Core {
         let (mut encoded, mut too_slow) = ([None, None], Vec::new());
         let of_eviction: usize =
             pushes.iter().filter(|push| push.is_of_eviction).map(|push| push.notice.len()).sum();
+        let shown = self.engine.shown_by_push();
         for &conn in pushes[0].to.on(self.id) {
             let conn = ConnId(conn);
             let Some(connection) = self.connections.get_mut(&conn) else {
@@ -133,6 +134,7 @@ impl Core {
                 continue;
             }
             connection.of_eviction += of_eviction;
+            connection.session.shown.add(shown);
             let is_under_way = !connection.is_idle();
             let is_behind = connection.output_bytes() > COPIED && !connection.has_replies;
             if is_under_way || is_behind || !connection.unsent.is_empty() {
@@ -178,6 +180,7 @@ impl Core {
             self.deliver_here();
         }
         if self.pushes.give_to_running(connection) {
+            connection.session.shown.add(self.engine.shown_by_push());
             self.push_unsent(connection);
         }
     }

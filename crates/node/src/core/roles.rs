@@ -19,7 +19,8 @@ use crate::message::{Batch, Cut};
 use crate::wait::Event;
 use commands::facts::{FailoverState, ReplicationFacts};
 use commands::CommandError;
-use engine::{Gates, Loading};
+use engine::{Gates, Loading, SyncGate};
+use replication::sync::Stage;
 use slot::{Slot, SlotSet};
 use std::sync::Arc;
 
@@ -130,11 +131,14 @@ impl Core {
     pub(super) fn set_gates(&mut self) {
         let (facts, settings) = (&self.engine.facts.replication, &self.engine.settings);
         let before = self.engine.gates;
-        let now_ms = self.engine.now.unix_ms();
+        let (now_ms, sync) = (self.engine.now.unix_ms(), self.engine.sync_gate());
+        let is_read_only = settings.replica_read_only || sync == SyncGate::Replica;
+        self.engine.log.keep_slot_numbers(facts.sync.periods.stage() != Stage::Off && !facts.is_replica);
         self.engine.gates = Gates {
+            sync,
             disk: facts.persistence.refusal(&self.engine.config).filter(|_| !facts.is_replica),
             no_replicas: !facts.is_replica && facts.good_replicas < settings.min_replicas,
-            read_only: facts.is_replica && settings.replica_read_only,
+            read_only: facts.is_replica && is_read_only,
             redirects: facts.is_replica && !self.engine.config.cluster_enabled(),
             stale: facts.is_replica && !facts.link_up && !settings.serve_stale_data,
             loading: match before.loading {
@@ -151,10 +155,11 @@ impl Core {
                 || !facts.is_replica && facts.persistence.holds_writes(&self.engine.config),
             ..before
         };
-        self.roles.takes_own_keys = facts.is_replica && !settings.replica_read_only;
+        self.roles.takes_own_keys = facts.is_replica && !is_read_only;
         let waited_for_load =
             matches!(before.loading, Loading::Since(_)) && before.loading != self.engine.gates.loading;
-        if before.writes_held && !self.engine.gates.writes_held || waited_for_load {
+        let waited_for_sync = before.sync == SyncGate::Pause && sync != SyncGate::Pause;
+        if before.writes_held && !self.engine.gates.writes_held || waited_for_load || waited_for_sync {
             // Commands that wait for something else, too, come back here.
             self.wake(Event::GateOpened);
         }

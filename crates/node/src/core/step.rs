@@ -298,6 +298,9 @@ impl Core {
         }
         let (mark, mode) = (reply.mark(), begin_command(session));
         let succeeded = write(self, reply);
+        if succeeded {
+            self.engine.note_any_shown(session, row);
+        }
         self.engine.count(session, commands.args(*next), (index, row), succeeded);
         self.engine.look_at_sizes(session, row, commands.args(*next), (reply, mark));
         self.engine.count_answer_for_slot(commands.args(*next), reply, mark);

@@ -51,8 +51,9 @@ impl Core {
         // CLIENT LIST shows this command for the client that asks.
         batch.session.last_command = found.row.map_or(commands::Table::NO_COMMAND, |(index, _)| index);
         if let Some(connection) = self.connections.get_mut(&batch.conn) {
-            connection.session = batch.session.clone();
+            connection.take_session(batch.session.clone());
         }
+        found.row.into_iter().for_each(|(_, row)| self.engine.note_any_shown(&mut batch.session, row));
         let writes = found.row.is_some_and(|(_, row)| row.flags.has(Flags::WRITE.or(Flags::MAY_REPLICATE)));
         let writes = writes && batch.session.stream.is_none();
         let begun = Tour::new(self.next_name(), Purpose::Command, is_locked, batch);

@@ -31,7 +31,7 @@ impl Core {
         Box::new(Batch {
             origin: self.id,
             conn: connection.id,
-            session: Session { transaction, ..connection.session.clone() },
+            session: Session { transaction, shown: Default::default(), ..connection.session.clone() },
             commands,
             next: 0,
             reply: Reply::new(connection.session.protocol),
@@ -138,10 +138,10 @@ impl Core {
         let Some(mut connection) = self.connections.remove(&batch.conn) else { return };
         connection.whereabouts = Whereabouts::Ready;
         connection.missed.clear();
-        connection.out.append(batch.reply.take_segments());
+        connection.take_replies(&mut batch);
         connection.highest = batch.highest;
         let has_lost_rights = self.has_lost_rights(&mut batch.session);
-        connection.session = Session { may_publish: false, ..batch.session };
+        connection.take_session(Session { may_publish: false, ..batch.session });
         if has_lost_rights {
             self.end_without_rights(&mut connection);
         }

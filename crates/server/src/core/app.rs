@@ -17,6 +17,7 @@ mod help;
 mod log;
 mod send;
 mod snapshot;
+mod sync_commit;
 
 use super::encrypted::{Handshakes, Link, Links};
 use super::help_pace::HelpPace;
@@ -31,11 +32,11 @@ use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use baton::Batons;
 use cluster::LogLevel;
 use node::core::TICK_MS;
-use node::{Core, FromControl, Message, Newcomer, Output, Share, ToControl};
+use node::{Core, FromControl, Message, Newcomer, Output, Replies, Share, ToCluster, ToControl};
 use order::Order;
 use replication::log::Sealed;
 use replication::HeldReplies;
-use resp::{Protocol, Reply, Segments};
+use resp::{Protocol, Reply};
 use runtime::control::Socket;
 use runtime::data::{CloseReason, ConnId, CoreApp, Io, Peer, Sent, Turn};
 use runtime::mailbox::{Receiver, Refused, Sender};
@@ -100,11 +101,13 @@ pub struct State {
     /// Messages that were taken from the rings, until the core has done what stands before them in the order.
     taken: Vec<(u8, Message)>,
     control: VecDeque<ToControl>,
-    /// Replies that wait for the commit point: the connection, the reply, and whether something waits for its end.
-    held_replies: HeldReplies<(node::ConnId, Segments, bool)>,
+    /// Replies that wait for the commit point.
+    held_replies: HeldReplies<Replies>,
+    /// Replies and publications that wait for sync commit.
+    unconfirmed: sync_commit::Waiting,
     /// Connections of replicas that are being given away, with what they sent last.
     leaving: HashMap<node::ConnId, Vec<u8>>,
-    /// Replicas' connections for which the hub had no room yet.
+    /// Replicas' connections, and the request for a round trip, for which the hub had no room yet.
     given: VecDeque<ToHub>,
     /// Who waits for the answer to each inquiry, by its ticket.
     askers: HashMap<u64, Asker>,
@@ -286,13 +289,22 @@ impl App {
 
     /// Whether the control plane has fallen behind: clients publish faster than the bus sends.
     fn is_control_behind(&self) -> bool {
-        self.state.control.len() >= CONTROL_KEPT
+        self.state.control.len() + self.state.unconfirmed.publications() >= CONTROL_KEPT
     }
 
     fn push_control(&mut self) {
         while let Some(message) = self.core.poll_control() {
-            self.state.control.push_back(message);
+            let message = match message {
+                ToControl::Cluster(ToCluster::Publish(_)) => self.hold_published(message),
+                _ => Some(message),
+            };
+            self.state.control.extend(message);
         }
+        self.route_controls();
+    }
+
+    /// Hands the messages for the control plane over, in order, as far as there is room.
+    fn route_controls(&mut self) {
         while let Some(message) = self.state.control.pop_front() {
             if let Err(message) = self.route_control(message) {
                 self.state.control.push_front(message);

@@ -2,6 +2,7 @@
 //! no other core writes there (rule R11).
 
 use node::{ClientMemory, Elsewhere};
+use replication::sync::Confirmed;
 use replication::Commit;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -33,8 +34,23 @@ struct Line {
     greediest_client: AtomicI64,
     /// Whether replies of the core wait for the commit point.
     awaits_commit: AtomicBool,
+    /// Whether replies of the core wait for sync commit.
+    awaits_confirmed: AtomicBool,
     /// How many replies of the core have had to wait for the disk.
     held_replies: AtomicU64,
+}
+
+/// What the hub shows of sync commit: the fields of [`Confirmed`], each of which is true by itself. They change often, so they have
+/// a cache line of their own.
+#[derive(Default)]
+#[repr(align(128))]
+struct SyncLine {
+    number: AtomicU64,
+    round: AtomicU64,
+    lease_until_us: AtomicU64,
+    /// The last round trip that was asked for, and whether a message is on its way that makes the hub look at that.
+    asked: AtomicU64,
+    is_told: AtomicBool,
 }
 
 /// The lines of all cores, and what the hub shows them.
@@ -46,6 +62,7 @@ pub struct Lines {
     committed: AtomicU64,
     replies_wait: AtomicBool,
     is_given_up: AtomicBool,
+    sync: SyncLine,
     /// The count of held replies for which the writer of the AOF waits, or 0, and the writer's task.
     awaited_replies: AtomicU64,
     writer: Mutex<Option<Waker>>,
@@ -63,6 +80,7 @@ impl Lines {
             committed: 0.into(),
             replies_wait: false.into(),
             is_given_up: false.into(),
+            sync: SyncLine::default(),
             awaited_replies: 0.into(),
             writer: Mutex::default(),
             unix_path,
@@ -90,10 +108,57 @@ impl Lines {
         self.committed.store(commit.number, Ordering::SeqCst);
         self.replies_wait.store(commit.replies_wait, Ordering::SeqCst);
         self.is_given_up.store(commit.is_given_up, Ordering::SeqCst);
-        let waits = |line: &Line| line.awaits_commit.load(Ordering::SeqCst);
-        (0..self.lines.len()).filter(move |&core| {
-            waits(&self.lines[core]) && self.lines[core].awaits_commit.swap(false, Ordering::SeqCst)
-        })
+        self.take_waiting(|line| &line.awaits_commit)
+    }
+
+    /// Returns the cores that have set a flag, and clears it.
+    fn take_waiting(&self, flag: fn(&Line) -> &AtomicBool) -> impl Iterator<Item = usize> + '_ {
+        let waits = |flag: &AtomicBool| flag.load(Ordering::SeqCst) && flag.swap(false, Ordering::SeqCst);
+        (0..self.lines.len()).filter(move |&core| waits(flag(&self.lines[core])))
+    }
+
+    /// Shows the cores what sync commit has confirmed. Returns the cores whose replies wait for it.
+    pub fn set_confirmed(&self, confirmed: Confirmed) -> impl Iterator<Item = usize> + '_ {
+        // The number has to come first: the first lease of a term says that all earlier changes are committed.
+        self.sync.number.store(confirmed.number, Ordering::SeqCst);
+        self.sync.round.store(confirmed.round, Ordering::SeqCst);
+        self.sync.lease_until_us.store(confirmed.lease_until_us, Ordering::SeqCst);
+        self.take_waiting(|line| &line.awaits_confirmed)
+    }
+
+    /// Returns what sync commit has confirmed.
+    pub fn confirmed(&self) -> Confirmed {
+        Confirmed {
+            lease_until_us: self.sync.lease_until_us.load(Ordering::SeqCst),
+            round: self.sync.round.load(Ordering::SeqCst),
+            number: self.sync.number.load(Ordering::SeqCst),
+        }
+    }
+
+    /// Does the same as [`Lines::confirmed`]. The core will be woken when that has changed.
+    pub fn await_confirmed(&self, core: usize) -> Confirmed {
+        self.lines[core].awaits_confirmed.store(true, Ordering::SeqCst);
+        self.confirmed()
+    }
+
+    /// Asks for a round trip to the replicas, and returns its number.
+    pub fn ask_round(&self) -> u64 {
+        self.sync.asked.fetch_add(1, Ordering::SeqCst) + 1
+    }
+
+    /// Returns the number of the last round trip that was asked for.
+    pub fn last_round(&self) -> u64 {
+        self.sync.asked.load(Ordering::SeqCst)
+    }
+
+    /// Returns whether a core that has asked for a round trip has to tell the hub. One message serves for all cores.
+    pub fn must_tell_of_round(&self) -> bool {
+        !self.sync.is_told.swap(true, Ordering::SeqCst)
+    }
+
+    /// Notes that the hub is about to look at [`Lines::last_round`].
+    pub fn note_told_of_round(&self) {
+        self.sync.is_told.store(false, Ordering::SeqCst);
     }
 
     /// Returns the last log number that is committed. If `awaited` is a higher one, the core will be woken when that has

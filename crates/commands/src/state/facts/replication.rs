@@ -1,6 +1,7 @@
 //! Facts of replication: this node's primary, its replicas, and the state of the links to them.
 
 use super::PersistenceFacts;
+use replication::sync::Periods;
 use replication::ReplicationId;
 use std::sync::Arc;
 
@@ -46,6 +47,21 @@ pub struct ReplicationFacts {
     pub traffic: Traffic,
     /// The node's snapshots and its journal.
     pub persistence: PersistenceFacts,
+    /// The state of sync commit.
+    pub sync: SyncFacts,
+}
+
+/// The data side of sync commit.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SyncFacts {
+    /// Whether the node leads, and which of its replies may still leave.
+    pub periods: Periods,
+    /// On a leader, the offset up to which all awaited copies hold the stream.
+    pub committed_offset: u64,
+    /// On a leader, the nodes of these copies, and for how many milliseconds each has left bytes unacknowledged.
+    pub awaited: Vec<(cluster::NodeId, u64)>,
+    /// Whether the node leads, and answers reads without a round trip.
+    pub has_lease: bool,
 }
 
 /// How many bytes the links of replication have carried in the last second.

@@ -133,6 +133,8 @@ pub async fn run(cx: Ctx, parts: Parts) {
     cx.spawn_kept(Rc::clone(&hub).tick());
     if let Some(stored) = stored {
         hub.loading.expect_stored(stored.length);
+        // The first orders of sync commit are in the inbox, and are obeyed before the operation begins.
+        hub.storage.expect_stored_name();
         hub.env.operations.push(Operation::Restore { stored, follows });
     }
     if let Some((host, port)) = hub.env.config().replicaof() {
@@ -223,6 +225,7 @@ impl Hub {
             ToHub::Exports(message) => self.exports.handle_cluster(message),
             ToHub::Import(number, news) => self.imports.handle_cluster(number, news),
             ToHub::CancelImports(name) => self.imports.cancel(name.as_deref()),
+            ToHub::RoundAsked => self.log.handle_round_asked(),
             ToHub::ReplicaEnded(id, why) => self.replication.replica_ended(id, &why),
             ToHub::Stopping(how) => {
                 drop(self.stop.replace(Some(self.env.cx.spawn(Rc::clone(self).prepare_stop(how)))))

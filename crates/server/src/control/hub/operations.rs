@@ -6,6 +6,7 @@ use crate::control::export::FLUSHED;
 use crate::control::replication::{Attach, Handover};
 use crate::control::storage::Stored;
 use commands::debug::Loads;
+use commands::CommandError;
 use runtime::control::Ctx;
 use runtime::mailbox::{mailbox, Notify, Receiver, Refused, Sender};
 use std::rc::Rc;
@@ -49,6 +50,8 @@ pub enum Operation {
         /// The reply to send when that is done.
         answer: Option<Answer>,
     },
+    /// Begin the term in which this node has to lead (sync commit).
+    BeginTerm,
     /// End the log and the history, because there have been no replicas for long, or only an export has needed them.
     Forget,
     /// Let a replica take this node's place.
@@ -91,6 +94,9 @@ impl Hub {
         while let Some(operation) = operations.recv().await {
             match operation {
                 Operation::Restore { stored, follows } => self.restore(stored, follows).await,
+                Operation::Reload(_, answer) if self.replication.has_sync_commit() => {
+                    reply(Some(answer.with_error(&CommandError::reload_in_sync_commit())))
+                }
                 Operation::Reload(what, answer) => {
                     self.exports.fail_all(FLUSHED);
                     self.imports.handle_flushed();
@@ -109,6 +115,7 @@ impl Hub {
                 }
                 Operation::HandOver(handover) => self.replication.hand_over(handover).await,
                 Operation::TakeOver(client, attach) => self.replication.take_over(client, attach).await,
+                Operation::BeginTerm => self.replication.begin_term().await,
                 Operation::Forget => self.replication.forget_history().await,
             }
         }

@@ -19,6 +19,7 @@ impl Hub {
         let mut answer = ToAdmin::Stop;
         if let Err(why) = self.store_last_writes(how).await {
             tracing::error!("{why}");
+            self.storage.end_stop();
             self.holds.release(HeldFor::Stop);
             answer = ToAdmin::StopFailed;
         }
@@ -42,21 +43,26 @@ impl Hub {
             self.log.store_offset();
             storage.sync_aof().await;
         }
+        let mut is_saved = false;
         if how.save.unwrap_or(!env.config().save().is_empty()) && loading.has_whole_data() {
             tracing::info!("Saving the final RDB snapshot before exiting.");
             holds.hold(HeldFor::Stop).await;
+            storage.begin_last_snapshot();
             // A snapshot that is under way lacks the last writes.
             storage.want_save(None);
-            if !storage.saved().await && !how.force {
+            is_saved = storage.saved().await;
+            if !is_saved && !how.force {
                 return Err("Error trying to save the DB, can't exit. SHUTDOWN NOSAVE ends the node without a snapshot.");
             }
         }
+        storage.keep_name_for_stop(is_saved).await;
         Ok(())
     }
 
     /// Ends what [`Hub::prepare_stop`] does, and tells the admin executor. A snapshot that has begun is written to its end.
     pub fn abort_stop(&self) {
         self.stop.take();
+        self.storage.end_stop();
         // Otherwise the stream may be held for the cluster, which a release would end.
         if self.holds.has(HeldFor::Stop) {
             self.holds.release(HeldFor::Stop);

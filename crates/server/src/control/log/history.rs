@@ -31,14 +31,16 @@ impl Log {
         self.history().backlog().is_some()
     }
 
-    /// Applies `repl-backlog-size`.
+    /// Applies `repl-backlog-size`, and the times of sync commit.
     pub fn handle_config(&self) {
         self.history_mut().resize(self.backlog_size());
+        self.change_copies(|copies| copies.set_timing(self.timing()));
     }
 
     /// Appends a command that the AOF does not get, such as a ping.
     pub fn append_unstored(&self, command: &[u8]) {
         self.history_mut().append(command);
+        self.mark_end();
     }
 
     /// Appends whole changes that do not come from the merge.
@@ -48,6 +50,7 @@ impl Log {
             let storage = self.storage.get();
             storage.append(Appended::Bytes(commands));
             storage.append(Appended::Whole(self.stream().position(), None));
+            self.mark_end();
         }
     }
 

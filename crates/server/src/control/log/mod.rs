@@ -3,6 +3,7 @@
 //! ```text
 //!     cores --Sealed--> merge --> Stream --> Replication::send_stream, Storage::append, Exports::append, Snapshots::begin
 //!     cores <--Lines-- CommitPoint <-- Storage::feed_commit_point
+//!           <--Lines-- InSync <-- the stream, what the copies hold                  (sync_commit.rs)
 //! ```
 //!
 //! Only this folder changes the stream (`history.rs` has its ids), and only `release.rs` lets replies leave. The decisions
@@ -11,6 +12,7 @@
 mod history;
 mod imports;
 mod release;
+mod sync_commit;
 
 pub use history::new_id;
 pub use release::Promise;
@@ -27,6 +29,7 @@ use crate::messages::ToBus;
 use config::AppendFsync;
 use node::Cut;
 use replication::log::Sealed;
+use replication::sync::InSync;
 use replication::{AofProgress, Appended, CommitPoint, Gather, Hold, Merge, Origin, Stream, GATHER_US};
 use runtime::clock::mono_us;
 use runtime::mailbox::Receiver;
@@ -63,6 +66,9 @@ pub struct Log {
     /// How often the hub has shown the cores its commit point.
     shown: Cell<u64>,
     commit_point: RefCell<CommitPoint>,
+    /// With sync commit, the copies of the term in which this node leads, and how many terms have ended.
+    in_sync: RefCell<Option<InSync<cluster::Member>>>,
+    terms_ended: Cell<u64>,
     /// The atomic slot migrations that the stream has begun and not ended.
     imports: RefCell<OpenImports>,
     /// Whether the writer of the AOF is busy with a batch. It takes the log by itself after that.
@@ -88,6 +94,8 @@ impl Log {
             shown: Cell::new(0),
             release: Arc::new(Release::new(Arc::clone(&env.lines), env.outbox.mailboxes())),
             commit_point: RefCell::default(),
+            in_sync: RefCell::default(),
+            terms_ended: Cell::new(0),
             imports: RefCell::default(),
             is_writer_busy: Cell::new(false),
             resume: Signal::default(),
@@ -158,7 +166,7 @@ impl Log {
         if is_writer_busy && !self.replication.get().has_replicas() {
             return Some(MERGED_LATEST);
         }
-        let may_pause = is_writer_busy || !self.env.lines.replies_wait();
+        let may_pause = (is_writer_busy || !self.env.lines.replies_wait()) && !self.is_leading();
         let pauses = may_pause && self.gather.borrow_mut().handle_merge(merged, mono_us());
         pauses.then_some(Duration::from_micros(GATHER_US))
     }
@@ -212,6 +220,7 @@ impl Log {
         while let Some(cut) = next_cut() {
             self.snapshots.get().begin(cut);
         }
+        self.mark_end();
         if self.offset() != before {
             replication.send_stream();
             exports.advance();

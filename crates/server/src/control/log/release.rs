@@ -10,6 +10,7 @@
 
 use crate::core::lines::Lines;
 use crate::messages::Inbound;
+use replication::sync::Confirmed;
 use replication::Commit;
 use runtime::mailbox::Sender;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -56,6 +57,11 @@ impl Release {
         was_ahead
     }
 
+    /// Shows what sync commit has confirmed.
+    pub fn show_confirmed(&self, confirmed: Confirmed) {
+        self.wake(self.lines.set_confirmed(confirmed));
+    }
+
     /// Returns a promise in place of any earlier one. No other promise may have this `id`.
     pub fn promise(self: &Arc<Self>, id: u64, commit: Commit) -> Promise {
         *self.lock() = State::Open(id);
@@ -70,6 +76,10 @@ impl Release {
     fn wake_cores(&self, state: MutexGuard<'_, State>, commit: Commit) {
         let waiting = self.lines.set_commit(commit);
         drop(state);
+        self.wake(waiting);
+    }
+
+    fn wake(&self, waiting: impl Iterator<Item = usize>) {
         // A core whose mailbox is full wakes anyway.
         waiting.for_each(|core| drop(self.cores[core].try_push(Inbound::Wake)));
     }

@@ -14,22 +14,22 @@ use crate::control::hub::operations::Operation;
 use crate::messages::{ForCluster, ToBus};
 use cluster::{NodeId, SlotState};
 use commands::facts::LinkState;
-use replication::Hold;
 use resp::{parse_integer, Args};
 use slot::Slot;
+use std::rc::Rc;
 
 impl Replication {
     /// Does what the cluster asks for, or queues an operation for it.
-    pub fn handle_cluster(&self, request: ForCluster) {
+    pub fn handle_cluster(self: &Rc<Self>, request: ForCluster) {
         match request {
-            ForCluster::FinalOffset(number) => self.log.hold(Hold::Until(number)),
+            ForCluster::FinalOffset(number) => self.end_stream_at(number),
             ForCluster::AwaitOffset(offset) => {
                 self.upstream.borrow_mut().awaited_offset = Some(offset);
                 self.tell_awaited_offset();
             }
-            ForCluster::Resume => self.log.hold(Hold::No),
+            ForCluster::Resume => self.resume_stream(),
             ForCluster::RefuseReplicas(refuses) => self.downstream.borrow_mut().refuses_replicas = refuses,
-            ForCluster::Sync(orders) => tracing::error!("This node cannot obey {orders:?}"),
+            ForCluster::Sync(orders) => self.obey(orders),
             ForCluster::Follow { ip, port, id, accepts_empty } => {
                 self.env.operations.push(Operation::Follow {
                     host: ip,

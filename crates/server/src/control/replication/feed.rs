@@ -124,6 +124,9 @@ impl Replication {
         if self.downstream.borrow().refuses_replicas {
             return self.env.outbox.answer(answer.with_error(&CommandError::no_sync_in_failover()));
         }
+        if session.replica.as_ref().is_some_and(|facts| facts.copy.is_some()) && !self.feeds_copies() {
+            return self.env.outbox.answer(answer.with_error(&CommandError::no_sync_without_term()));
+        }
         let Session { id, peer, local, name, user, replica, .. } = session;
         let client =
             LinkClient { id, peer, local, name, user, since_ms: runtime::clock::unix_ms(), unsent: 0 };
@@ -199,6 +202,10 @@ impl Replication {
         if let Err(misuse) = feeder.handle_bytes(&received, now_ms) {
             return tracing::warn!("A replica was turned away: {misuse}");
         }
+        let term = match &feeder.facts().copy {
+            Some(_) if !self.feeds_copies() => return,
+            copy => copy.as_ref().and_then(|copy| self.link_copy(id, copy)),
+        };
         let mut replica = Replica {
             feeder,
             peer: stream.peer_addr(),
@@ -211,6 +218,7 @@ impl Replication {
             is_outdated: false,
             tasks: Vec::new(),
         };
+        term.into_iter().for_each(|term| replica.queue(Item::text(term.line())));
         tracing::info!("Replica {} asks for synchronization", replica.name());
         let (mut down, history) = (self.downstream.borrow_mut(), self.log.history());
         let wanted =
@@ -288,6 +296,7 @@ impl Replication {
                     if let Err(misuse) = said {
                         return misuse.to_string();
                     }
+                    self.take_held(id);
                     // The writer or clients may have waited for this acknowledgement.
                     self.wake_writers();
                     self.answer_finished_waits();
@@ -370,6 +379,7 @@ impl Replication {
         tracing::info!("Connection with replica {} lost: {why}", replica.name());
         // The parts of a snapshot in its queue count as sent when they are dropped.
         drop(replica);
+        self.log.change_copies(|copies| copies.handle_link_lost(id, runtime::clock::boot_us()));
         if !self.has_replicas() {
             self.downstream.borrow_mut().timers.alone_since_ms = runtime::clock::unix_ms();
         }
@@ -405,6 +415,7 @@ impl Replication {
         ended.into_iter().for_each(|(id, why)| self.replica_ended(id, why));
         self.snapshots.consider();
         self.check_primary(second);
+        self.handle_sync_tick();
         if second && is_alone && is_expired && self.log.has_backlog() && !self.has_primary() {
             self.env.operations.push(Operation::Forget);
         }

@@ -33,6 +33,8 @@ use transfer::apply::{Applier, Step};
 const CONNECTING: Duration = Duration::from_secs(5);
 /// The pause before the next try to connect.
 const RETRY: Duration = Duration::from_secs(1);
+/// The same if a successor does not lead yet. It will soon, and its writes wait for this replica.
+const RETRY_SOON: Duration = Duration::from_millis(100);
 /// The longest pause after data that this node cannot use, seconds. Each try costs the primary a snapshot.
 const LONGEST_PAUSE_S: u64 = 300;
 /// Bytes read from the link at once.
@@ -63,6 +65,7 @@ impl Replication {
         self.env.cx.yield_now().await;
         loop {
             self.wait_while_halted().await;
+            self.prepare_sync_link().await;
             let end = match self.link().await {
                 Ok(never) => match never {},
                 Err(end) => end,
@@ -77,7 +80,8 @@ impl Replication {
                 End::Link(why) => {
                     tracing::warn!("Connection with master lost: {why}");
                     if !was_up {
-                        self.env.cx.sleep(RETRY).await;
+                        let is_soon = self.with_primary(|primary| std::mem::take(&mut primary.retries_soon));
+                        self.env.cx.sleep(if is_soon { RETRY_SOON } else { RETRY }).await;
                     }
                 }
                 End::Data(why) => self.pause_after_useless_data(&why).await,
@@ -151,7 +155,11 @@ impl Replication {
         event: Event<'_>,
         payload: &mut Option<Payload>,
     ) -> Result<(), End> {
+        if let Event::Continue(_) | Event::FullSync(..) = event {
+            self.check_term()?;
+        }
         match event {
+            Event::Term(term) => self.await_term(term).await,
             Event::Refused { what, reply } => {
                 tracing::info!("(Non critical) Master does not understand {what}: {reply}");
             }
@@ -184,6 +192,7 @@ impl Replication {
             let is_answer =
                 matches!(error, LinkError::Psync(_) | LinkError::Later(_) | LinkError::Unexpected(_));
             primary.has_refused |= primary.takes_over && is_answer;
+            primary.retries_soon = matches!(error, LinkError::Later(_)) && primary.sync.copy.is_some();
         });
         error.to_string()
     }
@@ -204,6 +213,7 @@ impl Replication {
             known: history.backlog().map(|_| (history.id(), history.offset() + 1)),
             failover: self.with_primary(|primary| primary.takes_over),
             primary_id: self.with_primary(|primary| primary.id.clone()),
+            copy: self.with_primary(|primary| primary.sync.copy.clone()),
         }
     }
 
@@ -305,6 +315,8 @@ impl Replication {
         self.halt_if_stopped();
         if wants_offset {
             self.acknowledge();
+        } else if has_more {
+            self.acknowledge_held();
         }
         if has_more {
             self.tell_awaited_offset();
@@ -315,13 +327,22 @@ impl Replication {
 
     /// Tells the primary up to which offset this node has applied the stream.
     fn acknowledge(&self) {
+        self.send_acknowledgement(self.poll_held().map(|(held, _)| held));
+    }
+
+    /// With sync commit, acknowledges unasked whenever this node's copy holds more.
+    pub fn acknowledge_held(&self) {
+        if let Some((held, true)) = self.poll_held() {
+            self.send_acknowledgement(Some(held));
+        }
+    }
+
+    fn send_acknowledgement(&self, held: Option<u64>) {
         if let Some(primary) =
             self.upstream.borrow().primary.as_ref().filter(|p| p.link == LinkState::Connected)
         {
-            primary.tell(acknowledgement(
-                self.log.offset(),
-                self.storage.fsynced().map(|fsynced| fsynced.offset),
-            ));
+            let on_disk = self.storage.fsynced().map(|fsynced| fsynced.offset);
+            primary.tell(acknowledgement(self.log.offset(), on_disk, held));
         }
     }
 
@@ -348,6 +369,10 @@ impl Replication {
 
     /// Ends the link, and begins another one after a pause.
     pub(super) fn restart_link(self: &Rc<Self>, why: &str) {
+        self.restart_link_after(RETRY, why);
+    }
+
+    pub(super) fn restart_link_after(self: &Rc<Self>, pause: Duration, why: &str) {
         // A load needs no link (rule 2 of `replace.rs`).
         if !self.has_primary() || self.loading.is_under_way() {
             return;
@@ -361,7 +386,7 @@ impl Replication {
         drop(old);
         let this = Rc::clone(self);
         let task = self.env.cx.spawn(async move {
-            this.env.cx.sleep(RETRY).await;
+            this.env.cx.sleep(pause).await;
             this.drain_received().await;
             this.keep_link().await;
         });
@@ -375,6 +400,7 @@ impl Replication {
         self.end_stream();
         self.wake_writers();
         if self.loading.is_under_way() {
+            self.storage.lose_copy("the master's data was loaded in part");
             self.loading.abandon_file().await;
             self.cores.run_everywhere(&[b"FLUSHALL"]).await;
             self.loading.end();

@@ -34,6 +34,7 @@ impl Replication {
              failovers. When the master sends no such commands any more, {again} synchronizes it anew. With \
              'replay-errors skip' it follows without them."
         );
+        self.storage.lose_copy("replication has stopped");
         self.disconnect_replicas("replication has stopped here");
         self.end_stream();
         self.log.end_history();

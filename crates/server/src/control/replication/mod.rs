@@ -4,6 +4,7 @@
 //!     Log --> a writer for each replica <-- Snapshots                     (feed.rs, full_sync.rs; WAIT: waits.rs)
 //!     cores <--errands-- Applier <-- reader <-- the primary               (follow.rs, replace.rs, halt.rs, primary.rs)
 //!     REPLICAOF, FAILOVER, the cluster --> operations, one at a time      (roles.rs, failover.rs, cluster.rs)
+//!     the cluster's orders --> terms, and what the copies hold            (sync_commit/)
 //! ```
 //!
 //! 1. When a task of a connection ends, it sends [`ToHub::ReplicaEnded`]. Only the hub's own task removes connections.
@@ -24,6 +25,7 @@ mod primary;
 mod replace;
 mod roles;
 mod standing;
+mod sync_commit;
 mod timers;
 mod waits;
 
@@ -33,6 +35,7 @@ pub use feed::Attach;
 use self::feed::Replica;
 use self::primary::Primary;
 use self::standing::Standing;
+use self::sync_commit::SyncCommit;
 use self::timers::Timers;
 use self::waits::Waiter;
 use super::export::Exports;
@@ -68,6 +71,7 @@ pub struct Replication {
     events: Sender<ToHub>,
     downstream: RefCell<Downstream>,
     upstream: RefCell<Upstream>,
+    sync: RefCell<SyncCommit>,
     /// Wakes the writers of the replicas.
     to_send: Signal,
 }
@@ -127,6 +131,7 @@ impl Replication {
             events,
             downstream: RefCell::default(),
             upstream: RefCell::new(Upstream { first_primary, ..Upstream::default() }),
+            sync: RefCell::default(),
             to_send: Signal::default(),
         }
     }
@@ -190,6 +195,7 @@ impl Replication {
             queued: down.replicas.values().map(Replica::queued).sum(),
             traffic: down.timers.traffic,
             persistence: self.storage.facts(),
+            sync: self.sync_facts(),
         }
     }
 

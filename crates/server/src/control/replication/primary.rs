@@ -1,5 +1,6 @@
 //! The primary that this node follows: the state of its link and of its stream.
 
+use super::sync_commit::SyncLink;
 use super::Replication;
 use crate::control::stream::Stream;
 use commands::facts::{LinkClient, LinkState, PrimaryFacts};
@@ -38,6 +39,10 @@ pub struct Primary {
     pub unapplied: Vec<u8>,
     /// How many times in a row this node could not use the primary's data.
     pub useless: u32,
+    /// What the link has told for sync commit.
+    pub sync: SyncLink,
+    /// Whether the primary has asked this node to come back later, in sync commit.
+    pub retries_soon: bool,
     /// The queue of the task that writes to the primary.
     pub outgoing: Option<Sender<Vec<u8>>>,
     /// The task that keeps the link. The link ends when the task is dropped.
@@ -114,6 +119,9 @@ impl Replication {
             tracing::warn!(
                 "replay-errors is skip, so this replica goes on with other data than its master: {first}"
             );
+        }
+        if (failed, unknown) != primary.counted {
+            self.storage.lose_copy("a command of the master could not be applied");
         }
         up.commands_failed += problems.failed - failed;
         up.commands_unknown += problems.unknown - unknown;

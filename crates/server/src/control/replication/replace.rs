@@ -67,7 +67,10 @@ impl Replication {
         let keys = inspector.keys().map_err(unreadable)?;
         // DEBUG RELOAD saves and loads the old keys first.
         self.env.until(|| !self.upstream.borrow().is_paused).await;
-        let accepts_empty = self.with_primary(|primary| std::mem::take(&mut primary.accepts_empty));
+        // A leader in sync commit has all that was committed.
+        let accepts_empty = self.with_primary(|primary| {
+            std::mem::take(&mut primary.accepts_empty) || primary.sync.term.is_some()
+        });
         if !accepts_empty && keys == 0 {
             self.env.tell_bus(ToBus::PrimaryIsEmpty);
             return Err(End::Link("it has no keys, and we have some".to_string()));
@@ -78,6 +81,9 @@ impl Replication {
             self.loading.load_inspected(Arc::new(file), KeysHere::None, inspector.left_out().cloned()).await;
         let facts =
             loaded.map_err(|error| End::Data(format!("the master's data cannot be loaded: {error}")))?;
+        if self.loading.take_skipped() {
+            self.storage.lose_copy("a part of the master's data was left out");
+        }
         self.log.adopt_history(id, offset);
         self.log.load_imports(facts.imports);
         self.upstream.borrow_mut().standing = Standing::default();

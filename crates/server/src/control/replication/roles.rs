@@ -28,6 +28,7 @@ impl Replication {
     /// Makes this node a primary, and tells the cluster.
     pub async fn lead(&self, keeps_data: bool) {
         self.become_primary(keeps_data).await;
+        self.begin_term().await;
         self.env.tell_bus(ToBus::Led);
     }
 
@@ -50,7 +51,10 @@ impl Replication {
 
     /// Ends the log and the history, unless a replica has come meanwhile, or an export reads them.
     pub async fn forget_history(&self) {
-        let is_read = self.has_replicas() || self.storage.has_aof() || self.exports.needs_log();
+        let is_read = self.has_replicas()
+            || self.storage.has_aof()
+            || self.exports.needs_log()
+            || self.has_sync_commit();
         if self.has_primary() || is_read || !self.log.has_backlog() {
             return;
         }
@@ -64,6 +68,7 @@ impl Replication {
     /// Makes this node a replica of another primary. Its writes as a primary, and those of the old primary's stream,
     /// are complete before.
     pub(super) async fn become_replica(self: &Rc<Self>, primary: Primary) {
+        self.end_term();
         // The data of the old primary may be the last copy, and the new primary may continue from it.
         self.loading.wait_for_end().await;
         tracing::info!("REPLICAOF {}:{} enabled", primary.host, primary.port);
@@ -127,6 +132,7 @@ impl Replication {
         self.end_link().await;
         self.snapshots.give_up_full_sync("this node follows nobody any more");
         if !keeps_data {
+            self.storage.lose_copy("all keys are deleted");
             self.cores.run_everywhere(&[b"FLUSHALL"]).await;
             // Other nodes take an offset above 0 for a sign that this node has data.
             self.log.reset_history();

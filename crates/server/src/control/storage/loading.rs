@@ -55,6 +55,8 @@ pub struct Loading {
     /// How many keys the last file had that was loaded, and how many of them had expired and are removed by this node.
     counted_keys: Cell<(u64, u64)>,
     has_whole_data: Cell<bool>,
+    /// Whether a load has left something out, until that is asked.
+    pub(super) has_skipped: Cell<bool>,
 }
 
 impl Loading {
@@ -66,6 +68,7 @@ impl Loading {
             load,
             counted_keys,
             has_whole_data: true.into(),
+            has_skipped: false.into(),
         }
     }
 
@@ -82,6 +85,11 @@ impl Loading {
 
     pub fn set_whole_data(&self, is_whole: bool) {
         self.has_whole_data.set(is_whole);
+    }
+
+    /// Returns whether a load has left something out since the last call.
+    pub fn take_skipped(&self) -> bool {
+        self.has_skipped.take()
     }
 
     /// Returns how many keys the last file had, and how many of them this node has removed because they had expired.
@@ -185,6 +193,7 @@ impl Loading {
         let mut loader = Loader::new(self.env.new_number(), self.env.outbox.cores(), keys_here);
         if let Some(left_out) = left_out {
             if !left_out.is_empty() {
+                self.has_skipped.set(true);
                 tracing::warn!("The file has data that this server does not know: {left_out}");
             }
             loader = loader.leave_out(left_out);

@@ -8,6 +8,7 @@
 //! The decisions are those of [`Saves`] and of [`::aof::Appender`]. The rest of this folder has the files and the clock.
 
 mod aof;
+mod copy_name;
 mod loading;
 pub mod places;
 mod rdb;
@@ -20,6 +21,7 @@ pub use loading::{explain, Loading};
 pub use restart::Stored;
 
 use self::aof::{Aof, Orders};
+use self::copy_name::Naming;
 use self::saves::Saves;
 use super::hub::cores::Cores;
 use super::hub::env::{Env, Peer, Peers};
@@ -60,6 +62,7 @@ pub struct Storage {
     saves: RefCell<Saves<Answer>>,
     aof: RefCell<Option<Aof>>,
     orders: RefCell<Orders>,
+    naming: Naming,
     /// The highest log numbers for which an import has waited: to be written, and to be fsynced.
     awaited: Cell<(u64, u64)>,
     /// Wakes the writer of the AOF.
@@ -83,6 +86,7 @@ impl Storage {
             saves: RefCell::new(Saves::new(unix_ms())),
             aof: RefCell::new(None),
             orders: RefCell::default(),
+            naming: Naming::default(),
             awaited: Cell::default(),
             to_write: Signal::default(),
             write_worker: Worker::new("journal"),
@@ -116,6 +120,7 @@ impl Storage {
         self.look_at_save_points();
         self.wake_writer();
         self.look_at_growth();
+        self.naming.wake();
     }
 
     /// Notes that the data in memory is that of the files.

@@ -6,7 +6,7 @@
 
 use super::aof::base::{begin_with_dump, lacks_room, separate_from_dump};
 use super::aof::end::loadable_offset;
-use super::aof::files::{aof_directory, find_manifest, AofFiles};
+use super::aof::files::{aof_directory, find_manifest, manifest_text, AofFiles};
 use super::aof::load::LoadedAof;
 use super::aof::{errno, log_fault};
 use super::places::path;
@@ -16,6 +16,7 @@ use aof::{Appender, Manifest};
 use commands::debug::{Loads, Reload};
 use config::Config;
 use node::KeysHere;
+use replication::sync::Lasts;
 use replication::ReplicationId;
 use runtime::control::{file_length, is_forbidden, DataFile};
 use std::io;
@@ -36,6 +37,8 @@ pub struct Stored {
     pub length: u64,
     /// The replication offset of the data, for the cluster; 0 if it is not known, and `None` if there is no data.
     pub offset: Option<u64>,
+    /// The replication id of the snapshot, if that is to be loaded and tells one.
+    id: Option<ReplicationId>,
 }
 
 impl Stored {
@@ -54,17 +57,25 @@ impl Stored {
                     manifest: Some(manifest),
                     length,
                     offset: Some(offset.unwrap_or(0)),
+                    id: None,
                 }));
             }
         }
         let dump = dump_path(config);
         let length = file_length(&dump).map_err(|error| unreadable(&dump, &error))?;
-        let offset = match length {
-            Some(_) => Some(read_start(&dump)?.offset.unwrap_or(0)),
-            None => None,
-        };
+        let facts = length.map(|_| read_start(&dump)).transpose()?;
+        let offset = facts.as_ref().map(|facts| facts.offset.unwrap_or(0));
+        let id = facts.and_then(|facts| ReplicationId::parse(facts.replication_id?.as_bytes()));
         let is_needed = length.is_some() || config.appendonly();
-        Ok(is_needed.then_some(Stored { manifest: None, length: length.unwrap_or(0), offset }))
+        Ok(is_needed.then_some(Stored { manifest: None, length: length.unwrap_or(0), offset, id }))
+    }
+
+    /// Returns the data as [`replication::sync::CopyName::fits`] takes it. `boot` is the kernel's boot id.
+    pub(super) fn lasts(&self, boot: String, config: &Config) -> Option<Lasts> {
+        match self.manifest {
+            Some(_) => Some(Lasts::Written { boot, manifest: manifest_text(config) }),
+            None => Some(Lasts::Snapshot(self.id?, self.offset?)),
+        }
     }
 }
 
@@ -99,6 +110,19 @@ impl Storage {
     /// Loads the data that the node has stored, and begins the AOF. Returns what the files say about the history of the data.
     /// Fails with a text for the operator.
     pub async fn restore(self: &Rc<Self>, stored: Stored) -> Result<Facts, String> {
+        let length = stored.length;
+        self.find_name(&stored)
+            .await
+            .map_err(|error| format!("the name of its copy cannot be used: {error}"))?;
+        let result = self.load_stored(stored).await;
+        match result {
+            Ok(_) => self.note_name_loaded(),
+            Err(_) => self.note_failed_load(length).await,
+        }
+        result
+    }
+
+    async fn load_stored(self: &Rc<Self>, stored: Stored) -> Result<Facts, String> {
         let Stored { manifest, offset, .. } = stored;
         let (facts, loaded) = match manifest {
             Some(manifest) => {

@@ -2,6 +2,7 @@
 
 use super::send::send;
 use super::{push, shell, App};
+use node::Replies;
 use resp::Segments;
 use runtime::data::Io;
 
@@ -21,41 +22,59 @@ impl App {
     }
 
     /// Sends replies. With an AOF, each waits until everything that it can depend on is in the file, or with `appendfsync
-    /// always` on the disk (rule R9).
+    /// always` on the disk (rule R9). With sync commit, it first waits for the replicas.
     pub(super) fn send_replies(&mut self, io: &mut dyn Io) {
         if self.state.held_replies.count() > 0 {
             self.send_committed_replies(io);
         }
-        if self.lines.replies_wait() {
-            let (number, mut new) = (self.order.now(), 0);
-            while let Some((conn, segments, awaited)) = self.core.poll_send() {
-                if is_about_stuck_script(&segments) {
-                    send(io, &mut self.state.links, shell(conn), segments, awaited);
-                    continue;
-                }
-                self.state.held_replies.hold(number, (conn, segments, awaited));
-                new += 1;
+        let (before, last) =
+            (self.state.held_replies.count(), self.lines.replies_wait().then(|| self.order.now()));
+        let mut moment = None;
+        while let Some(replies) = self.core.poll_replies() {
+            match last {
+                _ if !replies.shown.is_nothing() => self.confirm(io, replies, &mut moment),
+                Some(last) if !is_about_stuck_script(&replies.segments) => self.hold_for_aof(last, replies),
+                _ => self.send_now(io, replies),
             }
+        }
+        if !self.state.unconfirmed.is_empty() {
+            self.send_confirmed(io);
+        }
+        if let new @ 1.. = self.state.held_replies.count() - before {
             self.send_committed_replies(io);
-            return self.lines.add_held_replies(io.core(), self.state.held_replies.count().min(new));
+            self.lines.add_held_replies(io.core(), self.state.held_replies.count().min(new));
         }
-        while let Some((conn, segments, awaited)) = self.core.poll_send() {
-            send(io, &mut self.state.links, shell(conn), segments, awaited);
+    }
+
+    /// Sends replies that sync commit has confirmed up to this number. As a rule the AOF has that, too.
+    pub(super) fn pass_on(&mut self, io: &mut dyn Io, replies: Replies, number: u64) {
+        match self.lines.replies_wait() && self.lines.committed(io.core(), number) < number {
+            true => self.hold_for_aof(number, replies),
+            false => self.send_now(io, replies),
         }
+    }
+
+    fn hold_for_aof(&mut self, number: u64, replies: Replies) {
+        let held = &mut self.state.held_replies;
+        held.hold(held.awaited().map_or(number, |last| last.max(number)), replies);
+    }
+
+    #[inline]
+    fn send_now(&mut self, io: &mut dyn Io, Replies { conn, segments, is_awaited, .. }: Replies) {
+        send(io, &mut self.state.links, shell(conn), segments, is_awaited);
     }
 
     /// If the disk has failed, nobody knows whether the writes behind the other replies are there. Their clients lose the
     /// connection, as they would if the node had crashed.
     #[cold]
     fn send_committed_replies(&mut self, io: &mut dyn Io) {
-        let held = &mut self.state.held_replies;
-        let Some(last) = held.awaited() else { return };
+        let Some(last) = self.state.held_replies.awaited() else { return };
         let committed = self.lines.committed(io.core(), last);
-        while let Some((conn, segments, awaited)) = held.poll_committed(committed) {
-            send(io, &mut self.state.links, shell(conn), segments, awaited);
+        while let Some(replies) = self.state.held_replies.poll_committed(committed) {
+            self.send_now(io, replies);
         }
         if self.lines.is_given_up() {
-            held.give_up().for_each(|(conn, ..)| self.core.handle_closed(conn));
+            self.state.held_replies.give_up().for_each(|replies| self.core.handle_closed(replies.conn));
         }
     }
 }

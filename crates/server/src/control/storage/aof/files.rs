@@ -84,6 +84,12 @@ pub fn aof_prefix(config: &Config) -> &[u8] {
     config.text(Id::Appendfilename).unwrap_or(b"appendonly.aof")
 }
 
+/// Returns the path of the AOF's manifest, as text on one line.
+pub fn manifest_text(config: &Config) -> String {
+    let manifest = aof_directory(config).join(path(&Manifest::new(aof_prefix(config)).name()));
+    manifest.as_os_str().as_encoded_bytes().escape_ascii().to_string()
+}
+
 /// Adds the name of a file to an error, and keeps the error's kind.
 fn failed(file: &Path, what: &str, error: io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{} {what}: {error}", file.display()))

@@ -168,6 +168,7 @@ impl Loading {
         // A replica goes on in this database.
         facts.stream_db = applier.as_ref().map_or(0, Applier::db);
         if let Some((problems, first)) = applier.as_ref().map(Applier::problems).zip(first_skipped) {
+            self.has_skipped.set(true);
             tracing::warn!(
                 "replay-errors is skip, so {} commands of {} are left out. The first: {first}",
                 problems.failed + problems.unknown,

@@ -17,7 +17,7 @@ mod rewrite;
 mod tail;
 mod writer;
 
-use self::files::{aof_directory, AofFiles};
+use self::files::{aof_directory, manifest_text, AofFiles};
 use super::Storage;
 use crate::control::hub::holds::HeldFor;
 use crate::control::hub::operations::Operation;
@@ -33,12 +33,14 @@ use std::rc::Rc;
 
 /// An AOF that is turned on.
 pub struct Aof {
-    appender: Appender,
+    pub(super) appender: Appender,
     /// The number of the writer task. A task with another number ends.
     writer: u64,
     directory: PathBuf,
+    /// The manifest, as the file with the name of the copy has it.
+    pub(super) manifest: String,
     /// Whether the AOF ends when its first base is complete: BGREWRITEAOF without `appendonly`.
-    is_single: bool,
+    pub(super) is_single: bool,
 }
 
 /// What outlasts an AOF.
@@ -198,7 +200,8 @@ impl Storage {
     pub(super) fn start_aof(self: &Rc<Self>, mut appender: Appender, files: AofFiles, is_single: bool) {
         let (writer, size) = (self.env.new_number(), files.size().unwrap_or(0));
         (appender.rewrites.size, appender.rewrites.base_size) = (size, size);
-        self.aof.replace(Some(Aof { appender, writer, directory: files.directory().to_owned(), is_single }));
+        let (directory, manifest) = (files.directory().to_owned(), manifest_text(&self.env.config()));
+        self.aof.replace(Some(Aof { appender, writer, directory, manifest, is_single }));
         self.spawn(Rc::clone(self).write_aof(writer, files));
         self.cores.tell();
     }

@@ -132,6 +132,7 @@ impl Storage {
             _ => Durability::Memory,
         };
         self.log.commit(self.with_appender(|aof| aof.progress(durability)));
+        self.tell_held();
     }
 
     /// Waits until the AOF, if there is one, has all changes up to this number, and until they are fsynced if it `syncs`. That
@@ -218,8 +219,10 @@ impl Storage {
             (self.env.config().latency_monitor_threshold(), self.always_fsyncs());
         let promise =
             batch.is_plain().then(|| self.log.promise(batch.covered.end.number, batch.syncs)).flatten();
-        let is_awaited =
-            self.is_behind() || self.replication.get().has_waits() || self.is_awaited() != (false, false);
+        let is_awaited = self.is_behind()
+            || self.replication.get().has_waits()
+            || self.is_awaited() != (false, false)
+            || self.held().is_some();
         let is_quiet = promise.is_some() && !is_loaded.get() && !is_awaited;
         let write = move || {
             let written = write_batch(&mut files, batch);
@@ -254,7 +257,7 @@ impl Storage {
     /// Waits for more changes to write, unless somebody waits for them or there are many already.
     async fn collect_changes(&self) {
         let is_urgent = self.with_appender(|aof| aof.is_urgent()).unwrap_or(true);
-        if !is_urgent && !self.always_fsyncs() && !self.env.lines.replies_wait() {
+        if !is_urgent && !self.always_fsyncs() && !self.env.lines.replies_wait() && self.held().is_none() {
             self.log.set_writer_busy(true);
             self.env.cx.sleep(COLLECTED).await;
         }
@@ -318,6 +321,7 @@ impl Storage {
         if self.with_appender(|aof| aof.handle_fault(errno(error))) == Some(true) {
             log_fault(error);
         }
+        self.naming.wake();
         if is_lost {
             self.restart_aof();
         }

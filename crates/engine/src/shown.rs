@@ -1,0 +1,83 @@
+//! Notes in a session what its replies show, so that they can wait for sync commit ([`replication::sync`]).
+//!
+//! A command on the keys of one slot shows the last change of that slot. Any other command with data shows all changes. A command
+//! that is refused shows nothing, and so does every command on a replica.
+
+use crate::{Engine, Found};
+use canary::{is_planted, Bug};
+use commands::table::{Flags, ScriptCall, Trait};
+use commands::{Command, Run, Session};
+use replication::sync::Shown;
+use resp::Args;
+
+/// Returns whether a command reads or changes keys or functions.
+pub(crate) fn has_data(row: &Command) -> bool {
+    match row.run {
+        Run::Keys(_) | Run::Slot(..) => true,
+        Run::Script(call) => call != ScriptCall::Load,
+        _ => row.flags.has(Flags::WRITE.or(Flags::READONLY)) || row.name == "function|dump",
+    }
+}
+
+impl Engine {
+    /// Returns whether sessions have to note what their replies show.
+    #[inline]
+    pub fn notes_shown(&self) -> bool {
+        self.log.keeps_slot_numbers()
+    }
+
+    /// Returns what a push shows that is made now.
+    pub fn shown_by_push(&self) -> Shown {
+        let periods = &self.facts.replication.sync.periods;
+        match periods.leads() {
+            true => Shown::news(periods.current()),
+            false => Shown::default(),
+        }
+    }
+
+    /// Notes that the reply of a command may show any change, if the command has data.
+    #[inline]
+    pub fn note_any_shown(&self, session: &mut Session, row: &Command) {
+        if self.notes_shown() && has_data(row) {
+            self.note_shown(session, Shown::LATEST);
+        }
+    }
+
+    /// Notes what the EXEC that is about to run shows, whether its commands run or not.
+    pub fn note_shown_by_exec(&self, session: &mut Session) {
+        let Some(queued) = session.transaction.as_ref().filter(|_| self.notes_shown()) else { return };
+        let mut shows = session.watched.is_some();
+        queued.for_each(session.db, |_, row, _| shows |= has_data(row));
+        if shows {
+            self.note_shown(session, Shown::LATEST);
+        }
+    }
+
+    /// Logs what a command has changed in the database `db`, and notes what its reply shows.
+    #[inline(never)]
+    pub(crate) fn log_and_note_shown(
+        &mut self,
+        session: &mut Session,
+        db: u16,
+        args: Args<'_>,
+        found: &Found,
+    ) {
+        let (_, row) = found.row.expect("a planned command has a row");
+        let has_one_slot = matches!(row.run, Run::Keys(_))
+            && row.reach.is_none()
+            && (!self.settings.cross_slot || row.is_single_key(args));
+        let slot = found.slot().filter(|_| has_one_slot);
+        self.log_effects_in(slot, db, args);
+        match slot {
+            Some(_) if is_planted(Bug::ReadsUncommitted) && !row.is_write() => self.note_shown(session, 0),
+            Some(slot) => self.note_shown(session, self.log.number_of(slot)),
+            None if row.has(Trait::Publishes) => session.shown.add(self.shown_by_push()),
+            None => self.note_any_shown(session, row),
+        }
+    }
+
+    #[inline]
+    fn note_shown(&self, session: &mut Session, number: u64) {
+        session.shown.add(Shown::data(self.facts.replication.sync.periods.current(), number));
+    }
+}

@@ -1,0 +1,20 @@
+//! The data side of sync commit: no reply shows what a successor could lack. The cluster decides who leads and who is awaited.
+//!
+//! ```text
+//!     a command --Shown--> its reply --> Unconfirmed, on each core --> the client
+//!                                            ^ Confirmed
+//!     the stream, acknowledgements --> InSync, on the leader
+//!     a replica's AOF, CopyName --what it holds--> acknowledgements --> Grant: the lease that it has given
+//! ```
+
+mod copy_name;
+mod handshake;
+mod in_sync;
+mod replies;
+mod slot_numbers;
+
+pub use copy_name::{CopyName, Lasts};
+pub use handshake::{CopyFacts, Grant, Term};
+pub use in_sync::{InSync, Progress, Timing};
+pub use replies::{Confirmed, Need, Periods, Shown, Stage, Unconfirmed, Verdict};
+pub(crate) use slot_numbers::SlotNumbers;

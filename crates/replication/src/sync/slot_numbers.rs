@@ -1,0 +1,94 @@
+//! The log number of the last change of each slot, so that a read of a quiet slot need not wait for other slots' writes.
+
+use super::Shown;
+use slot::{Slot, SLOT_COUNT};
+
+/// The numbers of one core's changes.
+#[derive(Debug)]
+pub struct SlotNumbers {
+    /// By slot. [`Shown::LATEST`] stands for a change that has no number yet.
+    last: Box<[u64]>,
+    /// The same for the last change that may concern any slot.
+    of_all: u64,
+    /// The slots whose last change has no number yet, each once.
+    open: Vec<Slot>,
+}
+
+impl Default for SlotNumbers {
+    fn default() -> SlotNumbers {
+        SlotNumbers { last: vec![0; SLOT_COUNT].into(), of_all: 0, open: Vec::new() }
+    }
+}
+
+impl SlotNumbers {
+    /// Returns the number of the last change of a slot.
+    #[inline]
+    pub fn of(&self, slot: Slot) -> u64 {
+        self.last[slot.index()].max(self.of_all)
+    }
+
+    /// Notes a change of a slot, or of any.
+    pub fn handle_change(&mut self, slot: Option<Slot>) {
+        let Some(slot) = slot else { return self.of_all = Shown::LATEST };
+        if std::mem::replace(&mut self.last[slot.index()], Shown::LATEST) != Shown::LATEST {
+            self.open.push(slot);
+        }
+    }
+
+    /// Gives the changes without a number this one.
+    pub fn handle_seal(&mut self, number: u64) {
+        self.open.drain(..).for_each(|slot| self.last[slot.index()] = number);
+        if self.of_all == Shown::LATEST {
+            self.of_all = number;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::sync::Shown;
+    use crate::CoreLog;
+    use slot::{slot_of, Slot};
+
+    fn log() -> (CoreLog, Slot, Slot) {
+        let mut log = CoreLog::default();
+        log.keep_slot_numbers(true);
+        (log, slot_of(b"a"), slot_of(b"b"))
+    }
+
+    #[test]
+    fn a_slot_has_the_number_of_its_own_last_change_or_of_one_for_all() {
+        let (mut log, a, b) = log();
+        log.append_in(Some(a), 0, |_| 1);
+        assert_eq!((log.number_of(a), log.number_of(b)), (Shown::LATEST, 0));
+        log.seal(Some(3));
+        assert_eq!((log.number_of(a), log.number_of(b)), (3, 0));
+        log.append(0, |_| 1);
+        assert_eq!(log.number_of(b), Shown::LATEST);
+        log.seal_part(5, 2);
+        assert_eq!((log.number_of(a), log.number_of(b)), (5, 5));
+    }
+
+    #[test]
+    fn what_another_core_has_changed_counts_for_all_slots() {
+        let (mut log, a, _) = log();
+        log.raise(7);
+        assert_eq!(log.number_of(a), 7);
+    }
+
+    #[test]
+    fn a_late_part_and_an_open_transaction_get_a_later_number() {
+        let (mut log, a, b) = log();
+        log.raise(4);
+        log.append_in(Some(a), 0, |_| 1);
+        log.seal_part(4, 2);
+        assert_eq!(log.number_of(a), Shown::LATEST);
+        log.begin_transaction();
+        log.append_in(Some(b), 0, |_| 1);
+        log.seal(Some(6));
+        assert_eq!(log.number_of(b), Shown::LATEST);
+        log.end_transaction();
+        log.seal(Some(8));
+        assert_eq!((log.number_of(a), log.number_of(b)), (8, 8));
+    }
+}
