@@ -104,7 +104,14 @@ fn each_command_of_a_peer_is_built_or_listed_as_missing(peer: &Program) {
 fn the_page_lists_the_commands_that_are_built() {
     let mut built = commands_of(&Program::subject());
     // No published server has them. The page describes them apart.
-    for own in ["BIGKEYS", "BIGKEYS GET", "BIGKEYS HELP", "CLIENT MAINT_NOTIFICATIONS", "STATSHISTORY"] {
+    for own in [
+        "BIGKEYS",
+        "BIGKEYS GET",
+        "BIGKEYS HELP",
+        "CLIENT MAINT_NOTIFICATIONS",
+        "CLUSTER SYNC",
+        "STATSHISTORY",
+    ] {
         assert!(built.remove(own), "{own}");
     }
     let mut published = published(&read("crates/commands/tests/commands.json"));

@@ -312,7 +312,10 @@ impl Cluster {
             return;
         }
         let (record, own) = (successor.record.clone(), successor.own);
-        match successor.promotion.take() {
+        // A primary that has become a replica meanwhile has no slots to inherit.
+        let has_primary =
+            self.nodes[self.myself].replica_of().is_some_and(|key| self.nodes[key].is_primary());
+        match successor.promotion.take().filter(|_| has_primary) {
             _ if !is_replica => self.begin_term(record, own),
             Some(promotion) => self.lead(promotion),
             None => self.step_down(),

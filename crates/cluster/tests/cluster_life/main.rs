@@ -18,6 +18,8 @@ mod replicas;
 mod resharding;
 mod shell;
 mod succession;
+mod sync_commit;
+mod sync_shell;
 mod views;
 mod voting;
 mod without_data;

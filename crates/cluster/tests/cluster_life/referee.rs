@@ -19,6 +19,8 @@ pub struct Referee {
     writes: u64,
     /// The acknowledged writes, each with the member that acknowledged it.
     pub acknowledged: BTreeMap<u64, usize>,
+    /// For each record of sync commit, how many writes are committed, and the last of them.
+    pub committed: BTreeMap<u64, (usize, u64)>,
 }
 
 const LAST_WON: &str = " after successful failover";

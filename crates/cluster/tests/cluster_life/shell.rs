@@ -4,6 +4,7 @@
 //! The data of a member is the list of writes that it has, and its offset is their number. A primary that serves gets
 //! new writes all the time.
 
+use crate::sync_shell::SyncData;
 use crate::world::{Event, Member, World, LATENCY, START};
 use cluster::{Output, Replication};
 use std::fmt::Write;
@@ -53,6 +54,7 @@ pub struct Data {
     refuses: bool,
     /// Whether the member, as a replica, accepts whatever data its primary has, as Redis does.
     pub is_trusting: bool,
+    pub sync: SyncData,
 }
 
 impl Data {
@@ -71,7 +73,13 @@ impl Data {
     pub fn restart(&mut self) {
         let writes = if self.is_persistent { std::mem::take(&mut self.writes) } else { Vec::new() };
         let Data { is_persistent, is_trusting, .. } = *self;
-        *self = Data { writes, is_persistent, is_trusting, ..Data::default() };
+        *self = Data {
+            writes,
+            is_persistent,
+            is_trusting,
+            sync: self.sync.restarted(is_persistent),
+            ..Data::default()
+        };
     }
 }
 
@@ -151,7 +159,7 @@ impl World {
                 Output::Handover(..) | Output::Takeover(..) => {
                     unreachable!("the simulator moves slots atomically")
                 }
-                Output::Sync(_) => unreachable!("no member has sync commit"),
+                Output::Sync(orders) => self.obey(index, orders),
                 Output::Users { .. } => unreachable!("no member shares users"),
                 Output::SlotsMove(notice) => self.members[index].notices.push(notice),
                 Output::Publish { shard, channel, message } => {
@@ -189,6 +197,7 @@ impl World {
             let source = self.members.iter().position(is_it)?;
             (!self.network.is_apart(index, source)).then_some(source)
         });
+        let source = source.filter(|&source| self.may_copy(source, index));
         let mut is_empty = false;
         let is_linked = source.is_some_and(|source| {
             let [theirs, mine] = self
@@ -221,5 +230,6 @@ impl World {
                 cluster.handle_primary_is_empty(now, true);
             }
         });
+        self.report_sync(index);
     }
 }
