@@ -52,7 +52,7 @@ use runtime::simulated::{Crash, World};
 use settings::Settings;
 use std::collections::{BTreeMap, BTreeSet};
 use sync::SyncState;
-pub use sync::{Plot, SyncRun};
+pub use sync::{Plot, SyncRun, SYNC_CANARIES};
 use votes::Votes;
 use writer::Writer;
 

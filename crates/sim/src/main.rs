@@ -1,7 +1,8 @@
 //! Runs seeds of the simulator until one fails, and prints that failure.
 
+use canary::{with_bug, Bug};
 use clap::{Parser, ValueEnum};
-use sim::fleet::{self, Plot, Summary, SyncRun};
+use sim::fleet::{self, Plot, Summary, SyncRun, SYNC_CANARIES};
 use sim::Failure;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -59,12 +60,20 @@ struct Options {
     /// With sync: leave the mode off, and so let the checks fail
     #[arg(long)]
     off: bool,
+    /// With sync: plant this bug, and play the plot that finds it. It needs a build with debug assertions
+    #[arg(long, value_parser = find_canary)]
+    plant: Option<(Bug, Plot)>,
     /// Print the log of the nodes
     #[arg(long)]
     log: bool,
     /// Go on after a failure, and print only its first line
     #[arg(long)]
     keep_going: bool,
+}
+
+fn find_canary(name: &str) -> Result<(Bug, Plot), String> {
+    let found = SYNC_CANARIES.into_iter().find(|(bug, _)| format!("{bug:?}") == name);
+    found.ok_or_else(|| format!("the bugs are {:?}", SYNC_CANARIES.map(|(bug, _)| bug)))
 }
 
 fn main() -> ExitCode {
@@ -115,7 +124,11 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Forming => fleet::run_forming(seed).map(print),
         Part::Growing => fleet::run_growing(seed).map(print),
         Part::Moves => fleet::run_atomic_move(seed).map(print),
-        Part::Sync => SyncRun { plot: options.plot, is_off: options.off }.run(seed).map(print),
+        Part::Sync => {
+            let plot = options.plot.or(options.plant.map(|(_, plot)| plot));
+            let run = || SyncRun { plot, is_off: options.off }.run(seed).map(print);
+            options.plant.map_or_else(run, |(bug, _)| with_bug(bug, run))
+        }
         Part::Disks => {
             fleet::run_kills(seed).and_then(|_| fleet::run_disk(seed, options.length / DISK_PART)).map(print)
         }

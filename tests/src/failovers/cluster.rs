@@ -52,7 +52,7 @@ pub fn shows(node: usize, line: &str) -> Result<(), String> {
 }
 
 /// The line of INFO that tells that both nodes of a shard are in its in-sync set.
-pub const BOTH_IN_SYNC: &str = "sync_members:2";
+pub const BOTH_IN_SYNC: &str = "sync_commit_members:2";
 
 /// A shard of a whole cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -21,12 +21,29 @@ use super::host::Host;
 use super::settings::SyncCommit;
 use super::{Fleet, Summary, PRIMARIES, SECOND_US};
 use crate::Failure;
+use canary::Bug;
 use clients::Clients;
 pub use plots::Plot;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many plots a run has, unless one is named.
 const PLOTS: usize = 4;
+
+/// The bugs that break a rule of sync commit, in the order of the rules. Each has the plot that finds it.
+pub const SYNC_CANARIES: [(Bug, Plot); 12] = [
+    (Bug::RepliesUncommitted, Plot::LeaderCutOff),
+    (Bug::ReadsUncommitted, Plot::LeaderCutOff),
+    (Bug::ReadsWithoutLease, Plot::LeaderCutOff),
+    (Bug::LeaseClockReadEarly, Plot::LeaderPaused),
+    (Bug::SuccessorSkipsWait, Plot::LeaderCutOff),
+    (Bug::VoterForgetsRecord, Plot::DroppedReplicaStands),
+    (Bug::OutsiderLeads, Plot::DroppedReplicaStands),
+    (Bug::DropsMemberEarly, Plot::LeaderCutOff),
+    (Bug::JoinsBehind, Plot::Rejoin),
+    (Bug::VotersFromGossip, Plot::VoterReplaced),
+    (Bug::CopyKeepsName, Plot::Restarts),
+    (Bug::ForkIgnored, Plot::LeaderCutOff),
+];
 
 /// What a run of sync commit does. The seed chooses all else.
 #[derive(Clone, Copy, Debug, Default)]
