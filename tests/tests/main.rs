@@ -81,6 +81,7 @@ mod slot_keys;
 mod slow;
 mod standalone_redirects;
 mod supervised;
+mod sync_commit;
 mod sync_failovers;
 mod tls;
 mod tls_between_nodes;

@@ -1,0 +1,261 @@
+//! Tests what clients see of sync commit: which replies wait, and what a failover or a restart keeps.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use ringslot_tests::client::{Client, ClientError};
+use ringslot_tests::nodes::{add_replica, create, moved_to, own_all_slots, AGREE};
+use ringslot_tests::process::{freeze, thaw};
+use ringslot_tests::replicas::count;
+use ringslot_tests::reply::{encode, Value};
+use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::wait;
+
+/// A node timeout that no test reaches, and one that tests wait for.
+const NEVER: &str = "600000";
+const SOON: &str = "2000";
+
+fn setup(timeout: &str) -> Setup {
+    let setup = Setup::subject(2).cluster().with("cluster-node-timeout", timeout);
+    setup.with("sync-commit", "yes").with("repl-diskless-sync-delay", "0")
+}
+
+/// Waits until INFO has all these lines.
+#[track_caller]
+fn await_info(server: &Server, lines: &[&str]) {
+    wait::until_ok("INFO has the lines", AGREE, || {
+        let info = server.client().call(&["INFO", "everything"]).text();
+        match lines.iter().all(|line| info.contains(line)) {
+            true => Ok(()),
+            false => Err(format!("{lines:?}\n{info}\n{}", server.log_tail())),
+        }
+    });
+}
+
+#[track_caller]
+fn await_members(leader: &Server, members: usize) {
+    await_info(leader, &["sync_commit_leads:1", &format!("sync_commit_members:{members}")]);
+}
+
+/// Repeats a command until it gets no error, and returns its reply.
+#[track_caller]
+fn served(server: &Server, command: &[&str]) -> Value {
+    wait::until_ok("the command is served", AGREE, || match server.client().try_call(command) {
+        Ok(reply) if !reply.is_error() => Ok(reply),
+        other => Err(format!("{other:?}\n{}", server.log_tail())),
+    })
+}
+
+/// Returns a primary with all slots, and a replica in its in-sync set.
+fn shard(setup: Setup) -> (Server, Server) {
+    let (primary, replica) = (setup.clone().start(), setup.start());
+    own_all_slots(&primary);
+    add_replica(&replica, &primary);
+    await_members(&primary, 2);
+    (primary, replica)
+}
+
+/// Returns three primaries, of which the first has the keys `{b}..`, and a replica in the in-sync set of that one.
+fn cluster(setup: &Setup) -> (Vec<Server>, Server) {
+    let (primaries, replica): (Vec<_>, _) =
+        ((0..3).map(|_| setup.clone().start()).collect(), setup.clone().start());
+    create(&primaries.iter().collect::<Vec<_>>());
+    add_replica(&replica, &primaries[0]);
+    for server in [&primaries[0], &replica] {
+        await_info(server, &["sync_commit_members:2", "sync_commit_voters:3"]);
+    }
+    (primaries, replica)
+}
+
+/// Returns a client that has sent these commands in one piece.
+fn sent(server: &Server, commands: &[&[&str]]) -> Client {
+    let mut client = server.client();
+    client
+        .send_raw(&commands.iter().flat_map(|command| encode(command)).collect::<Vec<_>>())
+        .expect("it is sent");
+    client
+}
+
+/// Checks that a client has got nothing so far.
+#[track_caller]
+fn waits(client: Client) -> Client {
+    let mut client = client.with_deadline(Duration::from_millis(50));
+    assert_eq!(client.try_read(), Err(ClientError::Timeout(Vec::new())));
+    client.with_deadline(AGREE)
+}
+
+#[track_caller]
+fn next(client: &mut Client) -> Value {
+    client.try_read().expect("a reply")
+}
+
+#[test]
+fn a_reply_waits_for_the_replica_only_if_it_shows_a_change_that_the_replica_lacks() {
+    let (primary, replica) = shard(setup(NEVER).with("notify-keyspace-events", "K$"));
+    // The pipeline of these reads is divided between both cores.
+    let quiet: Vec<_> = (0..8).map(|i| vec!["GET".to_owned(), format!("quiet{i}")]).collect();
+    served(&primary, &["SET", "quiet0", "v"]);
+    let mut subscriber = primary.client();
+    subscriber.call(&["SUBSCRIBE", "__keyspace@0__:a"]);
+    freeze(replica.pid());
+
+    let writer = sent(&primary, &[&["INCR", "a"]]);
+    await_info(&primary, &["cmdstat_incr:calls=1,"]);
+    let mut other = primary.client();
+    assert_eq!(other.pipeline(&quiet)[0].text(), "v");
+    assert_eq!(other.call(&["PING"]).text(), "PONG");
+    assert!(other.call(&["GET", "a", "b"]).is_error());
+    let divided: Vec<Vec<&str>> =
+        quiet.iter().map(|get| vec!["GET", &get[1]]).chain([vec!["GET", "a"]]).collect();
+    let readers = [
+        sent(&primary, &[&["GET", "a"]]),
+        sent(&primary, &[&["DBSIZE"]]),
+        sent(&primary, &[&["EVAL", "return redis.call('GET', KEYS[1])", "1", "a"]]),
+        sent(&primary, &[&["BLPOP", "list", "0.01"]]),
+        sent(&primary, &[&["PUBLISH", "news", "x"]]),
+        sent(&primary, &divided.iter().map(Vec::as_slice).collect::<Vec<_>>()),
+    ];
+    let (mut writer, mut subscriber, mut readers) = (waits(writer), waits(subscriber), readers.map(waits));
+
+    thaw(replica.pid());
+    assert_eq!(next(&mut writer).integer(), 1);
+    assert_eq!(next(&mut subscriber).items()[2].text(), "incrby");
+    let one = Value::Bulk(b"1".to_vec());
+    let first =
+        [one.clone(), Value::Integer(2), one, Value::Null, Value::Integer(0), Value::Bulk(b"v".to_vec())];
+    assert_eq!(readers.each_mut().map(next), first);
+}
+
+#[test]
+fn without_a_lease_each_read_waits_for_the_replica() {
+    let (primary, replica) = shard(setup(NEVER).with("sync-commit-lease", "0"));
+    served(&primary, &["SET", "k", "v"]);
+    freeze(replica.pid());
+    let mut reader = waits(sent(&primary, &[&["GET", "k"]]));
+    thaw(replica.pid());
+    assert_eq!(next(&mut reader).text(), "v");
+}
+
+#[test]
+fn a_replica_serves_no_keys_and_nobody_loads_old_data() {
+    let (primary, replica) = shard(setup(NEVER).with("enable-debug-command", "yes"));
+    served(&primary, &["SET", "k", "v"]);
+    let mut client = replica.client();
+    assert_eq!(client.call(&["DBSIZE"]).integer(), 1, "the write was there before its reply");
+    client.call(&["READONLY"]).ok();
+    assert_eq!(moved_to(&client.call(&["GET", "k"])), Some(primary.port()));
+    for server in [&primary, &replica] {
+        assert!(server.client().call(&["DEBUG", "RELOAD", "NOSAVE"]).text().contains("sync commit"));
+    }
+}
+
+#[test]
+fn a_silent_replica_is_dropped_unless_the_set_has_to_keep_it() {
+    let (primary, replica) = shard(setup(SOON));
+    freeze(replica.pid());
+    assert_eq!(primary.client().with_deadline(AGREE).call(&["INCR", "k"]).integer(), 1);
+    await_members(&primary, 1);
+
+    primary.client().call(&["CONFIG", "SET", "min-sync-replicas", "1"]).ok();
+    await_info(&primary, &["sync_commit_lacks_replicas:1"]);
+    for command in [&["INCR", "k"][..], &["GET", "k"], &["DBSIZE"]] {
+        assert!(primary.client().call(command).text().starts_with("NOREPLICAS "), "{command:?}");
+    }
+    thaw(replica.pid());
+    assert_eq!(served(&primary, &["GET", "k"]).text(), "1");
+}
+
+#[test]
+fn a_write_that_cannot_be_confirmed_ends_its_connection_without_a_reply() {
+    let (primary, replica) = shard(setup(NEVER).with("min-sync-replicas", "1"));
+    served(&primary, &["SET", "k", "1"]);
+    freeze(replica.pid());
+    let mut writer = sent(&primary, &[&["INCR", "k"]]).with_deadline(AGREE);
+    await_info(&primary, &["cmdstat_incr:calls=1,"]);
+    primary.client().call(&["CONFIG", "SET", "cluster-node-timeout", "200"]).ok();
+    assert_eq!(writer.try_read(), Err(ClientError::Closed(Vec::new())));
+    thaw(replica.pid());
+}
+
+#[test]
+fn the_end_of_the_mode_lets_held_replies_leave_and_it_can_begin_again() {
+    let (primary, replica) = shard(setup(NEVER));
+    let mut operator = primary.client();
+    served(&primary, &["SET", "k", "1"]);
+    freeze(replica.pid());
+    let mut writer = waits(sent(&primary, &[&["INCR", "k"]]));
+    operator.call(&["CONFIG", "SET", "sync-commit", "no"]).ok();
+    operator.call(&["CLUSTER", "SYNC", "OFF"]).ok();
+    assert_eq!(next(&mut writer).integer(), 2);
+    assert_eq!(writer.call(&["INCR", "k"]).integer(), 3);
+
+    thaw(replica.pid());
+    operator.call(&["CONFIG", "SET", "sync-commit", "yes"]).ok();
+    await_members(&primary, 2);
+    assert_eq!(writer.call(&["INCR", "k"]).integer(), 4);
+}
+
+#[test]
+fn the_only_member_leads_again_if_its_files_have_all_that_it_has_acknowledged() {
+    let mut server = setup(SOON).with("sync-commit-lease", "100").with("appendonly", "yes").start();
+    own_all_slots(&server);
+    await_members(&server, 1);
+    assert_eq!(served(&server, &["INCR", "k"]).integer(), 1);
+    server = server.crash().start_again();
+    assert_eq!(served(&server, &["INCR", "k"]).integer(), 2);
+
+    server.client().call(&["CONFIG", "SET", "appendonly", "no", "save", "3600 1"]).ok();
+    server = server.stop().with("appendonly", "no").start_again();
+    assert_eq!(served(&server, &["INCR", "k"]).integer(), 3);
+
+    // The snapshot lacks the last write.
+    server = server.crash().start_again();
+    await_info(&server, &["loading:0", "sync_commit_is_member:0", "ACCEPT-LOSS"]);
+    for command in [&["GET", "k"][..], &["DBSIZE"]] {
+        assert!(server.client().call(command).text().starts_with("CLUSTERDOWN "), "{command:?}");
+    }
+    server.client().call(&["CLUSTER", "SYNC", "ACCEPT-LOSS"]).ok();
+    assert_eq!(served(&server, &["GET", "k"]).text(), "2");
+}
+
+#[test]
+fn a_primary_that_wakes_after_its_successor_has_written_shows_no_old_value() {
+    let (primaries, replica) = cluster(&setup(SOON));
+    let old = &primaries[0];
+    served(old, &["SET", "{b}k", "old"]);
+    await_members(old, 2);
+    let mut reader = old.client().with_deadline(AGREE);
+    reader.call(&["PING"]);
+    freeze(old.pid());
+    assert_eq!(served(&replica, &["SET", "{b}k", "new", "GET"]).text(), "old");
+    reader.send(&["GET", "{b}k"]).expect("it is sent");
+    thaw(old.pid());
+    let reply = reader.try_read();
+    assert!(matches!(reply, Ok(Value::Error(_)) | Err(ClientError::Closed(_))), "{reply:?}");
+    await_members(&replica, 2);
+}
+
+#[test]
+fn a_manual_failover_answers_every_command_and_keeps_every_write() {
+    let (primaries, replica) = cluster(&setup(NEVER));
+    let (old, written) = (&primaries[0], AtomicU64::new(0));
+    served(old, &["SET", "{b}k", "0"]);
+    std::thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| {
+                let (mut client, pipeline) =
+                    (old.client().with_deadline(AGREE), [vec!["GET", "{b}k"], vec!["INCR", "{b}k"]]);
+                while let [_, Value::Integer(_)] = client.pipeline(&pipeline)[..] {
+                    written.fetch_add(1, Ordering::Relaxed);
+                }
+                assert_eq!(moved_to(&client.call(&["GET", "{b}k"])), Some(replica.port()));
+            });
+        }
+        wait::until(AGREE, || (written.load(Ordering::Relaxed) > 50).then_some(()));
+        replica.client().call(&["CLUSTER", "FAILOVER"]).ok();
+    });
+    // The lease would last five minutes if the old primary had not given it up.
+    assert_eq!(served(&replica, &["GET", "{b}k"]).text(), written.into_inner().to_string());
+    await_members(&replica, 2);
+    assert_eq!(count(&mut replica.client(), "stats", "sync_full"), 0);
+}
