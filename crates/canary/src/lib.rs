@@ -60,6 +60,12 @@ pub enum Bug {
     CopyKeepsName,
     /// A new leader continues a log of the former term that is longer than its own was.
     ForkIgnored,
+    /// With sync commit, the target of a migration asks for the slots before its in-sync set has the keys.
+    HandsOverUncommitted,
+    /// With sync commit, a source takes granted slots back without a refusal of the target.
+    TakesBackUnasked,
+    /// With sync commit, a claim on the bus deletes keys.
+    ClaimTakesSlots,
 }
 
 thread_local! {

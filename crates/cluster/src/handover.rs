@@ -17,6 +17,7 @@
 //!    gone. So whoever is elected next either has the slots with their keys, or leaves them to a node that has.
 //!
 //! All of it rests on pings and their answers, so the target may be Valkey. `docs/internals/design/0021` has the reasons.
+//! With sync commit, an offer ends at the grant, and `sync/transfers.rs` goes on.
 
 use crate::machine::Cluster;
 use crate::manual_failover::ManualFailover;
@@ -28,7 +29,7 @@ use std::collections::BTreeMap;
 /// Ticks from the grant to the first question: the target's lease, and a margin.
 const PATIENCE: u64 = crate::takeover::LEASE_MS / 100 + 10;
 /// Ticks after the grant for which clients wait. Then they get TRYAGAIN.
-const CLIENTS_WAIT: u64 = 10;
+pub(crate) const CLIENTS_WAIT: u64 = 10;
 /// For how long a voter's last message shows that we are with the majority, milliseconds.
 const FRESH_MS: u64 = 1000;
 /// How many epochs a failed target may have drawn unheard: one for each of its imports.
@@ -48,6 +49,10 @@ pub enum Handover {
     Moved,
     /// After `Granted`: the target has not taken the slots, and never will. Writes may go on.
     Kept,
+    /// At any time: this shard has sync commit, and the target has not told of a record.
+    OtherMode,
+    /// At any time: this node no longer leads its shard with sync commit. The next leader decides.
+    Undecided,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,16 +100,20 @@ impl Answers {
 }
 
 impl Cluster {
-    /// Notes that the keys of these slots begin to be copied to the target. Returns `false` if a slot is not ours, or is still
-    /// in an earlier offer.
-    pub fn offer_slots(&mut self, now_ms: u64, slots: &SlotSet, target: NodeId) -> bool {
-        if !self.owns_all(slots) || self.offered_slots().intersects(slots) {
+    /// Notes that the job with this name begins to copy the keys of these slots to the target. Returns `false` if a slot is not
+    /// ours, or is still in an earlier offer.
+    pub fn offer_slots(&mut self, now_ms: u64, name: &str, slots: &SlotSet, target: NodeId) -> bool {
+        if !self.owns_all(slots)
+            || self.offered_slots().intersects(slots)
+            || self.unheld_slots().intersects(slots)
+        {
             return false;
         }
         let save = Some(self.saves.asked + 1);
         let answers = Answers::default();
         self.offers.push(Offer { slots: slots.clone(), target, stage: Stage::Copying, save, answers });
         self.note_atomic_move(slots);
+        self.note_export(name, slots, target);
         self.maintenance.note_begun(target, slots);
         self.finish_turn(now_ms);
         true
@@ -113,14 +122,19 @@ impl Cluster {
     /// Ends the offer of these slots, unless they have been granted.
     pub fn withdraw_slots(&mut self, now_ms: u64, slots: &SlotSet) {
         self.offers.retain(|offer| offer.slots != *slots || offer.is_granted());
+        self.forget_export(slots);
         self.todo.membership();
         self.finish_turn(now_ms);
     }
 
     /// Asks to let the target take these slots. No write to them may run until [`Output::Handover`] allows it.
     pub fn grant_slots(&mut self, now_ms: u64, slots: &SlotSet) {
-        match self.offers.iter_mut().find(|offer| offer.slots == *slots && offer.stage == Stage::Copying) {
-            Some(offer) => offer.stage = Stage::Wanted,
+        match self.offers.iter().position(|offer| offer.slots == *slots && offer.stage == Stage::Copying) {
+            Some(at) if self.must_give(slots) => {
+                self.offers.remove(at);
+                self.give_slots(slots);
+            }
+            Some(at) => self.offers[at].stage = Stage::Wanted,
             None => self.stage(Output::Handover(Box::new(slots.clone()), Handover::Refused)),
         }
         self.finish_turn(now_ms);
@@ -162,6 +176,7 @@ impl Cluster {
             _ => false,
         });
         slots.intersect_with(&self.me().slots);
+        slots.union_with(&self.unheld_slots());
         slots
     }
 

@@ -34,7 +34,7 @@ use crate::routing::RoutingState;
 use crate::slots::SlotTable;
 use crate::stray_keys::StrayKeys;
 use crate::succession::Succession;
-use crate::sync::SyncState;
+use crate::sync::{SyncState, Transfers};
 use crate::takeover::Imports;
 use crate::{text, LinkId, LogLevel, Output, Settings, ShardId};
 use std::collections::{BTreeMap, VecDeque};
@@ -73,6 +73,7 @@ pub struct Cluster {
     pub(crate) open_slots: OpenSlots,
     pub(crate) offers: Vec<Offer>,
     pub(crate) imports: Imports,
+    pub(crate) transfers: Transfers,
     pub(crate) atomic_slots: AtomicSlots,
     pub(crate) stray_keys: StrayKeys,
     pub(crate) inheritance: Inheritance,
@@ -188,6 +189,7 @@ impl Cluster {
             open_slots: OpenSlots::default(),
             offers: Vec::new(),
             imports: Imports::default(),
+            transfers: Transfers::default(),
             atomic_slots: AtomicSlots::default(),
             stray_keys: StrayKeys::default(),
             inheritance: Inheritance::default(),
@@ -258,6 +260,7 @@ impl Cluster {
         self.consider_migration(now_ms);
         self.seek_successor();
         self.tick_sync();
+        self.tick_transfers();
         self.reclaim_slots();
         self.tick_offers(now_ms);
         self.age_atomic_slots();
@@ -569,6 +572,7 @@ impl Cluster {
     /// Ends a turn; the top of this file shows the order.
     pub(crate) fn finish_turn(&mut self, now_ms: u64) {
         self.review_sync();
+        self.review_exports();
         self.review_offers();
         self.review_imports();
         self.review_growth();

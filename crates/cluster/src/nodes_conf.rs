@@ -211,7 +211,7 @@ impl Cluster {
                 out.push_str(&format!(" {name} {}", text_of(slots)));
             }
         }
-        for (slots, target, epoch) in self.stored_offers() {
+        for (slots, target, epoch) in self.stored_offers().filter(|_| !self.sync.has_record()) {
             out.push_str(&format!(" offered1 {target}:{epoch}:{}", text_of(slots)));
         }
         if let Some(phase) = self.forming.growth.phase.word() {
@@ -458,9 +458,18 @@ fn read_slots(line: &mut Line, field: &str) -> Result<(), LoadProblem> {
     Ok(())
 }
 
-fn text_of(slots: &SlotSet) -> String {
+pub(crate) fn text_of(slots: &SlotSet) -> String {
     let ranges = slots.ranges().filter_map(|(first, last)| SlotRange::new(first, last));
     ranges.map(|range| range.to_string()).collect::<Vec<_>>().join(",")
+}
+
+/// Reads what [`text_of`] writes.
+pub(crate) fn slots_of_text(text: &str) -> Option<SlotSet> {
+    let mut slots = SlotSet::new();
+    for range in text.split_terminator(',') {
+        slots.insert_range(range.parse().ok()?);
+    }
+    Some(slots)
 }
 
 fn set_of(ranges: &[SlotRange]) -> SlotSet {

@@ -104,6 +104,9 @@ impl Cluster {
             (Body::Module { id: crate::atomic_slots::MODULE, payload, .. }, Some(sender)) => {
                 self.receive_atomic_slots(sender, &payload)
             }
+            (Body::Module { id: crate::sync::TRANSFER_MODULE, payload, .. }, Some(sender)) => {
+                self.receive_transfer(sender, &payload)
+            }
             (Body::Module { id: crate::users::MODULE, payload, .. }, Some(sender)) => {
                 self.stage(Output::Users { from: self.nodes[sender].id, payload })
             }

@@ -125,7 +125,7 @@ impl Cluster {
     pub fn may_set_slots(&self) -> Result<(), ClusterError> {
         match () {
             () if self.me().is_replica() => Err(ClusterError::SetslotOnReplica),
-            () if self.sync.status.is_on => Err(ClusterError::MovesOnlyAtomically),
+            () if self.sync.has_record() => Err(ClusterError::MovesOnlyAtomically),
             () => Ok(()),
         }
     }

@@ -20,7 +20,7 @@
 //! 6. A primary that loses its last slot to a claim has been replaced. It becomes a replica of the node that has the
 //!    slot, and so do its replicas.
 //! 7. A primary deletes the keys of a slot that it loses, unless it was migrating that slot (`stray_keys.rs`), or has
-//!    granted it (`handover.rs`).
+//!    granted it (`handover.rs`). With sync commit, no claim deletes keys (`sync/transfers.rs`).
 
 use crate::codec::{Body, Header};
 use crate::machine::Cluster;
@@ -184,7 +184,9 @@ impl Cluster {
             let (count, winner) = (lost.len(), self.nodes[claimant].label());
             let text = format!("Lost {count} slot(s) to {winner}, which claims them with a newer epoch");
             self.log(LogLevel::Notice, text);
-            self.stage(Output::DropKeys(Box::new(lost)));
+            if !self.sync.has_record() || canary::is_planted(canary::Bug::ClaimTakesSlots) {
+                self.stage(Output::DropKeys(Box::new(lost)));
+            }
         }
         self.inherit_claim(claimant);
         self.follow_top_primary();

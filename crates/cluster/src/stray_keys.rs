@@ -14,7 +14,7 @@
 //!    moves the keys to the owner.
 //! 3. A slot that we were migrating stays marked so until its keys are counted. A restart in between deletes nothing.
 //!
-//! Not here: keys in doubt, and those of a replica that takes over (`inheritance.rs`).
+//! Not here: keys in doubt, and those of a replica that takes over (`inheritance.rs`); a shard with sync commit (`sync/transfers.rs`).
 
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
@@ -43,6 +43,7 @@ impl Cluster {
         self.routing.is_loading = false;
         self.todo.state = true;
         if self.me().is_primary()
+            && !self.sync.is_on()
             && !self.is_being_promoted()
             && !canary::is_planted(canary::Bug::BusRunsDuringLoad)
         {
@@ -154,8 +155,8 @@ impl Cluster {
     pub(crate) fn follow_unless_keys_are_left(&mut self, successor: NodeKey) -> bool {
         let open = self.open_and_unclaimed_slots();
         let is_own_shard = self.nodes[successor].shard == self.me().shard;
-        if !is_own_shard && !self.granted_slots().is_empty() {
-            // The end of the last offer brings us here again.
+        if !is_own_shard && (!self.granted_slots().is_empty() || self.sync.has_record()) {
+            // The end of the last offer brings us here again. With sync commit, the record says when a shard has nothing left.
             return false;
         }
         let follows = open.is_empty() || is_own_shard;

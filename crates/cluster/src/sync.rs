@@ -15,11 +15,14 @@
 //! 7. A replica is awaited before it is proposed.
 //! 8. The record names its voters, and the first one needs the consent of all primaries and the whole shard (`founding.rs`).
 //! 10. A node follows no older term than its last one, and saves a term before it leads or follows (`receive.rs`).
+//! 11. The record has the shard's slots, and a hand-over changes the records of both shards (`transfers.rs`).
+//! 13. Claims on the bus only route.
 //!
 //! A node whose shard has no record, and that has no `sync-commit yes`, only answers.
 
 mod changes;
 mod founding;
+mod holdings;
 mod leader;
 mod message;
 mod proposer;
@@ -29,11 +32,13 @@ mod requests;
 mod shell;
 mod status;
 mod stored;
+mod transfers;
 mod votes;
 
 pub(crate) use message::MODULE;
 pub use shell::{Member, Progress, SyncOrders, SyncReport, SyncRole, SyncStatus, Term};
 pub(crate) use stored::Stored;
+pub(crate) use transfers::{Admission, Transfers, MODULE as TRANSFER_MODULE};
 
 use crate::codec::Body;
 use crate::machine::Cluster;
@@ -140,6 +145,11 @@ impl SyncState {
         self.known().is_some_and(|record| record.stage != Stage::Draft)
     }
 
+    /// Returns whether the mode is on in this node's shard, or may be at any moment.
+    pub fn has_record(&self) -> bool {
+        self.shard.is_some()
+    }
+
     /// Returns whether a node of this shard may succeed its primary, as far as we know.
     pub fn may_succeed(&self, node: NodeId) -> bool {
         let has_it = |members: &BTreeSet<Member>| {
@@ -232,6 +242,7 @@ impl Cluster {
     pub(crate) fn forget_record(&mut self) {
         self.step_down();
         if self.sync.shard.take().is_some() {
+            self.transfers.forget_added();
             self.sync.report = SyncReport::default();
             self.sync.record_since = u64::MAX;
             self.todo.save_first();

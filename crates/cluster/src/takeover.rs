@@ -11,9 +11,12 @@
 //!    asks for votes: the epoch that we draw without asking would beat the winner's, or be beaten by it.
 //! 3. We serve the slots when nodes.conf has them, and so at the moment when our headers have them. Until then the source's
 //!    shard gets no answer to its pings, which would say that we have not taken the slots.
+//!
+//! With sync commit, `sync/transfers.rs` opens an import and takes its slots in place of these rules.
 
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
+use crate::sync::Admission;
 use crate::{LinkId, LogLevel, NodeId, Output};
 use slot::SlotSet;
 use std::collections::BTreeMap;
@@ -65,6 +68,17 @@ pub enum ImportError {
     /// A replica has come that does not have the keys.
     #[error("A replica of the target does not have the imported keys")]
     ReplicaLacksKeys,
+    /// This shard has sync commit, and the source has not told of a record, or this node does not lead.
+    #[error("With sync commit, both shards must be in the mode, and their primaries must lead")]
+    OtherMode,
+    /// The slots would not be served here.
+    #[error("The target has fewer in-sync replicas than min-sync-replicas")]
+    LacksReplicas,
+    /// The record may have the slots, so the shell must not delete the keys.
+    #[error(
+        "The target no longer leads its shard. The next leader tells the source whether it has the slots"
+    )]
+    Undecided,
 }
 
 /// What has become of an import.
@@ -79,7 +93,8 @@ pub enum Takeover {
     },
     /// The slots are this node's. The import is over.
     Taken,
-    /// The import cannot go on. The shell has to delete its keys, and then to call [`Cluster::end_import`].
+    /// The import cannot go on. The shell has to delete its keys, unless the import is [`ImportError::Undecided`], and then to call
+    /// [`Cluster::end_import`].
     Failed(ImportError),
 }
 
@@ -116,12 +131,13 @@ impl Imports {
 }
 
 impl Cluster {
-    /// Begins the import with this number. [`Output::Takeover`] tells how it goes on.
-    pub fn begin_import(&mut self, now_ms: u64, number: u64, slots: &SlotSet, source: &[u8]) {
+    /// Begins the import with this number, for the job with this name. [`Output::Takeover`] tells how it goes on.
+    pub fn begin_import(&mut self, now_ms: u64, number: u64, name: &str, slots: &SlotSet, source: &[u8]) {
         match self.may_import(slots, source) {
             Ok(source) => {
                 let (slots, save) = (slots.clone(), self.saves.asked + 1);
                 self.note_atomic_move(&slots);
+                self.note_import(number, name, &slots, source);
                 let import = Import { slots, source, save, replicas: None, has_failed: false };
                 self.imports.open.insert(number, import);
             }
@@ -133,6 +149,12 @@ impl Cluster {
     /// Takes the slots of an import. The source has granted them under `epoch`, `age_ms` after it was asked, and so many
     /// replicas have all keys.
     pub fn take_slots(&mut self, now_ms: u64, number: u64, epoch: u64, age_ms: u64, replicas: usize) {
+        if self.admission_of(number) != Admission::Ordinary {
+            if self.imports.open.get(&number).is_some_and(|import| !import.has_failed) {
+                self.take_gift(number);
+            }
+            return self.finish_turn(now_ms);
+        }
         let Some(mut import) = self.imports.open.remove(&number) else { return };
         let obstacle = self.end_of(&import).or(match () {
             () if age_ms > LEASE_MS => Some(ImportError::TooLate),
@@ -154,6 +176,13 @@ impl Cluster {
     /// Ends an import that has failed. Its keys are deleted.
     pub fn end_import(&mut self, number: u64) {
         self.imports.open.remove(&number);
+        self.forget_import(number);
+    }
+
+    /// Returns whether slots come here, or have just come, without sync commit.
+    pub(crate) fn has_ordinary_import(&self) -> bool {
+        let is_ordinary = |&number: &u64| self.admission_of(number) == Admission::Ordinary;
+        self.imports.has_unclaimed() || self.imports.open.keys().any(is_ordinary)
     }
 
     /// Returns the address at which this node asks another one as a client.
@@ -167,12 +196,19 @@ impl Cluster {
         if self.imports.is_empty() {
             return;
         }
-        let replicas = self.live_replicas();
+        // With sync commit, the shell waits for the in-sync set.
+        let replicas = if self.sync.has_record() { 0 } else { self.live_replicas() };
         for (number, mut import) in std::mem::take(&mut self.imports.open) {
-            let obstacle = self.end_of(&import);
+            let admission = self.admission_of(number);
+            let obstacle = match admission {
+                Admission::Taking => None,
+                Admission::Failed(error) => Some(error),
+                _ => self.end_of(&import),
+            };
             self.fail_import(number, &mut import, obstacle);
             // Slots that have just left this node come back when their old keys are deleted.
             let is_ready = !import.has_failed
+                && admission != Admission::Waits
                 && self.saved_version() >= import.save
                 && !self.offered_slots().intersects(&import.slots);
             if is_ready && import.replicas != Some(replicas) {

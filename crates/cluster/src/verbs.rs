@@ -186,7 +186,7 @@ impl Cluster {
 
     /// Checks that an operator may take these slots from their owners. With sync commit, this node keeps its own.
     fn may_release(&self, slots: &SlotSet) -> Result<(), ClusterError> {
-        match self.sync.status.is_on && slots.intersects(&self.me().slots) {
+        match self.sync.has_record() && slots.intersects(&self.me().slots) {
             true => Err(ClusterError::MovesOnlyAtomically),
             false => Ok(()),
         }
@@ -247,6 +247,7 @@ impl Cluster {
         }
         if adding {
             self.todo.gain();
+            self.note_added_slots(slots);
         }
         self.todo.membership();
         self.finish_turn(now_ms);

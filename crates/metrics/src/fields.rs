@@ -162,6 +162,7 @@ pub const OF_NODE: &[Metric] = &[
     metric("ringslot_sync_commit_term", "sync_commit_term", "The last term in which this node has led or followed."),
     metric("ringslot_sync_commit_leads", "sync_commit_leads", "Whether this node leads its shard."),
     metric("ringslot_sync_commit_members", "sync_commit_members", "Copies in the in-sync set, with that of the primary."),
+    metric("ringslot_sync_commit_unknown_outcomes_total", "sync_commit_unknown_outcomes", "Connections that were closed because their replies were not committed."),
 ];
 
 /// Metrics of a replica, with the address of its primary.

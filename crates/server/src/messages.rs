@@ -218,8 +218,15 @@ pub enum ForExports {
 
 /// What an import of slots asks of the cluster. The answers are [`ToHub::Import`].
 pub enum FromImport {
-    /// These slots are to come from the node with this id.
-    Begin(Arc<slot::SlotSet>, String),
+    /// An import begins.
+    Begin {
+        /// The name of its job.
+        name: String,
+        /// The slots that are to come.
+        slots: Arc<slot::SlotSet>,
+        /// The id of their owner.
+        source: String,
+    },
     /// The source has granted the slots.
     Take {
         /// The epoch that it has told.

@@ -16,6 +16,7 @@ use crate::manual_failover::ManualFailover;
 use crate::replication::Promotion;
 use crate::{LogLevel, NodeId};
 use canary::{is_planted, Bug};
+use std::sync::Arc;
 
 /// For how many ticks a primary leaves the shard to a node whose record it has found. That node may be about to claim the slots.
 const COURTESY: u64 = 20;
@@ -97,6 +98,7 @@ impl Cluster {
                 LogLevel::Notice,
                 format!("Sync commit: this node no longer leads in term {}", leader.term),
             );
+            self.end_transfers();
             // The shell must not take a later `Off` for a reason to send the replies that it holds.
             self.give_orders();
         }
@@ -152,6 +154,7 @@ impl Cluster {
             Part::Leader(leader) => {
                 shard.proposer.last_number > leader.settled.ballot.number
                     || self.sync.requests.wants_end()
+                    || self.transfers.wants_change()
                     || leader.wants_change(self.settings.min_sync_replicas)
             }
             Part::Idle | Part::Successor(_) => false,
@@ -210,11 +213,12 @@ impl Cluster {
     /// Begins the second round, with what follows from the newest record.
     pub(super) fn propose(&mut self) {
         let Some(next) = self.next_record() else { return self.step_down() };
+        let holdings = self.propose_holdings();
         let Some(shard) = &mut self.sync.shard else { return };
         if let Part::Candidate(candidacy) = &mut shard.part {
             candidacy.is_first = shard.proposer.known.stage == Stage::Draft;
         }
-        shard.proposer.propose(Record { shard: self.nodes[self.myself].shard, ..next });
+        shard.proposer.propose(Record { shard: self.nodes[self.myself].shard, holdings, ..next });
         self.ask_voters();
     }
 
@@ -260,17 +264,20 @@ impl Cluster {
                 let promotion =
                     if let Part::Candidate(candidacy) = part { candidacy.promotion } else { None };
                 *part = Part::Idle;
+                self.end_transfers();
                 self.end_everywhere(&record);
                 promotion.into_iter().for_each(|promotion| self.lead(promotion));
             }
             (Part::Leader(leader), _) => {
                 let has_other_members = leader.settled.members != record.members;
+                let holdings = Arc::clone(&record.holdings);
                 leader.settle(record, version);
                 shard.told.clear();
                 if has_other_members {
                     self.log_members();
                 }
                 self.tell_shard();
+                self.settle_transfers(holdings);
             }
             (Part::Candidate(candidacy), Some(own))
                 if shard.term.is_none_or(|term| term.number < record.ballot.number) =>
@@ -324,6 +331,7 @@ impl Cluster {
 
     fn begin_term(&mut self, record: Record, own: Member) {
         let (version, term) = (self.sync.next_version(), record.ballot.number);
+        self.begin_transfers(&record);
         let Some(shard) = &mut self.sync.shard else { return };
         shard.part = Part::Leader(Leader::new(record, own, version));
         shard.told.clear();

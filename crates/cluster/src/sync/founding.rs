@@ -7,6 +7,8 @@
 //! 1. All primaries with slots and all replicas of the shard must agree. A replica that has agreed takes over only by a change
 //!    of the record, which ends a draft. A primary that has agreed tells the record to each replica that asks for its vote.
 //! 2. A shard that has served without the mode goes on serving meanwhile. Any other serves nothing until the mode is on.
+//! 3. The first record has the primary's slots. So no draft is made while slots move, and none move by the rules without the mode
+//!    once there is one.
 
 use super::leader::choose_voters;
 use super::message::Message;
@@ -19,7 +21,7 @@ use crate::{ClusterState, NodeId};
 impl Cluster {
     /// Returns whether this node wants the mode to be on in its shard.
     pub(super) fn wants_record(&self) -> bool {
-        self.settings.sync_commit && self.me().is_voter()
+        self.settings.sync_commit && (self.me().is_voter() || self.is_offered_slots())
     }
 
     /// Returns whether this node has made a draft, and still wants it.
@@ -58,7 +60,7 @@ impl Cluster {
     pub(super) fn draft_record(&mut self) {
         let is_due = self.sync.shard.is_none() && self.wants_record() && self.routing.started();
         // A replica of a primary that came back may have more data.
-        if !is_due || self.came_back() || self.objectors().next().is_some() {
+        if !is_due || self.came_back() || self.has_open_moves() || self.objectors().next().is_some() {
             return;
         }
         let name = self.rng.next();
@@ -70,8 +72,18 @@ impl Cluster {
             members: Default::default(),
             voters: choose_voters(name, &Default::default(), &self.primaries()),
             next_voters: Default::default(),
+            holdings: Default::default(),
         });
         self.ask_for_consent();
+    }
+
+    /// Rule 3: returns whether slots move to or from this node without a record.
+    pub(super) fn has_open_moves(&self) -> bool {
+        let is_open = !self.slots.migrating_to.is_empty() || !self.slots.importing_from.is_empty();
+        is_open
+            || !self.offers.is_empty()
+            || !self.given_slots.slots().is_empty()
+            || self.has_ordinary_import()
     }
 
     /// Makes this the record of our shard.

@@ -1,16 +1,18 @@
 //! The record of a shard, and its text in nodes.conf and on the bus.
 //!
 //! ```text
-//!     <name>:<shard>:<number>.<node>:<stage>:<node>.<copy>,...:<voter>,...:<next voter>,...
+//!     <name>:<shard>:<number>.<node>:<stage>:<node>.<copy>,...:<voter>,...:<next voter>,...:<holdings>
 //!
 //!     draft --> on --> ending --> ended
 //!       '----------------^
 //! ```
 
+use super::holdings::Holdings;
 use super::Member;
 use crate::{NodeId, ShardId};
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 
 /// The most copies in a set. Further replicas follow without being members.
 pub(crate) const MAX_MEMBERS: usize = 16;
@@ -49,6 +51,7 @@ pub(crate) struct Record {
     pub voters: BTreeSet<NodeId>,
     /// The list that is to replace `voters`, or nothing.
     pub next_voters: BTreeSet<NodeId>,
+    pub holdings: Arc<Holdings>,
 }
 
 impl Record {
@@ -82,12 +85,13 @@ impl Record {
 
     /// Returns what is kept of the record when the mode has ended.
     pub fn ended(&self) -> Record {
-        let (members, voters, next_voters) = Default::default();
-        Record { stage: Stage::Ended, members, voters, next_voters, ..self.clone() }
+        let (members, voters, next_voters, holdings) = Default::default();
+        Record { stage: Stage::Ended, members, voters, next_voters, holdings, ..self.clone() }
     }
 
     pub fn parse(text: &str) -> Option<Record> {
-        let [name, shard, ballot, stage, members, voters, next] = text.split(':').collect::<Vec<_>>()[..]
+        let [name, shard, ballot, stage, members, voters, next, holdings] =
+            text.split(':').collect::<Vec<_>>()[..]
         else {
             return None;
         };
@@ -103,6 +107,7 @@ impl Record {
             members: parse_list(members, MAX_MEMBERS, member)?,
             voters: parse_list(voters, MAX_VOTERS, parse_node)?,
             next_voters: parse_list(next, MAX_VOTERS, parse_node)?,
+            holdings: Arc::new(Holdings::parse(holdings)?),
         };
         let is_whole = match record.stage {
             Stage::Draft => record.members.is_empty() && !record.voters.is_empty(),
@@ -132,7 +137,11 @@ impl fmt::Display for Record {
         let stage = STAGES.iter().find(|(stage, _)| *stage == self.stage).map_or("", |(_, word)| word);
         let members = list(self.members.iter().map(|Member { node, copy }| format!("{node}.{copy}")));
         let (voters, next) = (list(&self.voters), list(&self.next_voters));
-        write!(f, "{}:{}:{}:{stage}:{members}:{voters}:{next}", self.name, self.shard, self.ballot)
+        write!(
+            f,
+            "{}:{}:{}:{stage}:{members}:{voters}:{next}:{}",
+            self.name, self.shard, self.ballot, self.holdings
+        )
     }
 }
 
@@ -185,6 +194,7 @@ pub(super) mod samples {
             members: members(letters),
             voters: nodes("xyz"),
             next_voters: nodes(""),
+            holdings: Arc::default(),
         }
     }
 }

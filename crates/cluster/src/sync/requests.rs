@@ -85,6 +85,8 @@ impl Cluster {
                 "Sync commit: ending the mode without the voters (user request).".to_owned(),
             );
             self.end_everywhere(&record);
+        } else if self.transfers.is_busy() {
+            return Err(ClusterError::SyncOffWhileSlotsMove);
         } else if self.sync.leader().is_some() {
             self.open_request(Request::End(self.deadline()))?;
         } else {

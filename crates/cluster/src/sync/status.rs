@@ -47,13 +47,19 @@ impl Cluster {
             copy: self.sync.report.copy,
             is_member: self.own_copy().is_some_and(|own| record.members.contains(&own)),
             voters: record.all_voters().collect(),
-            waits_for: self.why_change_waits(shard).or_else(|| self.why_shard_waits(shard)),
+            waits_for: self
+                .why_change_waits(shard)
+                .or_else(|| self.why_shard_waits(shard))
+                .or_else(|| self.why_transfer_waits()),
         }
     }
 
     fn why_mode_waits(&self) -> Option<String> {
         if !self.wants_record() {
             return None;
+        }
+        if self.sync.shard.is_none() && self.has_open_moves() {
+            return Some("The mode begins when no slot is open, or moves to or from this node.".to_owned());
         }
         let Some(node) = self.objectors().next() else {
             let slow = self.sync.shard.as_ref().and_then(|shard| self.why_change_waits(shard));

@@ -63,7 +63,7 @@ pub fn begin_export(
     let name = ReplicationId::random(|| (node.shell.secret_bits)().unwrap_or(now.unix_us)).to_string();
     let mut job = Job::new(name, Operation::Export, ranges, State::Connecting, now.unix_ms());
     (job.source, job.target) = (Some(cluster.my_id().to_string()), Some(target.to_string()));
-    let is_offered = cluster.offer_slots(now.unix_ms(), &job.ranges.set(), target);
+    let is_offered = cluster.offer_slots(now.unix_ms(), &job.name, &job.ranges.set(), target);
     if !is_offered {
         (job.state, job.message) =
             (State::Failed, "An earlier migration of these slots has not been settled".into());

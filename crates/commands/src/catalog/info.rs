@@ -516,7 +516,7 @@ fn replication(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
         report.field("stream_stopped_reason", command);
     }
     if let Some(routing) = &cx.facts.routing {
-        sync_commit::write(report, &routing.sync);
+        sync_commit::write(report, &routing.sync, &facts.sync, &cx.facts.node.hub_counters);
     }
 }
 

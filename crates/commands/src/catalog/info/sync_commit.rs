@@ -1,10 +1,12 @@
 //! The fields of sync commit, which end the section Replication. A node has none until the mode is on, or about to be.
 
 use super::report::{Report, Value};
+use crate::state::facts::SyncFacts;
+use crate::statistics::HubCounters;
 use cluster::{Member, SyncStatus};
 
 /// Adds the fields.
-pub(super) fn write(report: &mut Report, status: &SyncStatus) {
+pub(super) fn write(report: &mut Report, status: &SyncStatus, facts: &SyncFacts, counters: &HubCounters) {
     if !status.is_on && status.waits_for.is_none() {
         return;
     }
@@ -19,6 +21,18 @@ pub(super) fn write(report: &mut Report, status: &SyncStatus) {
     }
     report.field("sync_commit_voters", status.voters.len());
     report.field("sync_commit_lacks_replicas", u8::from(status.lacks_replicas));
+    if status.leads {
+        report.field("sync_commit_offset", facts.committed_offset);
+        report.field("sync_commit_has_lease", u8::from(facts.has_lease));
+        for (number, (node, lag_ms)) in facts.awaited.iter().enumerate() {
+            report.row(
+                "sync_commit_awaited",
+                number,
+                [("node", Value::from(node.to_string())), ("lag_ms", (*lag_ms).into())],
+            );
+        }
+    }
+    report.field("sync_commit_unknown_outcomes", counters.unknown_outcomes.get());
     if let Some(reason) = &status.waits_for {
         report.field("sync_commit_waits_for", reason.replace(char::is_control, " "));
     }
@@ -32,7 +46,7 @@ mod tests {
     fn lines(status: &SyncStatus) -> Vec<String> {
         let mut report = Report::default();
         report.section("Replication");
-        write(&mut report, status);
+        write(&mut report, status, &SyncFacts::default(), &HubCounters::default());
         report.text().lines().skip(1).map(|line| line.replace("sync_commit_", "")).collect()
     }
 
@@ -50,7 +64,7 @@ mod tests {
         };
         let expected = format!(
             "enabled:1|term:7|leads:0|is_member:0|members:1|member0:node={node},copy=00000000000000ff|\
-             voters:3|lacks_replicas:0|waits_for:a majority  of the voters"
+             voters:3|lacks_replicas:0|unknown_outcomes:0|waits_for:a majority  of the voters"
         );
         assert_eq!(lines(&status).join("|"), expected);
     }

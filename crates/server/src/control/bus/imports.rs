@@ -18,8 +18,8 @@ impl Driver {
     /// Handles a request of the import with this number.
     pub(super) fn handle_import(&mut self, now_ms: u64, number: u64, request: FromImport) {
         match request {
-            FromImport::Begin(slots, source) => {
-                self.cluster.begin_import(now_ms, number, &slots, source.as_bytes())
+            FromImport::Begin { name, slots, source } => {
+                self.cluster.begin_import(now_ms, number, &name, &slots, source.as_bytes())
             }
             FromImport::Take { epoch, replicas, asked_ms } => {
                 let age_ms = (runtime::clock::mono_us() / 1000).saturating_sub(asked_ms);

@@ -41,6 +41,7 @@ const LONGEST_PAUSE_MS: u64 = 10_000;
 
 /// Why a job fails when keys vanish at once.
 pub const FLUSHED: &str = "Data was flushed";
+const NOT_LEADING: &str = "This node no longer leads its shard. The next leader finds out who has the slots";
 const SLOTS_LOST: &str = "Slots are no longer owned by myself";
 
 /// The exports of a node that have not ended.
@@ -159,8 +160,10 @@ impl Exports {
             }
             ForExports::Handover(slots, step) => {
                 let mut jobs = self.open.borrow_mut();
-                let is_meant =
-                    |open: &&mut Open| open.export.has_asked_cluster() && slots.intersects(&open.slots);
+                let is_answer = !matches!(step, Handover::OtherMode | Handover::Undecided);
+                let is_meant = |open: &&mut Open| {
+                    (open.export.has_asked_cluster() || !is_answer) && slots.intersects(&open.slots)
+                };
                 jobs.values_mut().filter(is_meant).for_each(|open| handle_handover(open, step, now_ms));
             }
         }
@@ -240,7 +243,11 @@ impl Exports {
         self.env.cx.spawn_kept(self.replication.keep_for(async move {
             let highest = exports.cores.slots_held(version).await;
             exports.env.until(|| exports.log.stream().has_passed(highest)).await;
-            exports.with_job(job, Export::handle_held);
+            // A transaction may have changed other slots, too. The target must not get a half that this shard could lose.
+            match !exports.replication.get().has_sync_commit() || exports.log.confirm(highest).await {
+                true => exports.with_job(job, Export::handle_held),
+                false => exports.with_job(job, |export, now_ms| export.fail(now_ms, NOT_LEADING)),
+            }
         }));
     }
 
@@ -318,6 +325,10 @@ fn handle_handover(open: &mut Open, step: Handover, now_ms: u64) {
         Handover::Moved => Err(SLOTS_LOST),
         Handover::Refused => Err("A failover is under way, or the cluster is down"),
         Handover::Kept => Err("The target did not take the slots"),
+        Handover::OtherMode => {
+            Err("With sync commit, both shards must be in the mode, and their primaries must lead")
+        }
+        Handover::Undecided => Err(NOT_LEADING),
     };
     open.export.handle_decision(now_ms, decision);
 }

@@ -186,7 +186,7 @@ impl Imports {
         self.env.changed.notify();
     }
 
-    /// Waits until the AOF and enough replicas have everything that the cores have done so far.
+    /// Waits until the AOF and enough replicas, or the in-sync set, have everything that the cores have done so far.
     async fn secure(self: Rc<Self>, open: Rc<Open>, has_time: bool, progress: Rc<Progress>) {
         let highest = self.cores.applied(self.cores.tell()).await;
         self.env.until(|| self.log.stream().has_passed(highest) && !self.log.is_held()).await;
@@ -199,6 +199,12 @@ impl Imports {
             AppendFsync::No => false,
         };
         self.storage.await_aof(highest, syncs).await;
+        let must_commit =
+            self.replication.has_sync_commit() && !canary::is_planted(canary::Bug::HandsOverUncommitted);
+        if must_commit && !self.log.confirm(highest).await {
+            open.fail(&ImportError::Failover.to_string());
+            return self.env.changed.notify();
+        }
         let confirmed = || self.replication.count_acknowledged(offset);
         self.env.until(|| Some(confirmed()) >= open.replicas.get()).await;
         progress.secured.set(Some(confirmed()));

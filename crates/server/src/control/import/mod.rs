@@ -205,7 +205,15 @@ impl Imports {
     }
 
     async fn run(self: &Rc<Self>, open: &Rc<Open>, answer: Answer, source: String, ranges: SlotRanges) {
-        self.tell_cluster(open, FromImport::Begin(Arc::clone(&open.slots), source.clone())).await;
+        self.tell_cluster(
+            open,
+            FromImport::Begin {
+                name: open.name.clone(),
+                slots: Arc::clone(&open.slots),
+                source: source.clone(),
+            },
+        )
+        .await;
         self.env.until(|| open.replicas.get().is_some() || open.failure.borrow().is_some()).await;
         if let Err(why) = open.check() {
             self.tell_cluster(open, FromImport::End).await;
@@ -228,7 +236,9 @@ impl Imports {
             tracing::warn!("The import {name} has failed: {why}");
             self.env.node.migrations.update(&name, |job| job.set_state(State::CleaningUp, unix_ms()));
             self.env.until(|| open.errands.get() == 0).await;
-            self.clear(open).await;
+            if open.outcome.get() != Some(Err(ImportError::Undecided)) {
+                self.clear(open).await;
+            }
         }
         let (has_succeeded, message) = (result.is_ok(), result.err().unwrap_or_default());
         self.append(Step::Finish { name: name.clone(), has_succeeded, message: message.clone() }).await;

@@ -1,0 +1,326 @@
+//! Which slots a shard with sync commit has, and how they move to another one (rules 11 and 13).
+//!
+//! ```text
+//!     source   offer   keys, pause   record: gift   grant                               record: no gift   deletes
+//!     target   import  keys are committed                  record: slots, receipt   serves                   record: no receipt
+//!     bus         Expected, Offered                                 Given?       Taken or Refused       Closed
+//! ```
+//!
+//! The record says which slots the shard has (`holdings.rs`), so each leader knows them from its first change on.
+//!
+//! 1. A node serves only the slots of its last change that has succeeded, and only while it leads.
+//! 2. A wish stays until a change with it has succeeded, or the term ends. A change that seemed to fail may have fulfilled it.
+//! 3. A leader says that its record lacks a gift or a receipt only after a change that it has proposed since it was asked. A
+//!    deposed leader has an old record, and its changes fail.
+//! 4. A claim on the bus changes only the table of slots. It deletes no keys, and makes no node leave its shard. A leader whose
+//!    table lacks a slot of its record makes a change, and then claims the slot under a new epoch.
+//! 5. When a term begins, the keys of other shards' slots are deleted, unless the record has these slots as a gift.
+//!
+//! `source.rs` and `target.rs` have the two ends, and `model.rs` checks the rules.
+
+mod message;
+#[cfg(test)]
+mod model;
+mod source;
+mod target;
+
+pub(crate) use message::MODULE;
+pub(crate) use target::Admission;
+
+use super::holdings::{Deal, Holdings, Party, Wish};
+use super::record::Record;
+use crate::codec::Body;
+use crate::machine::Cluster;
+use crate::nodes::NodeKey;
+use crate::{LogLevel, NodeId, Output};
+use canary::{is_planted, Bug};
+use message::{Kind, Message, NO_RECORD};
+use slot::{Slot, SlotSet};
+use source::Export;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use target::Import;
+
+/// Ticks until a message that has no answer is repeated.
+const REPEAT: u64 = 5;
+/// For how many ticks the two shards may look for each other when a job begins.
+const INTRODUCTIONS: u64 = 100;
+/// After so many ticks, operators are told that a hand-over waits.
+const LONG: u64 = 20;
+/// After so many ticks without a node in the table, a shard counts as removed by an operator.
+const FORGOTTEN: u64 = 600;
+
+#[derive(Debug, Default)]
+pub(crate) struct Transfers {
+    /// What this node knows while it leads.
+    lead: Option<Lead>,
+    /// Slots that an operator has added, and that the record may lack.
+    added: SlotSet,
+    exports: Vec<Export>,
+    /// By the number that the shell has given them.
+    imports: BTreeMap<u64, Import>,
+}
+
+#[derive(Debug)]
+struct Lead {
+    party: Party,
+    /// What the last change that has succeeded says.
+    holdings: Arc<Holdings>,
+    wishes: Vec<Wish>,
+    /// How many of the wishes are in the last proposal.
+    proposed: usize,
+    /// For the job of each gift and receipt: since which tick it is there, and the last tick in which its shard was known.
+    ages: BTreeMap<u64, (u64, u64)>,
+    /// The node that has taken the last gift.
+    heir: Option<NodeId>,
+}
+
+/// Returns the number by which both shards know the job with this name.
+fn number_of(name: &str) -> u64 {
+    name.get(..16).and_then(|digits| u64::from_str_radix(digits, 16).ok()).unwrap_or_default()
+}
+
+impl Transfers {
+    /// Returns whether the leader wants a change of the record.
+    pub fn wants_change(&self) -> bool {
+        self.lead.as_ref().is_some_and(|lead| !lead.wishes.is_empty())
+    }
+
+    /// Returns whether a hand-over is under way, or has not ended in the record.
+    pub fn is_busy(&self) -> bool {
+        let has_deals = |lead: &Lead| lead.holdings.deals().next().is_some() || !lead.wishes.is_empty();
+        !self.exports.is_empty() || !self.imports.is_empty() || self.lead.as_ref().is_some_and(has_deals)
+    }
+
+    /// Notes that the shard has no record any more.
+    pub(super) fn forget_added(&mut self) {
+        self.added.clear();
+    }
+
+    fn wish(&mut self, wish: Wish) {
+        if let Some(lead) = self.lead.as_mut().filter(|lead| !lead.wishes.contains(&wish)) {
+            lead.wishes.push(wish);
+        }
+    }
+
+    /// Returns the slots of the record that this node has not begun to give away (rule 1).
+    fn own_slots(&self) -> SlotSet {
+        let Some(lead) = &self.lead else { return SlotSet::new() };
+        let mut slots = lead.holdings.slots.clone();
+        for wish in &lead.wishes {
+            if let Wish::Give(_, given) = wish {
+                slots.difference_with(given);
+            }
+        }
+        slots
+    }
+}
+
+impl Cluster {
+    /// Returns the holdings for the record that this node proposes.
+    pub(super) fn propose_holdings(&mut self) -> Arc<Holdings> {
+        let mut next = match self.sync.known().filter(|_| self.sync.is_on()) {
+            Some(newest) => (*newest.holdings).clone(),
+            None => Holdings { slots: self.me().slots.clone(), ..Holdings::default() },
+        };
+        let mut added = self.transfers.added.clone();
+        added.difference_with(&next.kept());
+        next.slots.union_with(&added);
+        if let Some(lead) = &mut self.transfers.lead {
+            lead.wishes.iter().for_each(|wish| next.apply(wish));
+            lead.proposed = lead.wishes.len();
+        }
+        Arc::new(next)
+    }
+
+    /// Notes that this primary begins to lead, with the record of its first change.
+    pub(super) fn begin_transfers(&mut self, record: &Record) {
+        let (holdings, wishes, ages) = (Arc::clone(&record.holdings), Vec::new(), BTreeMap::new());
+        let party = Party { record: record.name, shard: record.shard };
+        let mut kept = holdings.kept();
+        self.transfers.lead = Some(Lead { party, holdings, wishes, proposed: 0, ages, heir: None });
+        self.match_table();
+        // Rule 5.
+        kept.union_with(&self.me().slots);
+        let has_left =
+            |slot: Slot| self.slots.owner(slot).is_some() || self.atomic_slots.slots().contains(slot);
+        let copies: SlotSet = Slot::all().filter(|&slot| !kept.contains(slot) && has_left(slot)).collect();
+        self.stage(Output::DropKeys(Box::new(copies)));
+    }
+
+    /// Notes that a later change of this leader has succeeded.
+    pub(super) fn settle_transfers(&mut self, holdings: Arc<Holdings>) {
+        let Some(lead) = &mut self.transfers.lead else { return };
+        let before = std::mem::replace(&mut lead.holdings, Arc::clone(&holdings));
+        let fulfilled: Vec<Wish> = lead.wishes.drain(..std::mem::take(&mut lead.proposed)).collect();
+        for wish in fulfilled {
+            match wish {
+                Wish::Give(deal, _) => self.note_given(deal),
+                Wish::Take(deal, _) => self.note_taken(deal),
+                Wish::Refuse(deal) if !holdings.receipts.contains(&deal) => {
+                    self.tell_other_shard(Kind::Refused, deal)
+                }
+                Wish::Close(deal) => self.note_closed(deal, before.gift(deal)),
+                Wish::TakeBack(deal) => self.note_taken_back(deal, before.gift(deal)),
+                Wish::Refuse(_) | Wish::Forget(_) | Wish::Confirm => {}
+            }
+        }
+        self.match_table();
+    }
+
+    /// Notes that this node does not lead, if it did. Its successor ends the hand-overs.
+    pub(super) fn end_transfers(&mut self) {
+        if self.transfers.lead.take().is_some() {
+            self.end_exports();
+            self.end_imports();
+            self.todo.routing = true;
+        }
+    }
+
+    /// Notes that an operator has given this node slots that had no owner.
+    pub(crate) fn note_added_slots(&mut self, slots: &SlotSet) {
+        if self.sync.has_record() {
+            self.transfers.added.union_with(slots);
+            self.transfers.wish(Wish::Confirm);
+        }
+    }
+
+    /// Returns the slots of this leader's table that it must not serve (rule 1), except for those whose commands wait.
+    pub(crate) fn unheld_slots(&self) -> SlotSet {
+        let mut slots =
+            if self.transfers.lead.is_some() { self.me().slots.clone() } else { return SlotSet::new() };
+        slots.difference_with(&self.transfers.own_slots());
+        slots.difference_with(&self.paused_slots());
+        slots
+    }
+
+    /// Returns what a hand-over has been waiting for, if that has taken long.
+    pub(super) fn why_transfer_waits(&self) -> Option<String> {
+        let lead = self.transfers.lead.as_ref()?;
+        let is_old =
+            |deal: &Deal| lead.ages.get(&deal.job).is_some_and(|(since, _)| self.ticks >= since + LONG);
+        let deal = lead.holdings.deals().find(is_old)?;
+        Some(match lead.holdings.gift(deal) {
+            Some(slots) => format!(
+                "{} slot(s) are not served until shard {} tells whether it has taken them.",
+                slots.len(),
+                deal.other.shard
+            ),
+            None => {
+                format!("Shard {} has not confirmed the end of a migration to this one.", deal.other.shard)
+            }
+        })
+    }
+
+    /// Repeats what has no answer, and ends what has taken too long. Called at each tick.
+    pub(crate) fn tick_transfers(&mut self) {
+        self.tick_exports();
+        self.tick_imports();
+        let (ticks, Some(lead)) = (self.ticks, &mut self.transfers.lead) else { return };
+        let (holdings, mut ages) = (Arc::clone(&lead.holdings), std::mem::take(&mut lead.ages));
+        ages.retain(|job, _| holdings.deals().any(|deal| deal.job == *job));
+        for deal in holdings.deals() {
+            let (since, known_at) = ages.entry(deal.job).or_insert((ticks, ticks));
+            if self.others().any(|(_, node)| node.shard == deal.other.shard) {
+                *known_at = ticks;
+            }
+            let (age, is_forgotten) = (ticks - *since, ticks >= *known_at + FORGOTTEN);
+            match holdings.gift(deal) {
+                Some(slots) if is_forgotten && self.owns_all(slots) => {
+                    self.transfers.wish(Wish::TakeBack(deal))
+                }
+                Some(_) if age > 0 && is_planted(Bug::TakesBackUnasked) => {
+                    self.transfers.wish(Wish::TakeBack(deal))
+                }
+                Some(_) if is_forgotten => self.transfers.wish(Wish::Close(deal)),
+                None if is_forgotten => self.transfers.wish(Wish::Forget(deal)),
+                _ if !age.is_multiple_of(REPEAT) => {}
+                Some(_) => self.tell_other_shard(Kind::Given, deal),
+                None => self.tell_other_shard(Kind::Taken, deal),
+            }
+        }
+        self.transfers.lead.as_mut().expect("it was just seen").ages = ages;
+        // Rule 4.
+        if ticks.is_multiple_of(REPEAT) && !self.owns_all(&self.transfers.own_slots()) {
+            self.transfers.wish(Wish::Confirm);
+        }
+        self.follow_heir();
+    }
+
+    /// Handles the message of another node.
+    pub(crate) fn receive_transfer(&mut self, sender: NodeKey, payload: &[u8]) {
+        let Some(message) = Message::decode(payload) else { return };
+        let (deal, is_for_us) =
+            (Deal { job: message.job, other: message.from }, message.to.record == self.party().record);
+        let holdings =
+            self.transfers.lead.as_ref().filter(|_| is_for_us).map(|lead| Arc::clone(&lead.holdings));
+        match (message.kind, holdings) {
+            (Kind::Expected, _) => self.receive_expected(sender, message),
+            (Kind::Offered, _) => self.receive_offered(message),
+            (Kind::Given, Some(holdings)) if !holdings.receipts.contains(&deal) => self.receive_given(deal),
+            (Kind::Taken, Some(holdings)) => self.receive_taken(sender, deal, holdings.gift(deal)),
+            (Kind::Refused, Some(holdings)) if holdings.gift(deal).is_some() => {
+                self.transfers.wish(Wish::TakeBack(deal))
+            }
+            (Kind::Closed, Some(holdings)) if holdings.receipts.contains(&deal) => {
+                self.transfers.wish(Wish::Forget(deal))
+            }
+            // The mode has ended in this shard, which it does not while there is a gift.
+            (Kind::Taken, None) if self.sync.votes.ended(message.to.record).is_some() => {
+                self.tell_node(sender, message.answer(Kind::Closed))
+            }
+            _ => {}
+        }
+    }
+
+    /// Makes the table of slots agree with the record of a change that has just succeeded (rule 4).
+    fn match_table(&mut self) {
+        let Some(lead) = &self.transfers.lead else { return };
+        let (mut surplus, mut missing) = (self.me().slots.clone(), self.transfers.own_slots());
+        let kept = lead.holdings.kept();
+        self.transfers.added.difference_with(&kept);
+        surplus.difference_with(&kept);
+        surplus.difference_with(&self.transfers.added);
+        missing.difference_with(&self.me().slots);
+        if !surplus.is_empty() {
+            surplus.iter().for_each(|slot| self.release_slot(slot));
+            self.todo.membership();
+            self.todo.announce = true;
+        }
+        if !missing.is_empty() {
+            self.seize_slots(&missing);
+            let (count, epoch) = (missing.len(), self.my_config_epoch());
+            self.log(
+                LogLevel::Notice,
+                format!("Claiming {count} slot(s) of this shard's record. configEpoch set to {epoch}"),
+            );
+        }
+        if !self.transfers.added.is_empty() {
+            self.transfers.wish(Wish::Confirm);
+        }
+        self.todo.routing = true;
+    }
+
+    /// Returns this node's shard. Only a leader names its record.
+    fn party(&self) -> Party {
+        self.transfers
+            .lead
+            .as_ref()
+            .map_or(Party { record: NO_RECORD, shard: self.me().shard }, |lead| lead.party)
+    }
+
+    /// Sends a message to all nodes of the other shard, of which the leader answers.
+    fn tell_other_shard(&mut self, kind: Kind, deal: Deal) {
+        let message = Message { kind, job: deal.job, from: self.party(), to: deal.other };
+        let nodes = self.others().filter(|(_, node)| node.shard == deal.other.shard);
+        nodes
+            .map(|(key, _)| key)
+            .collect::<Vec<_>>()
+            .into_iter()
+            .for_each(|key| self.tell_node(key, message));
+    }
+
+    fn tell_node(&mut self, key: NodeKey, message: Message) {
+        self.send_to(key, Body::Module { id: MODULE, kind: 0, payload: message.encode() });
+    }
+}

@@ -1,0 +1,176 @@
+//! The source of a hand-over with sync commit. Until the grant, its job has an ordinary offer (`handover.rs`).
+//!
+//! 1. The target hears of the grant when a change with the gift has succeeded. The cores hold reads and writes from before.
+//! 2. The keys stay until a change without the gift has succeeded.
+//! 3. The slots come back only if the target has refused them, or an operator has removed all its nodes.
+
+use super::message::{Kind, Message, NO_RECORD};
+use super::{number_of, INTRODUCTIONS};
+use crate::handover::CLIENTS_WAIT;
+use crate::machine::Cluster;
+use crate::nodes::NodeKey;
+use crate::sync::holdings::{Deal, Party, Wish, MOST_DEALS};
+use crate::{Handover, LogLevel, NodeId, Output};
+use slot::SlotSet;
+
+/// A job of this process that waits for a decision of the cluster, or will.
+#[derive(Debug)]
+pub(super) struct Export {
+    job: u64,
+    slots: SlotSet,
+    target: NodeId,
+    /// The target's shard, once its leader has told of the import.
+    other: Option<Party>,
+    /// Whether the cores hold the slots, and the gift is wished for.
+    is_paused: bool,
+    /// The tick at which the job has begun, or its pause.
+    since: u64,
+}
+
+impl Cluster {
+    /// Notes the offer of a job, if it falls under these rules.
+    pub(crate) fn note_export(&mut self, name: &str, slots: &SlotSet, target: NodeId) {
+        if self.sync.has_record() {
+            let (job, slots, since) = (number_of(name), slots.clone(), self.ticks);
+            self.transfers.exports.push(Export { job, slots, target, other: None, is_paused: false, since });
+        }
+    }
+
+    /// Notes that the job with these slots has ended.
+    pub(crate) fn forget_export(&mut self, slots: &SlotSet) {
+        self.transfers.exports.retain(|export| export.slots != *slots);
+    }
+
+    /// Returns whether the job with these slots has to make them a gift.
+    pub(crate) fn must_give(&self, slots: &SlotSet) -> bool {
+        self.sync.has_record() || self.transfers.exports.iter().any(|export| export.slots == *slots)
+    }
+
+    /// Wishes to make the slots of a job a gift. The cores hold them.
+    pub(crate) fn give_slots(&mut self, slots: &SlotSet) {
+        let has_room = self
+            .transfers
+            .lead
+            .as_ref()
+            .is_some_and(|lead| lead.holdings.gifts.len() + lead.wishes.len() < MOST_DEALS);
+        let may_give = has_room
+            && slots.is_subset(&self.transfers.own_slots())
+            && self.owns_all(slots)
+            && self.is_settled()
+            && !self.sync.requests.wants_end();
+        let export = self.transfers.exports.iter_mut().find(|export| export.slots == *slots);
+        let refusal = match export.map(|export| (export.other, export)) {
+            Some((Some(other), export)) if may_give => {
+                (export.is_paused, export.since) = (true, self.ticks);
+                let deal = Deal { job: export.job, other };
+                return self.transfers.wish(Wish::Give(deal, Box::new(slots.clone())));
+            }
+            Some((None, _)) => Handover::OtherMode,
+            _ => Handover::Refused,
+        };
+        self.stage(Output::Handover(Box::new(slots.clone()), refusal));
+    }
+
+    /// Ends the jobs whose slots the table has for another node. Called at the end of each turn.
+    pub(crate) fn review_exports(&mut self) {
+        if !self.transfers.exports.is_empty() {
+            let mine = self.me().slots.clone();
+            self.end_exports_if(Handover::Moved, |export| {
+                export.is_paused && !export.slots.intersects(&mine)
+            });
+        }
+    }
+
+    /// Returns the slots whose commands wait on the cores, and have not done so for long.
+    pub(super) fn paused_slots(&self) -> SlotSet {
+        let is_brief = |export: &&Export| export.is_paused && self.ticks < export.since + CLIENTS_WAIT;
+        self.transfers.exports.iter().filter(is_brief).flat_map(|export| export.slots.iter()).collect()
+    }
+
+    pub(super) fn tick_exports(&mut self) {
+        let ticks = self.ticks;
+        self.todo.routing |= self.transfers.exports.iter().any(|export| ticks == export.since + CLIENTS_WAIT);
+        self.end_exports_if(Handover::OtherMode, |export| {
+            export.other.is_none() && ticks > export.since + INTRODUCTIONS
+        });
+    }
+
+    pub(super) fn end_exports(&mut self) {
+        self.end_exports_if(Handover::Undecided, |_| true);
+    }
+
+    pub(super) fn receive_expected(&mut self, sender: NodeKey, message: Message) {
+        let (id, from) = (self.nodes[sender].id, self.party());
+        let is_meant =
+            |export: &&mut Export| export.job == message.job && export.target == id && !export.is_paused;
+        let Some(export) = self.transfers.exports.iter_mut().find(is_meant) else { return };
+        if from.record != NO_RECORD {
+            export.other = Some(message.from).filter(|other| other.record != NO_RECORD).or(export.other);
+            self.tell_node(sender, Message { from, ..message.answer(Kind::Offered) });
+        }
+    }
+
+    pub(super) fn receive_taken(&mut self, sender: NodeKey, deal: Deal, gift: Option<&SlotSet>) {
+        self.transfers.wish(Wish::Close(deal));
+        let (Some(gift), Some(lead)) = (gift, &mut self.transfers.lead) else { return };
+        lead.heir = Some(self.nodes[sender].id);
+        // The target's claim may not have come, or may have a lower epoch than ours.
+        let mut unclaimed = self.me().slots.clone();
+        unclaimed.intersect_with(gift);
+        if self.nodes[sender].is_primary() && !unclaimed.is_empty() {
+            for slot in unclaimed.iter() {
+                self.release_slot(slot);
+                self.bind_slot(slot, sender);
+            }
+            self.todo.membership();
+            self.todo.announce = true;
+        }
+    }
+
+    /// Rule 1.
+    pub(super) fn note_given(&mut self, deal: Deal) {
+        if let Some(export) = self.transfers.exports.iter().find(|export| export.job == deal.job) {
+            let granted = Handover::Granted { epoch: self.current_epoch };
+            self.stage(Output::Handover(Box::new(export.slots.clone()), granted));
+        }
+    }
+
+    /// Rule 2.
+    pub(super) fn note_closed(&mut self, deal: Deal, gift: Option<&SlotSet>) {
+        self.tell_other_shard(Kind::Closed, deal);
+        if let Some(slots) = gift {
+            self.note_atomic_move(slots);
+            self.stage(Output::DropKeys(Box::new(slots.clone())));
+        }
+    }
+
+    pub(super) fn note_taken_back(&mut self, deal: Deal, gift: Option<&SlotSet>) {
+        let Some(count) = gift.map(SlotSet::len) else { return };
+        let text = format!(
+            "{count} slot(s) were granted to the shard {}, which has not taken them",
+            deal.other.shard
+        );
+        self.log(LogLevel::Warning, text);
+        self.end_exports_if(Handover::Kept, |export| export.job == deal.job);
+    }
+
+    /// Follows the node that has taken the last slot, when the record has nothing left.
+    pub(super) fn follow_heir(&mut self) {
+        let Some(lead) = self.transfers.lead.as_ref().filter(|_| self.settings.allow_replica_migration)
+        else {
+            return;
+        };
+        let is_empty = lead.holdings.slots.is_empty() && self.me().slots.is_empty();
+        let heir = lead.heir.and_then(|id| self.nodes.find(&id)).filter(|&key| self.nodes[key].is_primary());
+        if let Some(heir) = heir.filter(|_| is_empty && !self.transfers.is_busy()) {
+            self.follow_successor(heir);
+        }
+    }
+
+    fn end_exports_if(&mut self, news: Handover, ends: impl Fn(&Export) -> bool) {
+        for export in self.transfers.exports.extract_if(.., |export| ends(export)).collect::<Vec<_>>() {
+            self.todo.routing = true;
+            self.stage(Output::Handover(Box::new(export.slots), news));
+        }
+    }
+}

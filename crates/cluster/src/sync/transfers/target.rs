@@ -1,0 +1,183 @@
+//! The target of a hand-over with sync commit. `takeover.rs` has the import itself.
+//!
+//! ```text
+//!     Introduced --the source names our record--> Open --its grant--> Taking --the change succeeds--> taken
+//!          '--no answer, and no record here: an ordinary import           '--the term ends--> undecided: the keys stay
+//! ```
+//!
+//! 1. An import belongs to one term of one process. So a leader without it knows that it will never be taken.
+//! 2. The shell asks for the grant when the keys are committed. So each later leader has them if its record has the slots.
+//! 3. An import deletes the old keys of its slots. So it is not opened while the record has one of them.
+
+use super::message::{Kind, Message, NO_RECORD};
+use super::{number_of, INTRODUCTIONS};
+use crate::machine::Cluster;
+use crate::nodes::NodeKey;
+use crate::sync::holdings::{Deal, Party, Wish, MOST_DEALS};
+use crate::{ImportError, LogLevel, Output, Takeover};
+use slot::SlotSet;
+
+/// For how many ticks a node that could make a record waits to hear that the source has one.
+const CURIOSITY: u64 = 10;
+/// For how many ticks the grant may be on its way when the source has asked for its gift.
+const PATIENCE: u64 = 20;
+
+#[derive(Debug)]
+pub(super) struct Import {
+    job: u64,
+    slots: SlotSet,
+    source: NodeKey,
+    stage: Stage,
+    /// The tick at which the import has begun.
+    since: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    /// Whether the source has said that it has a record.
+    Introduced(bool),
+    /// With the source, and the tick at which it has first asked for its gift.
+    Open(Party, Option<u64>),
+    Taking,
+    Failed(ImportError),
+}
+
+/// What sync commit says to an import.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Admission {
+    /// The import has nothing to do with the mode.
+    Ordinary,
+    Waits,
+    Open,
+    /// Only the record decides.
+    Taking,
+    Failed(ImportError),
+}
+
+impl Cluster {
+    /// Notes an import that has begun, if it may fall under these rules.
+    pub(crate) fn note_import(&mut self, number: u64, name: &str, slots: &SlotSet, source: NodeKey) {
+        if self.sync.has_record() || self.settings.sync_commit {
+            let (job, slots, since) = (number_of(name), slots.clone(), self.ticks);
+            self.transfers
+                .imports
+                .insert(number, Import { job, slots, source, stage: Stage::Introduced(false), since });
+            self.introduce(job, source);
+        }
+    }
+
+    pub(crate) fn forget_import(&mut self, number: u64) {
+        self.transfers.imports.remove(&number);
+    }
+
+    /// Returns whether a source waits for this node's first record.
+    pub(crate) fn is_offered_slots(&self) -> bool {
+        self.transfers.imports.values().any(|import| import.stage == Stage::Introduced(true))
+    }
+
+    pub(crate) fn admission_of(&self, number: u64) -> Admission {
+        match self.transfers.imports.get(&number).map(|import| import.stage) {
+            None if self.sync.has_record() => Admission::Failed(ImportError::OtherMode),
+            None => Admission::Ordinary,
+            Some(Stage::Introduced(_)) => Admission::Waits,
+            Some(Stage::Open(..)) => Admission::Open,
+            Some(Stage::Taking) => Admission::Taking,
+            Some(Stage::Failed(error)) => Admission::Failed(error),
+        }
+    }
+
+    /// Wishes to take the slots of an open import, which the source has granted.
+    pub(crate) fn take_gift(&mut self, number: u64) {
+        let Some(import) = self.transfers.imports.get_mut(&number) else { return };
+        if let Stage::Open(other, _) = import.stage {
+            let wish = Wish::Take(Deal { job: import.job, other }, Box::new(import.slots.clone()));
+            import.stage = Stage::Taking;
+            self.transfers.wish(wish);
+        }
+    }
+
+    pub(super) fn tick_imports(&mut self) {
+        let (ticks, has_record, mut unanswered) = (self.ticks, self.sync.has_record(), Vec::new());
+        let obstacle =
+            if self.sync.status.lacks_replicas { ImportError::LacksReplicas } else { ImportError::OtherMode };
+        self.transfers.imports.retain(|_, import| {
+            match import.stage {
+                Stage::Introduced(false) if !has_record && ticks > import.since + CURIOSITY => return false,
+                Stage::Introduced(_) if ticks >= import.since + INTRODUCTIONS / 2 => {
+                    import.stage = Stage::Failed(obstacle)
+                }
+                Stage::Introduced(_) => unanswered.push((import.job, import.source)),
+                Stage::Open(_, Some(asked)) if ticks > asked + PATIENCE => {
+                    import.stage = Stage::Failed(ImportError::TooLate)
+                }
+                _ => {}
+            }
+            true
+        });
+        unanswered.into_iter().for_each(|(job, source)| self.introduce(job, source));
+    }
+
+    /// Rule 1.
+    pub(super) fn end_imports(&mut self) {
+        let mut undecided = Vec::new();
+        for (&number, import) in &mut self.transfers.imports {
+            match import.stage {
+                Stage::Open(..) => import.stage = Stage::Failed(ImportError::Failover),
+                Stage::Taking => undecided.push(number),
+                Stage::Introduced(_) | Stage::Failed(_) => {}
+            }
+        }
+        for number in undecided {
+            self.end_import(number);
+            self.stage(Output::Takeover(number, Takeover::Failed(ImportError::Undecided)));
+        }
+    }
+
+    pub(super) fn receive_offered(&mut self, message: Message) {
+        let is_named = message.to.record == self.party().record;
+        let is_fit = is_named && !self.sync.status.lacks_replicas && !self.sync.requests.wants_end();
+        let open = self.transfers.imports.len();
+        let lead = self
+            .transfers
+            .lead
+            .as_ref()
+            .filter(|lead| is_fit && lead.holdings.receipts.len() + open <= MOST_DEALS);
+        let is_meant =
+            |import: &&mut Import| import.job == message.job && matches!(import.stage, Stage::Introduced(_));
+        if let Some(import) = self.transfers.imports.values_mut().find(is_meant) {
+            // Rule 3.
+            import.stage = match lead.is_some_and(|lead| !lead.holdings.kept().intersects(&import.slots)) {
+                true => Stage::Open(message.from, None),
+                false => Stage::Introduced(true),
+            };
+        }
+    }
+
+    /// Handles the question for a gift for which the record has no receipt.
+    pub(super) fn receive_given(&mut self, deal: Deal) {
+        let import = self.transfers.imports.values_mut().find(|import| import.job == deal.job);
+        match import.map(|import| &mut import.stage) {
+            Some(Stage::Open(_, asked)) => _ = asked.get_or_insert(self.ticks),
+            Some(Stage::Introduced(_) | Stage::Taking) => {}
+            Some(Stage::Failed(_)) | None => self.transfers.wish(Wish::Refuse(deal)),
+        }
+    }
+
+    pub(super) fn note_taken(&mut self, deal: Deal) {
+        let Some((&number, import)) =
+            self.transfers.imports.iter().find(|(_, import)| import.job == deal.job)
+        else {
+            return;
+        };
+        let text = format!("Took over {} slot(s) from the shard {}", import.slots.len(), deal.other.shard);
+        self.log(LogLevel::Notice, text);
+        self.end_import(number);
+        self.stage(Output::Takeover(number, Takeover::Taken));
+    }
+
+    fn introduce(&mut self, job: u64, source: NodeKey) {
+        let Some(node) = self.nodes.get(source) else { return };
+        let to = Party { record: NO_RECORD, shard: node.shard };
+        self.tell_node(source, Message { kind: Kind::Expected, job, from: self.party(), to });
+    }
+}
