@@ -109,7 +109,7 @@ fn a_replica_that_takes_over_ends_the_open_imports() {
     for name in [NAME, &other] {
         call(
             &mut writer,
-            &format!("DEBUG REPLICATE CLUSTER SYNCSLOTS ESTABLISH SOURCE x NAME {name} SLOTSRANGE 0 0"),
+            &format!("DEBUG REPLICATE CLUSTER SYNCSLOTS ESTABLISH SOURCE {NAME} NAME {name} SLOTSRANGE 0 0"),
         )
         .ok();
     }

@@ -113,9 +113,10 @@ fn fill(server: &Server, hash_megabytes: usize) {
 
 #[track_caller]
 fn assert_equal(twin: &Server, other: &Server) {
+    let port = other.port();
     let [mut one, mut other] = [twin, other].map(|server| server.client().with_deadline(PATIENCE));
     let found = differences(&mut one, &mut other);
-    assert!(found.is_empty(), "{:.2000}", format!("{found:?}"));
+    assert!(found.is_empty(), "port {port}: {:.2000}", format!("{found:?}"));
     for question in commands(
         "SELECT 0, HPEXPIRETIME {b}hash FIELDS 3 1 2 3, HPEXPIRETIME {b}huge:hash FIELDS 3 0:7 0:8 0:900",
     ) {
@@ -348,7 +349,9 @@ fn valkey_cli_moves_slots_from_valkey_and_back(theirs: &Program) {
             .args(line.split(' '))
             .output()
             .expect("it runs");
-        assert!(output.status.success(), "{:?}", newest_job(&mut from[0].client()));
+        // The tool exits with 0 after a failure, too.
+        let said = String::from_utf8_lossy(&output.stdout);
+        assert!(output.status.success() && !said.contains("failed"), "{said}");
         await_state(&mut from[0].client(), "success");
         to[1..].iter().for_each(|replica| wait_in_sync(&mut to[0].client(), &mut replica.client()));
         to.iter().for_each(|server| assert_equal(&twin, server));

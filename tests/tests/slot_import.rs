@@ -130,7 +130,8 @@ fn replica_comes_during_an_import(theirs: &Program) {
     add_replica(&replica, &target);
     await_synchronization(&replica);
     await_text(&replica, "CLUSTER GETSLOTMIGRATIONS", "occurring-on-primary");
-    assert_eq!(text(&call(&replica, "DBSIZE")), "0");
+    // A node that has just joined learns by the bus whose slot it is.
+    await_text(&replica, "DBSIZE", "0");
     drop(link);
     await_text(&replica, "CLUSTER GETSLOTMIGRATIONS", "Connection lost to source");
     assert!(!text(&call(&replica, "INFO keyspace")).contains("keys="));

@@ -28,7 +28,8 @@ pub(super) fn migrateslots(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut
     let (moving, mut named) = (cx.node.migrations.open_slots(Operation::Export), SlotSet::new());
     let (mut groups, mut at) = (Vec::new(), 2);
     while at < args.len() {
-        if !is(at, b"slotsrange") {
+        // valkey-cli 9.1 sends this word with the zero byte that ends it in C.
+        if !is(at, b"slotsrange") && !is(at, b"slotsrange\0") {
             return Err(CommandError::Syntax);
         }
         at += 1;
