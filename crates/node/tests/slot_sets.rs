@@ -27,8 +27,11 @@ fn only_writes_to_held_slots_wait() {
     node.settle();
     assert_eq!(node.say(3, &[b"EVAL", increase, b"1", free]), ":2");
     assert_eq!(node.say(3, &[b"EXISTS", held]), ":0");
-    let undeclared = node.say(4, &[b"EVAL", b"return redis.call('incr', ARGV[1])", b"0", held]);
-    assert!(undeclared.starts_with("-ERR Script attempted to access a non local key"), "{undeclared}");
+    for beginning in ["", "#!lua\nredis.call('get', ARGV[1])"] {
+        let script = format!("{beginning} return redis.call('incr', ARGV[1])");
+        let undeclared = node.say(4, &[b"EVAL", script.as_bytes(), b"0", held]);
+        assert!(undeclared.starts_with("-ERR Script attempted to access a non local key"), "{undeclared}");
+    }
     assert_eq!([1, 2].map(|client| brief(&node.replies(client))), ["", ""]);
 
     node.tell(|| FromControl::HoldSlots(8, Arc::default()));

@@ -20,6 +20,8 @@ pub struct ScriptRights {
     pub crosses_slots: bool,
     /// The slot of its first key.
     pub slot: Option<Slot>,
+    /// The slot of the first key that its caller has named. The script has waited if that slot was held.
+    pub named_slot: Option<Slot>,
     /// The database in which it has begun.
     pub db: u16,
     /// Whether it has called a command that writes.
@@ -39,6 +41,7 @@ impl ScriptRights {
             allows_oom: flags.is_some_and(|flags| flags.allow_oom),
             crosses_slots: flags.is_none_or(|flags| flags.allow_cross_slot_keys),
             slot,
+            named_slot: slot,
             db,
             has_written: false,
         }
@@ -97,14 +100,14 @@ impl Engine {
         Err(CommandError::Text(text.into()))
     }
 
-    /// Whether a script's command has a key in a held slot that is not the script's own. A script cannot wait in its middle, so
-    /// it gets the error that it would get after the move.
+    /// Whether a script's command has a key in a held slot that its caller has not named. A script cannot wait in its middle,
+    /// so it gets the error that it would get after the move.
     #[cold]
     fn reaches_held_slot(&self, &Request { row, args, .. }: &Request<'_>, rights: &ScriptRights) -> bool {
         let (Some(held), Run::Keys(_), mut reaches) = (&self.exports.held, row.run, false) else {
             return false;
         };
-        let is_meant = |slot: Slot| held.contains(slot) && Some(slot) != rights.slot;
+        let is_meant = |slot: Slot| held.contains(slot) && Some(slot) != rights.named_slot;
         let _ = row.for_each_key(args, |at| reaches |= is_meant(slot::slot_of(args.get(at))));
         reaches
     }
