@@ -78,6 +78,8 @@ impl Sample {
             choice == 0 && field(argument, "token").is_some_and(|token| token.text() == "KEYS")
         };
         arguments.iter().filter(|argument| !is_left_out(argument)).for_each(|argument| sample.add(argument));
+        // GEOSEARCH needs no centre for a polygon, but its arity counts one.
+        sample.words.resize(sample.words.len().max(row.arity.unsigned_abs() as usize), "2".into());
         sample
     }
 
