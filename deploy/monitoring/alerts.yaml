@@ -83,6 +83,13 @@ groups:
           summary: "{{ $labels.instance }} has stopped at a command that it cannot apply"
           description: stream_stopped_reason in INFO replication names the command.
 
+      - alert: RingslotJobStalls
+        expr: ringslot_stalled_job_seconds{job=~".*ringslot.*"} > 60
+        labels: {severity: critical}
+        annotations:
+          summary: "The background job {{ $labels.kind }} of {{ $labels.instance }} makes no progress"
+          description: Look for a slow disk, a slow replica or a script that does not end.
+
       - alert: RingslotAofFails
         expr: redis_aof_last_write_status{job=~".*ringslot.*"} == 0
         labels: {severity: critical}

@@ -11,6 +11,7 @@ mod atomic_moves;
 mod backup;
 mod balance;
 mod beside_moves;
+mod beside_scripts;
 mod changes_under_load;
 mod check;
 mod client_filters;

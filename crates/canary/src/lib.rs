@@ -18,6 +18,10 @@ pub enum Bug {
     SleepsOnWork,
     /// A core sleeps on after a helped turn has given a push to a client whose last send has not been seen to end.
     SleepsOnSend,
+    /// A core whose keys are lent forgets that the receiver of its snapshot has taken some of it.
+    LenderDropsAcknowledgements,
+    /// Expiry begins its slot anew whenever all keys of the core are lent.
+    LoanRestartsExpiry,
     /// A primary forgets that it has voted in an epoch.
     SecondVote,
     /// The manifest in memory keeps an increment whose file could not be made.

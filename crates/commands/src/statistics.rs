@@ -10,6 +10,7 @@ mod latencies;
 mod latency_events;
 mod recent;
 mod slot_uses;
+mod stalls;
 mod top_list;
 
 pub use counters::{CommandCounters, CoreRow, Totals};
@@ -21,3 +22,4 @@ pub(crate) use latency_events::Series;
 pub use latency_events::{LatencyEvent, LatencyEvents};
 pub use recent::RecentSamples;
 pub use slot_uses::{is_ours, SlotUse, SlotUses};
+pub use stalls::{JobKind, Stalls};

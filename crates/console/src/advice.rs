@@ -134,6 +134,9 @@ fn of_resources(figures: &Figures, add: &mut impl FnMut(Problem, Option<String>)
         (problems::REWRITE_FAILS, signs.aof_rewrite_fails),
     ];
     states.into_iter().filter(|(_, holds)| *holds).for_each(|(problem, _)| add(problem, None));
+    if !signs.stalled_jobs.is_empty() {
+        add(problems::JOB_STALLS, Some(signs.stalled_jobs.join(", ")));
+    }
     // A cache that evicts is meant to be full.
     let maxmemory = if signs.refuses_when_full { figures.maxmemory } else { 0 };
     let limits = [
@@ -210,6 +213,7 @@ mod tests {
             ("aof_last_write_status:err", AOF_FAILS, "h:1"),
             ("rdb_last_bgsave_status:err", SNAPSHOT_FAILS, "h:1"),
             ("aof_last_bgrewrite_status:err", REWRITE_FAILS, "h:1"),
+            ("stalled_jobs:1 stalled_job0:kind=save,seconds=12", JOB_STALLS, "h:1 (save)"),
             ("loading:1", LOADING, "h:1"),
             ("used_memory:95 maxmemory:100 maxmemory_policy:noeviction", NEAR_MAXMEMORY, "h:1 (95 %)"),
             ("used_memory_rss:9 total_system_memory:10", NEAR_MACHINE, "h:1 (90 %)"),

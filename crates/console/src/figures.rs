@@ -50,6 +50,8 @@ pub struct Signs {
     pub aof_fails: bool,
     pub aof_rewrite_fails: bool,
     pub snapshot_fails: bool,
+    /// The kinds of background jobs that make no progress.
+    pub stalled_jobs: Vec<String>,
 }
 
 impl Figures {
@@ -85,6 +87,7 @@ impl Figures {
                 aof_fails: info.text("aof_last_write_status") == "err",
                 aof_rewrite_fails: info.text("aof_last_bgrewrite_status") == "err",
                 snapshot_fails: info.text("rdb_last_bgsave_status") == "err",
+                stalled_jobs: info.numbered("stalled_job").map(|job| job.text("kind").to_owned()).collect(),
             },
         }
     }

@@ -4,10 +4,21 @@
 //!     lend_all --> borrow_all .. commands of one client .. return_all --> take_back_all
 //! ```
 //!
-//! A snapshot that the lender is writing goes with its keys: what is changed is written to it before, as at home.
+//! A snapshot that the lender is writing goes with its keys: what is changed is written to it before, as at home. What its
+//! receiver says meanwhile waits at home ([`Missed`]).
 
 use super::{Engine, Snapshot};
+use canary::{is_planted, Bug};
 use keyspace::LentKeys;
+
+/// The messages for a snapshot that have come while it was lent.
+pub(crate) struct Missed {
+    pub id: u64,
+    /// How many bytes its receiver has taken.
+    pub taken: usize,
+    /// Whether nobody wants it any more.
+    pub is_ended: bool,
+}
 
 /// The keys of one core, with the snapshot that it is writing. They must come back to it.
 #[must_use]
@@ -31,7 +42,9 @@ impl LentCore {
 impl Engine {
     /// Takes out all keys of this core. No slot of it may be lent, and no key busy.
     pub fn lend_all(&mut self) -> LentCore {
-        LentCore { keys: self.keyspace.lend_all(), snapshot: self.snapshot.take() }
+        let snapshot = self.snapshot.take();
+        self.lent_snapshot = snapshot.as_ref().map(|lent| Missed { id: lent.id, taken: 0, is_ended: false });
+        LentCore { keys: self.keyspace.lend_all(), snapshot }
     }
 
     /// Takes over all keys of another core, until [`Engine::return_all`].
@@ -53,14 +66,26 @@ impl Engine {
     pub fn take_back_all(&mut self, lent: LentCore) {
         self.keyspace.take_back_all(lent.keys);
         self.snapshot = lent.snapshot;
-        if self.snapshot.as_ref().is_some_and(|snapshot| snapshot.is_broken) {
+        let Some(Missed { id, taken, is_ended }) = self.lent_snapshot.take() else { return };
+        if is_ended {
+            self.end_snapshot(id);
+        } else if self.snapshot.as_ref().is_some_and(|snapshot| snapshot.is_broken) {
             self.break_snapshot();
+        } else if !is_planted(Bug::LenderDropsAcknowledgements) {
+            self.snapshot_taken(id, taken);
         }
+        // The borrower may have written keys before it changed them.
+        self.send_written();
     }
 
     /// Whether keys of other cores are here.
     pub fn has_borrowed_keys(&self) -> bool {
         !self.guests.is_empty()
+    }
+
+    /// Whether this core's snapshot is lent with its keys.
+    pub fn has_lent_snapshot(&self) -> bool {
+        self.lent_snapshot.is_some()
     }
 
     /// Whether a snapshot may lack keys that are here.

@@ -137,6 +137,8 @@ pub struct Engine {
     pub audience: Arc<Audience>,
     /// The snapshot that is being written.
     pub snapshot: Option<Box<Snapshot>>,
+    /// What the control plane has said of that snapshot while it is lent with the keys.
+    lent_snapshot: Option<lend::Missed>,
     /// The slots that move atomically to other nodes.
     exports: exports::Exports,
     /// The other cores whose keys are here, all of them.
@@ -177,6 +179,7 @@ impl Engine {
             restored: None,
             effects,
             snapshot: None,
+            lent_snapshot: None,
             exports: exports::Exports::default(),
             guests: Vec::new(),
             scripts: Scripts::default(),

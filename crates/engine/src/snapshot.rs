@@ -29,6 +29,7 @@ use super::{Engine, LentCore};
 use crate::Reading;
 use changed::Changed;
 use commands::dump::value::{to_write, usage};
+use commands::facts::Scale;
 use commands::table::Trait;
 use commands::Command;
 use config::Config;
@@ -115,8 +116,9 @@ struct Huge {
 
 /// The snapshot that a core is writing.
 pub struct Snapshot {
-    id: u64,
+    pub(crate) id: u64,
     config: Arc<Config>,
+    scale: Scale,
     /// The time of this turn.
     pub now_ms: u64,
     writer: EntryWriter,
@@ -203,7 +205,7 @@ impl Snapshot {
             let is_changed = changed.has_any(db, slot) && changed.contains(db, &key());
             if !is_changed && !self.ahead.contains(slot) {
                 match &mut huge {
-                    Some(huge) if entry.memory() > HUGE => huge.push(entry.key().to_vec()),
+                    Some(huge) if entry.memory() > self.scale.of(HUGE) => huge.push(entry.key().to_vec()),
                     _ => {
                         self.walked += entry.memory();
                         self.write(db, entry, huge.is_some());
@@ -274,6 +276,7 @@ impl Engine {
         self.snapshot = Some(Box::new(Snapshot {
             id,
             config: Arc::clone(&self.config),
+            scale: self.facts.node.scale,
             now_ms: self.now.unix_ms(),
             writer: EntryWriter::new(format, 2 * core),
             expiries: Expiries::new(format, self.log.wanted),
@@ -297,6 +300,9 @@ impl Engine {
 
     /// Nobody wants it any more.
     pub fn end_snapshot(&mut self, id: u64) {
+        if let Some(missed) = self.lent_snapshot.as_mut().filter(|missed| missed.id == id) {
+            missed.is_ended = true;
+        }
         if self.snapshot.as_ref().is_some_and(|snapshot| snapshot.id == id) {
             self.give_up_snapshot();
         }
@@ -311,6 +317,9 @@ impl Engine {
 
     /// The receiver has taken some of it.
     pub fn snapshot_taken(&mut self, id: u64, bytes: usize) {
+        if let Some(missed) = self.lent_snapshot.as_mut().filter(|missed| missed.id == id) {
+            missed.taken += bytes;
+        }
         if let Some(snapshot) = self.snapshot.as_mut().filter(|snapshot| snapshot.id == id) {
             snapshot.outstanding -= bytes.min(snapshot.outstanding);
         }
@@ -383,7 +392,7 @@ impl Engine {
             let delay_us = u64::try_from(self.config.rdb_key_save_delay()).unwrap_or(0);
             let due_us = snapshot.begun_us + (snapshot.written + 1).saturating_mul(delay_us);
             let is_due = delay_us == 0 || snapshot.at.is_none() || due_us <= self.now.unix_us;
-            snapshot.outstanding < SNAPSHOT_AHEAD && is_due
+            snapshot.outstanding < snapshot.scale.of(SNAPSHOT_AHEAD) && is_due
         })
     }
 
@@ -392,7 +401,8 @@ impl Engine {
     pub fn walk_on(&mut self) -> Option<(u16, Vec<Vec<u8>>)> {
         let snapshot = self.snapshot.as_mut().filter(|snapshot| !snapshot.waits())?;
         snapshot.walked = 0;
-        while let Some(at) = snapshot.at.filter(|_| snapshot.walked < WALKED && !snapshot.waits()) {
+        let most = snapshot.scale.of(WALKED);
+        while let Some(at) = snapshot.at.filter(|_| snapshot.walked < most && !snapshot.waits()) {
             let huge = snapshot.advance(&self.keyspace, at);
             if !huge.is_empty() {
                 return Some((at.0, huge));
@@ -413,7 +423,7 @@ impl Engine {
     pub fn lacks_huge(&self, db: u16, key: &Key<'_>) -> bool {
         let is_missing = self.snapshot.as_ref().is_some_and(|snapshot| snapshot.is_missing(db, key));
         let entry = || self.keyspace.find(db, key.place, key.bytes);
-        is_missing && entry().is_some_and(|entry| entry.memory() > HUGE)
+        is_missing && entry().is_some_and(|entry| entry.memory() > self.facts.node.scale.of(HUGE))
     }
 
     /// A huge value is to be written in steps while it is read.
@@ -464,7 +474,7 @@ impl Engine {
             snapshot.huge_writer.begin_part();
             snapshot.huge_writer.begin(huge.db, &huge.key, huge.expiry, huge.usage, value, &mut bytes);
         }
-        let done = snapshot.huge_writer.step(value, STEP, &mut bytes);
+        let done = snapshot.huge_writer.step(value, snapshot.scale.of(STEP), &mut bytes);
         if done {
             snapshot.huge_writer.finish(&mut bytes);
             huge.noting = Some(0);
@@ -477,12 +487,11 @@ impl Engine {
 
     /// Logs when fields expire that the snapshot has without their times.
     fn log_expiries(&mut self) {
-        let Some(snapshot) = &mut self.snapshot else { return };
-        for (db, command) in snapshot.expiries.take() {
-            self.log.append(db, |bytes| {
-                bytes.extend_from_slice(&command);
-                1
-            });
+        let guests = self.guests.iter_mut().filter_map(LentCore::snapshot);
+        for snapshot in guests.chain(self.snapshot.as_deref_mut()) {
+            for (db, command) in snapshot.expiries.take() {
+                self.log.append_ahead(db, &command);
+            }
         }
     }
 
@@ -497,7 +506,7 @@ impl Engine {
         let Some(snapshot) = &mut self.snapshot else { return };
         let complete = snapshot.at.is_none() && snapshot.huge.is_empty();
         let is_within = snapshot.huge.front().is_some_and(|huge| huge.begun);
-        if is_within || (snapshot.part.len() < enough && !complete) {
+        if is_within || (snapshot.part.len() < snapshot.scale.of(enough) && !complete) {
             return;
         }
         if complete {

@@ -6,8 +6,9 @@
 //!     next_expiry: old --walk begins--> never --insertions lower it--> ... --walk ends--> the earliest seen
 //!
 //! 1. The walk is bounded: it stops between two entries of different hash prefixes, and goes on there the next time.
-//! 2. A walk that leaves a table before its end (the slot is locked, or databases are exchanged) sets the table's time
-//!    to 0, so that the next walk visits it again: no key may be forgotten.
+//! 2. Nothing makes the walk begin a table anew, or it might never reach the end of a large one. If it has to leave a table
+//!    (the slot is locked or lent), it goes on there in the next round. When databases are exchanged, the tables that it has
+//!    begun get the time 0, so that no key is forgotten.
 //! 3. As in Redis, a key has expired once its time is past, not when it is reached.
 //! 4. A hash with expired fields loses as many of them as the budget allows, and its key with the last field. If some
 //!    expired fields are left, the walk stays at that hash prefix and goes on with them the next time.
@@ -24,6 +25,7 @@ use crate::ValueType;
 use datatypes::hash::Hash;
 use datatypes::stream::Stream;
 use slot::{Slot, SLOTS};
+use std::collections::BTreeMap;
 
 /// What active expiry removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,28 +47,53 @@ const FIELDS_AT_LEAST: usize = 16;
 /// that.
 const FIELD_STEPS: usize = 8;
 
-/// The place of the walk.
-#[derive(Debug, Default)]
-pub(crate) struct ExpiryWalk {
+/// How far the walk is in a table.
+#[derive(Clone, Copy, Debug)]
+struct Begun {
+    /// The hash prefix at which the walk goes on.
+    prefix: u64,
+    /// The earliest expiry that it has seen.
+    earliest: u64,
+}
+
+/// A place of the walk. A later place is greater.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ExpiryPlace {
+    round: u64,
     db: u16,
     slot: u16,
-    /// The hash prefix at which the walk goes on in this slot.
     prefix: u64,
-    /// The earliest expiry that the walk has seen in this slot; `None` if it has not begun with the slot.
-    earliest: Option<u64>,
+}
+
+/// The state of the walk.
+#[derive(Debug, Default)]
+pub(crate) struct ExpiryWalk {
+    round: u64,
+    db: u16,
+    slot: u16,
+    /// The tables that the walk has begun and not ended, by database and slot.
+    begun: BTreeMap<(u16, u16), Begun>,
+}
+
+impl Keyspace {
+    /// Returns where active expiry goes on.
+    pub fn expiry_place(&self) -> ExpiryPlace {
+        let ExpiryWalk { round, db, slot, ref begun } = self.expiry_walk;
+        ExpiryPlace { round, db, slot, prefix: begun.get(&(db, slot)).map_or(0, |begun| begun.prefix) }
+    }
+
+    /// Has the walk visit the tables again that it has begun, because they may be in other databases now (rule 2).
+    pub(crate) fn revisit_begun_tables(&mut self) {
+        for &(_, slot) in self.expiry_walk.begun.keys() {
+            self.databases.iter_mut().flatten().for_each(|db| db.slots[usize::from(slot)].next_expiry = 0);
+        }
+    }
 }
 
 impl ExpiryWalk {
-    /// Leaves the slot, maybe before its end. The walk then forgets what it has learned of the slot, and the table
-    /// counts as due.
-    pub fn leave(&mut self, keys: &mut Keyspace) {
-        if self.earliest.take().is_some() {
-            self.prefix = 0;
-            let slot = Slot::new(self.slot).expect("the walk stays below the number of slots");
-            if let Some(table) = keys.table_mut(self.db, slot) {
-                table.next_expiry = 0;
-            }
-        }
+    /// Forgets how far the walk is in its tables: a planted bug.
+    pub fn begin_anew(&mut self) {
+        self.begun.values_mut().for_each(|begun| begun.prefix = 0);
     }
 
     /// Does what [`Keyspace::active_expire`] says. The progress is done when the walk has visited all slots once.
@@ -85,7 +112,6 @@ impl ExpiryWalk {
         while visited < slots {
             if keys.volatile_len(self.db) == 0 {
                 visited += usize::from(SLOTS - self.slot);
-                self.leave(keys);
                 self.next_database(databases);
                 continue;
             }
@@ -99,16 +125,16 @@ impl ExpiryWalk {
                 }
             }
             visited += 1;
-            self.next_slot(keys, databases);
+            self.next_slot(databases);
         }
         progress.done = true;
         progress
     }
 
     fn is_due(&self, keys: &mut Keyspace, slot: Slot, now_ms: u64) -> bool {
-        let begun = self.earliest.is_some();
+        let is_begun = || self.begun.contains_key(&(self.db, self.slot));
         keys.table_mut(self.db, slot)
-            .is_some_and(|table| table.volatile > 0 && (begun || table.next_expiry < now_ms))
+            .is_some_and(|table| table.volatile > 0 && (table.next_expiry < now_ms || is_begun()))
     }
 
     /// Goes on in a slot. Returns whether the walk came to the slot's end.
@@ -123,13 +149,13 @@ impl ExpiryWalk {
     ) -> bool {
         let seed = keys.setup().hash_seed;
         let Some(table) = keys.table_mut(self.db, slot) else { return true };
-        let mut earliest = *self.earliest.get_or_insert_with(|| {
+        let Begun { prefix, mut earliest } = self.begun.remove(&(self.db, self.slot)).unwrap_or_else(|| {
             table.next_expiry = u64::MAX;
-            u64::MAX
+            Begun { prefix: 0, earliest: u64::MAX }
         });
         let mut due = Vec::new();
         let left = budget.saturating_sub(progress.steps).max(1);
-        let next = table.walk(&|key| hash(seed, key), self.prefix, left, |hash, record| {
+        let next = table.walk(&|key| hash(seed, key), prefix, left, |hash, record| {
             progress.steps += 1;
             match record.due() {
                 Some(expiry) if expiry < now_ms => due.push((hash, record)),
@@ -170,31 +196,27 @@ impl ExpiryWalk {
                 None => {}
             }
         }
-        self.earliest = Some(earliest);
-        if left_over {
+        let prefix = if left_over { prefix } else { next };
+        if prefix >> crate::cursor::PREFIX_BITS == 0 {
+            self.begun.insert((self.db, self.slot), Begun { prefix, earliest });
             return false;
         }
-        self.prefix = next;
-        if next >> crate::cursor::PREFIX_BITS == 0 {
-            return false;
-        }
-        self.earliest = None;
         if let Some(table) = keys.table_mut(self.db, slot) {
             table.next_expiry = table.next_expiry.min(earliest);
         }
         true
     }
 
-    fn next_slot(&mut self, keys: &mut Keyspace, databases: u16) {
-        self.leave(keys);
-        *self = ExpiryWalk { db: self.db, slot: self.slot + 1, ..ExpiryWalk::default() };
+    fn next_slot(&mut self, databases: u16) {
+        self.slot += 1;
         if self.slot == SLOTS {
             self.next_database(databases);
         }
     }
 
     fn next_database(&mut self, databases: u16) {
-        *self = ExpiryWalk { db: (self.db + 1) % databases, ..ExpiryWalk::default() };
+        (self.db, self.slot) = ((self.db + 1) % databases, 0);
+        self.round += u64::from(self.db == 0);
     }
 }
 

@@ -179,6 +179,8 @@ pub struct Keyspace {
     pub(crate) databases: Vec<Option<Box<Database>>>,
     pub(crate) garbage: Garbage,
     pub(crate) expiry_walk: ExpiryWalk,
+    /// How often databases were exchanged here.
+    pub(crate) exchanges: u64,
     pub(crate) eviction_sample: Sample,
     defragmenter: Defragmenter,
     pub(crate) stats: Stats,
@@ -202,6 +204,7 @@ impl Keyspace {
             databases: (0..setup.databases).map(|_| None).collect(),
             garbage: Garbage::default(),
             expiry_walk: ExpiryWalk::default(),
+            exchanges: 0,
             eviction_sample: Sample::default(),
             defragmenter: Defragmenter::default(),
             stats: Stats::default(),
@@ -765,9 +768,8 @@ impl Keyspace {
         }
         self.tell_watchers(a, Some(b), now_ms);
         self.tell_watchers(b, Some(a), now_ms);
-        let mut walk = std::mem::take(&mut self.expiry_walk);
-        walk.leave(self);
-        self.expiry_walk = walk;
+        self.revisit_begun_tables();
+        self.exchanges += 1;
         self.databases.swap(usize::from(a), usize::from(b));
         self.biggest.swap(a, b);
         self.pins.swap(a, b);

@@ -13,6 +13,7 @@ use crate::keyspace::{Database, Keyspace, GROUP};
 use crate::pin;
 use crate::table::Table;
 use crate::watch::Interest;
+use canary::{is_planted, Bug};
 use slot::{Slot, SLOT_COUNT};
 
 /// The keys of one slot in all databases, on their way to another core. They must arrive at one: a `LentSlot` that is
@@ -41,6 +42,9 @@ pub struct LentKeys {
     databases: Vec<Option<Box<Database>>>,
     interests: Vec<(Slot, Interest)>,
     big: Vec<Listed>,
+    /// How often the borrower had exchanged databases when the keys came, and whether it has done so since.
+    exchanges: u64,
+    are_exchanged: bool,
 }
 
 impl LentKeys {
@@ -68,9 +72,7 @@ impl Keyspace {
         self.watch.join(lent.slot, lent.interest);
         self.pins.join(lent.pins);
         self.biggest.join(lent.big);
-        for (db, mut table) in lent.parts {
-            // A walk of expiry may have been in the middle of the slot. With this time it visits the slot again.
-            table.next_expiry = 0;
+        for (db, table) in lent.parts {
             let before = self.database(db).exchange(lent.slot, table);
             assert!(before.keys == 0, "a slot is held by one core at a time");
         }
@@ -79,15 +81,17 @@ impl Keyspace {
     /// Takes out all keys of this core. No slot of it may be lent, and no value may be read in steps.
     pub fn lend_all(&mut self) -> LentKeys {
         assert!(self.pins.is_empty(), "whoever reads a value in steps keeps its key busy");
-        let mut walk = std::mem::take(&mut self.expiry_walk);
-        walk.leave(self);
-        self.expiry_walk = walk;
+        if is_planted(Bug::LoanRestartsExpiry) {
+            self.expiry_walk.begin_anew();
+        }
         let slots = self.watch.interesting().into_iter();
         LentKeys {
             home: self.setup().core,
             interests: slots.map(|slot| (slot, self.watch.leave(slot))).collect(),
             databases: self.databases.iter_mut().map(Option::take).collect(),
             big: self.biggest.leave(|_| true),
+            exchanges: 0,
+            are_exchanged: false,
         }
     }
 
@@ -98,6 +102,7 @@ impl Keyspace {
             self.watch.join(slot, interest);
         }
         self.biggest.join(std::mem::take(&mut lent.big));
+        lent.exchanges = self.exchanges;
         self.exchange_rows(&mut lent);
         lent
     }
@@ -109,6 +114,7 @@ impl Keyspace {
         let slots = self.watch.interesting().into_iter().filter(|slot| is_theirs(*slot));
         lent.interests = slots.map(|slot| (slot, self.watch.leave(slot))).collect();
         lent.big = self.biggest.leave(is_theirs);
+        lent.are_exchanged = lent.exchanges != self.exchanges;
         self.exchange_rows(&mut lent);
         lent
     }
@@ -117,6 +123,9 @@ impl Keyspace {
     pub fn take_back_all(&mut self, lent: LentKeys) {
         debug_assert!(lent.home == self.setup().core, "they belong to core {}", lent.home);
         self.databases = lent.databases;
+        if lent.are_exchanged {
+            self.revisit_begun_tables();
+        }
         self.biggest.join(lent.big);
         for (slot, interest) in lent.interests {
             self.watch.join(slot, interest);

@@ -42,7 +42,7 @@ pub use cursor::Cursor;
 pub use edit::{Edit, Stored, WrongType};
 pub use entry::Entry;
 pub use evict::{Demand, Evicted, Victims, Worth};
-pub use expire::Gone;
+pub use expire::{ExpiryPlace, Gone};
 pub use keyspace::{Chunk, ExpiredKey, FreeChain, Keyspace, Mark, MemoryUse, Moves, Setup, Stats, Touched};
 pub use lend::{LentKeys, LentSlot};
 pub use notes::{Note, Noted};

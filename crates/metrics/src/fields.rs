@@ -133,6 +133,7 @@ pub const OF_NODE: &[Metric] = &[
     metric("redis_aof_pending_bio_fsync", "aof_pending_bio_fsync", "Whether an fsync of the AOF is under way."),
     metric("redis_aof_delayed_fsync", "aof_delayed_fsync", "Fsyncs of the AOF that took more than two seconds."),
     metric("ringslot_aof_delayed_fsyncs_total", "aof_delayed_fsync", "Fsyncs of the AOF that took more than two seconds."),
+    metric("ringslot_stalled_jobs", "stalled_jobs", "Kinds of background jobs that have made no progress for ten seconds."),
     metric("ringslot_aof_rewrites_total", "aof_rewrites", "Rewrites of the AOF."),
     metric("ringslot_aof_rewrite_failures", "aof_rewrites_consecutive_failures", "Rewrites of the AOF that have failed since the last good one."),
     metric("ringslot_aof_last_rewrite_duration_seconds", "aof_last_rewrite_time_sec", "How long the last rewrite of the AOF took; -1 before the first."),

@@ -68,6 +68,7 @@ impl Scrape<'_> {
         cluster(&mut text, self.cluster_info);
         let Some(report) = self.report else { return text.0 };
         identity(&mut text, report);
+        stalls(&mut text, report);
         for metric in fields::OF_NODE {
             metric.family(&mut text).add(&[], metric.number(report.get(metric.field)));
         }
@@ -147,6 +148,14 @@ fn sync_commit(text: &mut Text, report: &Report) {
     let reason = report.get("sync_commit_waits_for");
     text.family("ringslot_sync_commit_waiting", Kind::Gauge, "1 while the shard waits, with the reason.")
         .add(&labels([("reason", reason)]), reason.map(|_| 1.0));
+}
+
+fn stalls(text: &mut Text, report: &Report) {
+    let help = "Seconds for which a stalled background job has made no progress.";
+    let mut family = text.family("ringslot_stalled_job_seconds", Kind::Gauge, help);
+    for (_, row) in report.rows("stalled_job") {
+        family.add(&labels([("kind", row.get("kind"))]), number(row.get("seconds")));
+    }
 }
 
 fn identity(text: &mut Text, report: &Report) {

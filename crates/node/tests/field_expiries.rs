@@ -79,3 +79,30 @@ fn a_huge_hash_is_told_in_steps() {
     fields.sort_unstable();
     assert_eq!(fields, ["1", "500", "999"], "{log}");
 }
+
+/// The script runs on the home of the hash or on another core, and may begin there and be undone.
+#[test]
+fn the_times_stand_in_front_of_a_script_that_changes_the_hash() {
+    let script = "redis.call('SELECT', 1) redis.call('HPERSIST', 'h', 'FIELDS', 1, 'goes') \
+                  for i = 1, 8 do redis.call('GET', i) end";
+    for core in 0..2 {
+        let mut node = Node::new(2);
+        // The walk does not get past these before the script has run.
+        for key in 0..2_000 {
+            node.ask(0, &["SET", &format!("key:{key}"), &"x".repeat(1_000)]);
+        }
+        node.ask(0, &["SELECT", "1"]);
+        node.ask(0, &["HSET", "h", "stays", "1", "goes", "2"]);
+        node.ask(0, &["HPEXPIREAT", "h", LATER, "FIELDS", "1", "goes"]);
+        cut(&mut node, 10);
+        assert_eq!(node.ask(core, &["EVAL", script, "0"]), "$-1\r\n");
+        while node.cores.iter().any(node::Core::has_snapshot) {
+            (0..2).for_each(|core| node.turn(core, |_| ()));
+        }
+        node.log.sort_by_key(|sealed| sealed.number);
+        let bytes: Vec<u8> = node.log.iter().flat_map(|sealed| sealed.bytes.clone()).collect();
+        let log = String::from_utf8(bytes).expect("text");
+        let commands: Vec<&str> = log.lines().filter(|line| line.starts_with("HP")).collect();
+        assert_eq!(commands, ["HPEXPIREAT", "HPERSIST"], "core {core}");
+    }
+}

@@ -102,6 +102,16 @@ impl CoreLog {
         self.units.push(Unit { db, last_db: db, commands, len, cut: None, tag: self.tag });
     }
 
+    /// Logs a command in front of the transaction that runs, if one does. The command stays when that is undone, or muted.
+    pub fn append_ahead(&mut self, db: u16, command: &[u8]) {
+        let before = (std::mem::take(&mut self.in_transaction), std::mem::take(&mut self.is_muted));
+        self.append(db, |bytes| {
+            bytes.extend_from_slice(command);
+            1
+        });
+        (self.in_transaction, self.is_muted) = before;
+    }
+
     /// Begins or ends to keep the number of each slot's last change. Earlier changes count as number 0.
     pub fn keep_slot_numbers(&mut self, keeps: bool) {
         self.slots = keeps.then(|| self.slots.take().unwrap_or_default());

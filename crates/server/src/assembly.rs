@@ -228,6 +228,8 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         recent_samples: Arc::default(),
         fullness: Arc::default(),
         hub_counters: Arc::default(),
+        stalls: Arc::default(),
+        scale: Default::default(),
         stop: Arc::default(),
         certificates: Arc::default(),
         debug: Arc::default(),

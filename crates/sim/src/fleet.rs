@@ -32,6 +32,7 @@ mod losses;
 mod lost_disk;
 mod moves;
 mod process;
+mod progress;
 mod promises;
 mod request;
 mod rivals;
@@ -195,6 +196,20 @@ pub fn run_light_load(seed: u64) -> Result<Summary, Failure> {
     let mut fleet = Fleet::new(seed, false);
     fleet.settings.appendfsync = None;
     fleet.run_scenario(Fleet::serve_light_load)
+}
+
+/// Runs background jobs with shrunk limits beside a load that never rests, and checks that each of them ends.
+pub fn run_progress(seed: u64) -> Result<Summary, Failure> {
+    let mut fleet = Fleet::new(seed, seed / 4 % 3 == 2);
+    fleet.shrink_limits();
+    fleet.run_scenario(Fleet::finish_jobs_under_load)
+}
+
+/// Does the same as [`run`], with shrunk limits.
+pub fn run_shrunk(seed: u64, seconds: u64) -> Result<Summary, Failure> {
+    let mut fleet = Fleet::cluster(seed);
+    fleet.shrink_limits();
+    fleet.run_scenario(|fleet| fleet.live_with_faults(seconds))
 }
 
 /// Runs a standalone node with a failing disk for this number of simulated seconds, and checks its files.

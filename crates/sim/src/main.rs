@@ -22,7 +22,7 @@ enum Part {
     Crowds,
     /// A standalone node that is killed, and whose disk fails
     Disks,
-    /// A whole cluster; in every fifth seed also one with a secret, one that shares its users, one that grows, and one with three databases
+    /// A whole cluster; in every fifth seed also one with a secret, one that shares its users, one that grows, one with shrunk limits, and one with three databases
     Clusters,
     /// Only clusters that form themselves
     Forming,
@@ -30,6 +30,8 @@ enum Part {
     Growing,
     /// Only atomic slot migrations, each with a fault
     Moves,
+    /// Only background jobs, which have to end under load
+    Progress,
     /// Only clusters with sync commit, whose histories have to be linearizable
     Sync,
 }
@@ -37,7 +39,7 @@ enum Part {
 /// Runs seeds of the simulator until one fails, and prints that failure
 #[derive(Parser)]
 struct Options {
-    /// What each seed runs [default: cores, disks, clusters and sync]
+    /// What each seed runs [default: cores, disks, progress, clusters and sync]
     part: Option<Part>,
     /// Run this one seed
     #[arg(long)]
@@ -108,8 +110,11 @@ fn main() -> ExitCode {
 
 fn run(seed: u64, options: &Options) -> Result<(), Failure> {
     let print = |summary: Summary| println!("seed {seed}: {summary:?}");
-    let parts =
-        options.part.map_or(vec![Part::Cores, Part::Disks, Part::Clusters, Part::Sync], |part| vec![part]);
+    let parts = options
+        .part
+        .map_or(vec![Part::Cores, Part::Disks, Part::Progress, Part::Clusters, Part::Sync], |part| {
+            vec![part]
+        });
     parts.into_iter().try_for_each(|part| match part {
         Part::Cores => {
             sim::run(seed).and_then(|()| sim::run_with_help(seed)).and_then(|()| match seed % 100 {
@@ -123,6 +128,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Crowds => sim::crowd::run(seed),
         Part::Forming => fleet::run_forming(seed).map(print),
         Part::Growing => fleet::run_growing(seed).map(print),
+        Part::Progress => fleet::run_progress(seed).map(print),
         Part::Moves => fleet::run_atomic_move(seed).map(print),
         Part::Sync => {
             let plot = options.plot.or(options.plant.map(|(_, plot)| plot));
@@ -144,6 +150,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
             }
             if seed.is_multiple_of(5) {
                 fleet::run_growing(seed)?;
+                fleet::run_shrunk(seed, options.length / SECRET_PART)?;
                 fleet::run_secret(seed, options.length / SECRET_PART)?;
                 fleet::run_users(seed, options.length / SECRET_PART)?;
                 fleet::run_databases(seed, options.length)?;

@@ -102,6 +102,18 @@ fn a_node_with_an_aof_loses_no_acknowledged_write_when_it_is_killed() {
     assert!(run_all(0..16, fleet::run_kills).iter().all(|run| run.promises_checked > 0));
 }
 
+in_chunks!(
+    each_background_job_ends_while_the_load_goes_on,
+    |seeds| assert!(run_all(seeds, fleet::run_progress).iter().all(|run| run.acknowledged > 20)),
+    from_0: 0..12,
+    from_12: 12..24,
+);
+
+#[test]
+fn a_cluster_with_shrunk_limits_survives_faults() {
+    assert!(run_all(0..4, |seed| fleet::run_shrunk(seed, 30)).iter().all(|run| run.faults > 0));
+}
+
 #[test]
 fn a_replica_that_cannot_apply_a_command_neither_acknowledges_nor_takes_over() {
     run_all(0..6, fleet::run_impossible_command);
@@ -260,6 +272,17 @@ mod canary {
         for bug in [Bug::HelperLeavesFlagDown, Bug::SleepsOnWork, Bug::SleepsOnSend] {
             assert_found(bug, 0..40, fleet::run_light_load, &["a core sleeps on"]);
         }
+    }
+
+    #[test]
+    fn a_snapshot_that_a_loan_stops_is_noticed_and_reported() {
+        let signs = ["stalled save", "stalled aof_rewrite", "stalled full_sync", "stalled slot_migration"];
+        assert_found(Bug::LenderDropsAcknowledgements, 0..24, fleet::run_progress, &signs);
+    }
+
+    #[test]
+    fn an_expiry_that_loans_stop_is_noticed_and_reported() {
+        assert_found(Bug::LoanRestartsExpiry, 0..24, fleet::run_progress, &["stalled expiry"]);
     }
 
     #[test]

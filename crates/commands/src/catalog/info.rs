@@ -365,6 +365,11 @@ fn persistence(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     if cx.facts.replication.loading {
         loading(report, cx);
     }
+    let stalled = cx.facts.node.stalls.stalled();
+    report.field("stalled_jobs", stalled.len());
+    for (number, (kind, seconds)) in stalled.into_iter().enumerate() {
+        report.row("stalled_job", number, [("kind", Value::from(kind.name())), ("seconds", seconds.into())]);
+    }
 }
 
 /// Writes the progress of loading, with Redis's estimate of the time left.

@@ -5,6 +5,7 @@
 mod certificates;
 mod persistence;
 mod replication;
+mod scale;
 mod shell;
 mod stop;
 
@@ -14,6 +15,7 @@ pub use self::replication::{
     FailoverState, LinkClient, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, ReplicationFacts, SyncFacts,
     Traffic,
 };
+pub use self::scale::Scale;
 pub use self::shell::Shell;
 pub use self::stop::StopDeadline;
 pub use crate::error::DiskFault;
@@ -70,6 +72,8 @@ pub struct NodeFacts {
     pub fullness: Arc<Fullness>,
     /// What replication and persistence count.
     pub hub_counters: Arc<HubCounters>,
+    /// The background jobs that make no progress.
+    pub stalls: Arc<crate::statistics::Stalls>,
     /// Whether the node is about to stop.
     pub stop: Arc<StopDeadline>,
     /// The certificates in force.
@@ -78,6 +82,8 @@ pub struct NodeFacts {
     pub shell: Shell,
     /// What DEBUG has set for the whole node.
     pub debug: Arc<crate::state::Switches>,
+    /// How large the windows, budgets and thresholds of background work are.
+    pub scale: Scale,
     /// The service manager that the node notifies: `systemd` or `upstart`; empty if there is none.
     pub supervisor: &'static str,
 }

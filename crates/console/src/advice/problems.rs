@@ -144,6 +144,12 @@ pub const SNAPSHOT_FAILS: Problem = problem(
     "The last snapshot has failed",
     "The disk is full or failing, and writes may be refused. The node's log has the error. Repair it, then send BGSAVE.",
 );
+pub const JOB_STALLS: Problem = problem(
+    Critical,
+    0,
+    "A background job makes no progress",
+    "Look for a slow disk, a slow replica or a script that does not end. INFO persistence tells for how long it has stalled.",
+);
 pub const REWRITE_FAILS: Problem = problem(
     Warning,
     0,

@@ -215,3 +215,49 @@ fn messages_of_producers_expire_in_steps_and_their_memory_is_counted() {
     assert_eq!((keys.len(0), keys.volatile_len(0)), (1, 0));
     assert!(keys.memory().used + 500_000 < full);
 }
+
+/// Makes strings in one slot, of which every hundredth expires at 1,000, and the others at 9,000.
+fn mostly_lasting(keys: &mut Keyspace, tag: &str) {
+    let mut view = View::new(keys, 0, 0, SHOW);
+    for i in 0..if cfg!(miri) { 100 } else { 1_000 } {
+        let name = format!("{{{tag}}}{i}");
+        let key = view.locate(name.as_bytes());
+        view.set(&key, NewValue::Copy(b"v", Form::Auto), ExpiryChange::Clear);
+        view.set_expiry(&key, Some(if i % 100 == 0 { 1_000 } else { 9_000 }));
+    }
+}
+
+#[test]
+fn the_walk_ends_a_large_table_whatever_comes_between_its_steps() {
+    let tag = (0..).map(|n| format!("t{n}")).find(|tag| slot::home_of(slot::slot_of(tag.as_bytes()), 2) == 0);
+    let (tag, lend_all) = (tag.unwrap(), |keys: &mut Keyspace, other: &mut Keyspace, swaps: bool| {
+        let hull = other.borrow_all(keys.lend_all());
+        if swaps {
+            other.swap_db(0, 1, 0);
+        }
+        keys.take_back_all(other.return_all(hull));
+    });
+    for between in ["lock", "loan of the slot", "loan of all", "swap", "swap elsewhere"] {
+        let (mut keys, mut other, slot) = (keyspace(0), keyspace(1), slot::slot_of(tag.as_bytes()));
+        mostly_lasting(&mut keys, &tag);
+        let all = keys.len(0);
+        for step in 0..200 {
+            keys.active_expire(2_000, 50, |_| true, |_, _, _| {});
+            match between {
+                "lock" => drop(keys.active_expire(2_000, 50, |_| false, |_, _, _| {})),
+                "loan of the slot" => {
+                    other.attach(keys.detach(slot));
+                    keys.active_expire(2_000, 50, |_| false, |_, _, _| {});
+                    keys.attach(other.detach(slot));
+                }
+                "swap" => keys.swap_db(0, 1, 0),
+                _ => lend_all(&mut keys, &mut other, between == "swap elsewhere" && step == 1),
+            }
+        }
+        assert_eq!(keys.len(0) + keys.len(1), all - all / 100, "{between}");
+        walk(&mut keys, 9_001, 50);
+        walk(&mut keys, 9_001, 50);
+        assert_eq!(keys.len(0) + keys.len(1), 0, "{between}");
+        let _ = (keys.dismantle(), other.dismantle());
+    }
+}

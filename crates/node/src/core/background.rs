@@ -7,6 +7,7 @@
 //! Nothing here touches a slot that is locked or lent (rule R11).
 
 use super::hand_over::is_blocked;
+use super::missed::Missed;
 use super::Core;
 use crate::connection::Connection;
 use crate::locks::Locks;
@@ -16,7 +17,7 @@ use crate::wait::{Event, Queue};
 use cluster::{LogLevel, RoutingMap};
 use commands::{LatencyEvent, Removal};
 use engine::Engine;
-use keyspace::Gone;
+use keyspace::{ExpiryPlace, Gone};
 use slot::Slot;
 use std::sync::Arc;
 
@@ -52,6 +53,9 @@ pub(super) struct Upkeep {
     awake_us: u64,
     awake_us_then: u64,
     timeouts_ms: u64,
+    /// The furthest place that active expiry has reached.
+    expiry_place: ExpiryPlace,
+    pub missed: Missed,
 }
 
 impl Core {
@@ -79,6 +83,7 @@ impl Core {
         self.look_at_victims();
         self.engine.keyspace.age_buffers();
         if self.engine.facts.cron_is_paused {
+            self.engine.facts.node.stalls.note_expiry(self.id);
             return self.run_ready();
         }
         let now_ms = self.engine.now.unix_ms();
@@ -99,7 +104,20 @@ impl Core {
             self.end_strangers();
             self.end_slow_readers();
         }
-        if self.engine.facts.active_expire && !self.locks.exclusive() {
+        if self.locks.exclusive() {
+            self.upkeep.missed.note_tick();
+            self.trim_caches();
+        } else {
+            self.look_after_keys();
+        }
+        self.run_ready();
+    }
+
+    /// Does the part of a tick for which the core has to be open.
+    pub(super) fn look_after_keys(&mut self) {
+        let now_ms = self.engine.now.unix_ms();
+        let mut is_stuck = false;
+        if self.engine.facts.active_expire {
             match self.engine.facts.replication.is_replica {
                 true => self.expire_own_keys(now_ms),
                 // Every key is this node's own now.
@@ -107,16 +125,19 @@ impl Core {
             }
             if self.engine.may_expire() {
                 self.engine.stopwatch.begin();
-                self.expire_cycle(now_ms);
+                let has_removed = self.expire_cycle(now_ms);
                 self.engine.facts.totals.expire_ns += self.note_event(LatencyEvent::ExpireCycle);
+                let (place, furthest) = (self.engine.keyspace.expiry_place(), self.upkeep.expiry_place);
+                (is_stuck, self.upkeep.expiry_place) =
+                    (!has_removed && place <= furthest, place.max(furthest));
             }
         }
-        self.trim_caches();
-        if !self.locks.exclusive() {
-            self.engine.keyspace.look_for_big();
-            self.defragment(DEFRAGMENT_STEPS);
+        if !is_stuck {
+            self.engine.facts.node.stalls.note_expiry(self.id);
         }
-        self.run_ready();
+        self.trim_caches();
+        self.engine.keyspace.look_for_big();
+        self.defragment(DEFRAGMENT_STEPS);
     }
 
     /// Keeps an event for LATENCY that has lasted since the stopwatch was begun, if it took long. Returns its nanoseconds.
@@ -173,15 +194,15 @@ impl Core {
         }
     }
 
-    /// Removes expired keys and fields; goes on only while it finds many.
-    fn expire_cycle(&mut self, now_ms: u64) {
-        let mut steps = 0;
-        while steps < EXPIRE_STEPS {
+    /// Removes expired keys and fields; goes on only while it finds many. Returns whether it has found any.
+    fn expire_cycle(&mut self, now_ms: u64) -> bool {
+        let (mut steps, scale) = (0, self.engine.facts.node.scale);
+        while steps < scale.of(EXPIRE_STEPS) {
             let Core { engine: Engine { keyspace, log, facts, config, .. }, locks, .. } = self;
             let removal = Removal::Expired.command(config);
             let progress = keyspace.active_expire(
                 now_ms,
-                EXPIRE_BATCH,
+                scale.of(EXPIRE_BATCH),
                 |slot| may_remove(locks, &facts.routing, slot),
                 |db, slot, gone| {
                     facts.totals.expired += u64::from(matches!(gone, Gone::Key(_)));
@@ -191,12 +212,13 @@ impl Core {
                     });
                 },
             );
-            steps += EXPIRE_BATCH;
             if progress.done || progress.changed * 10 < progress.steps {
-                return;
+                return steps > 0 || progress.changed > 0;
             }
+            steps += scale.of(EXPIRE_BATCH);
         }
         self.engine.facts.totals.expire_limited += 1;
+        true
     }
 
     /// `timeout`: closes clients that sent and took nothing for so long.

@@ -65,6 +65,11 @@ impl Core {
         self.run_ready();
     }
 
+    /// Whether this core has a snapshot that it has not finished, here or lent with its keys.
+    pub fn has_snapshot(&self) -> bool {
+        self.engine.snapshot.is_some() || self.engine.has_lent_snapshot()
+    }
+
     /// Whether a snapshot is being made whose receiver takes more.
     pub fn may_write_snapshot(&self) -> bool {
         self.engine.may_write_snapshot()
@@ -73,8 +78,12 @@ impl Core {
     /// Goes on with the snapshot: a short step, so that the shell can look at the time after each. Whether there is more to
     /// do now.
     pub fn write_snapshot(&mut self) -> bool {
+        if !self.may_write_snapshot() {
+            return false;
+        }
         // A tour that holds the core may be in the middle of its work on others.
-        if !self.may_write_snapshot() || self.locks.exclusive() {
+        if self.locks.exclusive() {
+            self.upkeep.missed.note_snapshot();
             return false;
         }
         if self.engine.has_huge() {

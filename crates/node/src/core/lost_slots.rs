@@ -58,8 +58,8 @@ impl Core {
     }
 
     fn log_removals(&mut self) {
-        let Engine { keyspace, log, .. } = &mut self.engine;
-        keyspace.name_dropped(KEYS, |db, keys| {
+        let Engine { keyspace, log, facts, .. } = &mut self.engine;
+        keyspace.name_dropped(facts.node.scale.of(KEYS), |db, keys| {
             log.append(db, |bytes| {
                 commands::write_command(bytes, [&[&b"UNLINK"[..]], keys].concat());
                 1

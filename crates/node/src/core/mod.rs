@@ -24,7 +24,7 @@
 //! | `roles.rs`, `write_pause.rs`, `errand.rs`, `loading.rs`, `hand_over.rs`, `own_keys.rs` | what replication asks for |
 //! | `lost_slots.rs` | keys of slots that another node has taken over |
 //! | `inquiry.rs` | what the admin port asks |
-//! | `background.rs`, `evict.rs`, `waste.rs`, `client_memory.rs` | expiry, eviction, defragmentation, timeouts |
+//! | `background.rs`, `missed.rs`, `evict.rs`, `waste.rs`, `client_memory.rs` | expiry, eviction, defragmentation, timeouts |
 //!
 //! 1. Nothing leaves the core but by the `poll_*` methods, and those give nothing before `seal`.
 //! 2. After a lock is released, everybody it made ready runs before any other command of this core.
@@ -51,6 +51,7 @@ mod lease;
 mod loading;
 mod lost_slots;
 pub(crate) mod migrate;
+mod missed;
 mod order;
 pub(crate) mod own_keys;
 mod pushes;

@@ -186,9 +186,8 @@ impl Core {
 
     /// Holds writes back while the log waits for too long to be read.
     pub(super) fn look_at_log(&mut self) {
-        let kept = self.engine.log.kept();
-        let is_long =
-            self.roles.log_is_behind || kept > if self.roles.log_is_long { LOG_KEPT / 2 } else { LOG_KEPT };
+        let (kept, most) = (self.engine.log.kept(), self.engine.facts.node.scale.of(LOG_KEPT));
+        let is_long = self.roles.log_is_behind || kept > if self.roles.log_is_long { most / 2 } else { most };
         if is_long != self.roles.log_is_long {
             self.roles.log_is_long = is_long;
             self.set_gates();

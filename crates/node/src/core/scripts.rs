@@ -92,6 +92,10 @@ impl Core {
         }
         // If it is not answered, it begins again with all keys.
         self.departures.push_back(batch);
+        if self.cores == 1 {
+            // A tour that has waited comes before the next script, as it does where there are several cores.
+            self.catch_up(0);
+        }
         self.run_ready();
         true
     }

@@ -189,6 +189,7 @@ impl Core {
         self.locks.release_core();
         // Whole databases were emptied or exchanged.
         self.waiters.touch_all();
+        self.make_up_for_closure();
     }
 
     fn visit_for_command(&mut self, tour: &mut Tour) {

@@ -238,7 +238,12 @@ impl Fleet {
         Ok(())
     }
 
-    fn begin_move(&mut self, source: usize, (first, last): (u16, u16), target: usize) -> Result<(), String> {
+    pub(super) fn begin_move(
+        &mut self,
+        source: usize,
+        (first, last): (u16, u16),
+        target: usize,
+    ) -> Result<(), String> {
         self.log(format!("slots {first}-{last} move from host {source} to host {target}"));
         let (first, last, name) = (first.to_string(), last.to_string(), self.hosts[target].name.clone());
         self.expect_ok(source, &["CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", &first, &last, "NODE", &name])

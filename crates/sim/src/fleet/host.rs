@@ -114,7 +114,7 @@ impl Host {
     pub fn start(&mut self, world: &World, settings: &Settings) -> Result<u64, String> {
         let cores = 1 + world.random_below(MOST_CORES);
         self.failed_calls_at_start = world.failed_disk_calls(self.id);
-        let process = Process::start(world, self.id, settings.config(self.id, cores))?;
+        let process = Process::start(world, self.id, settings.config(self.id, cores), settings.scale)?;
         self.name = process.node_name().unwrap_or_default();
         self.promises.by_each_reply_from_us = settings.syncs_always().then(|| world.now_us());
         self.process = Some(process);

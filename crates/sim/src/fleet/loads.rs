@@ -83,7 +83,7 @@ impl Fleet {
     }
 
     /// Gives the primary's history another id, so that its replica needs a full synchronisation.
-    fn force_full_sync(&mut self, primary: usize) -> Result<(), String> {
+    pub(super) fn force_full_sync(&mut self, primary: usize) -> Result<(), String> {
         self.ask_in_turn(primary, &[&["DEBUG", "CHANGE-REPL-ID"], &["CLIENT", "KILL", "TYPE", "replica"]])?;
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! The process of a simulated node: its control plane, and its cores, which take turns in an order that the seed chooses.
 
 use super::host::PORT;
-use commands::facts::NodeFacts;
+use commands::facts::{NodeFacts, Scale};
 use config::Config;
 use runtime::data::Bell;
 use runtime::simulated::{HostId, SimulatedCore, World};
@@ -34,11 +34,11 @@ struct Thread {
 
 impl Process {
     /// Starts a node on a host. Fails with the node's reason.
-    pub fn start(world: &World, host: HostId, config: Config) -> Result<Process, String> {
+    pub fn start(world: &World, host: HostId, config: Config, scale: Scale) -> Result<Process, String> {
         let listener = Rc::new(world.listen(host, PORT).expect("the port is free"));
         let bells: Vec<Bell> = (0..config.cores()).map(|_| Bell::new().expect("one more file")).collect();
         world.on(host, || {
-            let facts = Arc::new(node_facts(&config, None, bells.len()));
+            let facts = Arc::new(NodeFacts { scale, ..node_facts(&config, None, bells.len()) });
             let (control, apps) = assemble(&Arc::new(config), None, Arc::clone(&facts), bells.clone(), &[])
                 .map_err(|error| error.to_string())?;
             let cores = apps.into_iter().zip(bells).enumerate().map(|(number, (app, bell))| {

@@ -2,6 +2,7 @@
 
 use super::host::PORT;
 use super::PRIMARIES;
+use commands::facts::Scale;
 use config::Config;
 use runtime::simulated::{Crash, HostId, World, ALL_HOSTS};
 
@@ -34,7 +35,7 @@ pub(super) struct Settings {
     pub save: &'static str,
     snapshot_format: &'static str,
     /// `auto-aof-rewrite-min-size`
-    rewrite_size: &'static str,
+    pub rewrite_size: &'static str,
     diskless_sync: &'static str,
     /// `cluster-secret` and `cluster-secret-also`; empty if there is none.
     pub secret: String,
@@ -46,6 +47,8 @@ pub(super) struct Settings {
     /// `cluster-databases`
     pub databases: usize,
     pub sync_commit: Option<SyncCommit>,
+    /// By how much windows, budgets and thresholds are shrunk.
+    pub scale: Scale,
 }
 
 impl Settings {
@@ -65,6 +68,7 @@ impl Settings {
             shards: 0,
             databases: 1,
             sync_commit: None,
+            scale: Scale::default(),
         }
     }
 

@@ -22,13 +22,16 @@ pub mod outbox;
 mod requests;
 mod restore;
 pub mod signal;
+mod stalls;
 mod stop;
+pub mod watchdog;
 
 use self::cores::Cores;
 use self::env::{Env, Peers};
 use self::holds::WriteHolds;
 use self::operations::{Operation, Operations};
 use self::outbox::Outbox;
+use self::watchdog::Watchdog;
 use super::export::Exports;
 use super::import::Imports;
 use super::log::Log;
@@ -184,7 +187,7 @@ impl Hub {
     }
 
     async fn tick(self: Rc<Self>) {
-        let mut interval = self.env.cx.interval(TICK);
+        let (mut interval, mut watchdog) = (self.env.cx.interval(TICK), Watchdog::default());
         loop {
             interval.tick(&self.env.cx).await;
             self.log.handle_tick();
@@ -198,6 +201,7 @@ impl Hub {
             self.log.tell_whether_behind();
             self.cores.tell_if_changed();
             self.replication.tell_cluster();
+            self.look_for_stalls(&mut watchdog);
             self.env.changed.notify();
         }
     }

@@ -171,7 +171,8 @@ impl Imports {
         let mut buffer = vec![0; READ];
         let is_behind = || {
             let applier = open.applier.borrow();
-            applier.buffered() >= UNAPPLIED && !applier.is_idle() || self.replication.most_unsent() > UNSENT
+            applier.buffered() >= self.env.node.scale.of(UNAPPLIED) && !applier.is_idle()
+                || self.replication.most_unsent() > UNSENT
         };
         while let Ok(length @ 1..) = reader.read(&mut buffer).await {
             progress.received.update(|received| received + length as u64);

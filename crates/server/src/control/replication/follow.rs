@@ -277,7 +277,11 @@ impl Replication {
         }
         self.advance_applier();
         self.env
-            .until(|| !self.applier_is(|applier| applier.buffered() >= BEHIND && !applier.is_idle()))
+            .until(|| {
+                !self.applier_is(|applier| {
+                    applier.buffered() >= self.env.node.scale.of(BEHIND) && !applier.is_idle()
+                })
+            })
             .await;
         Ok(())
     }

@@ -24,10 +24,12 @@ use super::export::Exports;
 use super::hub::cores::Cores;
 use super::hub::env::{Env, Peer, Peers};
 use super::hub::operations::Operation;
+use super::hub::watchdog::Sighting;
 use super::log::Log;
 use super::replication::Replication;
 use super::storage::{Loading, Storage};
 use commands::facts::REDIS_VERSION;
+use commands::statistics::JobKind;
 use migration::export::Export;
 use node::core::SnapshotPart;
 use node::{Cut, FromControl, SnapshotFormat};
@@ -82,6 +84,8 @@ pub struct Snapshot {
     /// How many keys the cores had at the cut, and how many of them are written.
     keys: u64,
     written: u64,
+    /// How many parts the cores have written.
+    parts: u64,
     /// How many of the written keys are streams with producers.
     with_producers: u64,
     /// How many changes the cores had counted at the cut.
@@ -139,6 +143,21 @@ impl Snapshots {
             .map_or((0, 0), |open| (open.keys, open.written))
     }
 
+    /// Returns how far the snapshot is that is being made, or that is ordered.
+    pub fn sighting(&self) -> Option<Sighting> {
+        let Some(open) = &*self.open.borrow() else {
+            let waits = self.is_queued.get() && !self.loading.is_under_way();
+            return waits.then_some(Sighting { kind: JobKind::SnapshotStart, id: 0, mark: [0; 3] });
+        };
+        let kind = match open.plan.purpose {
+            Purpose::Save => JobKind::Save,
+            Purpose::Rewrite => JobKind::Rewrite,
+            Purpose::FullSync => JobKind::FullSync,
+            Purpose::Export => JobKind::Migration,
+        };
+        Some(Sighting { kind, id: open.id, mark: [open.parts, 0, 0] })
+    }
+
     /// Orders a snapshot if one is wanted, and if none is being made.
     pub fn consider(&self) {
         if self.purpose().is_some() || self.is_queued.get() || self.loading.is_under_way() {
@@ -168,6 +187,7 @@ impl Snapshots {
             plan,
             keys: 0,
             written: 0,
+            parts: 0,
             with_producers: 0,
             changes: 0,
             joiner,
@@ -259,6 +279,7 @@ impl Snapshots {
         while let Some(SnapshotPart { id, core, bytes, keys, with_producers, .. }) = open.joiner.poll_part() {
             open.plan.writer.iter_mut().for_each(|writer| writer.part(&bytes));
             open.written += keys;
+            open.parts += 1;
             open.with_producers += with_producers;
             let part = Item::Part(Rc::new(Part { bytes, core, snapshot: id, env: Rc::downgrade(&self.env) }));
             match open.plan.way {

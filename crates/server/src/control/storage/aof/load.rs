@@ -154,7 +154,9 @@ impl Loading {
                     }
                 }
             }
-            let is_behind = |applier: &Applier| applier.buffered() >= BEHIND && !applier.is_idle();
+            let is_behind = |applier: &Applier| {
+                applier.buffered() >= self.env.node.scale.of(BEHIND) && !applier.is_idle()
+            };
             self.env.until(|| !self.loader_is(Loader::is_full) && !self.applier_is(is_behind)).await;
             self.look_for_problems(&mut positions, &mut first_skipped)?;
         }
