@@ -265,6 +265,43 @@ fn a_source_keeps_its_keys_when_the_target_claims_the_slot_too_early() {
     assert_all_are_served(&source);
 }
 
+/// Checks that a node has one file of stray keys, and that all keys are served once it is restored.
+#[track_caller]
+fn assert_stray_keys_come_back(node: &Server, owner: &Server) {
+    let paths =
+        std::fs::read_dir(node.dir()).expect("it is there").map(|entry| entry.expect("an entry").path());
+    let files: Vec<_> = paths.filter(|path| path.to_string_lossy().contains("stray-keys-")).collect();
+    assert_eq!(files.len(), 1, "{files:?}");
+    await_service(owner);
+    let from = files[0].to_str().expect("text");
+    ringslot_tests::tools::run_ok(&["restore", "--from", from, "--to", &address(owner), "--merge"]);
+    assert_all_are_served(owner);
+    assert_eq!(count(owner), KEYS, "the file has no keys of other slots");
+}
+
+#[test]
+fn a_primary_saves_the_keys_of_a_slot_that_is_taken_from_it() {
+    let [loser, winner] = pair(with_aof(), setup(&Program::subject()));
+    loser.client().call(&["SET", "{h12860}", "stays"]).ok();
+    take_slot(&winner);
+    await_count(&loser, 1);
+    assert_stray_keys_come_back(&loser, &winner);
+}
+
+#[test]
+fn a_restarted_primary_saves_the_keys_of_a_slot_that_was_closed_in_the_middle_of_its_move() {
+    let [source, target] = pair(setup(&Program::subject()), with_aof());
+    begin_move(&source, &target, KEYS / 2);
+    for node in [&source, &target] {
+        node.client().call(&["CLUSTER", "SETSLOT", SLOT, "STABLE"]).ok();
+    }
+    target.client().call(&["CLUSTER", "SAVECONFIG"]).ok();
+    let target = target.crash().start_again();
+    await_service(&target);
+    await_count(&target, 0);
+    assert_stray_keys_come_back(&target, &source);
+}
+
 #[test]
 fn a_primary_deletes_the_keys_of_a_slot_that_it_has_lost_while_it_was_down() {
     // A ping that only the replica has would make it take over.
@@ -333,6 +370,7 @@ fn a_successor_deletes_the_keys_of_a_slot_that_its_shard_has_lost() {
     let [loser, winner] = pair(setup(&ours), setup(&ours));
     let replica = replica_of(&loser, &winner, with_aof());
     await_count(&replica, KEYS);
+    let lost_id = id(&loser);
     drop(loser.crash());
     take_slot(&winner);
     wait::until_ok("the replica has heard the claim", AGREE, || match line_of(&replica, &id(&winner))? {
@@ -342,6 +380,9 @@ fn a_successor_deletes_the_keys_of_a_slot_that_its_shard_has_lost() {
     take_over(&replica, &winner);
     await_count(&replica, 0);
     assert_eq!(line_of(&replica, &id(&replica)).expect("it knows itself").slots, ["0-3299", "3301-8191"]);
+    winner.client().call(&["CLUSTER", "FORGET", &lost_id]).ok();
+    replica.client().call(&["CLUSTER", "FORGET", &lost_id]).ok();
+    assert_stray_keys_come_back(&replica, &winner);
 }
 
 with_peers!(a_successor_deletes_the_keys_of_an_atomic_import_that_has_not_ended: redis_8);

@@ -8,7 +8,7 @@
 //!
 //! Keys of such a slot that the shard does not own are copies: they have not all come yet, or are not all deleted yet.
 //!
-//! 1. These keys are hidden from clients. A node that starts or takes over deletes them without asking (`inheritance.rs`).
+//! 1. These keys are hidden from clients. A node that starts or takes over saves and deletes them without asking (`inheritance.rs`).
 //! 2. A slot leaves the set when an operator opens it with SETSLOT, and all do ten minutes after the last move.
 //! 3. An elected replica leads only when the targets of its primary's offers have answered a ping, or are silent. A target that
 //!    has seen the request for votes takes no slots (`takeover.rs`), and the answer of one that has taken them says so.
@@ -98,13 +98,13 @@ impl Cluster {
             && !self.atomic_slots.slots.is_empty()
     }
 
-    /// Rule 1: has the copies among these keys deleted, but those of open offers, and returns the slots with other keys.
+    /// Rule 1: has the copies among these keys saved and deleted, but those of open offers, and returns the slots with other keys.
     pub(crate) fn drop_copies(&mut self, with_keys: &SlotSet) -> SlotSet {
         let (mut copies, mut others) = (self.slots_with_copies(), with_keys.clone());
         others.difference_with(&copies);
         copies.intersect_with(with_keys);
         copies.difference_with(&self.offered_slots());
-        self.drop_stale_keys(copies);
+        self.save_stale_keys(copies);
         others
     }
 

@@ -7,7 +7,7 @@
 //!     the owner of each import is asked (CLUSTER NODES), and says:
 //!         the slot is the predecessor's --> the move was complete: this node takes the slot
 //!         the slot is migrating ----------> the move goes on
-//!         the slot is its own, and stable -> keys in doubt are stale copies, and are deleted
+//!         the slot is its own, and stable -> keys in doubt are stale copies: they are saved to a file, and deleted
 //! ```
 //!
 //! Keys in doubt are the only copy if MIGRATE has brought them and the predecessor, such as Redis, has not told. They
@@ -91,12 +91,8 @@ impl Cluster {
             |slot: &Slot| knows_its_moves && line.slots.contains(*slot) && !line.open.contains(*slot);
         let mut stale: SlotSet = answered.iter().filter(is_stable).collect();
         stale.intersect_with(&self.inheritance.in_doubt);
-        for slot in stale.iter() {
-            self.slots.importing_from.remove(&slot);
-            self.todo.membership();
-        }
         self.inheritance.imports.difference_with(&stale);
-        self.drop_stale_keys(stale);
+        self.save_stale_keys(stale);
 
         moved.intersect_with(&answered);
         self.complete_imports(&moved);

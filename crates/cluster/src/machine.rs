@@ -266,6 +266,7 @@ impl Cluster {
         self.age_atomic_slots();
         self.tell_of_moves(now_ms);
         self.ask_owners();
+        self.watch_stale_keys();
         self.form(now_ms);
         self.discover(now_ms);
         if self.evaluation.is_fail() {

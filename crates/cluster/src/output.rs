@@ -25,6 +25,8 @@ pub enum Output {
     /// Delete the keys of these slots, because another node owns them. A `Routing` without these slots came before.
     /// While data is being loaded, do nothing: `handle_keys_loaded` finds these keys again.
     DropKeys(Box<SlotSet>),
+    /// Write the keys of these slots to a new file, and answer with `handle_keys_saved`.
+    SaveKeys(Box<SlotSet>),
     /// Find out which of these slots have keys on this node, and answer with `handle_keys_found`.
     FindKeys(Box<SlotSet>),
     /// Move these slots to this node, as CLUSTER MIGRATESLOTS does.

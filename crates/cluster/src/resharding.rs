@@ -147,7 +147,7 @@ impl Cluster {
 
     /// Notes that an operator has decided about a slot. Answers to our earlier questions about it count no more.
     fn leave_to_operator(&mut self, slot: Slot) {
-        self.stray_keys.in_question.remove(slot);
+        self.stray_keys.forget(slot);
         self.inheritance.imports.remove(slot);
         self.atomic_slots.forget(slot);
     }

@@ -19,7 +19,7 @@
 //!    keys that have moved, and clients are sent there (-ASK).
 //! 6. A primary that loses its last slot to a claim has been replaced. It becomes a replica of the node that has the
 //!    slot, and so do its replicas.
-//! 7. A primary deletes the keys of a slot that it loses, unless it was migrating that slot (`stray_keys.rs`), or has
+//! 7. A primary saves and deletes the keys of a slot that it loses, unless it was migrating that slot (`stray_keys.rs`), or has
 //!    granted it (`handover.rs`). With sync commit, no claim deletes keys (`sync/transfers.rs`).
 
 use crate::codec::{Body, Header};
@@ -171,6 +171,11 @@ impl Cluster {
             // operator moves slots one by one with SETSLOT: should we forget them, their owner tells us again.
             self.todo.membership();
         }
+        lost.difference_with(&self.granted_slots());
+        let saves_keys = is_other_shard && !self.sync.has_record();
+        if saves_keys {
+            self.question_lost_slots(lost.clone());
+        }
         let may_leave = self.settings.allow_replica_migration || claim.len() == taken;
         let next = if taken > 0 { self.primary_to_follow(current, claimant, may_leave) } else { None };
         if next.is_some_and(|next| self.follow_unless_keys_are_left(next)) {
@@ -179,12 +184,11 @@ impl Cluster {
         if next.is_none() {
             self.question_slots(open);
         }
-        lost.difference_with(&self.granted_slots());
         if !lost.is_empty() {
             let (count, winner) = (lost.len(), self.nodes[claimant].label());
             let text = format!("Lost {count} slot(s) to {winner}, which claims them with a newer epoch");
             self.log(LogLevel::Notice, text);
-            if !self.sync.has_record() || canary::is_planted(canary::Bug::ClaimTakesSlots) {
+            if !saves_keys && !self.sync.has_record() || canary::is_planted(canary::Bug::ClaimTakesSlots) {
                 self.stage(Output::DropKeys(Box::new(lost)));
             }
         }

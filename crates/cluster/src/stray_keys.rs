@@ -1,4 +1,4 @@
-//! Keys that a primary has in slots which it does not own. Stale copies are deleted, and the only copy never is.
+//! Keys that a primary has in slots which it does not own. Stale copies are saved to a file and deleted.
 //!
 //! ```text
 //!     the data is loaded, and a slot    is being imported, or was being migrated --> kept; the slot is open (importing)
@@ -6,6 +6,8 @@
 //!                                       is claimed by another node --------------> in doubt: that node is asked (`inheritance.rs`)
 //!
 //!     an open slot gets a new owner --FindKeys--> no keys here: closed             keys here: importing from that owner
+//!     a stable slot is lost to another shard --FindKeys--> keys here --.
+//!     keys in doubt are stale -----------------------------------------+--> open --SaveKeys, done--> closed, DropKeys
 //! ```
 //!
 //! 1. The bus does not run before the data is loaded: a claim would delete keys that the load then brings back.
@@ -13,6 +15,8 @@
 //!    become the replica of another shard while it has such keys. `redis-cli --cluster check` shows the slot, and `fix`
 //!    moves the keys to the owner.
 //! 3. A slot that we were migrating stays marked so until its keys are counted. A restart in between deletes nothing.
+//! 4. No node can know that the new owner of a slot has its keys. So they are deleted only when they are in a file, and their
+//!    slot is open until then. An operator who touches the slot meanwhile keeps them.
 //!
 //! Not here: keys in doubt, and those of a replica that takes over (`inheritance.rs`); a shard with sync commit (`sync/transfers.rs`).
 
@@ -20,6 +24,9 @@ use crate::machine::Cluster;
 use crate::nodes::NodeKey;
 use crate::{LogLevel, Output};
 use slot::{Slot, SlotSet};
+
+/// After so many ticks a file that could not be written is tried again.
+const RETRY_TICKS: u64 = 100;
 
 #[derive(Debug, Default)]
 pub(crate) struct StrayKeys {
@@ -29,6 +36,21 @@ pub(crate) struct StrayKeys {
     pub unclaimed: SlotSet,
     /// The node that has taken our last slot. We follow it if no slot in question has keys.
     successor: Option<NodeKey>,
+    /// Slots in question that another shard has won while they were stable.
+    lost: SlotSet,
+    /// Open slots whose keys are deleted when they are in a file (rule 4).
+    unsaved: SlotSet,
+    /// The tick at which these are saved again, after a failure.
+    retry_at: Option<u64>,
+}
+
+impl StrayKeys {
+    /// Notes that an operator has decided about a slot.
+    pub fn forget(&mut self, slot: Slot) {
+        [&mut self.in_question, &mut self.lost, &mut self.unsaved]
+            .into_iter()
+            .for_each(|all| _ = all.remove(slot));
+    }
 }
 
 impl Cluster {
@@ -60,15 +82,66 @@ impl Cluster {
         let mut slots = asked.clone();
         slots.intersect_with(&self.stray_keys.in_question);
         self.stray_keys.in_question.difference_with(&slots);
+        let mut lost = slots.clone();
+        lost.intersect_with(&self.stray_keys.lost);
+        self.stray_keys.lost.difference_with(&lost);
+        slots.difference_with(&lost);
         self.settle_open_slots(slots, with_keys);
-        if self.stray_keys.in_question.is_empty() {
-            let has_nothing = self.me().slots.is_empty() && self.open_and_unclaimed_slots().is_empty();
-            let successor = self.stray_keys.successor.take().filter(|&key| self.nodes.get(key).is_some());
-            if let Some(successor) = successor.filter(|&key| has_nothing && self.nodes[key].is_primary()) {
-                self.follow_successor(successor);
-            }
+        let is_foreign = |slot: &Slot| {
+            self.me().is_primary()
+                && !self.me().slots.contains(*slot)
+                && !self.atomic_slots.slots().contains(*slot)
+        };
+        let (full, empty): (SlotSet, SlotSet) =
+            lost.iter().filter(is_foreign).partition(|&slot| with_keys.contains(slot));
+        self.save_stale_keys(full);
+        self.watch_stale_keys();
+        if self.me().is_primary() && !empty.is_empty() {
+            // Clients may have cached that keys of these slots do not exist.
+            self.stage(Output::DropKeys(Box::new(empty)));
         }
         self.finish_turn(now_ms);
+    }
+
+    /// Tells whether the keys of these slots are in a file. This answers `SaveKeys(asked)`.
+    pub fn handle_keys_saved(&mut self, now_ms: u64, asked: &SlotSet, are_saved: bool) {
+        let is_open = |slot: &Slot| self.me().is_primary() && self.slots.importing_from.contains_key(slot);
+        self.stray_keys.unsaved = self.stray_keys.unsaved.iter().filter(is_open).collect();
+        let mut slots = asked.clone();
+        slots.intersect_with(&self.stray_keys.unsaved);
+        let first = slots.iter().next();
+        if !are_saved {
+            self.stray_keys.retry_at = Some(self.ticks + RETRY_TICKS);
+        } else if let Some(first) = first {
+            let text = format!(
+                "Deleting the keys of {} slot(s) that other nodes own, from slot {first} on",
+                slots.len()
+            );
+            self.log(LogLevel::Warning, text);
+            slots.iter().for_each(|slot| _ = self.slots.importing_from.remove(&slot));
+            self.stray_keys.unsaved.difference_with(&slots);
+            self.todo.membership();
+            self.stage(Output::DropKeys(Box::new(slots)));
+        }
+        self.finish_turn(now_ms);
+    }
+
+    /// Saves keys again if that is due, and follows the successor when no keys are left to look after. Called at each tick.
+    pub(crate) fn watch_stale_keys(&mut self) {
+        let ticks = self.ticks;
+        if self.stray_keys.retry_at.take_if(|at| *at <= ticks).is_some()
+            && !self.stray_keys.unsaved.is_empty()
+        {
+            self.stage(Output::SaveKeys(Box::new(self.stray_keys.unsaved.clone())));
+        }
+        let StrayKeys { in_question, unsaved, successor, .. } = &mut self.stray_keys;
+        let Some(successor) = successor.take_if(|_| in_question.is_empty() && unsaved.is_empty()) else {
+            return;
+        };
+        let has_nothing = self.me().slots.is_empty() && self.open_and_unclaimed_slots().is_empty();
+        if has_nothing && self.nodes.get(successor).is_some_and(|node| node.is_primary()) {
+            self.follow_successor(successor);
+        }
     }
 
     fn sort_out_keys(&mut self, with_keys: &SlotSet) {
@@ -89,15 +162,21 @@ impl Cluster {
         self.doubt_keys(&foreign);
     }
 
-    /// Has the keys of slots deleted that other nodes serve.
-    pub(crate) fn drop_stale_keys(&mut self, slots: SlotSet) {
-        if let Some(first) = slots.iter().next() {
-            let count = slots.len();
-            let text =
-                format!("Deleting the keys of {count} slot(s) that other nodes own, from slot {first} on");
-            self.log(LogLevel::Warning, text);
-            self.stage(Output::DropKeys(Box::new(slots)));
+    /// Has the keys of slots that other nodes serve saved to a file, and then deleted (rule 4).
+    pub(crate) fn save_stale_keys(&mut self, mut slots: SlotSet) {
+        slots.iter().for_each(|slot| self.keep_keys(slot));
+        // Those of a slot that no node claims are kept.
+        slots.difference_with(&self.stray_keys.unclaimed);
+        if !slots.is_empty() {
+            self.stray_keys.unsaved.union_with(&slots);
+            self.stage(Output::SaveKeys(Box::new(slots)));
         }
+    }
+
+    /// Looks for keys in these stable slots, which another shard has won.
+    pub(crate) fn question_lost_slots(&mut self, slots: SlotSet) {
+        self.stray_keys.lost.union_with(&slots);
+        self.question_slots(slots);
     }
 
     /// Closes those of these slots that are not ours and have no keys here. Those with keys are open for import.
@@ -174,6 +253,6 @@ impl Cluster {
 
     fn open_and_unclaimed_slots(&self) -> SlotSet {
         let open = self.slots.migrating_to.keys().chain(self.slots.importing_from.keys());
-        open.copied().chain(&self.stray_keys.unclaimed).collect()
+        open.copied().chain(&self.stray_keys.unclaimed).chain(&self.stray_keys.lost).collect()
     }
 }

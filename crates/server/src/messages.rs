@@ -111,6 +111,8 @@ pub enum ToHub {
     CancelImports(Option<String>),
     /// A core has replies that wait for a round trip to the replicas (sync commit).
     RoundAsked,
+    /// The keys of these slots of other nodes have to be written to a file. [`ToBus::KeysSaved`] is the answer.
+    SaveKeys(Box<slot::SlotSet>),
     /// The cluster has made this node a replica, so its imports write nothing more.
     DemoteImports,
     /// The connection of the replica with this number has ended, for this reason.
@@ -157,6 +159,8 @@ pub enum ToBus {
     Sync(cluster::SyncReport),
     /// Stored data has been loaded, and all cores know it.
     Loaded,
+    /// Whether the keys of these slots are in a file.
+    KeysSaved(Box<slot::SlotSet>, bool),
     /// Another node has given this reply to CLUSTER NODES.
     NodesTold(String),
     /// A host name has these addresses, or none.

@@ -183,6 +183,7 @@ impl World {
                 }
                 Output::Lead { .. } => self.node.handle_led(self.now_ms, &Default::default()),
                 Output::FindKeys(slots) => self.node.handle_keys_found(self.now_ms, &slots, &slots),
+                Output::SaveKeys(slots) => self.node.handle_keys_saved(self.now_ms, &slots, true),
                 Output::PauseWrites => self.node.handle_writes_paused(self.now_ms, 0),
                 Output::DropKeys(_)
                 | Output::Follow { .. }

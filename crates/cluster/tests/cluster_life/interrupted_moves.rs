@@ -232,5 +232,5 @@ fn a_node_that_loads_hears_nobody_and_then_deletes_stale_keys_only() {
     world.with_node(1, |cluster, now| cluster.handle_keys_loaded(now, &with_keys));
     world.run_until(1_000, "it has links", |world| !world.node(1).links().is_empty());
     world.run_until(1_000, "the owner has answered", |world| !world.members[1].dropped.is_empty());
-    assert_eq!(world.members[1].dropped, only(stale));
+    assert_eq!((&world.members[1].saved, &world.members[1].dropped), (&only(stale), &only(stale)));
 }

@@ -323,11 +323,11 @@ fn an_update_binds_slots_to_a_known_node_with_a_newer_epoch() {
         .filter_map(|output| match output {
             Output::Save { fsync: true, .. } => Some("save"),
             Output::Routing(map) => Some(if map.mine == slots(0..1) { "routing" } else { "wrong" }),
-            Output::DropKeys(dropped) => Some(if **dropped == slots(1..100) { "drop" } else { "wrong" }),
+            Output::FindKeys(lost) => Some(if **lost == slots(1..100) { "find" } else { "wrong" }),
             _ => None,
         })
         .collect();
-    assert_eq!(order, ["save", "routing", "drop"]);
+    assert_eq!(order, ["save", "routing", "find"]);
 }
 
 #[test]

@@ -61,6 +61,15 @@ fn slots_are_claimed_only_when_the_cores_serve_them() {
 fn returns_after_losing(slots: &[Slot]) -> World {
     let mut world = World::formed(3);
     let away = world.id(0);
+    take_while_away(&mut world, slots);
+    world.run_until(6 * NODE_TIMEOUT, "it gives way", |world| {
+        world.agree(&[0, 1, 2]) && world.all_ok(&[0, 1, 2]) && world.slots_of(0, &away) != "0-5460"
+    });
+    world
+}
+
+fn take_while_away(world: &mut World, slots: &[Slot]) {
+    let away = world.id(0);
     world.cut(&[0], &[1, 2]);
     world.run_for(4 * NODE_TIMEOUT);
     world.with_node(1, |cluster, now| {
@@ -70,10 +79,6 @@ fn returns_after_losing(slots: &[Slot]) -> World {
     });
     world.run_until(10_000, "the third knows", |world| world.slots_of(2, &away) != "0-5460");
     world.heal();
-    world.run_until(6 * NODE_TIMEOUT, "it gives way", |world| {
-        world.agree(&[0, 1, 2]) && world.all_ok(&[0, 1, 2]) && world.slots_of(0, &away) != "0-5460"
-    });
-    world
 }
 
 #[test]
@@ -84,6 +89,23 @@ fn a_stale_owner_is_corrected_and_drops_the_keys() {
     assert_eq!((world.slots_of(0, &away), world.slots_of(0, &taker)), ("0-99".into(), "100-10921".into()));
     assert_eq!(world.members[0].dropped.len(), slots.len(), "keys that are another's are dropped");
     assert_eq!(world.flags(0, &away), "myself,master");
+}
+
+#[test]
+fn keys_of_lost_slots_stay_until_they_are_in_a_file() {
+    for first in [100, 0] {
+        let (mut world, slots) = (World::formed(3), &share(0, 3)[first..]);
+        world.members[0].with_keys.insert(slots[7]);
+        world.members[0].can_save = false;
+        take_while_away(&mut world, slots);
+        world.run_for(25_000);
+        assert!(!world.members[0].dropped.contains(slots[7]) && world.primary_of(0).is_none());
+        world.members[0].can_save = true;
+        world.run_until(11_000, "they are deleted", |world| world.members[0].dropped.contains(slots[7]));
+        assert_eq!(world.members[0].saved, world.members[0].with_keys);
+        world.run_for(1_000);
+        assert_eq!(world.primary_of(0), (first == 0).then_some(1));
+    }
 }
 
 #[test]

@@ -103,6 +103,11 @@ impl World {
                     }
                 }
                 Output::DropKeys(slots) => self.members[index].dropped.union_with(&slots),
+                Output::SaveKeys(slots) => {
+                    let Member { cluster, saved, can_save, .. } = &mut self.members[index];
+                    saved.extend(slots.iter().filter(|_| *can_save));
+                    cluster.as_mut().expect("it is up").handle_keys_saved(now, &slots, *can_save);
+                }
                 Output::FindKeys(slots) => {
                     let Member { cluster, with_keys, .. } = &mut self.members[index];
                     cluster.as_mut().expect("it is up").handle_keys_found(now, &slots, with_keys);

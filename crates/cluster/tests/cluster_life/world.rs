@@ -47,6 +47,9 @@ pub struct Member {
     /// Whether the member behaves like Redis: as a primary it serves whatever data it finds on its disk.
     pub is_redis: bool,
     pub dropped: SlotSet,
+    /// The slots whose keys the member has saved to a file, and whether it can write one.
+    pub saved: SlotSet,
+    pub can_save: bool,
     /// The slots in which the member has keys, as far as a test says so.
     pub with_keys: SlotSet,
     pub published: Vec<(bool, String, String)>,
@@ -162,6 +165,8 @@ impl World {
             frozen: false,
             is_redis: false,
             dropped: SlotSet::new(),
+            saved: SlotSet::new(),
+            can_save: true,
             with_keys: SlotSet::new(),
             published: Vec::new(),
             notices: Vec::new(),

@@ -339,6 +339,7 @@ impl Driver {
             ToBus::Import(number, request) => self.handle_import(now_ms, number, request),
             ToBus::Led => self.find_keys(Purpose::Led).await,
             ToBus::Loaded => self.find_keys(Purpose::Loaded).await,
+            ToBus::KeysSaved(slots, are_saved) => self.cluster.handle_keys_saved(now_ms, &slots, are_saved),
             ToBus::NodesTold(text) => self.cluster.handle_nodes_told(now_ms, &text),
             ToBus::Resolved(name, addresses) => {
                 self.cluster.handle_resolved(now_ms, &name, &addresses);
@@ -376,6 +377,7 @@ impl Driver {
                 Output::Export(slots, target) => self.begin_export(&slots, target).await,
                 Output::Handover(slots, step) => self.tell_exports(ForExports::Handover(slots, step)).await,
                 Output::Takeover(number, news) => drop(self.hub.push(ToHub::Import(number, news)).await),
+                Output::SaveKeys(slots) => drop(self.hub.push(ToHub::SaveKeys(slots)).await),
                 Output::FindKeys(slots) => self.find_keys(Purpose::Asked(slots)).await,
                 Output::Follow { ip, port, id, accepts_empty } => {
                     self.tell_hub(ForCluster::Follow { ip, port, id: id.to_string(), accepts_empty }).await;

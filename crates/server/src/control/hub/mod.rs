@@ -229,6 +229,7 @@ impl Hub {
             ToHub::Exports(message) => self.exports.handle_cluster(message),
             ToHub::Import(number, news) => self.imports.handle_cluster(number, news),
             ToHub::CancelImports(name) => self.imports.cancel(name.as_deref()),
+            ToHub::SaveKeys(slots) => self.env.operations.push(Operation::SaveKeys(slots)),
             ToHub::RoundAsked => self.log.handle_round_asked(),
             ToHub::DemoteImports => self.imports.handle_demoted(),
             ToHub::ReplicaEnded(id, why) => self.replication.replica_ended(id, &why),

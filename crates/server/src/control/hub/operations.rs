@@ -5,6 +5,7 @@ use super::Hub;
 use crate::control::export::FLUSHED;
 use crate::control::replication::{Attach, Handover};
 use crate::control::storage::Stored;
+use crate::messages::ToBus;
 use commands::debug::Loads;
 use commands::CommandError;
 use runtime::control::Ctx;
@@ -32,6 +33,8 @@ pub enum Operation {
     SingleAof,
     /// Take the snapshot that is wanted.
     Snapshot,
+    /// Write the keys of these slots of other nodes to a file, and tell the cluster.
+    SaveKeys(Box<slot::SlotSet>),
     /// Follow this primary.
     Follow {
         host: String,
@@ -105,6 +108,10 @@ impl Hub {
                 Operation::TurnAof => self.storage.turn_aof().await,
                 Operation::SingleAof => self.storage.begin_single_aof(),
                 Operation::Snapshot => self.snapshots.take().await,
+                Operation::SaveKeys(slots) => {
+                    let are_saved = self.storage.save_stray_keys(&slots).await;
+                    self.env.tell_bus(ToBus::KeysSaved(slots, are_saved));
+                }
                 Operation::Follow { host, port, id, accepts_empty, answer } => {
                     self.replication.follow(host, port, id, accepts_empty).await;
                     reply(answer);

@@ -52,6 +52,15 @@ pub enum Purpose {
     FullSync,
     /// An atomic slot migration.
     Export,
+    /// Keys in slots of other nodes, before they are deleted.
+    StrayKeys,
+}
+
+impl Purpose {
+    /// Returns whether the stream follows such a snapshot.
+    fn needs_log(self) -> bool {
+        !matches!(self, Purpose::Save | Purpose::StrayKeys)
+    }
 }
 
 /// Where a snapshot goes.
@@ -150,7 +159,7 @@ impl Snapshots {
             return waits.then_some(Sighting { kind: JobKind::SnapshotStart, id: 0, mark: [0; 3] });
         };
         let kind = match open.plan.purpose {
-            Purpose::Save => JobKind::Save,
+            Purpose::Save | Purpose::StrayKeys => JobKind::Save,
             Purpose::Rewrite => JobKind::Rewrite,
             Purpose::FullSync => JobKind::FullSync,
             Purpose::Export => JobKind::Migration,
@@ -180,7 +189,12 @@ impl Snapshots {
         let plan = self.storage.get().plan_snapshot(id).or_else(|| replication.plan_snapshot(id));
         let Some(plan) = plan.or_else(|| self.exports.get().plan_snapshot(id)) else { return };
         let exported = if let Way::Target { slots, .. } = &plan.way { Some(Arc::clone(slots)) } else { None };
-        let (purpose, snapshot) = (plan.purpose, plan.entries);
+        self.take_planned(id, plan, exported).await
+    }
+
+    /// Begins this snapshot, of all slots or of some. The caller has to be an operation, and no other snapshot may be open.
+    pub async fn take_planned(&self, id: u64, plan: Plan, exported: Option<Arc<SlotSet>>) {
+        let (purpose, snapshot, replication) = (plan.purpose, plan.entries, self.replication.get());
         let joiner = Joiner::new(id, snapshot.map_or(0, |_| self.env.outbox.cores()));
         self.open.replace(Some(Snapshot {
             id,
@@ -198,6 +212,8 @@ impl Snapshots {
             if self.open.borrow().is_none() {
                 // If the snapshot was given up meanwhile, some cores have heard of that before its cut.
                 self.env.outbox.send_all(|| FromControl::EndSnapshot(id));
+            }
+            if self.open.borrow().is_none() || purpose == Purpose::StrayKeys {
                 self.exports.get().tell_exported();
             }
             if !keep_log {
@@ -209,7 +225,7 @@ impl Snapshots {
             // Nothing of the primary's stream is applied meanwhile, so the snapshot belongs to the current offset.
             return replication.with_stream_paused(cut(false)).await;
         }
-        if purpose != Purpose::Save && !self.log.has_backlog() {
+        if purpose.needs_log() && !self.log.has_backlog() {
             self.log.begin_history();
             self.log.merge_from_cut(id);
         }
@@ -232,14 +248,16 @@ impl Snapshots {
             self.storage.get().begin_increment(db);
         }
         replication.begin_full_sync(&begun.plan);
-        let origin = Origin {
-            redis_version: REDIS_VERSION,
-            created_s: runtime::clock::unix_ms() / 1000,
-            used_memory: runtime::thread::usage().rss_bytes,
-            // Without a backlog, the offset does not count all changes.
-            replication: self.log.has_backlog().then_some((db, &id, self.log.offset())),
-            is_aof_base,
-        };
+        let origin =
+            Origin {
+                redis_version: REDIS_VERSION,
+                created_s: runtime::clock::unix_ms() / 1000,
+                used_memory: runtime::thread::usage().rss_bytes,
+                // Without a backlog, the offset does not count all changes. A file with some slots is no copy at any offset.
+                replication: (self.log.has_backlog() && begun.plan.purpose != Purpose::StrayKeys)
+                    .then_some((db, &id, self.log.offset())),
+                is_aof_base,
+            };
         let (mut header, functions) = (Vec::new(), self.env.node.functions.all().0);
         if let Some(writer) = &mut begun.plan.writer {
             let codes = functions.iter().map(|library| &*library.code);
@@ -337,7 +355,7 @@ impl Snapshots {
                 Purpose::FullSync => {
                     "Its replicas do not tell that they know XADD with IDMP, and may miss such entries"
                 }
-                Purpose::Save | Purpose::Rewrite | Purpose::Export => {
+                Purpose::Save | Purpose::Rewrite | Purpose::Export | Purpose::StrayKeys => {
                     "Valkey's format has no room for them: see snapshot-format"
                 }
             };

@@ -14,6 +14,7 @@ pub mod places;
 mod rdb;
 mod restart;
 mod saves;
+mod stray_keys;
 pub mod temporary;
 
 pub use self::aof::files::check_directory;
@@ -165,6 +166,8 @@ impl Storage {
     pub fn repeat_snapshot(&self) {
         self.repeat_rewrite();
         self.repeat_save();
+        // The cluster asks for these again.
+        self.snapshots.abort_for(Purpose::StrayKeys);
     }
 
     /// Runs a task that may call any other part. Replication keeps all of them.

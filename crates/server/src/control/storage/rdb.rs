@@ -116,7 +116,12 @@ impl Storage {
     }
 
     /// Writes all items to a temporary file, and replaces the last snapshot by it. Returns whether the items were complete.
-    async fn write_save(&self, temporary: &Path, path: &Path, items: Receiver<Item>) -> io::Result<bool> {
+    pub(super) async fn write_save(
+        &self,
+        temporary: &Path,
+        path: &Path,
+        items: Receiver<Item>,
+    ) -> io::Result<bool> {
         if !write_file(&self.env.cx, temporary.to_owned(), items).await? {
             return Ok(false);
         }
