@@ -14,8 +14,9 @@
 //!    thing that the log says of it after the cut.
 //! 4. A huge value is read in steps ([`Reading`]): writes of its key wait meanwhile, everybody else goes on. Only
 //!    where its slot is lent it is written at once.
-//! 5. The walk stops while the receiver has not taken [`SNAPSHOT_AHEAD`] bytes. What commands add cannot wait: the
-//!    receiver's output limit is its bound.
+//! 5. The walk stops while the receiver has not taken [`SNAPSHOT_AHEAD`] bytes. Commands do not wait for the receiver: what
+//!    they are about to change is written all the same, also a huge value. By rule 1 that is at most one copy of each
+//!    changed key. Only with [`MOST_AHEAD`] bytes on their way, no further huge value is begun.
 //! 6. A snapshot may be of some slots only. The others count as written, and the walk leaves them out.
 //!
 //! The parts of all cores together are the entries of one file: in any order, but for a part that ends within an entry
@@ -26,7 +27,7 @@ mod expiries;
 mod writer;
 
 use super::{Engine, LentCore};
-use crate::Reading;
+use crate::{Hold, Reading};
 use changed::Changed;
 use commands::dump::value::{to_write, usage};
 use commands::facts::Scale;
@@ -47,6 +48,8 @@ pub use writer::SnapshotFormat;
 
 /// Bytes that may be on their way to the receiver.
 pub const SNAPSHOT_AHEAD: usize = 4 << 20;
+/// The same while commands wait for huge values. Only a slow disk lets so much wait.
+const MOST_AHEAD: usize = 256 << 20;
 /// A part goes when it has so many bytes.
 const PART: usize = 32 << 10;
 /// Bytes of memory whose keys a step of the walk writes, about. Where strings are compressed a step takes some ten
@@ -446,11 +449,23 @@ impl Engine {
         self.snapshot.as_ref().is_some_and(|snapshot| !snapshot.huge.is_empty())
     }
 
-    /// Writes a step of the first huge value.
-    pub fn write_huge(&mut self) -> Written {
+    /// Whether a huge value is still to be written whose hold `is_awaited`, and whether there is room for that.
+    pub fn may_hurry(&self, is_awaited: impl Fn(&Hold) -> bool) -> bool {
+        self.snapshot.as_ref().is_some_and(|snapshot| {
+            snapshot.huge.iter().any(|huge| is_awaited(&huge.reading.hold))
+                && (snapshot.outstanding < MOST_AHEAD || snapshot.huge[0].begun)
+        })
+    }
+
+    /// Writes a step of the huge value that is begun, or else of one whose hold `is_awaited`, or else of the first.
+    pub fn write_huge(&mut self, is_awaited: impl Fn(&Hold) -> bool) -> Written {
         // Entries that are written already must not come into the middle of this value.
         self.send_part(1);
         let Engine { keyspace, snapshot: Some(snapshot), .. } = self else { return Written::Some };
+        if let Some(next) = snapshot.huge.iter().position(|huge| huge.begun || is_awaited(&huge.reading.hold))
+        {
+            snapshot.huge.swap(0, next);
+        }
         let Some(huge) = snapshot.huge.front_mut() else { return Written::Some };
         let stored = match keyspace.pinned(&huge.reading.pin) {
             Pinned::Here(value) => value,

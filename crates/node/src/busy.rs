@@ -19,6 +19,7 @@ use crate::locks::Waiter;
 use commands::Command;
 use engine::{BusyKey, Hold};
 use resp::Args;
+use slot::SlotSet;
 use std::collections::{HashMap, HashSet, VecDeque};
 
 #[derive(Debug, Default)]
@@ -82,6 +83,19 @@ impl Busy {
     /// Whether writes of this key wait.
     pub fn is_held(&self, db: u16, key: &[u8]) -> bool {
         self.held(Some(db), key).is_some()
+    }
+
+    /// Whether a command waits for the key of this hold, or for all keys of the core.
+    pub fn is_awaited(&self, hold: &Hold) -> bool {
+        let (db, key) = &self.holds[&hold.0];
+        self.are_none_wanted() || self.is_behind(*db, key, true)
+    }
+
+    /// Whether a MIGRATE has a key of one of these slots.
+    pub fn migrates_any(&self, slots: &SlotSet) -> bool {
+        self.keys.iter().any(|(key, of_name)| {
+            of_name.iter().any(|(_, held)| held.migration.is_some()) && slots.contains(slot::slot_of(key))
+        })
     }
 
     /// The database in which a key of this name is busy: this one, or any.

@@ -182,6 +182,43 @@ fn a_slow_receiver_stops_the_walk_and_not_the_node() {
 }
 
 #[test]
+fn a_receiver_that_takes_nothing_costs_a_copy_of_the_huge_values_that_are_written_to() {
+    for format in FORMATS {
+        let (mut node, mut random) = (Node::new(1), Random::new(1));
+        let element: String = (0..10_000).map(|_| char::from(33 + random.below(94) as u8)).collect();
+        let keys: Vec<String> = (0..20).map(|i| format!("key:{i}")).collect();
+        for key in &keys {
+            node.ask(0, &[&["RPUSH", key][..], &[&element[..]; 100]].concat());
+        }
+        node.told.clear();
+        let at_the_cut = node.contents();
+        node.control(
+            0,
+            FromControl::Cut(Cut { id: 9, keep_log: true, snapshot: Some(format), exported: None }),
+        );
+        let mut snapshot = Vec::new();
+        let mut size_after = |node: &mut Node, keys: &[String]| {
+            for key in keys {
+                let mut reply = node.ask(0, &["RPUSH", key, "x"]);
+                (0..200).for_each(|_| reply += &node.ask(0, &["PING"]));
+                assert!(reply.starts_with(":101\r\n"), "{reply}");
+            }
+            (0..1000).for_each(|_| drop(node.ask(0, &["PING"])));
+            snapshot.extend(parts(node));
+            snapshot.iter().map(|part| part.bytes.len()).sum::<usize>()
+        };
+        assert!(size_after(&mut node, &[]) < 5 << 20);
+        assert!(size_after(&mut node, &keys[..5]) < 11 << 20);
+        size_after(&mut node, &keys[5..]);
+        node.control(0, FromControl::SnapshotTaken { id: 9, bytes: usize::MAX });
+        size_after(&mut node, &[]);
+        let mut copy = Node::new(1);
+        load(&mut copy, format, snapshot, 1);
+        assert!(copy.contents() == at_the_cut);
+    }
+}
+
+#[test]
 fn slots_that_are_lent_to_be_read_are_not_written_at_once() {
     for format in FORMATS {
         let mut node = Node::new(2);

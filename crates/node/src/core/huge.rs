@@ -4,7 +4,8 @@
 //!     the walk, or a command that would change it, meets a huge value --> its key is busy --> a step a turn --> free
 //! ```
 //!
-//! The engine does the rest of a snapshot.
+//! A value is read at the pace of the snapshot's receiver until a command waits for it. From then on it is read as fast as the
+//! core can, and its copy waits for the receiver. The engine does the rest of a snapshot.
 
 use super::Core;
 use commands::table::Trait;
@@ -70,9 +71,14 @@ impl Core {
         self.engine.snapshot.is_some() || self.engine.has_lent_snapshot()
     }
 
-    /// Whether a snapshot is being made whose receiver takes more.
+    /// Whether a snapshot is being made whose receiver takes more, or for which commands wait.
     pub fn may_write_snapshot(&self) -> bool {
-        self.engine.may_write_snapshot()
+        self.engine.may_write_snapshot() || self.is_snapshot_awaited()
+    }
+
+    /// Whether commands wait for a huge value that the snapshot has yet to read. Without memory for its copy, they go on waiting.
+    pub fn is_snapshot_awaited(&self) -> bool {
+        self.engine.may_hurry(|hold| self.busy.is_awaited(hold)) && !self.system_is_short
     }
 
     /// Goes on with the snapshot: a short step, so that the shell can look at the time after each. Whether there is more to
@@ -87,7 +93,7 @@ impl Core {
             return false;
         }
         if self.engine.has_huge() {
-            return match self.engine.write_huge() {
+            return match self.engine.write_huge(|hold| self.busy.is_awaited(hold)) {
                 Written::Some => true,
                 Written::Nothing => false,
                 Written::All(reading) => {

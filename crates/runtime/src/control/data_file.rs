@@ -88,6 +88,16 @@ impl DataFile {
         Ok(DataFile { length: file.length()?, file: Arc::new(file), path: path.to_owned(), has_rest: false })
     }
 
+    /// Returns a second handle, to read the bytes that the file has now while it grows.
+    pub fn reader(&self) -> DataFile {
+        DataFile {
+            file: Arc::clone(&self.file),
+            path: self.path.clone(),
+            length: self.length,
+            has_rest: false,
+        }
+    }
+
     /// Returns how many bytes the file has.
     pub fn length(&self) -> u64 {
         self.length

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! 1. A core with clients owes its snapshot a burst after each rest. A core without clients does not rest, and no core does
-//!    while a replica may be dropped unless its snapshot ends soon.
+//!    while commands wait for a huge value, or while a replica may be dropped unless its snapshot ends soon.
 //! 2. A core fills its rests with single steps, between which it serves whatever has come. These steps put the next burst
 //!    off, so at light load a request waits for one step only.
 //! 3. A thread that always wants to run often has to wait for a processor, and its clients wait with it. So a core that

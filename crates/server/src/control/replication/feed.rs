@@ -49,7 +49,7 @@ pub struct Replica {
     pub client: LinkClient,
     /// The items that have to be sent before the stream.
     queue: VecDeque<Item>,
-    /// How many bytes the queue has.
+    /// How many bytes of the queue count for the output limit.
     queued: u64,
     /// When the writer began to wait for the socket, unix milliseconds.
     writing_since_ms: Option<u64>,
@@ -98,7 +98,7 @@ impl Replica {
 
     /// Queues an item, to be sent before the stream.
     pub fn queue(&mut self, item: Item) {
-        self.queued += item.len();
+        self.queued += item.counted();
         self.queue.push_back(item);
     }
 }
@@ -341,7 +341,7 @@ impl Replication {
             return Next::Nothing;
         }
         while let Some(item) = replica.queue.pop_front() {
-            replica.queued -= item.len();
+            replica.queued -= item.counted();
             if let Item::SnapshotEnds { marked } = item {
                 if replica.feeder.facts().snapshot_only {
                     return Next::End;

@@ -10,16 +10,19 @@
 //!
 //! 1. A snapshot belongs to the offset at which the merge meets its cut. Everything after it is the stream.
 //! 2. A core continues when its parts have been written to every replica: the last replica drops the [`Part`], and that
-//!    tells the core. So a slow replica delays the others, but its limits bound for how long.
+//!    tells the core. So a slow replica delays the others, but its limits bound for how long. It delays no command: what
+//!    commands add waits in a file ([`Overflow`]).
 //! 3. One snapshot is made at a time. Storage, replication and the exports say whether they want one, in this order, and make
 //!    its [`Plan`].
 
 mod item;
+mod overflow;
 pub mod spool;
 
 pub use item::Item;
 
 use self::item::Part;
+use self::overflow::Overflow;
 use super::export::Exports;
 use super::hub::cores::Cores;
 use super::hub::env::{Env, Peer, Peers};
@@ -100,6 +103,7 @@ pub struct Snapshot {
     /// How many changes the cores had counted at the cut.
     pub changes: u64,
     joiner: Joiner,
+    overflow: Rc<Overflow>,
     /// Whether the merge has met the cut, so that the offset is known.
     has_begun: bool,
 }
@@ -205,6 +209,7 @@ impl Snapshots {
             with_producers: 0,
             changes: 0,
             joiner,
+            overflow: Rc::default(),
             has_begun: false,
         }));
         let cut = async |keep_log: bool| {
@@ -281,7 +286,8 @@ impl Snapshots {
 
     /// Handles a part of the snapshot that a core has written.
     pub fn handle_part(&self, part: SnapshotPart) {
-        if let Some(open) = &mut *self.open.borrow_mut() {
+        if let Some(open) = self.open.borrow_mut().as_mut().filter(|open| open.id == part.id) {
+            open.overflow.count_in(part.bytes.len());
             open.joiner.handle_part(part);
         }
         self.pass_parts_on();
@@ -294,17 +300,22 @@ impl Snapshots {
         let Some(open) = borrowed.as_mut().filter(|open| open.has_begun && is_open(&open.plan)) else {
             return;
         };
-        while let Some(SnapshotPart { id, core, bytes, keys, with_producers, .. }) = open.joiner.poll_part() {
-            open.plan.writer.iter_mut().for_each(|writer| writer.part(&bytes));
-            open.written += keys;
+        while let Some(part) = open.joiner.poll_part() {
+            open.plan.writer.iter_mut().for_each(|writer| writer.part(&part.bytes));
+            open.written += part.keys;
             open.parts += 1;
-            open.with_producers += with_producers;
-            let part = Item::Part(Rc::new(Part { bytes, core, snapshot: id, env: Rc::downgrade(&self.env) }));
+            open.with_producers += part.with_producers;
+            let (keys, part) = (part.keys, Rc::new(Part::new(part, &open.overflow, &self.env)));
+            if !matches!(open.plan.way, Way::File(_)) {
+                open.overflow.add(&part);
+            }
+            let part = Item::Part(part);
             match open.plan.way {
                 Way::Target { job, .. } => self.exports.get().handle_part(job, part, keys, open.keys),
                 _ => self.deliver(&open.plan, part),
             }
         }
+        open.overflow.consider(&self.env);
         let (is_broken, is_complete) = (open.joiner.is_broken(), open.joiner.is_complete());
         let job = if let Way::Target { job, .. } = open.plan.way { Some(job) } else { None };
         drop(borrowed);

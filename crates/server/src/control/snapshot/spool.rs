@@ -36,7 +36,7 @@ pub async fn write_items(
         while let Some(item) = next {
             match &item {
                 Item::Bytes(bytes) => block.extend_from_slice(bytes),
-                Item::Part(part) => block.extend_from_slice(&part.bytes),
+                Item::Part(part) => block.extend_from_slice(&part.bytes(cx).await?),
                 Item::Start(bytes) => start = Some(bytes.to_vec()),
                 Item::File(_) | Item::SnapshotEnds { .. } => complete = true,
             }

@@ -24,6 +24,7 @@ impl App {
             steps += 1;
         };
         self.push_control();
-        more && self.state.snapshot_pace.end(burst, self.lines.is_snapshot_urgent(), mono_us())
+        let is_urgent = self.lines.is_snapshot_urgent() || self.core.is_snapshot_awaited();
+        more && self.state.snapshot_pace.end(burst, is_urgent, mono_us())
     }
 }
