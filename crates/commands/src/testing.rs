@@ -102,6 +102,11 @@ impl TestNode {
         self.session.stream = Some(Box::default());
     }
 
+    /// Lets the next commands come from the source of an atomic slot migration.
+    pub fn follow_a_source(&mut self) {
+        self.session.stream.get_or_insert_default().is_import = true;
+    }
+
     /// Checks the reply to a line.
     #[track_caller]
     pub fn check(&mut self, line: &str, reply: &str) {

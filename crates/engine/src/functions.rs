@@ -5,6 +5,8 @@
 //!
 //! Code that was accepted before, by this node or by its primary, runs without `script-memory-limit`. The limit may be lower
 //! than it was then, and that must not cost a library.
+//!
+//! A snapshot has the libraries of a moment after its cut. So a change in the stream may be made already, and is no error.
 
 use super::Engine;
 use commands::functions::Library;
@@ -49,7 +51,7 @@ impl Engine {
         args: Args<'_>,
         reply: &mut Reply,
     ) -> Result<(), CommandError> {
-        let mut replaces = false;
+        let mut replaces = is_from_primary;
         for option in args.iter().take(args.len() - 1).skip(2) {
             if !option.eq_ignore_ascii_case(b"replace") {
                 return Err(CommandError::unknown_load_option(option));
@@ -91,9 +93,10 @@ impl Engine {
             if is(b"flush") {
                 scripting.remove_libraries();
             }
+            let replaces = is(b"replace") || is_from_primary;
             codes
                 .iter()
-                .try_for_each(|code| run_library(scripting, code, is(b"replace"), is_from_primary).map(drop))
+                .try_for_each(|code| run_library(scripting, code, replaces, is_from_primary).map(drop))
         })
         // Redis quotes the name in answers to FUNCTION LOAD alone.
         .map_err(|error| match &*error.text() {

@@ -548,9 +548,14 @@ impl Applier {
         place
     }
 
-    /// Returns `None` unless a command is PING, FUNCTION LOAD, or a write to keys of one of these slots.
+    /// Returns `None` unless a command is PING, FUNCTION LOAD, a message, or may change keys of one of these slots.
     fn place_in_import(&self, slots: &SlotSet, row: &Command, args: Args<'_>) -> Option<Place> {
-        if !matches!(row.run, Run::Keys(_)) || !row.is_write() {
+        let propagates = row.flags.has(Flags::WRITE.or(Flags::MAY_REPLICATE));
+        if propagates && row.flags.has(Flags::PUBSUB) {
+            // The source still serves the subscribers.
+            return Some(Place::Nowhere);
+        }
+        if !matches!(row.run, Run::Keys(_)) || !propagates {
             return matches!(row.name, "ping" | "function|load").then(|| self.place_of(row, args));
         }
         let (mut first, mut is_crossed) = (None, false);

@@ -70,7 +70,8 @@ fn delete(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
         let (libraries, version) = functions.all();
         let others = libraries.iter().filter(|library| library.name.as_bytes() != args.get(2));
         let others: Vec<Library> = others.cloned().collect();
-        if others.len() == libraries.len() {
+        // The snapshot before a stream may lack the library already.
+        if others.len() == libraries.len() && cx.session.stream.is_none() {
             return Err(CommandError::no_library());
         }
         if functions.replace(version, others) {

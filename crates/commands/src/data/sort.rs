@@ -15,7 +15,10 @@
 //! 3. STORE may stand anywhere among the options, and the last one counts, so `keys` finds it as the handler does. The
 //!    keys that patterns name are known only after the elements are read. `reach` reads the elements first, on the core
 //!    of the sorted key, so that a node with several cores can bring the slots of those keys to the command.
-//! 4. In a cluster BY with a star and every GET are refused, as in Redis 7.2.
+//! 4. In a cluster BY with a star and every GET are refused, as in Redis 7.2. Newer servers allow patterns that stay in the slot,
+//!    so their replicas and the targets of their migrations take these.
+//! 5. A stored result that depends on the keys of patterns is logged as its elements. A snapshot does not keep these keys for
+//!    the command, and they may be gone before it reaches them.
 
 pub(crate) mod partial;
 mod pattern;
@@ -32,11 +35,14 @@ use datatypes::sorted_set::parse_score;
 use keyspace::{ExpiryChange, OwnedValue, ValueRef};
 use pattern::{Lookup, Pattern};
 use resp::{parse_integer, Args, Reply};
-use slot::SlotSet;
+use slot::{Slot, SlotSet};
 use std::cmp::Ordering;
 use std::ops::Range;
 
 type Outcome = Result<(), CommandError>;
+
+/// Elements in one logged RPUSH.
+const LOGGED: usize = 1024;
 
 const ACL: Categories =
     Categories::of(&[Categories::SET, Categories::SORTEDSET, Categories::LIST, Categories::DANGEROUS]);
@@ -117,7 +123,7 @@ fn keys(args: Args, each: &mut dyn FnMut(usize)) {
 /// after sorting.
 fn reach(cx: &Exec, args: Args, slots: &mut SlotSet) {
     // A command that will fail, or finds no key, reads no other keys.
-    let Ok(mut options) = Options::read(args, true, cx.config.cluster_enabled(), true) else { return };
+    let Ok(mut options) = Options::read(args, true, Scope::of(cx, args), true) else { return };
     let Some(entry) = cx.keys.peek(&cx.key(args, 1)) else { return };
     let Ok((elements, wanted)) = load(entry.value(), &mut options, cx.session.in_script) else { return };
     let elements = if options.unsorted { &elements[wanted] } else { &elements[..] };
@@ -142,6 +148,32 @@ fn reads_all_keys(cx: &Exec, args: Args) -> bool {
     user.may_do_everything() || user.reads_all_keys_in(&Call::new(row, args, cx.session, cx.config))
 }
 
+/// The keys that patterns may name (rule 4).
+#[derive(Clone, Copy)]
+enum Scope {
+    All,
+    Slot(Slot),
+    Nothing,
+}
+
+impl Scope {
+    fn of(cx: &Exec, args: Args) -> Scope {
+        match () {
+            () if cx.session.is_import() => Scope::Slot(slot::slot_of(args.get(1))),
+            () if cx.config.cluster_enabled() && cx.session.stream.is_none() => Scope::Nothing,
+            () => Scope::All,
+        }
+    }
+
+    fn allows(self, pattern: &[u8]) -> bool {
+        match self {
+            Scope::All => true,
+            Scope::Slot(slot) => Pattern::new(pattern).stays_in(slot),
+            Scope::Nothing => false,
+        }
+    }
+}
+
 /// The options of SORT.
 struct Options<'a> {
     descending: bool,
@@ -159,7 +191,7 @@ impl<'a> Options<'a> {
     fn read(
         args: Args<'a>,
         may_store: bool,
-        in_cluster: bool,
+        scope: Scope,
         reads_all_keys: bool,
     ) -> Result<Options<'a>, CommandError> {
         let mut options = Options {
@@ -193,7 +225,7 @@ impl<'a> Options<'a> {
                     let by = args.get(at + 1);
                     if !pattern::has_star(by) {
                         options.unsorted = true;
-                    } else if in_cluster {
+                    } else if !scope.allows(by) {
                         return Err(CommandError::sort_by_in_cluster());
                     } else if !reads_all_keys {
                         return Err(CommandError::sort_pattern_denied("BY"));
@@ -202,7 +234,7 @@ impl<'a> Options<'a> {
                     at += 1;
                 }
                 () if is(b"get") && left >= 1 => {
-                    if in_cluster {
+                    if !scope.allows(args.get(at + 1)) {
                         return Err(CommandError::sort_get_in_cluster());
                     }
                     if !reads_all_keys {
@@ -216,6 +248,11 @@ impl<'a> Options<'a> {
             at += 1;
         }
         Ok(options)
+    }
+
+    /// Returns whether a pattern names keys.
+    fn names_keys(&self) -> bool {
+        self.by.is_some() || self.get.iter().any(|get| pattern::has_star(get))
     }
 
     /// Returns which of `len` sorted elements the reply needs.
@@ -243,7 +280,7 @@ struct Element {
 }
 
 fn run(cx: &mut Exec, args: Args, may_store: bool, reply: &mut Reply) -> Outcome {
-    let mut options = Options::read(args, may_store, cx.config.cluster_enabled(), reads_all_keys(cx, args))?;
+    let mut options = Options::read(args, may_store, Scope::of(cx, args), reads_all_keys(cx, args))?;
     let (key, in_script) = (cx.key(args, 1), cx.session.in_script);
     let (mut elements, wanted) = match cx.keys.find(&key) {
         Some(entry) => load(entry.value(), &mut options, in_script)?,
@@ -291,6 +328,14 @@ fn run(cx: &mut Exec, args: Args, may_store: bool, reply: &mut Reply) -> Outcome
         false => List::of(values.iter().map(|value| value.as_slice()), limits),
     };
     let destination = cx.key(args, store);
+    if cx.effects.wanted && options.names_keys() && len > 0 {
+        let stored: Vec<&[u8]> = match get.is_empty() {
+            true => elements.iter().map(|element| element.text.as_slice()).collect(),
+            false => values.iter().map(Vec::as_slice).collect(),
+        };
+        cx.log(&[b"UNLINK", destination.bytes]);
+        stored.chunks(LOGGED).for_each(|some| cx.log(&[&[&b"RPUSH"[..], destination.bytes], some].concat()));
+    }
     if len > 0 {
         let mut bytes = Vec::new();
         cx.overwrite(

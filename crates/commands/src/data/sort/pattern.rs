@@ -14,6 +14,7 @@
 use crate::framework::Exec;
 use datatypes::hash::HashRef;
 use keyspace::ValueRef;
+use slot::Slot;
 use std::borrow::Cow;
 
 /// Returns the text up to its first zero byte, as C reads it.
@@ -52,6 +53,12 @@ impl<'a> Pattern<'a> {
         }
     }
 
+    /// Returns whether each key that the pattern can name is in this slot.
+    pub(super) fn stays_in(&self, slot: Slot) -> bool {
+        let Pattern::Key { before, .. } = self else { return true };
+        slot::hashed_part(before).len() < before.len() && slot::slot_of(before) == slot
+    }
+
     /// Writes the key that the pattern names for an element into `name`. Returns false if it names none.
     pub(super) fn write_key(&self, element: &[u8], name: &mut Vec<u8>) -> bool {
         let Pattern::Key { before, behind, .. } = self else { return false };
@@ -80,7 +87,8 @@ impl<'c, 'e> Lookup<'c, 'e> {
         if !pattern.write_key(element, &mut self.name) {
             return matches!(pattern, Pattern::Element).then_some(Cow::Borrowed(element));
         }
-        let now_ms = self.cx.keys.now_ms();
+        // A field is there until the primary says that it is not.
+        let now_ms = if self.cx.keys.shows_expired() { 0 } else { self.cx.keys.now_ms() };
         let key = self.cx.keys.locate(&self.name);
         match (self.cx.keys.find(&key)?.value(), pattern) {
             (ValueRef::Str(text), Pattern::Key { field: None, .. }) => Some(Cow::Borrowed(text.bytes())),

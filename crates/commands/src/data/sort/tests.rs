@@ -77,6 +77,19 @@ fn a_stored_result_replaces_any_value() {
 }
 
 #[test]
+fn a_result_that_depends_on_other_keys_is_logged_as_its_elements() {
+    let mut node = with_list("1 2");
+    node.check("MSET w1 9 w2 5", "+OK");
+    for (line, log) in [
+        ("SORT l BY w* STORE d", "UNLINK d ; RPUSH d 2 1"),
+        ("SORT l GET w* GET # STORE d", "UNLINK d ; RPUSH d 9 1 5 2"),
+        ("SORT l BY nosort GET # STORE d", "SORT l BY nosort GET # STORE d"),
+    ] {
+        node.check_log(line, log);
+    }
+}
+
+#[test]
 fn texts_are_read_as_numbers_like_strtod_does() {
     let mut node = with_list("\" 2\" \"\" 0x10 inf -inf 1e3");
     node.check("SORT l", "*6 $4 -inf $0  $2  2 $4 0x10 $3 1e3 $3 inf");
@@ -126,4 +139,18 @@ fn patterns_are_refused_in_a_cluster() {
     node.check("SORT l GET #", "-ERR GET option of SORT denied in Cluster mode.");
     node.check("SORT l BY nosort", "*1 $1 1");
     assert!(node.reach("SORT l BY w*").is_empty());
+}
+
+#[test]
+fn a_primary_may_use_patterns_in_a_cluster_and_an_import_those_of_its_slot() {
+    let mut node = TestNode::in_cluster();
+    node.run("RPUSH {t}l 1 2");
+    node.run("MSET {t}w1 9 {t}w2 5 w1 9 w2 5");
+    node.follow_a_primary();
+    node.check("SORT {t}l BY w* GET {t}w*", "*2 $1 5 $1 9");
+    node.follow_a_source();
+    node.check("SORT {t}l BY {t}w* GET # GET fixed", "*4 $1 2 $-1 $1 1 $-1");
+    for pattern in ["w*", "{u}w*", "*{t}", "{t*}", "t*"] {
+        node.check(&format!("SORT {{t}}l GET {pattern}"), "-ERR GET option of SORT denied in Cluster mode.");
+    }
 }
