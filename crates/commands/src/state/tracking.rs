@@ -336,6 +336,24 @@ impl Caches {
         }
     }
 
+    /// Tells the clients with BCAST that everything has changed, if they may have keys of these slots, which have left the node.
+    /// Which keys they have is not known: also that a key is missing may be in a cache.
+    pub fn invalidate_prefixes(&self, slots: &SlotSet, pushes: &mut Vec<Arc<Push>>) {
+        let is_concerned = |prefix: &[u8]| {
+            slot::hashed_part(prefix).len() == prefix.len() || slots.contains(slot::slot_of(prefix))
+        };
+        // A client that ends locks the list, so none may end before the list is free again.
+        let concerned: BTreeMap<u64, Weak<Tracker>> = lock(&self.trackers)
+            .prefixes
+            .iter()
+            .filter(|(prefix, _)| is_concerned(prefix))
+            .flat_map(|(_, clients)| clients.iter().cloned())
+            .collect();
+        let mut told = Told::new(0);
+        concerned.values().filter_map(Weak::upgrade).for_each(|tracker| told.add(&tracker, None));
+        told.end(pushes);
+    }
+
     /// Tells clients that the keys of these slots have changed, because the slots have left the node.
     pub fn invalidate_slots(&self, slots: &SlotSet, pushes: &mut Vec<Arc<Push>>) {
         let parts: BTreeSet<usize> = slots.iter().map(|slot| slot.index() % LOCKS).collect();

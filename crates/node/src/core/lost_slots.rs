@@ -10,6 +10,7 @@
 
 use super::Core;
 use crate::control::ToReplication;
+use cluster::RoutingMap;
 use engine::Engine;
 use slot::{Slot, SlotSet};
 
@@ -19,6 +20,22 @@ const KEYS: usize = 128;
 const COMMANDS: usize = 16;
 
 impl Core {
+    /// Tells client-side caches of this core's slots whose writes the node will not see under a new routing map. The new owner
+    /// may take writes long before the keys here are removed.
+    pub(super) fn invalidate_lost_slots(&mut self, new: &RoutingMap) {
+        let Engine { facts, effects, .. } = &mut self.engine;
+        let caches = &facts.node.audience.caches;
+        let Some(old) = facts.routing.as_deref().filter(|_| caches.clients() > 0) else { return };
+        let follows = |map: &RoutingMap, slot: Slot| map.mine.contains(slot) || map.replicates(slot);
+        let is_lost =
+            |slot: &Slot| self.homes.of(*slot) == self.id && follows(old, *slot) && !follows(new, *slot);
+        let lost: SlotSet = Slot::all().filter(is_lost).collect();
+        if !lost.is_empty() {
+            caches.invalidate_slots(&lost, &mut effects.pushes);
+            caches.invalidate_prefixes(&lost, &mut effects.pushes);
+        }
+    }
+
     /// Removes all keys of these slots. None of them may be lent.
     pub(super) fn drop_slots(&mut self, slots: &SlotSet) {
         let Engine { keyspace, log, facts, effects, .. } = &mut self.engine;
