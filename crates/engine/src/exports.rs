@@ -4,10 +4,11 @@
 //! 2. While slots are held, no command begins that may change one of their keys.
 
 use crate::Engine;
+use cluster::RoutingMap;
 use commands::dump::crossing::{changed_database, crosses, results};
 use commands::{write_command, Table};
 use resp::{for_each_command, Args};
-use slot::SlotSet;
+use slot::{Slot, SlotSet};
 use std::sync::Arc;
 
 /// The slots that leave this node.
@@ -37,6 +38,13 @@ impl Engine {
     pub fn hold_slots(&mut self, slots: Arc<SlotSet>) {
         self.exports.held = Some(slots).filter(|slots| !slots.is_empty());
         self.gates.slots_held = self.exports.held.is_some();
+    }
+
+    /// Returns whether a MIGRATE that was admitted some time ago would still be, for its keys in this slot.
+    pub fn may_send_keys(&self, slot: Slot) -> bool {
+        let is_here = |map: &RoutingMap| map.mine.contains(slot) || map.importing.contains_key(&slot);
+        self.facts.routing.as_deref().is_none_or(is_here)
+            && self.exports.held.as_ref().is_none_or(|held| !held.contains(slot))
     }
 
     /// Returns whether held slots are not read either. With sync commit, the target may serve them before this node hears of it.

@@ -10,10 +10,12 @@
 //!    still remove keys, and the target may keep those.
 //! 3. Until the cluster is asked for the hand-over, any failure ends the job, and writes go on. From then on only the cluster ends
 //!    it, because the target may have the slots.
+//! 4. MIGRATE deletes its keys long after it was admitted. So it is stopped first, and the pause waits for those that are under way.
+//! 5. An end that fails tells the other one why ([`Step::failure`]).
 //!
 //! Not here: the keys of the snapshot, which the shell sends between the cut and [`Export::handle_snapshot_end`].
 
-use crate::{Job, Progress, State, Step};
+use crate::{Job, Progress, State, Step, CANCELLED};
 use resp::{for_each_command, write_command};
 use std::collections::VecDeque;
 
@@ -48,11 +50,13 @@ pub enum Output {
     Send(Vec<u8>),
     /// Take a snapshot of the slots as soon as no other one is being made.
     Snapshot,
+    /// Let MIGRATE take no keys of the slots. Call [`Export::handle_migrate_stopped`] when it has none left.
+    StopMigrate,
     /// Hold the writes to the slots. Call [`Export::handle_held`] when all earlier ones have been handled.
     Hold,
     /// Ask the cluster whether the target may take the slots.
     AskCluster,
-    /// The job has ended: close the link, give the snapshot up, and let writes run.
+    /// The job has ended: send [`Export::last_words`] and close the link, give the snapshot up, and let writes run.
     End,
 }
 
@@ -72,7 +76,11 @@ pub struct Export {
     above_soft_since_ms: Option<u64>,
     acked_ms: u64,
     held_since_ms: Option<u64>,
+    has_migrate_stopped: bool,
     has_asked_cluster: bool,
+    /// Why the target has given up, if it has said so.
+    failure_of_target: Option<String>,
+    last_words: Vec<u8>,
     outputs: VecDeque<Output>,
 }
 
@@ -89,7 +97,10 @@ impl Export {
             in_flight: 0,
             above_soft_since_ms: None,
             held_since_ms: None,
+            has_migrate_stopped: false,
             has_asked_cluster: false,
+            failure_of_target: None,
+            last_words: Vec::new(),
             outputs: VecDeque::new(),
         }
     }
@@ -107,6 +118,16 @@ impl Export {
     /// Returns whether the writes to the slots have to wait.
     pub fn holds_writes(&self) -> bool {
         self.held_since_ms.is_some()
+    }
+
+    /// Returns whether MIGRATE may take no keys of the slots.
+    pub fn stops_migrate(&self) -> bool {
+        (State::WaitingToPause..=State::FailoverGranted).contains(&self.job.state)
+    }
+
+    /// Returns what tells the target why the job has ended. It is empty if the target knows.
+    pub fn last_words(&self) -> &[u8] {
+        &self.last_words
     }
 
     /// Returns whether the cluster has been asked for the hand-over.
@@ -207,6 +228,12 @@ impl Export {
         }
     }
 
+    /// Notes that no MIGRATE has a key of the slots.
+    pub fn handle_migrate_stopped(&mut self, now_ms: u64) {
+        self.has_migrate_stopped = true;
+        self.look_at_unsent(now_ms);
+    }
+
     /// Notes that the writes to the slots are held, and that all earlier ones have been handled.
     pub fn handle_held(&mut self, now_ms: u64) {
         if self.job.state == State::WaitingToPause {
@@ -229,9 +256,10 @@ impl Export {
 
     /// Ends the job as the cluster has decided: the target has the slots, or it has not, for this reason.
     pub fn handle_decision(&mut self, now_ms: u64, decision: Result<(), &str>) {
-        match decision {
-            Ok(()) => self.end(now_ms, State::Success, ""),
-            Err(message) => self.end(now_ms, State::Failed, message),
+        match (decision, &self.failure_of_target) {
+            (Ok(()), _) => self.end(now_ms, State::Success, ""),
+            (Err(message), None) => self.end(now_ms, State::Failed, message),
+            (Err(message), Some(why)) => self.end(now_ms, State::Failed, &format!("{message}: {why}")),
         }
     }
 
@@ -296,6 +324,7 @@ impl Export {
                 self.outputs.push_back(Output::Snapshot);
             }
             (_, false) => {
+                self.failure_of_target = Some(line.to_owned());
                 self.fail(now_ms, &format!("Received error during handshake to target: {line:.200}"))
             }
         }
@@ -305,10 +334,16 @@ impl Export {
         match (step, self.job.state) {
             (_, state) if state.is_final() => {}
             (Step::Ack, _) => self.job.acked_ms = now_ms,
-            (Step::Capa(_), _) => {}
+            (Step::Capa(_), _) => {
+                if let Some(why) = step.told_failure() {
+                    let message = format!("The target has ended the job: {why}");
+                    self.failure_of_target = Some(why);
+                    self.fail(now_ms, &message);
+                }
+            }
             (Step::RequestPause, State::Replicating) => {
                 self.job.set_state(State::WaitingToPause, now_ms);
-                self.look_at_unsent(now_ms);
+                self.outputs.push_back(Output::StopMigrate);
             }
             (Step::RequestFailover, State::FailoverPaused) if !self.has_asked_cluster => {
                 self.has_asked_cluster = true;
@@ -337,6 +372,7 @@ impl Export {
             );
         }
         if self.job.state == State::WaitingToPause
+            && self.has_migrate_stopped
             && !self.holds_writes()
             && unsent <= unsent_at_pause.max(FEW_BYTES)
         {
@@ -347,6 +383,11 @@ impl Export {
 
     fn end(&mut self, now_ms: u64, state: State, message: &str) {
         if !self.job.state.is_final() {
+            let is_linked = self.job.state >= State::ReadingEstablishResponse;
+            if is_linked && state != State::Success && self.failure_of_target.is_none() {
+                Step::failure(if state == State::Cancelled { CANCELLED } else { message })
+                    .write(&mut self.last_words);
+            }
             self.job.set_state(state, now_ms);
             (self.job.message, self.job.remaining_bytes) = (message.to_owned(), 0);
             self.job.write_pause_ms =

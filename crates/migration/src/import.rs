@@ -42,7 +42,7 @@ pub enum Output {
         asked_ms: u64,
     },
     /// The import has failed for this reason. Nothing follows.
-    Fail(&'static str),
+    Fail(String),
 }
 
 /// One import, from the reply to ESTABLISH on.
@@ -103,6 +103,9 @@ impl Import {
             (Step::Capa(abilities), ..) => {
                 let told = abilities.iter().find_map(|word| word.strip_prefix("epoch=")?.parse().ok());
                 self.epoch = told.unwrap_or(self.epoch);
+                if let Some(why) = step.told_failure() {
+                    self.fail(&format!("The source has ended the job: {why}"));
+                }
             }
             (Step::SnapshotEof, State::ReceivingSnapshot, None) => {
                 self.secure(now_ms + self.timeout_ms, true)
@@ -159,9 +162,9 @@ impl Import {
         self.outputs.push_back(Output::Secure { has_time });
     }
 
-    fn fail(&mut self, why: &'static str) {
+    fn fail(&mut self, why: &str) {
         self.state = State::CleaningUp;
-        self.outputs = [Output::Fail(why)].into();
+        self.outputs = [Output::Fail(why.to_owned())].into();
     }
 }
 
@@ -209,8 +212,15 @@ mod tests {
             let mut import = paused();
             event(&mut import);
             import.handle_secured(5_000);
-            assert_eq!(outputs(&mut import), [Output::Fail(why)]);
+            assert_eq!(outputs(&mut import), [Output::Fail(why.into())]);
         }
+    }
+
+    #[test]
+    fn the_reason_of_the_source_is_kept_in_one_line() {
+        let mut import = paused();
+        import.handle_step(11, &Step::failure("no\r\nroom"));
+        assert_eq!(outputs(&mut import), [Output::Fail("The source has ended the job: no??room".into())]);
     }
 
     #[test]
@@ -223,6 +233,6 @@ mod tests {
         import.handle_time(7_000);
         assert_eq!(outputs(&mut import), [Output::Send(Step::Ack)]);
         import.handle_time(7_001);
-        assert_eq!(outputs(&mut import), [Output::Fail(SILENT)]);
+        assert_eq!(outputs(&mut import), [Output::Fail(SILENT.into())]);
     }
 }

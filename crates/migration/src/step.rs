@@ -2,9 +2,21 @@
 
 use crate::{RangesError, SlotRanges};
 use resp::{write_command, Args};
+use std::time::Duration;
 
 /// The length of the name of a job, and of a node.
 pub const NAME_LEN: usize = 40;
+
+/// Why an operator's job has ended.
+pub const CANCELLED: &str = "Cancelled by user";
+
+/// How long an end that gives up keeps the link for its [`Step::failure`]. To close a socket with unread bytes resets the
+/// connection, and the other end may lose what it has not read.
+pub const FAREWELL: Duration = Duration::from_secs(5);
+
+/// What stands before the reason of [`Step::failure`], and the most characters of it that are kept.
+const FAILED: &str = "failed=";
+const REASON: usize = 400;
 
 /// One message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,6 +71,18 @@ impl Step {
     pub fn is_one(args: Args<'_>) -> bool {
         let is = |at: usize, word: &[u8]| args.try_get(at).is_some_and(|arg| arg.eq_ignore_ascii_case(word));
         is(0, b"cluster") && is(1, b"syncslots")
+    }
+
+    /// Returns the last step of an end that gives up. It is a CAPA, so that servers which do not know it pass it over.
+    pub fn failure(why: &str) -> Step {
+        Step::Capa(vec![format!("{FAILED}{why}")])
+    }
+
+    /// Returns the reason of a [`Step::failure`], fit for one line of the log.
+    pub fn told_failure(&self) -> Option<String> {
+        let Step::Capa(words) = self else { return None };
+        let why = words.iter().find_map(|word| word.strip_prefix(FAILED))?;
+        Some(why.chars().take(REASON).map(|letter| if letter.is_control() { '?' } else { letter }).collect())
     }
 
     /// Reads a whole CLUSTER SYNCSLOTS.

@@ -81,6 +81,9 @@ pub enum FromControl {
     ReleaseWrites(HeldBy),
     /// Hold the writes to these slots back, and those to no others; with a number to acknowledge.
     HoldSlots(u64, Arc<slot::SlotSet>),
+    /// Let MIGRATE take no more keys of these slots, but those of all others. Answer with [`ToReplication::MigrateStopped`] and
+    /// this number when it has none left.
+    StopMigrate(u64, Arc<slot::SlotSet>),
     /// No other slots than these are exported any more ([`Cut::exported`]).
     KeepExports(Arc<slot::SlotSet>),
     /// Tell under this number how many keys the core holds, in one slot or in all. While all cores hold writes back,
@@ -181,6 +184,8 @@ pub enum ToReplication {
         /// This core's last log number.
         highest: u64,
     },
+    /// No MIGRATE has a key of the slots of the [`FromControl::StopMigrate`] with this number.
+    MigrateStopped(u64),
     /// A part of a full synchronisation is stored, or cannot be.
     Loaded(Loaded),
     /// These facts of replication are in force here.

@@ -37,21 +37,22 @@ fn hear(export: &mut Export, step: Step) {
 
 /// What happens to an export that succeeds, and what it does then.
 type Event = (fn(&mut Export), &'static str);
-const COURSE: [Event; 11] = [
+const COURSE: [Event; 12] = [
     (|export| export.handle_connected(0, &[b"secret"]), "AUTH"),
     (|export| export.handle_bytes(0, b"+OK\r\n"), "ESTABLISH"),
     (|export| export.handle_bytes(0, b"+OK\r\n"), "ACK Snapshot"),
     (|export| export.handle_cut(0), ""),
     (|export| export.handle_writes(0, WRITE), ""),
     (|export| export.handle_snapshot_end(0), "SNAPSHOT-EOF INCR"),
-    (|export| hear(export, Step::RequestPause), "Hold"),
+    (|export| hear(export, Step::RequestPause), "StopMigrate"),
+    (|export| export.handle_migrate_stopped(0), "Hold"),
     (|export| export.handle_writes(0, WRITE), "INCR"),
     (|export| export.handle_held(0), "PAUSED"),
     (|export| hear(export, Step::RequestFailover), "AskCluster"),
     (|export| export.handle_granted(0, 7), "CAPA FAILOVER-GRANTED"),
 ];
 /// After so many events the cluster has been asked.
-const ASKED: usize = 10;
+const ASKED: usize = 11;
 
 fn after(events: usize) -> Export {
     let job = Job::new("a".repeat(40), Operation::Export, SlotRanges::default(), State::Connecting, 0);
@@ -108,13 +109,32 @@ fn a_job_tells_why_it_has_failed() {
         ),
         (4, (|export| export.handle_bytes(0, b"-ERR no\r\n"), "Unexpected message from target: -ERR no")),
         (6, (|export| hear(export, Step::RequestFailover), "Unexpected state machine transition")),
-        (9, (|export| export.handle_tick(10_001, LIMITS), "Timed out before streaming completed")),
+        (10, (|export| export.handle_tick(10_001, LIMITS), "Timed out before streaming completed")),
     ];
     for (events, (event, message)) in cases {
         let mut export = after(events);
         event(&mut export);
         assert_eq!((export.job().state, &*export.job().message), (State::Failed, message));
     }
+}
+
+#[test]
+fn each_end_tells_the_other_why_it_gives_up() {
+    let (mut export, mut told) = (after(4), Vec::new());
+    export.cancel(0);
+    Step::failure(CANCELLED).write(&mut told);
+    assert_eq!(export.last_words(), told);
+
+    let mut export = after(4);
+    hear(&mut export, Step::failure("no room"));
+    assert_eq!(export.job().message, "The target has ended the job: no room");
+    assert!(export.last_words().is_empty());
+
+    let mut export = after(ASKED);
+    hear(&mut export, Step::failure("no room"));
+    assert!(export.holds_writes());
+    export.handle_decision(0, Err("Kept"));
+    assert_eq!(export.job().message, "Kept: no room");
 }
 
 #[test]
@@ -134,6 +154,7 @@ fn unsent_writes_are_bounded_and_put_the_pause_off() {
     let mut export = after(6);
     export.handle_writes(0, &writes(1 << 18));
     hear(&mut export, Step::RequestPause);
+    export.handle_migrate_stopped(0);
     assert!(!export.holds_writes());
     assert!(outputs(&mut export).ends_with("INCR Hold"));
 }

@@ -15,9 +15,12 @@
 //! 4. Payloads are kept until the target has confirmed them. Who would make them more than [`MOST_KEPT`] on a core waits
 //!    before it holds any key. Each ends at the core where it has entered: the home of its last key.
 //! 5. Keys of one core go at once. In a cluster those are all; elsewhere some may be gone a moment before others.
+//! 6. The target of an atomic slot migration has to get the deletion. So before the writes to its slots are held, the control
+//!    plane stops MIGRATE there, and waits for the keys that are on their way. A MIGRATE that meets such a slot, or one that has
+//!    left the node, lets go of its keys and begins again.
 
 use super::Core;
-use crate::control::ToAdmin;
+use crate::control::{ToAdmin, ToReplication};
 use crate::message::{Batch, ConnId, Message, Work};
 use crate::wait::{Event, Queue, Wait};
 use commands::later::{Dumping, STEPS_FROM};
@@ -27,7 +30,8 @@ use engine::Hold;
 use engine::How;
 use keyspace::{Key, Pin};
 use resp::{OwnedBatch, Reply};
-use slot::Slot;
+use slot::{Slot, SlotSet};
+use std::sync::Arc;
 
 /// Bytes of values that are on their way at once, unless a single MIGRATE has more.
 const MOST_KEPT: usize = 64 << 20;
@@ -77,12 +81,18 @@ enum MigrationStage {
     Collect,
     Ship,
     Finish(Option<CommandError>),
+    /// Nothing was sent, because a key of this slot may not leave (rule 6).
+    Retreat(Slot),
 }
 
 /// The room for migrations on a core.
 #[derive(Default)]
 pub(super) struct Room {
     bytes: usize,
+    /// The slots of which no key is taken (rule 6).
+    stopped: Arc<SlotSet>,
+    /// The number of that demand, until it is answered.
+    demand: Option<u64>,
 }
 
 impl Room {
@@ -109,7 +119,7 @@ struct Held {
     slot: Slot,
     /// The key's place among the arguments.
     at: usize,
-    /// None for a key that was named before.
+    /// None for a key that was named before, or that was not reached.
     hold: Option<Hold>,
     /// The payload, until it is sent.
     parcel: Option<Parcel>,
@@ -147,7 +157,7 @@ impl Core {
             MigrationStage::Enter => self.enter_migration(batch, moving),
             MigrationStage::Collect => self.collect(batch, moving),
             MigrationStage::Ship => self.ship(batch, moving),
-            MigrationStage::Finish(_) => self.finish_migration(batch, moving),
+            MigrationStage::Finish(_) | MigrationStage::Retreat(_) => self.finish_migration(batch, moving),
         }
     }
 
@@ -203,6 +213,9 @@ impl Core {
                 Some(parts) => (batch, moving) = parts,
                 None => return,
             }
+            if self.migrations.stopped.contains(slot) || !self.engine.may_send_keys(slot) {
+                return self.retreat(batch, moving, slot);
+            }
             let (db, args) = (batch.session.db, batch.commands.args(batch.next));
             let key = Key { bytes: args.get(at), place: self.engine.keyspace.locate(args.get(at)) };
             let before = moving.held.last().filter(|held| args.get(held.at) == key.bytes);
@@ -230,6 +243,37 @@ impl Core {
         }
         moving.stage = MigrationStage::Ship;
         self.ship(batch, moving);
+    }
+
+    /// Ends a MIGRATE that has sent nothing. It visits the homes of its further keys, too: the last one has given it room.
+    fn retreat(&mut self, batch: Box<Batch>, mut moving: Box<Moving>, stopped: Slot) {
+        let further = moving.keys[moving.held.len()..].iter();
+        let unheld = |&(home, slot, at): &(u8, Slot, usize)| Held {
+            home,
+            slot,
+            at,
+            hold: None,
+            parcel: None,
+            was_sent: false,
+            has_arrived: false,
+        };
+        moving.held.extend(further.map(unheld));
+        moving.stage = MigrationStage::Retreat(stopped);
+        self.finish_migration(batch, moving);
+    }
+
+    /// Lets MIGRATE take no keys of these slots, and those of all others.
+    pub(super) fn stop_migrate(&mut self, version: u64, slots: Arc<SlotSet>) {
+        (self.migrations.stopped, self.migrations.demand) = (slots, Some(version));
+        self.wake(Event::GateOpened);
+    }
+
+    /// At the seal: answers when no key of the stopped slots is on its way.
+    pub(super) fn answer_migrate_stop(&mut self) {
+        let Room { stopped, demand, .. } = &mut self.migrations;
+        if let Some(version) = demand.take_if(|_| !self.busy.migrates_any(stopped)) {
+            self.tell(ToReplication::MigrateStopped(version));
+        }
     }
 
     /// Goes on with the value of the last held key.
@@ -343,7 +387,15 @@ impl Core {
         }
         self.migrations.bytes -= moving.bytes;
         self.wake(Event::RoomForMigration);
-        let MigrationStage::Finish(error) = &moving.stage else { unreachable!("it is finished") };
+        let error = match &moving.stage {
+            MigrationStage::Finish(error) => error,
+            MigrationStage::Retreat(slot) if self.migrations.stopped.contains(*slot) => {
+                return self.park(batch, Wait::In(Queue::Gate))
+            }
+            // Admission lets the command wait, or redirects it.
+            MigrationStage::Retreat(_) => return self.departures.push_back(batch),
+            _ => unreachable!("it is finished"),
+        };
         self.answer(&mut batch, |core, reply| {
             match error {
                 None if moving.sent == 0 => reply.simple("NOKEY"),

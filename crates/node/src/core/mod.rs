@@ -563,6 +563,7 @@ impl Core {
             FromControl::HoldWrites(by, version) => self.roles.pending.holds.push((by, Some(version))),
             FromControl::ReleaseWrites(by) => self.roles.pending.holds.push((by, None)),
             FromControl::HoldSlots(version, slots) => self.roles.pending.held_slots.push((version, slots)),
+            FromControl::StopMigrate(version, slots) => self.stop_migrate(version, slots),
             FromControl::KeepExports(slots) => self.engine.keep_exported(&slots),
             FromControl::CountKeys(version, slot) => self.count_keys(version, slot),
             FromControl::Push(pushes) => self.deliver(&pushes),
@@ -609,6 +610,7 @@ impl Core {
         self.answer_roles();
         self.answer_holds();
         self.answer_drops();
+        self.answer_migrate_stop();
         if let Some(all) = self.engine.flushed.take() {
             self.tell(ToReplication::Flushed { all });
         }
@@ -720,6 +722,7 @@ impl Core {
         self.apply_pending();
         if let Some(map) = self.roles.pending.routing.take() {
             self.tell(ToCluster::RoutingApplied(map.version));
+            self.invalidate_lost_slots(&map);
             self.engine.set_routing(map);
             if self.engine.gates.sync != self.sync_gate() {
                 self.set_gates();

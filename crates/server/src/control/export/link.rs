@@ -4,9 +4,11 @@ use super::Exports;
 use crate::control::snapshot::Item;
 use crate::control::stream::{tls_to, ReadHalf, Stream, WriteHalf};
 use futures_lite::future::or;
-use futures_lite::AsyncReadExt;
+use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use migration::export::Export;
+use migration::FAREWELL;
 use runtime::mailbox::Receiver;
+use std::cell::OnceCell;
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -17,9 +19,18 @@ const CONNECTING: Duration = Duration::from_secs(10);
 /// Bytes that are read at once. A target sends short messages only.
 const READ: usize = 1024;
 
+/// What the target gets in place of the rest of the queue, once the job has ended. Each item is whole commands.
+pub(super) type LastWords = Rc<OnceCell<Vec<u8>>>;
+
 impl Exports {
     /// Connects a job to its target, and serves the link until it ends.
-    pub(super) async fn run_link(self: Rc<Self>, id: u64, ip: String, port: u16, items: Receiver<Item>) {
+    pub(super) async fn run_link(
+        self: Rc<Self>,
+        id: u64,
+        (ip, port): (String, u16),
+        items: Receiver<Item>,
+        last_words: LastWords,
+    ) {
         let (reader, writer) = match self.connect(&ip, port).await {
             Ok(stream) => stream.split(),
             Err(error) => {
@@ -33,7 +44,12 @@ impl Exports {
             None => Vec::new(),
         };
         self.with_job(id, |export, now_ms| export.handle_connected(now_ms, &login));
-        or(self.read(id, reader), self.write(id, writer, items)).await;
+        let write = async {
+            let _ = self.write(id, writer, items, &last_words).await;
+            // The target may have told why it takes no more, or has yet to read why it gets no more.
+            self.env.cx.sleep(FAREWELL).await
+        };
+        or(self.read(id, reader), write).await;
         self.with_job(id, Export::handle_closed);
     }
 
@@ -50,15 +66,22 @@ impl Exports {
         }
     }
 
-    async fn write(self: &Rc<Self>, id: u64, mut writer: WriteHalf, mut items: Receiver<Item>) {
-        while let Some(item) = items.recv().await {
+    async fn write(
+        self: &Rc<Self>,
+        id: u64,
+        mut writer: WriteHalf,
+        mut items: Receiver<Item>,
+        last_words: &LastWords,
+    ) -> io::Result<()> {
+        while let Some(item) = items.recv().await.filter(|_| last_words.get().is_none()) {
             // A part of the snapshot tells its core by itself that it is written.
             let own = if let Item::Bytes(bytes) = &item { Some(bytes.len()) } else { None };
-            if item.write(&self.env.cx, &mut writer).await.is_err() {
-                return;
-            }
+            item.write(&self.env.cx, &mut writer).await?;
             own.into_iter()
                 .for_each(|bytes| self.with_job(id, |export, now_ms| export.handle_written(now_ms, bytes)));
         }
+        drop(items);
+        writer.write_all(last_words.get().map_or(&[], Vec::as_slice)).await?;
+        writer.close().await
     }
 }

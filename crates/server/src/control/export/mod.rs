@@ -12,6 +12,7 @@
 
 mod link;
 
+use self::link::LastWords;
 use super::hub::cores::Cores;
 use super::hub::env::{Env, Peer, Peers};
 use super::hub::operations::Operation;
@@ -23,10 +24,10 @@ use cluster::{Handover, RoutingMap};
 use commands::exec::ExportOrder;
 use config::Id;
 use migration::export::{Export, Limits, Output};
-use migration::{Job, State};
+use migration::{Job, State, FAREWELL};
 use node::FromControl;
 use node::SnapshotFormat;
-use runtime::clock::unix_ms;
+use runtime::clock::{mono_us, unix_ms};
 use runtime::control::Task;
 use runtime::mailbox::{mailbox, Notify, Sender};
 use slot::SlotSet;
@@ -56,8 +57,9 @@ pub struct Exports {
     open: RefCell<BTreeMap<u64, Open>>,
     /// Whether the log was begun for an export (rule 3).
     has_begun_log: Cell<bool>,
-    /// The links of jobs that have ended. They are dropped at the next tick, because a task cannot drop itself.
-    ended: RefCell<Vec<Task<()>>>,
+    /// The links of jobs that have ended, and until when they may say why, on the monotonic clock. They are dropped at a tick,
+    /// because a task cannot drop itself.
+    ended: RefCell<Vec<(Task<()>, u64)>>,
 }
 
 struct Open {
@@ -69,6 +71,7 @@ struct Open {
     /// Whether the target had all of the slots in the last routing map.
     has_arrived: bool,
     queue: Sender<Item>,
+    last_words: LastWords,
     link: Task<()>,
 }
 
@@ -177,7 +180,7 @@ impl Exports {
 
     /// Looks at the time, and shows operators how far the jobs are.
     pub fn handle_tick(self: &Rc<Self>) {
-        drop(self.ended.take());
+        self.ended.borrow_mut().retain(|(_, until_us)| mono_us() < *until_us);
         for open in self.open.borrow_mut().values_mut() {
             open.export.handle_tick(unix_ms(), self.limits());
             self.show(open.export.job());
@@ -214,6 +217,7 @@ impl Exports {
                     drop(self.open.borrow()[&job].queue.try_push(Item::Bytes(Rc::new(bytes))))
                 }
                 Output::Snapshot => self.snapshots.consider(),
+                Output::StopMigrate => self.stop_migrate(job),
                 Output::Hold => self.hold(job),
                 Output::AskCluster => {
                     self.env.tell_bus(ToBus::GrantSlots(Arc::clone(&self.open.borrow()[&job].slots)))
@@ -234,12 +238,24 @@ impl Exports {
         tracing::info!("Slot migration {} begins: slots {} go to {ip}:{port}", job.name, job.ranges);
         let (id, slots, (queue, items)) =
             (self.env.new_number(), Arc::new(job.ranges.set()), mailbox(usize::MAX, Notify::Task));
-        let link =
-            self.env.cx.spawn(self.replication.keep_for(Rc::clone(self).run_link(id, ip, port, items)));
+        let last_words = LastWords::default();
+        let link = Rc::clone(self).run_link(id, (ip, port), items, Rc::clone(&last_words));
+        let link = self.env.cx.spawn(self.replication.keep_for(link));
         let reader = SlotReader::new(Arc::clone(&slots));
-        self.open
-            .borrow_mut()
-            .insert(id, Open { export, slots, reader, snapshot: None, has_arrived: false, queue, link });
+        self.open.borrow_mut().insert(
+            id,
+            Open { export, slots, reader, snapshot: None, has_arrived: false, queue, last_words, link },
+        );
+    }
+
+    /// Stops MIGRATE in the slots of a job, and tells its machine when no key is on its way.
+    fn stop_migrate(self: &Rc<Self>, job: u64) {
+        let (exports, version) =
+            (Rc::clone(self), self.cores.stop_migrate(self.slots_of(Export::stops_migrate)));
+        self.env.cx.spawn_kept(self.replication.keep_for(async move {
+            exports.cores.migrate_stopped(version).await;
+            exports.with_job(job, Export::handle_migrate_stopped);
+        }));
     }
 
     /// Holds the writes to the slots of a job, and tells its machine when it has got all earlier ones.
@@ -258,12 +274,17 @@ impl Exports {
     }
 
     fn end(&self, job: u64) {
-        let Some(Open { export, slots, snapshot, link, .. }) = self.open.borrow_mut().remove(&job) else {
+        let Some(Open { export, slots, snapshot, last_words, link, .. }) =
+            self.open.borrow_mut().remove(&job)
+        else {
             return;
         };
         self.cores.hold_slots(self.slots_of(Export::holds_writes));
+        self.cores.stop_migrate(self.slots_of(Export::stops_migrate));
         self.tell_exported();
-        self.ended.borrow_mut().push(link);
+        let is_silent = last_words.get_or_init(|| export.last_words().to_vec()).is_empty();
+        let until_us = if is_silent { 0 } else { mono_us() + FAREWELL.as_micros() as u64 };
+        self.ended.borrow_mut().push((link, until_us));
         if snapshot.is_some_and(|snapshot| self.snapshots.abort(snapshot)) {
             self.snapshots.consider();
         }

@@ -32,6 +32,8 @@ struct State {
     dropped: HashMap<u8, (u64, u64)>,
     /// The same for the demands to hold the writes to some slots.
     held: HashMap<u8, (u64, u64)>,
+    /// The same for the demands to stop MIGRATE, without a log number.
+    migrate_stopped: HashMap<u8, (u64, u64)>,
     /// The last cut that all cores have taken.
     cut_taken: u64,
     /// The ticket of the last errand that is done, and the error with which it was answered.
@@ -63,6 +65,10 @@ impl Cores {
 
     pub(super) fn handle_slots_held(&self, core: u8, held: WritesHeld) {
         self.state.borrow_mut().held.insert(core, (held.version, held.highest));
+    }
+
+    pub(super) fn handle_migrate_stopped(&self, core: u8, version: u64) {
+        self.state.borrow_mut().migrate_stopped.insert(core, (version, 0));
     }
 
     pub(super) fn handle_cut_taken(&self, cut: u64) {
@@ -117,6 +123,18 @@ impl Cores {
     /// Waits until no write to the slots of a demand runs any more. Returns the highest log number that such a write may have.
     pub async fn slots_held(&self, version: u64) -> u64 {
         self.answered(version, |state| &state.held).await
+    }
+
+    /// Lets MIGRATE take no keys of these slots, and those of all others. Returns the number of this demand.
+    pub fn stop_migrate(&self, slots: Arc<SlotSet>) -> u64 {
+        let version = self.env.new_number();
+        self.env.outbox.send_all(|| FromControl::StopMigrate(version, Arc::clone(&slots)));
+        version
+    }
+
+    /// Waits until no MIGRATE has a key of the slots of a demand.
+    pub async fn migrate_stopped(&self, version: u64) {
+        self.answered(version, |state| &state.migrate_stopped).await;
     }
 
     /// Waits until every core has answered the question with this number, or a later one. Returns their highest log number.

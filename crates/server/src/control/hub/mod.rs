@@ -270,6 +270,7 @@ impl Hub {
                 self.log.hurry(highest);
                 self.cores.handle_dropped(core, version, highest)
             }
+            ToReplication::MigrateStopped(version) => self.cores.handle_migrate_stopped(core, version),
             ToReplication::SlotsHeld(held) => {
                 self.log.hurry(held.highest);
                 self.cores.handle_slots_held(core, held)

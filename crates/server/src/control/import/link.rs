@@ -16,8 +16,10 @@ use cluster::ImportError;
 use config::{AppendFsync, Id};
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use migration::import::{Import, Output};
+use migration::FAREWELL;
 use node::{FromControl, Ran};
 use runtime::clock::{mono_us, unix_ms};
+use runtime::control::Task;
 use slot::SlotSet;
 use std::cell::Cell;
 use std::rc::Rc;
@@ -32,7 +34,7 @@ const UNAPPLIED: usize = 2 << 20;
 const UNSENT: u64 = 16 << 20;
 
 const OUT_OF_MEMORY: &str = "Ran out of memory (OOM) during slot import";
-const NOT_APPLIED: &str = "Failed to process command during slot migration. Check logs for more information";
+const NOT_APPLIED: &str = "Failed to process command during slot migration";
 
 /// What the tasks that read and secure tell the task of the import.
 #[derive(Default)]
@@ -66,8 +68,7 @@ impl Open {
     }
 
     fn refuse(&self, what: &dyn std::fmt::Display) {
-        tracing::warn!("The import {} cannot go on: {what}", self.name);
-        self.fail(NOT_APPLIED);
+        self.fail(&format!("{NOT_APPLIED}: {what}"));
     }
 }
 
@@ -92,12 +93,36 @@ impl Imports {
         writer.write_all(b"+OK\r\n").await.map_err(|_| LINK_LOST)?;
         open.handle_bytes(&received);
         let progress = Rc::new(Progress::default());
-        let _reader = self.env.cx.spawn(Rc::clone(self).read(Rc::clone(open), reader, Rc::clone(&progress)));
-        let take = self.converse(open, Import::new(now_ms(), timeout_ms), &mut writer, &progress).await?;
-        // From here on only the cluster decides.
+        let reader = self.env.cx.spawn(Rc::clone(self).read(Rc::clone(open), reader, Rc::clone(&progress)));
+        let result =
+            match self.converse(open, Import::new(now_ms(), timeout_ms), &mut writer, &progress).await {
+                Ok(take) => self.take(open, take).await,
+                Err(why) => Err(why),
+            };
+        if let Err(why) = &result {
+            open.fail(why);
+            self.say_farewell(why, writer, reader);
+        }
+        result
+    }
+
+    /// Asks the cluster for the slots. From here on only the cluster decides.
+    async fn take(&self, open: &Open, take: FromImport) -> Result<(), String> {
         self.tell_cluster(open, take).await;
         self.env.until(|| open.outcome.get().is_some()).await;
         open.outcome.get().expect("just awaited").map_err(|error| error.to_string())
+    }
+
+    /// Tells the source why the import has failed, and keeps the link until the source closes it, or for [`FAREWELL`].
+    fn say_farewell(&self, why: &str, mut writer: WriteHalf, reader: Task<()>) {
+        let (env, mut command) = (Rc::clone(&self.env), Vec::new());
+        migration::Step::failure(why).write(&mut command);
+        let farewell = async move {
+            if writer.write_all(&command).await.is_ok() && writer.close().await.is_ok() {
+                let _ = reader.await;
+            }
+        };
+        self.env.cx.spawn_kept(async move { _ = env.cx.timeout(FAREWELL, farewell).await });
     }
 
     /// Runs the state machine until the source has granted the slots. Returns the request to take them.
@@ -143,7 +168,7 @@ impl Imports {
                 Some(Output::Take { epoch, asked_ms }) => {
                     return Ok(FromImport::Take { epoch, replicas, asked_ms })
                 }
-                Some(Output::Fail(why)) => return Err(why.to_owned()),
+                Some(Output::Fail(why)) => return Err(why),
             }
         }
     }
@@ -174,17 +199,22 @@ impl Imports {
             applier.buffered() >= self.env.node.scale.of(UNAPPLIED) && !applier.is_idle()
                 || self.replication.most_unsent() > UNSENT
         };
+        let has_failed = || open.failure.borrow().is_some();
         while let Ok(length @ 1..) = reader.read(&mut buffer).await {
             progress.received.update(|received| received + length as u64);
             self.env.node.hub_counters.received.add(length as u64);
-            open.handle_bytes(&buffer[..length]);
+            if !has_failed() {
+                open.handle_bytes(&buffer[..length]);
+            }
             self.env.changed.notify();
             progress.is_held.set(true);
-            self.env.until(|| !is_behind()).await;
+            self.env.until(|| has_failed() || !is_behind()).await;
             progress.is_held.set(false);
             // A socket that always has bytes must not keep the other tasks from running.
             self.env.cx.yield_now().await;
         }
+        // The last command may tell why the source has given up.
+        self.env.until(|| has_failed() || open.applier.borrow().is_idle()).await;
         open.fail(LINK_LOST);
         self.env.changed.notify();
     }

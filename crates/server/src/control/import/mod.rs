@@ -27,7 +27,7 @@ use crate::messages::{FromImport, ToBus};
 use cluster::{ImportError, Takeover};
 use commands::CommandError;
 use config::Id;
-use migration::{Job, Operation, SlotRanges, State, Step};
+use migration::{Job, Operation, SlotRanges, State, Step, CANCELLED};
 use node::Ran;
 use runtime::clock::unix_ms;
 use slot::SlotSet;
@@ -43,7 +43,6 @@ const TICKETS_EACH: u64 = 1 << 32;
 
 const LINK_LOST: &str =
     "Connection lost to source. Check CLUSTER GETSLOTMIGRATIONS on the source node for more information.";
-const CANCELLED: &str = "Cancelled by user";
 
 /// The imports of a node that have not ended.
 pub struct Imports {
