@@ -1,4 +1,4 @@
-//! Tests what else happens while slots move atomically: saves, backups, failovers, and the functions of a new shard.
+//! Tests what else happens while slots move atomically: saves, backups, failovers, MIGRATE, caches of clients, and the functions of a new shard.
 
 use ringslot_tests::client::Client;
 use ringslot_tests::nodes::{self, add_replica, agree, await_synchronization, join_halves, my_id, AGREE};
@@ -8,6 +8,8 @@ use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup, TempDir};
 use ringslot_tests::values::args;
 use ringslot_tests::{process, tools, wait, with_peers};
+use std::io::{Read, Write};
+use std::net::TcpListener;
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -123,6 +125,69 @@ fn a_target_that_steps_down_during_an_import_needs_no_full_synchronisation() {
     assert_eq!(count(&mut replica.client(), "stats", "sync_full"), 0);
     let is_empty = |server| !call(server, "INFO keyspace").text().contains("keys=");
     wait::until(PATIENCE, || (is_empty(&target) && is_empty(&replica)).then_some(())).expect("the key goes");
+}
+
+#[test]
+fn the_pause_waits_for_a_migrate_and_writes_do_not() {
+    let ([source, target], outside) = (source_and_target(), Setup::subject(1).start());
+    call(&source, "SET {b}second 1").ok();
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let migrate = |port: u16, key: &str| {
+        let mut client = source.client();
+        client.send(&args(&format!("MIGRATE 127.0.0.1 {port} {key} 0 600000"))).expect("it is sent");
+        client
+    };
+    let mut first = migrate(listener.local_addr().expect("it is bound").port(), "{b}key");
+    let (mut receiver, _) = listener.accept().expect("the key is on its way");
+    begin(&source, &target, SLOT);
+    await_state(&source, "waiting-to-pause");
+    // The second write comes when all cores have heard of the request for the pause.
+    for count in 1..=2 {
+        assert_eq!(call(&source, "INCR {b}counter"), Value::Integer(count));
+        await_state(&source, "waiting-to-pause");
+    }
+    let mut second = migrate(outside.port(), "{b}second");
+    // SELECT and RESTORE-ASKING are answered as they come.
+    let mut request = [0; 1024];
+    std::thread::spawn(move || {
+        while let Ok(length @ 1..) = receiver.read(&mut request) {
+            let commands = request[..length].windows(4).filter(|part| matches!(*part, b"SELE" | b"REST"));
+            drop(receiver.write_all(&b"+OK\r\n".repeat(commands.count())));
+        }
+    });
+    first.try_read().expect("it ends").ok();
+    await_state(&source, "success");
+    assert_eq!(nodes::moved_to(&second.try_read().expect("it ends")), Some(target.port()));
+    let values = call(&target, "MGET {b}key {b}second {b}counter");
+    assert_eq!(values.items().iter().map(Value::text).collect::<Vec<_>>(), ["", "1", "2"]);
+    assert_eq!(call(&outside, "DBSIZE"), Value::Integer(0));
+}
+
+#[test]
+fn caches_hear_at_once_that_a_slot_has_left_the_shard() {
+    let ([source, target], replica) = (source_and_target(), node(&Program::subject()).start());
+    add_replica(&replica, &source);
+    wait::until_ok("all agree", AGREE, || agree(&[&source, &target, &replica]));
+    await_synchronization(&replica);
+    let cache = |server: &Server, options: &str| {
+        let mut client = server.client();
+        for command in ["HELLO 3", "READONLY", &format!("CLIENT TRACKING ON{options}"), "GET {f}missing"] {
+            assert!(!client.call(&args(command)).is_error());
+        }
+        client
+    };
+    let one_key = Value::Array(vec![Value::Bulk("{f}missing".into())]);
+    let mut unconcerned = cache(&source, " BCAST PREFIX {b}");
+    let caches = [&source, &replica].map(|server| {
+        [("", one_key.clone()), (" BCAST", Value::Null), (" BCAST PREFIX {f}", Value::Null)]
+            .map(|(options, keys)| (cache(server, options), keys))
+    });
+    // The slot has no key whose removal could tell them.
+    begin(&source, &target, 3168);
+    for (mut client, keys) in caches.into_iter().flatten() {
+        assert_eq!(client.try_read().expect("it is told").items(), [Value::Bulk("invalidate".into()), keys]);
+    }
+    assert_eq!(unconcerned.call(&["PING"]).text(), "PONG");
 }
 
 #[test]

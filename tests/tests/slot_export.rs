@@ -260,16 +260,21 @@ fn keys_that_are_evicted_during_the_snapshot_do_not_arrive() {
 fn a_job_that_ends_early_leaves_the_slots_with_the_source() {
     let (source, target) = joined(ours(), ours());
     let mut client = source.client();
-    let endings =
-        [("CLUSTER CANCELSLOTMIGRATIONS", "cancelled", ""), ("FLUSHALL", "failed", "Data was flushed")];
-    for (command, state, message) in endings {
+    let endings = [
+        ("CLUSTER CANCELSLOTMIGRATIONS", "cancelled", "", "Cancelled by user"),
+        ("FLUSHALL", "failed", "Data was flushed", "Data was flushed"),
+    ];
+    for (command, state, message, told) in endings {
         call(&mut client, "SET {b}key 1").ok();
         begin_slowly(&mut client, &target);
         let again = format!("CLUSTER MIGRATESLOTS SLOTSRANGE 4000 4001 NODE {}", my_id(&mut target.client()));
         assert_eq!(call(&mut client, &again).text(), "ERR I am already migrating slot 4000.");
         call(&mut client, command).ok();
         assert_eq!(await_state(&mut client, state), message);
-        await_state(&mut target.client(), "failed");
+        assert_eq!(
+            await_state(&mut target.client(), "failed"),
+            format!("The source has ended the job: {told}")
+        );
     }
     call(&mut client, "SET {b}key 1").ok();
     begin_slowly(&mut client, &target);
@@ -286,6 +291,27 @@ fn a_job_that_ends_early_leaves_the_slots_with_the_source() {
     let keeps_log = |client: &mut Client| count(client, "replication", "repl_backlog_active") == 1;
     wait::until(PATIENCE, || (!keeps_log(&mut client)).then_some(()))
         .expect("only the jobs have needed the log");
+}
+
+#[test]
+fn the_source_shows_why_the_target_has_given_up() {
+    let (source, target) = joined(ours(), ours());
+    let [mut client, mut at_target] = [&source, &target].map(Server::client);
+    // The source is still sending when the target gives up.
+    let value = "v".repeat(2 << 20);
+    (0..8).for_each(|number| client.call(&["SET", &format!("{{b}}{number}"), &value]).ok());
+    call(&mut at_target, "CONFIG SET maxmemory 8mb").ok();
+    begin(&mut client, &target);
+    let why = "Ran out of memory (OOM) during slot import";
+    assert_eq!(await_state(&mut client, "failed"), format!("The target has ended the job: {why}"));
+    assert_eq!(await_state(&mut at_target, "failed"), why);
+
+    for command in ["CLUSTER MIGRATION CANCEL ALL", "FLUSHALL"] {
+        begin_slowly(&mut client, &target);
+        assert!(!call(&mut at_target, command).is_error());
+        let why = await_state(&mut at_target, if command == "FLUSHALL" { "failed" } else { "cancelled" });
+        assert_eq!(await_state(&mut client, "failed"), format!("The target has ended the job: {why}"));
+    }
 }
 
 #[test]
