@@ -43,6 +43,7 @@ mod hot_and_big;
 mod import_mode;
 mod io_engine;
 mod keyspace;
+mod large_pages;
 mod listening;
 mod local_cluster;
 mod manual;

@@ -8,8 +8,9 @@ use std::collections::HashMap;
 use std::time::Instant;
 
 fn resident() -> usize {
-    let status = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    status.split(' ').nth(1).and_then(|pages| pages.parse::<usize>().ok()).unwrap_or(0) * 4096
+    let status = std::fs::read_to_string("/proc/self/status").expect("Linux has it");
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.strip_suffix("kB"));
+    line.and_then(|kib| kib.trim().parse::<usize>().ok()).expect("a number") << 10
 }
 
 fn key(n: usize) -> [u8; 16] {

@@ -20,8 +20,9 @@ fn processor_time() -> u64 {
 
 /// Returns the resident bytes of the process.
 fn resident() -> usize {
-    let status = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    status.split(' ').nth(1).and_then(|pages| pages.parse::<usize>().ok()).unwrap_or(0) * 4096
+    let status = std::fs::read_to_string("/proc/self/status").expect("Linux has it");
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.strip_suffix("kB"));
+    line.and_then(|kib| kib.trim().parse::<usize>().ok()).expect("a number") << 10
 }
 
 fn member(number: usize) -> [u8; 16] {

@@ -10,9 +10,9 @@ use std::time::Instant;
 
 /// Returns the resident bytes of this process.
 fn resident() -> usize {
-    let statm = std::fs::read_to_string("/proc/self/statm").expect("Linux has it");
-    let pages: usize = statm.split(' ').nth(1).and_then(|field| field.parse().ok()).expect("a number");
-    pages * 4096
+    let status = std::fs::read_to_string("/proc/self/status").expect("Linux has it");
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.strip_suffix("kB"));
+    line.and_then(|kib| kib.trim().parse::<usize>().ok()).expect("a number") << 10
 }
 
 fn main() {

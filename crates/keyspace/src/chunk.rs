@@ -3,7 +3,7 @@
 //! A chunk has the size and the alignment of a huge page. Touching a huge page for the first time takes the kernel some
 //! 270 microseconds of zeroing, and sometimes many milliseconds of compaction, for which a data core must never wait.
 //! So a control thread gets the huge pages and touches them ahead ([`Chunk::populate`]). A chunk that a core has to get
-//! by itself consists of small pages.
+//! by itself consists of small pages, and so does every chunk on a system whose huge pages are larger.
 //!
 //! The address space of chunks comes in larger pieces (`region.rs`). Under Miri, which has no mmap, chunks come from
 //! the allocator.
@@ -12,6 +12,7 @@
 
 #[cfg(not(miri))]
 use crate::region::{self, Pages};
+use std::ops::Range;
 use std::ptr::NonNull;
 
 /// The size of a chunk in bytes, and its alignment.
@@ -29,7 +30,10 @@ impl Chunk {
     /// Returns a chunk in a huge page whose memory is resident, or `None` if the system gives no memory. This takes a
     /// fraction of a millisecond or more, so it is done on a control thread.
     pub fn populate() -> Option<Chunk> {
-        let chunk = Chunk::map(Pages::Huge)?;
+        // A huge page is what one page of addresses maps. With pages of 16 or 64 KiB that is 32 or 512 MB, all of which
+        // would become resident for one chunk.
+        let huge_page = system_page() / size_of::<u64>() * system_page();
+        let chunk = Chunk::map(if huge_page == CHUNK { Pages::Huge } else { Pages::Small })?;
         chunk.touch();
         Some(chunk)
     }
@@ -65,7 +69,7 @@ impl Chunk {
         unsafe {
             let start = self.base.as_ptr();
             if libc::madvise(start.cast(), CHUNK, libc::MADV_POPULATE_WRITE) != 0 {
-                for page in (0..CHUNK).step_by(4096) {
+                for page in (0..CHUNK).step_by(system_page()) {
                     start.add(page).write_volatile(0);
                 }
             }
@@ -91,42 +95,53 @@ pub(crate) fn keep_small(base: NonNull<u8>) {
     let _ = base;
 }
 
-/// Gives the pages of a range back to the system. The range reads as zeros afterwards.
+/// Returns the bytes of a page of the system: 4 KiB on x86-64, and 4, 16 or 64 KiB on arm64.
+pub(crate) fn system_page() -> usize {
+    // SAFETY: the call only reads a number of the process.
+    usize::try_from(unsafe { libc::sysconf(libc::_SC_PAGESIZE) }).expect("Linux has a page size")
+}
+
+/// Returns the addresses of the pages of this size that lie wholly in a range.
+fn whole_pages(range: Range<usize>, page: usize) -> Range<usize> {
+    let first = range.start.next_multiple_of(page);
+    first..(range.end / page * page).max(first)
+}
+
+/// Gives the whole pages within a range back to the system, which then read as zeros. The bytes beside them stay: the
+/// system would round a length up, and clear what follows the range. Returns the address behind these pages.
 ///
 /// # Safety
-/// The range consists of whole pages of private anonymous memory, and nobody relies on its contents.
-pub(crate) unsafe fn give_pages_back(start: NonNull<u8>, len: usize) {
+/// The range is private anonymous memory, and nobody relies on its contents.
+pub(crate) unsafe fn give_pages_back(start: NonNull<u8>, len: usize) -> usize {
+    let address = start.as_ptr().addr();
+    let pages = whole_pages(address..address + len, system_page());
     #[cfg(not(miri))]
-    // SAFETY: by the contract above.
-    unsafe {
-        libc::madvise(start.as_ptr().cast(), len, libc::MADV_DONTNEED);
+    if !pages.is_empty() {
+        // SAFETY: the pages lie in the range of the contract above.
+        unsafe {
+            libc::madvise(start.as_ptr().with_addr(pages.start).cast(), pages.len(), libc::MADV_DONTNEED)
+        };
     }
-    #[cfg(miri)]
-    let _ = (start, len);
+    pages.end
 }
 
 /// Gives memory that a large empty buffer reserves back to the system, `len` bytes from offset `from` on, so that
 /// freeing the buffer in the end is quick. Returns the offset at which the next call goes on.
 pub(crate) fn give_back_within(buffer: &mut Vec<u8>, from: usize, len: usize) -> usize {
-    const SYSTEM_PAGE: usize = 4096;
     assert!(buffer.is_empty());
     let room = buffer.spare_capacity_mut();
-    let end = from.saturating_add(len).min(room.len());
-    let address = room.as_ptr().addr();
-    // Only whole pages can go: the bytes beside them belong to the allocator or to the next piece.
-    let first = (address + from).next_multiple_of(SYSTEM_PAGE);
-    let last = (address + end) / SYSTEM_PAGE * SYSTEM_PAGE;
-    if first < last {
-        let start = NonNull::from(&mut room[first - address]).cast::<u8>();
-        // SAFETY: whole pages inside of a buffer that is ours and has no contents. Allocators take memory
-        // of this size from anonymous private mappings.
-        unsafe { give_pages_back(start, last - first) };
-    }
+    let (address, capacity) = (room.as_ptr().addr(), room.len());
+    let end = from.saturating_add(len).min(capacity);
+    let piece = &mut room[from.min(end)..end];
+    let length = piece.len();
+    // SAFETY: the piece lies in a buffer that is ours and has no contents. Allocators take memory of this size from
+    // anonymous private mappings.
+    let behind = unsafe { give_pages_back(NonNull::from(piece).cast(), length) };
     // A page that lies partly in this piece goes with the next one.
-    if end == room.len() {
+    if end == capacity {
         end
     } else {
-        last.max(first) - address
+        behind - address
     }
 }
 
@@ -176,6 +191,16 @@ mod by_allocator {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_pages_that_lie_wholly_in_a_range_count() {
+        const K: usize = 1024;
+        assert_eq!(whole_pages(64 * K..139 * K, 4 * K), 64 * K..136 * K);
+        assert_eq!(whole_pages(64 * K..139 * K, 16 * K), 64 * K..128 * K);
+        assert_eq!(whole_pages(63 * K..192 * K, 64 * K), 64 * K..192 * K);
+        assert!(whole_pages(65 * K..140 * K, 64 * K).is_empty());
+        assert!(whole_pages(65 * K..66 * K, 64 * K).is_empty());
+    }
 
     #[test]
     fn chunks_are_aligned_and_writable() {

@@ -113,14 +113,18 @@ fn small_ring() -> Result<IoUring, IoUringRefused> {
 /// Descriptors that a node uses beside its clients: listeners, rings, files, the cluster's links.
 const OTHER_FILES: u64 = 1024;
 
-/// Memory that one executor of the control plane locks (measured: 215 KiB).
+/// The size of a page on x86-64. On arm64 it may be larger.
+const SMALL_PAGE: u64 = 4096;
+/// Memory that one executor of the control plane locks with such pages (measured: 215 KiB).
 const EXECUTOR_MEMLOCK: u64 = 256 << 10;
+/// The pieces of that memory, each of which is rounded up to whole pages: two for each of three rings, and the buffers.
+const EXECUTOR_PIECES: u64 = 7;
 /// With a lower limit on locked memory glommio refuses to start, even for root.
 const LEAST_MEMLOCK: u64 = 512 << 10;
 
-/// Bytes of locked memory that one core's ring is charged with.
-pub fn core_memlock(ring: &crate::data::RingSizes) -> u64 {
-    let page = |bytes: u64| bytes.next_multiple_of(4096);
+/// Bytes of locked memory that one core's ring is charged with, where pages have this size.
+fn core_memlock(ring: &crate::data::RingSizes, page_size: u64) -> u64 {
+    let page = |bytes: u64| bytes.next_multiple_of(page_size);
     let (submissions, completions) = (u64::from(ring.submissions), u64::from(ring.completions));
     page(submissions * 64)
         + page(completions * 16 + submissions * 4)
@@ -145,7 +149,13 @@ pub fn io_uring_obstacle(needs: &Needs) -> Option<Obstacle> {
 
 /// Returns how many bytes of locked memory a node with io_uring is charged with.
 fn memlock(needs: &Needs) -> u64 {
-    needs.cores.min(MOST_CORES) as u64 * core_memlock(&needs.ring) + needs.executors as u64 * EXECUTOR_MEMLOCK
+    memlock_with(needs, sys::page_size() as u64)
+}
+
+fn memlock_with(needs: &Needs, page_size: u64) -> u64 {
+    let executor = EXECUTOR_MEMLOCK + EXECUTOR_PIECES * page_size.saturating_sub(SMALL_PAGE);
+    needs.cores.min(MOST_CORES) as u64 * core_memlock(&needs.ring, page_size)
+        + needs.executors as u64 * executor
 }
 
 /// Returns whether io_uring may lock so many bytes more. The limit alone does not tell: all processes of a user share it,
@@ -172,8 +182,12 @@ pub fn examine(needs: &Needs) -> Vec<Finding> {
         findings.extend(files(needs, soft, hard));
     }
     findings.extend(setting("/proc/sys/vm/overcommit_memory").and_then(|value| overcommit(&value)));
-    findings
-        .extend(setting("/sys/kernel/mm/transparent_hugepage/enabled").and_then(|value| huge_pages(&value)));
+    // With larger pages, the keyspace asks for no huge ones.
+    if sys::page_size() as u64 == SMALL_PAGE {
+        findings.extend(
+            setting("/sys/kernel/mm/transparent_hugepage/enabled").and_then(|value| huge_pages(&value)),
+        );
+    }
     findings.extend(setting("/proc/sys/net/core/somaxconn").and_then(|value| backlog(needs, &value)));
     findings
 }
@@ -322,10 +336,12 @@ mod tests {
     #[test]
     fn locked_memory_counts_cores_and_executors() {
         // 1024 submissions of 64, 4096 completions of 16 with the index array, 512 buffers of 16 bytes.
-        assert_eq!(core_memlock(&needs().ring), 65_536 + 69_632 + 8_192);
-        assert_eq!(memlock(&needs()), (4 * 140 + 2 * 256) << 10);
+        assert_eq!(core_memlock(&needs().ring, 4 << 10), 65_536 + 69_632 + 8_192);
+        assert_eq!(memlock_with(&needs(), 4 << 10), (4 * 140 + 2 * 256) << 10);
+        assert_eq!(memlock_with(&needs(), 64 << 10), (4 * 256 + 2 * 676) << 10);
         let finding = locked_memory(&needs(), 64 << 10).finding;
-        assert!(finding.mend.contains("ulimit -l 1136"), "{finding:?}");
+        let wanted = format!("ulimit -l {}", (memlock(&needs()) >> 10) + 64);
+        assert!(finding.mend.contains(&wanted), "{finding:?}");
     }
 
     #[test]

@@ -94,7 +94,8 @@ impl Lines {
 
     /// Returns whether replies wait until what they depend on is committed.
     pub fn replies_wait(&self) -> bool {
-        self.replies_wait.load(Ordering::Relaxed)
+        // Acquire keeps a later load of the commit point behind this one: see `set_commit`.
+        self.replies_wait.load(Ordering::Acquire)
     }
 
     /// Returns whether the replies that wait are given up, because the disk has failed.
