@@ -32,6 +32,7 @@ ADDRESS ?=
 PREFIX ?= /usr/local
 DESTDIR ?=
 # Where `make dist` puts the packages, and the program that it packs. Without one, deploy/pgo.sh builds the server.
+# `make soak` runs that program, too.
 DIST ?= target/dist
 BINARY ?=
 # A part of `make test`: the tests of a folder in crates/, or of files in tests/tests/. ONLY keeps the tests of the crate
@@ -53,6 +54,13 @@ SEEDS ?= 1000
 HOURS ?=
 # How many failovers `make test-failovers` forces, with sync commit and again without.
 FAILOVERS ?= 100
+# `make soak`: its settings, whether they run at the same time, the minutes of each, the size of the data, and the only
+# events that are to happen.
+SETTING ?= standalone cluster sync
+TOGETHER ?= no
+MINUTES ?= 10
+MEGABYTES ?= 300
+EVENTS ?=
 # The arguments of benches/run for `make bench`, in place of --compare. For `make bench-cores`, more arguments.
 BENCH_ARGS ?=
 
@@ -228,6 +236,13 @@ test-failovers: compiler redis namespaces ## Count lost writes in many failovers
 	export RINGSLOT_FAILOVERS="$(FAILOVERS)" RINGSLOT_SEED="$(or $(SEED),1)"
 	cargo test --workspace --test suites -- --nocapture sync_failovers::
 
+.PHONY: soak
+soak: compiler python node $(if $(BINARY),,build) ## Run real applications beside snapshots, moves and crashes [SETTING TOGETHER MINUTES MEGABYTES SEED EVENTS BINARY ENGINE]
+	@cargo build --workspace --test suites --bin soak
+	RINGSLOT_BIN="$(abspath $(or $(BINARY),$(TARGET)/fast/ringslot))" "$(TARGET)/debug/soak" --settings "$(SETTING)" \
+	    --side-by-side $(TOGETHER) --minutes $(MINUTES) --megabytes $(MEGABYTES) --seed $(or $(SEED),1) \
+	    $(if $(EVENTS),--events "$(EVENTS)")
+
 .PHONY: test-samples
 test-samples: compiler ## Read the RDB files of redis/librdb, test/dumps [RINGSLOT_RDB_SAMPLES]
 	@if [ ! -d "$(RINGSLOT_RDB_SAMPLES)" ]; then
@@ -259,6 +274,9 @@ lint: compiler linters python ## Check format and lints, of Rust and of Python
 	# The types of redis-py are in the environment that runs the examples.
 	"$(LINTERS)/bin/mypy" --cache-dir="$(LINTERS)/mypy" --python-executable="$(RINGSLOT_PYTHON)" --disallow-untyped-defs \
 	    examples/python tests/deploy
+	# Celery comes without types.
+	"$(LINTERS)/bin/mypy" --cache-dir="$(LINTERS)/mypy" --python-executable="$(RINGSLOT_PYTHON)" --disallow-untyped-defs \
+	    --ignore-missing-imports tests/clients/soak
 
 .PHONY: linters
 linters:
