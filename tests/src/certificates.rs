@@ -52,10 +52,24 @@ pub struct Credentials {
 impl Authority {
     /// Makes an authority with this common name.
     pub fn new(name: &str) -> Authority {
+        Authority::with(name, None, |_| {})
+    }
+
+    /// Makes a root, or an intermediate authority below another one, that `change` makes different from an ordinary one.
+    pub fn with(
+        name: &str,
+        above: Option<&Authority>,
+        change: impl FnOnce(&mut CertificateParams),
+    ) -> Authority {
         let mut params = named(name, Vec::new());
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let issuer = CertifiedIssuer::self_signed(params, new_key()).expect("good parameters");
+        change(&mut params);
+        let issuer = match above {
+            Some(above) => CertifiedIssuer::signed_by(params, new_key(), &above.issuer),
+            None => CertifiedIssuer::self_signed(params, new_key()),
+        };
+        let issuer = issuer.expect("good parameters");
         let mut authority =
             Authority { dir: TempDir::new("ca"), issuer, files: AtomicU32::new(0), cert_file: String::new() };
         authority.cert_file = authority.write("ca.crt", &authority.issuer.pem());

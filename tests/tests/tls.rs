@@ -1,7 +1,10 @@
 //! Clients that come by TLS: their commands and replies, their certificates, and the node's.
 
+mod bundles;
 mod certificates;
+mod chains;
 mod ports;
+mod revoking;
 mod strangers;
 mod traffic;
 

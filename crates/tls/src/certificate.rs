@@ -1,8 +1,7 @@
 //! Reads X.509 certificates: from PEM files, and the few fields that a node shows or acts on.
 
 use crate::files::File;
-use crate::LoadError;
-use rustls::pki_types::pem::PemObject;
+use crate::{pem, LoadError};
 use rustls::pki_types::CertificateDer;
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
@@ -42,11 +41,7 @@ pub(crate) fn parse(der: &[u8]) -> Option<X509Certificate<'_>> {
 
 /// Returns the certificates in a file. Fails if there is none.
 pub(crate) fn all_in(file: &File) -> Result<Vec<CertificateDer<'static>>, LoadError> {
-    match CertificateDer::pem_slice_iter(&file.bytes).collect::<Result<Vec<_>, _>>() {
-        Ok(all) if all.is_empty() => Err(LoadError::NoCertificate(file.path.clone())),
-        Ok(all) => Ok(all),
-        Err(_) => Err(LoadError::BadCertificate(file.path.clone())),
-    }
+    Ok(pem::certificates(file)?.into_iter().map(|section| section.der.into()).collect())
 }
 
 /// Returns the names in a field, in their order. Of several common names only the first counts, as in Valkey.

@@ -2,7 +2,9 @@
 
 use crate::cache::Cache;
 use crate::identity::Identity;
-use crate::trust::{OfClients, OfServers, Scrutiny, Trust};
+use crate::standing::Term;
+use crate::trust::{Side, Trust};
+use crate::verifiers::{OfClients, OfServers, Scrutiny};
 use crate::{files, suites, ClientAuth, Error, Files, LoadError, Session, Settings, Summary, ToolSettings};
 use rustls::client::Resumption;
 use rustls::crypto::{aws_lc_rs, CryptoProvider};
@@ -29,19 +31,27 @@ pub struct Contexts {
     pub as_client: Option<Summary>,
     /// The trusted certificate that expires first.
     pub ca: Option<Summary>,
+    /// Why a node with the same CAs would refuse this one as a server, if it would.
+    pub fault_as_server: Option<Error>,
+    /// Why such a node would refuse this one as a client, if it would.
+    pub fault_as_client: Option<Error>,
     /// Whether the settings ask for TLS 1.0 or 1.1 as well, which are not offered.
     pub lacks_old_versions: bool,
 }
 
 /// Begins the sessions of a listener.
 #[derive(Clone)]
-pub struct Acceptor(Arc<ServerConfig>);
+pub struct Acceptor {
+    config: Arc<ServerConfig>,
+    term: Arc<Term>,
+}
 
 /// Begins the sessions of outgoing connections.
 #[derive(Clone)]
 pub struct Connector {
     config: Arc<ClientConfig>,
     sni: Option<ServerName<'static>>,
+    term: Arc<Term>,
 }
 
 /// What all contexts of one set of settings have in common.
@@ -49,6 +59,7 @@ struct Basis {
     provider: Arc<CryptoProvider>,
     versions: Vec<&'static SupportedProtocolVersion>,
     trust: Arc<Trust>,
+    term: Arc<Term>,
 }
 
 impl Contexts {
@@ -57,8 +68,9 @@ impl Contexts {
         let offer = suites::offer(settings)?;
         let provider = CryptoProvider { cipher_suites: offer.suites, ..aws_lc_rs::default_provider() };
         let basis = Basis::new(provider, offer.versions, &files.cas)?;
-        let own = Identity::new(&files.own)?;
-        let as_client = files.as_client.as_ref().map(Identity::new).transpose()?;
+        let own = Identity::new(&files.own, &basis.trust)?;
+        let as_client =
+            files.as_client.as_ref().map(|files| Identity::new(files, &basis.trust)).transpose()?;
         let optional =
             if settings.auth_clients == ClientAuth::No { ClientAuth::No } else { ClientAuth::Optional };
         Ok(Contexts {
@@ -66,18 +78,25 @@ impl Contexts {
             bus: basis.acceptor(settings, &own, ClientAuth::Required)?,
             admin_port: basis.acceptor(settings, &own, optional)?,
             outgoing: basis.connector(Some(as_client.as_ref().unwrap_or(&own)), Scrutiny::Chain)?,
+            fault_as_server: own.fault(&basis.trust, Side::Server),
+            fault_as_client: as_client.as_ref().unwrap_or(&own).fault(&basis.trust, Side::Client),
             own: own.summary,
             as_client: as_client.map(|identity| identity.summary),
             ca: basis.trust.first_to_expire(),
             lacks_old_versions: offer.lacks_old_versions,
         })
     }
+
+    /// Holds the sessions that these contexts have begun, or will begin, to the CAs of the next ones.
+    pub fn give_way_to(&self, next: &Contexts) {
+        self.clients.term.end(&next.clients.term);
+    }
 }
 
 impl Acceptor {
     /// Begins the session of a connection that has come in.
     pub fn accept(&self) -> Result<Session, Error> {
-        Ok(Session::new(ServerConnection::new(Arc::clone(&self.0))?.into()))
+        Ok(Session::new(ServerConnection::new(Arc::clone(&self.config))?.into(), &self.term))
     }
 }
 
@@ -91,7 +110,11 @@ impl Connector {
             (file, dir) => (files::read_cas(file, dir)?, Scrutiny::Chain),
         };
         let basis = Basis::new(aws_lc_rs::default_provider(), rustls::ALL_VERSIONS.to_vec(), &cas)?;
-        let own = settings.own.as_ref().map(|pair| Identity::new(&files::read_pair(pair)?)).transpose()?;
+        let own = settings
+            .own
+            .as_ref()
+            .map(|pair| Identity::new(&files::read_pair(pair)?, &basis.trust))
+            .transpose()?;
         let name =
             |name: &String| name.clone().try_into().map_err(|_| LoadError::BadServerName(name.clone()));
         let sni = settings.sni.as_ref().map(name).transpose()?;
@@ -103,7 +126,7 @@ impl Connector {
     pub fn connect(&self, host: &str) -> Result<Session, Error> {
         let name = self.sni.clone().or_else(|| host.to_owned().try_into().ok());
         let name = name.unwrap_or_else(|| Ipv4Addr::UNSPECIFIED.into());
-        Ok(Session::new(ClientConnection::new(Arc::clone(&self.config), name)?.into()))
+        Ok(Session::new(ClientConnection::new(Arc::clone(&self.config), name)?.into(), &self.term))
     }
 }
 
@@ -118,8 +141,8 @@ impl Basis {
             .secure_random
             .fill(&mut [0])
             .map_err(|_| LoadError::Other("there are no random numbers".into()))?;
-        let trust = Arc::new(Trust::new(cas, provider.signature_verification_algorithms)?);
-        Ok(Basis { provider: Arc::new(provider), versions, trust })
+        let trust = Arc::new(Trust::new(cas)?);
+        Ok(Basis { provider: Arc::new(provider), versions, term: Term::new(Arc::clone(&trust)), trust })
     }
 
     fn acceptor(&self, settings: &Settings, own: &Identity, auth: ClientAuth) -> Result<Acceptor, LoadError> {
@@ -139,7 +162,7 @@ impl Basis {
             Some(caching) => Arc::new(Cache::new(caching)),
             None => Arc::new(NoServerSessionStorage {}),
         };
-        Ok(Acceptor(Arc::new(config)))
+        Ok(Acceptor { config: Arc::new(config), term: Arc::clone(&self.term) })
     }
 
     fn connector(&self, own: Option<&Identity>, scrutiny: Scrutiny) -> Result<Connector, LoadError> {
@@ -157,6 +180,6 @@ impl Basis {
         };
         // rustls keeps sessions by host, and the nodes on one host differ by their ports.
         config.resumption = Resumption::disabled();
-        Ok(Connector { config: Arc::new(config), sni: None })
+        Ok(Connector { config: Arc::new(config), sni: None, term: Arc::clone(&self.term) })
     }
 }

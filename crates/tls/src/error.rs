@@ -12,13 +12,13 @@ pub enum LoadError {
     Read { file: PathBuf, error: io::Error },
     #[error("{} has no certificate in PEM format", .0.display())]
     NoCertificate(PathBuf),
-    #[error("{} has a damaged certificate", .0.display())]
+    #[error("{} has a certificate that is damaged, cut off, indented or not in PEM format", .0.display())]
     BadCertificate(PathBuf),
     #[error("{} has no certificates with names such as 5ed36f99.0. Run `openssl rehash` on it", .0.display())]
     NotHashed(PathBuf),
     #[error("{} has no private key in PEM format", .0.display())]
     NoKey(PathBuf),
-    #[error("the key in {} is not RSA with 2048 to 8192 bits, ECDSA with P-256, P-384 or P-521, or Ed25519", .0.display())]
+    #[error("the key in {} is not RSA with 2048 to 8192 bits (other than RSA-PSS), ECDSA with P-256, P-384 or P-521, or Ed25519", .0.display())]
     UnsupportedKey(PathBuf),
     #[error("the key in {} is encrypted, and no passphrase is set", .0.display())]
     NoPassphrase(PathBuf),
@@ -64,6 +64,8 @@ pub enum Error {
     WrongSignature,
     #[error("the peer's certificate cannot be used: {0}")]
     BadCertificate(String),
+    #[error("the peer's certificate is not trusted any more")]
+    Revoked,
     #[error("the peer refused our certificate: {0}")]
     Refused(&'static str),
     #[error("the peer has no version of TLS in common with us")]
@@ -105,7 +107,7 @@ impl From<Error> for io::Error {
     }
 }
 
-fn of_certificate(why: CertificateError) -> Error {
+pub(crate) fn of_certificate(why: CertificateError) -> Error {
     match why {
         CertificateError::Expired => Error::Expired,
         CertificateError::NotValidYet => Error::NotValidYet,
@@ -116,6 +118,9 @@ fn of_certificate(why: CertificateError) -> Error {
         }
         CertificateError::BadSignature => Error::WrongSignature,
         CertificateError::BadEncoding => Error::BadCertificate("it is damaged".into()),
+        CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+            Error::BadCertificate("its key is of an unknown kind".into())
+        }
         CertificateError::Other(why) => Error::BadCertificate(why.0.to_string()),
         other => Error::BadCertificate(other.to_string()),
     }

@@ -66,8 +66,8 @@ pub(crate) fn read_cas(file: Option<&Path>, dir: Option<&Path>) -> Result<Vec<Fi
             return Err(LoadError::NotHashed(dir.into()));
         }
     }
-    paths.extend(file.map(PathBuf::from));
-    paths.iter().map(|path| read(path)).collect()
+    // Of two CAs with one name, OpenSSL finds that of the file first.
+    file.into_iter().chain(paths.iter().map(PathBuf::as_path)).map(read).collect()
 }
 
 pub(crate) fn read_system_cas() -> Result<Vec<File>, LoadError> {

@@ -2,14 +2,16 @@
 
 use crate::certificate::{self, Summary};
 use crate::files::PairFiles;
-use crate::LoadError;
+use crate::trust::{Side, Trust};
+use crate::{error, Error, LoadError};
 use pkcs8::der::pem;
 use pkcs8::EncryptedPrivateKeyInfoRef;
 use rustls::crypto::aws_lc_rs::sign::any_supported_type;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, UnixTime};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use std::sync::Arc;
+use x509_parser::oid_registry::OID_PKCS1_RSASSAPSS;
 
 const ENCRYPTED_BEGIN: &str = "-----BEGIN ENCRYPTED PRIVATE KEY-----";
 const ENCRYPTED_END: &str = "-----END ENCRYPTED PRIVATE KEY-----";
@@ -20,22 +22,37 @@ const OLD_ENCRYPTION: &str = "Proc-Type: 4,ENCRYPTED";
 pub(crate) struct Identity {
     pub resolver: Arc<SingleCertAndKey>,
     pub summary: Summary,
+    chain: Vec<CertificateDer<'static>>,
 }
 
 impl Identity {
-    pub fn new(files: &PairFiles) -> Result<Identity, LoadError> {
+    /// As in OpenSSL, a certificate that is alone in its file is shown with its intermediate CAs from `trust`.
+    pub fn new(files: &PairFiles, trust: &Trust) -> Result<Identity, LoadError> {
         let (cert_file, key_file) = (&files.cert.path, &files.key.path);
-        let chain = certificate::all_in(&files.cert)?;
+        let mut chain = certificate::all_in(&files.cert)?;
         let own =
             certificate::parse(&chain[0]).ok_or_else(|| LoadError::BadCertificate(cert_file.clone()))?;
-        let key = any_supported_type(&private_key(files)?)
-            .map_err(|_| LoadError::UnsupportedKey(key_file.clone()))?;
+        let key = any_supported_type(&private_key(files)?).ok();
+        let key = key.filter(|_| own.subject_pki.algorithm.algorithm != OID_PKCS1_RSASSAPSS);
+        let key = key.ok_or_else(|| LoadError::UnsupportedKey(key_file.clone()))?;
         // The same check in rustls refuses certificates of version 1.
         if key.public_key().is_some_and(|public| *public != *own.subject_pki.raw) {
             return Err(LoadError::KeyMismatch { cert_file: cert_file.clone(), key_file: key_file.clone() });
         }
         let summary = Summary::of(&own);
-        Ok(Identity { resolver: Arc::new(CertifiedKey::new(chain, key).into()), summary })
+        if let [alone] = &chain[..] {
+            let above = trust.intermediates_of(alone, UnixTime::now());
+            chain.extend(above);
+        }
+        Ok(Identity { resolver: Arc::new(CertifiedKey::new(chain.clone(), key).into()), summary, chain })
+    }
+
+    /// Returns why a peer with this trust would refuse the identity on this side, if it would.
+    pub fn fault(&self, trust: &Trust, side: Side) -> Option<Error> {
+        trust
+            .verify(&self.chain[0], &self.chain[1..], Some(UnixTime::now()), side)
+            .err()
+            .map(error::of_certificate)
     }
 }
 
@@ -46,7 +63,8 @@ fn private_key(files: &PairFiles) -> Result<PrivateKeyDer<'static>, LoadError> {
         return Err(LoadError::OldEncryption(path()));
     }
     let Some(begin) = text.find(ENCRYPTED_BEGIN) else {
-        return PrivateKeyDer::from_pem_slice(&files.key.bytes).map_err(|_| LoadError::NoKey(path()));
+        return PrivateKeyDer::from_pem_slice(crate::pem::without_mark(&files.key.bytes))
+            .map_err(|_| LoadError::NoKey(path()));
     };
     let passphrase = files.passphrase.as_ref().ok_or_else(|| LoadError::NoPassphrase(path()))?;
     let section = text[begin..].split_inclusive(ENCRYPTED_END).next().unwrap_or_default();

@@ -7,11 +7,15 @@
 //! 2. Output has to reach the socket in the order in which it was made.
 //! 3. After an error, [`Session::flush`] gives the alert that tells the peer why. Then the connection has to be closed.
 
-use crate::certificate::{self, NameField, Summary};
-use crate::{trust, Error};
+use crate::certificate::{self, NameField};
+use crate::standing::{Half, Standing, Term};
+use crate::trust::Side;
+use crate::Error;
 use rustls::pki_types::UnixTime;
-use rustls::{Connection, HandshakeKind};
+use rustls::{CertificateError, Connection, HandshakeKind};
 use std::io::{BufRead, Write};
+use std::sync::Arc;
+use std::task::Waker;
 
 /// The most bytes that a peer may send until the handshake is done. A usual one has 2 to 6 KiB.
 const MOST_HANDSHAKE_BYTES: usize = 64 << 10;
@@ -24,12 +28,20 @@ pub struct Session {
     /// Bytes that have come during the handshake.
     handshake_bytes: usize,
     is_peer_closed: bool,
+    standing: Standing,
+    is_revoked: bool,
 }
 
 impl Session {
-    pub(crate) fn new(mut connection: Connection) -> Session {
+    pub(crate) fn new(mut connection: Connection, term: &Arc<Term>) -> Session {
         connection.set_buffer_limit(None);
-        Session { connection: Box::new(connection), handshake_bytes: 0, is_peer_closed: false }
+        Session {
+            connection: Box::new(connection),
+            handshake_bytes: 0,
+            is_peer_closed: false,
+            standing: Standing::new(term),
+            is_revoked: false,
+        }
     }
 
     /// Whether the handshake is still under way. With TLS 1.3, a client is done before the server has looked at its
@@ -59,6 +71,33 @@ impl Session {
         parsed.map(|parsed| certificate::names(&parsed, field)).unwrap_or_default()
     }
 
+    /// Whether [`Session::check_trust`] has something to do, or will fail.
+    #[inline]
+    pub fn is_in_doubt(&self) -> bool {
+        self.is_revoked || self.standing.is_outdated()
+    }
+
+    /// Fails if the CAs have changed, and the new ones do not trust the peer. A certificate that has only expired since the
+    /// handshake ends no session.
+    #[inline]
+    pub fn check_trust(&mut self) -> Result<(), Error> {
+        // A handshake goes on with the CAs with which it has begun.
+        if self.standing.is_outdated() && !self.is_handshaking() && self.standing.catch_up() {
+            // Dates also choose among CAs of one name.
+            self.is_revoked |=
+                self.verify_peer(Some(UnixTime::now())).is_err() && self.verify_peer(None).is_err();
+        }
+        match self.is_revoked {
+            true => Err(Error::Revoked),
+            false => Ok(()),
+        }
+    }
+
+    /// Has a task woken when the CAs change, so that it can call [`Session::check_trust`]. The handshake must be done.
+    pub fn wake_at_new_trust(&mut self, half: Half, task: &Waker) {
+        self.standing.wake_at_end(half, task);
+    }
+
     /// Takes bytes from the socket, and appends the plain text of all records that are whole by now. Fails if the peer is not
     /// trusted or breaks the protocol.
     pub fn receive(&mut self, mut cipher: &[u8], plain: &mut Vec<u8>) -> Result<(), Error> {
@@ -74,6 +113,7 @@ impl Session {
                 self.handshake_bytes += read;
                 self.check_handshake()?;
             }
+            self.check_trust()?;
             let mut reader = self.connection.reader();
             while let Ok(chunk @ [_, ..]) = reader.fill_buf() {
                 let length = chunk.len();
@@ -112,12 +152,21 @@ impl Session {
         if self.is_handshaking() && self.handshake_bytes > MOST_HANDSHAKE_BYTES {
             return Err(Error::HandshakeTooLong);
         }
-        // Each resumption gives a new ticket. Without this check, a client could go on for ever with an expired certificate.
-        if self.connection.handshake_kind() == Some(HandshakeKind::Resumed) {
-            if let Some(parsed) = self.peer_certificate().and_then(certificate::parse) {
-                trust::check_time(&Summary::of(&parsed), UnixTime::now()).map_err(rustls::Error::from)?;
-            }
+        // Each resumption gives a new ticket. Without this check, a client could go on for ever with an expired chain.
+        if !self.is_handshaking() && self.connection.handshake_kind() == Some(HandshakeKind::Resumed) {
+            self.verify_peer(Some(UnixTime::now())).map_err(rustls::Error::from)?;
         }
         Ok(())
+    }
+
+    /// Verifies the peer's certificates once more, if it has shown any.
+    #[cold]
+    fn verify_peer(&self, now: Option<UnixTime>) -> Result<(), CertificateError> {
+        let Some([own, intermediates @ ..]) = self.connection.peer_certificates() else { return Ok(()) };
+        let side = match *self.connection {
+            Connection::Client(_) => Side::Server,
+            Connection::Server(_) => Side::Client,
+        };
+        self.standing.trust().verify(own, intermediates, now, side)
     }
 }

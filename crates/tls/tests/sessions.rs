@@ -133,3 +133,16 @@ fn a_handshake_cannot_go_on_without_end() {
     let mut hello = [1, 0, 0xfd, 0xe8].into_iter().chain(std::iter::repeat(0)).take(12_000);
     assert!(hello.any(|byte| server.receive(&[22, 3, 1, 0, 1, byte], &mut Vec::new()).is_err()));
 }
+
+#[test]
+fn sessions_follow_the_cas_also_from_within_their_handshakes() {
+    let load = |ca| contexts("version-1.crt", ca, "TLSv1.3");
+    let [first, same, other] = ["ca.crt", "ca.crt", "self-signed.crt"].map(load);
+    let (mut client, mut server) = connect(&first.outgoing, &first.clients).expect("good certificates");
+    first.give_way_to(&same);
+    assert_eq!(carry(&mut client, b"PING", &mut server), Ok(b"PING".into()));
+    same.give_way_to(&other);
+    assert_eq!(carry(&mut client, b"PING", &mut server), Err(Error::Revoked));
+    assert_eq!(client.check_trust(), Err(Error::Revoked));
+    assert_eq!(connect(&load("ca.crt").outgoing, &first.clients).err(), Some(Error::Revoked));
+}

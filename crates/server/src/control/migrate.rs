@@ -99,10 +99,12 @@ impl Carrier {
         });
     }
 
-    /// Closes the connections that were idle for longer than [`IDLE_MS`].
+    /// Closes the connections that were idle for longer than [`IDLE_MS`], or whose CA is revoked.
     pub async fn close_idle(&self) {
         let now_ms = runtime::clock::unix_ms();
-        self.idle.borrow_mut().retain(|idle| now_ms.saturating_sub(idle.since_ms) <= IDLE_MS);
+        self.idle.borrow_mut().retain_mut(|idle| {
+            now_ms.saturating_sub(idle.since_ms) <= IDLE_MS && idle.stream.check_trust().is_ok()
+        });
         self.tell_idle().await;
     }
 

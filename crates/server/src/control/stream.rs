@@ -8,6 +8,7 @@
 //! 2. A write is done when the socket has all of its bytes, so there is nothing to flush. A write that is pending has to
 //!    be repeated with the same bytes, as `write_all` does, or the stream has to be dropped.
 //! 3. A read never writes to the socket. So two tasks can use the two halves without waking each other.
+//! 4. Reads and writes fail once the CA of the other side is revoked, also those that are pending.
 //!
 //! Not here: the protocols (`sessions.rs` joins the crates `tls` and `noise`).
 
@@ -24,6 +25,7 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
+use tls::Half;
 
 /// Bytes read at once during a handshake.
 const HANDSHAKE_READ: usize = 2048;
@@ -108,6 +110,14 @@ impl Stream {
         matches!(self, Stream::Encrypted(_))
     }
 
+    /// Fails if the CA of the other side has been revoked.
+    pub fn check_trust(&mut self) -> io::Result<()> {
+        match self {
+            Stream::Plain(_) => Ok(()),
+            Stream::Encrypted(layer) => layer.session.check_trust().and_then(|()| layer.below.check_trust()),
+        }
+    }
+
     /// Returns our address.
     pub fn local_addr(&self) -> SocketAddr {
         self.socket().local_addr()
@@ -164,6 +174,21 @@ impl Stream {
 }
 
 impl Layer {
+    /// Polls one half, as long as the other side is trusted (rule 4).
+    fn poll_trusted(
+        &mut self,
+        half: Half,
+        cx: &mut Context<'_>,
+        poll: impl FnOnce(&mut Layer, &mut Context<'_>) -> Poll<io::Result<usize>>,
+    ) -> Poll<io::Result<usize>> {
+        self.session.check_trust()?;
+        let polled = poll(self, cx);
+        if polled.is_pending() {
+            self.session.wake_at_new_trust(half, cx.waker());
+        }
+        polled
+    }
+
     fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
         let (plain, read) = &mut self.received;
         while *read == plain.len() {
@@ -205,7 +230,9 @@ impl AsyncRead for Stream {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
         match self.get_mut() {
             Stream::Plain(socket) => Pin::new(socket).poll_read(cx, buffer),
-            Stream::Encrypted(layer) => layer.poll_read(cx, buffer),
+            Stream::Encrypted(layer) => {
+                layer.poll_trusted(Half::Reading, cx, |layer, cx| layer.poll_read(cx, buffer))
+            }
         }
     }
 }
@@ -215,7 +242,9 @@ impl AsyncWrite for Stream {
         match self.get_mut() {
             Stream::Plain(socket) => Pin::new(socket).poll_write(cx, bytes),
             Stream::Encrypted(_) if bytes.is_empty() => Poll::Ready(Ok(0)),
-            Stream::Encrypted(layer) => layer.poll_write(cx, bytes),
+            Stream::Encrypted(layer) => {
+                layer.poll_trusted(Half::Writing, cx, |layer, cx| layer.poll_write(cx, bytes))
+            }
         }
     }
 

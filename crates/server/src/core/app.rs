@@ -564,6 +564,7 @@ impl CoreApp for App {
             self.memory.note_tick(used);
             self.lines.beat(io.core());
             self.handshakes.handle_timer(io);
+            self.follow_certificates(now.mono_us);
             self.lines.set_handshakes(io.core(), self.handshakes.count() as u64);
             self.set_tick(io);
         }
@@ -581,6 +582,9 @@ impl CoreApp for App {
         if self.handshakes.has_steps() {
             self.shake_hands(io);
         }
+        if self.state.links.has_review() {
+            self.review_links(io.now().mono_us);
+        }
         let mut taken = std::mem::take(&mut self.state.taken);
         self.mesh.drain(REQUESTS_A_TURN, |from, _lane, message| taken.push((from as u8, message)));
         self.state.help_pace.note(taken.len(), 0);
@@ -597,7 +601,8 @@ impl CoreApp for App {
         if self.mesh.cores() > 1 {
             self.enter();
         }
-        let more = self.core.work_some() || runnable || self.handshakes.has_steps();
+        let more =
+            self.core.work_some() || runnable || self.handshakes.has_steps() || self.state.links.has_review();
         self.seal();
         self.post();
         self.lines.set_connections(io.core(), self.core.connections() as u64);

@@ -15,6 +15,7 @@ pub use settings::{is_wanted, Loaded};
 use commands::facts::{CertificateFacts, Certificates};
 use config::{Config, TlsUserField};
 use std::fmt::Display;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use throttle::Throttle;
 use tls::{Contexts, NameField, Session, Summary};
@@ -22,6 +23,8 @@ use tls::{Contexts, NameField, Session, Summary};
 /// The TLS of a node.
 pub struct Tls {
     loaded: Mutex<Option<Arc<Loaded>>>,
+    /// How often contexts were put in force.
+    loads: AtomicU64,
     failures: Mutex<Throttle>,
     /// What INFO shows of the contexts.
     shown: Arc<Certificates>,
@@ -30,7 +33,7 @@ pub struct Tls {
 impl Tls {
     /// Makes the TLS of a node that has no contexts yet.
     pub(crate) fn new(shown: Arc<Certificates>) -> Tls {
-        Tls { loaded: Mutex::default(), failures: Mutex::default(), shown }
+        Tls { loaded: Mutex::default(), loads: 0.into(), failures: Mutex::default(), shown }
     }
 
     /// Returns the contexts in force. There are some if the configuration [wants](is_wanted) them.
@@ -43,13 +46,23 @@ impl Tls {
         lock(&self.loaded).clone()
     }
 
-    /// Puts new contexts in force for the connections that begin from now on.
+    /// Returns a number that changes when open sessions have new CAs to follow.
+    pub(crate) fn loads(&self) -> u64 {
+        self.loads.load(Ordering::Acquire)
+    }
+
+    /// Puts new contexts in force. Open connections keep their certificates, and end if the new CAs do not trust their peers.
     pub(crate) fn replace(&self, loaded: Loaded) {
         loaded.warnings(runtime::clock::unix_ms()).iter().for_each(|warning| tracing::warn!("{warning}"));
         let Contexts { own, as_client, ca, .. } = loaded.contexts.clone();
         let facts = |it: Summary| CertificateFacts { serial: it.serial, expires_s: it.not_after_s };
         self.shown.set([Some(own), as_client, ca].map(|summary| summary.map(facts)));
-        *lock(&self.loaded) = Some(Arc::new(loaded));
+        let loaded = Arc::new(loaded);
+        let former = lock(&self.loaded).replace(Arc::clone(&loaded));
+        if let Some(former) = former {
+            former.contexts.give_way_to(&loaded.contexts);
+        }
+        self.loads.fetch_add(1, Ordering::Release);
     }
 
     /// Logs "`what` (`peer`): `why`", such as "TLS handshake with a client failed (10.0.0.7:4711): the peer's certificate

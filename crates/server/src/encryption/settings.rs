@@ -2,7 +2,7 @@
 
 use crate::control::storage::places::path;
 use config::{Config, TlsAuthClients};
-use tls::{Caching, ClientAuth, Contexts, Files, KeyPair, Settings};
+use tls::{Caching, ClientAuth, Contexts, Error, Files, KeyPair, Settings};
 
 /// Contexts, and what they were made of.
 pub struct Loaded {
@@ -10,6 +10,8 @@ pub struct Loaded {
     pub contexts: Contexts,
     settings: Settings,
     files: Files,
+    /// Whether other nodes verify the certificates.
+    has_links: bool,
 }
 
 /// Whether a node with this configuration needs contexts.
@@ -24,7 +26,7 @@ impl Loaded {
         let settings = settings(config)?;
         let files = Files::read(&settings).map_err(|error| error.to_string())?;
         let contexts = Contexts::new(&settings, &files).map_err(|error| error.to_string())?;
-        Ok(Loaded { contexts, settings, files })
+        Ok(Loaded { contexts, settings, files, has_links: config.tls_cluster() || config.tls_replication() })
     }
 
     /// Reads the files again. Returns new contexts if one of them has changed.
@@ -34,7 +36,7 @@ impl Loaded {
             return Ok(None);
         }
         let contexts = Contexts::new(&self.settings, &files)?;
-        Ok(Some(Loaded { contexts, settings: self.settings.clone(), files }))
+        Ok(Some(Loaded { contexts, settings: self.settings.clone(), files, has_links: self.has_links }))
     }
 
     /// Returns what an operator should know of contexts that could be loaded.
@@ -53,10 +55,30 @@ impl Loaded {
                 _ => {}
             }
         }
+        warnings.extend(self.refusals());
         if *lacks_old_versions {
             warnings.push("tls-protocols: TLSv1 and TLSv1.1 are not supported, and are left out".into());
         }
         warnings
+    }
+
+    /// Returns why peers will refuse the node's certificates, dates aside. These are only warnings: peers may have other CAs.
+    fn refusals(&self) -> impl Iterator<Item = String> + '_ {
+        let Contexts { as_client, fault_as_server, fault_as_client, .. } = &self.contexts;
+        let client_file = if as_client.is_some() { "tls-client-cert-file" } else { "tls-cert-file" };
+        let sides = [
+            (fault_as_server, "tls-cert-file", "server", "serverAuth", true),
+            (fault_as_client, client_file, "client", "clientAuth", self.has_links),
+        ];
+        sides.into_iter().filter_map(|(fault, file, side, usage, is_used)| match fault.as_ref()? {
+            Error::WrongPurpose if is_used => Some(format!(
+                "The certificate in {file} is not meant for a {side} ({usage}): its new links as a {side} will be refused"
+            )),
+            Error::Expired | Error::NotValidYet => None,
+            why => self.has_links.then(|| {
+                format!("Nodes with the same CAs will refuse the certificate in {file} as that of a {side}: {why}")
+            }),
+        })
     }
 }
 

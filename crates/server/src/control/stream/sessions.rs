@@ -2,6 +2,8 @@
 
 use crate::encryption::Tls;
 use std::io;
+use std::task::Waker;
+use tls::Half;
 
 /// Begins the TLS session of a connection to another server, with the certificates in force.
 pub fn tls_to(tls: &Tls, host: &str) -> io::Result<tls::Session> {
@@ -34,6 +36,12 @@ pub trait Session {
     fn handle_bytes(&mut self, bytes: &[u8], plain: &mut Vec<u8>) -> io::Result<()>;
     /// Returns what the session has to say by itself, and behind it this plain text in encrypted form.
     fn encrypt(&mut self, plain: &[u8]) -> io::Result<Vec<u8>>;
+    /// Fails if the CA of the other side has been revoked.
+    fn check_trust(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+    /// Has a task woken when [`Session::check_trust`] may have another answer.
+    fn wake_at_new_trust(&mut self, _: Half, _: &Waker) {}
 }
 
 impl Session for tls::Session {
@@ -57,6 +65,14 @@ impl Session for tls::Session {
         let mut output = Vec::new();
         self.send(plain, &mut output);
         Ok(output)
+    }
+
+    fn check_trust(&mut self) -> io::Result<()> {
+        Ok(tls::Session::check_trust(self)?)
+    }
+
+    fn wake_at_new_trust(&mut self, half: Half, task: &Waker) {
+        tls::Session::wake_at_new_trust(self, half, task);
     }
 }
 

@@ -13,6 +13,8 @@ const BEYOND_MAXCLIENTS: u64 = 32;
 /// A larger buffer for plain text is not kept.
 const PLAIN_KEPT: usize = 512 << 10;
 
+const FAILED: &str = "TLS connection of a client failed";
+
 impl App {
     /// Ends a handshake if a new connection would take a file that the node needs for its own work.
     #[inline(never)]
@@ -67,6 +69,24 @@ impl App {
         }
     }
 
+    /// Begins the review of the links if the CAs have changed, and closes revoked clients that are still there.
+    #[inline(never)]
+    pub(super) fn follow_certificates(&mut self, now_us: u64) {
+        self.state.links.handle_loads(self.tls.loads());
+        while let Some(conn) = self.state.links.poll_overdue(now_us) {
+            self.tell_end(conn, Some(End::Broken));
+        }
+    }
+
+    /// Does a step of that review.
+    #[inline(never)]
+    pub(super) fn review_links(&mut self, now_us: u64) {
+        for (conn, remote) in self.state.links.review_some(now_us) {
+            self.tls.log_failure(FAILED, remote, tls::Error::Revoked);
+            self.tell_end(conn, Some(End::Closed));
+        }
+    }
+
     /// Follows `tls-auth-clients-user`. Of several names, the first counts that is the name of a user who is on.
     fn certify(&mut self, conn: ConnId, session: &Session) {
         let config = self.core.config();
@@ -85,7 +105,7 @@ impl App {
         let mut plain = std::mem::take(&mut self.state.plain);
         plain.clear();
         if let Err(why) = link.receive(cipher, &mut plain) {
-            self.tls.log_failure("TLS connection of a client failed", link.remote, why);
+            self.tls.log_failure(FAILED, link.remote, why);
         }
         let (end, mut commands) = (link.end, &plain[..]);
         if let Some(value) = link.fill_huge(io, conn, &mut commands) {

@@ -17,7 +17,7 @@ const STEP: usize = 256 << 10;
 /// Why nothing more comes from the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// The client has closed its sending side, and may still read.
+    /// The client has closed its sending side, or its CA is revoked. It may still read.
     Closed,
     /// The session has failed.
     Broken,
@@ -67,6 +67,7 @@ impl Link {
         let received = self.session.receive(cipher, plain);
         self.end = match received {
             Ok(()) => self.session.is_peer_closed().then_some(End::Closed),
+            Err(tls::Error::Revoked) => Some(End::Closed),
             Err(_) => Some(End::Broken),
         };
         received

@@ -11,11 +11,13 @@
 
 mod handshakes;
 mod link;
+mod review;
 
 pub use handshakes::{Done, Handshakes};
 pub use link::{End, Link};
 
 use resp::Segments;
+use review::Review;
 use runtime::data::{ConnId, Io};
 
 /// Buffers for cipher text are kept for the next replies: so many, of this size at most.
@@ -27,6 +29,7 @@ const SPARE_BYTES: usize = 20 << 10;
 pub struct Links {
     table: Vec<Option<(ConnId, Box<Link>)>>,
     spare: Vec<Vec<u8>>,
+    review: Review,
 }
 
 impl Links {
@@ -40,6 +43,10 @@ impl Links {
     pub fn insert(&mut self, conn: ConnId, link: Box<Link>) {
         if self.table.len() <= conn.slot() {
             self.table.resize_with(conn.slot() + 1, || None);
+        }
+        // The link may have been in its handshake, or between two cores, while the CAs changed.
+        if link.session.is_in_doubt() {
+            self.review.begin_at(conn.slot());
         }
         self.table[conn.slot()] = Some((conn, link));
     }
