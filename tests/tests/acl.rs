@@ -17,6 +17,12 @@ pub fn say(client: &mut Client, line: &str) -> Value {
     client.call(&line.split(' ').collect::<Vec<_>>())
 }
 
+/// Sends such a command, and returns the bytes of its reply as a text.
+pub fn raw_reply(client: &mut Client, line: &str) -> String {
+    client.send(&line.split(' ').collect::<Vec<_>>()).expect("sent");
+    String::from_utf8_lossy(&client.read_bytes().expect("a reply")).into_owned()
+}
+
 /// Returns a client that has logged in with the password `pw`.
 pub fn client_of(server: &Server, user: &str) -> Client {
     let mut client = server.client();
@@ -54,7 +60,7 @@ const DIALOGUE: &str = "
     U EVAL return(redis.pcall('publish','c','m')) 0|U EVAL return(redis.pcall('save')) 0
     U EVAL return({redis.acl_check_cmd('get','k'),redis.acl_check_cmd('get','r')}) 0
     A ACL SETUSER u %R~*|U SORT kl BY k* GET #|A ACL SETUSER u off|U GET k|U AUTH u pw|U RESET|U ACL WHOAMI
-    A ACL SETUSER default >pw|U PING|U RESET|U PING|A CONFIG SET requirepass other|U AUTH pw|A ACL GETUSER default
+    A ACL SETUSER default >pw|U PING|U RESET|U PING|U MULTI|U EXEC|A CONFIG SET requirepass other|U AUTH pw|A ACL GETUSER default
     A ACL SETUSER default nopass|U PING|A ACL SETUSER default off|U PING|U AUTH default x
     A CONFIG SET acl-pubsub-default allchannels|A ACL SETUSER v (+get)|A ACL GETUSER v|A ACL SETUSER u reset|A ACL LIST";
 
@@ -308,8 +314,7 @@ fn no_secret_is_shown() {
         shown += &monitor.try_read().expect("a line").text();
     }
     for line in ["SLOWLOG GET 100", "INFO everything", "ACL LOG", "ACL LIST", "CLIENT LIST"] {
-        admin.send(&line.split(' ').collect::<Vec<_>>()).expect("sent");
-        shown += &String::from_utf8_lossy(&admin.read_bytes().expect("a reply"));
+        shown += &raw_reply(&mut admin, line);
     }
     shown +=
         &String::from_utf8_lossy(&fs::read(format!("/proc/{}/cmdline", server.pid())).expect("the title"));

@@ -11,14 +11,14 @@ use ringslot_tests::{nodes, wait, with_peers};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-fn node() -> Setup {
+pub fn node() -> Setup {
     Setup::subject(2)
         .cluster()
         .with("acl-cluster", "yes")
         .with("cluster-secret", &"0123456789abcdef".repeat(4))
 }
 
-fn join(new: &Server, old: &Server) {
+pub fn join(new: &Server, old: &Server) {
     say(&mut new.client(), &format!("CLUSTER MEET 127.0.0.1 {}", old.port())).ok();
 }
 

@@ -135,6 +135,14 @@ fn https_has_the_certificates_of_the_node_and_probes_need_none() {
     assert_eq!(certified.get("/metrics", &[]).status, 401);
     run(&mut client, "ACL SETUSER watcher on +info");
     assert_eq!(certified.get("/metrics", &[]).status, 200);
+    for (change, status) in [
+        ("ACL SETUSER watcher off", 401),
+        ("ACL SETUSER watcher on", 200),
+        ("CONFIG SET tls-auth-clients-user off", 401),
+    ] {
+        run(&mut client, change);
+        assert_eq!(certified.get("/metrics", &[]).status, status, "{change}");
+    }
 }
 
 #[test]

@@ -3,6 +3,8 @@
 mod access_clocks;
 mod acl;
 mod acl_cluster;
+mod acl_links;
+mod acl_passwords;
 mod acl_rules;
 mod admin_port;
 mod announcing;

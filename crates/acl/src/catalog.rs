@@ -36,7 +36,7 @@ impl Catalog {
     }
 
     /// Returns the index of the command or subcommand with this name, in any case of letters.
-    pub(crate) fn find(&self, name: &[u8]) -> Option<usize> {
+    pub fn find(&self, name: &[u8]) -> Option<usize> {
         self.entries.iter().position(|entry| name.eq_ignore_ascii_case(entry.name.as_bytes()))
     }
 

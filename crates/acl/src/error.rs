@@ -51,7 +51,7 @@ impl BadRule {
     /// Returns a text for a log. It quotes the rule only if that is the name of a command, and so no password.
     pub fn without_secrets(&self) -> String {
         match self.problem {
-            Problem::UnknownName => {
+            Problem::UnknownName if !self.rule.contains(&b'>') => {
                 format!("Error in applying operation '{}': {}", self.rule.escape_ascii(), self.problem)
             }
             problem => problem.to_string(),

@@ -2,7 +2,8 @@
 //!
 //! Single spaces separate the rules, and nothing is quoted. Lines that begin with `#` are comments.
 
-use crate::{BadRule, Context, User, Users, DEFAULT};
+use crate::{BadRule, Context, Filed, User, Users, DEFAULT};
+use syntax::lines;
 
 /// Errors of one file that are told. A file of another kind has one in each line.
 const MOST_ERRORS: usize = 20;
@@ -12,18 +13,11 @@ const MOST_ERRORS: usize = 20;
 #[error("{0}WARNING: ACL errors detected, no change to the previously active ACL rules was performed")]
 pub struct FileErrors(String);
 
-/// Reads the users of a file with this name. If the file has no user `default`, that gets all rights and `password`.
-pub fn read_file(
-    name: &str,
-    text: &[u8],
-    password: Option<&[u8]>,
-    context: Context<'_>,
-) -> Result<Users, FileErrors> {
-    let mut users = Users::default();
-    users.put_default(User::default_with(password));
-    let (mut errors, mut has_default) = (Vec::new(), false);
-    let lines = text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text).split(|&byte| byte == b'\n');
-    for (number, line) in (1..).zip(lines.map(<[u8]>::trim_ascii)) {
+/// Reads the users of a file with this name.
+pub fn read_file(name: &str, text: &[u8], context: Context<'_>) -> Result<Filed, FileErrors> {
+    lines::check(text).map_err(|why| FileErrors(format!("{name}: {why}. ")))?;
+    let (mut users, mut errors, mut has_default) = (Users::default(), Vec::new(), false);
+    for (number, line) in (1..).zip(lines::split(text).map(<[u8]>::trim_ascii)) {
         let words: Vec<&[u8]> = line.split(|&byte| byte == b' ').collect();
         match words[..] {
             _ if errors.len() == MOST_ERRORS => break,
@@ -45,7 +39,7 @@ pub fn read_file(
         }
     }
     match errors.is_empty() {
-        true => Ok(users),
+        true => Ok(Filed { users, has_default }),
         false => Err(FileErrors(errors.concat())),
     }
 }

@@ -201,6 +201,20 @@ impl Selector {
             })
     }
 
+    /// Whether the command is allowed, with any first argument or with a certain one.
+    pub(crate) fn may_have_command(&self, index: usize) -> bool {
+        self.commands[index / 64] & 1 << (index % 64) != 0
+            || self.first_arguments.iter().any(|(command, _)| *command == index)
+    }
+
+    pub(crate) fn has_some_command(&self) -> bool {
+        self.commands.iter().any(|&word| word != 0) || !self.first_arguments.is_empty()
+    }
+
+    pub(crate) fn has_database(&self, db: u32) -> bool {
+        self.databases.as_ref().is_none_or(|allowed| allowed.contains(db))
+    }
+
     /// Whether a channel is allowed. A pattern of PSUBSCRIBE has to be one of the selector's own, letter by letter.
     pub(crate) fn has_channel(&self, name: &[u8], is_pattern: bool) -> bool {
         let allows = |own: &Pattern| if is_pattern { own.text == name } else { own.matches(name) };

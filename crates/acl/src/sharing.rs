@@ -11,12 +11,14 @@
 //! 1. Any message may be lost: digests find what is missing, also on a node that was down or is new.
 //! 2. Only nodes that send digests get entries.
 //! 3. A node that cannot read the rules of a user turns that user off, and passes the entry on as it is.
+//! 4. A change takes no password of which its node did not know (`guard.rs`).
 //!
 //! Not here: the bus, which must be authenticated and encrypted; the file.
 
+mod guard;
 mod ledger;
 
-pub use ledger::{Damaged, Entry, Ledger};
+pub use ledger::{Change, Damaged, Entry, Ledger};
 
 use crate::{Context, User, Users};
 use std::collections::BTreeMap;
@@ -53,12 +55,21 @@ pub struct Sharing<N> {
     ledger: Ledger,
     peers: BTreeMap<N, Peer>,
     messages: Vec<Message<N>>,
+    /// Since when the node has slots or hears of other nodes, in unix milliseconds.
+    member_since_ms: Option<u64>,
+    warnings: Vec<String>,
 }
 
 impl<N: Clone + Ord> Sharing<N> {
     /// Begins with the ledger that the node has stored.
     pub fn new(ledger: Ledger) -> Sharing<N> {
-        Sharing { ledger, peers: BTreeMap::new(), messages: Vec::new() }
+        Sharing {
+            ledger,
+            peers: BTreeMap::new(),
+            messages: Vec::new(),
+            member_since_ms: None,
+            warnings: Vec::new(),
+        }
     }
 
     /// Returns the ledger.
@@ -73,9 +84,32 @@ impl<N: Clone + Ord> Sharing<N> {
         self.messages.push(Message { to: None, text: ledger::write_digest(self.ledger.digest()) });
     }
 
-    /// Takes the message of another node. Returns the entries that are new here, for [`apply`].
-    pub fn handle_message(&mut self, from: N, text: &[u8]) -> Result<Vec<Arc<Entry>>, Damaged> {
-        let contents = ledger::read(text)?;
+    /// The node serves slots, so its users are those of a cluster.
+    pub fn handle_slots(&mut self, now_ms: u64) {
+        self.member_since_ms.get_or_insert(now_ms);
+    }
+
+    /// Takes the message of another node, while these users are in force. Returns the entries that are new here, for [`apply`].
+    pub fn handle_message(
+        &mut self,
+        now_ms: u64,
+        from: N,
+        text: &[u8],
+        users: &Users,
+    ) -> Result<Vec<Arc<Entry>>, Damaged> {
+        let mut contents = ledger::read(text)?;
+        let member_since_ms = *self.member_since_ms.get_or_insert(now_ms);
+        let mut answers = Vec::new();
+        for entry in &mut contents.entries {
+            let Some(answer) = guard::answer(entry, &self.ledger, users, member_since_ms) else { continue };
+            self.warnings.push(format!(
+                "The user '{}' keeps its password: another node has changed it without knowing that password",
+                entry.name().escape_ascii()
+            ));
+            answers.push(Arc::clone(&answer));
+            *entry = answer;
+        }
+        self.send(self.peers.keys().cloned().collect(), &answers);
         if let Some(digest) = contents.digest {
             let peer = self.peers.entry(from.clone()).or_insert(Peer { silent: 0, patience: 1 });
             let differs = digest != self.ledger.digest();
@@ -89,10 +123,15 @@ impl<N: Clone + Ord> Sharing<N> {
         Ok(self.ledger.merge(contents.entries))
     }
 
-    /// Takes changes that were made on this node, as [`Ledger::stamp`] has returned them, and sends them to the others.
-    pub fn publish(&mut self, changes: Vec<Arc<Entry>>) {
-        self.send(self.peers.keys().cloned().collect(), &changes);
-        self.ledger.merge(changes);
+    /// Takes a change of the users with these names that was made on this node, and sends it to the others.
+    pub fn publish(&mut self, names: &[Arc<[u8]>], change: Change<'_>) {
+        let entries = self.ledger.record(names, change);
+        self.send(self.peers.keys().cloned().collect(), &entries);
+    }
+
+    /// Returns lines for the log.
+    pub fn take_warnings(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.warnings)
     }
 
     /// Returns the messages to be sent.
@@ -115,7 +154,8 @@ impl<N: Clone + Ord> Sharing<N> {
     }
 }
 
-/// Makes the users what the entries say. Returns a line for the log about each entry that cannot be followed.
+/// Makes the users what the entries say. Returns a line for the log about each entry that is not followed, or that takes a
+/// password away.
 pub fn apply<'a>(
     entries: impl IntoIterator<Item = &'a Arc<Entry>>,
     users: &mut Users,
@@ -130,13 +170,32 @@ pub fn apply<'a>(
             continue;
         };
         let result = User::new(name, context).and_then(|new| {
-            users.put(new.with_rules(rules, context).unwrap_or_else(|bad| {
+            let mut new = new.with_rules(rules, context).unwrap_or_else(|bad| {
                 let why = bad.without_secrets();
                 complaints.push(format!(
                     "The cluster's rules for the user '{shown}' cannot be read, so it is off: {why}"
                 ));
                 User::without_rights(name.into(), false)
-            }))
+            });
+            let is_closed_default = name == crate::DEFAULT && users.need_login();
+            match users.find(name).filter(|(_, old)| old.has_password() || is_closed_default) {
+                Some((_, old)) if new.takes_any_password() && !entry.is_meant_to_open() => {
+                    complaints.push(format!(
+                        "The cluster has the user '{shown}' without a password. On this node it stays closed"
+                    ));
+                    new = new.with_passwords_of(old);
+                    if new.takes_any_password() {
+                        new = new.turned_off();
+                    }
+                }
+                Some((_, old)) if old.takes_more_passwords_than(&new) || new.takes_any_password() => {
+                    complaints.push(format!(
+                        "The user '{shown}' has the passwords that the cluster has given it, in place of those of this node"
+                    ));
+                }
+                _ => {}
+            }
+            users.put(new)
         });
         if let Err(problem) = result {
             complaints.push(format!("The cluster's user '{shown}' cannot be added: {problem}"));

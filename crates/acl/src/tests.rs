@@ -1,6 +1,6 @@
 //! Rules, files and sharing. The integration tests compare rules and checks with Redis and Valkey.
 
-use crate::sharing::{self, Damaged, Ledger, Message, Sharing};
+use crate::sharing::{self, Change, Damaged, Ledger, Message, Sharing};
 use crate::{read_file, write_file, Catalog, Context, Entry, Problem, User, UserId, Users};
 use std::sync::{Arc, LazyLock};
 
@@ -28,22 +28,37 @@ fn odd_rules_survive_a_file() {
         let mut users = Users::default();
         users.put(user("odd", rules)).expect("room");
         let other_default = Context { all_channels: true, ..context() };
-        assert_eq!(read_file("f", &write_file(&users), None, other_default), Ok(users), "{rules:?}");
+        let read = read_file("f", &write_file(&users), other_default);
+        assert_eq!(read.map(|filed| filed.users), Ok(users), "{rules:?}");
     }
 }
 
 #[test]
 fn a_file_is_read_as_people_save_it() {
-    let plain = read_file("f", b"user a on ~x +get\n", Some(b"pw"), context()).expect("valid");
-    let saved = b"\xef\xbb\xbf# users\r\n\r\n  user a on  ~x +get \r\n";
-    assert_eq!(read_file("f", saved, Some(b"pw"), context()).as_ref(), Ok(&plain));
-    assert!(plain.need_login() && plain.log_in(b"default", b"pw").is_some());
+    let plain = read_file("f", b"user a on ~x +get\n", context()).expect("valid");
+    for saved in
+        [&b"\xef\xbb\xbf# users\r\n\r\n  user a on  ~x +get \r\n"[..], b"# users\ruser a on ~x +get\r"]
+    {
+        assert_eq!(read_file("f", saved, context()).as_ref(), Ok(&plain));
+    }
+    let wide: Vec<u8> = "# users\ruser a".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert!(read_file("f", &wide, context()).expect_err("UTF-16").to_string().contains("UTF-16"));
+}
+
+#[test]
+fn a_reload_of_a_node_that_shares_nothing_restores_the_file_and_says_so() {
+    let filed = read_file("f", b"user a on >old\nuser b on >old", context()).expect("valid");
+    let mut in_force = Users::default();
+    in_force.put(user("a", &["on", ">new"])).expect("room");
+    let (users, warnings) = filed.reload(&filed, &in_force, false).expect("room");
+    assert_eq!(users, filed.users);
+    assert!(warnings.len() == 1 && warnings[0].contains("'a' has the passwords of the file"), "{warnings:?}");
 }
 
 #[test]
 fn the_errors_of_a_file_have_no_passwords() {
     let text = b"user a secret\nsecret\nuser b +nosuch\nuser default\nuser default";
-    let errors = read_file("f", text, None, context()).expect_err("wrong").to_string();
+    let errors = read_file("f", text, context()).expect_err("wrong").to_string();
     for part in
         ["f:1: Syntax error", "f:2 should start", "f:3: Error in applying operation '+nosuch'", "on line 5"]
     {
@@ -75,27 +90,33 @@ fn an_id_outlives_changes_and_not_a_deletion() {
     assert!(users.has_lost(id) && !users.has_lost(UserId::NODE) && !users.has_lost(UserId::DEFAULT));
 }
 
+/// The time at which messages arrive.
+const NOW_MS: u64 = 1_800_000_000_000;
+
 /// A node that shares users.
 struct Member {
     sharing: Sharing<usize>,
     users: Users,
+    is_alone: bool,
 }
 
 impl Member {
     fn with(ledger: Ledger) -> Member {
         let mut users = Users::default();
         assert!(sharing::apply(ledger.entries(), &mut users, context()).is_empty());
-        Member { sharing: Sharing::new(ledger), users }
+        Member { sharing: Sharing::new(ledger), users, is_alone: false }
     }
 
     /// Sets a user to these rules, or deletes it.
     fn change(&mut self, now_ms: u64, name: &str, rules: Option<&[&str]>) {
+        let before = self.users.clone();
         match rules {
             Some(rules) => self.users.put(user(name, rules)).expect("room"),
             None => drop(self.users.remove(name.as_bytes())),
         }
-        let changes = self.sharing.ledger().stamp(now_ms, &[Arc::from(name.as_bytes())], &self.users);
-        self.sharing.publish(changes);
+        let change =
+            Change { now_ms, before: &before, after: &self.users, is_alone: self.is_alone, is_load: false };
+        self.sharing.publish(&[Arc::from(name.as_bytes())], change);
     }
 }
 
@@ -107,8 +128,9 @@ fn second(members: &mut [Member], arrives: &mut dyn FnMut() -> bool) {
             for to in
                 to.unwrap_or((0..members.len()).collect()).into_iter().filter(|&to| to != from && arrives())
             {
-                let changes = members[to].sharing.handle_message(from, &text).expect("our own text");
-                sharing::apply(&changes, &mut members[to].users, context());
+                let Member { sharing, users, .. } = &mut members[to];
+                let changes = sharing.handle_message(NOW_MS, from, &text, users).expect("our own text");
+                sharing::apply(&changes, users, context());
             }
         }
     }
@@ -155,6 +177,38 @@ fn a_change_wins_against_all_that_its_node_knows_whatever_the_clock_says() {
     members[1].change(1, "a", None);
     second(&mut members, &mut || true);
     assert!(members.iter().all(|member| member.users.find(b"a").is_none()));
+}
+
+#[test]
+fn nopass_of_a_node_that_did_not_know_the_password_leaves_it() {
+    let mut members = [Member::with(Ledger::default()), Member::with(Ledger::default())];
+    members[0].change(NOW_MS, "a", Some(&["on", ">pw"]));
+    members[1].change(NOW_MS + 1, "a", Some(&["on", "nopass", "+get"]));
+    (0..5).for_each(|_| second(&mut members, &mut || true));
+    for member in &members {
+        let restarted = Member::with(Ledger::from_text(&member.sharing.ledger().to_text()).expect("stored"));
+        assert_eq!(restarted.users.find(b"a").expect("there").1, &user("a", &["on", ">pw", "+get"]));
+        assert_eq!(restarted.users, member.users);
+    }
+    members[1].change(NOW_MS + 2, "a", Some(&["on", "nopass"]));
+    members[1].change(NOW_MS + 3, "a", Some(&["on", "nopass", "+get"]));
+    second(&mut members, &mut || true);
+    assert!(members.iter().all(|member| member.users.log_in(b"a", b"any").is_some()));
+}
+
+#[test]
+fn a_change_that_was_made_alone_holds_only_for_nodes_that_are_members_since_later() {
+    for (member_since_ms, holds) in [(NOW_MS - 9_000, "configured"), (NOW_MS - 1_000, "changed")] {
+        let mut members = [Member::with(Ledger::default()), Member::with(Ledger::default())];
+        members[0].users.put(user("a", &["on", ">configured"])).expect("room");
+        members[0].sharing.handle_slots(member_since_ms);
+        members[1].is_alone = true;
+        members[1].change(NOW_MS - 6_000, "a", Some(&["on", ">first"]));
+        members[1].change(NOW_MS - 5_000, "a", Some(&["on", ">changed"]));
+        (0..5).for_each(|_| second(&mut members, &mut || true));
+        assert_eq!(members[0].users, members[1].users);
+        assert!(members[0].users.log_in(b"a", holds.as_bytes()).is_some(), "{holds}");
+    }
 }
 
 #[test]

@@ -73,6 +73,19 @@ impl User {
         User { takes_any_password: password.is_none(), passwords, ..self.clone() }
     }
 
+    /// Returns this user with the passwords of another one, or with its `nopass`.
+    pub fn with_passwords_of(&self, other: &User) -> User {
+        User {
+            takes_any_password: other.takes_any_password,
+            passwords: other.passwords.clone(),
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn turned_off(self) -> User {
+        User { is_on: false, ..self }
+    }
+
     /// Returns this user as the rules change it. A selector may be one argument or several.
     pub fn with_rules<R: AsRef<[u8]>>(&self, rules: &[R], context: Context<'_>) -> Result<User, BadRule> {
         check_size(rules, 4)?;
@@ -136,6 +149,39 @@ impl User {
     /// Whether the user has the rule `nopass`.
     pub fn takes_any_password(&self) -> bool {
         self.takes_any_password
+    }
+
+    /// Whether the user has a password. With `nopass` or `resetpass` it has none.
+    pub fn has_password(&self) -> bool {
+        !self.passwords.is_empty()
+    }
+
+    /// Whether the user takes this password, if it is on.
+    pub fn takes(&self, password: &[u8]) -> bool {
+        self.takes_any_password || Hash::of(password).is_among(&self.passwords)
+    }
+
+    /// Whether this user takes a password that the other one does not take.
+    pub fn takes_more_passwords_than(&self, other: &User) -> bool {
+        !other.takes_any_password
+            && (self.takes_any_password || self.passwords.iter().any(|hash| !other.passwords.contains(hash)))
+    }
+
+    /// Whether both users take the same passwords.
+    pub fn has_passwords_of(&self, other: &User) -> bool {
+        !self.takes_more_passwords_than(other) && !other.takes_more_passwords_than(self)
+    }
+
+    /// Whether a selector allows the command with this index, with some arguments, and has the first `databases` databases.
+    pub fn has_command(&self, index: usize, databases: u32) -> bool {
+        self.all_selectors().any(|selector| {
+            selector.may_have_command(index) && (0..databases).all(|db| selector.has_database(db))
+        })
+    }
+
+    /// Whether a selector that allows some command has this database. The rules outside of parentheses may be empty.
+    pub fn has_database(&self, db: u32) -> bool {
+        self.all_selectors().any(|selector| selector.has_some_command() && selector.has_database(db))
     }
 
     /// Whether a client may log in with the password that has this hash.

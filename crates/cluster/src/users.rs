@@ -11,6 +11,11 @@ use std::sync::Arc;
 pub(crate) const MODULE: [u8; 8] = *b"RINGUSER";
 
 impl Cluster {
+    /// Whether this node knows another node, or is meeting one.
+    pub fn knows_others(&self) -> bool {
+        self.others().next().is_some()
+    }
+
     /// Sends a message about users to these nodes, or to all. A node without a link does not get it.
     pub fn send_users(&mut self, now_ms: u64, to: Option<&[NodeId]>, payload: Vec<u8>) {
         let receivers = self.others().filter(|(_, node)| to.is_none_or(|to| to.contains(&node.id)));

@@ -1,11 +1,11 @@
 //! The users and the renamed commands, which are published with the directives: a change holds on all cores together.
 //!
 //! 1. `user` lines are read when all directives are known, because `acl-pubsub-default` may stand behind them.
-//! 2. `requirepass` is the password of the user `default`, unless a `user` line gives it one. CONFIG SET replaces all of its
-//!    passwords.
+//! 2. `requirepass` is the password of the user `default`, also beside `nopass`. A line with only other passwords contradicts
+//!    it. CONFIG SET replaces all passwords of that user.
 
-use crate::{Config, Id};
-use acl::{BadRule, Catalog, Context, Renames, User, Users};
+use crate::{Config, Id, Value};
+use acl::{Catalog, Context, Renames, User, Users};
 use std::sync::Arc;
 
 impl Config {
@@ -32,33 +32,30 @@ impl Config {
         self.users_mut().put_default(user);
     }
 
-    /// Adds the user of a `user` line.
-    pub(crate) fn declare(
-        &mut self,
-        name: &[u8],
-        rules: &[Vec<u8>],
-        catalog: &Catalog,
-    ) -> Result<(), BadRule> {
-        let context = self.acl_context(catalog);
-        let mut user = User::new(name, context)?.with_rules(rules, context)?;
-        // CONFIG REWRITE of Redis writes `nopass`. Whoever adds `requirepass` to such a file expects it to hold.
-        if name == acl::DEFAULT && user.takes_any_password() {
-            user = user.with_only_password(self.requirepass());
+    /// Returns a user as a file has it, with `requirepass` in place of the `nopass` of `default`. CONFIG REWRITE of Redis and
+    /// ACL SAVE write `nopass`. Whoever adds `requirepass` beside such a file expects it to hold.
+    pub fn with_requirepass(&self, user: &User) -> User {
+        match &user.name()[..] == acl::DEFAULT && user.takes_any_password() {
+            true => user.with_only_password(self.requirepass()),
+            false => user.clone(),
         }
-        Ok(self.users_mut().put(user)?)
     }
 
-    /// Returns the users that need a `user` line. An ACL file has them all, and `requirepass` may say all about `default`.
-    pub(crate) fn users_to_declare(&self) -> Vec<&User> {
-        let implied = User::default_with(self.requirepass());
-        self.users.iter().filter(|user| self.aclfile().is_none() && **user != implied).collect()
+    /// Whether `default`, as a file has it, would let clients in with other passwords, and not with `requirepass`.
+    pub fn contradicts_requirepass(&self, default: &User) -> bool {
+        default.is_on() && default.has_password() && self.requirepass().is_some_and(|own| !default.takes(own))
     }
 
-    /// Whether CONFIG REWRITE has to leave a directive out, because its value would undo a later ACL SETUSER.
-    pub(crate) fn is_overruled(&self, id: Id) -> bool {
-        id == Id::Requirepass
-            && self.requirepass().is_some()
-            && self.users.default_user().takes_any_password()
+    /// Unsets `requirepass`, and leaves the passwords of `default` as they are.
+    pub fn forget_requirepass(&mut self) {
+        self.values[Id::Requirepass as usize] = Value::Text(None);
+    }
+
+    /// Whether CONFIG REWRITE has to leave `requirepass` out, because ACL SETUSER has changed the passwords since. An ACL file
+    /// may lack the new ones.
+    pub(crate) fn is_requirepass_overruled(&self) -> bool {
+        let user = self.users.default_user();
+        user.takes_any_password() || self.aclfile().is_none() && self.contradicts_requirepass(user)
     }
 
     /// Returns what gives rules their meaning on this node.

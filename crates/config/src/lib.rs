@@ -22,8 +22,10 @@ mod access;
 mod announcement;
 mod directive;
 mod getters;
+mod included;
 mod load;
 mod rewrite;
+mod secrets;
 mod seeds;
 mod store;
 mod table;
@@ -35,9 +37,10 @@ pub use getters::{
     is_about_tls, Allowed, AppendFsync, EndpointType, IoEngine, LogFormat, LogLevel, LogTimestampFormat,
     MaxmemoryPolicy, OutputLimits, Shutdown, Supervised, TlsAuthClients, TlsUserField,
 };
-pub use load::{from_command_line, secret_arguments, ConfigFileError, Launch, LoadError, Loader, Sources};
+pub use load::{from_command_line, ConfigFileError, Launch, LoadError, Loader, Sources};
+pub use secrets::secret_arguments;
 pub use store::{Changed, Config, SetContext, SetError};
-pub use syntax::{arguments, glob};
+pub use syntax::{arguments, glob, lines};
 pub use table::{Id, TABLE};
 pub use value::{events, memory as parse_memory, BadValue, OutputLimit, SavePoint, Value};
 

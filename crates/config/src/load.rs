@@ -8,15 +8,20 @@
 //! 3. A line is an error if it would be dangerous to ignore it: `loadmodule`. If a user might
 //!    rely on a missing feature, the log gets a warning.
 //! 4. An error does not quote what may be a secret.
+//! 5. If two lines give other passwords, the later one holds with a warning. It is an error if CONFIG REWRITE has added the later
+//!    one: then the earlier one was edited since.
 //!
 //! The caller reads the files, through [`Sources`].
 
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
-use acl::Catalog;
+use acl::{Catalog, User};
 
-use crate::{arguments, BadValue, Config, Id, Value};
+use crate::rewrite::SIGNATURE;
+use crate::secrets::without_secrets;
+use crate::{arguments, lines, BadValue, Config, Id, Value};
 
 /// How deep files may include each other. Redis overflows its stack here, and nobody needs this many levels.
 const DEEPEST_INCLUDE: usize = 16;
@@ -24,6 +29,11 @@ const DEEPEST_INCLUDE: usize = 16;
 /// Directives of older versions, which are skipped if they have one argument.
 const FORGOTTEN: [&[u8]; 3] =
     [b"list-max-ziplist-entries", b"list-max-ziplist-value", b"lua-replicate-commands"];
+
+const DUPLICATE_USER: &str = "Duplicate user found. A user can only be defined once in config files";
+const OPENS_DEFAULT: &str = "This line would remove the password that an earlier line for the user 'default' asks for. Keep one of them";
+const OTHER_PASSWORD: &str =
+    "'requirepass' is none of the passwords that this line gives the user 'default'. Keep one of them";
 
 /// Reads the files that the command line and `include` name.
 pub trait Sources {
@@ -108,6 +118,7 @@ pub fn from_command_line<A: AsRef<[u8]>>(args: &[A], sources: &mut dyn Sources) 
         Some(name) => read(sources.read_file(name), name)?,
         None => Vec::new(),
     };
+    let mut loader = Loader { lines_of_file: Some(lines::split(&text).count()), ..Loader::default() };
     if wants_stdin {
         if text.last().is_some_and(|byte| *byte != b'\n') {
             text.push(b'\n');
@@ -117,7 +128,6 @@ pub fn from_command_line<A: AsRef<[u8]>>(args: &[A], sources: &mut dyn Sources) 
     text.push(b'\n');
     text.extend(options);
 
-    let mut loader = Loader::default();
     loader.load(&text, sources)?;
     let (config, notes) = loader.finish()?;
     Ok(Launch { config, config_file: config_file.map(<[u8]>::to_vec), notes })
@@ -157,38 +167,22 @@ fn options_text(args: &[&[u8]], skip_file: bool) -> (Vec<u8>, bool) {
     (text, wants_stdin)
 }
 
-/// Returns the text of a file without its byte-order mark.
+/// Returns the text of a file. Fails if its lines cannot be told.
 fn read(contents: Result<Vec<u8>, String>, name: &[u8]) -> Result<Vec<u8>, LoadError> {
     let unreadable = |why| LoadError::Unreadable { name: String::from_utf8_lossy(name).into_owned(), why };
-    let mut text = contents.map_err(unreadable)?;
-    if is_utf16(&text) {
-        return Err(unreadable("it is in UTF-16; save it as UTF-8".to_string()));
-    }
-    text.drain(..text.len() - without_mark(&text).len());
-    Ok(text)
-}
-
-/// Returns a text without its byte-order mark, which some editors write.
-pub(crate) fn without_mark(text: &[u8]) -> &[u8] {
-    text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text)
-}
-
-/// Returns whether a text seems to be UTF-16: it begins with the mark of UTF-16, or with a letter that takes two bytes.
-fn is_utf16(text: &[u8]) -> bool {
-    match text {
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => true,
-        [first, second, ..] => (*first == 0) != (*second == 0),
-        _ => false,
-    }
+    contents.and_then(|text| lines::check(&text).map(|()| text)).map_err(unreadable)
 }
 
 /// Reads several texts into one configuration.
 #[derive(Debug, Default)]
 pub struct Loader {
-    config: Config,
+    pub(crate) config: Config,
     seen_save: bool,
     depth: usize,
     users: Vec<UserLine>,
+    /// How many lines of the outermost text are those of the file, if not all.
+    lines_of_file: Option<usize>,
+    notes: Vec<String>,
 }
 
 /// A `user` line, which is kept until all directives are known.
@@ -199,13 +193,25 @@ struct UserLine {
     name: Vec<u8>,
     rules: Vec<Vec<u8>>,
     catalog: &'static Catalog,
+    /// Whether CONFIG REWRITE has added the line.
+    is_generated: bool,
+}
+
+impl UserLine {
+    fn user(&self, config: &Config) -> Result<User, acl::BadRule> {
+        let context = config.acl_context(self.catalog);
+        Ok(config.with_requirepass(&User::new(&self.name, context)?.with_rules(&self.rules, context)?))
+    }
 }
 
 impl Loader {
     /// Reads the lines of a text.
     pub fn load(&mut self, text: &[u8], sources: &mut dyn Sources) -> Result<(), LoadError> {
-        for (i, line) in text.split(|&byte| byte == b'\n').enumerate() {
+        let (mut is_generated, mut written_secrets) = (false, HashSet::new());
+        for (i, line) in lines::split(text).enumerate() {
             let line = trim(line);
+            let is_in_file = self.depth > 0 || self.lines_of_file.is_none_or(|count| i < count);
+            is_generated = is_in_file && (is_generated || line == SIGNATURE);
             if line.is_empty() || line[0] == b'#' {
                 continue;
             }
@@ -220,19 +226,39 @@ impl Loader {
                     return Err(at_this_line("Files include each other too deeply".to_string()));
                 }
                 let included = read(sources.read_file(&args[0]), &args[0])?;
+                Arc::make_mut(&mut self.config.included).add(&args[0], &included, sources.catalog());
                 self.depth += 1;
                 self.load(&included, sources)?;
                 self.depth -= 1;
             } else if let (true, [user, rules @ ..]) = (name.eq_ignore_ascii_case(b"user"), args) {
                 let (name, rules) = (user.clone(), rules.to_vec());
-                self.users.push(UserLine { shown: shown(), name, rules, catalog: sources.catalog() });
+                self.users.push(UserLine {
+                    shown: shown(),
+                    name,
+                    rules,
+                    catalog: sources.catalog(),
+                    is_generated,
+                });
             } else if let (true, [from, to]) = (name.eq_ignore_ascii_case(b"rename-command"), args) {
                 let renames = Arc::make_mut(&mut self.config.renames);
                 renames
                     .rename(from, to, sources.catalog())
                     .map_err(|error| at_this_line(error.to_string()))?;
             } else {
+                let secret = Id::find(name).filter(|id| id.directive().sensitive);
+                let earlier = secret.and_then(|id| self.config.text(id)).map(<[u8]>::to_vec);
                 self.apply(name, args).map_err(|BadValue(why)| at_this_line(why.into_owned()))?;
+                let Some(id) = secret else { continue };
+                if earlier.is_some_and(|earlier| self.config.text(id) != Some(&earlier)) {
+                    if is_generated && written_secrets.contains(&id) {
+                        return Err(at_this_line(edited_above(id.name())));
+                    }
+                    self.notes.push(format!(
+                        "WARNING: '{}' is given with two values. The later one holds.",
+                        id.name()
+                    ));
+                }
+                written_secrets.extend((!is_generated).then_some(id));
             }
         }
         Ok(())
@@ -241,6 +267,7 @@ impl Loader {
     /// Checks the combination of all lines, and returns the configuration with warnings for the log.
     pub fn finish(mut self) -> Result<(Config, Vec<String>), LoadError> {
         let mut notes = self.config.warnings();
+        notes.append(&mut self.notes);
         if self.config.cluster_enabled() && self.config.replicaof().is_some() {
             let why = "replicaof directive not allowed in cluster mode".to_string();
             return Err(LoadError::Line(ConfigFileError { line: None, why }));
@@ -261,30 +288,53 @@ impl Loader {
         Ok((self.config, notes))
     }
 
+    /// Returns the users of the `user` lines, as they are beside the directives of this configuration.
+    pub(crate) fn users_for(self, config: &Config) -> HashMap<Vec<u8>, User> {
+        let with_name = |line: UserLine| line.user(config).ok().map(|user| (line.name, user));
+        self.users.into_iter().filter_map(with_name).collect()
+    }
+
     fn declare_users(&mut self, notes: &mut Vec<String>) -> Result<(), LoadError> {
-        let mut seen = std::collections::HashSet::new();
-        for UserLine { shown, name, rules, catalog } in &self.users {
+        let mut seen: HashMap<&[u8], User> = HashMap::new();
+        let mut contradiction = None;
+        for line @ UserLine { shown, name, is_generated, .. } in &self.users {
             let refused = |why: String| LoadError::Line(ConfigFileError { line: Some(shown.clone()), why });
             if self.config.aclfile().is_some() {
                 return Err(refused(
                     "Users are defined either by 'user' lines or in the 'aclfile', not in both".into(),
                 ));
             }
-            // Of several lines for `default` the last one holds.
-            if !seen.insert(name) && name != acl::DEFAULT {
-                return Err(refused(
-                    "Duplicate user found. A user can only be defined once in config files".into(),
-                ));
+            let invalid =
+                |bad: acl::BadRule| refused(format!("Error in user declaration: {}", bad.without_secrets()));
+            let user = line.user(&self.config).map_err(invalid)?;
+            match seen.insert(name, user.clone()).filter(|earlier| *earlier != user) {
+                Some(_) if name != acl::DEFAULT => return Err(refused(DUPLICATE_USER.into())),
+                // Of several lines for `default` the last one holds.
+                Some(earlier)
+                    if user.is_on() && (!earlier.is_on() || user.takes_more_passwords_than(&earlier)) =>
+                {
+                    if *is_generated {
+                        return Err(refused(edited_above("user default")));
+                    } else if user.takes_any_password() {
+                        return Err(refused(OPENS_DEFAULT.into()));
+                    }
+                    notes.push(
+                        "WARNING: 'user default' is given with other passwords twice. The later line holds."
+                            .into(),
+                    );
+                }
+                _ => {}
             }
-            let declared = self.config.declare(name, rules, catalog);
-            declared
-                .map_err(|bad| refused(format!("Error in user declaration: {}", bad.without_secrets())))?;
-            if name != acl::DEFAULT && self.config.users().find(name).is_some_and(|(_, user)| !user.is_on()) {
+            if name == acl::DEFAULT {
+                contradiction =
+                    self.config.contradicts_requirepass(&user).then(|| refused(OTHER_PASSWORD.into()));
+            } else if !user.is_on() {
                 notes
                     .push(format!("The user '{}' is disabled: its rules have no 'on'.", name.escape_ascii()));
             }
+            self.config.users_mut().put(user).map_err(|problem| invalid(problem.into()))?;
         }
-        Ok(())
+        contradiction.map_or(Ok(()), Err)
     }
 
     fn apply(&mut self, name: &[u8], args: &[Vec<u8>]) -> Result<(), BadValue> {
@@ -329,40 +379,8 @@ impl Loader {
     }
 }
 
-/// Returns a line as an error may show it. What follows a name that is unknown may be the value of a mistyped `requirepass`.
-fn without_secrets(line: &[u8]) -> String {
-    let words: Vec<&[u8]> = line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
-    let name = words.first().map(|name| name.to_ascii_lowercase()).unwrap_or_default();
-    let meant = Id::find(&name).or_else(|| Id::find(nearest(&name)?.as_bytes()));
-    let kept = match name.as_slice() {
-        b"user" | b"rename-command" => 2,
-        _ if meant.is_some_and(|id| id.directive().sensitive) => 1,
-        _ => usize::MAX,
-    };
-    match words.len() > kept {
-        true => format!("{} (redacted)", String::from_utf8_lossy(&words[..kept].join(&b' '))),
-        false => String::from_utf8_lossy(line).into_owned(),
-    }
-}
-
-/// Returns the indexes of the arguments of a command line that may have secrets in them.
-pub fn secret_arguments<A: AsRef<[u8]>>(args: &[A]) -> Vec<usize> {
-    let has_secrets = |name: &[u8]| {
-        [&b"user"[..], b"rename-command"].iter().any(|known| name.eq_ignore_ascii_case(known))
-            || Id::find(name).is_some_and(|id| id.directive().sensitive)
-    };
-    let (mut secrets, mut is_secret, mut has_value) = (Vec::new(), false, true);
-    for (at, arg) in args.iter().map(AsRef::as_ref).enumerate() {
-        match arg.strip_prefix(b"--").filter(|_| has_value || !is_secret) {
-            Some(option) => {
-                let name = option.split(u8::is_ascii_whitespace).next().unwrap_or_default();
-                (is_secret, has_value) = (has_secrets(name), name != option);
-            }
-            None => has_value = true,
-        }
-        secrets.extend((is_secret && has_value).then_some(at));
-    }
-    secrets
+fn edited_above(name: &str) -> String {
+    format!("CONFIG REWRITE has added this line, and an earlier '{name}' contradicts it. Keep one of them")
 }
 
 fn trim(line: &[u8]) -> &[u8] {
@@ -373,7 +391,7 @@ fn trim(line: &[u8]) -> &[u8] {
 }
 
 /// Returns the known name that is most like this one, if it is so near that the name may be a typing error.
-fn nearest(name: &[u8]) -> Option<&'static str> {
+pub(crate) fn nearest(name: &[u8]) -> Option<&'static str> {
     // Such a name is too long to be near any known one.
     if name.len() > 64 {
         return None;

@@ -17,6 +17,7 @@ pub struct Config {
     pub(crate) not_in_force: BTreeMap<Id, Value>,
     pub(crate) users: Arc<acl::Users>,
     pub(crate) renames: Arc<acl::Renames>,
+    pub(crate) included: Arc<crate::included::Included>,
 }
 
 impl Default for Config {
@@ -26,6 +27,7 @@ impl Default for Config {
             not_in_force: BTreeMap::new(),
             users: Arc::default(),
             renames: Arc::default(),
+            included: Arc::default(),
         }
     }
 }

@@ -394,8 +394,8 @@ fn errors_at_start_name_the_line() {
             "maxmemmory 1gb",
             "1\n>>> 'maxmemmory 1gb'\nBad directive or wrong number of arguments\nDid you mean 'maxmemory'?",
         ),
-        ("xyzzyplugh 1", "1\n>>> 'xyzzyplugh 1'\nBad directive or wrong number of arguments"),
-        ("sentinel monitor", "1\n>>> 'sentinel monitor'\nsentinel directive while not in sentinel mode"),
+        ("xyzzyplugh 1", "1\n>>> 'xyzzyplugh (redacted)'\nBad directive or wrong number of arguments"),
+        ("sentinel monitor", "1\n>>> 'sentinel (redacted)'\nsentinel directive while not in sentinel mode"),
     ];
     for (text, expected) in cases {
         assert_eq!(load(text), Err(format!("{head}{expected}")), "{text}");
@@ -549,6 +549,10 @@ fn a_byte_order_mark_is_skipped_and_utf16_is_named() {
         let launched = from_command_line(args, &mut OneFile(marked.into())).expect("good");
         assert_eq!((launched.config.port(), launched.config.timeout()), (7000, 5), "{args:?}");
         assert!(launched.config.rewrite(marked.as_bytes()).starts_with(b"port 7000\ntimeout 5\n"));
+        let with_cr = b"# mine\rport 7000\rtimeout 5\r";
+        assert_eq!(from_command_line(args, &mut OneFile(with_cr.into())).expect("good").config.timeout(), 5);
+        assert!(launched.config.rewrite(with_cr).starts_with(b"# mine\nport 7000\ntimeout 5\n"));
+        assert!(launched.config.checked_rewrite(b"\xff\xfe#\0").expect_err("UTF-16").contains("UTF-16"));
         for with_mark in [true, false] {
             for big_endian in [true, false] {
                 let bytes =

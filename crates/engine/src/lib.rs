@@ -537,7 +537,8 @@ impl Engine {
             reply.ok();
             return after_command(session, reply, mark, mode, watch);
         }
-        let is_exec = matches!(error, CommandError::WrongArity("exec"));
+        let is_exec = matches!(error, CommandError::WrongArity("exec"))
+            || matches!((error, row), (CommandError::NoAuth, Some((_, row))) if row.name == "exec");
         match is_exec {
             true => self.write_error(reply, &CommandError::exec_refused(error)),
             false => self.write_error(reply, error),

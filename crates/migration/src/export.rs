@@ -314,7 +314,7 @@ impl Export {
         match (self.job.state, line.starts_with('+')) {
             (State::ReadingAuthResponse, true) => self.establish(now_ms),
             (State::ReadingAuthResponse, false) => {
-                self.fail(now_ms, &format!("Failed to AUTH to target node: {line:.200}"))
+                self.fail(now_ms, &format!("Failed to AUTH to target node: {}", resp::refusal_of_login(line)))
             }
             (_, true) => {
                 self.send(&Step::Ack);

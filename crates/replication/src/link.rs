@@ -361,7 +361,9 @@ fn reply_to(asked: AwaitedReply, line: &[u8]) -> Result<Option<Event<'static>>, 
                 false => Err(LinkError::Ping(text(line))),
             }
         }
-        AwaitedReply::Auth if is_error => Err(LinkError::Auth(text(line))),
+        AwaitedReply::Auth if is_error => {
+            Err(LinkError::Auth(resp::refusal_of_login(&text(line)).to_owned()))
+        }
         // Other servers do not know the option, and give another error.
         AwaitedReply::Identity if line.starts_with(b"-WRONGNODE") => Err(LinkError::AnotherNode),
         AwaitedReply::Optional(what) if is_error => Ok(Some(Event::Refused { what, reply: text(line) })),

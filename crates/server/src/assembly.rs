@@ -89,7 +89,7 @@ pub fn assemble(
     bells: Vec<Bell>,
     avoid: &[usize],
 ) -> Result<(ControlPlane, Vec<MakeApp>), Box<dyn Error>> {
-    let (config, shared_users) = admin::load_users_at_start(config)?;
+    let (config, stored_users) = admin::load_users_at_start(config)?;
     let (config, cores) = (&Arc::new(config), bells.len());
     let engine = if facts.uses_epoll { Engine::Epoll } else { Engine::Uring };
     let unix_path = config.unixsocket().map(|path| String::from_utf8_lossy(path).into_owned());
@@ -146,7 +146,7 @@ pub fn assemble(
     let executor = admin::start(admin::Parts {
         config: Arc::clone(config),
         published: Arc::clone(&published),
-        shared_users,
+        stored_users,
         config_file,
         facts: Arc::clone(&facts),
         cores: core_boxes.clone(),

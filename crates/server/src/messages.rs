@@ -41,6 +41,8 @@ pub enum ToAdmin {
     },
     /// The cluster's executor uses the configuration with this number.
     BusConfigApplied(u64),
+    /// With `acl-cluster`: the node's place in its cluster has changed.
+    Membership(Membership),
     /// The node now follows the primary with this host and port, or none. The directive `replicaof` has to show it.
     Follows(Option<(String, u16)>),
     /// The node has started.
@@ -260,4 +262,13 @@ pub enum LinkEvent {
     Written(LinkId, usize),
     /// A link is closed or broken.
     Closed(LinkId),
+}
+
+/// Whether a node is a part of a cluster yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Membership {
+    /// Whether it knows another node, or is meeting one.
+    pub knows_others: bool,
+    /// Whether it is a primary with slots.
+    pub has_slots: bool,
 }

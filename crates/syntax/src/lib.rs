@@ -1,5 +1,6 @@
-//! Two small languages of Redis that commands, configuration files and ACL rules share: glob patterns, and lines of quoted
-//! arguments.
+//! Small languages of Redis that commands, configuration files and ACL rules share: glob patterns, lines of quoted
+//! arguments, and files of such lines.
 
 pub mod arguments;
 pub mod glob;
+pub mod lines;

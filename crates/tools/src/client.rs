@@ -79,9 +79,9 @@ impl Access {
                 let mut line = Vec::new();
                 let file = File::open(path).map_err(in_file)?;
                 BufReader::new(file.take(LONGEST_PASSWORD)).read_until(b'\n', &mut line).map_err(in_file)?;
-                let end = line.iter().rposition(|byte| !b"\r\n".contains(byte)).map_or(0, |last| last + 1);
-                line.truncate(end);
-                Some(line)
+                config::lines::check(&line).map_err(|why| in_file(io::Error::other(why)))?;
+                let password = config::lines::split(&line).next().unwrap_or_default();
+                Some(password.to_vec())
             }
             None => std::env::var_os(PASSWORD_VARIABLE).map(OsString::into_vec),
         };
@@ -112,7 +112,9 @@ impl Client {
             let mut args = vec![&b"AUTH"[..]];
             args.extend(login.user.as_ref().map(String::as_bytes));
             args.push(password);
-            client.call(&args)?;
+            if let Response::Error(error) = client.try_call(&args)? {
+                return Err(format!("{address} answers AUTH with: {}", resp::refusal_of_login(&error)).into());
+            }
         }
         Ok(client)
     }

@@ -1,7 +1,7 @@
 //! Tests ACL rules with any text: as the rules of one user, a line each; as an ACL file; and as a message of `acl-cluster`.
 //! What is accepted is written in each of these forms, and must be read back as the same user.
 
-use acl::sharing::{self, Ledger, Sharing};
+use acl::sharing::{self, Change, Ledger, Sharing};
 use acl::{Context, User, Users};
 use commands::error::Way;
 use commands::rights::{self, Call};
@@ -12,23 +12,25 @@ use resp::OwnedBatch;
 pub fn check(text: &[u8]) {
     let context = Context { catalog: acl_catalog(), all_channels: false, keeps_unknown_names: false };
     let lines: Vec<&[u8]> = text.split(|&byte| byte == b'\n').collect();
-    let mut users = acl::read_file("file", text, None, context).unwrap_or_default();
+    let mut users = acl::read_file("file", text, context).unwrap_or_default().users;
     if let Ok(user) = User::new(b"user", context).expect("a name").with_rules(&lines, context) {
         ask_about_commands(&user, &lines);
         users.put(user).expect("there is room");
     }
     let elsewhere = Context { all_channels: true, ..context };
-    assert_eq!(acl::read_file("file", &acl::write_file(&users), None, elsewhere).as_ref(), Ok(&users));
+    let read = acl::read_file("file", &acl::write_file(&users), elsewhere);
+    assert_eq!(read.map(|filed| filed.users).as_ref(), Ok(&users));
 
     let names: Vec<_> = users.iter().map(|user| user.name().clone()).collect();
     let mut ledger = Ledger::default();
-    ledger.merge(ledger.stamp(1, &names, &users));
+    ledger
+        .record(&names, Change { now_ms: 1, before: &users, after: &users, is_alone: false, is_load: false });
     let (sent, mut received) =
         (Ledger::from_text(&ledger.to_text()).expect("our own text"), Users::default());
     assert_eq!(sharing::apply(sent.entries(), &mut received, elsewhere), Vec::<String>::new());
     assert_eq!(received, users);
 
-    if let Ok(changes) = Sharing::new(ledger).handle_message(1, text) {
+    if let Ok(changes) = Sharing::new(ledger).handle_message(1, 1, text, &users) {
         sharing::apply(&changes, &mut received, context);
     }
 }

@@ -32,6 +32,7 @@ fn monitor(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     let (audience, seat) = (&cx.facts.node.audience, cx.session.seat);
     let monitor = cx.session.monitor.get_or_insert_with(|| Arc::new(Subscriptions::new(audience, seat)));
     monitor.add(Kind::Monitor, b"");
+    cx.session.rely_on(cx.config.users());
     reply.ok();
     Ok(())
 }

@@ -3,6 +3,7 @@
 //! 1. The keys are those by which the command is routed ([`Command::for_each_key`]), and a handler touches no others. If the
 //!    arguments do not tell where keys are, the handler refuses them. SORT asks for its patterns itself.
 //! 2. Admission calls [`permit`], and ACL DRYRUN calls [`check`], so both decide alike.
+//! 3. A link, which gets or writes data without further commands, lasts only as long as [`may_keep_link`] holds.
 
 use crate::error::{CommandError, Denial, Way};
 use crate::framework::table::{Categories, Command, Flags, KeyFlags, KeySpec, Trait};
@@ -11,7 +12,7 @@ use crate::spec::key_flags::{ACCESS, DELETE, INSERT, NOT_KEY, OW, RM, RO, RW, UP
 use crate::state::acl_log::{Attempt, LONGEST_NAME};
 use crate::state::facts::NodeFacts;
 use crate::state::Session;
-use acl::{Access, Databases, Reason, User, UserId};
+use acl::{Access, Databases, Reason, User, UserId, Users};
 use config::Config;
 use resp::Args;
 
@@ -66,11 +67,33 @@ pub fn check(user: &User, call: &Call<'_>, way: Way, longest: usize) -> Result<(
     })
 }
 
+/// Whether a user may keep the link that the command with this name has begun: the user exists, is on, and has the command.
+pub fn may_keep_link(users: &Users, user: UserId, command: &str) -> bool {
+    user == UserId::NODE || users.get(user).is_some_and(|user| user.is_on() && has_command(user, command, 0))
+}
+
+/// Whether a user has the command with this name, together with the first `databases` databases.
+pub(crate) fn has_command(user: &User, command: &str, databases: u16) -> bool {
+    crate::acl_catalog()
+        .find(command.as_bytes())
+        .is_some_and(|index| user.has_command(index, databases.into()))
+}
+
+/// Whether a client may hear of the keys in a database.
+pub(crate) fn sees_database(config: &Config, session: &Session, db: u16) -> bool {
+    session.user == UserId::NODE
+        || config.users().get(session.user).is_some_and(|user| user.has_database(db.into()))
+}
+
 /// Adds a refusal to ACL LOG if it is for the lack of a right.
 #[cold]
 pub fn log_denial(error: &CommandError, session: &Session, node: &NodeFacts, config: &Config, now: Now) {
     if let CommandError::Denied(denial) = error {
         let Denial { reason, object, user, way } = &**denial;
+        // Clients try this on each connection, and go on without it. Its refusals would hide the real ones.
+        if *reason == Reason::Command && object == b"client|maint_notifications" {
+            return;
+        }
         let attempt = Attempt { refused: (*reason).into(), object, user, way: *way };
         node.acl_log.add(attempt, session, now.unix_ms(), config.acllog_max_len());
     }
@@ -119,6 +142,7 @@ impl acl::Call for Call<'_> {
         let uses_data =
             has_keys || row.categories.has(Categories::KEYSPACE.or(Categories::READ).or(Categories::WRITE));
         let own = (uses_data && !allowed.contains(self.db.into())).then_some(0);
+        let all = || (0..databases).any(|db| !allowed.contains(db)).then_some(0);
         match row.name {
             "select" => [1].into_iter().find(is_refused),
             "swapdb" => [1, 2].into_iter().find(is_refused),
@@ -127,8 +151,13 @@ impl acl::Call for Call<'_> {
                 let mut targets = (4..args.len()).filter(|&at| args.get(at - 1).eq_ignore_ascii_case(b"db"));
                 targets.find(is_refused).map(|_| 0).or(own)
             }
-            "flushall" | "cluster|flushslot" | "trimslots" => {
-                (0..databases).any(|db| !allowed.contains(db)).then_some(0)
+            "flushall" | "cluster|flushslot" | "trimslots" => all(),
+            // Tracking knows no databases, so BCAST tells the names of the keys in all of them.
+            "client|tracking" if args.from(3).iter().any(|option| option.eq_ignore_ascii_case(b"bcast")) => {
+                all()
+            }
+            "cluster|getkeysinslot" | "cluster|countkeysinslot" => {
+                (!allowed.contains(self.db.into())).then_some(0)
             }
             _ => own,
         }

@@ -97,7 +97,7 @@ fn a_job_tells_why_it_has_failed() {
             1,
             (
                 |export| export.handle_bytes(0, b"-WRONGPASS no\r\n"),
-                "Failed to AUTH to target node: -WRONGPASS no",
+                "Failed to AUTH to target node: -WRONGPASS",
             ),
         ),
         (

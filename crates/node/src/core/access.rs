@@ -2,9 +2,11 @@
 //!
 //! Admission checks each command. What is here ends connections, which last longer than a command.
 //!
-//! 1. A client is closed when its user is deleted, or loses a channel to which the client subscribes. The core does that
-//!    before it acknowledges the new users.
+//! 1. A client is closed when its user is deleted, or loses the right to something that the node sends it: a channel, MONITOR
+//!    or broadcasts of tracking. The core does that before it acknowledges the new users.
 //! 2. A batch may log in or subscribe on a core that has older users than the connection's own. It is looked at when it is home.
+//!
+//! Not here: the links of replicas and imports, whose sockets the control plane has.
 
 use super::{table, Core};
 use crate::connection::{Connection, Whereabouts};
@@ -33,13 +35,13 @@ impl Core {
         }
     }
 
-    /// The users have changed: closes the clients and the links of replicas that have lost their rights.
+    /// The users have changed: closes the clients that have lost their rights.
     pub(super) fn end_clients_without_rights(&mut self) {
-        let users = self.engine.config.users();
+        let config = &self.engine.config;
         let has_lost = |connection: &&Connection| {
             !connection.gone
                 && !waits_for_configuration(connection)
-                && connection.session.has_lost_rights(users)
+                && connection.session.has_lost_rights(config)
         };
         let ended = self
             .connections
@@ -48,11 +50,6 @@ impl Core {
             .filter(has_lost)
             .map(|c| c.id)
             .collect();
-        if self.id == 0 {
-            let facts = &mut self.engine.facts;
-            let links = facts.replication.replicas.iter().map(|replica| &replica.client);
-            facts.killed_links.extend(links.filter(|link| users.has_lost(link.user)).map(|link| link.id));
-        }
         self.end_clients(ended);
     }
 
@@ -62,14 +59,14 @@ impl Core {
         let users = self.engine.config.users();
         session.rights_version < users.version() && {
             session.rights_version = users.version();
-            session.has_lost_rights(users)
+            session.has_lost_rights(&self.engine.config)
         }
     }
 
     /// Ends a client whose batch is home. It gets its replies, unless there may be messages among them that it must not have.
     pub(super) fn end_without_rights(&mut self, connection: &mut Connection) {
         connection.session.close = true;
-        if connection.session.subscriptions.is_some() && !connection.gone {
+        if connection.session.gets_pushes() && !connection.gone {
             self.end_connection(connection);
         }
     }

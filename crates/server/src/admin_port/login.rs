@@ -7,7 +7,7 @@ use crate::encryption::names_of_user;
 use commands::acl_log::{Attempt, Refused};
 use commands::error::Way;
 use commands::Session;
-use config::{Config, TlsAuthClients};
+use config::{Config, TlsAuthClients, TlsUserField};
 use http::{Request, Response, Status};
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -23,17 +23,20 @@ pub struct Peer {
     has_certificate: Option<bool>,
     /// The names in its certificate that may be those of users.
     names: Vec<String>,
+    /// The field that has these names. They count while `tls-auth-clients-user` names it.
+    field: TlsUserField,
 }
 
 impl Peer {
     pub fn new(remote: SocketAddr, local: SocketAddr) -> Peer {
-        Peer { remote, local, has_certificate: None, names: Vec::new() }
+        Peer { remote, local, has_certificate: None, names: Vec::new(), field: TlsUserField::Off }
     }
 
     /// The handshake of TLS is done.
     pub fn handle_handshake(&mut self, session: &tls::Session, config: &Config) {
         (self.has_certificate, self.names) =
             (Some(session.has_peer_certificate()), names_of_user(session, config));
+        self.field = config.tls_auth_clients_user();
     }
 
     fn session(&self) -> Session {
@@ -77,9 +80,9 @@ pub fn log_in(node: &Rc<Node>, request: &Request, peer: &Peer) -> Result<Client,
             })?
         }
         None => {
-            let named =
-                peer.names.iter().find_map(|name| users.find(name.as_bytes()).filter(|it| it.1.is_on()));
-            if let (None, Some(name)) = (named, peer.names.first()) {
+            let names = if peer.field == config.tls_auth_clients_user() { &peer.names[..] } else { &[] };
+            let named = names.iter().find_map(|name| users.find(name.as_bytes()).filter(|it| it.1.is_on()));
+            if let (None, Some(name)) = (named, names.first()) {
                 refuse(Refused::Certificate, b"", name.as_bytes());
             }
             let user = named.map(|(id, _)| id).or((!users.need_login()).then_some(acl::UserId::DEFAULT));

@@ -48,8 +48,8 @@ pub struct Parts {
     pub config: Arc<Config>,
     /// Gets each new configuration.
     pub published: Arc<Published>,
-    /// The node's part in `acl-cluster`, if that is on.
-    pub shared_users: Option<users::SharedUsers>,
+    /// What the ACL file and the ledger of `acl-cluster` say.
+    pub stored_users: users::StoredUsers,
     /// The file that CONFIG REWRITE writes.
     pub config_file: Option<PathBuf>,
     /// Facts of the node that do not change.
@@ -86,6 +86,8 @@ struct Admin {
     config: Arc<Config>,
     published: Arc<Published>,
     shared_users: Option<users::SharedUsers>,
+    /// What the ACL file said when it was last read or written.
+    filed_users: acl::Filed,
     config_file: Option<PathBuf>,
     facts: Arc<NodeFacts>,
     cores: Vec<Sender<Inbound>>,
@@ -137,7 +139,8 @@ async fn run(cx: Ctx, parts: Parts) {
     let mut admin = Admin {
         config,
         published: parts.published,
-        shared_users: parts.shared_users,
+        shared_users: parts.stored_users.shared,
+        filed_users: parts.stored_users.filed,
         config_file,
         facts,
         cores,
@@ -186,6 +189,7 @@ async fn run(cx: Ctx, parts: Parts) {
                 admin.tell_if_ready();
             }
             ToAdmin::Users(from, text) => admin.receive_users(from, &text).await,
+            ToAdmin::Membership(membership) => admin.note_membership(membership),
             ToAdmin::Restored => {
                 admin.is_loading = false;
                 admin.tell_if_ready();
@@ -290,10 +294,10 @@ impl Admin {
         for action in actions {
             match action {
                 ControlAction::PublishConfig => awaited = Some(self.publish(config.clone()).await),
-                ControlAction::ShareUsers(names) => done = self.share_users(cx, &names, &config).await,
+                ControlAction::ShareUsers(names) => done = self.share_users(cx, &names, &config, false).await,
                 ControlAction::LoadUsers => match self.load_users(cx, &mut config).await {
                     Ok(names) => {
-                        done = self.share_users(cx, &names, &config).await;
+                        done = self.share_users(cx, &names, &config, true).await;
                         awaited = Some(self.publish(config.clone()).await);
                     }
                     Err(error) => done = Err(error),
@@ -556,14 +560,18 @@ impl Admin {
     /// Runs CONFIG REWRITE. Fails if the node has no configuration file, or if the file cannot be read or written.
     async fn rewrite(&self, cx: &Ctx) -> Result<(), String> {
         let file = self.config_file.clone().ok_or("the server is running without a config file")?;
-        let config = Arc::clone(&self.config);
+        let config = self.config_to_rewrite()?;
         let write = move || -> io::Result<()> {
             let old = match std::fs::read(&file) {
                 Ok(old) => old,
                 Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
                 Err(error) => return Err(error),
             };
-            replace_file(&file, &config.rewrite(&old), Durability::PowerLoss)
+            replace_file(
+                &file,
+                &config.checked_rewrite(&old).map_err(io::Error::other)?,
+                Durability::PowerLoss,
+            )
         };
         cx.spawn_io(write).await.map_err(|error| error.to_string())
     }

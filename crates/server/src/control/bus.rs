@@ -27,7 +27,7 @@ mod settings;
 mod watch;
 
 use crate::core::lines::Lines;
-use crate::messages::{ForCluster, ForExports, Inbound, ToAdmin, ToBus, ToHub};
+use crate::messages::{ForCluster, ForExports, Inbound, Membership, ToAdmin, ToBus, ToHub};
 use cluster::balance::Memory;
 use cluster::{Cluster, LinkId, LogLevel, Output, RoutingMap};
 use commands::facts::NodeFacts;
@@ -266,6 +266,7 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
         searches: Vec::new(),
         ends_by_ms: None,
     };
+    let mut membership = None;
     while let Some(event) = inbox.recv().await {
         driver.handle(event).await;
         for _ in 1..MOST_TOGETHER {
@@ -274,6 +275,7 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
         }
         driver.carry_out().await;
         driver.arrived.hand_over(&driver.cores);
+        driver.tell_membership(&mut membership);
         driver.release_replies().await;
         driver.end_hand_over().await;
     }
@@ -294,6 +296,17 @@ async fn resolve(events: Sender<ToBus>, name: String) {
 }
 
 impl Driver {
+    /// With `acl-cluster`: tells the admin executor whether this node is alone, if that is not what it was `told` last.
+    fn tell_membership(&self, told: &mut Option<Membership>) {
+        if self.config.acl_cluster() {
+            let now =
+                Membership { knows_others: self.cluster.knows_others(), has_slots: self.cluster.leads() };
+            if *told != Some(now) && self.admin.try_push(ToAdmin::Membership(now)).is_ok() {
+                *told = Some(now);
+            }
+        }
+    }
+
     async fn handle(&mut self, event: ToBus) {
         let now_ms = runtime::clock::unix_ms();
         match event {

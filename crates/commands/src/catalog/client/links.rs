@@ -1,4 +1,4 @@
-//! The links to replicas and to the primary as clients. The control plane has their sockets, so no core lists them.
+//! The links to replicas, to the primary and of imports as clients. The control plane has their sockets, so no core lists them.
 
 use crate::framework::{ClientRow, Table, Visit};
 use crate::state::facts::LinkClient;
@@ -34,5 +34,10 @@ pub(super) fn rows(visit: &Visit<'_>) -> Vec<ClientRow> {
     });
     // As in Redis, the primary is a client while its stream comes.
     let primary = facts.primary.iter().filter(|_| facts.link_up);
-    replicas.chain(primary.map(|primary| row(&primary.client, primary.heard_ms, "M", &["ping"]))).collect()
+    let now_ms = visit.now.unix_ms();
+    let imports = facts.imports.iter().map(|link| row(link, now_ms, "i", &["cluster", "syncslots", "ack"]));
+    replicas
+        .chain(imports)
+        .chain(primary.map(|primary| row(&primary.client, primary.heard_ms, "M", &["ping"])))
+        .collect()
 }

@@ -22,6 +22,8 @@ pub(super) enum ClientType {
     Primary,
     Replica,
     PubSub,
+    /// The link of an import, which no type selects.
+    Import,
 }
 
 impl ClientType {
@@ -42,6 +44,7 @@ impl ClientType {
         match row.flags {
             flags if flags.contains('M') => ClientType::Primary,
             flags if flags.contains('S') => ClientType::Replica,
+            flags if flags.contains('i') => ClientType::Import,
             _ if session.subscriptions.is_some() => ClientType::PubSub,
             _ => ClientType::Normal,
         }

@@ -64,6 +64,7 @@ pub(super) fn finish(cx: &mut Exec<'_>, args: Args<'_>, gathered: Gathered, repl
         new.is_on = true;
         add_prefixes(&mut new, &old, &prefixes)?;
         let session = &mut *cx.session;
+        session.rely_on(cx.config.users());
         let audience = &cx.facts.node.audience;
         session.tracker.get_or_insert_with(|| Tracker::new(audience, session.id, session.seat)).set(new);
     } else if word.eq_ignore_ascii_case(b"off") {

@@ -23,6 +23,8 @@ pub struct ReplicationFacts {
     pub primary: Option<PrimaryFacts>,
     /// The replicas that follow this node.
     pub replicas: Vec<ReplicaRow>,
+    /// The links by which this node imports slots.
+    pub imports: Vec<LinkClient>,
     /// The replication id of this node's history.
     pub id: ReplicationId,
     /// The previous replication id, and the highest offset for which a replica may use it.
@@ -107,7 +109,7 @@ pub struct PrimaryFacts {
     pub client: LinkClient,
 }
 
-/// The connection to a replica or to the primary, as CLIENT LIST and CLIENT KILL know it.
+/// The connection to a replica, to the primary or to the source of an import, as CLIENT LIST and CLIENT KILL know it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LinkClient {
     /// The id of the client. A replica keeps the one that it had before PSYNC.
@@ -120,6 +122,8 @@ pub struct LinkClient {
     pub name: Option<Arc<[u8]>>,
     /// The user as which a replica has logged in.
     pub user: acl::UserId,
+    /// The command with which that user has begun the link.
+    pub command: &'static str,
     /// When the link began, in unix milliseconds.
     pub since_ms: u64,
     /// How many bytes wait to be sent.
@@ -129,6 +133,17 @@ pub struct LinkClient {
 impl LinkClient {
     /// The ids of connections that this node makes begin here, far above those of the clients that connect to it.
     pub const FIRST_OWN_ID: u64 = 1 << 48;
+
+    /// Returns the link that a client begins with this command.
+    pub fn of(session: &crate::Session, command: &'static str, since_ms: u64) -> LinkClient {
+        let crate::Session { id, peer, local, name, user, .. } = session.clone();
+        LinkClient { id, peer, local, name, user, command, since_ms, unsent: 0 }
+    }
+
+    /// Whether the link has to end, because its user is deleted, is off, or has lost the command.
+    pub fn is_revoked(&self, users: &acl::Users) -> bool {
+        !crate::rights::may_keep_link(users, self.user, self.command)
+    }
 }
 
 impl PrimaryFacts {

@@ -2,6 +2,7 @@
 //!
 //! 1. A command goes to another node only if the user may run it on this one. The other node checks it again.
 //! 2. Connections use TLS if `tls-cluster` is set. They log in with the password of the request, and are kept for that login.
+//!    A kept one logs in again for each question, so a user that the other node has revoked gets no more answers.
 //! 3. Time, the size of replies and the number of connections have bounds. A refused password is not tried again at once.
 
 use super::rights::Identity;
@@ -113,34 +114,41 @@ impl Peers {
         commands.iter().for_each(|command| write_command(&mut request, *command));
         // The node may have closed a kept connection. Then a new one is tried.
         if let Some(mut stream) = self.take(&target)? {
-            if let Ok(replies) = exchange(&mut stream, &request, commands.len()).await {
-                self.keep(target, Ok(stream));
-                return Ok(replies);
+            if let Ok(verdict) = self.log_in(&target, &mut stream).await {
+                verdict?;
+                if let Ok(replies) = exchange(&mut stream, &request, commands.len()).await {
+                    self.keep(target, Ok(stream));
+                    return Ok(replies);
+                }
             }
         }
-        let mut stream = self.log_in(&target).await?;
+        if target.identity.password.is_none() && target.identity.user != b"default" {
+            return Err("a login by certificate holds only on this node".into());
+        }
+        let mut stream = self.node.connect(&target.ip, target.port, CONNECT_WITHIN).await.map_err(failure)?;
+        self.log_in(&target, &mut stream).await.map_err(failure)??;
         let replies = exchange(&mut stream, &request, commands.len()).await.map_err(failure)?;
         self.keep(target, Ok(stream));
         Ok(replies)
     }
 
-    async fn log_in(&self, target: &Target) -> Result<Stream, String> {
+    /// Logs in, and returns the reason if that is refused. Fails if the connection does.
+    async fn log_in(&self, target: &Target, stream: &mut Stream) -> io::Result<Result<(), String>> {
         let Identity { user, password, .. } = &*target.identity;
-        if password.is_none() && user != b"default" {
-            return Err("a login by certificate holds only on this node".into());
-        }
-        let mut stream = self.node.connect(&target.ip, target.port, CONNECT_WITHIN).await.map_err(failure)?;
-        let Some(password) = password else { return Ok(stream) };
         let mut request = Vec::new();
-        write_command(&mut request, [&b"AUTH"[..], user, password]);
-        if let [Response::Error(error)] = &exchange(&mut stream, &request, 1).await.map_err(failure)?[..] {
+        match password {
+            Some(password) => write_command(&mut request, [&b"AUTH"[..], user, password]),
+            // The connection becomes a new one, which is not admitted if `default` has got a password.
+            None => write_command(&mut request, ["RESET"]),
+        }
+        if let ([Response::Error(error)], Some(_)) = (&exchange(stream, &request, 1).await?[..], password) {
             // The rest of an error may quote the command, with the password.
             let code: String = error.chars().take_while(char::is_ascii_uppercase).take(16).collect();
             let reason = format!("it refuses the login with {code}");
             self.keep(target.clone(), Err(reason.clone()));
-            return Err(reason);
+            return Ok(Err(reason));
         }
-        Ok(stream)
+        Ok(Ok(()))
     }
 
     /// Takes the kept connection to a target. Fails if the target has lately refused the login.

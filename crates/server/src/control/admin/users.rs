@@ -6,16 +6,17 @@
 //!     another node:  ledger --> all cores; the file within a second
 //! ```
 //!
-//! Not here: what is sent when, and which change wins (`acl::sharing`).
+//! Not here: what is sent when, and which change wins (`acl::sharing`); what ACL LOAD keeps (`acl::Filed`).
 
 use super::Admin;
 use crate::control::storage::places::path;
-use crate::messages::ToBus;
-use acl::sharing::{self, Ledger, Sharing};
-use acl::Users;
+use crate::messages::{Membership, ToBus};
+use acl::sharing::{self, Change, Ledger, Sharing};
+use acl::Filed;
 use cluster::NodeId;
 use commands::{acl_catalog, reason, CommandError};
 use config::Config;
+use runtime::clock::unix_ms;
 use runtime::control::{read_file, replace_secret_file, unless_missing, Ctx};
 use std::io;
 use std::path::PathBuf;
@@ -23,6 +24,17 @@ use std::sync::Arc;
 
 /// Seconds between two lines in the log about one lasting problem.
 const QUIET_S: u32 = 60;
+
+const TWO_PASSWORDS: &str =
+    "'requirepass' is none of the passwords that the ACL file gives the user 'default'";
+
+/// What a node has stored about users, beside its configuration.
+pub struct StoredUsers {
+    /// The users of `aclfile`.
+    pub filed: Filed,
+    /// The node's part in `acl-cluster`, if that is on.
+    pub shared: Option<SharedUsers>,
+}
 
 /// This node's part in `acl-cluster`.
 pub struct SharedUsers {
@@ -32,19 +44,36 @@ pub struct SharedUsers {
     is_unsaved: bool,
     /// Seconds until the next problem is logged.
     quiet_s: u32,
+    /// Whether the node knows no other node and has no slots.
+    is_alone: bool,
 }
 
-/// Returns the configuration with the users of `aclfile` and of the stored ledger. Fails if one of the two cannot be read.
-pub fn load_at_start(config: &Config) -> Result<(Config, Option<SharedUsers>), String> {
-    let mut config = config.clone();
+/// Returns the configuration with the users of `aclfile` and of the stored ledger. Fails if one of the two cannot be read, or if
+/// the file contradicts `requirepass`.
+pub fn load_at_start(config: &Config) -> Result<(Config, StoredUsers), String> {
+    let aborting = |why| format!("Aborting startup because of ACL errors: {why}");
+    let (mut config, mut filed) = (config.clone(), Filed::default());
     if config.aclfile().is_some() {
-        let users =
-            read_acl_file(&config).map_err(|why| format!("Aborting startup because of ACL errors: {why}"))?;
-        config.users_mut().replace_by(&users);
+        filed = read_acl_file(&config).map_err(aborting)?;
+        let default = config.with_requirepass(filed.users.default_user());
+        config.users_mut().replace_by(&filed.users);
+        config.users_mut().put_default(default);
     }
-    if !config.acl_cluster() {
-        return Ok((config, None));
+    let shared = config.acl_cluster().then(|| load_ledger(&mut config, &mut filed)).transpose()?;
+    if contradicts(&config, &filed, shared.as_ref()) {
+        return Err(aborting(format!("{TWO_PASSWORDS}. Keep one of them.")));
     }
+    Ok((config, StoredUsers { filed, shared }))
+}
+
+/// Whether `requirepass` and the ACL file give `default` other passwords, and the ledger does not settle that.
+fn contradicts(config: &Config, filed: &Filed, shared: Option<&SharedUsers>) -> bool {
+    config.contradicts_requirepass(filed.users.default_user())
+        && shared.is_none_or(|shared| shared.sharing.ledger().find(acl::DEFAULT).is_none())
+}
+
+/// Reads the stored ledger, and lays its users over those of the configuration.
+fn load_ledger(config: &mut Config, filed: &mut Filed) -> Result<SharedUsers, String> {
     let file = path(&[config.cluster_config_file().unwrap_or(b"nodes.conf"), b".users"].concat()).to_owned();
     let ledger = match unless_missing(read_file(&file)).map_err(|error| reason(&error)) {
         Ok(Some(text)) => Ledger::from_text(&text).map_err(|damage| damage.to_string()),
@@ -58,31 +87,56 @@ pub fn load_at_start(config: &Config) -> Result<(Config, Option<SharedUsers>), S
         )
     })?;
     let own = config.users().clone();
-    apply(ledger.entries(), &mut config);
+    apply(ledger.entries(), config, u64::MAX);
     for user in own.iter().filter(|user| config.users().find(user.name()).is_none_or(|(_, now)| now != *user))
     {
-        tracing::info!(
+        tracing::warn!(
             "The user '{}' is as the cluster has changed it, not as configured",
             user.name().escape_ascii()
         );
     }
-    Ok((config, Some(SharedUsers { sharing: Sharing::new(ledger), file, is_unsaved: false, quiet_s: 0 })))
+    // A file that was edited after a change is not outdated by it: ACL LOAD takes its line as a new one.
+    let edited_ms = config.aclfile().and_then(|file| modified_ms(path(file))).unwrap_or(0);
+    for entry in ledger.entries().filter(|entry| entry.made_ms() < edited_ms) {
+        if entry.name() != acl::DEFAULT {
+            filed.users.remove(entry.name());
+        } else {
+            filed.has_default = false;
+        }
+    }
+    Ok(SharedUsers { sharing: Sharing::new(ledger), file, is_unsaved: false, quiet_s: 0, is_alone: false })
 }
 
-fn read_acl_file(config: &Config) -> Result<Users, String> {
+fn modified_ms(file: &std::path::Path) -> Option<u64> {
+    let modified = std::fs::metadata(file).ok()?.modified().ok()?;
+    modified.duration_since(std::time::UNIX_EPOCH).ok()?.as_millis().try_into().ok()
+}
+
+fn read_acl_file(config: &Config) -> Result<Filed, String> {
     let file = path(config.aclfile().unwrap_or_default());
     let name = file.display().to_string();
     let text = read_file(file)
         .map_err(|error| format!("Error loading ACLs, opening file '{name}': {}", reason(&error)))?;
-    acl::read_file(&name, &text, config.requirepass(), config.acl_context(acl_catalog()))
-        .map_err(|errors| errors.to_string())
+    acl::read_file(&name, &text, config.acl_context(acl_catalog())).map_err(|errors| errors.to_string())
 }
 
-fn apply<'a>(entries: impl IntoIterator<Item = &'a Arc<sharing::Entry>>, config: &mut Config) {
-    let context = config.acl_context(acl_catalog());
-    sharing::apply(entries, config.users_mut(), context)
-        .iter()
-        .for_each(|complaint| tracing::warn!("{complaint}"));
+/// Makes the users what the entries say. `requirepass` holds against a `nopass` from before the node's start, as in the files.
+fn apply<'a>(
+    entries: impl Iterator<Item = &'a Arc<sharing::Entry>> + Clone,
+    config: &mut Config,
+    started_ms: u64,
+) {
+    let (context, before) = (config.acl_context(acl_catalog()), config.users().default_user().clone());
+    let is_old = entries.clone().any(|entry| entry.name() == acl::DEFAULT && entry.made_ms() < started_ms);
+    let mut complaints = sharing::apply(entries, config.users_mut(), context);
+    let default = config.users().default_user();
+    if is_old && default.takes_any_password() && before.has_password() && config.requirepass().is_some() {
+        let default = default.with_passwords_of(&before);
+        config.users_mut().put_default(default);
+        complaints
+            .push("The user 'default' keeps its password on this node, because 'requirepass' is set".into());
+    }
+    complaints.iter().for_each(|complaint| tracing::warn!("{complaint}"));
 }
 
 impl SharedUsers {
@@ -102,30 +156,69 @@ impl SharedUsers {
 }
 
 impl Admin {
-    /// ACL LOAD: puts the users of the file into `next`, and returns the names of all users that it has or had.
+    /// ACL LOAD: puts the users of the file into `next`, and returns the names of those that the file has or has deleted.
     pub(super) async fn load_users(
-        &self,
+        &mut self,
         cx: &Ctx,
         next: &mut Config,
     ) -> Result<Vec<Arc<[u8]>>, CommandError> {
         let config = Arc::clone(&self.config);
-        let users = cx.spawn_io(move || Ok(read_acl_file(&config))).await.map_err(|error| reason(&error));
-        let users = users.flatten().map_err(|why| CommandError::users_unchanged(&why))?;
+        let filed = cx.spawn_io(move || Ok(read_acl_file(&config))).await.map_err(|error| reason(&error));
+        let filed = filed.flatten().map_err(|why| CommandError::users_unchanged(&why))?;
+        let (mut users, warnings) = filed
+            .reload(&self.filed_users, next.users(), self.shared_users.is_some())
+            .map_err(|problem| CommandError::users_unchanged(&problem.to_string()))?;
+        warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+        if next.users().need_login() {
+            users.put_default(next.with_requirepass(users.default_user()));
+        }
+        let loaded = users.iter().filter(|user| filed.find(user.name()).is_some());
         let gone = next.users().iter().filter(|user| users.find(user.name()).is_none());
-        let names = users.iter().chain(gone).map(|user| Arc::clone(user.name())).collect();
+        let names = loaded.chain(gone).map(|user| Arc::clone(user.name())).collect();
         next.users_mut().replace_by(&users);
+        self.note_acl_file(filed);
         Ok(names)
     }
 
     /// ACL SAVE.
-    pub(super) async fn save_users(&self, cx: &Ctx) -> Result<(), CommandError> {
+    pub(super) async fn save_users(&mut self, cx: &Ctx) -> Result<(), CommandError> {
         let (config, file) =
             (Arc::clone(&self.config), path(self.config.aclfile().unwrap_or_default()).to_owned());
         let write = move || replace_secret_file(&file, &acl::write_file(config.users()));
         cx.spawn_io(write).await.map_err(|error| {
             tracing::warn!("Writing the ACL file for ACL SAVE: {error}");
             CommandError::acl_not_saved()
-        })
+        })?;
+        self.note_acl_file(Filed { users: self.config.users().clone(), has_default: true });
+        Ok(())
+    }
+
+    fn note_acl_file(&mut self, filed: Filed) {
+        if contradicts(&self.config, &filed, self.shared_users.as_ref()) {
+            tracing::warn!("{TWO_PASSWORDS}. The node does not start with both: remove 'requirepass', as CONFIG REWRITE does");
+        }
+        self.filed_users = filed;
+    }
+
+    /// Returns the configuration that CONFIG REWRITE has to write. Fails if the node would not start with it and its ACL file.
+    pub(super) fn config_to_rewrite(&self) -> Result<Config, String> {
+        let mut config = Config::clone(&self.config);
+        if contradicts(&config, &self.filed_users, self.shared_users.as_ref()) {
+            if !self.filed_users.users.default_user().has_passwords_of(config.users().default_user()) {
+                return Err(format!("{TWO_PASSWORDS}. Send ACL SAVE first"));
+            }
+            config.forget_requirepass();
+        }
+        Ok(config)
+    }
+
+    /// Takes what the cluster's executor tells of this node.
+    pub(super) fn note_membership(&mut self, Membership { knows_others, has_slots }: Membership) {
+        let Some(shared) = &mut self.shared_users else { return };
+        shared.is_alone = !knows_others && !has_slots;
+        if has_slots {
+            shared.sharing.handle_slots(unix_ms());
+        }
     }
 
     /// With `acl-cluster`: tells the other nodes what these users are in `next`, and stores that. A user can be locked out
@@ -135,10 +228,13 @@ impl Admin {
         cx: &Ctx,
         names: &[Arc<[u8]>],
         next: &Config,
+        is_load: bool,
     ) -> Result<(), CommandError> {
         let Some(shared) = &mut self.shared_users else { return Ok(()) };
-        let changes = shared.sharing.ledger().stamp(runtime::clock::unix_ms(), names, next.users());
-        shared.sharing.publish(changes);
+        let (before, after) = (self.config.users(), next.users());
+        shared
+            .sharing
+            .publish(names, Change { now_ms: unix_ms(), before, after, is_alone: shared.is_alone, is_load });
         let saved = shared.save(cx).await;
         self.send_users().await;
         saved.map_err(|error| CommandError::users_not_stored(&reason(&error)))
@@ -147,16 +243,17 @@ impl Admin {
     /// Takes another node's message about users.
     pub(super) async fn receive_users(&mut self, from: NodeId, text: &[u8]) {
         let Some(shared) = &mut self.shared_users else { return };
-        match shared.sharing.handle_message(from, text) {
+        match shared.sharing.handle_message(unix_ms(), from, text, self.config.users()) {
             Err(damage) => {
                 shared.complain(format_args!("A message of node {from} about users is ignored: {damage}"))
             }
-            Ok(changes) if changes.is_empty() => {}
+            Ok(changes) if changes.is_empty() => drop(shared.sharing.take_warnings()),
             Ok(changes) => {
                 shared.is_unsaved = true;
                 tracing::info!("Node {from} has sent changes of {} users", changes.len());
+                shared.sharing.take_warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
                 let mut config = Config::clone(&self.config);
-                apply(&changes, &mut config);
+                apply(changes.iter(), &mut config, self.facts.started_ms);
                 self.publish(config).await;
             }
         }

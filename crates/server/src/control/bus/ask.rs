@@ -97,26 +97,29 @@ impl Asker {
             |password| [&b"AUTH"[..]].into_iter().chain(config.masteruser()).chain([password]).collect();
         let mut text = String::new();
         for command in config.masterauth().map(login).into_iter().chain([command.to_vec()]) {
-            let mut bytes = Vec::new();
+            let (mut bytes, is_login) = (Vec::new(), command[0] == b"AUTH");
             resp::write_command(&mut bytes, command);
             writer.write_all(&bytes).await?;
             let timeout = async {
                 cx.sleep(TIMEOUT).await;
                 Err(io::ErrorKind::TimedOut.into())
             };
-            text = futures_lite::future::or(read_text(&mut reader), timeout).await?;
+            text = futures_lite::future::or(read_text(&mut reader, is_login), timeout).await?;
         }
         Ok(text)
     }
 }
 
 /// Reads a status or a bulk string. Fails with any other reply, and with one that is cut short.
-async fn read_text(reader: &mut (impl AsyncBufRead + Unpin)) -> io::Result<String> {
+async fn read_text(reader: &mut (impl AsyncBufRead + Unpin), is_login: bool) -> io::Result<String> {
     let mut line = String::new();
     reader.read_line(&mut line).await?;
     let line = line.trim_end();
     if let Some(status) = line.strip_prefix('+') {
         return Ok(status.to_owned());
+    }
+    if is_login && !line.is_empty() {
+        return Err(io::Error::other(resp::refusal_of_login(line)));
     }
     let length = line.strip_prefix('$').and_then(|length| length.parse().ok());
     let length: u64 =

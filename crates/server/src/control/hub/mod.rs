@@ -214,6 +214,8 @@ impl Hub {
                 self.log.handle_config();
                 self.storage.handle_config();
                 self.replication.handle_config();
+                self.replication.end_revoked_links();
+                self.imports.end_revoked_links();
             }
             ToHub::Replica { core, conn, socket, tls, received } => {
                 let stream = self.env.cx.adopt(socket).map(Stream::from).map(|stream| match tls {
@@ -255,7 +257,10 @@ impl Hub {
             ToReplication::Ran(ran) if self.loading.replays() => self.loading.handle_ran(ran),
             ToReplication::Ran(ran) => self.replication.handle_ran(ran),
             ToReplication::Loaded(loaded) => self.loading.handle_loaded(loaded),
-            ToReplication::KillLinks(ids) => ids.into_iter().for_each(|id| self.replication.kill_link(id)),
+            ToReplication::KillLinks(ids) => ids.into_iter().for_each(|id| {
+                self.replication.kill_link(id);
+                self.imports.kill_link(id);
+            }),
             ToReplication::ChangeReplicationId => self.log.rename_history(),
             ToReplication::SnapshotBegins { id, keys, changes } => {
                 self.snapshots.handle_counts(id, keys, changes)

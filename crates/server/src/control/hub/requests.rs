@@ -81,7 +81,7 @@ impl Hub {
                 return replication.attach(answer, request.session, known, takes_over);
             }
             ReplicationAction::Import { source, name, ranges } => {
-                return self.imports.establish(answer, source, name, ranges);
+                return self.imports.establish(answer, &request.session, source, name, ranges);
             }
             ReplicationAction::Wait { replicas, on_disk, here, until_ms } => {
                 let (client, number) = ((answer.client, request.session.protocol), request.highest);

@@ -89,6 +89,7 @@ impl Imports {
         self.env.until(|| open.connection.borrow().is_some() || open.is_gone.get() || now_ms() > by_ms).await;
         open.is_gone.set(true);
         let (stream, received) = open.connection.take().ok_or(LINK_LOST)?;
+        self.replication.list_import(&open.link, true);
         let (reader, mut writer) = stream.split();
         writer.write_all(b"+OK\r\n").await.map_err(|_| LINK_LOST)?;
         open.handle_bytes(&received);

@@ -20,12 +20,13 @@ use super::hub::env::Env;
 use super::hub::outbox::{Answer, Client};
 use super::hub::Base;
 use super::log::Log;
-use super::replication::Replication;
+use super::replication::{Replication, REVOKED};
 use super::storage::Storage;
 use super::stream::Stream;
 use crate::messages::{FromImport, ToBus};
 use cluster::{ImportError, Takeover};
-use commands::CommandError;
+use commands::facts::LinkClient;
+use commands::{CommandError, Session};
 use config::Id;
 use migration::{Job, Operation, SlotRanges, State, Step, CANCELLED};
 use node::Ran;
@@ -62,6 +63,8 @@ struct Open {
     slots: Arc<SlotSet>,
     /// The client that has sent ESTABLISH.
     client: Client,
+    /// That client with its user.
+    link: LinkClient,
     /// Its connection and the bytes behind ESTABLISH, from when the core has handed them over until the task takes them.
     connection: RefCell<Option<(Stream, Vec<u8>)>>,
     /// Whether the connection is awaited no more.
@@ -115,7 +118,14 @@ impl Imports {
     }
 
     /// Runs CLUSTER SYNCSLOTS ESTABLISH. The client gets `answer` only if it is refused.
-    pub fn establish(self: &Rc<Self>, answer: Answer, source: String, name: String, ranges: SlotRanges) {
+    pub fn establish(
+        self: &Rc<Self>,
+        answer: Answer,
+        session: &Session,
+        source: String,
+        name: String,
+        ranges: SlotRanges,
+    ) {
         if self.open.borrow().values().any(|open| open.name == name) {
             return self
                 .env
@@ -130,6 +140,7 @@ impl Imports {
             name,
             slots,
             client: answer.client,
+            link: LinkClient::of(session, "cluster|syncslots", unix_ms()),
             connection: RefCell::default(),
             is_gone: Cell::new(false),
             target: Cell::new(None),
@@ -141,6 +152,8 @@ impl Imports {
             failure: RefCell::default(),
         });
         self.open.borrow_mut().insert(number, Rc::clone(&open));
+        // The client's core may have had older users.
+        self.end_revoked_links();
         let this = Rc::clone(self);
         self.env.cx.spawn_kept(async move {
             this.run(&open, answer, source, ranges).await;
@@ -210,6 +223,21 @@ impl Imports {
             .for_each(|open| open.fail(CANCELLED));
     }
 
+    /// Ends the imports whose users have lost the right to them, unless they are taking their slots.
+    pub fn end_revoked_links(&self) {
+        let config = self.env.config();
+        for open in self.open.borrow().values().filter(|open| open.link.is_revoked(config.users())) {
+            open.fail(&format!("The link of the source is closed: {REVOKED}"));
+        }
+    }
+
+    /// Ends the import whose link has this client id, unless it is taking its slots.
+    pub fn kill_link(&self, id: u64) {
+        for open in self.open.borrow().values().filter(|open| open.link.id == id) {
+            open.fail("The link of the source is closed by CLIENT KILL");
+        }
+    }
+
     fn of_client(&self, client: Client) -> Option<Rc<Open>> {
         self.open.borrow().values().find(|open| open.client == client && !open.is_gone.get()).cloned()
     }
@@ -242,6 +270,7 @@ impl Imports {
         self.clear(open).await;
         self.append(open, Step::Establish { source, name: name.clone(), ranges }).await;
         let result = self.receive(open).await;
+        self.replication.list_import(&open.link, false);
         if let Err(why) = &result {
             tracing::warn!("The import {name} has failed: {why}");
             self.env.node.migrations.update(&name, |job| job.set_state(State::CleaningUp, unix_ms()));

@@ -127,10 +127,9 @@ impl Replication {
         if session.replica.as_ref().is_some_and(|facts| facts.copy.is_some()) && !self.feeds_copies() {
             return self.env.outbox.answer(answer.with_error(&CommandError::no_sync_without_term()));
         }
-        let Session { id, peer, local, name, user, replica, .. } = session;
-        let client =
-            LinkClient { id, peer, local, name, user, since_ms: runtime::clock::unix_ms(), unsent: 0 };
-        let attach = Attach { facts: replica.unwrap_or_default(), client, known };
+        let command = if known.is_some() { "psync" } else { "sync" };
+        let client = LinkClient::of(&session, command, runtime::clock::unix_ms());
+        let attach = Attach { facts: session.replica.unwrap_or_default(), client, known };
         match takes_over {
             true => self.env.operations.push(Operation::TakeOver(answer.client, attach)),
             false => self.fetch_connection(answer.client, attach),
@@ -195,6 +194,9 @@ impl Replication {
             Ok(stream) => stream,
             Err(error) => return tracing::warn!("A replica's connection cannot be used: {error}"),
         };
+        if attach.client.is_revoked(self.env.config().users()) {
+            return tracing::warn!("A replica was turned away: {}", super::REVOKED);
+        }
         let now_ms = runtime::clock::unix_ms();
         let id = self.env.new_number();
         let Attach { facts, client, known } = attach;

@@ -57,6 +57,9 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 
+/// Why the link of a replica or of an import ends when the users change.
+pub const REVOKED: &str = "its user is deleted, is off, or has lost the right to this link";
+
 /// The links of a node to its replicas and to its primary.
 pub struct Replication {
     env: Rc<Env>,
@@ -82,6 +85,8 @@ struct Downstream {
     replicas: BTreeMap<u64, Replica>,
     /// Replicas whose connections the cores are handing over.
     arriving: HashMap<Client, Attach>,
+    /// The links of imports by their client ids, which CLIENT LIST shows beside those of replicas.
+    imports: BTreeMap<u64, LinkClient>,
     /// Whether the cluster lets no replica synchronise.
     refuses_replicas: bool,
     waits: Waits<Waiter>,
@@ -183,6 +188,7 @@ impl Replication {
                 .map(|primary| primary.facts(processed))
                 .or_else(|| up.first_primary.clone()),
             replicas: down.replicas.values().map(row).collect(),
+            imports: down.imports.values().cloned().collect(),
             id: history.id(),
             former: history.former(),
             offset: history.offset(),
@@ -197,6 +203,24 @@ impl Replication {
             persistence: self.storage.facts(),
             sync: self.sync_facts(),
         }
+    }
+
+    /// Has CLIENT LIST and CLIENT KILL know the link of an import, or forget it.
+    pub fn list_import(&self, link: &LinkClient, is_open: bool) {
+        match is_open {
+            true => self.downstream.borrow_mut().imports.insert(link.id, link.clone()),
+            false => self.downstream.borrow_mut().imports.remove(&link.id),
+        };
+        self.cores.tell();
+    }
+
+    /// Closes the links of replicas and backups whose users have lost the right to them.
+    pub fn end_revoked_links(&self) {
+        let config = self.env.config();
+        let revoked =
+            |(key, replica): (&u64, &Replica)| replica.client.is_revoked(config.users()).then_some(*key);
+        let ended: Vec<u64> = self.downstream.borrow().replicas.iter().filter_map(revoked).collect();
+        ended.into_iter().for_each(|replica| self.replica_ended(replica, REVOKED));
     }
 
     /// Closes the link to a replica or to the primary that has this client id, if it is still there.

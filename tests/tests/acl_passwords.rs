@@ -1,0 +1,228 @@
+//! Tests that no ordinary step removes a password or brings an old one back, and that no log shows one.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+
+use crate::acl::{client_of, raw_reply, say};
+use crate::acl_cluster::{join, node};
+use ringslot_tests::nodes::{self, join_halves};
+use ringslot_tests::program::Program;
+use ringslot_tests::server::{free_port, refusal, Server, Setup, TempDir};
+use ringslot_tests::wait;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A file that a node reads.
+struct File {
+    path: PathBuf,
+    _folder: TempDir,
+}
+
+impl File {
+    fn with(text: &str) -> File {
+        let folder = TempDir::new("passwords");
+        let file = File { path: folder.path().join("file"), _folder: folder };
+        file.write(text);
+        file
+    }
+
+    fn write(&self, text: &str) {
+        fs::write(&self.path, text).expect("written");
+    }
+
+    fn name(&self) -> &str {
+        self.path.to_str().expect("UTF-8")
+    }
+}
+
+fn admits(server: &Server, user: &str, password: &str) -> bool {
+    !server.client().call(&["AUTH", user, password]).is_error()
+}
+
+/// Whether `pw` is a password of the user, and `old` is none.
+fn has_new_password(server: &Server, user: &str) -> bool {
+    admits(server, user, "pw") && !admits(server, user, "old")
+}
+
+#[track_caller]
+fn await_true(what: &str, mut holds: impl FnMut() -> bool) {
+    wait::until(PATIENCE, || holds().then_some(())).expect(what);
+}
+
+#[test]
+fn a_saved_acl_file_does_not_undo_requirepass() {
+    let file = File::with("");
+    let server = Setup::subject(1).with("aclfile", file.name()).in_config_file().start();
+    let mut admin = server.client();
+    for line in ["ACL SAVE", "CONFIG SET requirepass old", "ACL LOAD", "CONFIG REWRITE"] {
+        say(&mut admin, line).ok();
+    }
+    assert!(!admits(&server, "default", "any"));
+    let server = server.crash().start_again();
+    assert!(!admits(&server, "default", "any"), "the file has nopass");
+
+    let mut admin = server.client();
+    for line in ["AUTH old", "ACL SAVE", "CONFIG SET requirepass pw", "ACL LOAD"] {
+        say(&mut admin, line).ok();
+    }
+    assert!(has_new_password(&server, "default"));
+    assert!(say(&mut admin, "CONFIG REWRITE").text().contains("Send ACL SAVE first"));
+    say(&mut admin, "ACL SAVE").ok();
+    let stopped = server.crash();
+    assert!(
+        stopped.refusal().contains("'requirepass' is none of the passwords"),
+        "the configuration has 'old'"
+    );
+
+    // An edit holds, and a line that is gone opens nothing.
+    file.write("user default on >old ~* &* +@all\n");
+    let server = stopped.start_again();
+    let mut admin = server.client();
+    say(&mut admin, "AUTH old").ok();
+    for text in ["user default on >pw ~* &* +@all\n", "", "user default on nopass ~* &* +@all\n"] {
+        file.write(text);
+        say(&mut admin, "ACL LOAD").ok();
+        assert!(has_new_password(&server, "default"), "{text}");
+    }
+    server.await_log("keeps its password in spite of 'nopass'");
+}
+
+#[test]
+fn acl_load_on_another_node_undoes_no_shared_revocation() {
+    let text = "user app on >old +get\nuser gone on >old\nuser locked on >old\n";
+    let files = [File::with(text), File::with(text)];
+    let [a, b] = files.each_ref().map(|file| node().with("aclfile", file.name()).start());
+    join_halves(&a, &b);
+    let mut admin = a.client();
+    for line in [
+        "ACL SETUSER app resetpass >pw",
+        "ACL DELUSER gone",
+        "ACL SETUSER locked off",
+        "CONFIG SET requirepass pw",
+    ] {
+        assert!(!say(&mut admin, line).is_error(), "{line}");
+    }
+    await_true("the changes spread", || !admits(&b, "default", "old") && !admits(&b, "locked", "old"));
+    files[1].write(&format!("{}user new on >pw\n", text.replace("+get", "+get +ping")));
+    say(&mut client_of(&b, "default"), "ACL LOAD").ok();
+    await_true("the file spreads", || admits(&a, "new", "pw"));
+    for server in [&a, &b] {
+        assert!(has_new_password(server, "default") && has_new_password(server, "app"));
+        assert!(!admits(server, "gone", "old") && !admits(server, "locked", "old"));
+        assert_eq!(say(&mut client_of(server, "app"), "PING").text(), "PONG");
+    }
+
+    // A password is removed when the operator says so.
+    say(&mut admin, "ACL SETUSER default nopass").ok();
+    await_true("the removal spreads", || admits(&b, "default", "any"));
+}
+
+#[test]
+fn a_node_that_joins_with_users_of_its_own_takes_no_password() {
+    let (member, new) = (node().with("requirepass", "pw").start(), node().start());
+    let mut admin = client_of(&member, "default");
+    for line in ["CLUSTER ADDSLOTSRANGE 0 16383", "ACL SETUSER app on >pw"] {
+        say(&mut admin, line).ok();
+    }
+    for line in ["ACL SETUSER default -flushall", "ACL SETUSER app on >old", "ACL SETUSER own on >pw"] {
+        say(&mut new.client(), line).ok();
+    }
+    join(&new, &member);
+    await_true("they agree", || {
+        ["default", "app", "own"]
+            .iter()
+            .all(|user| has_new_password(&new, user) && has_new_password(&member, user))
+    });
+}
+
+#[test]
+fn requirepass_holds_in_a_cluster_that_shares_default_without_a_password() {
+    let (member, new) = (node().start(), node().with("requirepass", "pw").start());
+    say(&mut member.client(), "CLUSTER ADDSLOTSRANGE 0 16383").ok();
+    for line in ["ACL SETUSER default >old", "ACL SETUSER default nopass"] {
+        let mut admin = member.client();
+        say(&mut admin, "AUTH default old").ok();
+        say(&mut admin, line).ok();
+    }
+    let new = new.crash().start_again();
+    join(&member, &new);
+    new.await_log("keeps its password on this node");
+    assert!(has_new_password(&new, "default"));
+    assert!(has_new_password(&member.crash().with("requirepass", "pw").start_again(), "default"));
+}
+
+#[test]
+fn config_rewrite_leaves_users_and_secrets_in_their_included_file() {
+    let file = File::with("requirepass old\nuser app on >old\n");
+    let server = Setup::subject(1).with("include", file.name()).in_config_file().start();
+    let mut admin = server.client();
+    for line in ["AUTH old", "ACL SETUSER added on >pw", "CONFIG REWRITE"] {
+        say(&mut admin, line).ok();
+    }
+    for change in ["ACL SETUSER app resetpass >other", "ACL DELUSER app"] {
+        say(&mut admin, change);
+        let refusal = say(&mut admin, "CONFIG REWRITE").text();
+        assert!(refusal.starts_with("ERR") && refusal.contains("app"), "{refusal}");
+    }
+    file.write("requirepass pw\nuser app on >pw\n");
+    let server = server.crash().start_again();
+    assert!(["default", "app", "added"].iter().all(|user| has_new_password(&server, user)));
+}
+
+#[test]
+fn files_whose_lines_end_with_cr_are_read() {
+    let users = File::with("# users\ruser app on >pw\r");
+    let main = File::with(&format!("# secrets\rrequirepass pw\raclfile {}\r", users.name()));
+    let server = Setup::subject(1).with("include", main.name()).start();
+    assert!(has_new_password(&server, "default") && has_new_password(&server, "app"));
+
+    let password = File::with("\u{feff}pw\rthe password of default\r");
+    let backup = Command::new(&Program::subject().path)
+        .args([
+            "backup",
+            "--from",
+            &format!("127.0.0.1:{}", server.port()),
+            "--password-file",
+            password.name(),
+        ])
+        .arg("--to")
+        .arg(server.dir().join("backup"))
+        .output()
+        .expect("it runs");
+    assert!(backup.status.success(), "{backup:?}");
+}
+
+#[test]
+fn no_log_has_a_password_that_is_mistyped_or_quoted() {
+    let setup = Setup::subject(1).with("requirepass=hunter2", "");
+    let log = refusal("an option with =", &setup, free_port(), TempDir::new("passwords").path());
+    assert!(log.contains("requirepass") && !log.contains("hunter2"), "{log}");
+
+    let setup = || Setup::subject(1).cluster().with("rename-command", "auth \"\"").in_config_file();
+    let (primary, other) = (setup().start(), setup().with("masterauth", "hunter2").start());
+    join_halves(&other, &primary);
+    let (mut client, target) = (other.client(), nodes::my_id(&mut primary.client()));
+    say(&mut client, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE {target}")).ok();
+    let mut jobs = String::new();
+    await_true("the export fails", || {
+        jobs = raw_reply(&mut client, "CLUSTER GETSLOTMIGRATIONS");
+        jobs.contains("unknown command")
+    });
+    let import = say(&mut client, "CLUSTER MIGRATION IMPORT 16383 16383").text();
+    let address = format!("127.0.0.1 {}", primary.port());
+    let replica = Setup::subject(1).with("masterauth", "hunter2").with("replicaof", &address).start();
+    replica.await_log("unknown command");
+    let tool = Command::new(&Program::subject().path)
+        .args(["backup", "--from", &address.replace(' ', ":"), "--to"])
+        .arg(primary.dir().join("backup"))
+        .env("REDISCLI_AUTH", "hunter2")
+        .output()
+        .expect("it runs");
+    let said = String::from_utf8_lossy(&[tool.stdout, tool.stderr].concat()).into_owned();
+    assert!(said.contains("unknown command"), "{said}");
+    for shown in [jobs, import, said, other.log(), replica.log()] {
+        assert!(!shown.contains("hunter2"), "{shown}");
+    }
+}
