@@ -28,6 +28,7 @@ x-node: &node
   # security_opt: ["seccomp=./seccomp.json"]
   restart: on-failure
   # A primary that is told to stop lets a replica take over first. That may take its shutdown-timeout of 10 seconds.
+  # Then it writes its last snapshot, and meanwhile redirects its clients for 3 seconds.
   stop_grace_period: 30s
 
 services:

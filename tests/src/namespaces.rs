@@ -20,6 +20,13 @@ pub fn with_own_mounts(test: impl FnOnce()) {
     run("--mount", "true", test);
 }
 
+/// Runs `test` in a network of its own, whose only name server is at 127.0.0.1. It has to be the whole body of the calling test.
+pub fn with_own_name_server(test: impl FnOnce()) {
+    let prepare = "ip link set lo up && file=$(mktemp) && echo 'nameserver 127.0.0.1\noptions timeout:30 attempts:5' > $file \
+                   && mount --bind $file /etc/resolv.conf && rm $file";
+    run("-mn", prepare, test);
+}
+
 fn run(namespace: &str, prepare: &str, test: impl FnOnce()) {
     if env::var_os(INSIDE).is_some() {
         return test();

@@ -185,6 +185,33 @@ fn a_replica_is_named_with_the_ports_that_it_has_after_each_start() {
     await_ports(&[&primary, &replica], slot, &[7101, replica.port()]);
 }
 
+#[test]
+fn a_redirection_names_only_listed_ports() {
+    let bases = [free_row(2), free_row(2)];
+    let [source, target] = bases.map(|base| setup(base).start());
+    // The target has slots only on its first core. The slot of the key `a` would be on its second.
+    source.client().call(&["CLUSTER", "ADDSLOTSRANGE", "0", "11297", "11299", "16383"]).ok();
+    target.client().call(&["CLUSTER", "ADDSLOTS", "11298"]).ok();
+    source.client().call(&["CLUSTER", "MEET", "127.0.0.1", &target.port().to_string()]).ok();
+    await_ports(&[&source, &target], 11298, &[bases[1]]);
+    let mut client = source.client();
+    let moved = |port: u16| Value::Error(format!("MOVED 11298 127.0.0.1:{port}"));
+    wait::until(AGREE, || (client.call(&["GET", "d"]) == moved(target.port())).then_some(()))
+        .expect("it is up");
+    client.call(&["CLUSTER", "SLOTS"]);
+    assert_eq!(client.call(&["GET", "d"]), moved(bases[1]), "at the ordinary port, after CLUSTER SLOTS");
+
+    let id = target.client().call(&["CLUSTER", "MYID"]).text();
+    client.call(&["CLUSTER", "SETSLOT", "15495", "MIGRATING", &id]).ok();
+    assert_eq!(client.call(&["GET", "a"]).text(), format!("ASK 15495 127.0.0.1:{}", bases[1]));
+
+    let (target_port, _target) = (target.port(), target.crash());
+    wait::until(AGREE, || client.call(&["CLUSTER", "NODES"]).text().contains("disconnected").then_some(()))
+        .expect("the link is closed");
+    assert_eq!(client.call(&["GET", "d"]), moved(target_port), "after CLUSTER NODES");
+    assert_eq!(Client::to_port(bases[0]).call(&["GET", "d"]), moved(bases[1]));
+}
+
 with_reference_and_peers!(other_servers_ignore_the_ports);
 fn other_servers_ignore_the_ports(peer: &Program) {
     let bases = [free_row(2), free_row(2)];

@@ -66,6 +66,11 @@ fn one_signal_lets_a_shutdown_save_and_a_second_one_is_a_failure() {
     for is_repeated in [false, true] {
         let (mut primary, replica) = with_frozen_replica(&Program::subject());
         let mut stopping = primary.client();
+        if is_repeated {
+            // The snapshot does not wait for the replica for long, and must not be done before the second signal.
+            call(&mut stopping, "DEBUG POPULATE 2000 filler 500").ok();
+            call(&mut stopping, "CONFIG SET rdb-key-save-delay 100000").ok();
+        }
         stopping.send(&["SHUTDOWN", "SAVE"]).expect("it is connected");
         await_stop(&mut primary.client());
         process::terminate(primary.pid());

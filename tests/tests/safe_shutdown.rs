@@ -9,7 +9,7 @@ use ringslot_tests::{process, wait};
 const DEADLINE: Duration = Duration::from_secs(60);
 
 fn assert_ends_by(mut server: Server, command: &[&str]) {
-    // A primary refuses until it has heard on the bus that its replica has data.
+    // A primary refuses until it has a link to its replica on the bus.
     wait::until_ok("the node hangs up", DEADLINE, || match server.client().try_call(command) {
         Ok(reply) => Err(format!("{command:?}: {reply:?}")),
         Err(_) => Ok(()),

@@ -11,8 +11,8 @@
 //!
 //! 1. Ports belong to a process, and so do links. A node that restarts without core ports, or as another server, says nothing
 //!    on its new links, and so has none. For the same reason nodes.conf and gossip do not have them.
-//! 2. A node's ports are forgotten when no link that has told them is left, and when the node is found failed. Its ordinary
-//!    port is never wrong.
+//! 2. A node that is gone keeps its ports until it tells others. Clients have them from CLUSTER SLOTS, and some crash at a
+//!    redirection to an address that was not listed there.
 //! 3. A message that we do not understand means that the node has no ports.
 //!
 //! A ping extension would be simpler, but Valkey logs a warning for each one that it does not know. Not here: the replies to
@@ -133,16 +133,7 @@ impl Cluster {
         }
     }
 
-    /// Forgets the ports of a node that has lost a link, unless its other link has told the same (rule 2).
-    pub(crate) fn review_core_ports(&mut self, key: NodeKey) {
-        let Some(node) = self.nodes.get(key) else { return };
-        let mut links = node.outbound.into_iter().chain(node.inbound).filter_map(|link| self.links.get(link));
-        if !links.any(|link| link.core_ports_heard == node.core_ports) {
-            self.set_core_ports(key, CorePorts::default());
-        }
-    }
-
-    pub(crate) fn set_core_ports(&mut self, key: NodeKey, ports: CorePorts) {
+    fn set_core_ports(&mut self, key: NodeKey, ports: CorePorts) {
         if let Some(node) = self.nodes.get_mut(key).filter(|node| node.core_ports != ports) {
             node.core_ports = ports;
             self.todo.routing = true;

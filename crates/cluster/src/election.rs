@@ -113,7 +113,7 @@ impl Cluster {
     /// election waits for has happened.
     pub(crate) fn stand_for_election(&mut self, now_ms: u64) {
         let Some(primary) = self.me().replica_of() else { return };
-        if self.is_being_promoted() || self.is_silent {
+        if self.is_being_promoted() || self.is_silent || self.is_stopping {
             return;
         }
         let is_manual = self.manual.is_ready();
@@ -127,6 +127,10 @@ impl Cluster {
         if let Some(reason) = self.lacks_data() {
             // Votes that are on their way must not count, because the data that they were asked for is gone.
             self.election.request = None;
+            return self.log_obstacle(now_ms, reason);
+        }
+        if self.stopped_first && !is_manual && !self.election.primary_is_empty && !self.is_member() {
+            let reason = "This replica was shut down before its master, which may come back with newer data.";
             return self.log_obstacle(now_ms, reason);
         }
         // Old data is better than none. If our primary is empty, the age of our data does not matter. A member lacks

@@ -81,6 +81,9 @@ pub enum ClusterError {
     /// FAILOVER without an option was sent while the primary cannot be reached.
     #[error("Master is down or failed, please use CLUSTER FAILOVER FORCE")]
     FailoverNeedsForce,
+    /// FAILOVER was sent to a replica that is about to stop.
+    #[error("This replica is shutting down")]
+    FailoverWhileStopping,
     /// FAILOVER was sent to a replica that does not have its primary's data yet. Redis would let it lead without the
     /// data.
     #[error(

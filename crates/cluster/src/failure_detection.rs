@@ -81,7 +81,6 @@ impl Cluster {
     pub(crate) fn mark_failed(&mut self, now_ms: u64, key: NodeKey) {
         let Some(node) = self.nodes.get_mut(key) else { return };
         node.health = Health::Failed { since_ms: now_ms };
-        self.set_core_ports(key, Default::default());
         self.todo.membership();
     }
 

@@ -85,6 +85,10 @@ pub struct Cluster {
     pub(crate) writes_paused: bool,
     /// Whether this node is silent on the bus because none of its data cores gets anything done (`stuck_cores.rs`).
     pub(crate) is_silent: bool,
+    /// Whether the process is about to end (`succession.rs`).
+    pub(crate) is_stopping: bool,
+    /// Whether this replica stops, or has stopped, while its primary went on. It is stored in nodes.conf.
+    pub(crate) stopped_first: bool,
     pub(crate) stats: Stats,
     /// The type of the messages that are ignored, for tests.
     ignored: Option<u16>,
@@ -199,6 +203,8 @@ impl Cluster {
             saves: Saves::default(),
             writes_paused: false,
             is_silent: false,
+            is_stopping: false,
+            stopped_first: false,
             stats: Stats::default(),
             ignored: None,
             todo: Todo { routing: true, ..Todo::default() },
@@ -256,9 +262,10 @@ impl Cluster {
         }
         self.check_every_node(now_ms);
         self.tick_manual_failover(now_ms);
+        self.review_stopped_first();
         self.stand_for_election(now_ms);
         self.consider_migration(now_ms);
-        self.seek_successor();
+        self.seek_successor(now_ms);
         self.tick_sync();
         self.tick_transfers();
         self.reclaim_slots();
@@ -508,7 +515,6 @@ impl Cluster {
                 node.inbound = None;
             }
         }
-        self.review_core_ports(key);
         Some(key)
     }
 

@@ -89,6 +89,9 @@ impl Cluster {
         if !self.me().is_replica() {
             return Err(ClusterError::FailoverOnPrimary);
         }
+        if self.is_stopping {
+            return Err(ClusterError::FailoverWhileStopping);
+        }
         let primary = self.me().replica_of().ok_or(ClusterError::FailoverWithoutPrimary)?;
         let is_down = self.nodes[primary].has_failed() || !self.is_linked(primary);
         if kind == FailoverKind::Coordinated && is_down {

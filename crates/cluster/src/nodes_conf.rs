@@ -105,6 +105,7 @@ impl Cluster {
             offers: Vec::new(),
             promise: None,
             founded: 0,
+            stopped_first: false,
             growth: Phase::Settled,
             sync: Stored::default(),
         };
@@ -125,7 +126,7 @@ impl Cluster {
         let (Some(myself), None) = (mine.next(), mine.next()) else {
             return Err(LoadError { line: 0, problem: LoadProblem::Myself });
         };
-        let myself = myself.key;
+        let (myself, stopped_first) = (myself.key, loader.stopped_first);
         loader.resolve_primaries(&lines)?;
         let (current_epoch, last_vote_epoch) = (loader.current_epoch, loader.last_vote_epoch);
         let (elected_epoch, not_claimed) = (loader.elected_epoch, std::mem::take(&mut loader.not_claimed));
@@ -169,6 +170,7 @@ impl Cluster {
                 if is_import { &mut cluster.slots.importing_from } else { &mut cluster.slots.migrating_to };
             table.insert(slot, key);
         }
+        cluster.stopped_first = stopped_first;
         cluster.last_vote_epoch = last_vote_epoch;
         cluster.elected_epoch = elected_epoch;
         cluster.current_epoch = current_epoch;
@@ -223,6 +225,9 @@ impl Cluster {
         if self.forming.founded != 0 {
             out.push_str(&format!(" founded {}", self.forming.founded));
         }
+        if self.stopped_first && self.is_replica() {
+            out.push_str(" stoppedFirst 1");
+        }
         self.sync.write_variables(&mut out);
         out.push('\n');
         out.into_bytes()
@@ -247,6 +252,7 @@ struct Loader {
     offers: Vec<(SlotSet, NodeId, u64)>,
     promise: Option<Promise>,
     founded: u64,
+    stopped_first: bool,
     growth: Phase,
     sync: Stored,
 }
@@ -279,6 +285,8 @@ impl Loader {
                     Some(Promise::parse(pair[1]).ok_or_else(|| LoadProblem::Promise(pair[1].to_owned()))?);
             } else if pair[0].eq_ignore_ascii_case("founded") {
                 self.founded = number(pair[1])?;
+            } else if pair[0].eq_ignore_ascii_case("stoppedFirst") {
+                self.stopped_first = pair[1] == "1";
             } else if pair[0].eq_ignore_ascii_case("growth1") {
                 self.growth = Phase::parse(pair[1]);
             } else {

@@ -217,6 +217,7 @@ impl Cluster {
             _ => MessageFlags::default(),
         };
         let (port, other_port) = self.settings.ports_for_bus(myself.port, myself.tls_port);
+        let flags = myself.flags().with(NodeFlags::MYSELF).with(NodeFlags::LIGHT);
         let header = Header {
             current_epoch: self.current_epoch,
             config_epoch: primary.config_epoch,
@@ -234,7 +235,7 @@ impl Cluster {
             port,
             other_port,
             bus_port: myself.bus_port,
-            flags: myself.flags().with(NodeFlags::MYSELF).with(NodeFlags::LIGHT),
+            flags: flags.with_if(self.is_stopping && !is_primary, NodeFlags::NOFAILOVER),
             state_is_fail: self.evaluation.is_fail(),
             message_flags,
         };

@@ -141,6 +141,21 @@ impl RoutingMap {
         self.primary.is_some_and(|primary| self.owners[slot.index()] == primary)
     }
 
+    /// Returns the port of a core of `node` to which a client is sent for a slot, or `None` if there is none for such clients. That
+    /// is the slot's own core, unless the slot is on its way there and CLUSTER SLOTS names only other cores of that node.
+    pub fn core_port(&self, node: &RoutingNode, slot: Slot, client: ClientKind) -> Option<u16> {
+        let port = node.core_ports.of_slot(slot, client)?;
+        let index = self.nodes.iter().position(|other| other.id == node.id)?;
+        let is_owned = |slot: &Slot| usize::from(self.owners[slot.index()]) == index;
+        if is_owned(&slot) {
+            return Some(port);
+        }
+        let listed = Slot::all().filter(is_owned).filter_map(|slot| node.core_ports.of_slot(slot, client));
+        let mut listed = listed.peekable();
+        let first = listed.peek().copied();
+        listed.find(|&other| other == port).or(first).or(Some(port))
+    }
+
     /// Returns whether keys of this slot are still coming, or about to be deleted. On a replica, that holds for all slots of
     /// other shards.
     pub fn hides(&self, slot: Slot) -> bool {

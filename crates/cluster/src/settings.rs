@@ -46,6 +46,8 @@ pub struct Settings {
     pub ping_replica_period_ms: u64,
     /// `cluster-replica-no-failover`. Our flags tell it to the other nodes.
     pub no_failover: bool,
+    /// `shutdown-timeout`: for how long the shell lets a primary that stops wait for a successor.
+    pub shutdown_timeout_ms: u64,
     /// The port of ordinary clients; 0 if there is none.
     pub client_port: u16,
     /// The port of TLS clients; 0 if there is none.
@@ -110,6 +112,7 @@ impl Default for Settings {
             replica_validity_factor: 10,
             ping_replica_period_ms: 10_000,
             no_failover: false,
+            shutdown_timeout_ms: 10_000,
             client_port: 6379,
             tls_port: 0,
             tls_cluster: false,

@@ -16,8 +16,15 @@
 //! 4. The replicas that we had when we stopped need not be the ones with the data now. The primary that we replaced may
 //!    have learnt of that only a moment ago, and come with its old copy. So other nodes get time to tell us that they
 //!    are our replicas.
-//! 5. A primary that is about to stop waits only for replicas that it can reach. A replica that stops as well closes
-//!    its links, and one that refuses is not asked again. When none is left the wait ends. The shell limits it, too.
+//! 5. A primary that is about to stop waits only while a hand-over can succeed: it has links to a replica that has data and
+//!    has not refused, and to a majority of the voters. Its last snapshot comes afterwards, and whoever stops it may lose
+//!    patience. So no attempt begins in the second half of `shutdown-timeout`, which the shell enforces.
+//! 6. What the bus has last told of a replica may be seconds old. So replicas that seem to have no data are asked again first,
+//!    and so are nodes without slots, which may have become our replicas.
+//! 7. A replica that is about to stop takes no part in a failover, and its flags say so. Its last snapshot may have begun, and
+//!    would lack the last writes of its primary.
+//! 8. A replica that has stopped before its primary may also start before it. So it gives the primary, which has the newer
+//!    data, ten node timeouts to come back. It does not wait for ever: the primary's disk may be lost.
 //!
 //! `election.rs` has what a replica does when a primary without data lets it synchronise.
 
@@ -36,6 +43,12 @@ const TICK_MS: u64 = 100;
 const INTRODUCTIONS: u64 = WRITABLE_DELAY_MS / TICK_MS;
 /// How many ticks a link to a replica may take to come back.
 const RECONNECTION: u64 = 3;
+/// For how many ticks a replica may tell that it has data after all (rule 6).
+const FRESH_NEWS: u64 = 10;
+/// How many ticks a voter has to answer a ping, and a promotion of this node to end.
+const PATIENCE: u64 = 20;
+/// For how many node timeouts a replica that has stopped first leaves the shard to its primary (rule 8).
+const PRIMARY_MAY_START: u64 = 10;
 
 #[derive(Debug, Default)]
 pub(crate) enum Succession {
@@ -44,14 +57,22 @@ pub(crate) enum Succession {
     /// This node has slots, and a replica may have more data. `offset` is what this node has loaded, if there was anything.
     CameBack { ask_at: u64, offset: Option<u64> },
     /// This node is about to stop.
-    Leaving {
-        ask_at: u64,
-        /// The replica that was asked last.
-        asked: Option<NodeKey>,
-        refused: BTreeSet<NodeKey>,
-        /// The last tick in which there was a link to a replica that could take over.
-        linked_at: u64,
-    },
+    Leaving(Search),
+}
+
+/// The search of a node that is about to stop.
+#[derive(Debug)]
+pub(crate) struct Search {
+    /// The tick at which the search began.
+    began_at: u64,
+    /// When the voters were pinged.
+    pinged_ms: u64,
+    ask_at: u64,
+    /// The replica that was asked last.
+    asked: Option<NodeKey>,
+    refused: BTreeSet<NodeKey>,
+    /// The last tick in which a hand-over could succeed.
+    possible_at: u64,
 }
 
 impl Cluster {
@@ -69,46 +90,73 @@ impl Cluster {
         self.finish_turn(now_ms);
     }
 
-    /// Asks a replica to take over, because this node will stop soon. Returns whether there is a replica that could.
+    /// Notes that this node will stop soon, and so must not be promoted (rule 7). Call it before the last snapshot begins.
+    pub fn handle_stopping(&mut self, now_ms: u64) {
+        // A primary that hands over will be such a replica, too.
+        self.stopped_first |= self.me().replica_of().is_none_or(|primary| self.is_linked(primary));
+        if !std::mem::replace(&mut self.is_stopping, true) && self.is_replica() && !self.is_being_promoted() {
+            self.end_manual_failover();
+            self.tell_flags(now_ms);
+            self.todo.save();
+        }
+        self.finish_turn(now_ms);
+    }
+
+    /// Asks a replica to take over, because this node will stop soon. Returns whether there is a replica that might.
     /// The handover is done when [`Cluster::leads`] returns `false`.
     pub fn hand_over(&mut self, now_ms: u64) -> bool {
         self.note_stop(true);
-        let has_successor = self.leads() && !self.settings.no_failover && self.successor().is_some();
-        if has_successor {
-            self.succession = Succession::Leaving {
+        self.handle_stopping(now_ms);
+        let has_replica = self.successor().is_some() || self.possible_replicas(now_ms).next().is_some();
+        // A node that came back asks by itself, and must not begin to serve.
+        let searches = (self.leads() && has_replica || self.is_being_promoted())
+            && !self.settings.no_failover
+            && !self.came_back();
+        if searches {
+            self.succession = Succession::Leaving(Search {
+                began_at: self.ticks,
+                pinged_ms: now_ms,
                 ask_at: self.ticks,
                 asked: None,
                 refused: BTreeSet::new(),
-                linked_at: self.ticks,
-            };
-            self.seek_successor();
+                possible_at: self.ticks,
+            });
+            let voters = self.others().filter(|(_, node)| node.is_voter());
+            for voter in voters.map(|(key, _)| key).collect::<Vec<_>>() {
+                self.ping(now_ms, voter);
+            }
+            self.seek_successor(now_ms);
         }
         self.finish_turn(now_ms);
-        has_successor
+        searches
     }
 
-    /// Ends what [`Cluster::hand_over`] began, because this node does not stop. A replica that was asked may still take over.
-    pub fn stay(&mut self) {
+    /// Ends what [`Cluster::hand_over`] or [`Cluster::handle_stopping`] began, because this node does not stop. A replica that was
+    /// asked may still take over.
+    pub fn stay(&mut self, now_ms: u64) {
         self.note_stop(false);
         if self.awaits_successor() {
             self.end_succession();
         }
+        if std::mem::take(&mut self.is_stopping) {
+            self.tell_flags(now_ms);
+        }
+        self.finish_turn(now_ms);
     }
 
     /// Returns whether this node, which is about to stop, still waits for a successor. If it no longer waits and still
     /// leads, there is none.
     pub fn awaits_successor(&self) -> bool {
-        matches!(self.succession, Succession::Leaving { .. })
+        matches!(self.succession, Succession::Leaving(_))
     }
 
     /// Notes that the replica at this address did not accept the command of an `AskFailover`.
     pub fn handle_failover_refused(&mut self, now_ms: u64, ip: &str, port: u16) {
         let is_there = |node: &Node| node.ip == ip && self.settings.asking_port(node) == port;
         let key = self.nodes.replicas_of(self.myself).find(|(_, node)| is_there(node)).map(|(key, _)| key);
-        if let (Some(key), Succession::Leaving { refused, ask_at, .. }) = (key, &mut self.succession) {
-            refused.insert(key);
-            *ask_at = self.ticks;
-            self.seek_successor();
+        if let (Some(key), Succession::Leaving(search)) = (key, &mut self.succession) {
+            search.refused.insert(key);
+            self.seek_successor(now_ms);
         }
         self.finish_turn(now_ms);
     }
@@ -123,58 +171,131 @@ impl Cluster {
         matches!(self.succession, Succession::CameBack { .. })
     }
 
+    /// Ends the wait of rule 8 when this node follows its primary again, or has waited long enough. Called at each tick.
+    pub(crate) fn review_stopped_first(&mut self) {
+        let has_waited =
+            self.ticks * TICK_MS > self.settings.node_timeout_ms.saturating_mul(PRIMARY_MAY_START);
+        let is_over = has_waited || self.replication.is_linked || !self.is_replica();
+        if self.stopped_first && !self.is_stopping && is_over {
+            self.stopped_first = false;
+            self.todo.save();
+        }
+    }
+
     /// Asks a replica to take over if it is time to, and ends the search when it is over. Called at each tick.
-    pub(crate) fn seek_successor(&mut self) {
-        let ticks = self.ticks;
-        let (is_over, is_due) = match &self.succession {
+    pub(crate) fn seek_successor(&mut self, now_ms: u64) {
+        let (ask_at, offset) = match self.succession {
             Succession::Unwanted => return,
-            Succession::CameBack { ask_at, offset } => {
-                (!self.may_a_replica_have_more(offset.unwrap_or(0)), ticks >= *ask_at)
-            }
-            Succession::Leaving { ask_at, asked, linked_at, .. } => {
-                let is_gone = asked.is_some_and(|asked| !self.is_linked(asked));
-                (ticks > linked_at + RECONNECTION, is_gone || ticks >= *ask_at)
-            }
+            Succession::Leaving(_) => return self.seek_before_stop(now_ms),
+            Succession::CameBack { ask_at, offset } => (ask_at, offset),
         };
-        if !self.leads() || is_over {
-            if self.leads() && self.awaits_successor() {
-                let text = "No replica is left that could take over: this node stops without a successor.";
-                self.log(LogLevel::Warning, text.to_owned());
-            }
+        if !self.leads() || !self.may_a_replica_have_more(offset.unwrap_or(0)) {
             return self.end_succession();
         }
-        let mut successor = self.successor();
-        let is_linked = successor.is_some_and(|key| self.is_linked(key));
-        if let Succession::Leaving { linked_at, .. } = &mut self.succession {
-            match is_linked {
-                true => *linked_at = ticks,
-                false => successor = None,
-            }
-        }
-        let Some(successor) = successor.filter(|_| is_due) else { return };
-        let came_back = self.came_back();
-        if let Succession::CameBack { ask_at, .. } | Succession::Leaving { ask_at, .. } = &mut self.succession
-        {
-            *ask_at = ticks + ASK_EVERY;
-        }
-        if let Succession::Leaving { asked, .. } = &mut self.succession {
-            *asked = Some(successor);
-        }
-        let node = &self.nodes[successor];
-        let (label, ip, port) = (node.label(), node.ip.clone(), self.settings.asking_port(node));
-        let text = match &self.succession {
-            Succession::CameBack { offset: None, .. } => format!(
+        let Some(successor) = self.successor().filter(|_| self.ticks >= ask_at) else { return };
+        self.succession = Succession::CameBack { ask_at: self.ticks + ASK_EVERY, offset };
+        let label = self.nodes[successor].label();
+        let text = match offset {
+            None => format!(
                 "This node came back without data, and its replica {label} has some: asking it to take over. CLUSTER \
                  FAILOVER TAKEOVER on this node makes it serve without."
             ),
-            Succession::CameBack { .. } => format!(
+            Some(_) => format!(
                 "This node came back with older data than its replica {label}: asking it to take over. CLUSTER FAILOVER \
                  TAKEOVER on this node makes it serve what it has."
             ),
-            _ => format!("Asking replica {label} to take over before this node stops"),
         };
+        self.ask_to_take_over(successor, text);
+    }
+
+    /// Takes the next step of the search before a stop (rules 5 and 6).
+    fn seek_before_stop(&mut self, now_ms: u64) {
+        let Succession::Leaving(search) = &self.succession else { return };
+        let (ticks, age) = (self.ticks, self.ticks - search.began_at);
+        let is_promoted = self.is_being_promoted() && age < PATIENCE;
+        if !self.leads() && !is_promoted {
+            return self.end_succession();
+        }
+        let successor = self.successor().filter(|&key| self.is_linked(key));
+        let unsure: Vec<NodeKey> = self
+            .possible_replicas(search.pinged_ms)
+            .filter(|_| successor.is_none() && age < FRESH_NEWS)
+            .collect();
+        let has_votes = self.reachable_voters(search) >= self.quorum();
+        let is_possible = is_promoted || has_votes && (successor.is_some() || !unsure.is_empty());
+        let is_gone = search.asked.is_some_and(|asked| self.listening_replicas().all(|key| key != asked));
+        let next = successor.filter(|_| has_votes && (is_gone || ticks >= search.ask_at));
+        let is_late = search.asked.is_some() && age * TICK_MS * 2 >= self.settings.shutdown_timeout_ms;
+        let obstacle = match () {
+            () if next.is_some() && is_late => Some("No replica has taken over in time"),
+            () if is_possible || ticks <= search.possible_at + RECONNECTION => None,
+            () if has_votes => Some("No replica is left that could take over"),
+            () => Some("Too few primaries are left to elect a replica"),
+        };
+        if let Some(obstacle) = obstacle {
+            self.log(LogLevel::Warning, format!("{obstacle}: this node stops without a successor."));
+            return self.end_succession();
+        }
+        let Succession::Leaving(search) = &mut self.succession else { return };
+        if is_possible {
+            search.possible_at = ticks;
+        }
+        if let Some(next) = next {
+            (search.asked, search.ask_at) = (Some(next), ticks + ASK_EVERY);
+            let label = self.nodes[next].label();
+            self.ask_to_take_over(
+                next,
+                format!("Asking replica {label} to take over before this node stops"),
+            );
+        }
+        for key in unsure {
+            if !self.nodes[key].in_handshake {
+                self.ping(now_ms, key);
+            }
+        }
+    }
+
+    fn ask_to_take_over(&mut self, replica: NodeKey, text: String) {
+        let node = &self.nodes[replica];
+        let (ip, port) = (node.ip.clone(), self.settings.asking_port(node));
         self.log(LogLevel::Warning, text);
-        self.stage(Output::AskFailover { ip, port, force: came_back });
+        self.stage(Output::AskFailover { ip, port, force: self.came_back() });
+    }
+
+    /// Returns how many voters a replica can count on: this node, and those with a link that answer.
+    fn reachable_voters(&self, search: &Search) -> usize {
+        let answers = |node: &Node| {
+            self.ticks < search.began_at + PATIENCE || node.data_received_ms >= search.pinged_ms
+        };
+        let voters = self.nodes.iter().filter(|(_, node)| node.is_voter());
+        voters.filter(|&(key, node)| key == self.myself || self.is_linked(key) && answers(node)).count()
+    }
+
+    /// Returns the replicas with a link that are willing to take over, whatever data they have.
+    fn listening_replicas(&self) -> impl Iterator<Item = NodeKey> + use<'_> {
+        let willing = self.nodes.replicas_of(self.myself).filter(|(_, node)| !node.no_failover);
+        willing.map(|(key, _)| key).filter(|&key| self.is_linked(key) && !self.has_refused(key))
+    }
+
+    /// Returns the nodes that may turn out to be replicas with data (rule 6): our replicas, and nodes without a part that have
+    /// said nothing since this time.
+    fn possible_replicas(&self, since_ms: u64) -> impl Iterator<Item = NodeKey> + use<'_> {
+        let is_unsure = move |&(key, node): &(NodeKey, &Node)| {
+            let is_there = node.in_handshake || self.is_linked(key);
+            is_there && !node.is_voter() && node.replica_of().is_none() && node.data_received_ms <= since_ms
+        };
+        self.listening_replicas().chain(self.nodes.iter().filter(is_unsure).map(|(key, _)| key))
+    }
+
+    fn has_refused(&self, replica: NodeKey) -> bool {
+        matches!(&self.succession, Succession::Leaving(search) if search.refused.contains(&replica))
+    }
+
+    /// Tells our flags to our primary and its other replicas, if this node is a replica.
+    fn tell_flags(&mut self, now_ms: u64) {
+        if let Some(primary) = self.me().replica_of() {
+            self.broadcast_pong(now_ms, |key, node| key == primary || node.replica_of() == Some(primary));
+        }
     }
 
     pub(crate) fn end_succession(&mut self) {
@@ -200,12 +321,8 @@ impl Cluster {
                 && (node.offset > least || self.sync.is_on())
                 && self.sync.may_succeed(node.id)
         };
-        let has_refused = |key: &NodeKey| match &self.succession {
-            Succession::Leaving { refused, .. } => refused.contains(key),
-            _ => false,
-        };
         let replicas = self.nodes.replicas_of(self.myself);
-        let able = replicas.filter(|(key, node)| is_able(node) && !has_refused(key));
+        let able = replicas.filter(|(key, node)| is_able(node) && !self.has_refused(*key));
         let worth = |&(key, node): &(NodeKey, &Node)| {
             let is_there = !self.awaits_successor() || self.is_linked(key);
             (is_there, node.offset, std::cmp::Reverse(node.id))

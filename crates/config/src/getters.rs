@@ -253,6 +253,8 @@ impl Config {
         acl_cluster = AclCluster;
         /// Ringslot only: whether each core has a port of its own, which clients are told for its slots.
         cluster_core_ports = ClusterCorePorts;
+        /// Ringslot only: whether a replica that becomes a primary closes the connections of StackExchange.Redis.
+        promotion_closes_dotnet_clients = PromotionClosesDotnetClients;
         /// Whether the cluster bus runs over TLS.
         tls_cluster = TlsCluster;
         /// Whether this node connects to its primary by TLS.
@@ -342,6 +344,8 @@ impl Config {
         hotkeys_window_seconds: u64 = HotkeysWindowSeconds;
         /// For how many seconds a shutdown waits for replicas.
         shutdown_timeout: u32 = ShutdownTimeout;
+        /// Ringslot only: for how many seconds a node that stops redirects clients after it has lost its slots.
+        shutdown_redirect_time: u32 = ShutdownRedirectTime;
         /// After how many milliseconds a script or function can be killed.
         busy_reply_threshold: u64 = BusyReplyThreshold;
         /// How many bytes the scripts and functions of a core may use.

@@ -62,6 +62,8 @@ table! {
     ClusterAllowCrossSlot => yes_no("cluster-allow-cross-slot", false).used(),
     ClusterCorePorts => yes_no("cluster-core-ports", false).immutable().used(),
     ClusterCoreBasePort => integer("cluster-core-base-port", 0, 65535, 0).immutable().used(),
+    ShutdownRedirectTime => integer("shutdown-redirect-time", 0, 3600, 3).used(),
+    PromotionClosesDotnetClients => yes_no("promotion-closes-dotnet-clients", true).used(),
     SnapshotFormat => choice("snapshot-format", SNAPSHOT_FORMAT, "rdb").used(),
     RdbUnknownTypes => choice("rdb-unknown-types", &[("refuse", 0), ("skip", 1)], "refuse").used(),
     ReplayErrors => choice("replay-errors", &[("stop", 0), ("skip", 1)], "stop").used(),

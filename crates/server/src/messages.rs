@@ -67,8 +67,14 @@ pub enum ToAdmin {
     HandedOver {
         /// Whether this node still is a primary with slots.
         leads: bool,
+        /// When it last was one, on the monotonic clock.
+        led_us: Option<u64>,
     },
-    /// Everything that had to come before the end is done. The process has to end at once.
+    /// The stop has brought all data to the disk that it has to.
+    Stored,
+    /// The stop has to look again whether clients are left to be redirected.
+    Redirecting,
+    /// Everything that had to come before the end is done. The process has to end when its clients are redirected.
     Stop,
     /// The last snapshot could not be written, so the node does not stop.
     StopFailed,
@@ -151,6 +157,8 @@ pub enum ToBus {
         /// How long a replica may take. With 0, none is asked.
         timeout_s: u32,
     },
+    /// The process is about to end, and needs no successor.
+    Stopping,
     /// The process does not end after all, and needs no successor.
     Stay,
     /// The primary has opened or closed a slot.
@@ -190,6 +198,8 @@ pub enum ForCluster {
     FinalOffset(u64),
     /// The hub has to send [`ToBus::Replication`] as soon as the primary's stream is applied up to this offset.
     AwaitOffset(u64),
+    /// The stream must not stay empty: at offset 0, the bus cannot tell a replica with data from one without.
+    BeginStream,
     /// The cores may write again, and the stream may grow.
     Resume,
     /// Whether the hub has to refuse replicas that ask for synchronisation.

@@ -99,7 +99,12 @@ fn run(
     // Without one of its cores, the node could not serve all of its slots.
     let failed =
         plane.join_unless_one_fails().err().map(|failure| failure.to_string()).or_else(|| control.failure());
+    let last_config = control.access().config.get();
     drop(control);
+    // CONFIG SET may have changed `dir`.
+    if let Err(error) = temporary::remove_own(&last_config).and_then(|_| temporary::remove_own(&config)) {
+        tracing::warn!("Incomplete files cannot be removed: {error}");
+    }
     if !unix_path.is_empty() {
         let _ = std::fs::remove_file(&unix_path);
     }

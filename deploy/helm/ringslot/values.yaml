@@ -69,7 +69,7 @@ persistence:
   size: 8Gi
   storageClass: ""
 
-# A pod needs this time for its handover and its last snapshot.
+# A pod needs this time for its handover, its last snapshot, and three seconds of redirecting its clients.
 terminationGracePeriodSeconds: 120
 # A rolling upgrade goes on when a pod has been ready for so long. All nodes know its new role by then.
 minReadySeconds: 5

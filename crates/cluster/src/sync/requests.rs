@@ -158,8 +158,10 @@ impl Cluster {
     /// Repeats the request to be dropped while there is a reason for it.
     pub(super) fn ask_to_be_dropped(&mut self) {
         let Requests { open, stop, .. } = self.sync.requests;
-        let is_wanted = stop != Stop::No || matches!(open, Some(Request::Replicate(..)));
-        if is_wanted {
+        if let Some(primary) = self.me().replica_of().filter(|_| stop != Stop::No && self.sync.is_on()) {
+            // A node that is dropped goes on asking. Otherwise it would be a member again while it redirects its clients.
+            self.send_sync(self.nodes[primary].id, &Message::Leave);
+        } else if stop != Stop::No || matches!(open, Some(Request::Replicate(..))) {
             self.leave_set();
         }
         if stop == Stop::Soon && self.is_replica() {

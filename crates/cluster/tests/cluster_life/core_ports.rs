@@ -74,15 +74,18 @@ fn a_node_that_restarts_is_named_with_the_ports_that_it_has_then() {
 }
 
 #[test]
-fn a_node_that_is_gone_has_no_ports() {
+fn a_node_that_is_gone_keeps_its_ports() {
     let mut world = world();
-    let is_forgotten =
-        |world: &World, id: &str| (0..4).all(|teller| named(world, teller, id) == Some(CorePorts::default()));
-    let (killed, silent) = (world.id(4), world.id(5));
-    world.kill(4);
-    world.run_until(40, "its links are closed", |world| is_forgotten(world, &killed));
+    let is_kept = |world: &World, id: &str, cores| {
+        [0, 2, 3, 4].into_iter().all(|teller| named(world, teller, id) == Some(CorePorts::new(18000, cores)))
+    };
+    let (killed, silent) = (world.id(1), world.id(5));
+    world.kill(1);
     world.cut_power(5, false);
-    world.run_until(3 * NODE_TIMEOUT, "it has failed", |world| is_forgotten(world, &silent));
+    world.run_while(4 * NODE_TIMEOUT, "all know", |world| {
+        is_kept(world, &killed, 1) && is_kept(world, &silent, 5)
+    });
+    assert!(world.leads(4) && world.flags(0, &silent).contains("fail"), "{}", world.describe());
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Primaries that want to be replaced, because they are about to stop or came back without data.
 
 use crate::world::{World, NODE_TIMEOUT};
-use cluster::{FailoverKind, Settings};
+use cluster::{ClusterError, FailoverKind, Settings};
 
 /// Restarts a primary at once without its data, so that no node finds it failed.
 fn comes_back_empty(world: &mut World, index: usize) {
@@ -231,4 +231,77 @@ fn a_primary_that_is_told_not_to_fail_over_asks_nobody() {
     let settings = Settings { no_failover: true, ..world.node(0).settings().clone() };
     world.with_node(0, |cluster, now| cluster.set_settings(settings, now));
     assert!(!world.with_node(0, |cluster, now| cluster.hand_over(now)));
+}
+
+#[test]
+fn a_replica_that_stops_is_never_promoted_unless_it_stays() {
+    let mut world = World::with_replicas(3, 1);
+    world.with_node(3, |cluster, now| cluster.failover(now, FailoverKind::Coordinated).unwrap());
+    world.with_node(3, |cluster, now| cluster.handle_stopping(now));
+    for kind in [FailoverKind::Coordinated, FailoverKind::Force, FailoverKind::TakeOver] {
+        let answer = world.with_node(3, |cluster, now| cluster.failover(now, kind));
+        assert_eq!(answer, Err(ClusterError::FailoverWhileStopping));
+    }
+    world.run_while(100, "it follows", |world| !world.leads(3));
+    assert!(!world.with_node(0, |cluster, now| cluster.hand_over(now)), "the primary knows");
+    world.kill(0);
+    world.run_while(4 * NODE_TIMEOUT, "it is not elected", |world| !world.leads(3));
+    world.with_node(3, |cluster, now| cluster.stay(now));
+    world.run_until(12 * NODE_TIMEOUT, "it is elected", |world| world.leads(3));
+}
+
+#[test]
+fn a_primary_does_not_wait_for_an_election_without_voters() {
+    for is_frozen in [false, true] {
+        let mut world = World::with_replicas(3, 1);
+        world.run_for(NODE_TIMEOUT);
+        for voter in [1, 2] {
+            match is_frozen {
+                true => world.freeze(voter),
+                false => world.kill(voter),
+            }
+        }
+        world.with_node(0, |cluster, now| cluster.hand_over(now));
+        let within_ms = if is_frozen { 2600 } else { 600 };
+        world.run_until(within_ms, "it gives up", |world| !world.node(0).awaits_successor());
+        assert!(world.leads(0));
+    }
+}
+
+#[test]
+fn no_attempt_begins_in_the_second_half_of_the_timeout() {
+    let settings = |_| Settings { node_timeout_ms: 15_000, ..Settings::default() };
+    let mut world = World::with_replicas_seeded(0, 3, 1, settings);
+    world.run_for(15_000);
+    // The primary cannot see that its replica gets no votes.
+    world.cut(&[3], &[1, 2]);
+    assert!(world.with_node(0, |cluster, now| cluster.hand_over(now)));
+    let took = world.run_until(5200, "it gives up", |world| !world.node(0).awaits_successor());
+    assert!(took >= 4800 && world.leads(0), "after {took} ms");
+}
+
+#[test]
+fn a_replica_that_has_stopped_first_leaves_its_primary_time_to_start() {
+    let settings = |_| Settings { replica_validity_factor: 0, ..Settings::default() };
+    for comes_back in [true, false] {
+        let mut world = World::with_replicas_seeded(0, 3, 1, settings);
+        world.run_for(1000);
+        for index in [3, 0] {
+            world.members[index].data.is_persistent = true;
+            world.with_node(index, |cluster, now| cluster.hand_over(now));
+            world.run_for(500);
+            world.kill(index);
+        }
+        let acknowledged = world.members[0].data.writes().to_vec();
+        assert!(acknowledged.len() > world.members[3].data.writes().len());
+        world.start(3);
+        world.run_while(9 * NODE_TIMEOUT, "the replica waits", |world| !world.leads(3));
+        if comes_back {
+            world.start(0);
+            world.run_until(4 * NODE_TIMEOUT, "it is copied", |world| world.is_copied(0, 3));
+            assert!(world.members[3].data.writes().starts_with(&acknowledged));
+        } else {
+            world.run_until(3 * NODE_TIMEOUT, "the replica gives up", |world| world.leads(3));
+        }
+    }
 }

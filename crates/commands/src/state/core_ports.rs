@@ -15,8 +15,9 @@
 //! 3. Clients add up what DBSIZE, KEYS and SCAN answer at all addresses, so at the port of a core these commands
 //!    count only the keys of that core. All other commands mean the same at each port of the node.
 //! 4. The ports of a node are either all with TLS or all without. Clients of the other kind are told the ordinary port.
-//! 5. A redirection names the port of a core only to a client that has come by such a port. That client reads CLUSTER SLOTS,
-//!    and would take the ordinary port for one more node. Others may read CLUSTER NODES, and know no ports of cores.
+//! 5. A redirection names the port of a core only to a client that has come by such a port, or has read CLUSTER SLOTS or
+//!    SHARDS on its connection. That client would take the ordinary port for one more node. Others may read CLUSTER NODES, and
+//!    know no ports of cores.
 
 pub use cluster::CorePorts;
 use cluster::{ClientKind, NodeView, ShardView, SlotRangeView};

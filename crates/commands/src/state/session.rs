@@ -90,6 +90,8 @@ pub struct Session {
     pub tracker: Option<Arc<Tracker>>,
     /// Whether the client wants to hear of slots that move (CLIENT MAINT_NOTIFICATIONS).
     pub hears_of_moves: bool,
+    /// Whether the client has its addresses of nodes from CLUSTER SLOTS or SHARDS, which name the ports of cores.
+    pub has_read_slots: bool,
     /// Whether the client has sent CLIENT CACHING, which holds for the next command.
     pub caching: bool,
     /// The number of the client's last unsubscription in the order of the [audience](crate::state::subscribers): a push that was made
@@ -198,6 +200,7 @@ impl Session {
             monitor: None,
             tracker: None,
             hears_of_moves: false,
+            has_read_slots: false,
             caching: false,
             unsubscribed_at: 0,
             transaction: None,

@@ -42,7 +42,8 @@ impl Engine {
         let is_served = |slot: Slot| {
             is_own(slot)
                 || routing.importing.contains_key(&slot) && (asks(session, row) || row.has(Trait::MovesKeys))
-                || (are_channels || reads_on_replica(routing, session) && !writes) && routing.replicates(slot)
+                || are_channels && self.serves_channels_as_replica(routing, slot)
+                || reads_on_replica(routing, session) && !writes && routing.replicates(slot)
         };
         let (mut first, mut is_crossed, mut may_cross) =
             (None, false, self.settings.cross_slot && !are_channels);
@@ -75,6 +76,11 @@ impl Engine {
         })
     }
 
+    /// Whether this node serves the shard channels of a slot of its primary. A node that stops sends their clients to the primary.
+    pub fn serves_channels_as_replica(&self, routing: &RoutingMap, slot: Slot) -> bool {
+        routing.replicates(slot) && !self.facts.node.stop.is_set()
+    }
+
     /// Whether a command cannot run while a part of its slot is on another node. CLUSTERSCAN would miss keys. MOVE, and COPY to
     /// another database, would put a key into a database that the operator has emptied already, or overlook one that has left.
     fn needs_whole_slot(&self, db: u16, row: &Command, args: Args<'_>) -> bool {
@@ -88,13 +94,17 @@ impl Engine {
         row.name == "move" || (4..args.len()).any(is_other)
     }
 
-    /// Returns the address to which a client is redirected for a slot of another node. A client that has come by the port of
-    /// a core is sent to the port of a core (rule 5 of `commands::core_ports`).
+    /// Returns the address to which a client is redirected for a slot of another node. A client that knows the ports of
+    /// cores is sent to the port of a core (rule 5 of `commands::core_ports`).
     #[cold]
     fn address<'a>(&self, node: &'a RoutingNode, slot: Slot, session: &Session) -> (&'a str, u16) {
         let client = session.kind();
-        let uses_cores = |_: &u16| self.facts.node.core_ports.core_at(&session.local).is_some();
-        let of_core = node.core_ports.of_slot(slot, client).filter(uses_cores);
+        let knows_cores = |_: &&RoutingMap| {
+            !node.core_ports.is_empty()
+                && (session.has_read_slots || self.facts.node.core_ports.core_at(&session.local).is_some())
+        };
+        let routing = self.facts.routing.as_deref().filter(knows_cores);
+        let of_core = routing.and_then(|routing| routing.core_port(node, slot, client));
         (node.endpoint_for(client.family), of_core.unwrap_or(node.port_for(client)))
     }
 

@@ -54,6 +54,7 @@ pub(crate) mod migrate;
 mod missed;
 mod order;
 pub(crate) mod own_keys;
+mod promotion;
 mod pushes;
 pub(crate) mod relocate;
 mod roles;
@@ -723,6 +724,10 @@ impl Core {
         if let Some(map) = self.roles.pending.routing.take() {
             self.tell(ToCluster::RoutingApplied(map.version));
             self.invalidate_lost_slots(&map);
+            let was_replica = self.engine.facts.routing.as_ref().is_some_and(|old| old.is_replica);
+            if was_replica && !map.is_replica {
+                self.end_stranded_clients();
+            }
             self.engine.set_routing(map);
             if self.engine.gates.sync != self.sync_gate() {
                 self.set_gates();

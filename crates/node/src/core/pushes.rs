@@ -216,13 +216,14 @@ impl Core {
         }
     }
 
-    /// Ends subscriptions to shard channels whose slots belong to another shard.
+    /// Ends subscriptions to shard channels whose slots belong to another shard, or to the successor of this node, which stops.
     pub(super) fn end_foreign_channels(&mut self) {
         let facts = &self.engine.facts;
         let (Some(routing), audience) = (&facts.routing, &facts.node.audience) else { return };
         let is_foreign = |channel: &[u8]| {
             let slot = slot::slot_of(channel);
-            !routing.owner(slot).is_some_and(|owner| owner.is_myself) && !routing.replicates(slot)
+            !routing.owner(slot).is_some_and(|owner| owner.is_myself)
+                && !self.engine.serves_channels_as_replica(routing, slot)
         };
         for channel in audience.names(true, is_foreign) {
             for conn in audience.shard_subscribers_on(self.id, &channel) {

@@ -11,6 +11,7 @@
 //! 2. Facts that change no rule (who is connected, how far replicas are) apply at once.
 
 use super::own_keys::OwnKeys;
+use super::promotion::Promotion;
 use super::write_pause::Holds;
 use super::Core;
 use crate::connection::Whereabouts;
@@ -68,6 +69,7 @@ pub(super) struct Roles {
     /// This node is a replica that takes writes of its clients.
     pub takes_own_keys: bool,
     pub own_keys: OwnKeys,
+    pub promotion: Promotion,
 }
 
 impl Core {
@@ -92,9 +94,14 @@ impl Core {
     pub(super) fn apply_pending(&mut self) {
         if let Some((version, facts)) = self.roles.pending.role.take() {
             let demoted = facts.is_replica && !self.engine.facts.replication.is_replica;
+            let promoted = !facts.is_replica && self.engine.facts.replication.is_replica;
             self.engine.facts.replication = facts;
             self.roles.applied.push(version);
             self.set_gates();
+            // In a cluster, the routing map is the last to show the role.
+            if promoted && self.engine.facts.routing.is_none() {
+                self.end_stranded_clients();
+            }
             if demoted {
                 self.end_waits_of_a_primary();
             }

@@ -166,6 +166,11 @@ impl Core {
         }
         let mut command = OwnedBatch::new();
         command.push(batch.commands.args(batch.next));
+        match super::table().find(command.args(0)).map(|(_, row)| row.name) {
+            Some("cluster|slots" | "cluster|shards") => batch.session.has_read_slots = true,
+            Some("cluster|nodes") => batch.session.has_read_slots = false,
+            _ => {}
+        }
         let Batch { conn, highest, ref session, .. } = *batch;
         let request = ControlRequest { core: self.id, conn, session: session.clone(), command, highest };
         self.tell(Box::new(request));

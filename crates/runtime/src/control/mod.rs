@@ -35,7 +35,7 @@ pub use executor::{
 };
 pub use file_system::{is_same_file, unless_missing};
 pub use files::{lock_file, read_file, replace_file, replace_secret_file, Durability, FileLock, SYNCED};
-pub use names::resolve;
+pub use names::{look_up, resolve};
 pub use worker::Worker;
 
 /// A task ended by a panic.

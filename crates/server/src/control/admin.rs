@@ -11,6 +11,7 @@
 //!    address.
 //! 4. New chunks of memory are populated on a thread of this executor, because that would delay a data core.
 
+mod ending;
 mod published;
 mod users;
 
@@ -21,6 +22,7 @@ use super::certificates;
 use super::migrate::Carrier;
 use super::storage::check_directory;
 use super::storage::places::path;
+use crate::core::lines::Lines;
 use crate::encryption::Tls;
 use crate::listening::{Addresses, PlainPorts};
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
@@ -30,9 +32,11 @@ use commands::exec::ControlAction;
 use commands::facts::{NodeFacts, ProcessFacts};
 use commands::{ControlExec, Run, Table};
 use config::{Config, SetError, Shutdown};
+use ending::Ending;
 use node::{ControlRequest, FromControl};
 use resp::{Args, Reply};
-use runtime::control::{replace_file, spawn_executor, Ctx, Durability, Executor, ExecutorError};
+use runtime::clock::mono_us;
+use runtime::control::{replace_file, spawn_executor, Ctx, Durability, Executor, ExecutorError, Worker};
 use runtime::data::ListenerChange;
 use runtime::mailbox::{Receiver, Sender};
 use std::collections::VecDeque;
@@ -41,6 +45,11 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+
+/// How often a node that stops looks whether clients are left to be redirected.
+const LOOK_FOR_CLIENTS: Duration = Duration::from_millis(20);
+/// How long CONFIG SET waits for new listeners, which may need a name server. Signals wait meanwhile.
+const OPEN_WITHIN: Duration = Duration::from_secs(3);
 
 /// What the executor needs at its start.
 pub struct Parts {
@@ -113,6 +122,11 @@ struct Admin {
     has_signal: bool,
     /// Whether the stop waits for the cluster to find a successor.
     awaits_successor: bool,
+    ending: Ending,
+    /// The lines in which the cores count their clients.
+    lines: Arc<Lines>,
+    /// The thread that opens listeners.
+    opener: Worker,
     /// Clients that sent SHUTDOWN ABORT, with their cores and replies, until the hub has given up the stop.
     said_abort: Vec<(u8, node::ConnId, Reply)>,
     /// Why the process ends, if that is an error.
@@ -135,6 +149,7 @@ struct Waiting {
 async fn run(cx: Ctx, parts: Parts) {
     let Parts { config, config_file, facts, cores, bus, hub, mut inbox, sender, failure, is_loading, .. } =
         parts;
+    let lines = Arc::clone(&hub.1.lines);
     cx.spawn_kept(super::hub::run(cx.clone(), hub.1));
     let mut admin = Admin {
         config,
@@ -157,12 +172,20 @@ async fn run(cx: Ctx, parts: Parts) {
         stops: None,
         has_signal: false,
         awaits_successor: false,
+        ending: Ending::default(),
+        lines,
+        opener: Worker::new("listen"),
         said_abort: Vec::new(),
         failure,
         said_shutdown: Vec::new(),
     };
-    cx.spawn_kept(tick(cx.clone(), sender));
-    let carrier = Carrier::new(cx.clone(), admin.cores.clone(), admin.config.cluster_enabled());
+    cx.spawn_kept(tick(cx.clone(), sender.clone()));
+    let carrier = Carrier::new(
+        cx.clone(),
+        admin.cores.clone(),
+        admin.config.cluster_enabled(),
+        Arc::clone(&admin.facts.stop),
+    );
     let certificate_watch = std::rc::Rc::<certificates::Watch>::default();
     while let Some(message) = inbox.recv().await {
         match message {
@@ -201,12 +224,26 @@ async fn run(cx: Ctx, parts: Parts) {
                 admin.tls.log_counted_failures();
                 certificate_watch.handle_second(&cx, &admin.tls, &admin.config);
             }
-            ToAdmin::HandedOver { leads } if admin.awaits_successor => admin.end_hand_over(leads).await,
+            ToAdmin::HandedOver { leads, led_us } if admin.awaits_successor => {
+                admin.end_hand_over(leads, led_us).await
+            }
             ToAdmin::HandedOver { .. } => {}
             // The hub may have let writes run again since.
-            ToAdmin::Stop | ToAdmin::StopFailed if !admin.said_abort.is_empty() => {}
-            ToAdmin::Stop => break,
-            ToAdmin::StopFailed | ToAdmin::StopAborted => admin.cancel_stop().await,
+            ToAdmin::Stored | ToAdmin::Stop | ToAdmin::Redirecting | ToAdmin::StopFailed
+                if !admin.said_abort.is_empty() => {}
+            ToAdmin::Stored => admin.ending.is_stored = true,
+            ToAdmin::Redirecting if !admin.ending.is_prepared => {}
+            ToAdmin::Stop | ToAdmin::Redirecting => {
+                if !admin.redirects_clients() {
+                    break;
+                }
+                cx.spawn_kept(look_again(cx.clone(), sender.clone()));
+            }
+            ToAdmin::StopFailed => {
+                admin.keep_role().await;
+                admin.cancel_stop().await;
+            }
+            ToAdmin::StopAborted => admin.cancel_stop().await,
             ToAdmin::Failed(why) => {
                 admin.failure.set(why).unwrap_or_default();
                 break;
@@ -242,6 +279,11 @@ async fn tick(cx: Ctx, sender: Sender<ToAdmin>) {
     while sender.push(ToAdmin::Second).await.is_ok() {
         cx.sleep(Duration::from_secs(1)).await;
     }
+}
+
+async fn look_again(cx: Ctx, sender: Sender<ToAdmin>) {
+    cx.sleep(LOOK_FOR_CLIENTS).await;
+    let _ = sender.push(ToAdmin::Redirecting).await;
 }
 
 impl Admin {
@@ -400,13 +442,13 @@ impl Admin {
             self.former_addresses.clear();
         }
         let former = self.former_addresses.clone();
-        // Looking up host names blocks.
-        let opening = cx
-            .spawn_blocking(move || {
-                listening::change(&config, &ours, &former, &facts.core_ports, facts.cores)
-            })
-            .await;
-        let (addresses, changes) = opening.map_err(|panic| panic.to_string()).flatten().map_err(|why| {
+        // Looking up host names blocks, and no file may wait behind that.
+        let open = move || listening::change(&config, &ours, &former, &facts.core_ports, facts.cores);
+        let opening = match cx.timeout(OPEN_WITHIN, self.opener.run(cx, open)).await {
+            Some(opening) => opening.map_err(|panic| panic.to_string()).flatten(),
+            None => Err("the addresses of bind were not found in time".to_owned()),
+        };
+        let (addresses, changes) = opening.map_err(|why| {
             tracing::warn!("CONFIG SET: {why}");
             let known = |name: &[u8]| {
                 ["port", "tls-port", "bind"].into_iter().find(|it| name.eq_ignore_ascii_case(it.as_bytes()))
@@ -428,7 +470,7 @@ impl Admin {
         if self.stops.is_some() && (!how.now || keeps_slots(how)) || !self.said_abort.is_empty() {
             return;
         }
-        self.stops = Some(how);
+        (self.stops, self.ending) = (Some(how), Ending::default());
         // A service manager that has heard of a stop kills the node when it lasts too long.
         if !keeps_slots(how) {
             std::mem::take(&mut self.supervisor).stopping();
@@ -440,12 +482,22 @@ impl Admin {
                 self.begin_wait(timeout_s);
                 let _ = bus.push(ToBus::HandOver { timeout_s }).await;
             }
-            _ => self.finish_stop().await,
+            Some(bus) => {
+                // The bus reads this before anything that could promote the node after its last snapshot has begun.
+                let _ = bus.push(ToBus::Stopping).await;
+                self.finish_stop().await;
+            }
+            None => self.finish_stop().await,
         }
     }
 
-    /// Goes on with the stop, unless it has to be safe and this node still `leads`: it is a primary with slots.
-    async fn end_hand_over(&mut self, leads: bool) {
+    /// Goes on with the stop, unless it has to be safe and this node still `leads`: it is a primary with slots. If it was
+    /// one until `led_us`, its clients may not know the successor yet.
+    async fn end_hand_over(&mut self, leads: bool, led_us: Option<u64>) {
+        if let Some(led_us) = led_us.filter(|_| !leads && self.stops.is_some_and(|how| !how.now)) {
+            self.ending.redirects_until_us =
+                led_us + u64::from(self.config.shutdown_redirect_time()) * 1_000_000;
+        }
         if !(leads && self.stops.is_some_and(keeps_slots)) {
             return self.finish_stop().await;
         }
@@ -474,9 +526,24 @@ impl Admin {
         }
     }
 
-    /// A second signal ends the node at once. That is a failure if the stop had data to save.
+    /// Notes that the hub has prepared the stop. Returns whether the node goes on for its clients.
+    fn redirects_clients(&mut self) -> bool {
+        let was_prepared = std::mem::replace(&mut self.ending.is_prepared, true);
+        let (now_us, clients) =
+            (mono_us(), self.lines.connections().saturating_sub(self.said_shutdown.len() as u64));
+        let goes_on = !self.ending.is_over(now_us, clients);
+        if goes_on && !was_prepared {
+            let left_ms = (self.ending.redirects_until_us - now_us) / 1000;
+            self.facts.stop.set(Some(runtime::clock::unix_ms() + left_ms));
+            tracing::info!("Redirecting {clients} clients for {left_ms} ms. A second signal ends this wait.");
+        }
+        goes_on
+    }
+
+    /// A second signal ends the node at once. That is a failure if the stop still had data to save.
     fn abandon(&self, stop: Shutdown) {
-        if stop.save.unwrap_or(!self.config.save().is_empty()) || self.config.appendonly() {
+        let has_data = stop.save.unwrap_or(!self.config.save().is_empty()) || self.config.appendonly();
+        if has_data && !self.ending.is_stored {
             let why = "a second signal has ended the node before its data was saved";
             self.failure.set(why.into()).unwrap_or_default();
         }
@@ -499,7 +566,7 @@ impl Admin {
 
     /// Goes on with the node, because it could not save its data or was told to. Clients that sent SHUTDOWN get an error.
     async fn cancel_stop(&mut self) {
-        self.stops = None;
+        (self.stops, self.ending) = (None, Ending::default());
         self.has_signal = false;
         self.facts.stop.set(None);
         for (core, conn, reply) in std::mem::take(&mut self.said_abort) {

@@ -222,6 +222,8 @@ struct Driver {
     searches: Vec<(Question, Purpose)>,
     /// While the process waits for a successor to end, the time when it ends without one; unix milliseconds.
     ends_by_ms: Option<u64>,
+    /// When this node last was a primary with slots, on the monotonic clock.
+    led_us: Option<u64>,
 }
 
 /// Handles events until the process ends.
@@ -265,6 +267,7 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
         pause: None,
         searches: Vec::new(),
         ends_by_ms: None,
+        led_us: None,
     };
     let mut membership = None;
     while let Some(event) = inbox.recv().await {
@@ -339,10 +342,11 @@ impl Driver {
                 }
             }
             ToBus::Users(message) => self.cluster.send_users(now_ms, message.to.as_deref(), message.text),
-            ToBus::HandOver { timeout_s } => self.hand_over(now_ms, timeout_s),
+            ToBus::HandOver { timeout_s } => self.hand_over(now_ms, timeout_s).await,
+            ToBus::Stopping => self.cluster.handle_stopping(now_ms),
             ToBus::Stay => {
                 self.ends_by_ms = None;
-                self.cluster.stay();
+                self.cluster.stay(now_ms);
             }
             ToBus::Replication(replication) => self.cluster.set_replication(now_ms, replication),
             ToBus::Sync(report) => self.cluster.set_sync_report(now_ms, report),

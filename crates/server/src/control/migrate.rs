@@ -17,6 +17,7 @@
 use crate::control::stream::{tls_to, Stream};
 use crate::encryption::Tls;
 use crate::messages::Inbound;
+use commands::facts::StopDeadline;
 use commands::migrate::{Dialogue, Migration, Parcel};
 use commands::CommandError;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
@@ -26,7 +27,7 @@ use runtime::mailbox::Sender;
 use std::cell::{Cell, RefCell};
 use std::hash::{BuildHasher, RandomState};
 use std::io;
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,6 +40,8 @@ const IDLE_MS: u64 = 10_000;
 const LONGEST_LINE: usize = 64 * 1024;
 /// Up to so many bytes of commands are copied together for one write, so that small keys share a system call and a packet.
 const GATHERED: usize = 64 * 1024;
+/// How often a lookup of a name looks whether the node stops.
+const LOOK_FOR_STOP: Duration = Duration::from_millis(100);
 
 /// Sends keys to other servers.
 #[derive(Clone)]
@@ -46,6 +49,7 @@ pub struct Carrier {
     cx: Ctx,
     cores: Vec<Sender<Inbound>>,
     in_cluster: bool,
+    stop: Arc<StopDeadline>,
     /// The certificates, in the carrier of a task that sends by TLS.
     tls: Option<Arc<Tls>>,
     idle: Rc<RefCell<Vec<Idle>>>,
@@ -82,8 +86,8 @@ struct Try {
 
 impl Carrier {
     /// Makes a carrier without connections.
-    pub fn new(cx: Ctx, cores: Vec<Sender<Inbound>>, in_cluster: bool) -> Carrier {
-        Carrier { cx, cores, in_cluster, tls: None, idle: Rc::default(), told: Rc::default() }
+    pub fn new(cx: Ctx, cores: Vec<Sender<Inbound>>, in_cluster: bool, stop: Arc<StopDeadline>) -> Carrier {
+        Carrier { cx, cores, in_cluster, stop, tls: None, idle: Rc::default(), told: Rc::default() }
     }
 
     /// Starts a task that sends keys to their target, and then tells the core which of them have arrived.
@@ -194,8 +198,15 @@ impl Carrier {
         if let Ok(address) = host.parse::<IpAddr>() {
             return Ok(SocketAddr::new(address, port));
         }
-        let mut found = self.cx.spawn_io(move || (host, port).to_socket_addrs()).await?;
-        found.next().ok_or_else(|| io::Error::other("the name has no address"))
+        // The keys are busy meanwhile, and a stop would wait for them.
+        let stops = async {
+            while !self.stop.is_set() {
+                self.cx.sleep(LOOK_FOR_STOP).await;
+            }
+            Err(io::Error::other("the node is shutting down"))
+        };
+        let found = futures_lite::future::or(runtime::control::look_up(&host, port), stops).await?;
+        found.first().copied().ok_or_else(|| io::Error::other("the name has no address"))
     }
 
     /// Sends all keys, and once more those that the target may take in the form of Valkey.

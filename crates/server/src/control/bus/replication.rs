@@ -29,10 +29,12 @@ impl Driver {
     }
 
     /// Prepares the end of the process: asks a replica to take over. The replica has so many seconds for that.
-    pub(super) fn hand_over(&mut self, now_ms: u64, timeout_s: u32) {
+    pub(super) async fn hand_over(&mut self, now_ms: u64, timeout_s: u32) {
         let timeout_ms = u64::from(timeout_s) * 1000;
-        if timeout_ms > 0 {
-            self.cluster.hand_over(now_ms);
+        if timeout_ms == 0 {
+            self.cluster.handle_stopping(now_ms);
+        } else if self.cluster.hand_over(now_ms) {
+            self.tell_hub(ForCluster::BeginStream).await;
         }
         self.ends_by_ms = Some(now_ms + timeout_ms);
     }
@@ -41,15 +43,23 @@ impl Driver {
     /// replica is left that could take over. All saves of nodes.conf have to be done, too, and a member of an in-sync set
     /// has itself dropped. After `shutdown-timeout`, the process ends in any case.
     pub(super) async fn end_hand_over(&mut self) {
+        if self.cluster.leads() {
+            self.led_us = Some(runtime::clock::mono_us());
+        }
         let Some(by_ms) = self.ends_by_ms else { return };
+        let is_promoted = self.cluster.awaits_successor() && self.cluster.is_being_promoted();
         let is_replaced = !self.cluster.leads()
+            && !is_promoted
             && self.pause.is_none()
             && self.cluster.applied_routing_version() >= self.cluster.routing_version();
         let is_alone = self.cluster.leads() && !self.cluster.awaits_successor();
         let is_over = (is_replaced || is_alone) && !self.cluster.awaits_drop() && self.saves.are_done();
         if is_over || runtime::clock::unix_ms() >= by_ms {
             self.ends_by_ms = None;
-            let _ = self.admin.push(ToAdmin::HandedOver { leads: self.cluster.leads() }).await;
+            let _ = self
+                .admin
+                .push(ToAdmin::HandedOver { leads: self.cluster.leads(), led_us: self.led_us })
+                .await;
         }
     }
 

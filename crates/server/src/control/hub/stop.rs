@@ -6,24 +6,40 @@ use crate::messages::ToAdmin;
 use config::Shutdown;
 use futures_lite::future::or;
 use std::rc::Rc;
+use std::time::Duration;
+
+/// How long the replicas get before the data is stored. A replica that is stuck must not use up the time until the process is
+/// killed, so the rest of `shutdown-timeout` comes afterwards.
+const FEED_FIRST: Duration = Duration::from_secs(1);
+const WHY: &str = "The node is shutting down";
 
 impl Hub {
     /// Does everything that has to come before the end, and tells the admin executor whether the node may stop.
     pub async fn prepare_stop(self: Rc<Self>, how: Shutdown) {
         // The hub's own task goes on first.
         self.env.cx.yield_now().await;
-        self.exports.fail_all("The node is shutting down");
-        if !how.now {
-            self.replication.feed_all().await;
-        }
-        let mut answer = ToAdmin::Stop;
+        self.exports.fail_all(WHY);
+        self.imports.cancel(None);
+        let timeout = Duration::from_secs(self.env.config().shutdown_timeout().into());
+        let feeds = !how.now && !self.replication.has_primary() && self.replication.has_replicas();
+        let began_us = runtime::clock::mono_us();
+        let first = timeout.min(FEED_FIRST);
+        let is_fed = feeds && self.env.cx.timeout(first, self.replication.feed_all()).await.is_some();
         if let Err(why) = self.store_last_writes(how).await {
             tracing::error!("{why}");
             self.storage.end_stop();
             self.holds.release(HeldFor::Stop);
-            answer = ToAdmin::StopFailed;
+            return drop(self.env.admin.push(ToAdmin::StopFailed).await);
         }
-        let _ = self.env.admin.push(answer).await;
+        let _ = self.env.admin.push(ToAdmin::Stored).await;
+        if feeds {
+            let left = timeout.saturating_sub(Duration::from_micros(runtime::clock::mono_us() - began_us));
+            match is_fed || self.env.cx.timeout(left, self.replication.await_fed()).await.is_some() {
+                true => tracing::info!("All replicas have everything"),
+                false => tracing::warn!("Some replicas lack the last writes: shutdown-timeout is over"),
+            }
+        }
+        let _ = self.env.admin.push(ToAdmin::Stop).await;
     }
 
     /// Holds writes, and brings all earlier ones to the disk. Fails with a text for the log.
@@ -48,8 +64,10 @@ impl Hub {
             tracing::info!("Saving the final RDB snapshot before exiting.");
             holds.hold(HeldFor::Stop).await;
             storage.begin_last_snapshot();
-            // A snapshot that is under way lacks the last writes.
+            // A snapshot that is under way lacks the last writes, and would only keep this one waiting.
             storage.want_save(None);
+            storage.repeat_snapshot();
+            self.snapshots.give_up_full_sync(WHY);
             is_saved = storage.saved().await;
             if !is_saved && !how.force {
                 return Err("Error trying to save the DB, can't exit. SHUTDOWN NOSAVE ends the node without a snapshot.");

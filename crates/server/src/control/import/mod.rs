@@ -126,6 +126,13 @@ impl Imports {
         name: String,
         ranges: SlotRanges,
     ) {
+        if self.env.node.stop.is_set() {
+            // The last snapshot would lack the keys.
+            return self
+                .env
+                .outbox
+                .answer(answer.with_error(&CommandError::import("The node is shutting down")));
+        }
         if self.open.borrow().values().any(|open| open.name == name) {
             return self
                 .env

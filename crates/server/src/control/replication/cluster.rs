@@ -27,6 +27,11 @@ impl Replication {
                 self.upstream.borrow_mut().awaited_offset = Some(offset);
                 self.tell_awaited_offset();
             }
+            // The next tick appends a ping.
+            ForCluster::BeginStream if self.log.offset() == 0 => {
+                self.downstream.borrow_mut().timers.pinged_ms = 0
+            }
+            ForCluster::BeginStream => {}
             ForCluster::Resume => self.resume_stream(),
             ForCluster::RefuseReplicas(refuses) => self.downstream.borrow_mut().refuses_replicas = refuses,
             ForCluster::Sync(orders) => self.obey(orders),

@@ -20,7 +20,6 @@ use crate::control::hub::outbox::Client;
 use commands::facts::{FailoverState, LinkState};
 use replication::GET_ACK;
 use std::rc::Rc;
-use std::time::Duration;
 
 /// The arguments of FAILOVER.
 #[derive(Clone, Debug)]
@@ -85,31 +84,25 @@ impl Replication {
         self.fetch_connection(client, attach);
     }
 
-    /// On a primary with replicas, holds writes for a stop, and waits until all online replicas have acknowledged everything,
-    /// but not longer than `shutdown-timeout`.
+    /// Holds writes for a stop, and waits until all online replicas have acknowledged everything.
     pub async fn feed_all(&self) {
-        if self.has_primary() || !self.has_replicas() {
-            return;
-        }
-        let feed = async {
-            self.holds.hold(HeldFor::Stop).await;
-            let offset = self.log.offset();
-            // Without this request, replicas acknowledge only once a second.
-            self.log.append_unstored(GET_ACK);
-            self.wake_writers();
-            let has_all =
-                |replica: &Replica| replica.feeder.is_silent() || replica.feeder.received() >= offset;
-            self.env.until(|| self.downstream.borrow().online().all(has_all)).await;
-        };
-        match self
-            .env
-            .cx
-            .timeout(Duration::from_secs(self.env.config().shutdown_timeout().into()), feed)
-            .await
-        {
-            Some(()) => tracing::info!("All replicas have everything"),
-            None => tracing::warn!("Some replicas lack the last writes: shutdown-timeout is over"),
-        }
+        self.holds.hold(HeldFor::Stop).await;
+        let offset = self.log.offset();
+        // Without this request, replicas acknowledge only once a second.
+        self.log.append_unstored(GET_ACK);
+        self.wake_writers();
+        self.await_acknowledged(offset).await;
+    }
+
+    /// Does the same as [`Replication::feed_all`], and leaves the stream as the last snapshot has seen it.
+    pub async fn await_fed(&self) {
+        self.holds.hold(HeldFor::Stop).await;
+        self.await_acknowledged(self.log.offset()).await;
+    }
+
+    async fn await_acknowledged(&self, offset: u64) {
+        let has_all = |replica: &Replica| replica.feeder.is_silent() || replica.feeder.received() >= offset;
+        self.env.until(|| self.downstream.borrow().online().all(has_all)).await;
     }
 
     /// Waits for a replica that has acknowledged everything, and returns its address and port. Fails if the failover is

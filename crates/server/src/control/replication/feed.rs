@@ -121,7 +121,8 @@ impl Downstream {
 impl Replication {
     /// Runs PSYNC or SYNC. The client gets `answer` only if it is refused.
     pub fn attach(&self, answer: Answer, session: Session, known: Option<(Vec<u8>, i64)>, takes_over: bool) {
-        if self.downstream.borrow().refuses_replicas {
+        // The last snapshot of a node that stops may lack the last writes of its primary.
+        if self.downstream.borrow().refuses_replicas || takes_over && self.env.node.stop.is_set() {
             return self.env.outbox.answer(answer.with_error(&CommandError::no_sync_in_failover()));
         }
         if session.replica.as_ref().is_some_and(|facts| facts.copy.is_some()) && !self.feeds_copies() {

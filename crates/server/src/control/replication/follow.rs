@@ -23,7 +23,7 @@ use node::{FromControl, Ran};
 use replication::{acknowledgement, Event, Greeting, Link, LinkError, ReplicationId};
 use runtime::mailbox::{mailbox, Notify, Receiver};
 use std::future::Future;
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 use transfer::apply::{Applier, Step};
@@ -222,9 +222,8 @@ impl Replication {
         if let Ok(ip) = host.parse() {
             return Ok(SocketAddr::new(ip, port));
         }
-        let find = move || (host.as_str(), port).to_socket_addrs().map(|mut found| found.next());
-        let found = self.env.cx.spawn_io(find).await.map_err(|error| error.to_string())?;
-        found.ok_or_else(|| "its name has no address".to_string())
+        let found = runtime::control::look_up(&host, port).await.map_err(|error| error.to_string())?;
+        found.first().copied().ok_or_else(|| "its name has no address".to_string())
     }
 
     /// Continues the stream where this node's history ends, because the primary has accepted a partial synchronisation.

@@ -1,4 +1,4 @@
-//! Names of files that are not complete yet, and the removal of those that a killed node has left.
+//! Names of files that are not complete yet, and the removal of those that a stop or a killed node has left.
 //!
 //! ```text
 //!     temp-<pid>.<number>.rdb                    in `dir`
@@ -8,6 +8,7 @@
 //! Redis has such names without a number. Its files are left alone.
 
 use super::aof::files::aof_directory;
+use super::places::in_directory;
 use config::Config;
 use std::fs;
 use std::io;
@@ -39,17 +40,30 @@ fn writer_of(name: &str) -> Option<u32> {
 /// Removes the incomplete files of processes that have ended. Returns how many there were. To be called before this process
 /// writes any.
 pub fn remove_old(config: &Config) -> io::Result<usize> {
-    let journal = aof_directory(config);
-    Ok(remove_old_in(Path::new("."))? + if journal.is_dir() { remove_old_in(&journal)? } else { 0 })
+    // In a container the new process often has the number of the old one.
+    remove(config, &|writer| writer == process::id() || !Path::new("/proc").join(writer.to_string()).exists())
 }
 
-fn remove_old_in(directory: &Path) -> io::Result<usize> {
+/// Removes the incomplete files of this process. To be called when it writes none any more.
+pub fn remove_own(config: &Config) -> io::Result<usize> {
+    remove(config, &|writer| writer == process::id())
+}
+
+fn remove(config: &Config, has_ended: &dyn Fn(u32) -> bool) -> io::Result<usize> {
+    let directories = [in_directory(config, Path::new(".")), aof_directory(config)];
+    directories
+        .iter()
+        .filter(|directory| directory.is_dir())
+        .map(|directory| remove_in(directory, has_ended))
+        .sum()
+}
+
+fn remove_in(directory: &Path, has_ended: &dyn Fn(u32) -> bool) -> io::Result<usize> {
     let mut removed = 0;
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let Some(writer) = entry.file_name().to_str().and_then(writer_of) else { continue };
-        // In a container the new process often has the number of the old one.
-        if writer == process::id() || !Path::new("/proc").join(writer.to_string()).exists() {
+        if has_ended(writer) {
             fs::remove_file(entry.path())?;
             removed += 1;
         }
