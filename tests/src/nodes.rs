@@ -232,3 +232,13 @@ pub fn agree(servers: &[&Server]) -> Result<(), String> {
         None => Ok(()),
     }
 }
+
+/// Waits until a node has sync commit, and is one of so many members of its in-sync set.
+#[track_caller]
+pub fn await_in_sync_set(server: &Server, members: usize) {
+    wait::until_ok("the node is in its in-sync set", AGREE, || {
+        let info = server.client().call(&["INFO", "replication"]).text();
+        let lines = ["sync_commit_is_member:1", &format!("sync_commit_members:{members}")];
+        lines.iter().all(|line| info.contains(line)).then_some(()).ok_or(info)
+    });
+}

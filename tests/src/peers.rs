@@ -48,3 +48,18 @@ macro_rules! with_peers {
         }
     };
 }
+
+/// Makes a test of each function in which Ringslot is the other server, too. Their suites turn sync commit on in such a cluster.
+#[macro_export]
+macro_rules! with_sync_commit {
+    ($($test:ident),+ $(,)?) => {
+        mod with_sync_commit {
+            $(
+                #[test]
+                fn $test() {
+                    super::$test(&$crate::program::Program::subject());
+                }
+            )+
+        }
+    };
+}

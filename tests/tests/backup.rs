@@ -1,4 +1,4 @@
-//! Tests `ringslot backup`, `restore` and `export` with nodes of Ringslot and Redis.
+//! Tests `ringslot backup`, `restore` and `export` with nodes of Ringslot and Redis, and with sync commit.
 
 use std::fs;
 use std::path::Path;
@@ -6,7 +6,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use ringslot_tests::client::Client;
 use ringslot_tests::counters::Counters;
-use ringslot_tests::nodes::{agree, create, info, my_id, redis_cli_ok, AGREE};
+use ringslot_tests::nodes::{
+    add_replica, agree, await_in_sync_set, create, info, my_id, redis_cli_ok, slots, AGREE,
+};
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::differences;
@@ -19,15 +21,15 @@ use ringslot_tests::with_reference_and_peers;
 
 const LUA: &str = "#!lua name=mylib\nredis.register_function('answer', function() return 42 end)";
 
-fn node(program: &Program) -> Server {
-    Setup::of(program).cluster().with("repl-diskless-sync-delay", "0").start()
-}
-
 fn alone(program: &Program) -> Server {
     Setup::of(program).with("repl-diskless-sync-delay", "0").start()
 }
 
-fn cluster(programs: &[Program]) -> Vec<Server> {
+fn cluster(programs: &[Program], has_sync_commit: bool) -> Vec<Server> {
+    let node = |program: &Program| {
+        let setup = Setup::of(program).cluster().with("repl-diskless-sync-delay", "0");
+        if has_sync_commit { setup.with("sync-commit", "yes") } else { setup }.start()
+    };
     let servers: Vec<Server> = programs.iter().map(node).collect();
     match &servers[..] {
         // redis-cli makes no cluster of two primaries.
@@ -77,9 +79,24 @@ fn present(servers: &[Server], keys: usize) -> Vec<bool> {
 
 #[test]
 fn a_mixed_cluster_under_load_is_restored_into_more_and_fewer_primaries() {
+    back_up_under_load(Program::reference(), false);
+}
+
+#[test]
+fn with_sync_commit_a_cluster_under_load_is_restored_into_more_and_fewer_primaries() {
+    back_up_under_load(Program::subject(), true);
+}
+
+fn back_up_under_load(theirs: Program, has_sync_commit: bool) {
     const KEYS: usize = 400_000;
-    let (ours, theirs) = (Program::subject(), Program::reference());
-    let servers = cluster(&[ours.clone(), theirs.clone(), ours.clone()]);
+    let ours = Program::subject();
+    let servers = cluster(&[ours.clone(), theirs.clone(), ours.clone()], has_sync_commit);
+    let _member = has_sync_commit.then(|| {
+        let replica = Setup::of(&ours).cluster().with("sync-commit", "yes").start();
+        add_replica(&replica, &servers[0]);
+        await_in_sync_set(&replica, 2);
+        replica
+    });
     let (directory, stop, acknowledged) =
         (TempDir::new("backup"), AtomicBool::new(false), AtomicUsize::new(0));
     let backup = directory.path().join("monday");
@@ -107,7 +124,7 @@ fn a_mixed_cluster_under_load_is_restored_into_more_and_fewer_primaries() {
     assert_eq!(manifest.matches("\"sha256\"").count(), 3, "{manifest}");
 
     for programs in [vec![ours.clone(), theirs.clone()], vec![ours.clone(); 5]] {
-        let target = cluster(&programs);
+        let target = cluster(&programs, has_sync_commit);
         let report = run_ok(&["restore", "--from", text(&backup), "--to", &address(&target[1])]);
         let found = present(&target, KEYS);
         assert!(found[..before].iter().all(|found| *found), "an acknowledged write is missing: {report}");
@@ -124,7 +141,7 @@ fn a_mixed_cluster_under_load_is_restored_into_more_and_fewer_primaries() {
 #[test]
 fn slots_that_move_are_in_the_backup() {
     const KEYS: usize = 20_000;
-    let servers = cluster(&vec![Program::subject(); 3]);
+    let servers = cluster(&vec![Program::subject(); 3], false);
     let mut counters = Counters::new(servers[0].port(), (0..KEYS).map(|key| format!("key:{key}")));
     counters.count_up(0..KEYS);
     let ids: Vec<String> = servers.iter().map(|server| my_id(&mut server.client())).collect();
@@ -156,6 +173,37 @@ fn slots_that_move_are_in_the_backup() {
         }
     });
     assert!(has_followed, "no slot has moved while snapshots began");
+}
+
+#[test]
+fn with_sync_commit_slots_that_move_are_in_the_backup() {
+    const KEYS: usize = 5_000;
+    let servers = cluster(&vec![Program::subject(); 2], true);
+    Counters::new(servers[0].port(), (0..KEYS).map(|key| format!("key:{key}"))).count_up(0..KEYS);
+    let (directory, entry) = (TempDir::new("moving"), address(&servers[0]));
+    for (round, (from, to)) in [(0, 1), (1, 0), (0, 1), (1, 0)].into_iter().enumerate() {
+        let (id, backup) = (my_id(&mut servers[to].client()), directory.path().join(format!("{round}")));
+        wait::until_ok("the move begins", AGREE, || {
+            let reply = servers[from].client().call(&[
+                "CLUSTER",
+                "MIGRATESLOTS",
+                "SLOTSRANGE",
+                "0",
+                "4000",
+                "NODE",
+                &id,
+            ]);
+            (!reply.is_error()).then_some(()).ok_or(reply.text())
+        });
+        run_ok(&["backup", "--from", &entry, "--to", text(&backup)]);
+        let target = [alone(&Program::subject())];
+        run_ok(&["restore", "--from", text(&backup), "--to", &address(&target[0])]);
+        assert!(!present(&target, KEYS).contains(&false), "round {round}");
+        wait::until_ok("the slots have moved", AGREE, || {
+            let owners = slots(&mut servers[from].client())?;
+            (owners[0].3 == id).then_some(()).ok_or(format!("{owners:?}"))
+        });
+    }
 }
 
 /// Writes values of all types into several databases.

@@ -1,30 +1,45 @@
-//! Tests failovers in clusters of Redis and Ringslot nodes.
+//! Tests failovers in clusters of Redis and Ringslot nodes, and the same ones in clusters of Ringslot nodes with sync commit.
 
 use std::time::Duration;
 
 use ringslot_tests::nodes::{
-    self, add_replica, agree, await_synchronization, create, line_of, redis_cli_ok, AGREE,
+    self, add_replica, agree, await_in_sync_set, await_synchronization, create, line_of, redis_cli_ok, AGREE,
 };
-use ringslot_tests::program::Program;
+use ringslot_tests::program::{Kind, Program};
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
-use ringslot_tests::with_reference_and_peers;
+use ringslot_tests::{with_reference_and_peers, with_sync_commit};
 
 /// How long a failover may take: many node timeouts.
 const FAILOVER: Duration = Duration::from_secs(40);
 
-fn node(program: &Program) -> Server {
-    Setup::of(program).cores(2).cluster().with("cluster-node-timeout", "2000").start()
-}
+with_sync_commit!(
+    our_primaries_vote_for_a_redis_replica_and_follow_what_it_did,
+    an_empty_primary_leaves_the_data_to,
+    a_primary_of_ours_that_is_told_to_stop_hands_over_first,
+    a_redis_replica_takes_our_place_by_hand_and_no_write_is_lost,
+    our_replica_replaces_a_crashed_redis_primary_which_then_follows_it,
+    only_a_stuck_primary_is_replaced_by,
+);
 
 /// Starts three primaries with these programs, and a replica of one of them. Waits until the replica has its data.
+/// Without a node of another server, the cluster has sync commit.
 #[track_caller]
 fn with_replica(primaries: [&Program; 3], replica: &Program, of: usize) -> Vec<Server> {
+    let is_sync = primaries.iter().chain([&replica]).all(|program| program.kind == Kind::Ringslot);
+    let node = |program: &Program| {
+        let setup = Setup::of(program).cores(2).cluster().with("cluster-node-timeout", "2000");
+        if is_sync { setup.with("sync-commit", "yes") } else { setup }.start()
+    };
     let mut servers: Vec<Server> = primaries.into_iter().map(node).collect();
     create(&servers.iter().collect::<Vec<_>>());
     servers.push(node(replica));
     add_replica(&servers[3], &servers[of]);
     await_synchronization(&servers[3]);
+    if is_sync {
+        await_in_sync_set(&servers[3], 2);
+        wait::until_ok("all know the replica", AGREE, || agree(&servers.iter().collect::<Vec<_>>()));
+    }
     servers
 }
 
@@ -70,7 +85,11 @@ fn our_primaries_vote_for_a_redis_replica_and_follow_what_it_did(peer: &Program)
 
 #[test]
 fn a_primary_of_ours_that_comes_back_empty_leaves_the_data_to_its_replica() {
-    let (ours, theirs) = (Program::subject(), Program::reference());
+    an_empty_primary_leaves_the_data_to(&Program::reference());
+}
+
+fn an_empty_primary_leaves_the_data_to(peer: &Program) {
+    let (ours, theirs) = (Program::subject(), peer.clone());
     let mut servers = with_replica([&ours, &ours, &theirs], &theirs, 0);
     let mut client = servers[0].client();
     (0..500).for_each(|i| client.call(&["SET", &format!("{{b}}{i}"), "v"]).ok());
@@ -194,7 +213,11 @@ fn our_replica_replaces_a_crashed_redis_primary_which_then_follows_it(peer: &Pro
 
 #[test]
 fn a_busy_primary_of_ours_is_left_alone_and_one_that_does_nothing_any_more_replaced() {
-    let (ours, theirs) = (Program::subject(), Program::reference());
+    only_a_stuck_primary_is_replaced_by(&Program::reference());
+}
+
+fn only_a_stuck_primary_is_replaced_by(peer: &Program) {
+    let (ours, theirs) = (Program::subject(), peer.clone());
     let servers = with_replica([&ours, &ours, &theirs], &theirs, 0);
     let [primary, replica] = [0, 3].map(|index: usize| nodes::my_id(&mut servers[index].client()));
     let mut client = servers[0].client();

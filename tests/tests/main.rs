@@ -92,6 +92,7 @@ mod stopping;
 mod supervised;
 mod sync_commit;
 mod sync_failovers;
+mod sync_old_files;
 mod sync_operations;
 mod tls;
 mod tls_between_nodes;

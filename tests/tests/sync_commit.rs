@@ -15,17 +15,17 @@ use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::{wait, with_peers};
 
 /// A node timeout that no test reaches, and one that tests wait for.
-const NEVER: &str = "600000";
+pub const NEVER: &str = "600000";
 const SOON: &str = "2000";
 
-fn setup(timeout: &str) -> Setup {
+pub fn setup(timeout: &str) -> Setup {
     let setup = Setup::subject(2).cluster().with("cluster-node-timeout", timeout);
     setup.with("sync-commit", "yes").with("repl-diskless-sync-delay", "0")
 }
 
 /// Waits until INFO has all these lines.
 #[track_caller]
-fn await_info(server: &Server, lines: &[&str]) {
+pub fn await_info(server: &Server, lines: &[&str]) {
     wait::until_ok("INFO has the lines", AGREE, || {
         let info = server.client().call(&["INFO", "everything"]).text();
         match lines.iter().all(|line| info.contains(line)) {
@@ -36,13 +36,13 @@ fn await_info(server: &Server, lines: &[&str]) {
 }
 
 #[track_caller]
-fn await_members(leader: &Server, members: usize) {
+pub fn await_members(leader: &Server, members: usize) {
     await_info(leader, &["sync_commit_leads:1", &format!("sync_commit_members:{members}")]);
 }
 
 /// Repeats a command until it gets no error, and returns its reply.
 #[track_caller]
-fn served(server: &Server, command: &[&str]) -> Value {
+pub fn served(server: &Server, command: &[&str]) -> Value {
     wait::until_ok("the command is served", AGREE, || match server.client().try_call(command) {
         Ok(reply) if !reply.is_error() => Ok(reply),
         other => Err(format!("{other:?}\n{}", server.log_tail())),
@@ -50,7 +50,7 @@ fn served(server: &Server, command: &[&str]) -> Value {
 }
 
 /// Returns a primary with all slots, and a replica in its in-sync set.
-fn shard(setup: Setup) -> (Server, Server) {
+pub fn shard(setup: Setup) -> (Server, Server) {
     let (primary, replica) = (setup.clone().start(), setup.start());
     own_all_slots(&primary);
     add_replica(&replica, &primary);
@@ -202,6 +202,54 @@ fn a_replica_evicts_nothing_that_it_has_acknowledged() {
     replica.client().call(&["CONFIG", "SET", "replica-ignore-maxmemory", "no", "maxmemory", "1"]).ok();
     (0..20).for_each(|number| _ = served(&primary, &["SET", &number.to_string(), "v"]));
     assert_eq!(replica.client().call(&["DBSIZE"]).integer(), 20);
+}
+
+#[test]
+fn replies_that_wait_for_a_replica_evict_no_key() {
+    const KEYS: usize = 1_000;
+    let (primary, replica) =
+        shard(setup(NEVER).with("maxmemory", "20mb").with("maxmemory-policy", "allkeys-lru"));
+    let sets: Vec<_> =
+        (0..KEYS).map(|key| vec!["SET".to_owned(), key.to_string(), "x".repeat(4_000)]).collect();
+    served(&primary, &["SET", "n", "0"]);
+    primary.client().pipeline(&sets).iter().for_each(|reply| reply.ok());
+    freeze(replica.pid());
+    // Each client asks for 4 MB, and all together for several times the limit.
+    let pipeline: Vec<&[&str]> = [&["INCR", "n"][..]].into_iter().chain([&["GET", "7"][..]; KEYS]).collect();
+    let clients: Vec<Client> = (0..24).map(|_| sent(&primary, &pipeline).with_deadline(AGREE)).collect();
+    let mut operator = primary.client();
+    let is_held = || (count(&mut operator, "memory", "mem_not_counted_for_evict") > 20 << 20).then_some(());
+    wait::until(AGREE, is_held).expect("a megabyte of each client waits");
+    let clients: Vec<Client> = clients.into_iter().map(waits).collect();
+    let gets = operator.call(&["INFO", "commandstats"]).text();
+    let gets =
+        gets.split_once("cmdstat_get:calls=").and_then(|(_, rest)| rest.split(',').next()?.parse().ok());
+    assert!(gets.is_some_and(|gets: usize| gets < clients.len() * KEYS / 2), "{gets:?} commands have run");
+    assert_eq!(count(&mut operator, "stats", "evicted_keys"), 0);
+    operator.call(&["CONFIG", "SET", "maxmemory", "0"]).ok();
+    thaw(replica.pid());
+    for mut client in clients {
+        (0..=KEYS).for_each(|_| assert!(!next(&mut client).is_error()));
+    }
+}
+
+#[test]
+fn a_successor_has_the_delivery_counts_and_the_consumers_that_were_shown() {
+    let (primary, replica) = shard(setup(NEVER).with("sync-commit-lease", "100"));
+    served(&primary, &["XADD", "s", "1-0", "job", "bad"]);
+    served(&primary, &["XGROUP", "CREATE", "s", "g", "0"]);
+    for from in [">", "0", "0"] {
+        served(&primary, &["XREADGROUP", "GROUP", "g", "worker", "STREAMS", "s", from]);
+    }
+    served(&primary, &["XREADGROUP", "GROUP", "g", "idle", "BLOCK", "1", "STREAMS", "s", ">"]);
+    let shown = |server| {
+        let deliveries =
+            served(server, &["XPENDING", "s", "g", "-", "+", "1"]).items()[0].items()[3].integer();
+        (deliveries, served(server, &["XINFO", "CONSUMERS", "s", "g"]).items().len())
+    };
+    assert_eq!(shown(&primary), (3, 2));
+    replica.client().call(&["CLUSTER", "FAILOVER", "TAKEOVER"]).ok();
+    assert_eq!(shown(&replica), (3, 2));
 }
 
 #[test]

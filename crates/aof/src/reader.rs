@@ -101,6 +101,7 @@ pub struct Reader {
     offset: Option<u64>,
     /// How much of the file was safe on the disk, by what the last frame says.
     synced: u64,
+    has_blanks: bool,
     rdb: u64,
     commands: u64,
 }
@@ -125,6 +126,7 @@ impl Reader {
             is_ours: false,
             offset: None,
             synced: 0,
+            has_blanks: false,
             rdb: 0,
             commands: 0,
         }
@@ -185,12 +187,12 @@ impl Reader {
             damaged.feed(rest);
             self.state = State::Damaged(damaged);
         }
-        let Reader { rdb, commands, is_ours, offset, synced, .. } = self;
+        let Reader { rdb, commands, is_ours, offset, synced, has_blanks, .. } = self;
         let (valid, damage) = match self.state {
             State::Damaged(damaged) => (damaged.at, Some(damaged.judge(is_ours))),
             _ => (length, None),
         };
-        Survey { length, rdb, valid, commands, is_ours, offset, synced, damage }
+        Survey { length, rdb, valid, commands, is_ours, offset, synced, has_blanks, damage }
     }
 
     /// Goes on to the next piece.
@@ -263,6 +265,7 @@ impl Reader {
             }
             line if is_misnamed(line) || (self.is_ours && !is_named(line)) => Err(Found::Frame),
             _ => {
+                self.has_blanks |= is_blank(line);
                 self.pass(length);
                 Ok(None)
             }
@@ -353,7 +356,10 @@ fn is_named(line: &[u8]) -> bool {
     let text = line.trim_ascii_end();
     match text {
         [b'#', b'A'..=b'Z', b'A'..=b'Z', b':', value @ ..] => value.iter().all(u8::is_ascii_graphic),
-        [_, dashes @ ..] => dashes.iter().all(|&byte| byte == b'-'),
-        [] => false,
+        _ => is_blank(text),
     }
+}
+
+fn is_blank(line: &[u8]) -> bool {
+    matches!(line.trim_ascii_end(), [_, dashes @ ..] if dashes.iter().all(|&byte| byte == b'-'))
 }

@@ -19,6 +19,8 @@ pub struct Survey {
     pub offset: Option<u64>,
     /// How much of the file was safe on the disk, by what its last valid frame says; 0 without frames.
     pub synced: u64,
+    /// Whether a repair has put a [`blank`](crate::blank) in the place of commands.
+    pub has_blanks: bool,
     /// What is wrong with the rest.
     pub damage: Option<Damage>,
 }

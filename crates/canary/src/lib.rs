@@ -62,6 +62,10 @@ pub enum Bug {
     VotersFromGossip,
     /// A copy that may have lost writes keeps its name.
     CopyKeepsName,
+    /// A copy keeps its name although its AOF ends before its watermark.
+    WatermarkIgnored,
+    /// With sync commit, a primary that has started again leads although a member has more data.
+    LeadsWithLess,
     /// A new leader continues a log of the former term that is longer than its own was.
     ForkIgnored,
     /// With sync commit, the target of a migration asks for the slots before its in-sync set has the keys.

@@ -316,6 +316,10 @@ impl Cluster {
             }
         }
         let (mut mine, mut hidden) = (self.me().slots.clone(), self.slots_with_copies());
+        // Their new owner may have changed the keys that are still here.
+        let mut given = self.sync.gifts();
+        given.difference_with(&self.nodes[self.primary_or_myself()].slots);
+        hidden.union_with(&given);
         for (slots, source) in self.unsaved_imports() {
             for slot in slots.iter().filter(|&slot| mine.remove(slot)) {
                 owners[slot.index()] = indices[&source];

@@ -25,6 +25,8 @@
 //!    would lack the last writes of its primary.
 //! 8. A replica that has stopped before its primary may also start before it. So it gives the primary, which has the newer
 //!    data, ten node timeouts to come back. It does not wait for ever: the primary's disk may be lost.
+//! 9. With sync commit, rule 1 holds for the members of the in-sync set: a copy cannot always tell that its files are old or cut.
+//!    A primary that is no member leaves the shard to the record.
 //!
 //! `election.rs` has what a replica does when a primary without data lets it synchronise.
 
@@ -32,6 +34,7 @@ use crate::health::WRITABLE_DELAY_MS;
 use crate::machine::Cluster;
 use crate::nodes::{Node, NodeKey};
 use crate::{LogLevel, Output};
+use canary::{is_planted, Bug};
 use std::collections::BTreeSet;
 
 /// Ticks between two requests: as many as a manual failover may take.
@@ -79,8 +82,8 @@ impl Cluster {
     /// Tells up to which replication offset this node has stored data, or that it has none. Call it once, before the first
     /// routing version is applied.
     pub fn handle_loaded(&mut self, now_ms: u64, offset: Option<u64>) {
-        if self.me().is_voter() && !self.sync.is_on() && self.nodes.iter().any(|(key, _)| key != self.myself)
-        {
+        let is_unchecked = self.sync.is_on() && is_planted(Bug::LeadsWithLess);
+        if self.me().is_voter() && !is_unchecked && self.nodes.iter().any(|(key, _)| key != self.myself) {
             self.succession = Succession::CameBack { ask_at: self.ticks, offset };
             self.stage(Output::RefuseReplicas(true));
         }
@@ -318,7 +321,7 @@ impl Cluster {
                 && !node.has_failed()
                 && !node.is_suspected()
                 && node.data_received_ms > 0
-                && (node.offset > least || self.sync.is_on())
+                && (node.offset > least || self.sync.is_on() && !self.came_back())
                 && self.sync.may_succeed(node.id)
         };
         let replicas = self.nodes.replicas_of(self.myself);
@@ -337,6 +340,9 @@ impl Cluster {
         let mut others = self.nodes.iter().filter(|(key, _)| *key != self.myself);
         self.ticks < INTRODUCTIONS
             || others.any(|(_, node)| match (node.data_received_ms > 0, node.replica_of()) {
+                _ if self.sync.is_on() && !self.sync.may_succeed(node.id) => false,
+                // A member that has just started may not know its offset yet.
+                (has_told, _) if self.sync.is_on() && (!has_told || node.offset == 0) => awaits,
                 (true, Some(primary)) => primary == self.myself && node.offset > offset && !node.has_failed(),
                 (true, None) => false,
                 // nodes.conf tells the health that this replica had at another time, so it does not count.

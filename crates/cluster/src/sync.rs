@@ -17,6 +17,7 @@
 //! 10. A node follows no older term than its last one, and saves a term before it leads or follows (`receive.rs`).
 //! 11. The record has the shard's slots, and a hand-over changes the records of both shards (`transfers.rs`).
 //! 13. Claims on the bus only route.
+//! 14. A primary that has started again makes way for a member with more data (`succession.rs`).
 //!
 //! A node whose shard has no record, and that has no `sync-commit yes`, only answers.
 
@@ -50,6 +51,7 @@ use message::{Message, Standing};
 use proposer::Proposer;
 use record::{Ballot, Record, Stage};
 use requests::Requests;
+use slot::SlotSet;
 use std::collections::{BTreeSet, VecDeque};
 use votes::Votes;
 
@@ -105,6 +107,8 @@ struct Shard {
     told: BTreeSet<NodeKey>,
     /// Another node that has said that it is a member, and the tick at which it did.
     live_member: Option<(NodeId, u64)>,
+    /// The nodes of members that have said that their copy is another one.
+    outsiders: BTreeSet<NodeId>,
     /// The tick at which our primary has said that it is no member.
     resigned_at: Option<u64>,
 }
@@ -130,6 +134,7 @@ impl Shard {
             consents: BTreeSet::new(),
             told: BTreeSet::new(),
             live_member: None,
+            outsiders: BTreeSet::new(),
             resigned_at: None,
         }
     }
@@ -155,7 +160,17 @@ impl SyncState {
         let has_it = |members: &BTreeSet<Member>| {
             members.is_empty() || members.iter().any(|member| member.node == node)
         };
-        self.known().is_none_or(|record| has_it(&record.members))
+        self.shard
+            .as_ref()
+            .is_none_or(|shard| has_it(&shard.known().members) && !shard.outsiders.contains(&node))
+    }
+
+    /// Returns the slots that the record has as gifts.
+    pub fn gifts(&self) -> SlotSet {
+        let Some(record) = self.known() else { return SlotSet::new() };
+        let mut gifts = record.holdings.kept();
+        gifts.difference_with(&record.holdings.slots);
+        gifts
     }
 
     fn known(&self) -> Option<&Record> {

@@ -291,6 +291,9 @@ impl Engine {
             session.reply_mode = mode;
             if matches!(self.later, Some(Later::Steps(_))) {
                 self.note_any_shown(session, row);
+            } else if matches!(self.later, Some(Later::Key(_))) && !self.effects.logged.is_empty() {
+                // XREADGROUP has made its consumer.
+                self.log_effects(db, args);
             }
             return false;
         }
@@ -337,7 +340,8 @@ impl Engine {
     /// Whether this core may remove keys because their time has come.
     pub fn may_expire(&self) -> bool {
         let facts = &self.facts.replication;
-        !self.gates.hold_writes() && !facts.is_replica && !facts.loading && !self.settings.import_mode
+        let is_held = self.gates.hold_writes() || self.awaits_term();
+        !is_held && !facts.is_replica && !facts.loading && !self.settings.import_mode
     }
 
     /// Gives `run` what a handler gets.

@@ -7,7 +7,7 @@ use crate::{Engine, Found};
 use canary::{is_planted, Bug};
 use commands::table::{Flags, ScriptCall, Trait};
 use commands::{Command, Run, Session};
-use replication::sync::Shown;
+use replication::sync::{Shown, Stage};
 use resp::Args;
 
 /// Returns whether a command reads or changes keys or functions.
@@ -24,6 +24,12 @@ impl Engine {
     #[inline]
     pub fn notes_shown(&self) -> bool {
         self.log.keeps_slot_numbers()
+    }
+
+    /// Returns whether this node is in a shard with sync commit, and does not lead it. Then it removes no key by itself: nobody
+    /// would commit that, and its clients would hear of it.
+    pub fn awaits_term(&self) -> bool {
+        self.facts.replication.sync.periods.stage() == Stage::Waits
     }
 
     /// Returns what a push shows that is made now.

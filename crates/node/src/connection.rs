@@ -14,6 +14,7 @@
 use crate::core::relocate::Pull;
 use crate::message::{Batch, ConnId};
 use crate::pushes::Unsent;
+use crate::stall::Stall;
 use crate::waiters::WaitedKey;
 use commands::Session;
 use replication::sync::Shown;
@@ -239,6 +240,8 @@ pub struct Connection {
     pub excused: i64,
     /// How many bytes of what is unsent tell of evicted keys, about.
     pub of_eviction: usize,
+    /// When its replies have last waited for the node.
+    pub stall: Stall,
 }
 
 impl Connection {
@@ -286,6 +289,7 @@ impl Connection {
             counted: 0,
             excused: 0,
             of_eviction: 0,
+            stall: Stall::default(),
         }
     }
 
@@ -340,8 +344,18 @@ impl Connection {
         in_flight + self.out.memory() + self.unsent.bytes()
     }
 
+    /// Returns the part of [`Connection::memory`] that grows while replies wait.
+    pub fn buffers(&self) -> usize {
+        self.input.len() + self.output_memory()
+    }
+
+    /// Returns the part of [`Connection::memory`] that does not count for `maxmemory`.
+    pub fn excused_memory(&self) -> usize {
+        self.memory_of_eviction().max(self.stall.excused(self.buffers()))
+    }
+
     /// Returns the part of [`Connection::memory`] that news of evicted keys take, with the spare room of their buffers.
-    pub fn memory_of_eviction(&self) -> usize {
+    fn memory_of_eviction(&self) -> usize {
         match self.of_eviction {
             0 => 0,
             bytes => self.output_memory().saturating_sub(self.output_bytes().saturating_sub(bytes)),

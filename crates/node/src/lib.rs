@@ -24,6 +24,7 @@ mod prefetch;
 mod pushes;
 pub mod share;
 mod spare;
+mod stall;
 mod tours;
 mod wait;
 pub mod waiters;

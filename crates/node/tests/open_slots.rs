@@ -98,12 +98,7 @@ fn a_migrating_slot_serves_the_keys_that_are_left() {
 /// The target may have newer values by then.
 #[test]
 fn with_sync_commit_no_script_reads_a_held_slot() {
-    let mut node = Node::new(2, Some(map(|map| (map.sync.is_on, map.sync.leads) = (true, true))));
-    let mut facts = ReplicationFacts::default();
-    facts.sync.periods.serve();
-    node.tell(|| FromControl::Role(1, Arc::new(facts.clone())));
-    node.settle();
-    node.say(0, &[b"SET", b"a", b"old"]);
+    let mut node = leader();
     let read: &[&[u8]] = &[b"EVAL", b"return redis.call('GET', 'a')", b"0"];
     assert_eq!(node.say(0, read), "$3 old");
     node.tell(|| FromControl::HoldSlots(7, Arc::new([slot_of_a()].into_iter().collect())));
@@ -111,6 +106,93 @@ fn with_sync_commit_no_script_reads_a_held_slot() {
     for client in [0, 1] {
         let reply = node.say(client, read);
         assert!(reply.starts_with("-ERR Script attempted to access a non local key"), "{reply}");
+    }
+}
+
+/// Returns a leader of sync commit with the key `a`.
+fn leader() -> Node {
+    let mut node = Node::new(2, Some(leading(|_| ())));
+    let mut facts = ReplicationFacts::default();
+    facts.sync.periods.serve();
+    node.tell(|| FromControl::Role(1, Arc::new(facts.clone())));
+    node.settle();
+    node.say(0, &[b"SET", b"a", b"old"]);
+    node
+}
+
+fn leading(change: impl FnOnce(&mut RoutingMap)) -> Arc<RoutingMap> {
+    map(|map| {
+        (map.sync.is_on, map.sync.leads) = (true, true);
+        change(map);
+    })
+}
+
+/// Commands that show the key `a` without naming it.
+const UNNAMED: [&str; 7] = [
+    "KEYS *",
+    "SCAN 0",
+    "DBSIZE",
+    "RANDOMKEY",
+    "CLUSTERSCAN 0",
+    "CLUSTER COUNTKEYSINSLOT 15495",
+    "CLUSTER GETKEYSINSLOT 15495 1",
+];
+
+#[test]
+fn with_sync_commit_commands_for_all_keys_wait_for_a_hand_over() {
+    for (line, is_held) in UNNAMED.into_iter().flat_map(|line| [(line, true), (line, false)]) {
+        let (mut node, slots) = (leader(), [slot_of_a()].into_iter().collect::<SlotSet>());
+        match is_held {
+            true => node.tell(|| FromControl::HoldSlots(7, Arc::new(slots.clone()))),
+            false => node.tell(|| FromControl::Routing(leading(|map| map.in_doubt = slots.clone()))),
+        }
+        node.settle();
+        let script = node.say(1, &[b"EVAL", b"return redis.call('DBSIZE')", b"0"]);
+        assert!(script.starts_with("-ERR Script attempted to access a non local key"), "{script}");
+        check(&mut node, &[("GET b", "$-1"), ("CLUSTER COUNTKEYSINSLOT 1", ":0")]);
+        node.send(0, &[&line.split(' ').map(str::as_bytes).collect::<Vec<_>>()]);
+        node.settle();
+        assert_eq!(brief(&node.replies(0)), "", "{line}");
+        node.tell(|| FromControl::HoldSlots(8, Arc::default()));
+        node.tell(|| FromControl::Routing(leading(|_| ())));
+        node.settle();
+        let reply = brief(&node.replies(0));
+        assert!(reply.starts_with(['*', ':', '$']), "{line}: {reply}");
+    }
+}
+
+#[test]
+fn with_sync_commit_commands_for_all_keys_are_refused_while_a_hand_over_is_stuck() {
+    let mut node = leader();
+    assert_eq!(node.say(0, &[b"WATCH", b"a"]), "+OK");
+    assert_eq!(node.say(0, &[b"MULTI"]), "+OK");
+    let stuck = leading(|map| {
+        map.in_doubt.insert(slot_of_a());
+        map.sync.waits_for = Some("the target".to_owned());
+    });
+    node.tell(|| FromControl::Routing(Arc::clone(&stuck)));
+    node.settle();
+    let exec = node.say(0, &[b"EXEC"]);
+    assert!(exec.starts_with('-') && exec.contains("TRYAGAIN"), "{exec}");
+    check(&mut node, &UNNAMED.map(|line| (line, "-TRYAGAIN Multiple keys request during rehashing of slot")));
+}
+
+/// Its successor may have given the key more time.
+#[test]
+fn with_sync_commit_a_primary_that_does_not_lead_lets_no_key_expire() {
+    let mut node = leader();
+    node.say(0, &[b"PEXPIRE", b"a", b"1000"]);
+    let mut facts = ReplicationFacts::default();
+    facts.sync.periods.wait();
+    for (version, expired) in [(2, "expired_keys:0"), (3, "expired_keys:1")] {
+        node.tell(|| FromControl::Role(version, Arc::new(facts.clone())));
+        for _ in 0..30 {
+            node.pass_ms(100);
+            (0..2).for_each(|core| node.tick(core));
+            node.settle();
+        }
+        assert!(node.say(0, &[b"INFO", b"stats"]).contains(expired), "{expired}");
+        facts.sync.periods.serve();
     }
 }
 

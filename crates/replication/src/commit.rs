@@ -137,6 +137,11 @@ impl<R> HeldReplies<R> {
         self.0.back().map(|(number, _)| *number)
     }
 
+    /// Returns the replies that wait.
+    pub fn iter(&self) -> impl Iterator<Item = &R> {
+        self.0.iter().map(|(_, reply)| reply)
+    }
+
     /// Holds a reply until this number is committed. Numbers must not decrease.
     pub fn hold(&mut self, number: u64, reply: R) {
         self.0.push_back((number, reply));

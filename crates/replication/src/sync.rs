@@ -12,9 +12,11 @@ mod handshake;
 mod in_sync;
 mod replies;
 mod slot_numbers;
+mod watermark;
 
 pub use copy_name::{CopyName, Lasts};
 pub use handshake::{CopyFacts, Grant, Term};
 pub use in_sync::{InSync, Progress, Timing};
 pub use replies::{Confirmed, Need, Periods, Shown, Stage, Unconfirmed, Verdict};
 pub(crate) use slot_numbers::SlotNumbers;
+pub use watermark::Watermark;

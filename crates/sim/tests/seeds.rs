@@ -226,6 +226,14 @@ fn with_sync_commit_a_dead_replica_stops_writes_for_less_than_a_node_timeout() {
 }
 
 #[test]
+fn with_sync_commit_old_or_spoiled_files_of_a_primary_lose_nothing() {
+    for plot in [Plot::SpoiledAof, Plot::OldFiles] {
+        let runs = run_all(1..4, |seed| SyncRun { plot: Some(plot), is_off: false }.run(seed));
+        assert!(runs.iter().all(|run| run.accepted_losses == 0), "{plot:?}");
+    }
+}
+
+#[test]
 fn without_sync_commit_the_same_checks_find_lost_writes_and_stale_reads() {
     for (plot, sign) in [(Plot::LeaderCutOff, "is lost"), (Plot::QuietLeaderCutOff, "a read is stale")] {
         let mut failures =

@@ -30,6 +30,7 @@ pub struct RdbWriter {
     version: u16,
     /// The facts that have come, until they are written.
     facts: Option<Facts>,
+    is_repaired: bool,
     buffer: Vec<u8>,
     keys: u64,
     without_field_expiry: u64,
@@ -45,11 +46,17 @@ impl RdbWriter {
             entries: EntryWriter::new(version),
             version,
             facts: Some(Facts::default()),
+            is_repaired: false,
             buffer: Vec::new(),
             keys: 0,
             without_field_expiry: 0,
             without_producers: 0,
         }
+    }
+
+    /// Lets the file say that it lacks keys. It names no history, in which a partial synchronisation would keep the gap.
+    pub fn repaired(self) -> RdbWriter {
+        RdbWriter { is_repaired: true, ..self }
     }
 
     /// Returns how many keys were written.
@@ -125,10 +132,13 @@ impl RdbWriter {
             redis_version: &facts.redis_version,
             created_s: facts.created_s,
             used_memory: facts.used_memory,
-            replication,
+            replication: replication.filter(|_| !self.is_repaired),
             is_aof_base: facts.is_aof_base,
         };
         self.frame.begin(&origin, &mut self.buffer);
+        if self.is_repaired {
+            self.frame.repaired(&mut self.buffer);
+        }
     }
 
     fn flush(&mut self) -> std::io::Result<()> {

@@ -9,6 +9,8 @@ use rdb::file::SlotImport;
 pub struct Facts {
     /// Whether the payload has the native format, which only Ringslot reads.
     pub is_native: bool,
+    /// Whether a repair has left something out, so that the data is no state of any history.
+    pub is_repaired: bool,
     /// The version of the server that made it; empty if it does not say.
     pub version: String,
     /// The database in which the stream goes on.
@@ -54,6 +56,7 @@ impl Facts {
         match name {
             b"redis-ver" | b"valkey-ver" => self.version = value.into_owned(),
             b"cluster-asm-task" if !value.is_empty() => self.imports.note(None),
+            b"repaired" => self.is_repaired = true,
             b"repl-stream-db" => self.stream_db = value.parse().unwrap_or(0),
             b"repl-id" => self.replication_id = Some(value.into_owned()),
             b"repl-offset" => self.offset = value.parse().ok(),
@@ -67,6 +70,7 @@ impl From<archive::Facts> for Facts {
         let place = native.replication;
         Facts {
             is_native: true,
+            is_repaired: false,
             version: String::new(),
             stream_db: place.as_ref().and_then(|place| u16::try_from(place.database).ok()).unwrap_or(0),
             offset: place.as_ref().map(|place| place.offset),

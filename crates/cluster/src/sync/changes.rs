@@ -106,8 +106,8 @@ impl Cluster {
 
     /// Takes the next step of this node's part, if one is due.
     pub(super) fn review_part(&mut self) {
-        if self.came_back() && self.sync.is_on() {
-            // The record decides who has the data, and not the offsets.
+        if self.came_back() && self.sync.is_on() && self.own_copy().is_some() && self.is_outsider() {
+            // A member takes over, whatever the offsets are.
             self.end_succession();
         }
         let Some(shard) = self.sync.shard.as_mut() else { return };
@@ -342,6 +342,7 @@ impl Cluster {
         shard.part = Part::Leader(Leader::new(record, own, version));
         shard.told.clear();
         shard.consents.clear();
+        shard.outsiders.clear();
         (shard.lease_ms, shard.resigned_at, shard.term_save) = (0, None, self.saves.asked + 1);
         self.todo.save_first();
         self.log(LogLevel::Notice, format!("Sync commit: this node leads in term {term}"));

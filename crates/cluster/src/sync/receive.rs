@@ -139,13 +139,18 @@ impl Cluster {
     }
 
     fn note_standing(&mut self, sender: NodeKey, standing: Standing) {
-        let (from, ticks) = (self.nodes[sender].id, self.ticks);
+        let (from, ticks, came_back) = (self.nodes[sender].id, self.ticks, self.came_back());
         let is_primary = self.me().replica_of() == Some(sender);
         let Some(shard) = self.sync.shard.as_mut().filter(|_| standing != Standing::Voter) else { return };
         match standing {
             Standing::Outsider => _ = shard.live_member.take_if(|(node, _)| *node == from),
             _ => shard.live_member = Some((from, ticks)),
         }
+        // A record that has the node's new copy may be on its way to it. So only a primary that waits for members takes note.
+        match standing == Standing::Outsider && came_back {
+            true => shard.outsiders.insert(from),
+            false => shard.outsiders.remove(&from),
+        };
         if is_primary {
             shard.resigned_at = (standing == Standing::Outsider).then_some(ticks);
         }

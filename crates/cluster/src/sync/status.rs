@@ -104,6 +104,9 @@ impl Cluster {
                          what it has."
                     .to_owned(),
             },
+            Part::Idle if self.came_back() => {
+                "This node has started again, and leads unless a member has more data. Such a member has to take over.".to_owned()
+            }
             Part::Idle if self.is_replica() => "The primary does not lead, and a member has to be elected.".to_owned(),
             _ if shard.known().stage == Stage::Ending => "The mode is being turned off.".to_owned(),
             _ => "This node leads when the voters have stored its new term.".to_owned(),

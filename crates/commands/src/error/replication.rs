@@ -24,7 +24,7 @@ impl CommandError {
         fixed("NOMASTERLINK Can't SYNC while not connected with my master")
     }
 
-    /// A replica in sync commit sends PSYNC to a node that does not lead its shard.
+    /// With sync commit, PSYNC is sent to a node that does not lead its shard.
     pub fn no_sync_without_term() -> CommandError {
         fixed("NOMASTERLINK Can't SYNC while not leading my shard")
     }

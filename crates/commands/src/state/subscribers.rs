@@ -118,12 +118,14 @@ pub struct Push {
     pub made_at: u64,
     /// Whether it tells of evicted keys. Then it does not count for `maxmemory`: more keys would go for it, and so on.
     pub is_of_eviction: bool,
+    /// The period of sync commit in which a leader has made it, or 0.
+    pub period: u32,
 }
 
 impl Push {
     /// Makes a push that does not tell of evicted keys.
     pub fn new(to: Receivers, notice: Notice, made_at: u64) -> Push {
-        Push { to, notice, made_at, is_of_eviction: false }
+        Push { to, notice, made_at, is_of_eviction: false, period: 0 }
     }
 
     /// Whether the receivers have to drop keys from their caches.

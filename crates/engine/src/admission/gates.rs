@@ -5,9 +5,10 @@ use crate::shown::has_data;
 use crate::Engine;
 use commands::facts::{DiskFault, FailoverState};
 use commands::table::Flags;
-use commands::{CommandError, Run, Session};
+use commands::{Command, CommandError, Run, Session};
 use replication::sync::Stage;
-use resp::Protocol;
+use resp::{Args, Protocol};
+use slot::SlotSet;
 
 /// A gate, named for what it looks at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,6 +103,17 @@ pub enum SyncGate {
     NoReplicas,
     /// The node is about to serve, or to hand over: the commands wait.
     Pause,
+    /// Another shard may serve some of the node's slots. Commands that would show their keys without naming them wait.
+    Doubt,
+    /// That has lasted for long: they are refused.
+    LongDoubt,
+}
+
+impl SyncGate {
+    /// Whether commands wait until the gate changes.
+    pub fn lets_wait(self) -> bool {
+        matches!(self, SyncGate::Pause | SyncGate::Doubt)
+    }
 }
 
 /// The state of the gates that are the same for all clients, each true where it is shut.
@@ -156,6 +168,11 @@ impl Gates {
     /// Whether writes wait, of clients and of the core's own.
     pub fn hold_writes(&self) -> bool {
         self.writes_held || self.pause.until_ms != 0
+    }
+
+    /// Whether commands wait for the node's disk, its replicas or a hand-over.
+    pub fn wait_for_node(&self) -> bool {
+        self.writes_held || self.slots_held || self.sync.lets_wait()
     }
 }
 
@@ -247,7 +264,9 @@ impl Engine {
             _ if status.is_on && !status.leads && role_changes => SyncGate::Pause,
             _ if status.is_on && !status.leads => SyncGate::Down,
             _ if status.lacks_replicas => SyncGate::NoReplicas,
-            Stage::Serves => SyncGate::Open,
+            Stage::Serves if routing.in_doubt.is_empty() => SyncGate::Open,
+            Stage::Serves if status.waits_for.is_none() => SyncGate::Doubt,
+            Stage::Serves => SyncGate::LongDoubt,
             Stage::Off | Stage::Waits | Stage::Pauses => SyncGate::Pause,
         }
     }
@@ -263,7 +282,31 @@ impl Engine {
             SyncGate::NoReplicas if shows => Err(CommandError::NoReplicas.into()),
             // A command of the order cannot wait. Its reply does.
             SyncGate::Pause if shows && !matches!(request.caller, Caller::Share) => Err(Shut::Paused),
+            SyncGate::Doubt if self.shows_slot_in_doubt(session, request) => Err(Shut::Paused),
+            SyncGate::LongDoubt if self.shows_slot_in_doubt(session, request) => {
+                Err(CommandError::TryAgain.into())
+            }
             _ => Ok(()),
+        }
+    }
+
+    fn shows_slot_in_doubt(&self, session: &Session, request: &Request<'_>) -> bool {
+        self.facts.routing.as_ref().is_some_and(|routing| self.shows_any(session, request, &routing.in_doubt))
+    }
+
+    /// Whether the reply to a request may depend on keys of these slots that its commands do not name.
+    fn shows_any(&self, session: &Session, request: &Request<'_>, slots: &SlotSet) -> bool {
+        let mut shows = matches!(request.caller, Caller::Exec) && session.watched.is_some();
+        request.for_each_command(session, |_, row, args| shows |= self.shows_unnamed_keys(row, args, slots));
+        shows && !session.is_inquiry && !matches!(request.caller, Caller::Share)
+    }
+
+    /// Whether a command may show keys of these slots that it does not name, as KEYS and DBSIZE do.
+    pub(super) fn shows_unnamed_keys(&self, row: &Command, args: Args<'_>, slots: &SlotSet) -> bool {
+        match row.run {
+            Run::EveryCore(_) => has_data(row),
+            Run::Slot(slot_of, _) => slot_of(args).is_some_and(|slot| slots.contains(slot)),
+            _ => row.reach.is_some() && self.settings.cross_slot,
         }
     }
 
@@ -321,7 +364,7 @@ impl Engine {
             }
             _ => {}
         });
-        changes
+        changes || self.holds_reads() && self.shows_any(session, request, held)
     }
 
     /// Whether a command waits while writes are held back. Scripts may write, unless they declare that they do not.

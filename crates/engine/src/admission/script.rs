@@ -1,6 +1,6 @@
 //! What admission asks of scripts alone, and the words in which Redis refuses their commands.
 
-use super::gates::Gate;
+use super::gates::{Gate, SyncGate};
 use super::{Caller, Request};
 use crate::script::is_callable;
 use crate::Engine;
@@ -97,9 +97,23 @@ impl Engine {
             {
                 return Err(worded(CommandError::TryAgain))
             }
+            Gate::ScriptSlot
+                if (self.gates.slots_held || self.gates.sync != SyncGate::Open)
+                    && self.shows_leaving_keys(request) =>
+            {
+                return Err(worded(CommandError::TryAgain))
+            }
             _ => return Ok(()),
         };
         Err(CommandError::Text(text.into()))
+    }
+
+    /// Whether a script's command, such as KEYS, may show keys that another shard has changed, with sync commit.
+    #[cold]
+    fn shows_leaving_keys(&self, &Request { row, args, .. }: &Request<'_>) -> bool {
+        let Some(routing) = self.facts.routing.as_ref().filter(|_| self.holds_reads()) else { return false };
+        let mut leaving = self.exports.held.as_deref().into_iter().chain([&routing.in_doubt]);
+        leaving.any(|slots| !slots.is_empty() && self.shows_unnamed_keys(row, args, slots))
     }
 
     /// Whether a script's command has a key in a held slot that its caller has not named. A script cannot wait in its middle,

@@ -14,9 +14,10 @@
 //!    a key or for the end of a pause, the connection is closed, and the log says so.
 //! 2. The kernel is asked how much has moved only for clients that are held back, or that `timeout` is about to end.
 //! 3. `client-output-buffer-limit` ends a client as soon as its replies are above it, whatever room there is.
+//! 4. A client that waits for the node gets no room: that wait ends without it (`stall.rs`).
 
 use super::{table, Core};
-use crate::connection::{Connection, Moved, INPUT_KEPT, REPLIES_KEPT};
+use crate::connection::{Connection, Moved, Whereabouts, INPUT_KEPT, REPLIES_KEPT};
 use crate::message::ConnId;
 use crate::output::Output;
 use cluster::LogLevel;
@@ -36,9 +37,24 @@ const PATIENCE_US: u64 = 10_000_000;
 pub(super) struct Held {
     clients: Vec<ConnId>,
     look_at_ms: Option<u64>,
+    /// When the shell has last told whose replies it holds, unix microseconds.
+    told_us: u64,
 }
 
 impl Core {
+    /// Tells whose replies wait for the AOF or for sync commit. To be called before each tick.
+    pub fn set_held_replies(&mut self, conns: impl Iterator<Item = ConnId>) {
+        let now_us = self.engine.now.unix_us;
+        self.held.told_us = now_us;
+        for conn in conns {
+            let Some(connection) = self.connections.get_mut(&conn) else { continue };
+            let buffers = connection.buffers();
+            connection.stall.handle_held(buffers, now_us);
+            // The client is neither idle nor slow.
+            (connection.taken_us, connection.last_us) = (now_us, now_us);
+        }
+    }
+
     /// Has a client looked at until it is no longer held back.
     pub(super) fn hold_back(&mut self, connection: &mut Connection) {
         if !connection.is_looked_at {
@@ -105,6 +121,11 @@ impl Core {
             return self.end_connection(connection);
         }
         if self.stay(connection) {
+            return;
+        }
+        let is_at_gate =
+            matches!(connection.whereabouts, Whereabouts::Away) && self.engine.gates.wait_for_node();
+        if is_at_gate || connection.stall.is_held(self.held.told_us) {
             return;
         }
         if !connection.is_ready() {

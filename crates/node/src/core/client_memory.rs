@@ -36,7 +36,7 @@ impl ClientLimit {
     pub fn count(&mut self, connection: &mut Connection) {
         let bytes = connection.memory() as i64;
         self.here.total += bytes - std::mem::replace(&mut connection.counted, bytes);
-        let excused = connection.memory_of_eviction() as i64;
+        let excused = connection.excused_memory() as i64;
         self.excused += excused - std::mem::replace(&mut connection.excused, excused);
         if may_close(connection) {
             self.here.greediest = self.here.greediest.max(bytes);
@@ -70,6 +70,8 @@ impl Core {
         (self.clients.here, self.clients.excused) = Default::default();
         for connection in self.connections.values_mut() {
             (connection.counted, connection.excused) = (0, 0);
+            let buffers = connection.buffers();
+            connection.stall.review(buffers, connection.last_us, self.engine.now.unix_us);
             self.clients.count(connection);
         }
     }

@@ -14,7 +14,8 @@
 //! The allocator takes more than the keys need, because blocks of freed values stay between others. If the whole process is
 //! more than a tenth above the limit, keys make room for that, too.
 //!
-//! What clients are told of evicted keys does not count while it waits to be sent: more keys would go for it, and so on.
+//! What clients are told of evicted keys does not count while it waits to be sent: more keys would go for it, and so on. Nor does what
+//! waits for a slow disk or replica.
 //!
 //! As in Redis, a node may be above its limit for a while: eviction that takes long is done in steps, beside the commands.
 
@@ -144,7 +145,13 @@ impl Core {
     /// together.
     pub(super) fn look_at_process(&mut self) {
         let (resident, limit) = (self.engine.facts.process.rss as i64, self.engine.settings.maxmemory as i64);
-        self.fullness.unused = unused(self.fullness.unused, resident, limit);
+        let facts = &self.engine.facts.replication;
+        let backlog = facts.backlog.map_or(0, |(_, length)| length);
+        let journal = facts.persistence.journal.as_ref().map_or(0, |journal| journal.buffered);
+        // The clients of the other cores wait for the same disk and the same replicas.
+        let waiting =
+            (backlog + facts.queued + journal) as i64 + self.clients.excused * i64::from(self.cores);
+        self.fullness.unused = unused(self.fullness.unused, resident - waiting, limit);
         self.look_at_waste(resident);
     }
 
@@ -254,7 +261,8 @@ impl Core {
         }
         let Some(victims) = engine.settings.victims else { return false };
         // While a script or a transaction runs, or writes wait, nothing may change.
-        if replication.loading || engine.gates.hold_writes() || engine.has_script() || locks.exclusive() {
+        let is_held = engine.gates.hold_writes() || engine.awaits_term();
+        if replication.loading || is_held || engine.has_script() || locks.exclusive() {
             return true;
         }
         let (elsewhere, is_far) = (fullness.elsewhere, excess > limit / FAR_ABOVE);

@@ -23,6 +23,7 @@ use crate::pushes::Post;
 use cluster::{ClientKind, SlotNotice};
 use commands::subscribers::{Kind, Notice, Push, Receivers};
 use order::Place;
+use replication::sync::Shown;
 use resp::{Mark, Protocol, Reply};
 use std::sync::Arc;
 
@@ -59,7 +60,11 @@ impl Core {
     fn pass_on_news(&mut self, by: u64) {
         self.engine.tell_all(by);
         self.pushes.add_published(&mut self.engine.effects.published);
-        for push in std::mem::take(&mut self.engine.effects.pushes) {
+        let periods = self.engine.facts.replication.sync.periods;
+        for mut push in std::mem::take(&mut self.engine.effects.pushes) {
+            if periods.leads() {
+                Arc::make_mut(&mut push).period = periods.current();
+            }
             self.pushes.add(self.id, by, push);
         }
     }
@@ -123,7 +128,9 @@ impl Core {
         let (mut encoded, mut too_slow) = ([None, None], Vec::new());
         let of_eviction: usize =
             pushes.iter().filter(|push| push.is_of_eviction).map(|push| push.notice.len()).sum();
-        let shown = self.engine.shown_by_push();
+        let mut shown = self.engine.shown_by_push();
+        // The term may have ended while the pushes came from another core.
+        pushes.iter().filter(|push| push.period != 0).for_each(|push| shown.add(Shown::news(push.period)));
         for &conn in pushes[0].to.on(self.id) {
             let conn = ConnId(conn);
             let Some(connection) = self.connections.get_mut(&conn) else {

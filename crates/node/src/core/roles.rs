@@ -169,7 +169,7 @@ impl Core {
         self.roles.takes_own_keys = facts.is_replica && !is_read_only;
         let waited_for_load =
             matches!(before.loading, Loading::Since(_)) && before.loading != self.engine.gates.loading;
-        let waited_for_sync = before.sync == SyncGate::Pause && sync != SyncGate::Pause;
+        let waited_for_sync = before.sync.lets_wait() && sync != before.sync;
         if before.writes_held && !self.engine.gates.writes_held || waited_for_load || waited_for_sync {
             // Commands that wait for something else, too, come back here.
             self.wake(Event::GateOpened);

@@ -90,6 +90,15 @@ impl FileWriter {
         self.checksum.update(&into[start..]);
     }
 
+    /// Appends the fact that the file has only those keys of a damaged one that could be read. It stands before the first part.
+    pub fn repaired(&mut self, into: &mut Vec<u8>) {
+        let (start, mut writer) = (into.len(), Writer::new());
+        into.push(opcode::AUX);
+        writer.string(b"repaired", into);
+        writer.string(b"1", into);
+        self.checksum.update(&into[start..]);
+    }
+
     /// Appends libraries of functions, given as their codes, if readers of this version know them. They stand before the
     /// first part.
     pub fn functions<'a>(&mut self, codes: impl Iterator<Item = &'a [u8]>, into: &mut Vec<u8>) {

@@ -223,6 +223,11 @@ impl<R> Unconfirmed<R> {
         self.0.is_empty()
     }
 
+    /// Returns the replies that wait.
+    pub fn iter(&self) -> impl Iterator<Item = &R> {
+        self.0.iter().map(|(_, reply)| reply)
+    }
+
     /// Holds a reply.
     pub fn hold(&mut self, need: Need, reply: R) {
         self.0.push_back((need, reply));

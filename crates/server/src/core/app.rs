@@ -559,6 +559,7 @@ impl CoreApp for App {
             io.note_awake(awake);
             self.core.set_awake(awake.ran_us, awake.waited_us);
             self.core.set_in_kernel(awake.system_us);
+            self.tell_of_held_replies();
             self.core.handle_timer();
             let used = self.exchange_memory();
             self.memory.note_tick(used);

@@ -16,6 +16,7 @@ mod checks;
 mod clients;
 mod faults;
 mod moves;
+mod old_files;
 mod plots;
 
 use super::host::Host;
@@ -31,7 +32,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const PLOTS: usize = 2;
 
 /// The bugs that break a rule of sync commit, in the order of the rules. Each has the plot that finds it.
-pub const SYNC_CANARIES: [(Bug, Plot); 15] = [
+pub const SYNC_CANARIES: [(Bug, Plot); 17] = [
     (Bug::RepliesUncommitted, Plot::LeaderCutOff),
     (Bug::ReadsUncommitted, Plot::LeaderCutOff),
     (Bug::ReadsWithoutLease, Plot::QuietLeaderCutOff),
@@ -43,10 +44,12 @@ pub const SYNC_CANARIES: [(Bug, Plot); 15] = [
     (Bug::JoinsBehind, Plot::Rejoin),
     (Bug::VotersFromGossip, Plot::VoterReplaced),
     (Bug::CopyKeepsName, Plot::Restarts),
+    (Bug::WatermarkIgnored, Plot::SpoiledAof),
     (Bug::ForkIgnored, Plot::LeaderCutOff),
     (Bug::HandsOverUncommitted, Plot::UnheardTarget),
     (Bug::TakesBackUnasked, Plot::UnansweredSource),
     (Bug::ClaimTakesSlots, Plot::FalseClaim),
+    (Bug::LeadsWithLess, Plot::OldFiles),
 ];
 
 /// What a run of sync commit does. The seed chooses all else.

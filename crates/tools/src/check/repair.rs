@@ -201,7 +201,7 @@ pub fn write_whole_keys(
     let partial = with_ending(&to, "partial");
     let new = create(&partial)?;
     take_owner(&new, path)?;
-    let mut writer = RdbWriter::new(new, version);
+    let mut writer = RdbWriter::new(new, version).repaired();
     write(&mut writer)?;
     let keys = writer.keys();
     writer.finish()?;

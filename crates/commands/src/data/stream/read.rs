@@ -13,8 +13,8 @@
 //! ```
 //!
 //! 1. All keys, groups and ids are checked before anything is read.
-//! 2. A command that waits logs nothing and counts no change. If it has made its consumer, replicas learn of the
-//!    consumer from what is logged when the command gets its entries.
+//! 2. Replicas learn of each new consumer, also while its command waits, and of each delivery, also of a pending entry. As in
+//!    Redis, these two count as no change.
 //! 3. As in Redis, reading for a group does not touch the stream, so neither watching nor waiting clients notice it.
 //!    A command that waits runs again when its stream is touched, and notes each time that its consumer was seen.
 //! 4. With CLAIM, it also runs again when the most idle pending entry is due. If there is none, the next delivery wakes it.
@@ -269,6 +269,7 @@ pub(super) fn xreadgroup(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
             made.push(key);
         }
     }
+    made.iter().for_each(|key| Named { key: key.bytes, group }.log_consumer(cx.effects, consumer));
     match (answer.end(reply), request.block) {
         (false, Some(until_ms)) => {
             cx.wait(Wait { retry_ms, ..request.wait(args, until_ms) });
@@ -277,10 +278,7 @@ pub(super) fn xreadgroup(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
         (false, None) => reply.null_array(),
         (true, _) => {}
     }
-    for key in made {
-        Named { key: key.bytes, group }.log_consumer(cx.effects, consumer);
-        cx.changed(key, Event::GROUP, 1);
-    }
+    made.into_iter().for_each(|key| cx.changed(key, Event::GROUP, 1));
     Ok(())
 }
 
@@ -310,13 +308,7 @@ fn read_one(
     let Some(group) = edit.group(group_name) else {
         return Ok(Seen::default());
     };
-    let known = group.consumer(name).and_then(|id| group.consumer_state(id));
     let is_served = matches!(from, From::History(_)) || edit.has_after(group.last_id());
-    // Rule 2: the consumer may have been made while the command waited, and not be logged yet. Without NOACK the
-    // logged XCLAIMs make it on replicas.
-    let was_unlogged = request.block.is_some()
-        && request.no_ack
-        && known.is_some_and(|consumer| consumer.active_time().is_none());
     let stream = edit.quietly();
     let (consumer, is_new) = stream.group_mut(group_name).expect("just seen").see_consumer(name, now);
     let min_idle = request.min_idle.filter(|_| from == From::New);
@@ -327,10 +319,15 @@ fn read_one(
     }
     answer.stream(reply, key.bytes);
     let begun = reply.begin_array();
+    let (effects, named) = (&mut *cx.effects, Named { key: key.bytes, group: group_name });
     if let From::History(above) = from {
+        let mut delivered = Vec::new();
         let read =
             stream.read_history(group_name, consumer, above, request.count, now, |id, entry| match entry {
-                Some(entry) => write_entry(reply, &entry),
+                Some(entry) => {
+                    write_entry(reply, &entry);
+                    delivered.extend(effects.wanted.then_some(id));
+                }
                 None => {
                     reply.array(2);
                     write_id(reply, id);
@@ -338,9 +335,12 @@ fn read_one(
                 }
             });
         reply.end_array(begun, read);
+        let group = stream.group(group_name).expect("just read");
+        for delivery in delivered.into_iter().filter_map(|id| group.pending_one(id)) {
+            named.log_claim(effects, &delivery, group.last_id());
+        }
         return Ok(Seen { is_new, is_unlogged: is_new, due_ms: None });
     }
-    let (effects, named) = (&mut *cx.effects, Named { key: key.bytes, group: group_name });
     let group = stream.group(group_name).expect("just seen");
     let (last_id, had_none_to_claim) = (group.last_id(), group.claimable_len() == Some(0));
     let claimed = min_idle.map_or(0, |min_idle| {
@@ -376,7 +376,9 @@ fn read_one(
     }
     drop(edit);
     cx.changed(*key, Event::GROUP, 1);
-    Ok(Seen { is_new, is_unlogged: request.no_ack && (is_new || was_unlogged), due_ms: None })
+    // A logged XCLAIM makes the consumer on replicas.
+    let has_claims = claimed > 0 || read.entries > 0 && !request.no_ack;
+    Ok(Seen { is_new, is_unlogged: is_new && !has_claims, due_ms: None })
 }
 
 /// Writes an entry as CLAIM does: with the milliseconds since its last delivery, and the number of earlier deliveries.

@@ -79,9 +79,9 @@ fn deliveries_are_logged_one_by_one() {
     let two = [claim("c", 1, 1, 1), claim("c", 2, 1, 2), moved].join(" ; ");
     node.check_log("XREADGROUP GROUP g c COUNT 2 STREAMS s >", &two);
     assert_eq!(node.dirty("XREADGROUP GROUP g c STREAMS s >"), 1);
-    // There is no new entry, and entries that were delivered before are not logged again.
+    // There is no new entry. A pending one is logged with its new count.
     node.check_log("XREADGROUP GROUP g c STREAMS s >", "");
-    node.check_log("XREADGROUP GROUP g c STREAMS s 0", "");
+    node.check_log("XREADGROUP GROUP g c COUNT 1 STREAMS s 0", &claim("c", 1, 2, 3));
     node.check_log("XREADGROUP GROUP g d STREAMS s >", "XGROUP CREATECONSUMER s g d");
     node.check_log("XREADGROUP GROUP g e STREAMS s 0", "XGROUP CREATECONSUMER s g e");
 }
@@ -181,10 +181,10 @@ fn xread_waits_for_entries_above_its_ids() {
 }
 
 #[test]
-fn xreadgroup_logs_nothing_while_it_waits() {
+fn xreadgroup_logs_only_its_new_consumer_while_it_waits() {
     let mut node = grouped();
     node.run("XGROUP SETID s g $");
-    node.check_log("XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "");
+    node.check_log("XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "XGROUP CREATECONSUMER s g c");
     assert_eq!(node.take_wait(), Some(wait(&["s"], true, None)));
     // The consumer exists already.
     node.check("XGROUP CREATECONSUMER s g c", ":0");
@@ -197,15 +197,12 @@ fn xreadgroup_logs_nothing_while_it_waits() {
 }
 
 #[test]
-fn a_consumer_made_while_waiting_is_logged_with_its_entries() {
+fn a_consumer_made_while_waiting_is_logged_once() {
     let mut node = grouped();
     node.run("XGROUP SETID s g $");
-    node.check_log("XREADGROUP GROUP g c BLOCK 0 NOACK STREAMS s >", "");
+    node.check_log("XREADGROUP GROUP g c BLOCK 0 NOACK STREAMS s >", "XGROUP CREATECONSUMER s g c");
     node.run("XADD s 4 a 1");
-    node.check_log(
-        "XREADGROUP GROUP g c BLOCK 0 NOACK STREAMS s >",
-        "XGROUP SETID s g 4-0 ENTRIESREAD 4 ; XGROUP CREATECONSUMER s g c",
-    );
+    node.check_log("XREADGROUP GROUP g c BLOCK 0 NOACK STREAMS s >", "XGROUP SETID s g 4-0 ENTRIESREAD 4");
 }
 
 #[test]

@@ -55,6 +55,8 @@ pub struct Replica {
     writing_since_ms: Option<u64>,
     /// When the replica connected, unix milliseconds.
     pub since_ms: u64,
+    /// With sync commit, the round trip to the in-sync set for which its snapshot waits, or 0.
+    pub round: u64,
     /// Whether the replica's snapshot is being written to a file.
     pub awaits_file: bool,
     /// Whether the history has got a new id that the replica does not know. Such a replica gets nothing more, and has
@@ -125,7 +127,7 @@ impl Replication {
         if self.downstream.borrow().refuses_replicas || takes_over && self.env.node.stop.is_set() {
             return self.env.outbox.answer(answer.with_error(&CommandError::no_sync_in_failover()));
         }
-        if session.replica.as_ref().is_some_and(|facts| facts.copy.is_some()) && !self.feeds_copies() {
+        if !self.may_feed(session.replica.as_ref().is_some_and(|facts| facts.copy.is_some())) {
             return self.env.outbox.answer(answer.with_error(&CommandError::no_sync_without_term()));
         }
         let command = if known.is_some() { "psync" } else { "sync" };
@@ -205,9 +207,10 @@ impl Replication {
         if let Err(misuse) = feeder.handle_bytes(&received, now_ms) {
             return tracing::warn!("A replica was turned away: {misuse}");
         }
-        let term = match &feeder.facts().copy {
-            Some(_) if !self.feeds_copies() => return,
-            copy => copy.as_ref().and_then(|copy| self.link_copy(id, copy)),
+        let (term, round) = match &feeder.facts().copy {
+            copy if !self.may_feed(copy.is_some()) => return,
+            Some(copy) => (self.link_copy(id, copy), 0),
+            None => (None, self.ask_round_for_snapshot()),
         };
         let mut replica = Replica {
             feeder,
@@ -217,6 +220,7 @@ impl Replication {
             queued: 0,
             writing_since_ms: None,
             since_ms: now_ms,
+            round,
             awaits_file: false,
             is_outdated: false,
             tasks: Vec::new(),
@@ -435,6 +439,8 @@ impl Replication {
             soft_ms: u64::from(limit.soft_seconds) * 1000,
         };
         let ahead = u64::from(self.env.outbox.cores()) * SNAPSHOT_AHEAD as u64;
+        let (confirmed, patience_ms) =
+            (self.confirmed_round(), config.cluster_node_timeout().saturating_mul(2));
         let mut ended = Vec::new();
         let (replicas, history) = (&mut self.downstream.borrow_mut().replicas, &self.log.history());
         for (&id, replica) in replicas.iter_mut() {
@@ -443,6 +449,11 @@ impl Replication {
             let (feeder, queued) = (&mut replica.feeder, replica.queued.saturating_sub(ahead));
             if feeder.is_overdue(now_ms, timeout_ms) || replica.writing_since_ms.is_some_and(stuck) {
                 ended.push((id, "it was silent for longer than repl-timeout"));
+            } else if feeder.stage() == ReplicaStage::Waiting
+                && replica.round > confirmed
+                && now_ms.saturating_sub(replica.since_ms) > patience_ms
+            {
+                ended.push((id, "the in-sync set has not confirmed that this node still leads"));
             } else if feeder.is_too_slow(history, queued, limit, now_ms) {
                 ended.push((id, "it is too slow: its output reached client-output-buffer-limit"));
             } else if second

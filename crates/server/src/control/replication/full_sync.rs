@@ -19,10 +19,12 @@ use std::sync::Arc;
 use transfer::FileWriter;
 
 impl Downstream {
-    fn waiting(&self) -> Vec<Waiting<'_>> {
+    /// Returns the replicas that wait for a snapshot, and not for a round trip after the `confirmed` one.
+    fn waiting(&self, confirmed: u64) -> Vec<Waiting<'_>> {
         let waiting =
             self.replicas.iter().filter(|(_, replica)| replica.feeder.stage() == ReplicaStage::Waiting);
         waiting
+            .filter(|(_, replica)| replica.round <= confirmed)
             .map(|(&id, replica)| Waiting { id, facts: replica.feeder.facts(), since_ms: replica.since_ms })
             .collect()
     }
@@ -32,12 +34,14 @@ impl Replication {
     /// Returns whether replicas have waited for a snapshot long enough. A replica gives none while its own link is down.
     pub fn wants_snapshot(&self) -> bool {
         !self.with_primary(|primary| primary.link != LinkState::Connected)
-            && self.policy().is_due(&self.downstream.borrow().waiting(), runtime::clock::unix_ms())
+            && self
+                .policy()
+                .is_due(&self.downstream.borrow().waiting(self.confirmed_round()), runtime::clock::unix_ms())
     }
 
     /// Chooses which replicas get the snapshot with this number, and how. Returns `None` if no replica waits.
     pub fn plan_snapshot(self: &Rc<Self>, id: u64) -> Option<Plan> {
-        let offer = self.policy().offer(&self.downstream.borrow().waiting())?;
+        let offer = self.policy().offer(&self.downstream.borrow().waiting(self.confirmed_round()))?;
         let (way, target) = match offer.is_marked {
             true => (Way::Marked(new_id().to_string()), "replicas sockets"),
             false => {

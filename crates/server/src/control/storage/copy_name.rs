@@ -7,13 +7,15 @@
 //!
 //! 1. Without an AOF there is no file, except between the last snapshot of a stop and the next start.
 //! 2. A new name is told when its file is there, if it can have one. Otherwise a crash just then would end the only member.
+//! 3. A stored name ends if the AOF turns out to lack something: it was repaired, or it ends before its [`Watermark`].
 
 use super::places::path;
+use super::watermark::WatermarkFile;
 use super::{Storage, Stored};
 use crate::control::hub::signal::Signal;
 use canary::{is_planted, Bug};
 use config::AppendFsync;
-use replication::sync::{CopyName, Lasts};
+use replication::sync::{CopyName, Lasts, Watermark};
 use replication::Position;
 use runtime::control::{read_file, remove_file, replace_file, sync_name, unless_missing, Durability};
 use std::cell::RefCell;
@@ -24,6 +26,8 @@ use std::time::Duration;
 
 /// The pause after the file could not be changed.
 const RETRY: Duration = Duration::from_secs(1);
+/// What the file of the watermark adds to the name of nodes.conf.
+const WATERMARK: &[u8] = b".offset";
 
 /// The name of the copy, and its file.
 #[derive(Default)]
@@ -109,7 +113,7 @@ impl Storage {
 
     /// Gives the copy a new name, because it may lack something that it has acknowledged.
     pub fn lose_copy(&self, why: &str) {
-        if self.naming.state.borrow().record.is_some() {
+        if self.is_copy() {
             tracing::warn!("This node's data counts as a new copy for sync commit: {why}");
             self.rename_copy();
         }
@@ -147,6 +151,38 @@ impl Storage {
         (state.name, state.promise) = (name.name, Some(name.lasts.clone()));
         state.file = Some(Some(name));
         Ok(())
+    }
+
+    /// Rule 3: ends the stored name if the AOF that was loaded up to this offset lacks something. Has to be called before that AOF
+    /// is written again.
+    pub(super) async fn check_name(&self, offset: u64, is_repaired: bool) -> io::Result<()> {
+        if self.naming.state.borrow().promise.is_none() {
+            return Ok(());
+        }
+        let file = self.beside_nodes_conf(WATERMARK);
+        let text = self.env.cx.spawn_io(move || unless_missing(read_file(&file))).await?;
+        let mark = text.as_deref().and_then(Watermark::parse).filter(|_| !is_planted(Bug::WatermarkIgnored));
+        let why = match mark.filter(|mark| mark.is_missed(offset, &runtime::machine_id())) {
+            Some(mark) => {
+                format!("the AOF ends at offset {offset}, and had been written up to {}", mark.offset)
+            }
+            None if is_repaired => "a repair has left a part of the AOF out".to_owned(),
+            None => return Ok(()),
+        };
+        self.lose_copy(&why);
+        self.remove_name().await
+    }
+
+    /// Returns whether this node's shard has a record, so that its data has a name.
+    pub(super) fn is_copy(&self) -> bool {
+        self.naming.state.borrow().record.is_some()
+    }
+
+    /// Returns the file of the watermark, if this node's data is a copy. `open` is the file that the AOF has used so far.
+    pub(super) fn watermark(&self, open: Option<WatermarkFile>) -> Option<WatermarkFile> {
+        let state = self.naming.state.borrow();
+        let boot = state.record.and(state.boot.as_ref())?;
+        open.or_else(|| Some(WatermarkFile::new(self.beside_nodes_conf(WATERMARK), boot.clone())))
     }
 
     /// Notes in the file that data of this length could not be loaded, so that a repair ends the name.
@@ -225,7 +261,7 @@ impl Storage {
 
     /// Lets the commit point and the primary know what the copy holds.
     pub(super) fn tell_held(&self) {
-        if self.naming.state.borrow().record.is_some() {
+        if self.is_copy() {
             self.log.show_confirmed();
             self.replication.get().acknowledge_held();
         }
@@ -304,7 +340,10 @@ impl Storage {
     }
 
     fn name_file(&self) -> PathBuf {
-        path(&[self.env.config().cluster_config_file().unwrap_or(b"nodes.conf"), b".copy"].concat())
-            .to_owned()
+        self.beside_nodes_conf(b".copy")
+    }
+
+    fn beside_nodes_conf(&self, ending: &[u8]) -> PathBuf {
+        path(&[self.env.config().cluster_config_file().unwrap_or(b"nodes.conf"), ending].concat()).to_owned()
     }
 }

@@ -16,6 +16,7 @@ mod restart;
 mod saves;
 mod stray_keys;
 pub mod temporary;
+mod watermark;
 
 pub use self::aof::files::check_directory;
 pub use loading::{explain, Loading};

@@ -12,6 +12,7 @@ use super::aof::{errno, log_fault};
 use super::places::path;
 use super::rdb::dump_path;
 use super::Storage;
+use crate::control::log::new_id;
 use aof::{Appender, Manifest};
 use commands::debug::{Loads, Reload};
 use config::Config;
@@ -126,7 +127,14 @@ impl Storage {
         let Stored { manifest, offset, .. } = stored;
         let (facts, loaded) = match manifest {
             Some(manifest) => {
-                let loaded = self.loading.load_aof(manifest, KeysHere::None).await?;
+                let mut loaded = self.loading.load_aof(manifest, KeysHere::None).await?;
+                self.check_name(loaded.facts.offset.unwrap_or(0), loaded.facts.is_repaired)
+                    .await
+                    .map_err(|error| format!("the name of its copy cannot be used: {error}"))?;
+                if loaded.facts.is_repaired && self.is_copy() {
+                    // After a partial synchronisation, this copy would be a member that lacks writes.
+                    loaded.facts.replication_id = Some(new_id().to_string());
+                }
                 (loaded.facts.clone(), Some(loaded))
             }
             None if offset.is_some() => {
@@ -138,8 +146,8 @@ impl Storage {
             self.open_aof(loaded, &facts)
                 .await
                 .map_err(|error| format!("the journal cannot be written: {error}"))?;
-            if facts.is_native {
-                // Redis has to be able to load the AOF.
+            // Redis has to be able to load the AOF. And a repair must not end the copy at each later start.
+            if facts.is_native || facts.is_repaired && self.is_copy() {
                 self.want_rewrite();
             }
         }

@@ -54,6 +54,12 @@ impl App {
         }
     }
 
+    /// Tells the core whose replies wait.
+    pub(super) fn tell_of_held_replies(&mut self) {
+        let held = self.state.held_replies.iter().chain(self.state.unconfirmed.replies());
+        self.core.set_held_replies(held.map(|replies| replies.conn));
+    }
+
     fn hold_for_aof(&mut self, number: u64, replies: Replies) {
         let held = &mut self.state.held_replies;
         held.hold(held.awaited().map_or(number, |last| last.max(number)), replies);

@@ -25,6 +25,13 @@ impl Waiting {
     pub fn publications(&self) -> usize {
         self.publications
     }
+
+    pub fn replies(&self) -> impl Iterator<Item = &Replies> {
+        self.queue.iter().filter_map(|held| match held {
+            Held::Replies(replies) => Some(replies),
+            Held::Published(_) => None,
+        })
+    }
 }
 
 enum Held {

@@ -29,6 +29,10 @@ pub enum Plot {
     Restarts,
     /// Disks of the shard fail, and its nodes start again.
     FailingDisks,
+    /// The leader starts again with an AOF that is old, cut or damaged, while its replica is cut off.
+    SpoiledAof,
+    /// The leader starts again with all the files of its data as they were before.
+    OldFiles,
     /// The leader is cut off while a key expires, and its successor's wall clock is behind.
     Expiry,
     /// The replica is told to follow another primary, and faults meet that.
@@ -55,7 +59,7 @@ pub enum Plot {
 
 impl Plot {
     /// The plots of which a seed chooses. Those with most variants come several times.
-    pub(super) const ALL: [Plot; 22] = [
+    pub(super) const ALL: [Plot; 24] = [
         Plot::Storm,
         Plot::Storm,
         Plot::Storm,
@@ -65,6 +69,8 @@ impl Plot {
         Plot::Restarts,
         Plot::FailingDisks,
         Plot::FailingDisks,
+        Plot::SpoiledAof,
+        Plot::OldFiles,
         Plot::Expiry,
         Plot::ReplicaLeaves,
         Plot::DroppedReplicaStands,
@@ -113,6 +119,8 @@ impl Fleet {
             }
             Plot::Restarts => self.restart_shard(shard),
             Plot::FailingDisks => self.fail_disks(shard),
+            Plot::SpoiledAof => self.spoil_aof(shard),
+            Plot::OldFiles => self.put_old_files_back(shard),
             Plot::Expiry => self.let_key_expire(shard),
             Plot::ReplicaLeaves => self.let_replica_leave(shard, other),
             Plot::DroppedReplicaStands => self.let_dropped_replica_stand(shard, None),

@@ -8,12 +8,13 @@
 //! 1. Only links that were made in a term count for it. The replication id needs no change: a node that is promoted or started
 //!    has given its history a new one.
 //! 2. The cores are shown nothing of a term before all of them know that the replies of earlier terms are void.
+//! 3. A snapshot for a backup, or for a replica without a copy, is a read: it needs a leader with a lease or a round trip.
 
 use super::Replication;
 use crate::control::hub::operations::Operation;
 use cluster::{Member, NodeId};
 use replication::sync::{CopyFacts, InSync, Term};
-use replication::Hold;
+use replication::{Feeder, Hold, ReplicaStage};
 use runtime::clock::boot_us;
 use std::rc::Rc;
 
@@ -66,12 +67,29 @@ impl Replication {
         let hand_over = sync.hand_over.take();
         drop((sync, hand_over));
         self.log.end_term();
-        self.disconnect_copies("this node does not lead any more", |_| true);
+        self.disconnect_if("this node does not lead any more", |feeder| {
+            feeder.facts().copy.is_some() || feeder.stage() == ReplicaStage::Waiting
+        });
     }
 
-    /// Returns whether a replica that names its copy may synchronise.
-    pub(in super::super) fn feeds_copies(&self) -> bool {
-        !self.has_sync_commit() || self.log.is_leading()
+    /// Returns whether a replica, which may name its copy, may synchronise. A follower passes the data of its leader on.
+    pub(in super::super) fn may_feed(&self, is_copy: bool) -> bool {
+        !self.has_sync_commit() || self.log.is_leading() || !is_copy && self.has_primary()
+    }
+
+    /// Begins the round trip for which a snapshot has to wait (rule 3). Returns its number, or 0 if none is needed.
+    pub(in super::super) fn ask_round_for_snapshot(&self) -> u64 {
+        if self.log.copies(|copies| boot_us() < copies.confirmed().lease_until_us) != Some(false) {
+            return 0;
+        }
+        let round = self.env.lines.ask_round();
+        self.log.handle_round_asked();
+        round
+    }
+
+    /// Returns the last round trip for which no snapshot waits any more.
+    pub(in super::super) fn confirmed_round(&self) -> u64 {
+        self.log.copies(|copies| copies.confirmed().round).unwrap_or(u64::MAX)
     }
 
     /// Takes the link with this number, of a replica that has named its copy. Returns the term that the replica has to be told.
@@ -98,11 +116,12 @@ impl Replication {
     }
 
     fn disconnect_copies(&self, why: &str, is_meant: impl Fn(&CopyFacts) -> bool) {
+        self.disconnect_if(why, |feeder| feeder.facts().copy.as_ref().is_some_and(&is_meant));
+    }
+
+    fn disconnect_if(&self, why: &str, is_meant: impl Fn(&Feeder) -> bool) {
         let down = self.downstream.borrow();
-        let meant = down
-            .replicas
-            .iter()
-            .filter(|(_, replica)| replica.feeder.facts().copy.as_ref().is_some_and(&is_meant));
+        let meant = down.replicas.iter().filter(|(_, replica)| is_meant(&replica.feeder));
         let links: Vec<u64> = meant.map(|(link, _)| *link).collect();
         drop(down);
         links.into_iter().for_each(|link| self.replica_ended(link, why));

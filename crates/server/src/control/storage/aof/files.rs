@@ -16,6 +16,7 @@
 use super::base::{temporary_base, AT_START};
 use super::tail::save_tail;
 use crate::control::storage::places::{in_directory, path};
+use crate::control::storage::watermark::WatermarkFile;
 use aof::manifest::BaseFormat;
 use aof::{frames, Manifest, Survey};
 use canary::{is_planted, Bug};
@@ -37,6 +38,8 @@ pub struct AofFiles {
     /// The increment with a torn end that is not saved yet, and where that end begins.
     torn: Option<(PathBuf, u64)>,
     frame: Vec<u8>,
+    /// With sync commit, the file that tells how far these reach.
+    pub watermark: Option<WatermarkFile>,
 }
 
 /// The files while the last increment takes frames.
@@ -167,7 +170,14 @@ impl Open {
 impl AofFiles {
     /// Returns closed files. [`AofFiles::begin_increment`] opens them.
     pub fn new(config: Arc<Config>) -> AofFiles {
-        AofFiles { directory: aof_directory(&config), config, open: None, torn: None, frame: Vec::new() }
+        AofFiles {
+            directory: aof_directory(&config),
+            config,
+            open: None,
+            torn: None,
+            frame: Vec::new(),
+            watermark: None,
+        }
     }
 
     /// Goes on with the files of a manifest, which have all data. `last` tells what the last of them is, and the length

@@ -95,6 +95,7 @@ impl Loading {
                     survey.length - length
                 );
             }
+            facts.is_repaired |= survey.has_blanks;
             last = Some((survey, length));
         }
         if keys_here == KeysHere::Go {

@@ -80,6 +80,7 @@ enum Outcome {
 fn write_batch(files: &mut AofFiles, mut batch: Batch) -> Written {
     let (mut rewritten, mut result, mut is_complete) = (None, Ok(()), batch.covered.is_complete);
     let begun_us = mono_us();
+    let reached = files.watermark.as_mut().and_then(|watermark| watermark.begin(&batch));
     while let Some(record) = batch.records.front() {
         result = match record {
             Record::Body(bytes, offset) => files.append(bytes, *offset),
@@ -116,6 +117,9 @@ fn write_batch(files: &mut AofFiles, mut batch: Batch) -> Written {
     if batch.tells_of_sync && failure.is_none() {
         // Without this frame, the next start only has more to write again.
         let _ = files.append(&[], batch.covered.end.offset);
+    }
+    if let Some((watermark, offset)) = files.watermark.as_mut().zip(reached).filter(|_| failure.is_none()) {
+        watermark.set(offset);
     }
     Written { rest: batch, rewritten, failure, took_us: (written_us - begun_us, mono_us() - written_us) }
 }
@@ -224,6 +228,7 @@ impl Storage {
             || self.is_awaited() != (false, false)
             || self.held().is_some();
         let is_quiet = promise.is_some() && !is_loaded.get() && !is_awaited;
+        files.watermark = self.watermark(files.watermark.take());
         let write = move || {
             let written = write_batch(&mut files, batch);
             let (events, now_s) = (&node.latency_events, unix_ms() / 1000);
