@@ -1,9 +1,10 @@
 //! Tests `promotion-closes-dotnet-clients`: StackExchange.Redis learns of a new role only when it connects again.
 
 use ringslot_tests::client::Client;
-use ringslot_tests::nodes::{add_replica, await_synchronization, own_all_slots};
+use ringslot_tests::nodes::{add_replica, await_synchronization, line_of, my_id, own_all_slots, AGREE};
 use ringslot_tests::replicas::follow;
 use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::wait;
 
 /// How that library shows itself: by default, with a suffix, under NRedisStack, and in versions without CLIENT SETINFO.
 const DOTNET: [&[&str]; 4] = [
@@ -38,6 +39,8 @@ fn a_failover_closes_the_connections_of_dotnet_clients_to_the_new_primary() {
     own_all_slots(&primary);
     add_replica(&replica, &primary);
     await_synchronization(&replica);
+    let id = my_id(&mut replica.client());
+    wait::until_ok("the primary knows the replica on the bus", AGREE, || line_of(&primary, &id));
     let mut at_primary = greeted(&primary, DOTNET[0]);
     assert_closes_dotnet_alone(&replica, &["CLUSTER", "FAILOVER"]);
     assert_eq!(at_primary.call(&["PING"]).text(), "PONG");

@@ -96,7 +96,8 @@ fn redirecting_ends_with_the_last_client_or_in_time() {
 
     // The node has lost its slots just before it is told to stop.
     let mut client = replica.client();
-    primary.client().call(&["CLUSTER", "FAILOVER"]).ok();
+    let is_accepted = || (!primary.client().call(&["CLUSTER", "FAILOVER"]).is_error()).then_some(());
+    wait::until(DEADLINE, is_accepted).expect("the bus has a link");
     await_role(&replica, "slave");
     let mut other = replica.client();
     other.call(&["PING"]);
