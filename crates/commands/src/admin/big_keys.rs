@@ -55,7 +55,7 @@ fn get_here(visit: &mut Visit<'_>, _: Args<'_>, gathered: &mut Gathered) {
 }
 
 fn write_keys(cx: &mut Exec<'_>, args: Args<'_>, mut gathered: Gathered, reply: &mut Reply) -> Result {
-    gathered.keys.retain(|key| crate::rights::sees_database(cx.config, cx.session, key.db));
+    gathered.keys.retain(|key| crate::framework::rights::sees_database(cx.config, cx.session, key.db));
     gathered.keys.sort_by(|a, b| b.figure.cmp(&a.figure).then_with(|| (a.db, &a.name).cmp(&(b.db, &b.name))));
     gathered.keys.truncate(count(args)?);
     reply.array(gathered.keys.len());

@@ -36,7 +36,7 @@ fn get_here(visit: &mut Visit<'_>, _: Args<'_>, gathered: &mut Gathered) {
 }
 
 fn write_keys(cx: &mut Exec<'_>, _: Args<'_>, mut gathered: Gathered, reply: &mut Reply) -> Result {
-    gathered.keys.retain(|key| crate::rights::sees_database(cx.config, cx.session, key.db));
+    gathered.keys.retain(|key| crate::framework::rights::sees_database(cx.config, cx.session, key.db));
     gathered.keys.sort_by(|a, b| (a.db, &a.name).cmp(&(b.db, &b.name)));
     gathered.keys.dedup_by(|key, same| {
         let is_same = (key.db, &key.name) == (same.db, &same.name);

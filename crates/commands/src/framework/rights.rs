@@ -3,7 +3,6 @@
 //! 1. The keys are those by which the command is routed ([`Command::for_each_key`]), and a handler touches no others. If the
 //!    arguments do not tell where keys are, the handler refuses them. SORT asks for its patterns itself.
 //! 2. Admission calls [`permit`], and ACL DRYRUN calls [`check`], so both decide alike.
-//! 3. A link, which gets or writes data without further commands, lasts only as long as [`may_keep_link`] holds.
 
 use crate::error::{CommandError, Denial, Way};
 use crate::framework::table::{Categories, Command, Flags, KeyFlags, KeySpec, Trait};
@@ -12,7 +11,7 @@ use crate::spec::key_flags::{ACCESS, DELETE, INSERT, NOT_KEY, OW, RM, RO, RW, UP
 use crate::state::acl_log::{Attempt, LONGEST_NAME};
 use crate::state::facts::NodeFacts;
 use crate::state::Session;
-use acl::{Access, Databases, Reason, User, UserId, Users};
+use acl::{Access, Databases, Reason, User, UserId};
 use config::Config;
 use resp::Args;
 
@@ -65,18 +64,6 @@ pub fn check(user: &User, call: &Call<'_>, way: Way, longest: usize) -> Result<(
         let object = object[..object.len().min(longest)].to_vec();
         Box::new(Denial { reason: refusal.reason, object, user: user.name().clone(), way })
     })
-}
-
-/// Whether a user may keep the link that the command with this name has begun: the user exists, is on, and has the command.
-pub fn may_keep_link(users: &Users, user: UserId, command: &str) -> bool {
-    user == UserId::NODE || users.get(user).is_some_and(|user| user.is_on() && has_command(user, command, 0))
-}
-
-/// Whether a user has the command with this name, together with the first `databases` databases.
-pub(crate) fn has_command(user: &User, command: &str, databases: u16) -> bool {
-    crate::acl_catalog()
-        .find(command.as_bytes())
-        .is_some_and(|index| user.has_command(index, databases.into()))
 }
 
 /// Whether a client may hear of the keys in a database.

@@ -1,7 +1,6 @@
 //! A client's session: the state that travels with the client's commands from core to core (rule R8).
 
-use crate::framework::rights::{has_command, may_keep_link};
-use crate::state::subscribers::{Kind, Seat, Subscriptions};
+use crate::state::subscribers::{Seat, Subscriptions};
 use crate::state::tracking::{Options, Tracker};
 use crate::state::transaction::{Transaction, Watched};
 use acl::{UserId, Users};
@@ -251,29 +250,6 @@ impl Session {
     /// Notes that this version of the users has allowed something that lasts. The client's own core may have a newer one.
     pub(crate) fn rely_on(&mut self, users: &Users) {
         self.rights_version = self.rights_version.min(users.version());
-    }
-
-    /// Whether the client has to be closed: its user is deleted, or has lost the right to something that the node sends it.
-    pub fn has_lost_rights(&self, config: &config::Config) -> bool {
-        let users = config.users();
-        let lacks_broadcast = |user| !has_command(user, "client|tracking", config.usable_databases());
-        let gets_broadcast = self.tracker.as_ref().is_some_and(|tracker| tracker.options().broadcast);
-        if self.monitor.is_some() && !may_keep_link(users, self.user, "monitor")
-            || gets_broadcast && users.get(self.user).is_some_and(lacks_broadcast)
-        {
-            return true;
-        }
-        match (users.get(self.user), &self.subscriptions) {
-            (Some(user), Some(subscriptions)) if !user.has_all_channels() => {
-                [Kind::Channel, Kind::Pattern, Kind::Shard].into_iter().any(|kind| {
-                    subscriptions
-                        .names(kind)
-                        .iter()
-                        .any(|name| !user.has_channel(name, kind == Kind::Pattern))
-                })
-            }
-            _ => users.has_lost(self.user),
-        }
     }
 
     /// Returns the database in which the next command that the client sends will run.

@@ -135,14 +135,9 @@ impl LinkClient {
     pub const FIRST_OWN_ID: u64 = 1 << 48;
 
     /// Returns the link that a client begins with this command.
-    pub fn of(session: &crate::Session, command: &'static str, since_ms: u64) -> LinkClient {
-        let crate::Session { id, peer, local, name, user, .. } = session.clone();
+    pub fn of(session: &crate::state::Session, command: &'static str, since_ms: u64) -> LinkClient {
+        let crate::state::Session { id, peer, local, name, user, .. } = session.clone();
         LinkClient { id, peer, local, name, user, command, since_ms, unsent: 0 }
-    }
-
-    /// Whether the link has to end, because its user is deleted, is off, or has lost the command.
-    pub fn is_revoked(&self, users: &acl::Users) -> bool {
-        !crate::rights::may_keep_link(users, self.user, self.command)
     }
 }
 
