@@ -184,14 +184,14 @@ fn with_sync_commit_a_primary_that_does_not_lead_lets_no_key_expire() {
     node.say(0, &[b"PEXPIRE", b"a", b"1000"]);
     let mut facts = ReplicationFacts::default();
     facts.sync.periods.wait();
-    for (version, expired) in [(2, "expired_keys:0"), (3, "expired_keys:1")] {
+    for (version, keys) in [(2, 1), (3, 0)] {
         node.tell(|| FromControl::Role(version, Arc::new(facts.clone())));
         for _ in 0..30 {
             node.pass_ms(100);
             (0..2).for_each(|core| node.tick(core));
             node.settle();
         }
-        assert!(node.say(0, &[b"INFO", b"stats"]).contains(expired), "{expired}");
+        assert_eq!(node.cores.iter().map(node::Core::keys).sum::<usize>(), keys);
         facts.sync.periods.serve();
     }
 }
