@@ -87,9 +87,10 @@ impl Ends<'_> {
     /// Returns the samples of each job, with the hash tag of their keys.
     fn jobs(&self) -> impl Iterator<Item = (Vec<Sample>, &'static str)> {
         let fits = |sample: &Sample| {
-            !sample.is(if self.is_cluster { "standalone" } else { "cluster" })
-                && (!sample.is("ours") || self.are_ours())
-                && !(sample.is("patterns") && self.is_cluster && self.is_from_us())
+            let is_left_out = sample.is(if self.is_cluster { "standalone" } else { "cluster" })
+                || sample.is("ours") && !self.are_ours()
+                || sample.is("patterns") && self.is_cluster && self.is_from_us();
+            !is_left_out
         };
         let (wide, narrow): (Vec<_>, Vec<_>) =
             samples::all().into_iter().filter(fits).partition(|one| one.is("wide"));
