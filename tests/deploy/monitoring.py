@@ -30,6 +30,7 @@ PASSWORD = "secret"
 VARIABLES = {"$job": "ringslot", "$instance": ".*", "$__rate_interval": "1m", "$__range": "1h"}
 # No node of this test has these at its end: they need TLS, sync commit, or a load or a failure at that moment.
 ABSENT = {
+    "ringslot_stalled_job_seconds",
     "ringslot_tls_certificate_remaining_seconds",
     "ringslot_loading_progress_ratio",
     "ringslot_replication_link_down_seconds",
