@@ -197,7 +197,8 @@ impl ExpiryWalk {
             }
         }
         let prefix = if left_over { prefix } else { next };
-        if prefix >> crate::cursor::PREFIX_BITS == 0 {
+        let has_more = keys.table_mut(self.db, slot).is_some_and(|table| table.volatile > 0);
+        if has_more && prefix >> crate::cursor::PREFIX_BITS == 0 {
             self.begun.insert((self.db, self.slot), Begun { prefix, earliest });
             return false;
         }

@@ -289,7 +289,7 @@ const IMPOSSIBLE: [(&[&str], &str, &str); 7] = [
     (&["set", "a", "new", "NOSUCH", "old"], "SET", "fails with 'ERR syntax error'"),
     (&["RENAME", "{a}1", "{a}2"], "RENAME", "fails with 'ERR no such key'"),
     (&["FLUSHALL", "LATER"], "FLUSHALL", "fails with 'ERR syntax error'"),
-    (&["FUNCTION", "DELETE", "none"], "FUNCTION DELETE", "fails with 'ERR Library not found'"),
+    (&["FUNCTION", "LOAD", "none"], "FUNCTION LOAD", "fails with 'ERR Missing library metadata'"),
 ];
 
 #[test]

@@ -252,7 +252,7 @@ impl<'a> Options<'a> {
 
     /// Returns whether a pattern names keys.
     fn names_keys(&self) -> bool {
-        self.by.is_some() || self.get.iter().any(|get| pattern::has_star(get))
+        self.by.is_some_and(pattern::has_star) || self.get.iter().any(|get| pattern::has_star(get))
     }
 
     /// Returns which of `len` sorted elements the reply needs.
