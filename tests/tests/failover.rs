@@ -197,6 +197,9 @@ fn our_replica_replaces_a_crashed_redis_primary_which_then_follows_it(peer: &Pro
         }
     });
 
+    if peer.kind == Kind::Ringslot {
+        await_in_sync_set(&servers[0], 2);
+    }
     // Manual failovers change the roles back, in both directions.
     servers[0].client().call(&["CLUSTER", "FAILOVER"]).ok();
     wait::until_ok("ours follows again", FAILOVER, || {
