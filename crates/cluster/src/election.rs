@@ -325,6 +325,7 @@ impl Cluster {
                 return;
             }
             self.log(LogLevel::Notice, "Failover election won: I'm the new master.".to_owned());
+            self.note_elected();
             return self.promote(Promotion::Elected(epoch));
         }
         if now_ms.saturating_sub(request.sent_ms) > timeout {

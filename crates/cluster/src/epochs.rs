@@ -61,7 +61,12 @@ impl Cluster {
             return;
         }
         let label = node.label();
-        if self.yield_to_elected(sender, header.config_epoch, &header.slots) {
+        // A target that has been replaced may still have the slots of an import. A new epoch would win them back from their source.
+        let is_successor = node.shard == myself.shard
+            && node.promoted_at.is_some()
+            && self.elected_epoch != myself.config_epoch
+            && myself.slots.intersects(self.atomic_slots.slots());
+        if self.yield_to_elected(sender, header.config_epoch, &header.slots) || is_successor {
             return;
         }
         let Some(epoch) = self.draw_epoch() else { return };

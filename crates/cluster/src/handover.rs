@@ -15,6 +15,8 @@
 //!    granted slots with it.
 //! 4. The keys stay until every live replica of the new owner knows of the slots, and every live replica of ours that they have
 //!    gone. So whoever is elected next either has the slots with their keys, or leaves them to a node that has.
+//! 5. A target may take the slots without knowing that its replica has replaced it. It would stay a primary beside its successor,
+//!    so we take them back. The epochs of the two tell nothing then: the target has drawn its own without asking.
 //!
 //! All of it rests on pings and their answers, so the target may be Valkey. `docs/internals/design/0021` has the reasons.
 //! With sync commit, an offer ends at the grant, and `sync/transfers.rs` goes on.
@@ -32,6 +34,8 @@ const PATIENCE: u64 = crate::takeover::LEASE_MS / 100 + 10;
 pub(crate) const CLIENTS_WAIT: u64 = 10;
 /// For how long a voter's last message shows that we are with the majority, milliseconds.
 const FRESH_MS: u64 = 1000;
+/// For how many ticks after a promotion in the target's shard it is open which of its two primaries keeps the slots.
+const CONTEST: u64 = 100;
 /// How many epochs a failed target may have drawn unheard: one for each of its imports.
 const UNHEARD_EPOCHS: u64 = 64;
 
@@ -77,6 +81,8 @@ pub(crate) struct Offer {
     stage: Stage,
     /// The save that has the offer. `None` if an earlier process has made it, so that no job waits for its end.
     save: Option<u64>,
+    /// The tick at which the offer has begun.
+    since: u64,
     answers: Answers,
 }
 
@@ -112,8 +118,8 @@ impl Cluster {
             return false;
         }
         let save = Some(self.saves.asked + 1);
-        let answers = Answers::default();
-        self.offers.push(Offer { slots: slots.clone(), target, stage: Stage::Copying, save, answers });
+        let (since, answers) = (self.ticks, Answers::default());
+        self.offers.push(Offer { slots: slots.clone(), target, stage: Stage::Copying, save, since, answers });
         self.note_atomic_move(slots);
         self.note_export(name, slots, target);
         self.maintenance.note_begun(target, slots);
@@ -150,7 +156,7 @@ impl Cluster {
     /// Takes an offer from nodes.conf (rule 1).
     pub(crate) fn restore_offer(&mut self, slots: SlotSet, target: NodeId, epoch: u64) {
         let stage = Stage::Granted { epoch, tick: 0 };
-        self.offers.push(Offer { slots, target, stage, save: None, answers: Answers::default() });
+        self.offers.push(Offer { slots, target, stage, save: None, since: 0, answers: Answers::default() });
     }
 
     /// Returns what [`Cluster::restore_offer`] needs of each offer.
@@ -199,6 +205,7 @@ impl Cluster {
             offer.answers.note(sender, link, count, slots.intersects(&offer.slots));
         }
         self.election.targets.note(sender, link, count, false);
+        self.late_failover.note_answer(sender, link, count);
     }
 
     /// Pings a node for its answer to a question.
@@ -310,6 +317,7 @@ impl Cluster {
     pub(crate) fn is_settled(&self) -> bool {
         self.state() == ClusterState::Ok
             && matches!(self.manual, ManualFailover::None)
+            && !self.awaits_outcome()
             && !self.has_candidate(self.myself)
     }
 
@@ -323,8 +331,12 @@ impl Cluster {
             let mut live = self.nodes.replicas_of(primary).filter(|(_, node)| !node.has_failed());
             live.all(|(key, _)| offer.answers.of(key) == Some(has_slots))
         };
+        let is_rival = |node: &Node| {
+            !node.has_failed() && node.promoted_at.is_some_and(|tick| self.ticks < tick + CONTEST)
+        };
         offer.answers.of(owner) == Some(true)
-            && !self.is_replaced(owner)
+            && !self.is_replaced(owner, offer)
+            && !self.promoted_beside(owner, offer).any(is_rival)
             && all_answer(owner, true)
             && all_answer(self.myself, false)
     }
@@ -334,10 +346,22 @@ impl Cluster {
     }
 
     /// Returns whether a replica of this node has taken its place, without the slots that it has got since.
-    fn is_replaced(&self, key: NodeKey) -> bool {
+    fn is_replaced(&self, key: NodeKey, offer: &Offer) -> bool {
         let node = &self.nodes[key];
         let succeeds = |other: &Node| other.shard == node.shard && other.config_epoch >= node.config_epoch;
         self.others().any(|(other_key, other)| other_key != key && other.is_voter() && succeeds(other))
+            || self.promoted_beside(key, offer).any(Node::is_voter)
+    }
+
+    /// Rule 5: returns the primaries of this node's shard that were promoted after it, and during an offer.
+    fn promoted_beside(&self, key: NodeKey, offer: &Offer) -> impl Iterator<Item = &Node> {
+        let (node, since) = (&self.nodes[key], Some(offer.since));
+        self.others().map(|(_, other)| other).filter(move |other| {
+            other.shard == node.shard
+                && other.is_primary()
+                && other.promoted_at >= since
+                && other.promoted_at > node.promoted_at
+        })
     }
 
     /// Returns the nodes of the shard that has the slots of an offer, or may have them.
@@ -351,7 +375,7 @@ impl Cluster {
     /// Rule 2: takes the slots back if no node of the target's shard has them. Returns whether it did.
     fn take_back(&mut self, now_ms: u64, offer: &Offer) -> bool {
         let receivers = self.receivers(offer);
-        let is_gone = |key: NodeKey| self.nodes[key].has_failed() || self.is_replaced(key);
+        let is_gone = |key: NodeKey| self.nodes[key].has_failed() || self.is_replaced(key, offer);
         let lacks_slots = |&key: &NodeKey| is_gone(key) || offer.answers.of(key) == Some(false);
         if !receivers.iter().all(lacks_slots) {
             return false;
@@ -409,7 +433,7 @@ impl Cluster {
             }
             let mut keys = self.receivers(offer);
             let needs_majority = keys.is_empty()
-                || keys.iter().any(|&key| self.nodes[key].has_failed() || self.is_replaced(key));
+                || keys.iter().any(|&key| self.nodes[key].has_failed() || self.is_replaced(key, offer));
             let is_needed =
                 |node: &Node| node.replica_of() == Some(self.myself) || needs_majority && node.is_voter();
             keys.extend(self.others().filter(|(_, node)| is_needed(node)).map(|(key, _)| key));

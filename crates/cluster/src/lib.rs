@@ -71,6 +71,7 @@ mod handover;
 mod handshake;
 mod health;
 mod inheritance;
+mod late_failover;
 mod links;
 mod listing;
 mod machine;

@@ -22,6 +22,7 @@ use crate::given_slots::GivenSlots;
 use crate::handover::Offer;
 use crate::health::Evaluation;
 use crate::inheritance::Inheritance;
+use crate::late_failover::LateFailover;
 use crate::links::{Link, Links, MAX_STRANGER_MESSAGE};
 use crate::maintenance::Maintenance;
 use crate::manual_failover::ManualFailover;
@@ -66,6 +67,7 @@ pub struct Cluster {
     pub(crate) replication_orders: ReplicationOrders,
     pub(crate) election: Election,
     pub(crate) manual: ManualFailover,
+    pub(crate) late_failover: LateFailover,
     pub(crate) succession: Succession,
     pub(crate) sync: SyncState,
     pub(crate) given_slots: GivenSlots,
@@ -186,6 +188,7 @@ impl Cluster {
             replication_orders: ReplicationOrders::default(),
             election: Election::default(),
             manual: ManualFailover::default(),
+            late_failover: LateFailover::default(),
             succession: Succession::default(),
             sync: SyncState::default(),
             given_slots: GivenSlots::default(),
@@ -262,6 +265,7 @@ impl Cluster {
         }
         self.check_every_node(now_ms);
         self.tick_manual_failover(now_ms);
+        self.tick_late_failover(now_ms);
         self.review_stopped_first();
         self.stand_for_election(now_ms);
         self.consider_migration(now_ms);
@@ -385,6 +389,7 @@ impl Cluster {
             Ok(()) => {
                 self.note_saved(version);
                 self.note_epoch_saved(now_ms);
+                self.review_claim(now_ms);
                 self.announce_if_due(now_ms);
             }
             Err(reason) => {
@@ -558,6 +563,7 @@ impl Cluster {
         self.open_slots.of_primary = Default::default();
         self.stray_keys = StrayKeys::default();
         self.inheritance = Inheritance::default();
+        self.late_failover = LateFailover::default();
     }
 
     /// Copies the configuration into our own entry of the node table.
@@ -582,6 +588,7 @@ impl Cluster {
 
     /// Ends a turn; the top of this file shows the order.
     pub(crate) fn finish_turn(&mut self, now_ms: u64) {
+        self.review_claim(now_ms);
         self.review_sync();
         self.review_exports();
         self.review_offers();

@@ -12,7 +12,7 @@
 //! 1. PAUSED promises that this offset is final. So we send it only when every core holds its writes and all earlier
 //!    writes are in the replication stream (rule R3).
 //! 2. Writes go on when the cores know our new role, so that they are redirected and not applied here.
-//! 3. A manual failover that takes longer than five seconds is given up.
+//! 3. A manual failover that takes longer than five seconds is given up. `late_failover.rs` has the rules for a replica that has won.
 //! 4. Clients wait meanwhile, so no step waits for a tick.
 
 use crate::codec::{Body, Header};
@@ -52,6 +52,8 @@ pub(crate) enum ManualFailover {
         replica: NodeKey,
         /// Our final offset, once no write runs any more.
         offset: Option<u64>,
+        /// The current epoch when the replica asked.
+        epoch: u64,
     },
 }
 
@@ -140,9 +142,10 @@ impl Cluster {
 
     /// Notes that no write runs any more, and the offset at which our stream ends for now. This answers `PauseWrites`.
     pub fn handle_writes_paused(&mut self, now_ms: u64, final_offset: u64) {
-        if let ManualFailover::Granted { replica, offset, .. } = &mut self.manual {
+        if let ManualFailover::Granted { replica, offset, epoch, .. } = &mut self.manual {
             *offset = Some(final_offset);
-            let replica = *replica;
+            let (replica, epoch) = (*replica, *epoch);
+            self.note_pause(replica, final_offset, epoch);
             self.ping(now_ms, replica);
         }
         self.finish_turn(now_ms);
@@ -154,7 +157,10 @@ impl Cluster {
             return;
         }
         self.end_manual_failover();
-        self.manual = ManualFailover::Granted { end_ms: now_ms + TIMEOUT_MS, replica, offset: None };
+        // Writes may still be held for an earlier request.
+        let (offset, epoch) = (self.late_failover.offset(), self.current_epoch);
+        self.manual = ManualFailover::Granted { end_ms: now_ms + TIMEOUT_MS, replica, offset, epoch };
+        offset.into_iter().for_each(|offset| self.note_pause(replica, offset, epoch));
         let label = self.nodes[replica].label();
         self.log(LogLevel::Notice, format!("Manual failover requested by replica {label}."));
     }
@@ -215,7 +221,7 @@ impl Cluster {
 
     /// Tells the shell to hold writes, or to let them go on (rule 2), if it has not been told yet.
     pub(crate) fn tell_shell_about_writes(&mut self) {
-        let makes_way = matches!(self.manual, ManualFailover::Granted { .. });
+        let makes_way = matches!(self.manual, ManualFailover::Granted { .. }) || self.awaits_outcome();
         // The final offset goes with a header whose slots are final, too.
         let slots_are_known = || self.granted_below(u64::MAX).is_empty() && !self.imports.has_unclaimed();
         if makes_way && !self.writes_paused && slots_are_known() {
@@ -223,6 +229,7 @@ impl Cluster {
             self.stage(Output::PauseWrites);
         } else if !makes_way && self.writes_paused && self.is_role_applied() {
             self.writes_paused = false;
+            self.late_failover.note_resumed();
             self.stage(Output::ResumeWrites);
         }
     }

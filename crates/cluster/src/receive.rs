@@ -205,6 +205,7 @@ impl Cluster {
         // A node whose handshake ends with this message is not its `sender` yet.
         sender.or(ours).into_iter().for_each(|key| self.learn_core_ports(key, link));
         let Some(sender) = sender else { return };
+        self.note_heartbeat(now_ms, sender, header, kind == HeartbeatKind::Ping);
         // 6. The sender's role.
         self.learn_role(sender, header);
         self.follow_top_primary();

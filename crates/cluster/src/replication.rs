@@ -210,6 +210,7 @@ impl Cluster {
             self.release_slot(slot);
             self.bind_slot(slot, self.myself);
         }
+        self.withhold_claim();
         self.inherit_moves(former, with_keys);
         self.end_manual_failover();
         self.election = Default::default();
@@ -217,6 +218,18 @@ impl Cluster {
         self.todo.announce = true;
         self.todo.membership();
         self.todo.save_first();
+    }
+
+    /// Takes back a promotion that no node has heard a claim of, and in which no write has run.
+    pub(crate) fn return_to(&mut self, former: NodeKey) {
+        for slot in self.me().slots.clone().iter() {
+            self.release_slot(slot);
+            self.bind_slot(slot, former);
+        }
+        self.become_replica_of(former);
+        // Rule 3: this node has followed that primary before.
+        self.replication_orders.accepts_empty = false;
+        self.todo.announce = true;
     }
 
     /// Rule 1: follows the primary at the top if our primary has become a replica itself.

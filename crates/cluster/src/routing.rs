@@ -253,6 +253,9 @@ impl Cluster {
 
     /// Returns the slots that we claim on the bus (rule R3).
     pub(crate) fn claimed_slots(&self) -> SlotSet {
+        if self.late_failover.withholds_claim() {
+            return SlotSet::new();
+        }
         let mut claimed = self.me().slots.clone();
         claimed.intersect_with(self.routing.claimable());
         claimed.difference_with(&self.granted_below(self.my_config_epoch()));

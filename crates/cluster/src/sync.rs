@@ -10,7 +10,7 @@
 //!
 //! 3. A successor leads when every lease that its node has given is over, also one from before a restart.
 //! 4. Every change of the record is two rounds of Paxos (`proposer.rs`, `votes.rs`). Proposals and votes leave when nodes.conf is on disk.
-//! 5. Only a member changes the record, and a node leads only after a change of its own (`changes.rs`).
+//! 5. Only a member changes the set while the record has slots, and a node leads only after a change of its own (`changes.rs`).
 //! 6. A member is awaited until the change that drops it has succeeded (`leader.rs`).
 //! 7. A replica is awaited before it is proposed.
 //! 8. The record names its voters, and the first one needs the consent of all primaries and the whole shard (`founding.rs`).
@@ -53,6 +53,7 @@ use record::{Ballot, Record, Stage};
 use requests::Requests;
 use slot::SlotSet;
 use std::collections::{BTreeSet, VecDeque};
+use transfers::Marks;
 use votes::Votes;
 
 /// The length of a tick in milliseconds. Time is counted in ticks, because the wall clock may jump.
@@ -73,6 +74,7 @@ pub(crate) struct SyncState {
     /// Messages of this node to itself as a voter, and back, each with the save for which it waits.
     own_mail: VecDeque<(u64, Message)>,
     requests: Requests,
+    marks: Marks,
     /// The last orders to the shell.
     orders: Option<SyncOrders>,
     report: SyncReport,
@@ -264,6 +266,7 @@ impl Cluster {
         self.step_down();
         if self.sync.shard.take().is_some() {
             self.transfers.forget_added();
+            self.sync.marks = Marks::default();
             self.sync.report = SyncReport::default();
             self.sync.record_since = u64::MAX;
             self.todo.save_first();
@@ -379,7 +382,19 @@ impl Cluster {
     }
 
     fn primaries(&self) -> Vec<Primary> {
-        let primaries = self.nodes.iter().filter(|(_, node)| node.is_voter());
+        // A source that has given its last slots away stays a voter until its gift ends. The target may be lost before that.
+        let has_gift = |key: NodeKey, node: &Node| {
+            let record = match key == self.myself {
+                true => self.sync.known(),
+                false => self
+                    .sync
+                    .votes
+                    .of_primary(node.shard, node.id)
+                    .filter(|it| it.voters.contains(&self.my_id())),
+            };
+            node.is_primary() && record.is_some_and(|record| !record.holdings.gifts.is_empty())
+        };
+        let primaries = self.nodes.iter().filter(|&(key, node)| node.is_voter() || has_gift(key, node));
         primaries.map(|(key, node)| Primary { id: node.id, answers: self.can_vote(key, node) }).collect()
     }
 

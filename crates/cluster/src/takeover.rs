@@ -6,7 +6,7 @@
 //! ```
 //!
 //! 1. We take the slots only within [`LEASE_MS`] after we have asked the source for them. The source counts on that when it
-//!    hears nothing (`handover.rs`).
+//!    hears nothing (`handover.rs`). A shorter node timeout is the limit, too: a node that was stopped so long may be replaced.
 //! 2. We take them only if every replica of ours that has not failed has all keys, and if no replica of ours or of the source
 //!    asks for votes: the epoch that we draw without asking would beat the winner's, or be beaten by it.
 //! 3. We serve the slots when nodes.conf has them, and so at the moment when our headers have them. Until then the source's
@@ -160,7 +160,7 @@ impl Cluster {
         }
         let Some(mut import) = self.imports.open.remove(&number) else { return };
         let obstacle = self.end_of(&import).or(match () {
-            () if age_ms > LEASE_MS => Some(ImportError::TooLate),
+            () if age_ms > LEASE_MS.min(self.settings.node_timeout_ms) => Some(ImportError::TooLate),
             () if self.state() != crate::ClusterState::Ok => Some(ImportError::ClusterDown),
             () if !self.is_settled() || self.has_candidate(import.source) => Some(ImportError::Failover),
             () if replicas < self.live_replicas() => Some(ImportError::ReplicaLacksKeys),
@@ -171,6 +171,18 @@ impl Cluster {
             obstacle => {
                 self.fail_import(number, &mut import, obstacle);
                 self.imports.open.insert(number, import);
+            }
+        }
+        self.finish_turn(now_ms);
+    }
+
+    /// Gives up an import that has asked for its slots, unless it is taking them. [`Output::Takeover`] tells which it is.
+    pub fn withdraw_import(&mut self, now_ms: u64, number: u64) {
+        if self.admission_of(number) != Admission::Taking {
+            if let Some(mut import) = self.imports.open.remove(&number) {
+                self.fail_import(number, &mut import, Some(ImportError::TooLate));
+                self.imports.open.insert(number, import);
+                self.refuse_gift(number);
             }
         }
         self.finish_turn(now_ms);
@@ -204,7 +216,7 @@ impl Cluster {
         for (number, mut import) in std::mem::take(&mut self.imports.open) {
             let admission = self.admission_of(number);
             let obstacle = match admission {
-                Admission::Taking => None,
+                Admission::Asked | Admission::Taking => None,
                 Admission::Failed(error) => Some(error),
                 _ => self.end_of(&import),
             };

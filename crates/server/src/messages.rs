@@ -245,6 +245,12 @@ pub enum FromImport {
         /// The id of their owner.
         source: String,
     },
+    /// With sync commit: the source is asked for the slots. The stream has all their keys at this offset.
+    Asked(u64),
+    /// After `Asked`: the link is lost.
+    Unanswered,
+    /// After `Asked`: the import is to end, unless it is taking its slots.
+    Withdraw,
     /// The source has granted the slots.
     Take {
         /// The epoch that it has told.

@@ -234,6 +234,14 @@ fn with_sync_commit_old_or_spoiled_files_of_a_primary_lose_nothing() {
 }
 
 #[test]
+fn with_sync_commit_a_hand_over_ends_without_the_shard_that_is_lost() {
+    for plot in [Plot::LostTarget, Plot::LostSource] {
+        let runs = run_all(0..3, |seed| SyncRun { plot: Some(plot), is_off: false }.run(seed));
+        assert!(runs.iter().any(|run| run.moved > 0), "{plot:?}");
+    }
+}
+
+#[test]
 fn without_sync_commit_the_same_checks_find_lost_writes_and_stale_reads() {
     for (plot, sign) in [(Plot::LeaderCutOff, "is lost"), (Plot::QuietLeaderCutOff, "a read is stale")] {
         let mut failures =

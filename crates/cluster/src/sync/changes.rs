@@ -10,7 +10,7 @@
 use super::leader::{keep_minimum, Leader};
 use super::message::{Message, Standing};
 use super::record::{list, Record, Stage};
-use super::{Member, Part, Shard, TICK_MS};
+use super::{Member, Part, Shard, HEARD, TICK_MS};
 use crate::machine::Cluster;
 use crate::manual_failover::ManualFailover;
 use crate::replication::Promotion;
@@ -143,7 +143,16 @@ impl Cluster {
     /// Returns whether this node is a primary that needs a change of its own before it can serve, or can forget a draft.
     fn must_stand(&self) -> bool {
         let awaits_consent = self.is_founder() && self.objectors().next().is_some();
-        !self.is_replica() && !self.is_outsider() && !awaits_consent && !self.came_back()
+        let may_change = !self.is_outsider() || self.is_vacant();
+        !self.is_replica() && may_change && !awaits_consent && !self.came_back()
+    }
+
+    /// Returns whether the record has no keys to keep, and no member is up. Then any copy is complete.
+    fn is_vacant(&self) -> bool {
+        self.sync.shard.as_ref().is_some_and(|shard| {
+            let heard_at = shard.live_member.map_or(0, |(_, tick)| tick);
+            self.ticks >= heard_at + HEARD && shard.known().holdings.kept().is_empty()
+        })
     }
 
     fn begin_change(&mut self) {
@@ -213,7 +222,13 @@ impl Cluster {
     /// Begins the second round, with what follows from the newest record.
     pub(super) fn propose(&mut self) {
         let Some(next) = self.next_record() else { return self.step_down() };
-        let holdings = self.propose_holdings();
+        let may_lack_keys = self.is_outsider() && self.sync.leader().is_none();
+        let Some(returns) = (if may_lack_keys { self.returns_of_lost_imports() } else { Some(Vec::new()) })
+        else {
+            // The next tick begins another change.
+            return self.sync.shard.iter_mut().for_each(|shard| shard.proposer.give_up());
+        };
+        let holdings = self.propose_holdings(&returns);
         let Some(shard) = &mut self.sync.shard else { return };
         if let Part::Candidate(candidacy) = &mut shard.part {
             candidacy.is_first = shard.proposer.known.stage == Stage::Draft;
@@ -227,7 +242,8 @@ impl Cluster {
         let shard = self.sync.shard.as_ref()?;
         let (newest, min) = (shard.known(), self.settings.min_sync_replicas);
         let own = self.sync.leader().map(|leader| leader.own).or(self.own_copy())?;
-        let accepts_loss = matches!(shard.part, Part::Candidate(Candidacy { accepts_loss: true, .. }));
+        let accepts_loss = matches!(shard.part, Part::Candidate(candidacy)
+            if candidacy.accepts_loss || !newest.admits(own) && !self.is_replica() && self.is_vacant());
         if !newest.admits(own) && !accepts_loss {
             return None;
         }

@@ -5,7 +5,8 @@
 //! ```
 //!
 //! A slot is in `slots` of one record at most. A gift has slots that the other shard may have taken: they are not served, and their
-//! keys stay. A receipt says that this shard has taken a gift. `transfers.rs` has the rules.
+//! keys stay. A receipt says that this shard has taken a gift. A gift with the reverse of a receipt's number returns those
+//! slots to their source. `transfers.rs` has the rules.
 
 use crate::nodes_conf::{slots_of_text, text_of};
 use crate::ShardId;
@@ -32,6 +33,13 @@ pub(crate) struct Deal {
     pub other: Party,
 }
 
+impl Deal {
+    /// Returns the hand-over that brings the slots of this one back.
+    pub fn reverse(self) -> Deal {
+        Deal { job: !self.job, ..self }
+    }
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Holdings {
     pub slots: SlotSet,
@@ -52,6 +60,10 @@ pub(super) enum Wish {
     Close(Deal),
     /// The gift was refused, and its slots are this shard's again.
     TakeBack(Deal),
+    /// The keys of a receipt are lost. Those of these slots that the shard has become a gift to their source.
+    Return(Deal, Box<SlotSet>),
+    /// These slots of a gift were returned. They are this shard's again, with a receipt, and the gift ends.
+    Reclaim(Deal, Box<SlotSet>),
     /// The gift has ended, and so does its receipt.
     Forget(Deal),
     /// Nothing changes. Afterwards the leader may claim all slots of the record.
@@ -76,6 +88,16 @@ impl Holdings {
         self.gifts.iter().map(|(deal, _)| *deal).chain(self.receipts.iter().copied())
     }
 
+    /// Returns the hand-over with this number, as this record has it.
+    pub fn deal_of(&self, job: u64) -> Option<Deal> {
+        self.deals().find(|deal| deal.job == job)
+    }
+
+    /// Returns whether this is a gift that brings slots back to their source.
+    pub fn is_returned(&self, deal: Deal) -> bool {
+        self.gift(deal).is_some() && self.receipts.contains(&deal.reverse())
+    }
+
     /// Fulfils a wish. The record may have it already, from a change that seemed to fail.
     pub(super) fn apply(&mut self, wish: &Wish) {
         match wish {
@@ -87,13 +109,34 @@ impl Holdings {
                 self.slots.union_with(slots);
                 self.receipts.push(*deal);
             }
-            Wish::Close(deal) => self.gifts.retain(|(given, _)| given != deal),
+            Wish::Return(deal, slots)
+                if self.receipts.contains(deal) && !self.is_returned(deal.reverse()) =>
+            {
+                let mut slots = slots.clone();
+                slots.intersect_with(&self.slots);
+                if !slots.is_empty() && self.gifts.len() < MOST_DEALS {
+                    self.apply(&Wish::Give(deal.reverse(), slots));
+                }
+            }
+            Wish::Reclaim(deal, slots) if self.gift(*deal).is_some() && self.receipts.len() < MOST_DEALS => {
+                self.apply(&Wish::Close(*deal));
+                self.apply(&Wish::Take(deal.reverse(), slots.clone()));
+            }
+            Wish::Close(deal) => {
+                if self.is_returned(*deal) {
+                    self.receipts.retain(|taken| *taken != deal.reverse());
+                }
+                self.gifts.retain(|(given, _)| given != deal)
+            }
             Wish::TakeBack(deal) => {
                 let gifts = self.gifts.extract_if(.., |(given, _)| given == deal);
                 gifts.for_each(|(_, slots)| self.slots.union_with(&slots));
             }
-            Wish::Forget(deal) => self.receipts.retain(|taken| taken != deal),
-            Wish::Give(..) | Wish::Take(..) | Wish::Refuse(_) | Wish::Confirm => {}
+            Wish::Forget(deal) if !self.is_returned(deal.reverse()) => {
+                self.receipts.retain(|taken| taken != deal)
+            }
+            Wish::Give(..) | Wish::Take(..) | Wish::Return(..) | Wish::Reclaim(..) => {}
+            Wish::Forget(_) | Wish::Refuse(_) | Wish::Confirm => {}
         }
     }
 
@@ -158,10 +201,20 @@ mod tests {
     fn a_wish_that_is_fulfilled_twice_counts_once() {
         let deal = holdings("slots./receipt.1.2.$").expect("a text").receipts[0];
         let slots = Box::new(slots_of_text("5-9").expect("a range"));
+        let returned = "slots.0-4/gift.fffffffffffffffe.2.$.5-7/receipt.1.2.$";
         for (before, wish, after) in [
             ("slots.0-9", Wish::Give(deal, slots.clone()), "slots.0-4/gift.1.2.$.5-9"),
             ("slots.0-4/gift.1.2.$.5-9", Wish::TakeBack(deal), "slots.0-9"),
             ("slots.0-4/gift.1.2.$.5-9/gift.3.2.$.10", Wish::Close(deal), "slots.0-4/gift.3.2.$.10"),
+            ("slots.0-7/receipt.1.2.$", Wish::Return(deal, slots.clone()), returned),
+            (returned, Wish::Forget(deal), returned),
+            (returned, Wish::Close(deal.reverse()), "slots.0-4"),
+            (
+                "slots./gift.1.2.$.5-10",
+                Wish::Reclaim(deal, slots.clone()),
+                "slots.5-9/receipt.fffffffffffffffe.2.$",
+            ),
+            ("slots.", Wish::Reclaim(deal, slots.clone()), "slots."),
             ("slots.", Wish::Take(deal, slots), "slots.5-9/receipt.1.2.$"),
             ("slots.5-9/receipt.1.2.$", Wish::Forget(deal), "slots.5-9"),
         ] {

@@ -56,6 +56,20 @@ pub(crate) enum Message {
     Tell(Record, Standing),
     /// A member asks its leader to drop it.
     Leave,
+    /// A leader tells its replicas the offset at which the stream has all keys of an import.
+    Imported {
+        job: u64,
+        offset: u64,
+    },
+    /// A node that is no member adds to its answer to a `Query` that its copy has the keys of this import.
+    Intact {
+        name: u64,
+        job: u64,
+    },
+    /// The source of a hand-over passes CLUSTER SYNC ACCEPT-LOSS on to such a node.
+    AcceptLoss {
+        name: u64,
+    },
 }
 
 /// What the sender of a `Tell` has to do with the record.
@@ -94,6 +108,9 @@ impl Message {
             Message::Tell(record, Standing::Member) => format!("tell {record} member"),
             Message::Tell(record, Standing::Leader(term)) => format!("tell {record} leader {term}"),
             Message::Leave => "leave".to_owned(),
+            Message::Imported { job, offset } => format!("imported {job} {offset}"),
+            Message::Intact { name, job } => format!("intact {name} {job}"),
+            Message::AcceptLoss { name } => format!("accept-loss {name}"),
         };
         format!("{VERSION} {words}").into_bytes()
     }
@@ -137,6 +154,9 @@ impl Message {
                 Message::Tell(Record::parse(record)?, standing)
             }
             ["leave"] => Message::Leave,
+            ["imported", job, offset] => Message::Imported { job: number(job)?, offset: number(offset)? },
+            ["intact", name, job] => Message::Intact { name: number(name)?, job: number(job)? },
+            ["accept-loss", name] => Message::AcceptLoss { name: number(name)? },
             _ => return None,
         })
     }

@@ -2,7 +2,7 @@
 
 use super::message::{Message, Standing};
 use super::record::{Ballot, Record, Stage};
-use super::{Part, REPEAT};
+use super::{Part, Shard, REPEAT};
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
 
@@ -39,6 +39,7 @@ impl Cluster {
     pub(super) fn handle_sync(&mut self, sender: NodeKey, message: Message) {
         let from = self.nodes[sender].id;
         let own_name = self.sync.known().map(|record| record.name);
+        self.note_for_inquiry(sender, &message);
         match (message, &mut self.sync.shard) {
             (Message::Hello, _) => self.send_sync(from, &Message::Here),
             (Message::Offer { draft, to_replica }, _) => self.consider_offer(sender, draft, to_replica),
@@ -54,6 +55,9 @@ impl Cluster {
                 self.answer_round(sender, record.name, record.ballot, Some(record))
             }
             (Message::Query { name }, _) => {
+                if own_name == Some(name) {
+                    self.tell_intact_imports(sender, name);
+                }
                 let stored =
                     self.sync.votes.record(name).map(|record| Message::Tell(record.clone(), Standing::Voter));
                 let own = self.own_tell().filter(|_| own_name == Some(name) && sender != self.myself);
@@ -80,6 +84,19 @@ impl Cluster {
                 if is_lost {
                     // Rivals draw different moments.
                     shard.next_try = self.ticks + 1 + self.rng.below(REPEAT as usize) as u64;
+                }
+            }
+            (Message::Imported { job, offset }, Some(_))
+                if self.nodes[self.myself].replica_of() == Some(sender) =>
+            {
+                self.sync.marks.note(job, offset);
+                self.todo.save();
+            }
+            (Message::AcceptLoss { name }, Some(Shard { part: Part::Idle, .. }))
+                if own_name == Some(name) =>
+            {
+                if self.may_accept_loss().is_ok() {
+                    self.stand_despite_loss();
                 }
             }
             (Message::Leave, _) => {

@@ -59,6 +59,15 @@ impl Cluster {
             self.finish_turn(now_ms);
             return Ok(());
         }
+        self.may_accept_loss()?;
+        self.open_request(Request::Lead)?;
+        self.stand_despite_loss();
+        self.finish_turn(now_ms);
+        Ok(())
+    }
+
+    /// Refuses ACCEPT-LOSS unless this shard has no member up.
+    pub(super) fn may_accept_loss(&self) -> Result<(), ClusterError> {
         let shard = self.sync.shard.as_ref().filter(|_| self.sync.is_on()).ok_or(ClusterError::SyncIsOff)?;
         if !self.is_outsider() {
             return Err(ClusterError::NoLossToAccept(self.my_id()));
@@ -69,13 +78,14 @@ impl Cluster {
         if self.is_replica() && self.me().replica_of().is_none() {
             return Err(ClusterError::FailoverWithoutPrimary);
         }
-        self.open_request(Request::Lead)?;
+        Ok(())
+    }
+
+    pub(super) fn stand_despite_loss(&mut self) {
         let text = "Sync commit: making this copy the only member, whatever it lacks (user request).";
         self.log(LogLevel::Warning, text.to_owned());
         let (promotion, until) = (self.is_replica().then_some(Promotion::TakeOver), Some(self.deadline()));
         self.stand(Candidacy { promotion, until, accepts_loss: true, ..Candidacy::default() });
-        self.finish_turn(now_ms);
-        Ok(())
     }
 
     /// CLUSTER SYNC OFF. With `force`, the voters are not asked, and this node need not lead.

@@ -100,6 +100,9 @@ impl Cluster {
             Part::Idle if self.own_copy().is_none() => "This node's data is being loaded.".to_owned(),
             Part::Idle if self.is_outsider() => match shard.live_member.filter(|&(_, tick)| self.ticks < tick + HEARD) {
                 Some((member, _)) => format!("This copy is not in the in-sync set. Node {member} is, and has to take over."),
+                None if !self.is_replica() && shard.known().holdings.kept().is_empty() => {
+                    "This shard has no slots. This node leads unless a member answers.".to_owned()
+                }
                 None => "No copy of the in-sync set is up. If all are lost, CLUSTER SYNC ACCEPT-LOSS makes this node serve \
                          what it has."
                     .to_owned(),

@@ -3,9 +3,11 @@
 //! ```text
 //!     syncShard1 <record>;<last ballot number>;<lease>[;<term>]      this node's shard
 //!     syncVote1 <name>;<promised ballot>[;<record>]                  one for each record that this node stores
+//!     syncImports1 <job>.<offset>,...                                the last imports of this node's shard
 //! ```
 
 use super::record::{Ballot, Record, Stage};
+use super::transfers::Marks;
 use super::votes::{Vote, Votes};
 use super::{Shard, SyncState, TICK_MS};
 use crate::LoadProblem;
@@ -13,12 +15,14 @@ use std::fmt::Write;
 
 const SHARD: &str = "syncShard1";
 const VOTE: &str = "syncVote1";
+const IMPORTS: &str = "syncImports1";
 
 /// What has been read of the variables.
 #[derive(Debug, Default)]
 pub(crate) struct Stored {
     shard: Option<Shard>,
     votes: Votes,
+    marks: Marks,
 }
 
 impl Stored {
@@ -28,6 +32,7 @@ impl Stored {
         match name {
             SHARD => self.shard = Some(parse_shard(value).ok_or_else(bad)?),
             VOTE => self.votes.restore(Vote::parse(value).ok_or_else(bad)?),
+            IMPORTS => self.marks = Marks::parse(value).ok_or_else(bad)?,
             _ if name.starts_with("syncShard") || name.starts_with("syncVote") => return Err(bad()),
             _ => {}
         }
@@ -47,11 +52,11 @@ fn parse_shard(text: &str) -> Option<Shard> {
 }
 
 impl SyncState {
-    pub fn from_stored(Stored { shard, votes }: Stored) -> SyncState {
+    pub fn from_stored(Stored { shard, votes, marks }: Stored) -> SyncState {
         // Rule 3. Clocks may differ by a tenth, and the first tick comes at once.
         let lease_ticks = shard.as_ref().map_or(0, |shard| shard.lease_ms.div_ceil(TICK_MS));
         let old_leases_end = if lease_ticks == 0 { 0 } else { lease_ticks + lease_ticks.div_ceil(10) + 1 };
-        SyncState { shard, votes, old_leases_end, ..SyncState::default() }
+        SyncState { shard, votes, marks, old_leases_end, ..SyncState::default() }
     }
 
     /// Appends the variables, each after a space.
@@ -62,6 +67,9 @@ impl SyncState {
             shard.term.into_iter().for_each(|term| _ = write!(out, ";{term}"));
         }
         self.votes.iter().for_each(|vote| _ = write!(out, " {VOTE} {vote}"));
+        if !self.marks.is_empty() {
+            let _ = write!(out, " {IMPORTS} {}", self.marks);
+        }
     }
 }
 

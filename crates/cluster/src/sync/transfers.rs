@@ -16,14 +16,18 @@
 //!    table lacks a slot of its record makes a change, and then claims the slot under a new epoch.
 //! 5. When a term begins, the keys of other shards' slots are deleted, unless the record has these slots as a gift.
 //!
-//! `source.rs` and `target.rs` have the two ends, and `model.rs` checks the rules.
+//! `source.rs` and `target.rs` have the two ends, `recovery.rs` what happens when one has no member up, and `model.rs` checks the rules.
 
+mod inquiry;
+mod marks;
 mod message;
 #[cfg(test)]
 mod model;
+mod recovery;
 mod source;
 mod target;
 
+pub(crate) use marks::Marks;
 pub(crate) use message::MODULE;
 pub(crate) use target::Admission;
 
@@ -35,6 +39,7 @@ use crate::machine::Cluster;
 use crate::nodes::NodeKey;
 use crate::{LogLevel, NodeId, Output};
 use canary::{is_planted, Bug};
+use inquiry::Inquiry;
 use message::{Kind, Message, NO_RECORD};
 use slot::{Slot, SlotSet};
 use source::Export;
@@ -62,6 +67,8 @@ pub(crate) struct Transfers {
     closed: VecDeque<Deal>,
     /// By the number that the shell has given them.
     imports: BTreeMap<u64, Import>,
+    /// By the name of the other shard's record.
+    inquiries: BTreeMap<u64, Inquiry>,
 }
 
 #[derive(Debug)]
@@ -120,12 +127,13 @@ impl Transfers {
 }
 
 impl Cluster {
-    /// Returns the holdings for the record that this node proposes.
-    pub(super) fn propose_holdings(&mut self) -> Arc<Holdings> {
+    /// Returns the holdings for the record that this node proposes, with these further wishes.
+    pub(super) fn propose_holdings(&mut self, wishes: &[Wish]) -> Arc<Holdings> {
         let mut next = match self.sync.known().filter(|_| self.sync.is_on()) {
             Some(newest) => (*newest.holdings).clone(),
             None => Holdings { slots: self.me().slots.clone(), ..Holdings::default() },
         };
+        wishes.iter().for_each(|wish| next.apply(wish));
         let mut added = self.transfers.added.clone();
         added.difference_with(&next.kept());
         next.slots.union_with(&added);
@@ -163,10 +171,12 @@ impl Cluster {
                 Wish::Refuse(deal) if !holdings.receipts.contains(&deal) => {
                     self.tell_other_shard(Kind::Refused, deal)
                 }
-                Wish::Close(deal) => self.note_closed(deal, before.gift(deal)),
-                Wish::TakeBack(deal) => self.note_taken_back(deal, before.gift(deal)),
-                Wish::Refuse(_) | Wish::Forget(_) | Wish::Confirm => {}
+                Wish::Close(deal) => self.note_closed(deal),
+                _ => {}
             }
+        }
+        for (deal, slots) in before.gifts.iter().filter(|(deal, _)| holdings.gift(*deal).is_none()) {
+            self.note_gift_ended(*deal, slots, &holdings);
         }
         self.match_table();
     }
@@ -174,6 +184,7 @@ impl Cluster {
     /// Notes that this node does not lead, if it did. Its successor ends the hand-overs.
     pub(super) fn end_transfers(&mut self) {
         if self.transfers.lead.take().is_some() {
+            self.transfers.inquiries.clear();
             self.end_exports();
             self.end_imports();
             self.todo.routing = true;
@@ -202,14 +213,21 @@ impl Cluster {
         let lead = self.transfers.lead.as_ref()?;
         let is_old = |deal: &Deal| lead.ages.get(&deal.job).is_some_and(|&age| age >= LONG);
         let deal = lead.holdings.deals().find(is_old)?;
+        let advice = match self.is_orphaned(deal) {
+            true => " No copy of its in-sync set is up. If all are lost, CLUSTER SYNC ACCEPT-LOSS keeps the best copy that is left.",
+            false => "",
+        };
         Some(match lead.holdings.gift(deal) {
             Some(slots) => format!(
-                "{} slot(s) are not served until shard {} tells whether it has taken them.",
+                "{} slot(s) are not served until shard {} tells whether it has taken them.{advice}",
                 slots.len(),
                 deal.other.shard
             ),
             None => {
-                format!("Shard {} has not confirmed the end of a migration to this one.", deal.other.shard)
+                format!(
+                    "Shard {} has not confirmed the end of a migration to this one.{advice}",
+                    deal.other.shard
+                )
             }
         })
     }
@@ -224,33 +242,11 @@ impl Cluster {
         self.transfers.is_busy() || self.sync.shard.as_ref().is_some_and(is_bound)
     }
 
-    /// CLUSTER SYNC ACCEPT-LOSS on a leader: ends the hand-overs with shards whose nodes have all failed, or are forgotten. Returns
-    /// whether there are any.
-    pub(super) fn give_up_deals(&mut self) -> bool {
-        let Some(lead) = &self.transfers.lead else { return false };
-        let is_lost =
-            |deal: &Deal| self.others().all(|(_, node)| node.shard != deal.other.shard || node.has_failed());
-        let end = |deal: Deal| match lead.holdings.gift(deal) {
-            Some(slots) if self.owns_all(slots) => Wish::TakeBack(deal),
-            Some(_) => Wish::Close(deal),
-            None => Wish::Forget(deal),
-        };
-        let wishes: Vec<Wish> = lead.holdings.deals().filter(is_lost).map(end).collect();
-        let count = wishes.len();
-        wishes.into_iter().for_each(|wish| self.transfers.wish(wish));
-        if count > 0 {
-            self.log(
-                LogLevel::Warning,
-                format!("Sync commit: ending {count} hand-over(s) without the other shard (user request)."),
-            );
-        }
-        count > 0
-    }
-
     /// Repeats what has no answer, and ends what has taken too long. Called at each tick.
     pub(crate) fn tick_transfers(&mut self) {
         self.tick_exports();
         self.tick_imports();
+        self.tick_inquiries();
         let (ticks, Some(lead)) = (self.ticks, &mut self.transfers.lead) else { return };
         let holdings = Arc::clone(&lead.holdings);
         let aged = |deal: Deal| (deal.job, lead.ages.get(&deal.job).map_or(0, |age| age + 1));
@@ -260,6 +256,8 @@ impl Cluster {
             match holdings.gift(deal) {
                 Some(_) if is_planted(Bug::TakesBackUnasked) => self.transfers.wish(Wish::TakeBack(deal)),
                 Some(_) => self.tell_other_shard(Kind::Given, deal),
+                // The source would delete the keys that it is to serve again.
+                None if holdings.is_returned(deal.reverse()) => {}
                 None => self.tell_other_shard(Kind::Taken, deal),
             }
         }
@@ -280,6 +278,8 @@ impl Cluster {
         match (message.kind, holdings) {
             (Kind::Expected, _) => self.receive_expected(sender, message),
             (Kind::Offered, _) => self.receive_offered(message),
+            // The inquiry about our own gift tells which slots are returned.
+            (Kind::Given, Some(holdings)) if holdings.gift(deal.reverse()).is_some() => {}
             (Kind::Given, Some(holdings)) if !holdings.receipts.contains(&deal) => self.receive_given(deal),
             (Kind::Taken, _) if self.transfers.closed.contains(&deal) => {
                 self.tell_node(sender, message.answer(Kind::Closed))

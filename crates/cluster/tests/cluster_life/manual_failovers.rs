@@ -10,7 +10,7 @@ fn fail_over(world: &mut World, index: usize, kind: FailoverKind) -> Result<(), 
 }
 
 /// Returns how many of the writes that members of the shard have acknowledged its primary does not have.
-fn lost_writes(world: &World, primary: usize, shard: &[usize]) -> usize {
+pub fn lost_writes(world: &World, primary: usize, shard: &[usize]) -> usize {
     let kept = world.members[primary].data.writes();
     let acknowledged = world.referee.acknowledged.iter().filter(|(_, by)| shard.contains(by));
     acknowledged.filter(|(write, _)| kept.binary_search(write).is_err()).count()

@@ -14,6 +14,9 @@ use std::fmt::Write;
 pub struct Disk {
     cached: Vec<u8>,
     synced: Vec<u8>,
+    /// A save with this text is written and does not end, nor does a later one.
+    pub hangs_at: Option<&'static str>,
+    hangs: bool,
 }
 
 impl Disk {
@@ -22,6 +25,8 @@ impl Disk {
     }
 
     fn write(&mut self, text: Vec<u8>, fsync: bool) {
+        self.hangs =
+            self.hangs_at.is_some_and(|word| self.hangs || String::from_utf8_lossy(&text).contains(word));
         self.cached = text;
         if fsync {
             self.synced = self.cached.clone();
@@ -95,7 +100,9 @@ impl World {
                 Output::Save { version, text, fsync } => {
                     let member = &mut self.members[index];
                     member.disk.write(text, fsync);
-                    member.cluster.as_mut().expect("it is up").handle_saved(now, version, Ok(()));
+                    if !member.disk.hangs {
+                        member.cluster.as_mut().expect("it is up").handle_saved(now, version, Ok(()));
+                    }
                 }
                 Output::Routing(map) => {
                     if self.members[index].applies_routing {

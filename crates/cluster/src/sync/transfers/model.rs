@@ -4,6 +4,9 @@
 //! a failover keeps what is committed. A failover may or may not complete a change that was proposed, and leaves a deposed
 //! leader behind, which hears messages and whose changes fail. A message that was sent may come at any time, and often.
 //!
+//! The leader of one end may also fence the record of the other one (`recovery.rs`), which is a failover without a message. ACCEPT-LOSS
+//! is not in the model.
+//!
 //! In no state may a shard serve an old copy. From each state, the cluster can get to one in which the slot is served and no record
 //! has a gift or a receipt. Each [`Flaw`] breaks the first of these promises.
 
@@ -25,6 +28,8 @@ enum Flaw {
     ClosesWithoutChange,
     DeletesBeforeAnswer,
     DeletesUndecided,
+    TakesBackUnfenced,
+    TakesBackDespiteReceipt,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
@@ -220,6 +225,23 @@ impl Steps {
         self.when(closes, |state| state.job(number).closed = true);
     }
 
+    /// The source reads the target's record while no member answers. The fence may complete a change that was proposed.
+    fn of_fence(&mut self, number: usize, job: Job) {
+        let (from, flaw) = (self.from, self.flaw);
+        let (source, target) = (from.shards[job.source], from.shards[job.target]);
+        let may_fence = source.record.gift == Some(number) && source.wishes[number].is_none();
+        for record in [target.record].into_iter().chain(target.proposal.map(|(record, _)| record)) {
+            self.when(may_fence && from.failovers < FAILOVERS, |state| {
+                if flaw != Some(Flaw::TakesBackUnfenced) {
+                    state.fail_over(job.target, record, flaw);
+                }
+                if !record.receipts[number] || flaw == Some(Flaw::TakesBackDespiteReceipt) {
+                    state.shards[job.source].wishes[number] = Some(Wish::TakeBack);
+                }
+            });
+        }
+    }
+
     fn of_target(&mut self, number: usize, job: Job) {
         let (target, flaw) = (self.from.shards[job.target], self.flaw);
         let is_secured = target.is_committed == target.is_current || flaw == Some(Flaw::AsksUncommitted);
@@ -256,6 +278,7 @@ fn explore(flaw: Option<Flaw>) -> Option<Vec<(bool, Vec<usize>)>> {
         (0..SHARDS).for_each(|shard| steps.of_shard(shard));
         for (number, job) in from.jobs.into_iter().flatten().enumerate() {
             steps.of_source(number, job);
+            steps.of_fence(number, job);
             steps.of_target(number, job);
         }
         for mut state in steps.next.into_iter().filter(|state| *state != from) {
@@ -307,6 +330,8 @@ fn each_rule_is_needed() {
         ClosesWithoutChange,
         DeletesBeforeAnswer,
         DeletesUndecided,
+        TakesBackUnfenced,
+        TakesBackDespiteReceipt,
     ] {
         assert!(explore(Some(flaw)).is_none(), "{flaw:?}");
     }

@@ -2,14 +2,14 @@
 //!
 //! 1. The target hears of the grant when a change with the gift has succeeded. The cores hold reads and writes from before.
 //! 2. The keys stay until a change without the gift has succeeded.
-//! 3. The slots come back only if the target has refused them, or an operator has accepted its loss.
+//! 3. The slots come back only if the target has refused them, or by the rules of `recovery.rs`.
 
 use super::message::{Kind, Message, NO_RECORD};
 use super::{number_of, INTRODUCTIONS, REMEMBERED};
 use crate::handover::CLIENTS_WAIT;
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
-use crate::sync::holdings::{Deal, Party, Wish, MOST_DEALS};
+use crate::sync::holdings::{Deal, Holdings, Party, Wish, MOST_DEALS};
 use crate::{Handover, LogLevel, NodeId, Output};
 use slot::SlotSet;
 
@@ -113,7 +113,9 @@ impl Cluster {
     pub(super) fn receive_taken(&mut self, sender: NodeKey, deal: Deal, gift: Option<&SlotSet>) {
         self.transfers.wish(Wish::Close(deal));
         let (Some(gift), Some(lead)) = (gift, &mut self.transfers.lead) else { return };
-        lead.heir = Some(self.nodes[sender].id);
+        if !lead.holdings.is_returned(deal) {
+            lead.heir = Some(self.nodes[sender].id);
+        }
         // The target's claim may not have come, or may have a lower epoch than ours.
         let mut unclaimed = self.me().slots.clone();
         unclaimed.intersect_with(gift);
@@ -135,25 +137,27 @@ impl Cluster {
         }
     }
 
-    /// Rule 2.
-    pub(super) fn note_closed(&mut self, deal: Deal, gift: Option<&SlotSet>) {
+    pub(super) fn note_closed(&mut self, deal: Deal) {
         self.tell_other_shard(Kind::Closed, deal);
         self.transfers.closed.push_front(deal);
         self.transfers.closed.truncate(REMEMBERED);
-        if let Some(slots) = gift {
-            self.note_atomic_move(slots);
-            self.stage(Output::DropKeys(Box::new(slots.clone())));
-        }
     }
 
-    pub(super) fn note_taken_back(&mut self, deal: Deal, gift: Option<&SlotSet>) {
-        let Some(count) = gift.map(SlotSet::len) else { return };
-        let text = format!(
-            "{count} slot(s) were granted to the shard {}, which has not taken them",
-            deal.other.shard
-        );
-        self.log(LogLevel::Warning, text);
-        self.end_exports_if(Handover::Kept, |export| export.job == deal.job);
+    /// Rule 2. Only the new record tells which slots have gone: one change may have several wishes for a gift.
+    pub(super) fn note_gift_ended(&mut self, deal: Deal, gift: &SlotSet, holdings: &Holdings) {
+        let mut gone = gift.clone();
+        gone.difference_with(&holdings.kept());
+        let count = gift.len() - gone.len();
+        if !gone.is_empty() {
+            self.note_atomic_move(&gone);
+            self.stage(Output::DropKeys(Box::new(gone)));
+        }
+        if count > 0 {
+            let shard = deal.other.shard;
+            let text = format!("{count} slot(s) were granted to the shard {shard}, which does not have them");
+            self.log(LogLevel::Warning, text);
+            self.end_exports_if(Handover::Kept, |export| export.job == deal.job);
+        }
     }
 
     /// Follows the node that has taken the last slot, when the record has nothing left.

@@ -1,19 +1,22 @@
 //! The target of a hand-over with sync commit. `takeover.rs` has the import itself.
 //!
 //! ```text
-//!     Introduced --the source names our record--> Open --its grant--> Taking --the change succeeds--> taken
+//!     Introduced --the source names our record--> Open --> Asked --its gift--> Taking --the change succeeds--> taken
 //!          '--no answer, and no record here: an ordinary import           '--the term ends--> undecided: the keys stay
 //! ```
 //!
 //! 1. An import belongs to one term of one process. So a leader without it knows that it will never be taken.
 //! 2. The shell asks for the grant when the keys are committed. So each later leader has them if its record has the slots.
 //! 3. An import deletes the old keys of its slots. So it is not opened while the record has one of them.
+//! 4. Once it has asked, an import may have the only copy that is left. So it does not end with its link or its source, but when the
+//!    source's record is known. A gift in that record is as good as the grant.
 
 use super::message::{Kind, Message, NO_RECORD};
 use super::{number_of, INTRODUCTIONS};
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
 use crate::sync::holdings::{Deal, Party, Wish, MOST_DEALS};
+use crate::sync::record::Record;
 use crate::{ImportError, LogLevel, Output, Takeover};
 use slot::SlotSet;
 
@@ -38,8 +41,21 @@ enum Stage {
     Introduced(bool),
     /// With the source, and the tick at which it has first asked for its gift.
     Open(Party, Option<u64>),
+    Asked(Request),
     Taking,
     Failed(ImportError),
+}
+
+/// The request for the grant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Request {
+    source: Party,
+    /// The tick at which it was sent.
+    since: u64,
+    /// The tick at which this node has first heard of the gift.
+    given_at: Option<u64>,
+    /// Whether the link is lost, so that no grant will come.
+    is_lost: bool,
 }
 
 /// What sync commit says to an import.
@@ -49,12 +65,69 @@ pub(crate) enum Admission {
     Ordinary,
     Waits,
     Open,
+    /// The source's record decides.
+    Asked,
     /// Only the record decides.
     Taking,
     Failed(ImportError),
 }
 
 impl Cluster {
+    /// Rule 4: notes that an import asks for its slots. The in-sync set has their keys, and the stream has them at this offset.
+    /// From now on the shell keeps the keys until [`Output::Takeover`] tells of the end.
+    pub fn await_grant(&mut self, now_ms: u64, number: u64, offset: u64) {
+        let Some(import) = self.transfers.imports.get_mut(&number) else { return };
+        if let (Stage::Open(source, given_at), job) = (import.stage, import.job) {
+            import.stage = Stage::Asked(Request { source, since: self.ticks, given_at, is_lost: false });
+            // The change that takes the slots saves the mark.
+            self.sync.marks.note(job, offset);
+            let replicas: Vec<_> = self.nodes.replicas_of(self.myself).map(|(_, node)| node.id).collect();
+            let mark = crate::sync::message::Message::Imported { job, offset };
+            replicas.into_iter().for_each(|id| self.send_sync(id, &mark));
+        }
+        self.finish_turn(now_ms);
+    }
+
+    /// Notes that the link of an import that has asked for its slots is lost.
+    pub fn handle_grant_lost(&mut self, now_ms: u64, number: u64) {
+        match self.transfers.imports.get_mut(&number).map(|import| &mut import.stage) {
+            Some(Stage::Asked(request)) => request.is_lost = true,
+            _ => self.withdraw_import(now_ms, number),
+        }
+    }
+
+    /// Notes that an import has been given up.
+    pub(crate) fn refuse_gift(&mut self, number: u64) {
+        if let Some(import) = self.transfers.imports.get_mut(&number) {
+            import.stage = Stage::Failed(ImportError::TooLate);
+        }
+    }
+
+    /// Returns the imports that have asked, and whose grant is overdue.
+    pub(super) fn unanswered_imports(&self) -> impl Iterator<Item = Deal> + '_ {
+        self.transfers.imports.values().filter_map(|import| match import.stage {
+            Stage::Asked(request) if request.is_lost || self.ticks >= request.since + CURIOSITY => {
+                Some(Deal { job: import.job, other: request.source })
+            }
+            _ => None,
+        })
+    }
+
+    /// Rule 4: takes a record of a source that a majority has stored. Its `leader` has told it, or this node has fenced it.
+    pub(super) fn review_asked_imports(&mut self, record: &Record, leader: Option<NodeKey>) {
+        for import in self.transfers.imports.values_mut() {
+            let Stage::Asked(request) = &mut import.stage else { continue };
+            if request.source.record != record.name {
+                continue;
+            }
+            if record.holdings.deal_of(import.job).is_some() {
+                request.given_at.get_or_insert(self.ticks);
+            } else if request.given_at.is_none() && (request.is_lost || leader != Some(import.source)) {
+                import.stage = Stage::Failed(ImportError::SourceFailed);
+            }
+        }
+    }
+
     /// Notes an import that has begun, if it may fall under these rules.
     pub(crate) fn note_import(&mut self, number: u64, name: &str, slots: &SlotSet, source: NodeKey) {
         if self.sync.has_record() || self.settings.sync_commit {
@@ -81,6 +154,7 @@ impl Cluster {
             None => Admission::Ordinary,
             Some(Stage::Introduced(_)) => Admission::Waits,
             Some(Stage::Open(..)) => Admission::Open,
+            Some(Stage::Asked(_)) => Admission::Asked,
             Some(Stage::Taking) => Admission::Taking,
             Some(Stage::Failed(error)) => Admission::Failed(error),
         }
@@ -89,7 +163,7 @@ impl Cluster {
     /// Wishes to take the slots of an open import, which the source has granted.
     pub(crate) fn take_gift(&mut self, number: u64) {
         let Some(import) = self.transfers.imports.get_mut(&number) else { return };
-        if let Stage::Open(other, _) = import.stage {
+        if let Stage::Open(other, _) | Stage::Asked(Request { source: other, .. }) = import.stage {
             let wish = Wish::Take(Deal { job: import.job, other }, Box::new(import.slots.clone()));
             import.stage = Stage::Taking;
             self.transfers.wish(wish);
@@ -103,7 +177,8 @@ impl Cluster {
         } else {
             ImportError::OtherMode
         };
-        self.transfers.imports.retain(|_, import| {
+        let mut given = Vec::new();
+        self.transfers.imports.retain(|&number, import| {
             match import.stage {
                 Stage::Introduced(false) if !has_record && ticks > import.since + CURIOSITY => return false,
                 Stage::Introduced(_) if ticks >= import.since + INTRODUCTIONS / 2 => {
@@ -113,10 +188,16 @@ impl Cluster {
                 Stage::Open(_, Some(asked)) if ticks > asked + PATIENCE => {
                     import.stage = Stage::Failed(ImportError::TooLate)
                 }
+                Stage::Asked(Request { given_at: Some(tick), is_lost, .. })
+                    if is_lost || ticks > tick + PATIENCE =>
+                {
+                    given.push(number)
+                }
                 _ => {}
             }
             true
         });
+        given.into_iter().for_each(|number| self.take_gift(number));
         unanswered.into_iter().for_each(|(job, source)| self.introduce(job, source));
     }
 
@@ -125,7 +206,7 @@ impl Cluster {
         let mut undecided = Vec::new();
         for (&number, import) in &mut self.transfers.imports {
             match import.stage {
-                Stage::Open(..) => import.stage = Stage::Failed(ImportError::Failover),
+                Stage::Open(..) | Stage::Asked(_) => import.stage = Stage::Failed(ImportError::Failover),
                 Stage::Taking => undecided.push(number),
                 Stage::Introduced(_) | Stage::Failed(_) => {}
             }
@@ -160,7 +241,9 @@ impl Cluster {
     pub(super) fn receive_given(&mut self, deal: Deal) {
         let import = self.transfers.imports.values_mut().find(|import| import.job == deal.job);
         match import.map(|import| &mut import.stage) {
-            Some(Stage::Open(_, asked)) => _ = asked.get_or_insert(self.ticks),
+            Some(Stage::Open(_, asked) | Stage::Asked(Request { given_at: asked, .. })) => {
+                _ = asked.get_or_insert(self.ticks)
+            }
             Some(Stage::Introduced(_) | Stage::Taking) => {}
             Some(Stage::Failed(_)) | None => self.transfers.wish(Wish::Refuse(deal)),
         }

@@ -1,8 +1,10 @@
 //! Sync commit: slots that move from member 0 to member 1, and claims that the records do not back.
 
+mod lost_ends;
+
 use super::in_sync;
 use crate::world::{World, NODE_TIMEOUT};
-use cluster::{Cluster, ClusterError, Handover, ImportError, Takeover};
+use cluster::{ClusterError, Handover, ImportError, Takeover};
 use slot::{Slot, SlotSet};
 
 const JOB: &str = "0123456789abcdef0123456789abcdef01234567";
@@ -18,14 +20,22 @@ fn slots() -> SlotSet {
 impl World {
     /// Runs a job until its source has granted the slot. The target has not heard of that.
     fn grant(&mut self) {
-        let (source, target) = (self.id(0), self.node(1).my_id());
-        assert!(self.with_node(0, |cluster, now| cluster.offer_slots(now, JOB, &slots(), target)));
-        self.with_node(1, |cluster, now| cluster.begin_import(now, 1, JOB, &slots(), source.as_bytes()));
-        self.run_until(1000, "the import opens", |world| {
-            matches!(world.members[1].takeover, Some(Takeover::Open { .. }))
+        self.open_import(&slots(), 1);
+        self.give(&slots());
+    }
+
+    fn open_import(&mut self, slots: &SlotSet, target: usize) {
+        let (source, id) = (self.id(0), self.node(target).my_id());
+        assert!(self.with_node(0, |cluster, now| cluster.offer_slots(now, JOB, slots, id)));
+        self.with_node(target, |cluster, now| cluster.begin_import(now, 1, JOB, slots, source.as_bytes()));
+        self.run_until(NODE_TIMEOUT, "the import opens", |world| {
+            matches!(world.members[target].takeover, Some(Takeover::Open { .. }))
         });
         self.members.iter_mut().for_each(|member| member.dropped.clear());
-        self.with_node(0, |cluster, now| cluster.grant_slots(now, &slots()));
+    }
+
+    fn give(&mut self, slots: &SlotSet) {
+        self.with_node(0, |cluster, now| cluster.grant_slots(now, slots));
         self.run_until(1000, "it is granted", |world| {
             matches!(world.members[0].handover, Some(Handover::Granted { .. }))
         });
@@ -120,20 +130,6 @@ fn a_target_that_is_deposed_while_it_takes_keeps_the_keys() {
     world.heal();
     world.await_set(4, 2);
     assert_eq!(world.members[1].takeover, Some(Takeover::Failed(ImportError::Undecided)));
-}
-
-#[test]
-fn a_slot_waits_for_a_lost_target_until_an_operator_accepts_the_loss() {
-    let mut world = in_sync(1);
-    (0..6).for_each(|index| world.configure(index, |settings| settings.require_full_coverage = false));
-    world.grant();
-    assert!(matches!(world.request(0, Cluster::accept_loss), Err(ClusterError::NoLossToAccept(_))));
-    [1, 4].into_iter().for_each(|index| world.kill(index));
-    world.run_for(4 * NODE_TIMEOUT);
-    assert!(world.serves(0) && !world.serves_slot(0));
-    world.assert_waits(0, "1 slot(s) are not served");
-    world.request(0, Cluster::accept_loss).expect("the target is lost");
-    world.await_owner(0);
 }
 
 #[test]

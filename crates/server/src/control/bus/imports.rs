@@ -26,6 +26,9 @@ impl Driver {
                 let age_ms = (runtime::clock::mono_us() / 1000).saturating_sub(asked_ms);
                 self.cluster.take_slots(now_ms, number, epoch, age_ms, replicas);
             }
+            FromImport::Asked(offset) => self.cluster.await_grant(now_ms, number, offset),
+            FromImport::Unanswered => self.cluster.handle_grant_lost(now_ms, number),
+            FromImport::Withdraw => self.cluster.withdraw_import(now_ms, number),
             FromImport::End => self.cluster.end_import(number),
         }
     }

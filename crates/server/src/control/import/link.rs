@@ -139,6 +139,10 @@ impl Imports {
             if self.replication.is_replica() {
                 open.fail(&ImportError::Failover.to_string());
             }
+            if open.outcome.get() == Some(Ok(())) {
+                // The cluster has found the gift in the source's record.
+                return Ok(FromImport::Unanswered);
+            }
             open.check()?;
             self.apply(open, &mut import)?;
             let has_heard = std::mem::replace(&mut received, progress.received.get()) != received;
@@ -158,6 +162,10 @@ impl Imports {
             match import.poll_output() {
                 None => self.env.changed.changed().await,
                 Some(Output::Send(step)) => {
+                    if step == migration::Step::RequestFailover && self.replication.has_sync_commit() {
+                        open.has_asked.set(true);
+                        self.tell_cluster(open, FromImport::Asked(self.log.offset())).await;
+                    }
                     let mut command = Vec::new();
                     step.write(&mut command);
                     writer.write_all(&command).await.map_err(|_| LINK_LOST)?;

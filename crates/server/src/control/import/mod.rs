@@ -78,6 +78,8 @@ struct Open {
     replicas: Cell<Option<usize>>,
     /// The cluster's last word: it has taken the slots, or never will.
     outcome: Cell<Option<Result<(), ImportError>>>,
+    /// Whether the source was asked for the slots with sync commit. Then only the cluster ends the import.
+    has_asked: Cell<bool>,
     /// Whether the cluster has made this node a replica.
     is_demoted: Cell<bool>,
     /// The first reason why the import cannot go on.
@@ -155,6 +157,7 @@ impl Imports {
             errands: Cell::new(0),
             replicas: Cell::new(None),
             outcome: Cell::new(None),
+            has_asked: Cell::new(false),
             is_demoted: Cell::new(false),
             failure: RefCell::default(),
         });
@@ -278,6 +281,10 @@ impl Imports {
         self.append(open, Step::Establish { source, name: name.clone(), ranges }).await;
         let result = self.receive(open).await;
         self.replication.list_import(&open.link, false);
+        let result = match result {
+            Err(why) if open.has_asked.get() => self.await_decision(open, why).await,
+            result => result,
+        };
         if let Err(why) = &result {
             tracing::warn!("The import {name} has failed: {why}");
             self.env.node.migrations.update(&name, |job| job.set_state(State::CleaningUp, unix_ms()));
@@ -298,6 +305,21 @@ impl Imports {
             job.set_state(state, unix_ms());
             job.message = message;
         });
+    }
+
+    /// Waits for the cluster's last word on an import whose link has ended for this reason. A source that is lost may have
+    /// given the slots away, and left no other copy. Any other reason, also a later one, withdraws the import.
+    async fn await_decision(&self, open: &Open, mut why: String) -> Result<(), String> {
+        let is_decided = || open.outcome.get().is_some();
+        while why == LINK_LOST && !is_decided() {
+            open.failure.take();
+            self.tell_cluster(open, FromImport::Unanswered).await;
+            self.env.until(|| is_decided() || open.failure.borrow().is_some()).await;
+            why = open.check().err().filter(|_| !is_decided()).unwrap_or(why);
+        }
+        self.tell_cluster(open, FromImport::Withdraw).await;
+        self.env.until(is_decided).await;
+        open.outcome.get().expect("just awaited").map_err(|_| why)
     }
 
     /// Deletes the keys of the slots, and waits until the stream has that.

@@ -47,6 +47,41 @@ impl Fleet {
         self.try_hosts(6, &[source.leader, target.leader])
     }
 
+    /// Ends all nodes of one side before the grant has arrived, and waits until the other side has the slots.
+    pub(super) fn lose_an_end(&mut self, source: Pair, target: Pair, lost: Side) -> Result<(), String> {
+        let (step, dead, left) = match lost {
+            Side::Source => (State::FailoverGranted, source.leader, target.leader),
+            Side::Target => (State::FailoverRequested, target.leader, source.leader),
+        };
+        let slot = self.move_until(source, target, (Side::Target, State::FailoverRequested), SECOND_US)?;
+        self.cut(source.leader, target.leader, true);
+        let name = self.hosts[source.leader].name.clone();
+        let is_there = |fleet: &Fleet| fleet.state_of_move(dead, &name) == Some(step);
+        self.pass_until(SECOND_US / 2, is_there)?;
+        if !is_there(self) {
+            return Ok(());
+        }
+        for host in self.replicas_of(dead).into_iter().chain([dead]) {
+            self.strike(host, self.any_crash());
+        }
+        // The cluster is down if the dead shard has other slots, so only the routing tells.
+        let moved = slot::Slot::new(slot).expect("it is the slot of a key");
+        let has_it = |fleet: &Fleet| {
+            fleet.hosts[left]
+                .routing()
+                .is_some_and(|it| it.mine.contains(moved) && !it.in_doubt.contains(moved))
+        };
+        self.pass(2 * SECOND_US)?;
+        self.pass_until(10 * SECOND_US, has_it)?;
+        if !has_it(self) {
+            return Err(format!(
+                "the cluster does not recover: host {left} has all keys of slot {slot}, and waits"
+            ));
+        }
+        self.summary.moved += 1;
+        self.try_hosts(1, &[left])
+    }
+
     /// The new node lacks the mode, and serves the slot for a moment. So the clients wait.
     pub(super) fn let_stranger_claim(&mut self, shard: Pair) -> Result<(), String> {
         self.aim(shard.leader, true)?;

@@ -1,5 +1,6 @@
 //! Sequences of faults. Random ones seldom meet the moments that a rule is made for, so most plots aim at one.
 
+use crate::fleet::atomic_moves::Side;
 use crate::fleet::connection::Connection;
 use crate::fleet::settings::NODE_TIMEOUT_MS;
 use crate::fleet::{Fleet, SECOND_US};
@@ -51,6 +52,10 @@ pub enum Plot {
     UnheardTarget,
     /// The source of a migration grants the slots, and hears nothing more of the target.
     UnansweredSource,
+    /// All nodes of the target die when it has asked for the slots. The source has to serve them without an operator.
+    LostTarget,
+    /// All nodes of the source die when it has granted the slots. The target has to serve them without an operator.
+    LostSource,
     /// A new node claims a slot of the shard with the highest epoch.
     FalseClaim,
     /// A replica dies, and the pause of the writes is measured.
@@ -130,6 +135,8 @@ impl Fleet {
             Plot::Move => self.move_with_faults(shard, other),
             Plot::UnheardTarget => self.lose_unheard_target(shard, other),
             Plot::UnansweredSource => self.leave_source_unanswered(shard, other),
+            Plot::LostTarget => self.lose_an_end(shard, other, Side::Target),
+            Plot::LostSource => self.lose_an_end(shard, other, Side::Source),
             Plot::FalseClaim => self.let_stranger_claim(shard),
             Plot::DeadReplica => self.lose_replica(shard),
         }

@@ -1,0 +1,58 @@
+//! Atomic migrations without sync commit, whose target takes the slot although its replica has replaced it.
+
+use crate::world::{World, NODE_TIMEOUT};
+use cluster::{Handover, ImportError, Settings, Takeover};
+use slot::{Slot, SlotSet};
+
+const JOB: &str = "0123456789abcdef0123456789abcdef01234567";
+const MOVED: Slot = Slot::new(7).unwrap();
+
+/// Returns a cluster in which member 0 has granted a slot to member 1.
+fn granted(seed: u64) -> World {
+    let mut world = World::with_replicas_seeded(seed, 3, 1, |_| Settings::default());
+    let (slots, source, target): (SlotSet, _, _) =
+        ([MOVED].into_iter().collect(), world.id(0), world.node(1).my_id());
+    assert!(world.with_node(0, |cluster, now| cluster.offer_slots(now, JOB, &slots, target)));
+    world.with_node(1, |cluster, now| cluster.begin_import(now, 1, JOB, &slots, source.as_bytes()));
+    world.with_node(0, |cluster, now| cluster.grant_slots(now, &slots));
+    world.run_until(1000, "it is granted", |world| {
+        matches!(world.members[0].handover, Some(Handover::Granted { .. }))
+    });
+    world
+}
+
+#[test]
+fn a_grant_that_is_older_than_the_node_timeout_is_not_used() {
+    let mut world = granted(0);
+    let settings = Settings { node_timeout_ms: 700, ..world.members[1].settings.clone() };
+    world.with_node(1, |cluster, now| {
+        cluster.set_settings(settings, now);
+        cluster.take_slots(now, 1, 0, 800, 1);
+    });
+    assert_eq!(world.members[1].takeover, Some(Takeover::Failed(ImportError::TooLate)));
+}
+
+#[test]
+fn a_replaced_target_that_has_taken_the_slot_follows_its_successor() {
+    // The names of the nodes decide which of two with the same epoch takes a new one.
+    for (seed, first) in (0..3).flat_map(|seed| [(seed, 0), (seed, 4)]) {
+        let mut world = granted(seed);
+        world.cut(&[1], &[0, 2, 3, 4, 5]);
+        world.with_node(4, |cluster, now| cluster.failover(now, cluster::FailoverKind::Force)).unwrap();
+        world.run_until(1000, "the replica leads", |world| world.leads(4));
+        world.with_node(1, |cluster, now| cluster.take_slots(now, 1, 0, 0, 1));
+        assert_eq!(world.members[1].takeover, Some(Takeover::Taken));
+        world.run_for(100);
+        // The target meets the source first, or its successor.
+        world.heal();
+        world.cut(&[1], &[2, 3, 5, 4 - first]);
+        world.run_for(NODE_TIMEOUT * 3 / 4);
+        world.heal();
+        world.run_until(10 * NODE_TIMEOUT, "the shard has one primary", |world| {
+            world.agree(&[0, 1, 2, 3, 4, 5]) && world.primary_of(1) == Some(4)
+        });
+        assert!(
+            world.node(0).routing_map().served().contains(MOVED) && !world.members[0].dropped.contains(MOVED)
+        );
+    }
+}
