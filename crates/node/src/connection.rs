@@ -350,8 +350,15 @@ impl Connection {
     }
 
     /// Returns the part of [`Connection::memory`] that does not count for `maxmemory`.
-    pub fn excused_memory(&self) -> usize {
-        self.memory_of_eviction().max(self.stall.excused(self.buffers()))
+    pub fn excused_memory(&self, may_be_held: bool) -> usize {
+        let unjudged = if may_be_held { self.stall.unjudged(self.buffers()) } else { 0 };
+        self.memory_of_eviction().max(self.stall.excused(self.buffers())).max(unjudged)
+    }
+
+    /// Notes that a tick has told whether the replies that the shell has are held.
+    pub fn judge_buffers(&mut self) {
+        let are_new = self.in_flight == 0 && !self.out.is_empty();
+        self.stall.handle_judged(if are_new { self.input.len() } else { self.buffers() });
     }
 
     /// Returns the part of [`Connection::memory`] that news of evicted keys take, with the spare room of their buffers.

@@ -6,6 +6,7 @@
 //!
 //! 1. The client gets no more room while its replies are held, so its commands wait in its socket.
 //! 2. Its buffers do not count for `maxmemory` until it has caught up. Otherwise a slow disk or replica would evict keys.
+//! 3. Only a tick tells whose replies are held. So where replies can be held, what buffers have grown since does not count yet.
 
 use crate::connection::{INPUT_KEPT, REPLIES_KEPT};
 
@@ -21,6 +22,8 @@ pub struct Stall {
     seen_us: Option<u64>,
     /// The most bytes of its buffers that do not count for `maxmemory`.
     excused: usize,
+    /// The bytes of its buffers that the last tick has judged.
+    judged: usize,
 }
 
 impl Stall {
@@ -34,16 +37,26 @@ impl Stall {
         buffers.min(self.excused)
     }
 
+    /// Rule 3: returns how many bytes of such `buffers` no tick has judged yet.
+    pub fn unjudged(&self, buffers: usize) -> usize {
+        buffers.saturating_sub(self.judged).min(CATCHING_UP)
+    }
+
+    /// Notes that a tick has judged so many bytes of the buffers.
+    pub fn handle_judged(&mut self, bytes: usize) {
+        self.judged = bytes;
+    }
+
     /// Notes that a tick has found the replies held. A buffer may double before the next one.
     pub fn handle_held(&mut self, buffers: usize, tick_us: u64) {
-        *self = Stall { seen_us: Some(tick_us), excused: CATCHING_UP.max(2 * buffers) };
+        (self.seen_us, self.excused) = (Some(tick_us), CATCHING_UP.max(2 * buffers));
     }
 
     /// Ends the excuse if the client has caught up, or has moved nothing since `moved_us` for long.
     pub fn review(&mut self, buffers: usize, moved_us: u64, now_us: u64) {
         let is_old = |at_us: u64| now_us.abs_diff(at_us) > GRACE_US;
         if self.seen_us.is_some_and(is_old) && (buffers <= INPUT_KEPT || is_old(moved_us)) {
-            *self = Stall::default();
+            (self.seen_us, self.excused) = (None, 0);
         }
     }
 }
@@ -66,5 +79,12 @@ mod tests {
         };
         assert_eq!([after(0, 5, 6), after(REPLIES_KEPT, late_us, late_us)], [REPLIES_KEPT; 2]);
         assert_eq!([after(0, late_us, late_us), after(REPLIES_KEPT, 5, late_us)], [0; 2]);
+    }
+
+    #[test]
+    fn only_growth_since_the_last_tick_is_unjudged() {
+        let mut stall = Stall::default();
+        stall.handle_judged(100);
+        assert_eq!([50, 130, usize::MAX].map(|buffers| stall.unjudged(buffers)), [0, 30, CATCHING_UP]);
     }
 }

@@ -95,9 +95,7 @@ impl Core {
         self.fullness.waits_for = None;
         self.count_operations(now_ms);
         self.look_at_system();
-        if self.has_memory_limit() || self.has_client_limit() {
-            self.measure_clients();
-        }
+        self.judge_clients();
         if now_ms.saturating_sub(self.upkeep.timeouts_ms) >= TIMEOUT_EVERY_MS {
             self.upkeep.timeouts_ms = now_ms;
             self.end_idle_clients();

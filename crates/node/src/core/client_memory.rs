@@ -29,6 +29,8 @@ pub(super) struct ClientLimit {
     pub excused: i64,
     /// Whether another core has to close a client.
     pub needs_others: bool,
+    /// Whether there is a `maxmemory`, and replies may wait for the AOF or for sync commit.
+    may_be_held: bool,
 }
 
 impl ClientLimit {
@@ -36,7 +38,7 @@ impl ClientLimit {
     pub fn count(&mut self, connection: &mut Connection) {
         let bytes = connection.memory() as i64;
         self.here.total += bytes - std::mem::replace(&mut connection.counted, bytes);
-        let excused = connection.excused_memory() as i64;
+        let excused = connection.excused_memory(self.may_be_held) as i64;
         self.excused += excused - std::mem::replace(&mut connection.excused, excused);
         if may_close(connection) {
             self.here.greediest = self.here.greediest.max(bytes);
@@ -63,6 +65,18 @@ impl Core {
     /// Sets what the clients of the other cores take.
     pub fn set_clients_elsewhere(&mut self, clients: ClientMemory) {
         self.clients.elsewhere = clients;
+    }
+
+    /// At a tick: notes what the clients take by now, if a limit has to know.
+    pub(super) fn judge_clients(&mut self) {
+        let may_wait = self.engine.config.appendonly() || self.engine.facts.replication.sync.periods.leads();
+        self.clients.may_be_held = may_wait && self.has_memory_limit();
+        if self.clients.may_be_held {
+            self.connections.values_mut().for_each(|connection| connection.judge_buffers());
+        }
+        if self.has_memory_limit() || self.has_client_limit() {
+            self.measure_clients();
+        }
     }
 
     /// Adds up what the clients of this core take.
