@@ -105,6 +105,8 @@ pub(crate) struct MiniNode {
     pub after_routing: Option<u64>,
     pub replication: ReplicationFacts,
     pub replication_action: Option<ReplicationAction>,
+    /// The links that the last command on all cores wants closed.
+    pub killed_links: Vec<u64>,
     cores: Vec<Core>,
 }
 
@@ -159,6 +161,7 @@ impl MiniNode {
             after_routing: None,
             replication: ReplicationFacts::default(),
             replication_action: None,
+            killed_links: Vec::new(),
         }
     }
 
@@ -226,6 +229,7 @@ impl MiniNode {
                     };
                     (every.visit)(&mut visit, args, &mut gathered);
                 }
+                self.killed_links = std::mem::take(&mut gathered.killed_links);
                 (every.finish)(&mut self.exec(0).get(), args, gathered, reply)
             }
             Run::Cluster(handler) | Run::Transaction(handler) => {

@@ -477,7 +477,7 @@ mod tests {
             ("10.0.0.7:22", "+OK", &[22]),
         ] {
             assert_eq!(node.run(&format!("CLIENT KILL {filter}")), reply, "{filter}");
-            assert_eq!(std::mem::take(&mut node.facts(0).killed_links), killed, "{filter}");
+            assert_eq!(node.killed_links, killed, "{filter}");
         }
     }
 }

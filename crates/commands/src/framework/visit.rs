@@ -199,6 +199,6 @@ pub struct Gathered {
     pub seat: Option<Seat>,
     /// The progress of SCAN.
     pub scan: Option<ScanStep>,
-    /// Whether the reply waits until the replication hub has done what a visit has asked of it (CLIENT KILL).
-    pub needs_hub: bool,
+    /// The client ids of the links that the replication hub has to close before the reply is made (CLIENT KILL).
+    pub killed_links: Vec<u64>,
 }

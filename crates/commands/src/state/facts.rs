@@ -155,8 +155,6 @@ pub struct CoreFacts {
     pub sleep_us: u64,
     /// Whether this node's history shall get another replication id (DEBUG CHANGE-REPL-ID).
     pub changes_replication_id: bool,
-    /// The client ids of links to replicas or to the primary that shall be closed (CLIENT KILL).
-    pub killed_links: Vec<u64>,
     /// The node's replication: its primary and its replicas.
     pub replication: Arc<ReplicationFacts>,
     /// Cluster facts for INFO and the gates; `None` in standalone mode.

@@ -46,17 +46,13 @@ impl Core {
         self.put_back(connection);
     }
 
-    /// Passes on what DEBUG and CLIENT KILL asked of the shell and of the control plane.
+    /// Passes on what DEBUG asked of the shell and of the control plane.
     pub(super) fn pass_on_requests(&mut self) {
         if let us @ 1.. = std::mem::take(&mut self.engine.facts.sleep_us) {
             self.outputs.push_back(Output::Sleep(us));
         }
         if std::mem::take(&mut self.engine.facts.changes_replication_id) {
             self.tell(ToReplication::ChangeReplicationId);
-        }
-        if !self.engine.facts.killed_links.is_empty() {
-            let ids = std::mem::take(&mut self.engine.facts.killed_links);
-            self.tell(ToReplication::KillLinks(ids));
         }
     }
 }

@@ -245,7 +245,8 @@ impl Core {
         let mut numbered = std::mem::take(&mut tour.gathered.numbered);
         // Clients that CLIENT KILL has closed are not met again, and count. They have no line.
         numbered.retain(|(id, line)| *id != caller && line.is_empty());
-        tour.gathered = Gathered { numbered, needs_hub: tour.gathered.needs_hub, ..Gathered::default() };
+        let killed_links = std::mem::take(&mut tour.gathered.killed_links);
+        tour.gathered = Gathered { numbered, killed_links, ..Gathered::default() };
         tour.crossing = 0;
         self.send_tour(0, tour);
     }

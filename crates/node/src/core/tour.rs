@@ -272,7 +272,12 @@ impl Core {
         if tour.crossing != 0 {
             return self.repeat_tour(tour);
         }
-        let Tour { purpose, gathered, mut batch, called_off, .. } = *tour;
+        let Tour { purpose, mut gathered, mut batch, called_off, .. } = *tour;
+        let kills_links = !gathered.killed_links.is_empty();
+        if kills_links {
+            // This core asks the hub next. A message from another core could come behind that question.
+            self.tell(ToReplication::KillLinks(std::mem::take(&mut gathered.killed_links)));
+        }
         match purpose {
             Purpose::Cut(cut) if called_off.is_some() => return self.tours.put_off(cut),
             Purpose::Cut(cut) => return self.tell(ToReplication::CutTaken(cut.id)),
@@ -284,7 +289,7 @@ impl Core {
         }
         let args = batch.commands.args(batch.next);
         let asks = table().find(args).is_some_and(|(_, row)| commands::needs_hub(row, args));
-        if (asks || gathered.needs_hub) && batch.conn.errand().is_none() {
+        if (asks || kills_links) && batch.conn.errand().is_none() {
             // Every core has raised the batch's log number: the answer knows of all that was written before.
             batch.work = Some(Box::new(Work::Gathered(Box::new(gathered))));
             return self.ask_control(batch);

@@ -27,10 +27,9 @@ pub(super) fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gather
         gathered.numbered.push((id, Vec::new()));
     }
     for row in super::links::rows(visit).iter().filter(|row| filter.matches(row, &row.session, caller)) {
-        visit.facts.killed_links.push(row.session.id);
-        gathered.needs_hub = true;
         // A tour that is repeated meets the link again.
-        if gathered.numbered.iter().all(|(id, _)| *id != row.session.id) {
+        if !gathered.killed_links.contains(&row.session.id) {
+            gathered.killed_links.push(row.session.id);
             gathered.numbered.push((row.session.id, Vec::new()));
         }
     }
