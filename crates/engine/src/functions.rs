@@ -6,7 +6,8 @@
 //! Code that was accepted before, by this node or by its primary, runs without `script-memory-limit`. The limit may be lower
 //! than it was then, and that must not cost a library.
 //!
-//! A snapshot has the libraries of a moment after its cut. So a change in the stream may be made already, and is no error.
+//! A snapshot has the libraries of a moment after its cut. So a change in the stream may be made already, and is no error. If a
+//! library of that later moment has a function that the stream loads, it gives way: the stream brings it again.
 
 use super::Engine;
 use commands::functions::Library;
@@ -209,17 +210,23 @@ fn run_library(
     was_accepted: bool,
 ) -> Result<String, LoadError> {
     if !was_accepted {
-        return run_code(scripting, code, replaces, PAUSES);
+        return run_code(scripting, code, replaces, false);
     }
     let limit = scripting.memory_limit();
     scripting.set_memory_limit(usize::MAX);
-    let name = run_code(scripting, code, replaces, PAUSES_OF_ACCEPTED);
+    let name = run_code(scripting, code, replaces, true);
     scripting.set_memory_limit(limit);
     name
 }
 
-/// Does the work of [`run_library`], and gives up after so many pauses.
-fn run_code(scripting: &mut Scripting, code: &[u8], replaces: bool, most: u32) -> Result<String, LoadError> {
+/// Does the work of [`run_library`], and gives up after too many pauses.
+fn run_code(
+    scripting: &mut Scripting,
+    code: &[u8],
+    replaces: bool,
+    was_accepted: bool,
+) -> Result<String, LoadError> {
+    let most = if was_accepted { PAUSES_OF_ACCEPTED } else { PAUSES };
     scripting.begin_library(code, replaces)?;
     let (mut pauses, mut answer) = (0, Answer::Go);
     loop {
@@ -235,7 +242,7 @@ fn run_code(scripting: &mut Scripting, code: &[u8], replaces: bool, most: u32) -
             Wish::Log { .. } | Wish::Replicate(_) => Answer::Go,
         };
     }
-    let name = scripting.end_library();
+    let name = if was_accepted { scripting.end_library_by_force() } else { scripting.end_library() };
     match pauses >= most && name.is_err() {
         true => Err(LoadError::timeout()),
         false => name,

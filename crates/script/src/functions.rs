@@ -131,6 +131,19 @@ impl Libraries {
         Ok(())
     }
 
+    /// Removes the libraries that have a function with the name of one of these.
+    pub fn remove_owners_of(&mut self, functions: &[Registered]) {
+        let names: HashSet<String> =
+            functions.iter().map(|new| new.facts.name.to_ascii_lowercase()).collect();
+        let is_owner = |library: &&Library| {
+            library.functions.iter().any(|facts| names.contains(&facts.name.to_ascii_lowercase()))
+        };
+        let owners: Vec<String> = self.iter().filter(is_owner).map(|library| library.name.clone()).collect();
+        for owner in owners {
+            self.remove(&owner);
+        }
+    }
+
     /// Removes a library with its functions. Returns whether there was one.
     pub fn remove(&mut self, name: &str) -> bool {
         let Some(library) = self.by_name.remove(name) else { return false };

@@ -202,10 +202,24 @@ impl Scripting {
 
     /// Adds the library whose code has ended, and returns its name. If the code has failed, nothing changes.
     pub fn end_library(&mut self) -> Result<String, LoadError> {
+        self.add_library(false)
+    }
+
+    /// Does the same, but other libraries that have one of its functions give way.
+    pub fn end_library_by_force(&mut self) -> Result<String, LoadError> {
+        self.add_library(true)
+    }
+
+    fn add_library(&mut self, by_force: bool) -> Result<String, LoadError> {
         assert!(!self.is_running(), "the code has ended");
         let Some(Running::Library(name, code)) = self.running.take() else { panic!("a library was begun") };
         let functions = self.interpreter.take_registered().map_err(LoadError);
-        let added = functions.and_then(|functions| self.libraries.add(name.clone(), code, functions));
+        let added = functions.and_then(|functions| {
+            if by_force {
+                self.libraries.remove_owners_of(&functions);
+            }
+            self.libraries.add(name.clone(), code, functions)
+        });
         self.interpreter.release_functions();
         self.make_room();
         added.map(|()| name)

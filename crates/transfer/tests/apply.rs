@@ -281,6 +281,23 @@ fn a_message_comes_when_the_writes_before_it_are_made() {
     assert_eq!(node.ask(0, &["UNSUBSCRIBE"]), message("x") + &message("y") + &message("z") + UNSUBSCRIBED);
 }
 
+#[test]
+fn a_function_may_move_to_a_library_that_the_snapshot_has_already() {
+    let code = |name: &str| {
+        format!("#!lua name={name}\nredis.register_function('f', function() return '{name}' end)")
+    };
+    let (mut node, mut applier, mut stream) = (Node::new(2), Applier::new(rules(2), 0, 0), Vec::new());
+    write(&mut stream, &["FUNCTION", "LOAD", &code("new")]);
+    write(&mut stream, &["FUNCTION", "LOAD", &code("old")]);
+    write(&mut stream, &["FUNCTION", "DELETE", "old"]);
+    write(&mut stream, &["FUNCTION", "LOAD", &code("new")]);
+    applier.handle_bytes(&stream).expect("well formed");
+    work(&mut node, &mut applier, &mut Vec::new());
+    assert_eq!(applier.processed(), stream.len() as u64);
+    assert_eq!(node.ask(0, &["FCALL", "f", "0"]), "$3\r\nnew\r\n");
+    assert_eq!(node.ask(0, &["FUNCTION", "LOAD", &code("old")]), "-ERR Function f already exists\r\n");
+}
+
 /// Commands that cannot be applied, each with the name and the reason that the operator is told.
 const IMPOSSIBLE: [(&[&str], &str, &str); 7] = [
     (&["NOSUCH\r\nname", "a"], "NOSUCH??NAME", "is unknown to this version"),
