@@ -289,6 +289,28 @@ fn a_primary_saves_the_keys_of_a_slot_that_is_taken_from_it() {
 }
 
 #[test]
+fn stray_keys_that_wait_for_another_snapshot_hold_up_no_failover() {
+    let ours = Program::subject();
+    let [loser, winner] = pair(setup(&ours), setup(&ours));
+    let replica = replica_of(&loser, &winner, setup(&ours));
+    await_count(&replica, KEYS);
+    loser.client().call(&["CONFIG", "SET", "rdb-key-save-delay", "1000000000"]).ok();
+    assert!(!loser.client().call(&["BGSAVE"]).is_error());
+    wait::until_ok("the snapshot has begun", AGREE, || {
+        let keys = info(&mut loser.client(), "persistence", "current_save_keys_total");
+        (keys != "0").then_some(()).ok_or(keys)
+    });
+    take_slot(&winner);
+    await_import(&loser, &winner);
+    wait::until_ok("the replica has heard the claim", AGREE, || match line_of(&replica, &id(&winner))? {
+        line if line.slots.iter().any(|slots| slots == SLOT) => Ok(()),
+        line => Err(format!("{line:?}")),
+    });
+    take_over(&replica, &winner);
+    await_synchronization(&loser);
+}
+
+#[test]
 fn a_restarted_primary_saves_the_keys_of_a_slot_that_was_closed_in_the_middle_of_its_move() {
     let [source, target] = pair(setup(&Program::subject()), with_aof());
     begin_move(&source, &target, KEYS / 2);

@@ -108,6 +108,14 @@ impl Hub {
                 Operation::TurnAof => self.storage.turn_aof().await,
                 Operation::SingleAof => self.storage.begin_single_aof(),
                 Operation::Snapshot => self.snapshots.take().await,
+                Operation::SaveKeys(slots) if !self.storage.may_save_stray_keys() => {
+                    // Another snapshot may take minutes, and a change of the role must not wait behind it.
+                    let hub = Rc::clone(&self);
+                    self.env.cx.spawn_kept(async move {
+                        hub.env.until(|| hub.storage.may_save_stray_keys()).await;
+                        hub.env.operations.push(Operation::SaveKeys(slots));
+                    });
+                }
                 Operation::SaveKeys(slots) => {
                     let are_saved = self.storage.save_stray_keys(&slots).await;
                     self.env.tell_bus(ToBus::KeysSaved(slots, are_saved));

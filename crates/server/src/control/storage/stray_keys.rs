@@ -16,12 +16,17 @@ use std::sync::Arc;
 use transfer::FileWriter;
 
 impl Storage {
-    /// Writes the keys of these slots to a new file. Returns whether that is on the disk. The caller has to be an operation.
+    /// Returns whether no other snapshot, and no load, is under way.
+    pub fn may_save_stray_keys(&self) -> bool {
+        self.snapshots.purpose().is_none() && !self.loading.is_under_way()
+    }
+
+    /// Writes the keys of these slots to a new file. Returns whether that is on the disk. The caller has to be an operation, and
+    /// to ask [`Storage::may_save_stray_keys`] first.
     pub async fn save_stray_keys(&self, slots: &SlotSet) -> bool {
         if self.replication.get().has_primary() {
             return false;
         }
-        self.env.until(|| self.snapshots.purpose().is_none() && !self.loading.is_under_way()).await;
         let (id, config, (file, items)) =
             (self.env.new_number(), self.env.config(), mailbox(usize::MAX, Notify::Task));
         let temporary = in_directory(&config, &temporary::snapshot(id));
