@@ -87,6 +87,11 @@ impl Contexts {
         })
     }
 
+    /// Returns lines for the log about the certificates in the files of CAs that do not count.
+    pub fn warnings(&self) -> &[String] {
+        self.clients.term.trust.warnings()
+    }
+
     /// Holds the sessions that these contexts have begun, or will begin, to the CAs of the next ones.
     pub fn give_way_to(&self, next: &Contexts) {
         self.clients.term.end(&next.clients.term);

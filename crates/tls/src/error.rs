@@ -12,7 +12,7 @@ pub enum LoadError {
     Read { file: PathBuf, error: io::Error },
     #[error("{} has no certificate in PEM format", .0.display())]
     NoCertificate(PathBuf),
-    #[error("{} has a certificate that is damaged, cut off, indented or not in PEM format", .0.display())]
+    #[error("{} has a certificate that is damaged, cut off or not in PEM format", .0.display())]
     BadCertificate(PathBuf),
     #[error("{} has no certificates with names such as 5ed36f99.0. Run `openssl rehash` on it", .0.display())]
     NotHashed(PathBuf),

@@ -1,7 +1,8 @@
 //! Finds the certificates in a PEM file. A file is read whole or refused: no certificate is passed over in silence.
 //!
 //! Text between the sections is allowed, and a section whose first line begins with `#` is a comment. A byte-order mark, or a
-//! missing line end, as `cat` leaves them between two files, does no harm.
+//! missing line end, as `cat` leaves them between two files, does no harm. An indented certificate does not count, as in OpenSSL,
+//! and [`read`] tells of it.
 
 use crate::files::File;
 use crate::LoadError;
@@ -37,11 +38,16 @@ impl Marks {
 
 /// Returns the certificates in a file. Fails if there is none, or if one is damaged.
 pub(crate) fn certificates(file: &File) -> Result<Vec<Section>, LoadError> {
+    read(file).map(|(all, _)| all)
+}
+
+/// Returns what [`certificates`] does, and whether the file has an indented certificate beside these.
+pub(crate) fn read(file: &File) -> Result<(Vec<Section>, bool), LoadError> {
     let text = String::from_utf8_lossy(&file.bytes).replace(BYTE_ORDER_MARK, "");
     match sections(&text) {
-        Some(all) if all.is_empty() => Err(LoadError::NoCertificate(file.path.clone())),
+        Some((all, _)) if all.is_empty() => Err(LoadError::NoCertificate(file.path.clone())),
         // Zeros would belong to a part in DER or UTF-16.
-        Some(all) if !text.trim_end_matches('\0').contains('\0') => Ok(all),
+        Some(found) if !text.trim_end_matches('\0').contains('\0') => Ok(found),
         _ => Err(LoadError::BadCertificate(file.path.clone())),
     }
 }
@@ -51,8 +57,8 @@ pub(crate) fn without_mark(bytes: &[u8]) -> &[u8] {
     bytes.strip_prefix(BYTE_ORDER_MARK.as_bytes()).unwrap_or(bytes)
 }
 
-fn sections(mut text: &str) -> Option<Vec<Section>> {
-    let mut all = Vec::new();
+fn sections(mut text: &str) -> Option<(Vec<Section>, bool)> {
+    let (mut all, mut has_indented) = (Vec::new(), false);
     let has_no_end = |between: &str| !between.contains("CERTIFICATE-----");
     while let Some((before, rest)) = text.split_once("-----BEGIN ") {
         let (label, rest) = rest.split_once("-----")?;
@@ -65,13 +71,15 @@ fn sections(mut text: &str) -> Option<Vec<Section>> {
             return None;
         }
         if LABELS.contains(&label) && !is_comment {
-            // An indented section is not trusted by OpenSSL, and may or may not be meant.
-            whole.filter(|_| before.is_empty() || before.ends_with(['\n', '\r']))?;
-            all.push(section(whole?.0)?);
+            let (body, _) = whole.filter(|_| start_of_line.is_empty())?;
+            match before.is_empty() || before.ends_with(['\n', '\r']) {
+                true => all.push(section(body)?),
+                false => has_indented = true,
+            }
         }
         text = whole.map_or(rest, |(_, behind)| behind);
     }
-    has_no_end(text).then_some(all)
+    has_no_end(text).then_some((all, has_indented))
 }
 
 fn section(body: &str) -> Option<Section> {
@@ -125,7 +133,8 @@ mod tests {
             (format!("{}{one}", include_str!("../tests/data/own.key")), Some(2)),
             (each_line("# "), Some(1)),
             (format!("#{one}{one}"), Some(2)),
-            (each_line("  "), None),
+            (each_line("  "), Some(1)),
+            (each_line("> "), None),
             (one[..300].to_owned(), None),
             (format!("{}\n{one}", &one[..300]), None),
             (one[3..].to_owned(), None),

@@ -31,8 +31,8 @@ pub(crate) enum Side {
     Server,
 }
 
-/// The trusted certificates.
-pub(crate) struct Trust(Vec<(Member, Marks)>);
+/// The trusted certificates, and a warning for each file with one that does not count.
+pub(crate) struct Trust(Vec<(Member, Marks)>, Vec<String>);
 
 #[derive(Debug, thiserror::Error)]
 enum Unusable {
@@ -54,15 +54,27 @@ enum Unusable {
 
 impl Trust {
     pub fn new(files: &[File]) -> Result<Trust, LoadError> {
-        let mut all = Vec::new();
+        let (mut all, mut warnings) = (Vec::new(), Vec::new());
         for file in files {
-            for section in pem::certificates(file)? {
+            let (sections, has_indented) = pem::read(file)?;
+            if has_indented {
+                warnings.push(format!(
+                    "{} has an indented certificate, which is not trusted",
+                    file.path.display()
+                ));
+            }
+            for section in sections {
                 let member =
                     Member::new(&section.der).ok_or_else(|| LoadError::BadCertificate(file.path.clone()))?;
                 all.push((member, section.marks));
             }
         }
-        Ok(Trust(all))
+        Ok(Trust(all, warnings))
+    }
+
+    /// Returns lines for the log about the certificates in the files that do not count.
+    pub fn warnings(&self) -> &[String] {
+        &self.1
     }
 
     /// Returns the trusted certificate that expires first.

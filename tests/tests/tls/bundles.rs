@@ -30,6 +30,17 @@ fn the_intermediate_ca_of_the_ca_file_is_sent_with_a_certificate() {
 }
 
 #[test]
+fn an_indented_ca_is_not_trusted_and_is_warned_of() {
+    let (ca, indented) = (Authority::new("ca"), Authority::new("indented"));
+    let bundle = format!("{}  {}", text(&ca), text(&indented).replace('\n', "\n  "));
+    let server =
+        Setup::subject(1).tls(&ca).with("tls-ca-cert-file", &ca.write("bundle.crt", &bundle)).start();
+    server.await_log("has an indented certificate");
+    let is_served = |by: &Authority| served(server.port(), &ca.trusted_by(Some(&by.issue("client")))).is_ok();
+    assert_eq!([&ca, &indented].map(is_served), [true, false]);
+}
+
+#[test]
 fn the_limits_of_each_ca_in_the_file_hold() {
     let ca = Authority::new("ca");
     let server = Setup::subject(1).tls(&ca).start();

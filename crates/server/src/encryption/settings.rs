@@ -55,6 +55,7 @@ impl Loaded {
                 _ => {}
             }
         }
+        warnings.extend_from_slice(self.contexts.warnings());
         warnings.extend(self.refusals());
         if *lacks_old_versions {
             warnings.push("tls-protocols: TLSv1 and TLSv1.1 are not supported, and are left out".into());
