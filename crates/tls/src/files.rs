@@ -33,6 +33,8 @@ pub(crate) struct PairFiles {
 pub(crate) struct File {
     pub path: PathBuf,
     pub bytes: Vec<u8>,
+    /// Whether it is of a directory of CAs, where it counts only under the hash of its subject.
+    pub is_of_dir: bool,
 }
 
 impl Files {
@@ -54,7 +56,7 @@ pub(crate) fn read_pair(pair: &KeyPair) -> Result<PairFiles, LoadError> {
     })
 }
 
-/// Of a directory, this reads only the files that OpenSSL would look at. So no CA is trusted that Redis does not trust.
+/// Of a directory, this reads only the files that OpenSSL might look at. `Trust::new` compares their names with their contents.
 pub(crate) fn read_cas(file: Option<&Path>, dir: Option<&Path>) -> Result<Vec<File>, LoadError> {
     let mut paths = Vec::new();
     if let Some(dir) = dir {
@@ -67,7 +69,8 @@ pub(crate) fn read_cas(file: Option<&Path>, dir: Option<&Path>) -> Result<Vec<Fi
         }
     }
     // Of two CAs with one name, OpenSSL finds that of the file first.
-    file.into_iter().chain(paths.iter().map(PathBuf::as_path)).map(read).collect()
+    let of_dir = paths.iter().map(|path| read(path).map(|file| File { is_of_dir: true, ..file }));
+    file.into_iter().map(read).chain(of_dir).collect()
 }
 
 pub(crate) fn read_system_cas() -> Result<Vec<File>, LoadError> {
@@ -96,5 +99,5 @@ fn read(path: &Path) -> Result<File, LoadError> {
         }
     };
     let bytes = read().map_err(|error| LoadError::Read { file: path.into(), error })?;
-    Ok(File { path: path.into(), bytes })
+    Ok(File { path: path.into(), bytes, is_of_dir: false })
 }

@@ -141,7 +141,11 @@ mod tests {
             (one.replace("CERTIFICATE", "PKCS7"), None),
             (one.chars().flat_map(|letter| [letter, '\0']).collect(), None),
         ] {
-            let file = File { path: "test".into(), bytes: format!("\u{feff}{one}{second}").into() };
+            let file = File {
+                path: "test".into(),
+                bytes: format!("\u{feff}{one}{second}").into(),
+                is_of_dir: false,
+            };
             assert_eq!(certificates(&file).ok().map(|all| all.len()), count, "{second}");
         }
     }

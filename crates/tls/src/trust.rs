@@ -54,7 +54,9 @@ enum Unusable {
 
 impl Trust {
     pub fn new(files: &[File]) -> Result<Trust, LoadError> {
-        let (mut all, mut warnings) = (Vec::new(), Vec::new());
+        let mut all: Vec<(Member, Marks)> = Vec::new();
+        let mut misnamed: Vec<(&File, Member)> = Vec::new();
+        let mut warnings = Vec::new();
         for file in files {
             let (sections, has_indented) = pem::read(file)?;
             if has_indented {
@@ -63,10 +65,23 @@ impl Trust {
                     file.path.display()
                 ));
             }
+            let start = all.len();
             for section in sections {
                 let member =
                     Member::new(&section.der).ok_or_else(|| LoadError::BadCertificate(file.path.clone()))?;
                 all.push((member, section.marks));
+            }
+            if file.is_of_dir && !all[start..].iter().any(|(member, _)| is_found_in(file, member, files)) {
+                misnamed.extend(all.drain(start..).map(|(member, _)| (file, member)));
+            }
+        }
+        // Some systems have each CA under the hash of OpenSSL 0.9, too.
+        for (file, member) in misnamed {
+            if all.iter().all(|(other, _)| other.der != member.der) {
+                warnings.push(format!(
+                    "{} is not trusted under this name. Run `openssl rehash` on its directory",
+                    file.path.display()
+                ));
             }
         }
         Ok(Trust(all, warnings))
@@ -196,6 +211,15 @@ impl From<Unusable> for CertificateError {
     }
 }
 
+/// Whether OpenSSL comes to this file of a directory when it looks for the certificate. It counts up from 0 until a file is missing.
+fn is_found_in(file: &File, member: &Member, files: &[File]) -> bool {
+    let hash = member.x509.subject_hash();
+    (0..files.len())
+        .map(|number| format!("{hash:08x}.{number}"))
+        .take_while(|name| files.iter().any(|other| other.is_of_dir && other.path.ends_with(name)))
+        .any(|name| file.path.ends_with(name))
+}
+
 fn rules(own: &Member, now: Option<UnixTime>, side: Side) -> Rules {
     let now_s = now.map(|now| i64::try_from(now.as_secs()).unwrap_or(i64::MAX));
     // AWS-LC takes "Jane Q. Public" for a faulty host name.
@@ -224,7 +248,7 @@ mod tests {
     use crate::certificate;
 
     fn file(pem: &[u8]) -> File {
-        File { path: "test".into(), bytes: pem.into() }
+        File { path: "test".into(), bytes: pem.into(), is_of_dir: false }
     }
 
     #[test]

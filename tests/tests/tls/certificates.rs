@@ -133,11 +133,14 @@ fn a_directory_of_cas_counts_with_its_hashed_names_only() {
     let (ca, listed, beside) = (Authority::new("ca"), Authority::new("listed"), Authority::new("beside"));
     let dir = TempDir::new("cas");
     let path = dir.path().to_str().expect("a plain name");
-    copy(&listed.cert_file, &format!("{path}/0123abcd.0"));
+    // This is what `openssl x509 -hash` prints for `CN=listed`.
+    copy(&listed.cert_file, &format!("{path}/b521c339.0"));
+    copy(&beside.cert_file, &format!("{path}/0123abcd.0"));
     copy(&beside.cert_file, &format!("{path}/beside.crt"));
     let server = Setup::subject(1).tls(&ca).with("tls-ca-cert-dir", path).start();
     let is_served = |by: &Authority| served(server.port(), &ca.trusted_by(Some(&by.issue("client")))).is_ok();
     assert_eq!([&ca, &listed, &beside].map(is_served), [true, true, false]);
+    server.await_log("0123abcd.0 is not trusted under this name");
 }
 
 #[test]

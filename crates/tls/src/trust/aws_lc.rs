@@ -89,6 +89,12 @@ impl X509 {
         })
     }
 
+    /// Returns the hash of the subject, by which `openssl rehash` names files.
+    pub fn subject_hash(&self) -> u32 {
+        // SAFETY: the certificate is alive, and the encoding of a parsed name is only read.
+        without_errors(unsafe { sys::X509_subject_name_hash(self.0.get()) })
+    }
+
     /// Returns the bits of security of the signature's digest, unless the algorithm's name does not tell the digest.
     pub fn digest_strength(&self) -> Option<c_int> {
         let (mut digest, mut key, mut bits, mut flags) = (0, 0, -1, 0);
