@@ -187,6 +187,8 @@ impl Trust {
                 return refused(sys::X509_V_ERR_PATH_LENGTH_EXCEEDED);
             } else if member.limits_mail && below.iter().any(|it| it.has_utf8_mailbox) {
                 return refused(sys::X509_V_ERR_UNSUPPORTED_NAME_SYNTAX);
+            } else if below.iter().any(|it| member.forbids_end_of(it)) {
+                return refused(sys::X509_V_ERR_PERMITTED_VIOLATION);
             } else if self.0.iter().any(|(listed, marks)| !marks.allow(usage) && listed.der == member.der) {
                 return Err(Unusable::Marked);
             }

@@ -46,10 +46,11 @@ fn the_limits_of_each_ca_in_the_file_hold() {
     let server = Setup::subject(1).tls(&ca).start();
     let mut admin = server.client();
     type Limit = fn(&mut CertificateParams);
-    let limits: [(&str, Limit, bool); 9] = [
+    let limits: [(&str, Limit, bool); 10] = [
         ("none", |_| {}, true),
         ("other hosts", |it| permit(it, GeneralSubtree::DnsName("other.example".into())), false),
         ("other mail", |it| permit(it, GeneralSubtree::Rfc822Name("other.example".into())), false),
+        ("mail with a dot", |it| permit(it, GeneralSubtree::Rfc822Name("shop.example.".into())), false),
         ("its mail", |it| permit(it, GeneralSubtree::Rfc822Name("shop.example".into())), true),
         (
             "any directory name",

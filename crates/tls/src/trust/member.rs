@@ -50,6 +50,9 @@ pub(super) struct Member {
     /// How many CAs may stand below it.
     pub most_below: Option<u32>,
     has_weak_pss: bool,
+    /// How its own names end, and those that it permits, as bits of [`end_of`].
+    own_ends: u8,
+    permitted_ends: u8,
     /// Places in [`FAMILIES`].
     key_family: Option<usize>,
     signature_family: Option<usize>,
@@ -92,9 +95,18 @@ impl Member {
             limits_mail: limits_mail(&parsed),
             most_below: constraints.ok().flatten().and_then(|it| it.path_len_constraint),
             has_weak_pss: is_weak_pss(&parsed.signature_algorithm),
+            own_ends: own_ends(&parsed),
+            permitted_ends: permitted_ends(&parsed),
             key_family,
             signature_family,
         })
+    }
+
+    /// Whether the other certificate has a name that ends unlike all that this one permits of its kind. AWS-LC passes over the
+    /// dot at the end of a host, and OpenSSL does not.
+    pub fn forbids_end_of(&self, other: &Member) -> bool {
+        let strange = other.own_ends & !self.permitted_ends;
+        [0x03_u8, 0x0c, 0x30].into_iter().any(|kind| self.permitted_ends & kind != 0 && strange & kind != 0)
     }
 
     /// Whether this certificate's key is of the kind that has signed the other one.
@@ -162,6 +174,39 @@ fn limits_mail(certificate: &X509Certificate) -> bool {
     let Ok(Some(found)) = certificate.name_constraints() else { return false };
     let mut subtrees = found.value.permitted_subtrees.iter().chain(&found.value.excluded_subtrees).flatten();
     subtrees.any(|subtree| matches!(subtree.base, GeneralName::RFC822Name(_)))
+}
+
+/// Returns one of two bits for DNS names, mail addresses and URIs each: the host ends with a dot, or it does not.
+fn end_of(name: &GeneralName) -> u8 {
+    let (shift, host): (u8, &str) = match name {
+        GeneralName::DNSName(host) => (0, *host),
+        GeneralName::RFC822Name(address) => (2, *address),
+        GeneralName::URI(uri) => {
+            let rest = uri.split_once("://").map_or(*uri, |(_, rest)| rest);
+            (4, rest.split([':', '/']).next().unwrap_or_default())
+        }
+        _ => return 0,
+    };
+    let bits: u8 = match host.as_bytes().last() {
+        // An empty constraint permits all names.
+        None => 0b11,
+        Some(b'.') => 0b10,
+        Some(_) => 0b01,
+    };
+    bits << shift
+}
+
+fn own_ends(certificate: &X509Certificate) -> u8 {
+    let names = certificate.subject_alternative_name().ok().flatten();
+    let names = names.iter().flat_map(|names| &names.value.general_names);
+    let addresses = certificate.subject.iter_email().filter_map(|it| it.as_str().ok());
+    let ends = names.fold(0_u8, |ends, name| ends | end_of(name));
+    addresses.fold(ends, |ends, address| ends | end_of(&GeneralName::RFC822Name(address)))
+}
+
+fn permitted_ends(certificate: &X509Certificate) -> u8 {
+    let Ok(Some(found)) = certificate.name_constraints() else { return 0 };
+    found.value.permitted_subtrees.iter().flatten().fold(0, |ends, subtree| ends | end_of(&subtree.base))
 }
 
 /// RSA-PSS has its digest in its parameters.
