@@ -49,6 +49,37 @@ impl Config {
         }
     }
 
+    /// Returns the secrets and the users of which a file has a password that is not in force. It may be a new one that has
+    /// been written into the file, so the log tells that CONFIG REWRITE takes it away.
+    pub fn passwords_not_in_force(&self, text: &[u8]) -> Vec<String> {
+        let mut found = Vec::new();
+        for args in lines::split(text).filter_map(|line| arguments::split(line.trim_ascii())) {
+            match &args[..] {
+                [directive, name, rules @ ..] if directive.eq_ignore_ascii_case(b"user") => {
+                    let user = self.users.find(name).map(|(_, user)| user);
+                    let hashes = user.map(acl::User::password_hashes).unwrap_or_default();
+                    let is_lost = |rule: &Vec<u8>| match &rule[..] {
+                        [b'>', password @ ..] => {
+                            user.is_none_or(|user| user.takes_any_password() || !user.takes(password))
+                        }
+                        [b'#', hash @ ..] => hashes.iter().all(|own| own.as_bytes() != hash),
+                        _ => false,
+                    };
+                    if rules.iter().any(is_lost) {
+                        found.push(format!("the user '{}'", name.escape_ascii()));
+                    }
+                }
+                [name, value] if !value.is_empty() => {
+                    let secret = Id::find(name).filter(|id| id.directive().sensitive);
+                    let lost = secret.filter(|id| self.secret_to_write(*id) != Some(&value[..]));
+                    found.extend(lost.map(|id| format!("'{}'", id.name())));
+                }
+                _ => {}
+            }
+        }
+        found
+    }
+
     /// Returns the new text of a configuration file whose text was `old`.
     pub fn rewrite(&self, old: &[u8]) -> Vec<u8> {
         let mut file = OldFile::read(old);

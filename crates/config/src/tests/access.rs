@@ -93,6 +93,18 @@ fn an_edit_that_a_rewritten_line_would_undo_is_refused() {
 }
 
 #[test]
+fn an_edit_that_a_rewrite_takes_away_is_named() {
+    let text = format!("requirepass old\nuser a on >old\nuser b on #{HASH}\n# masterauth old\nport 1");
+    let config = load(&text).expect("good");
+    assert!(config.passwords_not_in_force(text.as_bytes()).is_empty());
+    let edited = text.replace("old", "new").replace("user b", "user c");
+    assert_eq!(
+        config.passwords_not_in_force(edited.as_bytes()),
+        ["'requirepass'", "the user 'a'", "the user 'c'"]
+    );
+}
+
+#[test]
 fn a_changed_secret_of_an_included_file_is_rewritten_or_refused() {
     struct Secrets;
     impl Sources for Secrets {

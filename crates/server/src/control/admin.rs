@@ -634,11 +634,13 @@ impl Admin {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
                 Err(error) => return Err(error),
             };
-            replace_file(
-                &file,
-                &config.checked_rewrite(&old).map_err(io::Error::other)?,
-                Durability::PowerLoss,
-            )
+            let new = config.checked_rewrite(&old).map_err(io::Error::other)?;
+            for what in config.passwords_not_in_force(&old) {
+                tracing::warn!(
+                    "CONFIG REWRITE takes a password of {what} out of the file: it is not in force"
+                );
+            }
+            replace_file(&file, &new, Durability::PowerLoss)
         };
         cx.spawn_io(write).await.map_err(|error| error.to_string())
     }
