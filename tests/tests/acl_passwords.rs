@@ -90,6 +90,17 @@ fn a_saved_acl_file_does_not_undo_requirepass() {
 }
 
 #[test]
+fn an_acl_file_of_version_0_6_0_holds_against_requirepass() {
+    // The hash is that of "secret".
+    let file = File::with(
+        "user default on sanitize-payload #2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b ~* &* +@all\n",
+    );
+    let server = Setup::subject(1).with("aclfile", file.name()).with("requirepass", "old").start();
+    server.await_log("'requirepass' has no effect");
+    assert!(admits(&server, "default", "secret") && !admits(&server, "default", "old"));
+}
+
+#[test]
 fn acl_load_on_another_node_undoes_no_shared_revocation() {
     let text = "user app on >old +get\nuser gone on >old\nuser locked on >old\n";
     let files = [File::with(text), File::with(text)];

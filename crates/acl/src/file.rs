@@ -17,6 +17,7 @@ pub struct FileErrors(String);
 pub fn read_file(name: &str, text: &[u8], context: Context<'_>) -> Result<Filed, FileErrors> {
     lines::check(text).map_err(|why| FileErrors(format!("{name}: {why}. ")))?;
     let (mut users, mut errors, mut has_default) = (Users::default(), Vec::new(), false);
+    let mut is_default_unmarked = false;
     for (number, line) in (1..).zip(lines::split(text).map(<[u8]>::trim_ascii)) {
         let words: Vec<&[u8]> = line.split(|&byte| byte == b' ').collect();
         match words[..] {
@@ -30,6 +31,7 @@ pub fn read_file(name: &str, text: &[u8], context: Context<'_>) -> Result<Filed,
             }
             [b"user", user, ref rules @ ..] => {
                 has_default |= user == DEFAULT;
+                is_default_unmarked |= user == DEFAULT && is_unmarked(rules);
                 if let Err(bad) = add(&mut users, user, rules, context) {
                     errors.push(format!("{name}:{number}: {}. ", bad.without_secrets()));
                 }
@@ -39,7 +41,7 @@ pub fn read_file(name: &str, text: &[u8], context: Context<'_>) -> Result<Filed,
         }
     }
     match errors.is_empty() {
-        true => Ok(Filed { users, has_default }),
+        true => Ok(Filed { users, has_default, is_default_unmarked }),
         false => Err(FileErrors(errors.concat())),
     }
 }
@@ -51,5 +53,17 @@ fn add(users: &mut Users, name: &[u8], rules: &[&[u8]], context: Context<'_>) ->
 
 /// Returns the text of a file with these users.
 pub fn write_file(users: &Users) -> Vec<u8> {
-    users.iter().flat_map(|user| user.line().into_iter().chain([b'\n'])).collect()
+    let mut text = Vec::new();
+    for user in users.iter() {
+        let rules = user.stored_rules().join(&b' ');
+        text.extend([&b"user "[..], &user.name()[..], &b" "[..], &rules[..], &b"\n"[..]].concat());
+    }
+    text
+}
+
+/// Whether these rules of `default` begin as version 0.6.0 stores them. That version keeps a `requirepass` that ACL SETUSER has
+/// replaced, so such a line holds against it: the node has to start with the password that it had.
+pub fn is_unmarked<R: AsRef<[u8]>>(rules: &[R]) -> bool {
+    let first: Vec<&[u8]> = rules.iter().take(3).map(|rule| rule.as_ref()).collect();
+    matches!(first[..], [b"on", b"sanitize-payload" | b"skip-sanitize-payload", [b'#', ..]])
 }

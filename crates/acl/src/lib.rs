@@ -28,7 +28,7 @@ mod users;
 pub use catalog::{Catalog, Entry};
 pub use check::{Access, Call, Databases, Reason, Refusal};
 pub use error::{BadRule, Problem};
-pub use file::{read_file, write_file, FileErrors};
+pub use file::{is_unmarked, read_file, write_file, FileErrors};
 pub use reload::Filed;
 pub use renames::{Name, RenameError, Renames};
 pub use selector::Selector;

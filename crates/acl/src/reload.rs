@@ -16,6 +16,8 @@ pub struct Filed {
     pub users: Users,
     /// Whether the file has a line for `default`.
     pub has_default: bool,
+    /// Whether that line is [unmarked](crate::is_unmarked).
+    pub is_default_unmarked: bool,
 }
 
 impl Filed {

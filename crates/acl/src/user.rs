@@ -257,7 +257,17 @@ impl User {
         flags.chain(passwords).chain(self.root.rules()).chain(selectors).collect()
     }
 
-    /// Returns the line of ACL LIST and of an ACL file.
+    /// Returns the rules for a file. The passwords of `default` follow a `resetpass`, which has no effect on a new user, but tells
+    /// the line from an [unmarked](crate::is_unmarked) one.
+    pub fn stored_rules(&self) -> Vec<Vec<u8>> {
+        let mut rules = self.rules();
+        if &self.name[..] == crate::DEFAULT && self.has_password() {
+            rules.insert(self.flags().len(), b"resetpass".to_vec());
+        }
+        rules
+    }
+
+    /// Returns the line of ACL LIST.
     pub fn line(&self) -> Vec<u8> {
         [b"user ", &self.name[..], b" ", &self.rules().join(&b' ')].concat()
     }

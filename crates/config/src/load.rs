@@ -9,7 +9,7 @@
 //!    rely on a missing feature, the log gets a warning.
 //! 4. An error does not quote what may be a secret.
 //! 5. If two lines give other passwords, the later one holds with a warning. It is an error if CONFIG REWRITE has added the later
-//!    one: then the earlier one was edited since.
+//!    one: then the earlier one was edited since. That cannot be told of a line that version 0.6.0 has written, so it holds.
 //!
 //! The caller reads the files, through [`Sources`].
 
@@ -34,6 +34,8 @@ const DUPLICATE_USER: &str = "Duplicate user found. A user can only be defined o
 const OPENS_DEFAULT: &str = "This line would remove the password that an earlier line for the user 'default' asks for. Keep one of them";
 const OTHER_PASSWORD: &str =
     "'requirepass' is none of the passwords that this line gives the user 'default'. Keep one of them";
+const OVERRULED: &str =
+    "WARNING: 'requirepass' has no effect, because a 'user default' line has other passwords. Keep one of them.";
 
 /// Reads the files that the command line and `include` name.
 pub trait Sources {
@@ -307,13 +309,14 @@ impl Loader {
             let invalid =
                 |bad: acl::BadRule| refused(format!("Error in user declaration: {}", bad.without_secrets()));
             let user = line.user(&self.config).map_err(invalid)?;
+            let is_unmarked = acl::is_unmarked(&line.rules[..]);
             match seen.insert(name, user.clone()).filter(|earlier| *earlier != user) {
                 Some(_) if name != acl::DEFAULT => return Err(refused(DUPLICATE_USER.into())),
                 // Of several lines for `default` the last one holds.
                 Some(earlier)
                     if user.is_on() && (!earlier.is_on() || user.takes_more_passwords_than(&earlier)) =>
                 {
-                    if *is_generated {
+                    if *is_generated && !(is_unmarked && earlier.is_on()) {
                         return Err(refused(edited_above("user default")));
                     } else if user.takes_any_password() {
                         return Err(refused(OPENS_DEFAULT.into()));
@@ -326,8 +329,11 @@ impl Loader {
                 _ => {}
             }
             if name == acl::DEFAULT {
-                contradiction =
-                    self.config.contradicts_requirepass(&user).then(|| refused(OTHER_PASSWORD.into()));
+                let contradicts = self.config.contradicts_requirepass(&user);
+                contradiction = (contradicts && !is_unmarked).then(|| refused(OTHER_PASSWORD.into()));
+                if contradicts && is_unmarked {
+                    notes.push(OVERRULED.into());
+                }
             } else if !user.is_on() {
                 notes
                     .push(format!("The user '{}' is disabled: its rules have no 'on'.", name.escape_ascii()));

@@ -298,7 +298,7 @@ impl OldFile {
             }
         }
         for user in users {
-            let words = [b"user".to_vec(), user.name().to_vec()].into_iter().chain(user.rules());
+            let words = [b"user".to_vec(), user.name().to_vec()].into_iter().chain(user.stored_rules());
             let line = words.map(|word| quote_if_needed(&word)).collect::<Vec<_>>().join(&b' ');
             match places.get(&user.name()[..]) {
                 Some(&place) => self.lines[place] = line,

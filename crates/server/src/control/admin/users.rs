@@ -61,7 +61,12 @@ pub fn load_at_start(config: &Config) -> Result<(Config, StoredUsers), String> {
     }
     let shared = config.acl_cluster().then(|| load_ledger(&mut config, &mut filed)).transpose()?;
     if contradicts(&config, &filed, shared.as_ref()) {
-        return Err(aborting(format!("{TWO_PASSWORDS}. Keep one of them.")));
+        if !filed.is_default_unmarked {
+            return Err(aborting(format!("{TWO_PASSWORDS}. Keep one of them.")));
+        }
+        tracing::warn!(
+            "{TWO_PASSWORDS}. Those of the ACL file hold, and 'requirepass' has no effect. Keep one of them"
+        );
     }
     Ok((config, StoredUsers { filed, shared }))
 }
@@ -189,13 +194,17 @@ impl Admin {
             tracing::warn!("Writing the ACL file for ACL SAVE: {error}");
             CommandError::acl_not_saved()
         })?;
-        self.note_acl_file(Filed { users: self.config.users().clone(), has_default: true });
+        self.note_acl_file(Filed {
+            users: self.config.users().clone(),
+            has_default: true,
+            is_default_unmarked: false,
+        });
         Ok(())
     }
 
     fn note_acl_file(&mut self, filed: Filed) {
         if contradicts(&self.config, &filed, self.shared_users.as_ref()) {
-            tracing::warn!("{TWO_PASSWORDS}. The node does not start with both: remove 'requirepass', as CONFIG REWRITE does");
+            tracing::warn!("{TWO_PASSWORDS}. The node may not start with both: remove 'requirepass', as CONFIG REWRITE does");
         }
         self.filed_users = filed;
     }
