@@ -12,8 +12,8 @@
 //! 2. A key that was made after the cut is not written: whoever changes a key that is not there notes that, too.
 //! 3. What is removed by its expiry, by FLUSHALL or with its slot need not be written: that removal is the first
 //!    thing that the log says of it after the cut.
-//! 4. A huge value is read in steps ([`Reading`]): writes of its key wait meanwhile, everybody else goes on. Only
-//!    where its slot is lent it is written at once.
+//! 4. A huge value is read in steps ([`Reading`]): writes of its key wait meanwhile, everybody else goes on. It is
+//!    written at once where its slot is lent, and up to [`HUGE_IN_DEMAND`] while somebody waits for all keys.
 //! 5. The walk stops while the receiver has not taken [`SNAPSHOT_AHEAD`] bytes. Commands do not wait for the receiver: what
 //!    they are about to change is written all the same, also a huge value. By rule 1 that is at most one copy of each
 //!    changed key. Only with [`MOST_AHEAD`] bytes on their way, no further huge value is begun.
@@ -63,6 +63,8 @@ const KEYS: usize = 2;
 const PASSED: usize = 32;
 /// A value that takes more memory is read in steps.
 const HUGE: usize = 256 << 10;
+/// The same while scripts or transactions wait for all keys: some ten milliseconds.
+const HUGE_IN_DEMAND: usize = 8 << 20;
 
 /// A piece of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -412,6 +414,12 @@ impl Engine {
             }
         }
         Some((0, Vec::new()))
+    }
+
+    /// Whether a huge value is small enough to be written at once while somebody waits for all keys.
+    pub fn is_soon_written(&self, db: u16, key: &[u8]) -> bool {
+        let entry = self.keyspace.find(db, self.keyspace.locate(key), key);
+        entry.is_some_and(|entry| entry.memory() <= self.facts.node.scale.of(HUGE_IN_DEMAND))
     }
 
     /// Writes a key at once, as large as it may be.

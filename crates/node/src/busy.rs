@@ -42,6 +42,8 @@ pub struct Busy {
     /// Until this time, unix milliseconds, no command may begin to hold a key, because a transaction or a script waits until no
     /// key of the core is busy.
     wanted_until_ms: u64,
+    /// The same time, but it stays when this core has given its keys: another core may have called the transaction off.
+    in_demand_until_ms: u64,
 }
 
 /// How long a core keeps its keys free for a transaction that was called off. Until then it has been tried again.
@@ -63,6 +65,12 @@ impl Busy {
     /// Lets no command begin to hold a key for a while.
     pub fn want_none(&mut self, now_ms: u64) {
         self.wanted_until_ms = now_ms + WANTED_MS;
+        self.in_demand_until_ms = self.wanted_until_ms;
+    }
+
+    /// Whether a busy key has lately called off a transaction or a script.
+    pub fn is_in_demand(&self, now_ms: u64) -> bool {
+        now_ms < self.in_demand_until_ms
     }
 
     /// Whether commands that may hold a key wait.

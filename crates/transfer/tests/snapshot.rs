@@ -219,6 +219,31 @@ fn a_receiver_that_takes_nothing_costs_a_copy_of_the_huge_values_that_are_writte
 }
 
 #[test]
+fn a_script_that_needs_all_keys_does_not_meet_one_busy_key_after_the_other() {
+    let (mut node, mut random, format) = (Node::new(2), Random::new(1), FORMATS[0]);
+    let element: String = (0..10_000).map(|_| char::from(33 + random.below(94) as u8)).collect();
+    for key in (0..40).map(|i| format!("key:{i}")) {
+        node.ask(0, &[&["RPUSH", &key][..], &[&element[..]; 100]].concat());
+    }
+    node.told.clear();
+    let at_the_cut = node.contents();
+    node.control(0, FromControl::Cut(Cut { id: 9, keep_log: true, snapshot: Some(format), exported: None }));
+    (0..6).for_each(|turn| node.turn(turn % 2, |_| ()));
+    node.ask(0, &["EVAL", "for i = 1, 20 do redis.call('incr', 'k' .. i) end", "0"]);
+    for core in (0..2).cycle().take(2000) {
+        node.control(core, FromControl::SnapshotTaken { id: 9, bytes: 1 << 30 });
+    }
+    (0..20).for_each(|turn| node.turn(turn % 2, |core| core.handle_timer()));
+    assert!(node.ask(0, &["GET", "k1"]).ends_with("$1\r\n1\r\n"));
+    let snapshot = parts(&mut node);
+    // A list that is read in steps takes some 30 of them.
+    assert!(snapshot.iter().filter(|part| part.state == SnapshotState::Within).count() < 400);
+    let mut copy = Node::new(1);
+    load(&mut copy, format, snapshot, 2);
+    assert!(copy.contents() == at_the_cut);
+}
+
+#[test]
 fn slots_that_are_lent_to_be_read_are_not_written_at_once() {
     for format in FORMATS {
         let mut node = Node::new(2);
