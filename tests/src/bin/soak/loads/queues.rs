@@ -32,7 +32,7 @@ const WRITE_OFF_AFTER: Duration = Duration::from_secs(5);
 struct Queue {
     name: &'static str,
     command: Command,
-    /// How many jobs are added in a second. The jobs of two seconds may be open.
+    /// How many jobs are added in a second. None is added while a job of two seconds before is open.
     rate: u32,
     /// Whether the library keeps its jobs when connections break.
     is_reliable: bool,
@@ -143,12 +143,13 @@ impl Queue {
         let mut program = Program::start(&mut self.command)?;
         let mut ledger =
             Ledger { open: BTreeMap::new(), newest_done: None, last_done: Instant::now(), recovered: None };
-        let mut numbers = 1..;
+        let mut number = 0;
         while soak.goes_on() {
             std::thread::sleep(Duration::from_secs(1) / self.rate);
             let mut has_ended = false;
-            if ledger.open.len() < 2 * self.rate as usize {
-                let number = numbers.next().expect("there are enough");
+            // BullMQ does a job with a priority only when no other one waits. So a worker that is behind must not always have new ones.
+            if ledger.open.keys().next().is_none_or(|oldest| number - oldest < 2 * u64::from(self.rate)) {
+                number += 1;
                 ledger.open.insert(number, Job { sent: Instant::now(), added: None });
                 has_ended = !program.add(number);
             }
