@@ -11,7 +11,8 @@
 //!    primary that has failed. This protects the writes of a primary that runs Redis, too.
 //! 2. A claim can still be late: its node may be stopped or start again, or its messages may hang. So the primary takes writes
 //!    again only under an epoch above that of the election. A majority of the voters knows that epoch.
-//! 3. That epoch must not beat a successor that serves. So the replica and the voters get time to tell of its claim.
+//! 3. That epoch must not beat a successor that serves. So the replica and the voters get time to tell of its claim. They tell it on
+//!    their own links, which may be back later than ours. So a primary that was cut off gives them a node timeout.
 //!
 //! With sync commit, the record protects the writes.
 
@@ -26,6 +27,8 @@ use crate::{ClusterState, LinkId, LogLevel, MessageFlags, Output};
 const MARGIN_MS: u64 = 500;
 /// For how many ticks a replica that does not answer is awaited (rule 3).
 const GRACE: u64 = 10;
+/// The length of a tick in milliseconds.
+const TICK_MS: u64 = 100;
 /// For how many node timeouts a late successor waits for news of the former primary.
 const TIMEOUTS: u64 = 3;
 
@@ -57,6 +60,8 @@ struct Pause {
     epoch: u64,
     /// The ticks since the failover has timed out.
     overdue: u64,
+    /// How many of them had passed when the voters had last not answered, or the cluster was down.
+    cut_off: u64,
     answers: Answers,
 }
 
@@ -134,7 +139,8 @@ impl Cluster {
         if !self.sync.has_record() {
             let epoch = self.late_failover.pause.as_ref().map_or(epoch, |earlier| earlier.epoch);
             let (offset, answers) = (Some(offset), Answers::default());
-            self.late_failover.pause = Some(Pause { replica, offset, epoch, overdue: 0, answers });
+            self.late_failover.pause =
+                Some(Pause { replica, offset, epoch, overdue: 0, cut_off: 0, answers });
         }
     }
 
@@ -157,11 +163,18 @@ impl Cluster {
         let voters: Vec<NodeKey> =
             self.others().filter(|(_, node)| node.is_voter()).map(|(key, _)| key).collect();
         let has_answered = |key: NodeKey| pause.answers.of(key).is_some();
-        if 1 + voters.iter().filter(|&&key| has_answered(key)).count() >= self.quorum() {
-            if self.current_epoch == pause.epoch {
-                return;
-            }
-            if has_answered(pause.replica) || pause.overdue > GRACE {
+        let has_majority = 1 + voters.iter().filter(|&&key| has_answered(key)).count() >= self.quorum();
+        if has_majority && self.current_epoch == pause.epoch {
+            return;
+        }
+        if !has_majority || self.state() != ClusterState::Ok {
+            pause.cut_off = pause.overdue;
+        } else {
+            // Rule 3. A replica that follows another node does not claim that node's slots.
+            let followed = self.nodes.get(pause.replica).and_then(|node| node.replica_of());
+            let has_told = has_answered(pause.replica) && followed.is_none_or(|key| key == self.myself);
+            let grace = if pause.cut_off > GRACE { self.settings.node_timeout_ms / TICK_MS } else { 0 };
+            if has_told || pause.overdue > pause.cut_off + grace.max(GRACE) {
                 // Rule 2. `ResumeWrites` waits for the disk.
                 let Some(epoch) = self.draw_epoch() else { return };
                 self.todo.announce = true;
