@@ -94,6 +94,7 @@ mod sync_commit;
 mod sync_failovers;
 mod sync_old_files;
 mod sync_operations;
+mod sync_stray_keys;
 mod tls;
 mod tls_between_nodes;
 mod transactions;

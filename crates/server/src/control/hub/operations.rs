@@ -10,6 +10,7 @@ use commands::debug::Loads;
 use commands::CommandError;
 use runtime::control::Ctx;
 use runtime::mailbox::{mailbox, Notify, Receiver, Refused, Sender};
+use std::cell::Cell;
 use std::rc::Rc;
 
 /// Operations that may wait for earlier ones.
@@ -35,6 +36,8 @@ pub enum Operation {
     Snapshot,
     /// Write the keys of these slots of other nodes to a file, and tell the cluster.
     SaveKeys(Box<slot::SlotSet>),
+    /// Write the keys of an import that has failed to a file, and note whether that is done.
+    SaveImport(Box<slot::SlotSet>, Rc<Cell<Option<bool>>>),
     /// Follow this primary.
     Follow {
         host: String,
@@ -119,6 +122,10 @@ impl Hub {
                 Operation::SaveKeys(slots) => {
                     let are_saved = self.storage.save_stray_keys(&slots).await;
                     self.env.tell_bus(ToBus::KeysSaved(slots, are_saved));
+                }
+                Operation::SaveImport(slots, are_saved) => {
+                    are_saved.set(Some(self.storage.save_stray_keys(&slots).await));
+                    self.env.changed.notify();
                 }
                 Operation::Follow { host, port, id, accepts_empty, answer } => {
                     self.replication.follow(host, port, id, accepts_empty).await;

@@ -17,6 +17,7 @@ mod link;
 use super::export::FLUSHED;
 use super::hub::cores::Cores;
 use super::hub::env::Env;
+use super::hub::operations;
 use super::hub::outbox::{Answer, Client};
 use super::hub::Base;
 use super::log::Log;
@@ -289,7 +290,7 @@ impl Imports {
             tracing::warn!("The import {name} has failed: {why}");
             self.env.node.migrations.update(&name, |job| job.set_state(State::CleaningUp, unix_ms()));
             self.env.until(|| open.errands.get() == 0).await;
-            if open.outcome.get() != Some(Err(ImportError::Undecided)) {
+            if self.may_delete(open).await {
                 self.clear(open).await;
             }
         }
@@ -320,6 +321,21 @@ impl Imports {
         self.tell_cluster(open, FromImport::Withdraw).await;
         self.env.until(is_decided).await;
         open.outcome.get().expect("just awaited").map_err(|_| why)
+    }
+
+    /// Returns whether the keys of an import that has failed may go. If its source was lost at the hand-over, they may be the
+    /// only copy, and are saved to a file first.
+    async fn may_delete(&self, open: &Open) -> bool {
+        match open.outcome.get() {
+            Some(Err(ImportError::Undecided)) => false,
+            Some(Err(ImportError::SourceFailed)) if open.has_asked.get() => {
+                let (slots, are_saved) = (Box::new(SlotSet::clone(&open.slots)), Rc::new(Cell::new(None)));
+                self.env.operations.push(operations::Operation::SaveImport(slots, Rc::clone(&are_saved)));
+                self.env.until(|| are_saved.get().is_some()).await;
+                are_saved.get() == Some(true)
+            }
+            _ => true,
+        }
     }
 
     /// Deletes the keys of the slots, and waits until the stream has that.
