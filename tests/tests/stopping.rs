@@ -132,6 +132,22 @@ fn a_replica_that_writes_its_last_snapshot_does_not_take_over() {
 }
 
 #[test]
+fn a_standalone_replica_that_writes_its_last_snapshot_is_not_promoted() {
+    let (primary, replica) = (setup().start(), setup().start());
+    let (mut client, mut operator) = (primary.client(), replica.client());
+    follow(&mut operator, primary.port());
+    wait_in_sync(&mut client, &mut operator);
+    slow_down_snapshots(&mut client);
+    wait_in_sync(&mut client, &mut operator);
+    client.call(&["CONFIG", "SET", "rdb-key-save-delay", "0"]).ok();
+    operator.call(&["CONFIG", "SET", "rdb-key-save-delay", "100000"]).ok();
+    process::terminate(replica.pid());
+    await_field(&mut operator, "persistence", "rdb_bgsave_in_progress", "1");
+    assert_eq!(operator.call(&["REPLICAOF", "NO", "ONE"]).text(), "ERR This replica is shutting down");
+    drop(replica.crash());
+}
+
+#[test]
 fn a_primary_without_other_voters_asks_nobody() {
     let [primary, voter, replica] = [(); 3].map(|()| setup().cluster().start());
     join_halves(&primary, &voter);

@@ -49,6 +49,11 @@ impl CommandError {
         fixed("ERR REPLICAOF not allowed while failing over.")
     }
 
+    /// REPLICAOF NO ONE is sent to a replica that is about to stop.
+    pub fn promotion_while_stopping() -> CommandError {
+        fixed("ERR This replica is shutting down")
+    }
+
     /// The port of REPLICAOF is not a port number.
     pub fn bad_primary_port() -> CommandError {
         fixed("ERR Invalid master port")

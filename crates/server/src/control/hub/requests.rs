@@ -3,7 +3,7 @@
 use super::operations::Operation;
 use super::outbox::Answer;
 use super::Hub;
-use commands::{ReplicationAction, ReplicationExec, Run, Table};
+use commands::{CommandError, ReplicationAction, ReplicationExec, Run, Table};
 use node::{ControlRequest, FromControl};
 use replication::Wait;
 use resp::Reply;
@@ -96,6 +96,10 @@ impl Hub {
                     accepts_empty: true,
                     answer,
                 });
+            }
+            // The last snapshot may have begun, and would lack the last writes of the primary.
+            ReplicationAction::Lead if env.node.stop.is_set() => {
+                return env.outbox.answer(answer.with_error(&CommandError::promotion_while_stopping()));
             }
             ReplicationAction::Lead => {
                 return env.operations.push(Operation::Lead { keeps_data: true, answer: Some(answer) });
