@@ -55,3 +55,13 @@ fn the_import_from_a_source_that_is_lost_before_its_gift_is_saved() {
     let _source = source.crash().start_again();
     await_saved(&target);
 }
+
+#[test]
+fn a_target_that_starts_again_saves_the_import_that_its_record_lacks() {
+    let (source, target) = asked();
+    let target = target.crash();
+    let _source = source.crash().start_again();
+    let target = target.start_again();
+    await_info(&target, &["sync_commit_leads:1"]);
+    await_saved(&target);
+}

@@ -79,6 +79,7 @@ impl Cluster {
         if self.take_count(asked, with_keys) {
             return;
         }
+        self.note_strays_found(asked, with_keys);
         let mut slots = asked.clone();
         slots.intersect_with(&self.stray_keys.in_question);
         self.stray_keys.in_question.difference_with(&slots);
@@ -105,6 +106,7 @@ impl Cluster {
 
     /// Tells whether the keys of these slots are in a file. This answers `SaveKeys(asked)`.
     pub fn handle_keys_saved(&mut self, now_ms: u64, asked: &SlotSet, are_saved: bool) {
+        self.note_strays_saved(asked, are_saved);
         let is_open = |slot: &Slot| self.me().is_primary() && self.slots.importing_from.contains_key(slot);
         self.stray_keys.unsaved = self.stray_keys.unsaved.iter().filter(is_open).collect();
         let mut slots = asked.clone();

@@ -14,7 +14,8 @@
 //!    deposed leader has an old record, and its changes fail.
 //! 4. A claim on the bus changes only the table of slots. It deletes no keys, and makes no node leave its shard. A leader whose
 //!    table lacks a slot of its record makes a change, and then claims the slot under a new epoch.
-//! 5. When a term begins, the keys of other shards' slots are deleted, unless the record has these slots as a gift.
+//! 5. When a term begins, the keys of other shards' slots are deleted, unless the record has these slots as a gift. Those of recent
+//!    moves are saved to a file first (`strays.rs`).
 //!
 //! `source.rs` and `target.rs` have the two ends, `recovery.rs` what happens when one has no member up, and `model.rs` checks the rules.
 
@@ -25,6 +26,7 @@ mod message;
 mod model;
 mod recovery;
 mod source;
+mod strays;
 mod target;
 
 pub(crate) use marks::Marks;
@@ -45,6 +47,7 @@ use slot::{Slot, SlotSet};
 use source::Export;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use strays::Strays;
 use target::Import;
 
 /// Ticks until a message that has no answer is repeated.
@@ -83,6 +86,7 @@ struct Lead {
     ages: BTreeMap<u64, u64>,
     /// The node that has taken the last gift.
     heir: Option<NodeId>,
+    strays: Strays,
 }
 
 /// Returns the number by which both shards know the job with this name.
@@ -149,13 +153,18 @@ impl Cluster {
         let (holdings, wishes, ages) = (Arc::clone(&record.holdings), Vec::new(), BTreeMap::new());
         let party = Party { record: record.name, shard: record.shard };
         let mut kept = holdings.kept();
-        self.transfers.lead = Some(Lead { party, holdings, wishes, proposed: 0, ages, heir: None });
+        let strays = Strays::new(SlotSet::new(), self.sync.next_version());
+        self.transfers.lead = Some(Lead { party, holdings, wishes, proposed: 0, ages, heir: None, strays });
         self.match_table();
         // Rule 5.
         kept.union_with(&self.me().slots);
-        let has_left =
-            |slot: Slot| self.slots.owner(slot).is_some() || self.atomic_slots.slots().contains(slot);
+        let mut moved = self.atomic_slots.slots().clone();
+        moved.difference_with(&kept);
+        let has_left = |slot: Slot| self.slots.owner(slot).is_some() && !moved.contains(slot);
         let copies: SlotSet = Slot::all().filter(|&slot| !kept.contains(slot) && has_left(slot)).collect();
+        if let Some(lead) = &mut self.transfers.lead {
+            lead.strays.slots = moved;
+        }
         self.stage(Output::DropKeys(Box::new(copies)));
     }
 
@@ -247,6 +256,7 @@ impl Cluster {
         self.tick_exports();
         self.tick_imports();
         self.tick_inquiries();
+        self.tick_strays();
         let (ticks, Some(lead)) = (self.ticks, &mut self.transfers.lead) else { return };
         let holdings = Arc::clone(&lead.holdings);
         let aged = |deal: Deal| (deal.job, lead.ages.get(&deal.job).map_or(0, |age| age + 1));

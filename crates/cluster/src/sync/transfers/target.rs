@@ -7,7 +7,8 @@
 //!
 //! 1. An import belongs to one term of one process. So a leader without it knows that it will never be taken.
 //! 2. The shell asks for the grant when the keys are committed. So each later leader has them if its record has the slots.
-//! 3. An import deletes the old keys of its slots. So it is not opened while the record has one of them.
+//! 3. An import deletes the old keys of its slots. So it is not opened while the record has one of them, or
+//!    while their keys are being saved.
 //! 4. Once it has asked, an import may have the only copy that is left. So it does not end with its link or its source, but when the
 //!    source's record is known. A gift in that record is as good as the grant.
 
@@ -230,7 +231,11 @@ impl Cluster {
             |import: &&mut Import| import.job == message.job && matches!(import.stage, Stage::Introduced(_));
         if let Some(import) = self.transfers.imports.values_mut().find(is_meant) {
             // Rule 3.
-            import.stage = match lead.is_some_and(|lead| !lead.holdings.kept().intersects(&import.slots)) {
+            let is_free = lead.is_some_and(|lead| {
+                !lead.holdings.kept().intersects(&import.slots)
+                    && !lead.strays.slots.intersects(&import.slots)
+            });
+            import.stage = match is_free {
                 true => Stage::Open(message.from, None),
                 false => Stage::Introduced(true),
             };
