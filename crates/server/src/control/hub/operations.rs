@@ -111,12 +111,14 @@ impl Hub {
                 Operation::TurnAof => self.storage.turn_aof().await,
                 Operation::SingleAof => self.storage.begin_single_aof(),
                 Operation::Snapshot => self.snapshots.take().await,
-                Operation::SaveKeys(slots) if !self.storage.may_save_stray_keys() => {
+                save @ (Operation::SaveKeys(_) | Operation::SaveImport(..))
+                    if !self.storage.may_save_stray_keys() =>
+                {
                     // Another snapshot may take minutes, and a change of the role must not wait behind it.
                     let hub = Rc::clone(&self);
                     self.env.cx.spawn_kept(async move {
                         hub.env.until(|| hub.storage.may_save_stray_keys()).await;
-                        hub.env.operations.push(Operation::SaveKeys(slots));
+                        hub.env.operations.push(save);
                     });
                 }
                 Operation::SaveKeys(slots) => {
