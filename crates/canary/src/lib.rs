@@ -22,6 +22,10 @@ pub enum Bug {
     LenderDropsAcknowledgements,
     /// Expiry begins its slot anew whenever all keys of the core are lent.
     LoanRestartsExpiry,
+    /// A snapshot lacks the keys that are flushed, evicted or dropped with their slot before it has written them.
+    SnapshotLosesRemovedKeys,
+    /// SWAPDB makes a snapshot begin anew.
+    ExchangeBreaksSnapshot,
     /// A primary forgets that it has voted in an epoch.
     SecondVote,
     /// The manifest in memory keeps an increment whose file could not be made.

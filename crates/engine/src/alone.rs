@@ -26,6 +26,7 @@ impl Engine {
             return;
         }
         let (access, mut gathered) = (self.access(session), Gathered::default());
+        self.before_removals();
         let random = &mut self.random;
         let mut part = Visit {
             core: 0,
@@ -52,8 +53,9 @@ impl Engine {
         self.scripts.has_changed_databases |= exchanged.is_some() || part.emptied.is_some();
         self.flushed = part.emptied.max(self.flushed);
         self.log_effects(session.db, args);
-        if exchanged.is_some() {
-            self.break_snapshot();
+        self.after_removals();
+        if let Some((a, b)) = exchanged {
+            self.after_exchange(a, b);
         }
         self.finish_tour(session, reply, args, found, gathered);
     }

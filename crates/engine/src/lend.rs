@@ -69,8 +69,6 @@ impl Engine {
         let Some(Missed { id, taken, is_ended }) = self.lent_snapshot.take() else { return };
         if is_ended {
             self.end_snapshot(id);
-        } else if self.snapshot.as_ref().is_some_and(|snapshot| snapshot.is_broken) {
-            self.break_snapshot();
         } else if !is_planted(Bug::LenderDropsAcknowledgements) {
             self.snapshot_taken(id, taken);
         }

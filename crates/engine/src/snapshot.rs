@@ -10,8 +10,8 @@
 //!    For a slot that is lent to be read the walk waits, and once it is back there writes all of it, so that it gets on
 //!    however often the slot is lent.
 //! 2. A key that was made after the cut is not written: whoever changes a key that is not there notes that, too.
-//! 3. What is removed by its expiry, by FLUSHALL or with its slot need not be written: that removal is the first
-//!    thing that the log says of it after the cut.
+//! 3. What is flushed, evicted or dropped with its slot is written all the same (`removals.rs`), and SWAPDB changes nothing
+//!    (`databases.rs`). Only what has expired since the cut may be missing: whoever reads the snapshot would remove it.
 //! 4. A huge value is read in steps ([`Reading`]): writes of its key wait meanwhile, everybody else goes on. It is
 //!    written at once where its slot is lent, and up to [`HUGE_IN_DEMAND`] while somebody waits for all keys.
 //! 5. The walk stops while the receiver has not taken [`SNAPSHOT_AHEAD`] bytes. Commands do not wait for the receiver: what
@@ -23,20 +23,25 @@
 //! (`transfer::joiner`).
 
 mod changed;
+mod databases;
 mod expiries;
+mod removals;
 mod writer;
 
 use super::{Engine, LentCore};
 use crate::{Hold, Reading};
+use canary::{is_planted, Bug};
 use changed::Changed;
 use commands::dump::value::{to_write, usage};
 use commands::facts::Scale;
 use commands::table::Trait;
 use commands::Command;
 use config::Config;
+use databases::Databases;
 use expiries::Expiries;
-use keyspace::{Cursor, Entry, Key, Keyspace, Pinned, Place};
+use keyspace::{AccessClock, Cursor, Entry, Key, Keyspace, OwnedValue, Pinned, Place, ValueRef};
 use rdb::file::Usage;
+use removals::Removals;
 use resp::Args;
 use slot::{Slot, SlotSet};
 use std::collections::{BTreeSet, VecDeque};
@@ -92,7 +97,7 @@ pub enum SnapshotState {
     Within,
     /// This part is the last.
     Complete,
-    /// The snapshot cannot be finished, because databases were exchanged. Another cut is needed.
+    /// The snapshot cannot be finished, because other data is loaded, or a huge value has got away. Another cut is needed.
     Broken,
 }
 
@@ -106,9 +111,26 @@ pub enum Written {
     All(Reading),
 }
 
+/// Where a huge value is.
+enum Source {
+    /// Under its key, which is busy.
+    Key(Reading),
+    /// Its key was removed. It takes memory until it is written, so it does not wait for the receiver.
+    Removed(Arc<OwnedValue>),
+}
+
+impl Source {
+    fn is_urgent(&self, is_awaited: impl Fn(&Hold) -> bool) -> bool {
+        match self {
+            Source::Key(reading) => is_awaited(&reading.hold),
+            Source::Removed(_) => true,
+        }
+    }
+}
+
 /// A huge value that is being written.
 struct Huge {
-    reading: Reading,
+    source: Source,
     db: u16,
     key: Vec<u8>,
     expiry: Option<u64>,
@@ -119,7 +141,7 @@ struct Huge {
     noting: Option<u64>,
 }
 
-/// The snapshot that a core is writing.
+/// The snapshot that a core is writing. It names databases by their numbers at the cut.
 pub struct Snapshot {
     pub(crate) id: u64,
     config: Arc<Config>,
@@ -132,6 +154,8 @@ pub struct Snapshot {
     at: Option<(u16, Cursor)>,
     /// Keys that the walk has not passed, and that were changed or made since the cut.
     changed: Changed,
+    databases: Databases,
+    removals: Removals,
     /// The slots that are wanted, in ascending order.
     wanted: Vec<Range<u16>>,
     /// Slots that are not wanted, or that were written because they were lent.
@@ -151,43 +175,67 @@ pub struct Snapshot {
     /// When it began, and how many keys were written since, for `rdb-key-save-delay`.
     begun_us: u64,
     written: u64,
-    /// Databases were exchanged while the keys were lent.
-    pub is_broken: bool,
 }
 
 impl Snapshot {
-    /// Whether the walk has passed this place.
+    /// Whether the walk has passed this place, or has nothing to write there.
     fn is_behind(&self, db: u16, place: Place) -> bool {
         let at = (db, Cursor::of(place));
-        self.at.is_none_or(|walk| at < walk) || self.ahead.contains(place.slot)
+        self.at.is_none_or(|walk| at < walk) || self.skips(db, place.slot)
     }
 
-    /// Writes an entry as a whole; compressed where no command waits for it.
+    fn skips(&self, db: u16, slot: Slot) -> bool {
+        self.ahead.contains(slot) || self.removals.is_replaced(db, slot)
+    }
+
+    /// Whether all keys are written, but for huge values.
+    fn is_walked(&self) -> bool {
+        self.at.is_none() && self.removals.is_empty()
+    }
+
+    /// Writes an entry of the keyspace as a whole; compressed where no command waits for it.
     fn write(&mut self, db: u16, entry: Entry<'_>, compresses: bool) {
+        self.write_entry(db, entry, compresses);
+        self.expiries.note(self.databases.now(db), entry.key(), entry.value());
+    }
+
+    /// Does the same for any entry.
+    fn write_entry(&mut self, db: u16, entry: Entry<'_>, compresses: bool) {
         self.writer.set_compresses(compresses && self.config.rdbcompression());
         self.writer.set_huge(entry.memory() > HUGE);
-        let value = to_write(entry.value());
-        let usage = usage(&self.config, self.now_ms, entry.clock());
-        self.writer.begin(db, entry.key(), entry.expiry(), usage, value, &mut self.part);
+        self.write_value(db, entry.key(), entry.expiry(), entry.clock(), entry.value());
+    }
+
+    fn write_value(
+        &mut self,
+        db: u16,
+        key: &[u8],
+        expiry: Option<u64>,
+        clock: AccessClock,
+        value: ValueRef<'_>,
+    ) {
+        let (value, usage) = (to_write(value), usage(&self.config, self.now_ms, clock));
+        self.writer.begin(db, key, expiry, usage, value, &mut self.part);
         while !self.writer.step(value, STEP, &mut self.part) {}
         self.keys += 1;
         self.with_producers += u64::from(value.has_producers());
         self.written += 1;
-        self.expiries.note(db, entry.key(), entry.value());
     }
 
-    /// A command is about to change a key.
-    fn before_change(&mut self, keyspace: &Keyspace, db: u16, key: &Key<'_>) {
+    /// A command is about to change a key of the database that has the number `now`.
+    fn before_change(&mut self, keyspace: &Keyspace, now: u16, key: &Key<'_>) {
+        let db = self.databases.at_cut(now);
         if self.is_behind(db, key.place) || !self.changed.insert(db, key) {
             return;
         }
-        if let Some(entry) = keyspace.find(db, key.place, key.bytes) {
+        if let Some(entry) = keyspace.find(now, key.place, key.bytes) {
             self.write(db, entry, false);
         }
     }
 
-    /// Whether a key is still to be written as it was.
-    fn is_missing(&self, db: u16, key: &Key<'_>) -> bool {
+    /// Whether a key of the database that has the number `now` is still to be written as it was.
+    fn is_missing(&self, now: u16, key: &Key<'_>) -> bool {
+        let db = self.databases.at_cut(now);
         !self.is_behind(db, key.place) && !self.changed.contains(db, key)
     }
 
@@ -203,12 +251,12 @@ impl Snapshot {
         mut huge: Option<&mut Vec<Vec<u8>>>,
     ) -> Cursor {
         let changed = std::mem::take(&mut self.changed);
-        let next = keyspace.scan(db, from, slots, keys, |entry| {
+        let next = keyspace.scan(self.databases.now(db), from, slots, keys, |entry| {
             let slot = slot::slot_of(entry.key());
             self.walked += PASSED;
             let key = || Key { bytes: entry.key(), place: keyspace.locate(entry.key()) };
             let is_changed = changed.has_any(db, slot) && changed.contains(db, &key());
-            if !is_changed && !self.ahead.contains(slot) {
+            if !is_changed && !self.skips(db, slot) {
                 match &mut huge {
                     Some(huge) if entry.memory() > self.scale.of(HUGE) => huge.push(entry.key().to_vec()),
                     _ => {
@@ -287,6 +335,8 @@ impl Engine {
             expiries: Expiries::new(format, self.log.wanted),
             at: Some((0, Cursor::START)),
             changed: Changed::default(),
+            databases: Databases::default(),
+            removals: Removals::default(),
             wanted: slots.ranges().map(|(first, last)| first.get()..last.get() + 1).collect(),
             ahead,
             away: BTreeSet::new(),
@@ -299,7 +349,6 @@ impl Engine {
             outstanding: 0,
             begun_us: self.now.unix_us,
             written: 0,
-            is_broken: false,
         }));
     }
 
@@ -316,7 +365,13 @@ impl Engine {
     /// Forgets a snapshot. What it was reading is let go as soon as it is here.
     fn give_up_snapshot(&mut self) -> Option<u64> {
         let snapshot = self.snapshot.take()?;
-        self.unread.extend(snapshot.huge.into_iter().map(|huge| huge.reading));
+        for huge in snapshot.huge {
+            match huge.source {
+                Source::Key(reading) => self.unread.push(reading),
+                Source::Removed(value) => self.keyspace.free_value(value),
+            }
+        }
+        snapshot.removals.free(&mut self.keyspace);
         Some(snapshot.id)
     }
 
@@ -348,15 +403,20 @@ impl Engine {
     }
 
     fn write_key_before(&mut self, databases: impl Iterator<Item = u16>, key: &Key<'_>) {
+        if let (Some(snapshot), keyspace) = self.snapshot_of(key.place.slot) {
+            databases.for_each(|db| snapshot.before_change(keyspace, db, key));
+        }
+    }
+
+    /// Returns the snapshot of a slot's home, if it is here, and the keys.
+    fn snapshot_of(&mut self, slot: Slot) -> (Option<&mut Snapshot>, &Keyspace) {
         let Engine { keyspace, snapshot, guests, .. } = self;
         let keyspace::Setup { core, cores, .. } = keyspace.setup();
-        let snapshot = match slot::home_of(key.place.slot, cores) {
+        let snapshot = match slot::home_of(slot, cores) {
             home if home == core => snapshot.as_deref_mut(),
             home => guests.iter_mut().find(|guest| guest.home() == home).and_then(LentCore::snapshot),
         };
-        if let Some(snapshot) = snapshot {
-            databases.for_each(|db| snapshot.before_change(keyspace, db, key));
-        }
+        (snapshot, keyspace)
     }
 
     /// A slot is about to be lent, to be changed or only to be read.
@@ -381,10 +441,17 @@ impl Engine {
         }
     }
 
-    /// The contents of databases are about to be exchanged: the walk would lose its way.
-    pub fn break_snapshot(&mut self) {
+    /// The contents of two databases were exchanged.
+    pub fn after_exchange(&mut self, a: u16, b: u16) {
+        if is_planted(Bug::ExchangeBreaksSnapshot) {
+            self.break_snapshot();
+        }
         let guests = self.guests.iter_mut().filter_map(LentCore::snapshot);
-        guests.for_each(|snapshot| snapshot.is_broken = true);
+        guests.chain(self.snapshot.as_deref_mut()).for_each(|snapshot| snapshot.databases.exchange(a, b));
+    }
+
+    /// The keys are about to change in a way that the snapshot cannot follow.
+    pub fn break_snapshot(&mut self) {
         if let Some(id) = self.give_up_snapshot() {
             self.push_part(id, Vec::new(), SnapshotState::Broken);
         }
@@ -396,7 +463,7 @@ impl Engine {
             // Tests of Redis slow snapshots down by it, so that they see one that is being made.
             let delay_us = u64::try_from(self.config.rdb_key_save_delay()).unwrap_or(0);
             let due_us = snapshot.begun_us + (snapshot.written + 1).saturating_mul(delay_us);
-            let is_due = delay_us == 0 || snapshot.at.is_none() || due_us <= self.now.unix_us;
+            let is_due = delay_us == 0 || snapshot.is_walked() || due_us <= self.now.unix_us;
             snapshot.outstanding < snapshot.scale.of(SNAPSHOT_AHEAD) && is_due
         })
     }
@@ -404,13 +471,19 @@ impl Engine {
     /// Takes the walk a short step further: the database where it is, and the keys of huge values that it has met there.
     /// None if it waits for a slot that is lent: the slot wakes this core when it is back.
     pub fn walk_on(&mut self) -> Option<(u16, Vec<Vec<u8>>)> {
-        let snapshot = self.snapshot.as_mut().filter(|snapshot| !snapshot.waits())?;
+        let snapshot = self.snapshot.as_mut().filter(|it| !it.waits() || !it.removals.is_empty())?;
         snapshot.walked = 0;
         let most = snapshot.scale.of(WALKED);
+        if !snapshot.removals.is_empty() {
+            while snapshot.walked < most && !snapshot.removals.is_empty() && snapshot.huge.is_empty() {
+                snapshot.write_removed(&mut self.keyspace);
+            }
+            return Some((0, Vec::new()));
+        }
         while let Some(at) = snapshot.at.filter(|_| snapshot.walked < most && !snapshot.waits()) {
             let huge = snapshot.advance(&self.keyspace, at);
             if !huge.is_empty() {
-                return Some((at.0, huge));
+                return Some((snapshot.databases.now(at.0), huge));
             }
         }
         Some((0, Vec::new()))
@@ -426,7 +499,7 @@ impl Engine {
     pub fn write_whole(&mut self, db: u16, key: &[u8]) {
         let entry = self.keyspace.find(db, self.keyspace.locate(key), key);
         if let (Some(snapshot), Some(entry)) = (&mut self.snapshot, entry) {
-            snapshot.write(db, entry, true);
+            snapshot.write(snapshot.databases.at_cut(db), entry, true);
         }
     }
 
@@ -444,12 +517,12 @@ impl Engine {
         let (Some(snapshot), Some((expiry, clock))) = (&mut self.snapshot, entry) else {
             return self.unread.push(reading);
         };
-        let noted = Key { bytes: &key, place };
+        let (db, noted) = (snapshot.databases.at_cut(db), Key { bytes: &key, place });
         if !snapshot.is_behind(db, place) {
             snapshot.changed.insert(db, &noted);
         }
-        let usage = usage(&snapshot.config, snapshot.now_ms, clock);
-        snapshot.huge.push_back(Huge { reading, db, key, expiry, usage, begun: false, noting: None });
+        let (source, usage) = (Source::Key(reading), usage(&snapshot.config, snapshot.now_ms, clock));
+        snapshot.huge.push_back(Huge { source, db, key, expiry, usage, begun: false, noting: None });
     }
 
     /// Whether huge values are to be written before the walk goes on.
@@ -460,7 +533,7 @@ impl Engine {
     /// Whether a huge value is still to be written whose hold `is_awaited`, and whether there is room for that.
     pub fn may_hurry(&self, is_awaited: impl Fn(&Hold) -> bool) -> bool {
         self.snapshot.as_ref().is_some_and(|snapshot| {
-            snapshot.huge.iter().any(|huge| is_awaited(&huge.reading.hold))
+            snapshot.huge.iter().any(|huge| huge.source.is_urgent(&is_awaited))
                 && (snapshot.outstanding < MOST_AHEAD || snapshot.huge[0].begun)
         })
     }
@@ -470,12 +543,17 @@ impl Engine {
         // Entries that are written already must not come into the middle of this value.
         self.send_part(1);
         let Engine { keyspace, snapshot: Some(snapshot), .. } = self else { return Written::Some };
-        if let Some(next) = snapshot.huge.iter().position(|huge| huge.begun || is_awaited(&huge.reading.hold))
+        if let Some(next) =
+            snapshot.huge.iter().position(|huge| huge.begun || huge.source.is_urgent(&is_awaited))
         {
             snapshot.huge.swap(0, next);
         }
         let Some(huge) = snapshot.huge.front_mut() else { return Written::Some };
-        let stored = match keyspace.pinned(&huge.reading.pin) {
+        let pinned = match &huge.source {
+            Source::Key(reading) => keyspace.pinned(&reading.pin),
+            Source::Removed(value) => Pinned::Here((**value).as_ref()),
+        };
+        let stored = match pinned {
             Pinned::Here(value) => value,
             Pinned::Away => return Written::Nothing,
             Pinned::Taken => {
@@ -484,10 +562,20 @@ impl Engine {
             }
         };
         if let Some(cursor) = huge.noting {
-            huge.noting = snapshot.expiries.note_some(huge.db, &huge.key, stored, cursor);
+            huge.noting = match huge.source {
+                Source::Key(_) => {
+                    snapshot.expiries.note_some(snapshot.databases.now(huge.db), &huge.key, stored, cursor)
+                }
+                Source::Removed(_) => None,
+            };
             let done = snapshot.huge.pop_front_if(|huge| huge.noting.is_none());
             self.log_expiries();
-            return done.map_or(Written::Some, |huge| Written::All(huge.reading));
+            match done.map(|huge| huge.source) {
+                Some(Source::Key(reading)) => return Written::All(reading),
+                Some(Source::Removed(value)) => self.keyspace.free_value(value),
+                None => {}
+            }
+            return Written::Some;
         }
         let (value, mut bytes) = (to_write(stored), Vec::new());
         if !std::mem::replace(&mut huge.begun, true) {
@@ -513,7 +601,14 @@ impl Engine {
         let guests = self.guests.iter_mut().filter_map(LentCore::snapshot);
         for snapshot in guests.chain(self.snapshot.as_deref_mut()) {
             for (db, command) in snapshot.expiries.take() {
-                self.log.append_ahead(db, &command);
+                match snapshot.databases.are_exchanged() {
+                    false => self.log.append_ahead(db, &command),
+                    // Ahead of a transaction with SWAPDB, the database has another number.
+                    true => self.log.append(db, |bytes| {
+                        bytes.extend_from_slice(&command);
+                        1
+                    }),
+                }
             }
         }
     }
@@ -527,7 +622,7 @@ impl Engine {
     fn send_part(&mut self, enough: usize) {
         self.log_expiries();
         let Some(snapshot) = &mut self.snapshot else { return };
-        let complete = snapshot.at.is_none() && snapshot.huge.is_empty();
+        let complete = snapshot.is_walked() && snapshot.huge.is_empty();
         let is_within = snapshot.huge.front().is_some_and(|huge| huge.begun);
         if is_within || (snapshot.part.len() < snapshot.scale.of(enough) && !complete) {
             return;

@@ -4,26 +4,18 @@
 //!     drop_slot_for_naming --> its tables wait here --name_dropped, in steps--> garbage
 //! ```
 
-use crate::cursor::PREFIX_BITS;
-use crate::place::hash;
-use crate::table::Table;
+use crate::removed::RemovedTable;
 use crate::Keyspace;
 use slot::Slot;
-
-/// The keys that a dropped slot had in one database.
-pub(crate) struct Dropped {
-    db: u16,
-    slot: Slot,
-    pub table: Table,
-    /// The hash prefix from which on no key is named.
-    from: u64,
-}
 
 impl Keyspace {
     /// Does the same as [`Keyspace::drop_slot`], but keeps the keys for [`Keyspace::name_dropped`].
     pub fn drop_slot_for_naming(&mut self, slot: Slot) {
-        let tables = self.take_slot(slot).into_iter();
-        self.garbage.dropped.extend(tables.map(|(db, table)| Dropped { db, slot, table, from: 0 }));
+        for (db, table) in self.take_slot(slot) {
+            let dropped = RemovedTable::new(db, slot, table);
+            self.garbage.kept.iter_mut().for_each(|kept| kept.tables.push(dropped.share()));
+            self.garbage.dropped.push(dropped);
+        }
     }
 
     /// Returns whether keys of dropped slots have not been named.
@@ -42,12 +34,12 @@ impl Keyspace {
         let seed = self.setup().hash_seed;
         let Some(dropped) = self.garbage.dropped.last_mut() else { return };
         let mut records = Vec::with_capacity(most);
-        dropped.from =
-            dropped.table.walk(&|key| hash(seed, key), dropped.from, most, |_, record| records.push(record));
+        dropped.read(seed, most, |_, record| records.push(record));
         if !records.is_empty() {
             f(dropped.db, &records.iter().map(|record| record.key()).collect::<Vec<_>>());
         }
-        let named = self.garbage.dropped.pop_if(|dropped| dropped.from >> PREFIX_BITS != 0);
-        self.garbage.tables.extend(named.map(|dropped| dropped.table));
+        if let Some(named) = self.garbage.dropped.pop_if(|dropped| dropped.is_read()) {
+            self.free_table(named);
+        }
     }
 }

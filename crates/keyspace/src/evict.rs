@@ -159,7 +159,7 @@ impl Keyspace {
                 f(db, record.key());
                 self.note(Noted::Evicted, db, record.key());
                 let place = self.locate(record.key());
-                self.remove_record(db, place, record);
+                self.remove_victim(db, place, record);
                 evicted.keys += 1;
             }
             if best < demand.bar {

@@ -4,11 +4,12 @@
 //! or a removed key leaves is put aside here, and [`Keyspace::background`](crate::Keyspace::background) frees it.
 
 use crate::chunk::give_back_within;
-use crate::dropped::Dropped;
 use crate::record::{Boxed, MOST_GATHERED};
+use crate::removed::{Removed, RemovedTable};
 use crate::reuse::Reusable;
 use crate::table::Table;
 use datatypes::collection::Large;
+use slot::Slot;
 use std::sync::Arc;
 
 /// A buffer up to this size is freed at once, a larger one in steps.
@@ -27,7 +28,9 @@ pub(crate) const FREE_STEP: usize = 2 << 20;
 pub(crate) struct Garbage {
     pub tables: Vec<Table>,
     /// Tables whose keys are named before they are freed.
-    pub dropped: Vec<Dropped>,
+    pub dropped: Vec<RemovedTable>,
+    /// What is removed, while a snapshot may need it.
+    pub kept: Option<Removed>,
     buffers: Vec<Arc<Vec<u8>>>,
     collections: Vec<Large>,
     /// The huge buffer that is being freed, and how many of its bytes were given back.
@@ -65,6 +68,14 @@ impl Garbage {
         }
     }
 
+    /// Puts aside the table that a slot had in a database.
+    pub fn discard_table(&mut self, db: u16, slot: Slot, table: Table) {
+        match &mut self.kept {
+            Some(kept) => kept.tables.push(RemovedTable::new(db, slot, table)),
+            None => self.tables.push(table),
+        }
+    }
+
     /// Keeps a huge buffer for reuse, or puts it aside.
     fn discard_huge(&mut self, buffer: Arc<Vec<u8>>) {
         if self.is_thrifty || !self.reusable.wants(buffer.capacity()) {
@@ -81,8 +92,9 @@ impl Garbage {
 
     /// Returns how many values wait to be freed.
     pub fn waiting(&self) -> usize {
-        let tables = self.tables.iter().chain(self.dropped.iter().map(|dropped| &dropped.table));
-        let in_tables: usize = tables.map(|table| table.keys as usize).sum();
+        let dropped = self.dropped.iter().map(|dropped| dropped.table().keys);
+        let in_tables: usize =
+            self.tables.iter().map(|table| table.keys).chain(dropped).map(|n| n as usize).sum();
         in_tables
             + self.buffers.len()
             + self.collections.len()

@@ -23,9 +23,7 @@ use crate::pin::{Pin, Pinned, Pins};
 use crate::place::{hash, locate_in, Key, Place};
 use crate::record::{Boxed, Draft, Record};
 use crate::table::Table;
-use crate::value::{
-    AccessClock, Form, NewValue, OwnedRecord, OwnedValue, Progress, Replaced, ValueRef, INLINE_MAX,
-};
+use crate::value::{AccessClock, Form, NewValue, OwnedRecord, Progress, Replaced, ValueRef, INLINE_MAX};
 use crate::watch::Watch;
 use datatypes::collection::Large;
 use datatypes::gather::IsSparse;
@@ -569,6 +567,15 @@ impl Keyspace {
         self.garbage.discard(boxed);
     }
 
+    /// Does the same for a key that no command names, so that a snapshot may lack it.
+    pub(crate) fn remove_victim(&mut self, db: u16, at: Place, record: Record) {
+        if self.garbage.kept.is_some() && !self.pins.has(db, at, record) {
+            let removed = self.take_key(db, at, record);
+            self.garbage.kept.get_or_insert_default().keys.push(removed);
+        }
+        self.remove_record(db, at, record);
+    }
+
     /// Removes a record from its table. The caller frees its block.
     fn unlink(&mut self, db: u16, at: Place, record: Record) {
         self.touched(db, at.slot, record, true);
@@ -705,8 +712,7 @@ impl Keyspace {
 
     /// Removes all keys of a slot in all databases. [`Keyspace::background`] frees them.
     pub fn drop_slot(&mut self, slot: Slot) {
-        let tables = self.take_slot(slot);
-        self.garbage.tables.extend(tables.into_iter().map(|(_, table)| table));
+        self.take_slot(slot).into_iter().for_each(|(db, table)| self.garbage.discard_table(db, slot, table));
     }
 
     /// Removes all keys of a slot. Returns their tables, each with its database.
@@ -724,13 +730,13 @@ impl Keyspace {
         self.tell_watchers(db, None, 0);
         // The database itself stays: with a new one, the next command would pay for the page faults of its tables.
         let Some(database) = &mut self.databases[usize::from(db)] else { return };
-        for table in database.slots.iter_mut() {
+        for (slot, table) in Slot::all().zip(&mut database.slots) {
             if database.keys == 0 {
                 break;
             }
             if table.keys > 0 {
                 database.keys -= table.keys as usize;
-                self.garbage.tables.push(std::mem::replace(table, Table::EMPTY));
+                self.garbage.discard_table(db, slot, std::mem::replace(table, Table::EMPTY));
             }
         }
         database.groups.fill(0);
@@ -886,10 +892,8 @@ impl Keyspace {
 
     /// Ends the reading of a value in steps. The slot of the value must be here.
     pub fn unpin(&mut self, pin: Pin) {
-        match self.pins.remove(&pin) {
-            Some(OwnedValue::Large(large)) => self.garbage.discard(Some(Boxed::Large(large))),
-            Some(OwnedValue::Shared(buffer, _)) => self.garbage.discard(Some(Boxed::Buffer(buffer))),
-            _ => {}
+        if let Some(value) = self.pins.remove(&pin) {
+            self.free_value(value);
         }
     }
 
@@ -898,8 +902,11 @@ impl Keyspace {
     fn keep_pinned(&mut self, db: u16, at: Place, record: Record) {
         // The record is empty while a command has the value and is about to store another in its place.
         if record.is_boxed() && !record.is_lent() {
-            let value = record.take_value(&mut self.memory);
-            self.pins.keep(db, at, record.key(), value);
+            let removed = self.take_key(db, at, record);
+            self.pins.keep(db, at, record.key(), &removed.value);
+            if let Some(kept) = &mut self.garbage.kept {
+                kept.keys.push(removed);
+            }
         }
     }
 
@@ -992,7 +999,7 @@ impl Keyspace {
     /// Frees everything. This is for the orderly end of several keyspaces in one process: first all are dismantled,
     /// then each gets the blocks that the others freed, and only then are they dropped.
     pub fn dismantle(&mut self) -> Vec<FreeChain> {
-        self.garbage.tables.extend(self.garbage.dropped.drain(..).map(|dropped| dropped.table));
+        std::mem::take(&mut self.garbage.dropped).into_iter().for_each(|dropped| self.free_table(dropped));
         self.flush_all();
         while self.background(usize::MAX) {}
         self.memory.take_foreign().collect()

@@ -23,6 +23,7 @@ mod place;
 mod record;
 #[cfg(not(miri))]
 mod region;
+mod removed;
 mod reuse;
 mod sizes;
 mod spot;
@@ -48,6 +49,7 @@ pub use lend::{LentKeys, LentSlot};
 pub use notes::{Note, Noted};
 pub use pin::{Pin, Pinned};
 pub use place::{are_equal, hash, locate_in, Key, Place};
+pub use removed::{Removed, RemovedKey, RemovedTable};
 pub use sizes::Sizes;
 pub use spot::Spot;
 pub use table::{prefetch, prefetch_for_write};

@@ -77,10 +77,10 @@ impl Pins {
         Some(entry.kept.as_deref().ok_or((entry.db, entry.place, &entry.key)))
     }
 
-    /// Forgets a pin. Returns the value that the pin kept, if no other pin keeps it.
-    pub fn remove(&mut self, pin: &Pin) -> Option<OwnedValue> {
+    /// Forgets a pin. Returns the value that the pin kept.
+    pub fn remove(&mut self, pin: &Pin) -> Option<Arc<OwnedValue>> {
         let at = self.entries.iter().position(|entry| entry.number == pin.0)?;
-        self.entries.swap_remove(at).kept.and_then(Arc::into_inner)
+        self.entries.swap_remove(at).kept
     }
 
     #[inline]
@@ -89,10 +89,9 @@ impl Pins {
     }
 
     /// Gives the pins of a key the value that the key is about to lose.
-    pub fn keep(&mut self, db: u16, place: Place, key: &[u8], value: OwnedValue) {
-        let value = Arc::new(value);
+    pub fn keep(&mut self, db: u16, place: Place, key: &[u8], value: &Arc<OwnedValue>) {
         for entry in self.entries.iter_mut().filter(|entry| entry.is_at(db, place, key)) {
-            entry.kept = Some(Arc::clone(&value));
+            entry.kept = Some(Arc::clone(value));
         }
     }
 

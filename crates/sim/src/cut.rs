@@ -1,5 +1,5 @@
-//! Checks a cut while commands are running (rule R2): the snapshot of the keys at the cut, together with the log after
-//! it, has to give the final keys.
+//! Checks a cut while commands are running (rule R2): the snapshot has to have the keys at the cut, and together with the log
+//! after it the final keys.
 
 use crate::model::{joined, sorted, text, State};
 use commands::TypeLimits;
@@ -28,11 +28,10 @@ impl Snapshot {
         self.parts.iter().filter(|part| part.state != SnapshotState::More).count()
     }
 
-    /// Returns the keys of the snapshot, or `None` if databases were exchanged while it was written. Fails if a part
-    /// cannot be read, or if a key is there twice.
-    pub fn keys(&self) -> Result<Option<State>, String> {
+    /// Returns the keys of the snapshot. Fails if it was given up, if a part cannot be read, or if a key is there twice.
+    pub fn keys(&self) -> Result<State, String> {
         if self.parts.iter().any(|part| part.state == SnapshotState::Broken) {
-            return Ok(None);
+            return Err("the snapshot has to begin anew".into());
         }
         let config = config::Config::default();
         let limits = commands::dump::value::limits(&TypeLimits::of(&config, 7), &config);
@@ -57,7 +56,7 @@ impl Snapshot {
                 }
             }
         }
-        Ok(Some(state))
+        Ok(state)
     }
 }
 
@@ -66,6 +65,11 @@ pub fn units(sealed: &Sealed, since: bool) -> impl Iterator<Item = (u16, &[u8])>
     let cut = sealed.units.iter().position(|unit| unit.cut.is_some());
     let from = if since { cut.unwrap_or(0) } else { 0 };
     sealed.units_with_bytes().skip(from).map(|(unit, commands)| (unit.db, commands))
+}
+
+/// Returns the units of a sealed turn that come before the cut: all of them, unless it has the cut.
+pub fn units_before(sealed: &Sealed) -> impl Iterator<Item = (u16, &[u8])> {
+    units(sealed, false).take(sealed.units.iter().position(|unit| unit.cut.is_some()).unwrap_or(usize::MAX))
 }
 
 /// Returns the log number of the turn that has the cut.

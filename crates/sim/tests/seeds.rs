@@ -277,6 +277,16 @@ mod canary {
     }
 
     #[test]
+    fn a_snapshot_that_lacks_flushed_keys_is_noticed() {
+        assert_found(Bug::SnapshotLosesRemovedKeys, 0..2_000, sim::run, &["not the data of its cut"]);
+    }
+
+    #[test]
+    fn a_snapshot_that_swapdb_makes_begin_anew_is_noticed() {
+        assert_found(Bug::ExchangeBreaksSnapshot, 0..2_000, sim::run, &["has to begin anew"]);
+    }
+
+    #[test]
     fn a_helper_that_listens_before_it_has_caught_up_is_noticed() {
         // Few seeds have the pattern. The first one here is known to.
         let seeds = [1_886].into_iter().chain((2..20_000).step_by(4));

@@ -12,12 +12,14 @@ use transfer::apply::{Applier, Rules};
 use transfer::joiner::Joiner;
 
 const FORMATS: [SnapshotFormat; 2] = [SnapshotFormat::Rdb(12), SnapshotFormat::Native];
+const SCRIPT: &str =
+    "redis.call('swapdb', 1, 2) redis.call('set', ARGV[1], 1) redis.call('select', 1) redis.call('flushdb')";
 
 fn random_command(node: &mut Node, random: &mut Random) {
     let core = random.below(node.cores.len() as u64) as u8;
     let key = |random: &mut Random| format!("key:{}", random.below(300));
     let (a, b, value) = (key(random), key(random), random.below(1000).to_string());
-    let words: Vec<&str> = match random.below(24) {
+    let words: Vec<&str> = match random.below(26) {
         0 => vec!["MSET", &a, &value, &b, &value],
         1 => vec!["RENAME", &a, &b],
         2 => vec!["COPY", &a, &b, "DB", "2", "REPLACE"],
@@ -32,6 +34,9 @@ fn random_command(node: &mut Node, random: &mut Random) {
         16 => vec!["SUNIONSTORE", &a, &b, &a],
         17 => vec!["SADD", &a, &value],
         18 if random.below(60) == 0 => vec!["FLUSHDB"],
+        21 if random.below(200) == 0 => vec!["FLUSHALL"],
+        22 if random.below(10) == 0 => vec!["SWAPDB", "0", ["1", "2", "5"][random.below(3) as usize]],
+        23 if random.below(20) == 0 => vec!["EVAL", SCRIPT, "0", &a],
         19 => vec!["MGET", &a, &b],
         20 => vec!["SORT", &a, "BY", "nosort", "GET", "key:*"],
         _ => vec!["SET", &a, &value],
@@ -127,8 +132,12 @@ fn with_the_log_behind_its_cut_it_gives_the_keys_as_they_are() {
         in_steps += snapshot.iter().filter(|part| part.state == SnapshotState::Within).count();
         let mut copy = Node::new(1);
         load(&mut copy, format, snapshot, node.cores.len() as u8);
-        for (key, held) in copy.contents() {
-            assert_eq!(at_the_cut.get(&key), Some(&held), "seed {seed}: {key:?} is not as it was");
+        let written = copy.contents();
+        for (key, held) in &written {
+            assert_eq!(at_the_cut.get(key), Some(held), "seed {seed}: {key:?} is not as it was");
+        }
+        for (key, held) in &at_the_cut {
+            assert!(written.contains_key(key) || held.0.is_some(), "seed {seed}: {key:?} is missing");
         }
 
         (0..100).for_each(|_| random_command(&mut node, &mut random));
@@ -274,17 +283,52 @@ fn slots_that_are_lent_to_be_read_are_not_written_at_once() {
     }
 }
 
-#[test]
-fn exchanged_databases_break_it() {
-    for format in FORMATS {
-        let mut node = Node::new(2);
-        (0..10_000).for_each(|i| drop(node.ask(0, &["SET", &format!("key:{i}"), "x"])));
+/// Makes a snapshot of small and huge values, in two databases. `event` comes at once, and again in each turn.
+fn assert_unharmed_by(event: impl Fn(&mut Node)) {
+    for (format, cores) in FORMATS.into_iter().zip([1, 3]) {
+        let mut node = Node::new(cores);
+        for db in ["1", "0"] {
+            node.ask(0, &["SELECT", db]);
+            (0..2_000).for_each(|i| drop(node.ask(0, &["SET", &format!("{{{}}}{i}", i % 40), db])));
+            huge_lists(&mut node);
+        }
+        node.settle();
+        node.told.clear();
+        let at_the_cut = node.contents();
         node.control(
             0,
-            FromControl::Cut(Cut { id: 1, keep_log: true, snapshot: Some(format), exported: None }),
+            FromControl::Cut(Cut { id: 9, keep_log: true, snapshot: Some(format), exported: None }),
         );
-        node.ask(1, &["SWAPDB", "0", "1"]);
-        let broken = parts(&mut node).into_iter().filter(|part| part.state == SnapshotState::Broken);
-        assert_eq!(broken.count(), 2);
+        let mut snapshot = parts(&mut node);
+        for turn in 0.. {
+            if snapshot.iter().filter(|part| part.state == SnapshotState::Complete).count() == cores.into() {
+                assert!(turn > 10, "the snapshot has met the event");
+                break;
+            }
+            assert!(turn < 20_000, "the snapshot ends");
+            event(&mut node);
+            node.ask(0, &["SET", &format!("{{{}}}{turn}", turn % 40), "new"]);
+            (0..cores)
+                .for_each(|core| node.control(core, FromControl::SnapshotTaken { id: 9, bytes: 1 << 30 }));
+            snapshot.extend(parts(&mut node));
+        }
+        let mut copy = Node::new(1);
+        load(&mut copy, format, snapshot, cores);
+        assert!(copy.contents() == at_the_cut);
     }
+}
+
+#[test]
+fn flushes_and_exchanges_change_nothing_in_it() {
+    for words in [&["FLUSHDB"][..], &["FLUSHALL"], &["SWAPDB", "0", "1"], &["EVAL", SCRIPT, "0", "k"]] {
+        assert_unharmed_by(|node| drop(node.ask(0, words)));
+    }
+}
+
+#[test]
+fn slots_that_leave_stay_in_it() {
+    let all = std::sync::Arc::new(slot::SlotSet::full());
+    assert_unharmed_by(|node| {
+        (0..node.cores.len() as u8).for_each(|core| node.control(core, FromControl::DropSlots(all.clone())))
+    });
 }

@@ -21,7 +21,7 @@ pub(super) struct Changed {
 
 /// The changed keys of one slot.
 #[derive(Default)]
-struct Keys {
+pub(super) struct Keys {
     /// A table with linear probing. Its length is a power of two, and a quarter at least is free.
     places: Vec<Noted>,
     count: usize,
@@ -47,6 +47,10 @@ fn tag_of(key: &Key<'_>) -> u32 {
 }
 
 impl Keys {
+    pub fn contains(&self, key: &Key<'_>) -> bool {
+        self.count > 0 && self.places[self.probe(tag_of(key), |bytes| bytes == key.bytes)].tag != 0
+    }
+
     /// Returns the first place for a tag that is free, or whose key `is_same`.
     fn probe(&self, tag: u32, is_same: impl Fn(&[u8]) -> bool) -> usize {
         let mask = self.places.len() - 1;
@@ -77,8 +81,7 @@ impl Changed {
     }
 
     pub fn contains(&self, db: u16, key: &Key<'_>) -> bool {
-        self.keys(db, key.place.slot)
-            .is_some_and(|keys| keys.places[keys.probe(tag_of(key), |bytes| bytes == key.bytes)].tag != 0)
+        self.keys(db, key.place.slot).is_some_and(|keys| keys.contains(key))
     }
 
     /// Adds a key. Returns whether it is new.
@@ -102,6 +105,12 @@ impl Changed {
             keys.count += 1;
         }
         is_new
+    }
+
+    /// Returns the keys of a slot, and forgets them.
+    pub fn take(&mut self, db: u16, slot: Slot) -> Keys {
+        let (group, at) = group_of(db, slot.index());
+        self.groups.get_mut(group).and_then(|group| group.get_mut(at)).map(std::mem::take).unwrap_or_default()
     }
 
     /// Forgets the keys of some slots.

@@ -181,7 +181,7 @@ impl Core {
     }
 
     /// Returns whether keys may have to be evicted soon.
-    fn is_near_limit(&self) -> bool {
+    pub(super) fn is_near_limit(&self) -> bool {
         let limit = self.engine.settings.maxmemory as i64;
         limit != 0 && self.used_by_node() + self.fullness.unused > limit - limit / NEAR
     }
@@ -268,6 +268,10 @@ impl Core {
         let (elsewhere, is_far) = (fullness.elsewhere, excess > limit / FAR_ABOVE);
         let (now_ms, before) = (engine.now.unix_ms(), engine.keyspace.memory().used);
         let (merit, overrun) = (fullness.merit.map(|(merit, _)| merit), fullness.overrun(used, limit));
+        if engine.may_free_removed() && overrun <= 0 {
+            // Flushed keys make room as soon as the snapshot has written them.
+            return true;
+        }
         let bar = fullness.bar(victims, now_ms);
         let are_worse = merit.is_some_and(|merit| merit < bar) && !fullness.has_no_victims;
         if are_worse && overrun <= 0 {
@@ -296,6 +300,7 @@ impl Core {
             true => FAR_ABOVE_US * STEPS_IN_A_US as usize,
             false => steps(tenacity),
         };
+        engine.before_removals();
         let Engine { keyspace, log, facts, config, .. } = engine;
         let removal = Removal::Evicted.command(config);
         let evicted = keyspace.evict(
@@ -319,6 +324,7 @@ impl Core {
         fullness.is_evicting = !is_enough && !evicted.found_none;
         let is_left_to_others = !is_enough && evicted.found_none && elsewhere.has_victims;
         fullness.needs_others |= fullness.waits_for.is_some() || is_left_to_others;
+        self.engine.after_removals();
         self.note_event(LatencyEvent::EvictionCycle);
         self.note_evicted(freed);
         // Clients that keep these keys in their caches hear of it before they get any later reply.

@@ -76,9 +76,11 @@ impl Core {
         self.engine.may_write_snapshot() || self.is_snapshot_awaited()
     }
 
-    /// Whether commands wait for a huge value that the snapshot has yet to read. Without memory for its copy, they go on waiting.
+    /// Whether commands wait for a huge value that the snapshot has yet to read, or for the memory of flushed keys. Without memory
+    /// for the copy, they go on waiting.
     pub fn is_snapshot_awaited(&self) -> bool {
-        self.engine.may_hurry(|hold| self.busy.is_awaited(hold)) && !self.system_is_short
+        let needs_memory = self.engine.may_free_removed() && self.is_near_limit();
+        (needs_memory || self.engine.may_hurry(|hold| self.busy.is_awaited(hold))) && !self.system_is_short
     }
 
     /// Goes on with the snapshot: a short step, so that the shell can look at the time after each. Whether there is more to

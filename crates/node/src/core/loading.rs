@@ -181,6 +181,7 @@ impl Core {
                 return false;
             };
             loading.current = Some(Loaded { load, bytes: bytes.len(), expired: 0, state, result: Ok(()) });
+            self.engine.break_snapshot();
             if keys_here == KeysHere::Go {
                 self.engine.keyspace.flush_all();
                 self.engine.facts.hot_keys.reset(self.engine.now.unix_us);

@@ -38,6 +38,7 @@ impl Core {
 
     /// Removes all keys of these slots. None of them may be lent.
     pub(super) fn drop_slots(&mut self, slots: &SlotSet) {
+        self.engine.before_removals();
         let Engine { keyspace, log, facts, effects, .. } = &mut self.engine;
         if self.id == 0 {
             facts.node.audience.caches.invalidate_slots(slots, &mut effects.pushes);
@@ -49,6 +50,7 @@ impl Core {
             }
         }
         facts.hot_keys.retain(|_, name| !slots.contains(slot::slot_of(name)));
+        self.engine.after_removals();
     }
 
     /// Logs all removals that are left, if rule 1 or 2 asks for it.

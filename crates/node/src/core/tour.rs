@@ -205,6 +205,7 @@ impl Core {
             self.refresh_totals();
         }
         self.engine.look_at_audience();
+        self.engine.before_removals();
         let access = self.engine.access(session);
         let (here, homes, locks) = (self.id, &self.homes, &self.locks);
         let owns_slot = |slot: slot::Slot| holder.unwrap_or(homes.of(slot)) == here;
@@ -252,10 +253,11 @@ impl Core {
             true => self.engine.log_effects(session.db, args),
             false => self.engine.count_effects(),
         }
+        self.engine.after_removals();
         session.spent_ns += self.engine.stopwatch.lap();
         self.pass_on(session.id);
         if let Some((a, b)) = exchanged {
-            self.engine.break_snapshot();
+            self.engine.after_exchange(a, b);
             // Commands wait for the name of a busy key, which may belong to another value after the exchange.
             self.wake(Event::KeysChangeHands);
             self.busy.swap(a, b);

@@ -64,10 +64,17 @@ impl World {
     }
 
     /// Applies the log after the cut to a core with the keys of the snapshot, and returns the core's keys. Returns
-    /// `None` if there is no complete snapshot.
+    /// `None` if there is no cut. Fails unless the snapshot has what the log before the cut gives.
     pub(super) fn replay_from_cut(&self) -> Result<Option<State>, String> {
         let Some(cut) = cut::number_of_cut(&self.log) else { return Ok(None) };
-        let Some(keys) = self.snapshot.keys()? else { return Ok(None) };
+        let keys = self.snapshot.keys()?;
+        let before: Vec<Sealed> = self.log.range(..=cut).map(|(_, parts)| join(parts)).collect();
+        let at_cut = replay(&State::default(), before.iter().flat_map(cut::units_before));
+        if keys != at_cut {
+            return Err(format!(
+                "the snapshot is not the data of its cut: it has {keys:?}, and the cut {at_cut:?}"
+            ));
+        }
         let behind: Vec<Sealed> = self.log.range(cut..).map(|(_, parts)| join(parts)).collect();
         let units = behind.iter().flat_map(|sealed| units(sealed, sealed.number == cut));
         Ok(Some(replay(&keys, units)))

@@ -330,7 +330,7 @@ impl Snapshots {
                 self.consider();
             }
         } else if is_broken {
-            self.give_up_full_sync("databases were exchanged while its snapshot was made");
+            self.give_up_full_sync("its snapshot could not be completed");
             self.storage.get().repeat_snapshot();
         } else if is_complete {
             self.end();

@@ -2,12 +2,9 @@
 //!
 //! ```text
 //!     wanted --> cut --> parts of the cores (snapshot/) --> temp-<pid>.rdb --> fsync --> dbfilename
-//!        ^                    '-- keys are flushed or exchanged: once more --.
+//!        ^                    '-- other data is loaded: once more -----------.
 //!        '-------------------------------------------------------------------'
 //! ```
-//!
-//! A snapshot leaves out keys that FLUSHALL or FLUSHDB has removed before they were written. A replica learns of that by
-//! the stream, but a file stands alone: it is begun again.
 
 use super::places::{in_directory, path};
 use super::{temporary, Storage};
@@ -57,7 +54,10 @@ impl Storage {
 
     /// Handles the message that all keys of a database, or of all databases, were deleted.
     pub fn handle_flushed(&self, all: bool) {
-        self.repeat_save();
+        if self.loading.is_under_way() {
+            // The node would need memory for both data sets, and the file would be outdated when it is complete.
+            self.repeat_save();
+        }
         let is_kept = !self.env.config().save().is_empty() && !self.replication.get().has_primary();
         if all && is_kept && !self.saves.borrow().is_wanted {
             // Otherwise a restart would bring the old keys back.
