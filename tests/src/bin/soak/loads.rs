@@ -7,6 +7,7 @@ pub mod bank;
 pub mod cache;
 mod mix;
 mod queues;
+mod spare;
 pub mod stock;
 
 use std::sync::Mutex;
@@ -21,6 +22,7 @@ pub const LOADS: &[Load] = &[
     Load { name: "bank", settings: EVERYWHERE, prepare: bank::open, work: bank::work },
     Load { name: "cache", settings: EVERYWHERE, prepare: cache::fill, work: cache::work },
     Load { name: "mix", settings: EVERYWHERE, prepare: |_| Ok(()), work: mix::work },
+    Load { name: "spare", settings: EVERYWHERE, prepare: |_| Ok(()), work: spare::work },
     Load { name: "BullMQ", settings: EVERYWHERE, prepare: |_| Ok(()), work: queues::bullmq },
     Load { name: "Celery", settings: STANDALONE, prepare: |_| Ok(()), work: queues::celery },
     Load { name: "RQ", settings: STANDALONE, prepare: |_| Ok(()), work: queues::rq },
@@ -29,6 +31,7 @@ pub const LOADS: &[Load] = &[
 /// The queues, the bank and the cache share the database 0. These others have one user each.
 pub const STOCK_DB: u16 = 1;
 pub const EXPIRY_DB: u16 = 2;
+pub const SPARE_DBS: [u16; 2] = [3, 4];
 pub const MIX_DBS: [u16; 2] = [9, 15];
 
 /// A key of each slot that is busy in a cluster: those of BullMQ, of the mix, of the bank and of large values.

@@ -70,6 +70,8 @@ pub struct Soak<'a> {
     pub fleet: Fleet,
     /// How often the digests have been compared.
     pub comparisons: AtomicU32,
+    /// Held by whoever flushes a database, and by a move: a flush makes it fail, as in Valkey.
+    pub flushes: Mutex<()>,
     start: Instant,
     is_closed: AtomicBool,
     failure: Mutex<Option<String>>,
@@ -86,6 +88,7 @@ impl<'a> Soak<'a> {
             dir: dir.into(),
             fleet: Fleet::new(options, setting, dir),
             comparisons: AtomicU32::new(0),
+            flushes: Mutex::default(),
             start: Instant::now(),
             is_closed: AtomicBool::new(false),
             failure: Mutex::default(),

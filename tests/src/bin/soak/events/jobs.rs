@@ -9,7 +9,7 @@ use super::backup::run_tool;
 use crate::loads::BUSY_KEYS;
 use crate::node::{words, Node};
 use crate::router::{slot_of, SLOTS};
-use crate::soak::{Harm, Look, Outcome, Soak};
+use crate::soak::{lock, Harm, Look, Outcome, Soak};
 
 /// How many slots move together with a busy one.
 const MOVED_SLOTS: usize = 800;
@@ -98,7 +98,7 @@ pub fn full_sync(soak: &Soak, random: &mut Random) -> Outcome {
 
 /// Moves a busy slot to the smallest other shard. More slots go with it, unless their shard is small.
 pub fn move_slots(soak: &Soak, random: &mut Random) -> Outcome {
-    let fleet = &soak.fleet;
+    let (fleet, _no_flush) = (&soak.fleet, lock(&soak.flushes));
     let mut owners = vec![0; SLOTS];
     for (first, last, port, _) in slots(&mut any_shard(soak, random)?.primary.operator()?)? {
         owners[first as usize..=last as usize].fill(port as u16);
