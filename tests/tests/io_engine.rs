@@ -43,10 +43,12 @@ fn by_default_a_node_takes_io_uring_unless_the_run_refuses_it() {
 
 #[test]
 fn where_io_uring_is_refused_auto_takes_epoll_and_says_why() {
-    for (filter, reason) in [(Refusal::Forbidden, "refused"), (Refusal::Absent, "absent")] {
+    for filter in [Refusal::Forbidden, Refusal::Absent] {
         let server = refusing_io_uring(filter, || with_engine("auto").start());
-        assert_eq!(engine_of(&mut server.client()), ["epoll", reason]);
+        assert_eq!(engine_of(&mut server.client()), ["epoll", "refused"]);
         assert_eq!(fallback_lines(&server), 1);
+        let log = server.log();
+        assert!(log.contains("seccomp=deploy/seccomp.json") && !log.contains("has no io_uring"), "{log}");
         assert!(server.stop().status.success());
     }
 }

@@ -53,6 +53,9 @@ pub enum IoUringRefused {
     /// The system call is refused: the sysctl, or a seccomp profile as containers have it.
     #[error("io_uring is refused by this system (kernel.io_uring_disabled or a seccomp profile)")]
     Forbidden,
+    /// A seccomp filter answers as if the system call did not exist, as that of Podman does.
+    #[error("io_uring is hidden by a seccomp profile")]
+    Hidden,
     /// The kernel was built without it.
     #[error("this kernel has no io_uring")]
     Absent,
@@ -94,6 +97,7 @@ pub fn try_io_uring() -> Result<(), IoUringRefused> {
 fn small_ring() -> Result<IoUring, IoUringRefused> {
     let ring = IoUring::new(2).map_err(|error| match error.raw_os_error() {
         Some(libc::EPERM | libc::EACCES) => IoUringRefused::Forbidden,
+        Some(libc::ENOSYS) if is_hidden_by_filter() => IoUringRefused::Hidden,
         Some(libc::ENOSYS) => IoUringRefused::Absent,
         Some(libc::ENOMEM) => IoUringRefused::NoMemory,
         other => IoUringRefused::Other(other.unwrap_or(0)),
@@ -108,6 +112,17 @@ fn small_ring() -> Result<IoUring, IoUringRefused> {
         true => Ok(ring),
         false => Err(IoUringRefused::Lacks(missing.join(", "))),
     }
+}
+
+/// Returns whether ENOSYS comes from a seccomp filter: this thread has one, and nothing shows that the kernel lacks io_uring.
+fn is_hidden_by_filter() -> bool {
+    let status = setting("/proc/thread-self/status").unwrap_or_default();
+    let has_filter = status.lines().any(|line| line.split_whitespace().eq(["Seccomp:", "2"]));
+    // From Linux 6.6 on, a kernel with io_uring has this setting.
+    let is_known_to_lack = thread::kernel_version() >= (6, 6)
+        && setting("/proc/sys/kernel/ostype").is_some()
+        && setting("/proc/sys/kernel/io_uring_disabled").is_none();
+    has_filter && !is_known_to_lack
 }
 
 /// Descriptors that a node uses beside its clients: listeners, rings, files, the cluster's links.
@@ -209,14 +224,14 @@ fn kernel(version: (u32, u32)) -> Option<Obstacle> {
 fn io_uring_refused(refused: &IoUringRefused, disabled: bool) -> Obstacle {
     let mend = match (refused, disabled) {
         (IoUringRefused::Forbidden, true) => "sysctl -w kernel.io_uring_disabled=0",
-        (IoUringRefused::Forbidden, false) => {
+        (IoUringRefused::Forbidden | IoUringRefused::Hidden, _) => {
             "give the container a seccomp profile that allows io_uring, such as the one in Ringslot's source \
-             (docker run --security-opt seccomp=deploy/seccomp.json)"
+             (docker or podman run --security-opt seccomp=deploy/seccomp.json)"
         }
         _ => "run a kernel of 6.1 or newer with CONFIG_IO_URING, and allow io_uring in a container's seccomp profile",
     };
     let reason = match refused {
-        IoUringRefused::Forbidden => "refused",
+        IoUringRefused::Forbidden | IoUringRefused::Hidden => "refused",
         IoUringRefused::Absent => "absent",
         IoUringRefused::NoMemory => "locked_memory",
         IoUringRefused::Lacks(_) => "too_old",
