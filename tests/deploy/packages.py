@@ -1,5 +1,6 @@
 """Runs `make dist`, unpacks the tarball and the Debian package, and runs a cluster with the files of each."""
 
+import re
 import shlex
 from pathlib import Path
 
@@ -16,11 +17,22 @@ def assert_cluster_serves(program: Path, ports: range) -> None:
         assert run("redis-cli", "-c", "-p", str(ports[1]), "get", key).strip() == "kept"
 
 
+def assert_links_lead_somewhere(folder: Path) -> None:
+    pages = list(folder.rglob("*.md"))
+    links = [(page, to) for page in pages for to in re.findall(r"\]\((?!\w+:)([^)#\s]+)", page.read_text())]
+    assert not [(page, to) for page, to in links if not (page.parent / to).exists()]
+    # Only links into the source may have become plain text.
+    for name in ["ringslot.conf", "CHANGELOG.md", "console.png", "alerts.yaml", "cluster-bus.md", "connection.py"]:
+        assert any(page.parent.name == "manual" and to.endswith(name) for page, to in links), name
+    assert any(page.name == "CHANGELOG.md" and to.endswith("upgrading.md") for page, to in links)
+
+
 def run_tarball(tarball: Path) -> None:
     run("tar", "-xzf", tarball, cwd=WORK)
     folder = WORK / tarball.name.removesuffix(".tar.gz")
     for file in ["config/ringslot.conf", "deploy/ringslot.service", "deploy/helm/ringslot/Chart.yaml", "LICENSE-MIT"]:
         assert (folder / file).is_file(), file
+    assert_links_lead_somewhere(folder)
     start("tarball", folder / "bin/ringslot", "cluster", "--port", "7000")
     assert_cluster_serves(folder / "bin/ringslot", range(7000, 7003))
 
@@ -33,14 +45,21 @@ def run_debian_package(package: Path) -> None:
     assert (root / "DEBIAN/conffiles").read_text() == "/etc/ringslot/ringslot.conf\n"
     for script in ["postinst", "prerm", "postrm"]:
         run("sh", "-n", root / "DEBIAN" / script)
+    assert "chmod 2770 /etc/ringslot\n" in (root / "DEBIAN/postinst").read_text()
+    assert re.fullmatch(r".+ <.+@.+>\n", run("dpkg-deb", "--field", package, "Maintainer"))
+    assert (root / "usr/share/doc/ringslot/changelog.gz").is_file()
+    assert_links_lead_somewhere(root / "usr/share/doc/ringslot")
     unit = (root / "lib/systemd/system/ringslot@.service").read_text()
     (line,) = [line.removeprefix("ExecStart=") for line in unit.splitlines() if line.startswith("ExecStart=")]
+    assert "\nWorkingDirectory=/var/lib/ringslot/%i\n" in unit and "\nLogsDirectory=ringslot\n" in unit
     config = (root / "etc/ringslot/ringslot.conf").read_text()
     ports = range(7100, 7103)
     for port in ports:
         (root / f"etc/ringslot/{port}.conf").write_text(f"{config}port {port}\ncores 1\ncluster-enabled yes\n")
-        (root / f"var/lib/ringslot/{port}").mkdir(parents=True)
-        start(f"debian-{port}", *shlex.split(f" {line}".replace(" /", f" {root}/").replace("%i", str(port))))
+        state = root / f"var/lib/ringslot/{port}"
+        state.mkdir(parents=True)
+        command = shlex.split(f" {line}".replace(" /", f" {root}/").replace("%i", str(port)))
+        start(f"debian-{port}", *command, cwd=state)
     program = root / "usr/bin/ringslot"
     until("the nodes are alive", lambda: "".join(failure_of(program, "health", "-p", str(port)) for port in ports))
     run("redis-cli", "--cluster", "create", *(f"127.0.0.1:{port}" for port in ports), "--cluster-yes")

@@ -1,6 +1,6 @@
 //! Tests the files of deploy/ without a container engine. The image's entry point runs with another program instead of
 //! `ringslot`, and the systemd unit is read as a text. The programs in tests/deploy run the packages, the compose file,
-//! the Helm chart, and Prometheus with our rules and dashboard.
+//! the Helm chart, and Prometheus with our rules and dashboard. `make test-packages` has the real systemd and Podman.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -49,6 +49,14 @@ fn systemd_waits_for_a_load_and_a_last_snapshot_of_any_length() {
 }
 
 #[test]
+fn the_unit_keeps_sockets_has_a_place_for_logs_and_pauses_between_starts() {
+    let unit = fs::read_to_string(source("deploy/ringslot.service")).expect("the unit");
+    for line in ["RuntimeDirectoryPreserve=yes", "LogsDirectory=ringslot", "RestartSec=5"] {
+        assert!(unit.lines().any(|one| one == line), "{line}");
+    }
+}
+
+#[test]
 fn the_image_finds_the_lines_that_it_changes() {
     let text = fs::read_to_string(source("config/ringslot.conf")).expect("the annotated configuration");
     let dockerfile = fs::read_to_string(source("deploy/Dockerfile")).expect("the image's recipe");
@@ -76,6 +84,11 @@ fn run_isolated(program: &str, arguments: &[&str]) {
 #[test]
 fn the_tarball_and_the_debian_package_each_run_a_cluster() {
     run_isolated("packages.py", &[]);
+}
+
+#[test]
+fn a_service_starts_with_its_data_or_says_why_not() {
+    run_isolated("service.py", &[]);
 }
 
 #[test]

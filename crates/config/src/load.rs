@@ -58,6 +58,8 @@ pub struct Launch {
     pub config: Config,
     /// The file that it came from. CONFIG REWRITE writes to it.
     pub config_file: Option<Vec<u8>>,
+    /// What `dir` would be without the options, if they set it.
+    pub overridden_dir: Option<Vec<u8>>,
     /// Warnings for the log.
     pub notes: Vec<String>,
 }
@@ -131,8 +133,9 @@ pub fn from_command_line<A: AsRef<[u8]>>(args: &[A], sources: &mut dyn Sources) 
     text.extend(options);
 
     loader.load(&text, sources)?;
+    let overridden_dir = loader.overridden_dir.take();
     let (config, notes) = loader.finish()?;
-    Ok(Launch { config, config_file: config_file.map(<[u8]>::to_vec), notes })
+    Ok(Launch { config, config_file: config_file.map(<[u8]>::to_vec), overridden_dir, notes })
 }
 
 /// Returns the options as lines of a configuration file, and whether standard input is to be read.
@@ -184,6 +187,8 @@ pub struct Loader {
     users: Vec<UserLine>,
     /// How many lines of the outermost text are those of the file, if not all.
     lines_of_file: Option<usize>,
+    /// What `dir` was when the first option set it.
+    overridden_dir: Option<Vec<u8>>,
     notes: Vec<String>,
 }
 
@@ -247,6 +252,9 @@ impl Loader {
                     .rename(from, to, sources.catalog())
                     .map_err(|error| at_this_line(error.to_string()))?;
             } else {
+                if !is_in_file && Id::find(name) == Some(Id::Dir) {
+                    self.overridden_dir.get_or_insert_with(|| self.config.dir().to_vec());
+                }
                 let secret = Id::find(name).filter(|id| id.directive().sensitive);
                 let earlier = secret.and_then(|id| self.config.text(id)).map(<[u8]>::to_vec);
                 self.apply(name, args).map_err(|BadValue(why)| at_this_line(why.into_owned()))?;

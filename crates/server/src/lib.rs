@@ -2,6 +2,7 @@
 //!
 //!     cli            reads the command line and starts what it asks for
 //!     start          makes a running node of a configuration: files, sockets, threads; and ends it
+//!     data_directory enters `dir`, unless a service would then run without its data
 //!     listening      opens the sockets to which clients connect
 //!     encryption     has the certificates in force, for all threads
 //!     supervision    tells systemd or upstart about the state of the node
@@ -23,6 +24,7 @@ pub mod assembly;
 pub mod cli;
 mod control;
 pub mod core;
+mod data_directory;
 mod doctor_report;
 pub mod encryption;
 mod health;

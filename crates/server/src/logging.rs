@@ -49,16 +49,19 @@ struct Log {
     form: RwLock<Form>,
 }
 
-/// Starts the log with the file, the level and the form of the configuration. Fails if the file cannot be opened.
+/// Fails if the log file cannot be opened.
+pub fn check(config: &Config) -> Result<(), String> {
+    Target::of(config).and_then(|target| target.open()).map(drop).map_err(|error| {
+        let name = String::from_utf8_lossy(config.logfile().unwrap_or_default());
+        let advice = crate::supervision::advice_on_writing(&error, "LOGS_DIRECTORY");
+        format!("Can't open the log file: {name}: {error}{advice}")
+    })
+}
+
+/// Starts the log with the file, the level and the form of the configuration.
 pub fn start(config: &Config) -> std::io::Result<()> {
-    let target = match config.logfile() {
-        None => Target::Stdout,
-        Some(name) => Target::File(std::path::absolute(std::ffi::OsStr::from_bytes(name))?),
-    };
+    let target = Target::of(config)?;
     let tells_stdout = matches!(target, Target::Stdout);
-    target
-        .open()
-        .map_err(|error| std::io::Error::new(error.kind(), format!("Can't open the log file: {error}")))?;
 
     let (queue, jobs) = sync_channel(WAITING_LINES);
     let dropped = Arc::new(AtomicU64::new(0));
@@ -170,6 +173,13 @@ enum Target {
 }
 
 impl Target {
+    fn of(config: &Config) -> std::io::Result<Target> {
+        Ok(match config.logfile() {
+            None => Target::Stdout,
+            Some(name) => Target::File(std::path::absolute(std::ffi::OsStr::from_bytes(name))?),
+        })
+    }
+
     fn open(&self) -> std::io::Result<Option<File>> {
         match self {
             Target::Stdout => Ok(None),

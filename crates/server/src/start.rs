@@ -9,8 +9,8 @@ use crate::control::storage::places::path;
 use crate::control::storage::temporary;
 use crate::listening::Addresses;
 use crate::messages::ToAdmin;
-use crate::supervision::Supervisor;
-use crate::{admin_port, doctor_report, health, listening};
+use crate::supervision::{self, Supervisor};
+use crate::{admin_port, data_directory, doctor_report, health, listening};
 use commands::facts::NodeFacts;
 use config::{Config, Launch};
 use runtime::data::{Bell, CoreSpec, DataPlane, Listener, LoopConfig};
@@ -33,13 +33,13 @@ const REGISTERED_FILES: &str = "RINGSLOT_REGISTERED_FILES";
 
 /// Runs a node until it is told to stop.
 pub fn serve(launch: Launch) -> Result<(), Box<dyn Error>> {
-    let Launch { mut config, config_file, notes } = launch;
+    let Launch { mut config, config_file, overridden_dir, mut notes } = launch;
     let config_file = config_file.map(absolute).transpose()?;
-    std::env::set_current_dir(path(config.dir()))
-        .map_err(|error| format!("Can't chdir to '{}': {error}", text(config.dir())))?;
-    config.set_working_directory(std::env::current_dir()?.as_os_str().as_encoded_bytes());
+    notes.extend(data_directory::enter(&mut config, overridden_dir.as_deref())?);
     let (supervisor, unsupervised) = Supervisor::find(&config);
     let in_background = config.daemonize() && !supervisor.is_there();
+    // A daemon has no standard error, on which it could tell that it has no log.
+    crate::logging::check(&config)?;
     if in_background {
         thread::daemonize()?;
     }
@@ -193,7 +193,10 @@ fn loops(
         if let (0, Some(path)) = (core, config.unixsocket()) {
             let mode = Some(config.unixsocketperm()).filter(|&mode| mode != 0);
             let listener = Listener::unix(Path::new(&text(path)), mode, config.tcp_backlog().max(1) as u32)
-                .map_err(|error| format!("Failed opening Unix socket: bind: {error}"))?;
+                .map_err(|error| {
+                let advice = supervision::advice_on_writing(&error, "RUNTIME_DIRECTORY");
+                format!("Failed opening Unix socket: bind: {}: {error}{advice}", text(path))
+            })?;
             spec.listeners.push(listener);
         }
         loops.push(spec);

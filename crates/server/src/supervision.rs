@@ -115,3 +115,16 @@ impl Notifier {
         socket.send_to_addr(message.as_bytes(), &address).map(drop)
     }
 }
+
+/// Returns a sentence for the end of a message about a file that cannot be made: where a systemd service can make it.
+/// `variable` is the one in which systemd names that directory. Without it, or for another kind of error, the text is empty.
+pub fn advice_on_writing(error: &std::io::Error, variable: &str) -> String {
+    use std::io::ErrorKind::{NotFound, PermissionDenied, ReadOnlyFilesystem};
+    match (error.kind(), std::env::var(variable)) {
+        (NotFound | PermissionDenied | ReadOnlyFilesystem, Ok(directory)) => format!(
+            ". This service can write to {directory}. Another directory has to belong to its user, and needs \
+             ReadWritePaths= in the unit."
+        ),
+        _ => String::new(),
+    }
+}

@@ -3,13 +3,13 @@
 //! | on the page | here |
 //! |---|---|
 //! | 10.0.0.N, ports 6379 and 6380 | 127.0.10.N, and two free ports |
-//! | `/etc`, `/var`, `/usr/local`, `/backups` | the same paths below the machine's directory |
+//! | `/etc`, `/var`, `/usr/local`, `/lib/systemd`, `/backups` | the same paths below the machine's directory |
 //! | the program, and a newly built one | scripts that note which of the two they are, and become the server |
 //! | `ringslot` as a tool | always the new program, which the pages describe |
 //! | `systemctl` | a function of the shell that asks [`Machine::systemctl`] |
 //!
 //! The stand-in for systemd reads the unit that the page has installed, makes its `StateDirectory`, runs its `ExecStart`, waits
-//! for `READY=1`, and stops a node with SIGTERM. The unit's user, limits and sandbox are not tested.
+//! for `READY=1`, and stops a node with SIGTERM. The unit's user, limits and sandbox are left to `make test-packages`.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -190,7 +190,7 @@ impl Machine {
         let mut table = vec![("10.0.0.", "127.0.10.".to_owned())];
         table.extend(["6379", "6380"].into_iter().zip(self.network.ports.map(|port| port.to_string())));
         let below_root = |path| (path, format!("{}{path}", self.root.path().display()));
-        table.extend(["/etc/", "/var/", "/usr/local/", "/backups"].map(below_root));
+        table.extend(["/etc/", "/var/", "/usr/local/", "/lib/systemd/", "/backups"].map(below_root));
         let mut translated = String::new();
         while let Some((at, from, to)) =
             table.iter().filter_map(|(from, to)| Some((text.find(from)?, from, to))).min()
@@ -224,7 +224,8 @@ impl Machine {
         let setting =
             |name: &str| unit.lines().find_map(|line| line.strip_prefix(name)).expect("it is in the unit");
         assert_eq!(setting("Type="), "notify");
-        fs::create_dir_all(self.path("var/lib").join(setting("StateDirectory="))).expect("our own directory");
+        let state = self.path("var/lib").join(setting("StateDirectory="));
+        fs::create_dir_all(&state).expect("our own directory");
         let notify = self.path(&format!("{instance}.notify"));
         let _ = fs::remove_file(&notify);
         let socket = UnixDatagram::bind(&notify).expect("a free path");
@@ -234,7 +235,8 @@ impl Machine {
         let mut words = setting("ExecStart=").split(' ');
         let node = Command::new(words.next().expect("a split has a first part"))
             .args(words)
-            .current_dir(self.root.path())
+            .current_dir(setting("WorkingDirectory="))
+            .env("STATE_DIRECTORY", state)
             .env("NOTIFY_SOCKET", notify)
             .stdin(Stdio::null())
             .stdout(log.try_clone().expect("a second descriptor"))
