@@ -13,6 +13,9 @@ NODE_PACKAGES := ioredis@5.11.1 bullmq@6.7.12 redlock@4.2.0 socket.io@4.8.4 sock
 PYTHON_LINTERS := ruff==0.17.7 mypy==2.4.1
 # The programs of `make test-peers`: the name by which the tests know one, and its package in conda-forge.
 PEERS := valkey:valkey-server=9.1 redis_8:redis-server=8.8 redis_7:redis-server=7.2 helm:kubernetes-helm=4.2
+# For `make test-packages`: the release of Debian in its machines and its image, and the package of conda-forge with Compose.
+DEBIAN := bookworm
+COMPOSE := compose:docker-compose
 CARGO_FUZZ := cargo-fuzz@0.13.2
 
 # The local cluster: primaries, replicas of each, the first port, data cores of each node, the nodes' directory.
@@ -32,9 +35,11 @@ ADDRESS ?=
 PREFIX ?= /usr/local
 DESTDIR ?=
 # Where `make dist` puts the packages, and the program that it packs. Without one, deploy/pgo.sh builds the server.
-# `make soak` runs that program, too.
+# `make soak` and `make test-packages` run that program, too.
 DIST ?= target/dist
 BINARY ?=
+# The parts of `make test-packages`.
+PARTS ?= lintian service cluster image compose
 # A part of `make test`: the tests of a folder in crates/, or of files in tests/tests/. ONLY keeps the tests of the crate
 # that have this text in their names, or those of the suite whose names begin with it.
 CRATE ?=
@@ -69,6 +74,7 @@ TOOLS := $(abspath target/tools)
 PYTHON := $(abspath target/python)
 LINTERS := $(abspath target/linters)
 NODE := $(abspath target/node)
+ROOTS := $(abspath target/packages)
 FUZZ_TARGETS := $(notdir $(basename $(wildcard tests/fuzz/fuzz_targets/*.rs)))
 EXAMPLES := $(filter-out connection,$(sort $(notdir $(basename $(wildcard examples/python/*.py)))))
 
@@ -242,6 +248,29 @@ soak: compiler python node $(if $(BINARY),,build) ## Run real applications besid
 	RINGSLOT_BIN="$(abspath $(or $(BINARY),$(TARGET)/fast/ringslot))" "$(TARGET)/debug/soak" --settings "$(SETTING)" \
 	    --side-by-side $(TOGETHER) --minutes $(MINUTES) --megabytes $(MEGABYTES) --seed $(or $(SEED),1) \
 	    $(if $(EVENTS),--events "$(EVENTS)")
+
+# It needs root, and some minutes, so CI does not run it. All that it starts is in namespaces and cgroups of its own.
+.PHONY: test-packages
+test-packages: $(if $(BINARY),,build) ## Run the Debian package under systemd, and the image under Podman; needs root [BINARY PARTS]
+	@$(call install_missing,python3:python3 debootstrap:debootstrap systemd-nspawn:systemd-container lintian:lintian \
+	    dpkg-shlibdeps:dpkg-dev podman:podman crun:crun /usr/lib/podman/netavark:netavark iptables:iptables \
+	    /usr/lib/podman/aardvark-dns:aardvark-dns catatonit:catatonit ip:iproute2 redis-cli:redis-tools)
+	$(if $(filter compose,$(PARTS)),$(MAKE) --no-print-directory peers PEERS=$(COMPOSE))
+	sudo=""
+	[ "$$(id -u)" = 0 ] || sudo=sudo
+	mkdir -p "$(ROOTS)"
+	for root in image: machine:systemd,systemd-sysv,dbus,redis-tools; do
+	    folder="$(ROOTS)/$${root%%:*}" more="$${root#*:}"
+	    if [ "$$(cat "$$folder.installed" 2>/dev/null || true)" != "$(DEBIAN) $$more" ]; then
+	        echo "==> installing with debootstrap into $$folder: $(DEBIAN) $$more"
+	        $$sudo rm -rf --one-file-system "$$folder"
+	        $$sudo unshare --mount debootstrap --variant=minbase $${more:+--include=$$more} $(DEBIAN) "$$folder" >"$$folder.log" ||
+	            { tail "$$folder.log" >&2; exit 1; }
+	        echo "$(DEBIAN) $$more" >"$$folder.installed"
+	    fi
+	done
+	$$sudo python3 -B tests/deploy/installed.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" "$(ROOTS)" \
+	    "$(RINGSLOT_PEERS)/compose/bin/docker-compose" $(PARTS)
 
 .PHONY: test-samples
 test-samples: compiler ## Read the RDB files of redis/librdb, test/dumps [RINGSLOT_RDB_SAMPLES]
@@ -443,5 +472,8 @@ browser:
 
 .PHONY: clean
 clean: ## Remove all that was built and installed here; not the local cluster's data
+	@if [ -d "$(ROOTS)" ]; then
+	    $$([ "$$(id -u)" = 0 ] || echo sudo) rm -rf --one-file-system "$(ROOTS)"
+	fi
 	cargo clean
 	rm -rf target
