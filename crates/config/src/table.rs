@@ -195,7 +195,7 @@ table! {
     ReplPingReplicaPeriod => integer("repl-ping-replica-period", 1, I32_MAX, 10).alias("repl-ping-slave-period").used(),
     ListCompressDepth => integer("list-compress-depth", 0, I32_MAX, 0),
     RdbKeySaveDelay => integer("rdb-key-save-delay", I32_MIN, I32_MAX, 0).hidden().used(),
-    KeyLoadDelay => integer("key-load-delay", I32_MIN, I32_MAX, 0).hidden(),
+    KeyLoadDelay => integer("key-load-delay", I32_MIN, I32_MAX, 0).hidden().used(),
     ActiveExpireEffort => integer("active-expire-effort", 1, 10, 1),
     Hz => integer("hz", 0, I32_MAX, 10),
     MinReplicasToWrite => integer("min-replicas-to-write", 0, I32_MAX, 0).alias("min-slaves-to-write").used(),

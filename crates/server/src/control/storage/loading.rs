@@ -13,6 +13,7 @@ use crate::control::hub::env::Env;
 use crate::control::snapshot::spool::BLOCK;
 use canary::{is_planted, Bug};
 use commands::facts::LoadFacts;
+use config::Id;
 use futures_lite::future::try_zip;
 use node::{FromControl, KeysHere, Loaded, MAX_STRING};
 use rdb::dump::{seal, COMMON_VERSION};
@@ -22,9 +23,14 @@ use std::cell::{Cell, RefCell};
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 use transfer::apply::{Applier, Rules};
 use transfer::imports::OpenImports;
 use transfer::load::{Facts, Loader};
+
+/// With `key-load-delay`: the bytes that are read at a time, and the time between two looks at the directive.
+const DELAYED_BLOCK: usize = 16 << 10;
+const DELAY_STEP: Duration = Duration::from_millis(5);
 
 /// The load that is under way.
 #[derive(Default)]
@@ -316,8 +322,24 @@ impl Loading {
 
     /// Reads the next bytes of a file, from the position `at` on.
     pub(super) async fn read_block(&self, file: &Arc<DataFile>, at: u64) -> Result<Vec<u8>, String> {
-        let file = Arc::clone(file);
-        self.env.cx.spawn_io(move || file.read_at(at, BLOCK)).await.map_err(unreadable)
+        let (file, length) = (Arc::clone(file), self.await_next_block().await);
+        self.env.cx.spawn_io(move || file.read_at(at, length)).await.map_err(unreadable)
+    }
+
+    /// Waits until `key-load-delay` has passed for each key so far and for the next one. Returns how many bytes to read then.
+    async fn await_next_block(&self) -> usize {
+        // Tests slow a load down by this directive, and let it go on by CONFIG SET.
+        while let delay_us @ 1.. = self.env.config().number(Id::KeyLoadDelay) {
+            let due_ms = self.with_load(|load| {
+                let keys = load.loader.as_ref().map_or(0, Loader::keys);
+                load.started_ms + (keys + 1).saturating_mul(delay_us as u64) / 1000
+            });
+            if due_ms <= runtime::clock::unix_ms() {
+                return DELAYED_BLOCK;
+            }
+            self.env.cx.sleep(DELAY_STEP).await;
+        }
+        BLOCK
     }
 }
 
