@@ -399,6 +399,14 @@ impl Admin {
             let directory = directory.map_err(|error| failed("dir", commands::reason(&error)))?;
             next.set_working_directory(directory.as_os_str().as_encoded_bytes());
         }
+        // After the load, the AOF goes on with the files that were loaded, and finds them by these names.
+        let moves = [
+            ("dir", next.dir() != self.config.dir()),
+            ("dbfilename", next.dbfilename() != self.config.dbfilename()),
+        ];
+        if let Some((name, _)) = moves.into_iter().find(|(_, has_changed)| self.is_loading && *has_changed) {
+            return Err(failed(name, "the node is still loading its files".into()));
+        }
         if next.appendonly() && (!self.config.appendonly() || next.dir() != self.config.dir()) {
             let config = next.clone();
             if let Err(error) = cx.spawn_io(move || check_directory(&config)).await {
