@@ -59,6 +59,10 @@ SEEDS ?= 1000
 HOURS ?=
 # How many failovers `make test-failovers` forces, with sync commit and again without.
 FAILOVERS ?= 100
+# `make test-moments` runs only the cells that have this text in their names, or one of several with `;` between them.
+CELLS ?=
+# How often `make test-stops` stops a cluster, with snapshots alone and again with an AOF.
+STOPS ?= 20
 # `make soak`: its settings, whether they run at the same time, the minutes of each, the size of the data, and the only
 # events that are to happen.
 SETTING ?= standalone cluster sync
@@ -235,6 +239,17 @@ test-peers: compiler redis peers ## Run the tests with Valkey, newer versions of
 	export RUST_TEST_THREADS="$${RUST_TEST_THREADS:-$$((4 * $$(nproc)))}"
 	export NEXTEST_TEST_THREADS="$${NEXTEST_TEST_THREADS:-$$RUST_TEST_THREADS}"
 	$(call run_tests,--workspace --tests,--ignored peers::)
+
+.PHONY: test-moments
+test-moments: compiler redis namespaces ## Cross every event of a node with every background job [CELLS ENGINE]
+	@cargo build --workspace --test suites --bin ringslot
+	RINGSLOT_CELLS="$(CELLS)" cargo test --workspace --test suites -- --nocapture --ignored moments::
+
+.PHONY: test-stops
+test-stops: compiler redis ## Stop six nodes under writes in random orders, with snapshots and with an AOF [STOPS SEED ENGINE]
+	@cargo build --workspace --test suites --bin ringslot
+	export RINGSLOT_STOPS="$(STOPS)" RINGSLOT_SEED="$(or $(SEED),1)"
+	cargo test --workspace --test suites -- --nocapture whole_stops::
 
 .PHONY: test-failovers
 test-failovers: compiler redis namespaces ## Count lost writes in many failovers, with sync commit and without [FAILOVERS SEED]

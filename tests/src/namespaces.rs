@@ -35,7 +35,7 @@ fn run(namespace: &str, prepare: &str, test: impl FnOnce()) {
     let name = thread.name().expect("the thread of a test has the test's name");
     let output = Command::new("unshare")
         .args(["--user", "--map-root-user", namespace, "sh", "-c"])
-        .arg(format!("{prepare} && exec \"$0\" --exact \"$1\" --nocapture"))
+        .arg(format!("{prepare} && exec \"$0\" --exact \"$1\" --include-ignored --nocapture"))
         .arg(env::current_exe().expect("a running program has a path"))
         .arg(name)
         .env(INSIDE, "yes")

@@ -74,6 +74,7 @@ pub struct Setup {
     cores: usize,
     cluster: bool,
     config_file: bool,
+    is_up_while_loading: bool,
     /// What clients need, if the server's port is its TLS port.
     tls: Option<Credentials>,
     directives: Vec<(String, String)>,
@@ -88,6 +89,7 @@ impl Setup {
             cores: 1,
             cluster: false,
             config_file: false,
+            is_up_while_loading: false,
             tls: None,
             directives: Vec::new(),
             environment: Vec::new(),
@@ -160,6 +162,13 @@ impl Setup {
             }
         }
         panic!("{} did not start: {last}", self.program);
+    }
+
+    /// Starts the server at a port that [`free_port`] has given earlier, and that no server uses.
+    #[track_caller]
+    pub fn start_at(self, port: u16) -> Server {
+        launch(&self, port, TempDir::new("server"))
+            .unwrap_or_else(|log| panic!("{} did not start: {log}", self.program))
     }
 
     /// Returns the command that starts the server at `port` in `dir`.
@@ -256,6 +265,7 @@ fn launch(setup: &Setup, port: u16, dir: TempDir) -> Result<Server, String> {
         }
         let mut client = Client::connect(&server.address()).ok()?.with_deadline(Duration::from_secs(2));
         match client.try_call(&["PING"]).ok()? {
+            Value::Error(text) if setup.is_up_while_loading && text.starts_with("LOADING") => Some(Ok(())),
             Value::Error(text) if !text.starts_with("NOAUTH") && !text.starts_with("MISCONF") => None,
             _ => Some(Ok(())),
         }
@@ -397,6 +407,16 @@ impl Stopped {
         if let Ok(mut client) = Client::connect(&server.address()) {
             (0..2).for_each(|_| drop(client.try_call(&["INFO", "persistence"])));
         }
+        server
+    }
+
+    /// Starts the server again, and does not wait until it has loaded its data.
+    #[track_caller]
+    pub fn start_loading(self) -> Server {
+        let setup = Setup { is_up_while_loading: true, ..self.setup.clone() };
+        let mut server =
+            launch(&setup, self.port, self.dir).unwrap_or_else(|log| panic!("did not start again: {log}"));
+        server.setup = self.setup;
         server
     }
 

@@ -4,18 +4,18 @@
 //! The disks are small file systems in memory. Each test mounts them in a namespace of its own, so any user can run it.
 
 use ringslot_tests::client::{Client, ClientError};
+use ringslot_tests::disk::Disk;
 use ringslot_tests::namespaces::with_own_mounts;
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::{follow, info, wait_in_sync};
 use ringslot_tests::reply::Value;
-use ringslot_tests::server::{Server, Setup, TempDir};
+use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
 use rustix::process::{getrlimit, prlimit, Pid, Resource, Rlimit};
 use std::fs;
 use std::ops::Range;
 use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+
 use std::time::Duration;
 
 /// How long a node may take to notice that its disk works again. The machine may be busy.
@@ -31,72 +31,6 @@ const SNAPSHOT_REFUSAL: &str = "MISCONF Redis is configured to save RDB snapshot
                                 configured to report errors during writes if RDB snapshotting fails \
                                 (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the \
                                 RDB error.";
-
-/// A small file system. It is unmounted when it is dropped, so the server that uses it has to end before.
-struct Disk(TempDir);
-
-impl Disk {
-    /// Mounts a file system of this size.
-    fn mount(mib: usize) -> Disk {
-        let dir = TempDir::new("disk");
-        let size = format!("size={mib}m");
-        let status =
-            Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(dir.path()).status();
-        assert!(status.is_ok_and(|status| status.success()), "mount");
-        Disk(dir)
-    }
-
-    fn path(&self) -> &Path {
-        self.0.path()
-    }
-
-    /// Lets programs write to the file system, or only read.
-    fn remount(&self, how: &str) {
-        let options = format!("remount,{how}");
-        // Otherwise mount repeats the present options, and with them a user id that the namespace does not know.
-        let status = Command::new("mount")
-            .args(["--options-mode", "ignore", "-o", &options])
-            .arg(self.path())
-            .status();
-        assert!(status.is_ok_and(|status| status.success()), "remount {how}");
-    }
-
-    /// Takes space that [`Disk::free`] gives back.
-    fn occupy(&self, bytes: usize) {
-        fs::write(self.occupied(), vec![0; bytes]).expect("there is space");
-    }
-
-    /// Takes all space that is left, but for so many bytes.
-    fn fill_but_for(&self, bytes: usize) {
-        fs::write(self.occupied(), vec![0; MANY * VALUE]).expect_err("the disk is smaller");
-        let taken = fs::metadata(self.occupied()).expect("it was written").len();
-        self.occupy(taken as usize - bytes);
-    }
-
-    fn free(&self) {
-        fs::remove_file(self.occupied()).expect("it was written");
-    }
-
-    fn occupied(&self) -> PathBuf {
-        self.path().join("occupied")
-    }
-
-    /// Returns the settings of a node whose files are here.
-    fn setup(&self) -> Setup {
-        Setup::subject(2).with("dir", &self.path().display().to_string())
-    }
-}
-
-impl Drop for Disk {
-    fn drop(&mut self) {
-        // The kernel closes the files of a process that used io_uring some time after its end.
-        let unmount =
-            || Command::new("umount").arg(self.path()).output().is_ok_and(|output| output.status.success());
-        if wait::until(PATIENCE, || unmount().then_some(())).is_none() {
-            eprintln!("{} is still mounted", self.path().display());
-        }
-    }
-}
 
 /// Returns the value of a key. No snapshot can make it much shorter.
 fn value(number: usize) -> String {
