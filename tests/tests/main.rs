@@ -1,6 +1,7 @@
 //! The black-box suites. They are one program, so that they are linked once.
 
 mod access_clocks;
+mod acknowledgements;
 mod acl;
 mod acl_cluster;
 mod acl_links;

@@ -144,11 +144,12 @@ impl Core {
         let before = self.engine.gates;
         let (now_ms, sync) = (self.engine.now.unix_ms(), self.sync_gate());
         let is_read_only = settings.replica_read_only || sync == SyncGate::Replica;
+        let good_replicas = facts.replicas_within(self.engine.config.min_replicas_max_lag(), now_ms);
         self.engine.log.keep_slot_numbers(facts.sync.periods.stage() != Stage::Off && !facts.is_replica);
         self.engine.gates = Gates {
             sync,
             disk: facts.persistence.refusal(&self.engine.config).filter(|_| !facts.is_replica),
-            no_replicas: !facts.is_replica && facts.good_replicas < settings.min_replicas,
+            no_replicas: !facts.is_replica && good_replicas < settings.min_replicas,
             read_only: facts.is_replica && is_read_only,
             redirects: facts.is_replica && !self.engine.config.cluster_enabled(),
             stale: facts.is_replica && !facts.link_up && !settings.serve_stale_data,

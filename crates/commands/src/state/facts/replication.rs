@@ -19,6 +19,8 @@ pub struct ReplicationFacts {
     pub link_up: bool,
     /// Replicas that acknowledged within `min-replicas-max-lag`.
     pub good_replicas: u32,
+    /// The value of `min-replicas-max-lag` by which they were counted.
+    pub counted_lag_s: Option<u32>,
     /// The primary that this node follows, if any.
     pub primary: Option<PrimaryFacts>,
     /// The replicas that follow this node.
@@ -51,6 +53,18 @@ pub struct ReplicationFacts {
     pub persistence: PersistenceFacts,
     /// The state of sync commit.
     pub sync: SyncFacts,
+}
+
+impl ReplicationFacts {
+    /// Returns how many replicas have acknowledged within this many seconds. A core gets a new limit before the count that
+    /// belongs to it, and then counts for itself.
+    pub fn replicas_within(&self, lag_s: u32, now_ms: u64) -> u32 {
+        if self.counted_lag_s.is_none_or(|counted_s| counted_s == lag_s) {
+            return self.good_replicas;
+        }
+        let is_recent = |row: &ReplicaRow| now_ms.saturating_sub(row.heard_ms) <= u64::from(lag_s) * 1000;
+        self.replicas.iter().filter(|row| row.state == "online" && is_recent(row)).count() as u32
+    }
 }
 
 /// The data side of sync commit.

@@ -340,11 +340,20 @@ impl Replication {
         }
     }
 
+    /// Acknowledges unasked if an fsync has covered more than the primary knows. Clients may wait for that in WAITAOF.
+    pub fn acknowledge_fsync(&self) {
+        let on_disk = self.storage.fsynced().map(|fsynced| fsynced.offset);
+        if self.with_primary(|primary| primary.told_on_disk.get() != on_disk) {
+            self.acknowledge();
+        }
+    }
+
     fn send_acknowledgement(&self, held: Option<u64>) {
         if let Some(primary) =
             self.upstream.borrow().primary.as_ref().filter(|p| p.link == LinkState::Connected)
         {
             let on_disk = self.storage.fsynced().map(|fsynced| fsynced.offset);
+            primary.told_on_disk.set(on_disk);
             primary.tell(acknowledgement(self.log.offset(), on_disk, held));
         }
     }

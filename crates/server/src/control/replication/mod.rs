@@ -50,7 +50,6 @@ use super::snapshot::Snapshots;
 use super::storage::{Loading, Storage};
 use crate::messages::ToHub;
 use commands::facts::{FailoverState, LinkClient, LinkState, PrimaryFacts, ReplicaRow, ReplicationFacts};
-use config::Id;
 use replication::{ReplicaStage, Waits};
 use runtime::mailbox::Sender;
 use std::cell::RefCell;
@@ -160,7 +159,8 @@ impl Replication {
     pub fn facts(&self) -> ReplicationFacts {
         let (down, up, history) = (self.downstream.borrow(), self.upstream.borrow(), self.log.history());
         let now_ms = runtime::clock::unix_ms();
-        let max_lag_ms = self.env.config().number(Id::MinReplicasMaxLag) as u64 * 1000;
+        let max_lag_s = self.env.config().min_replicas_max_lag();
+        let max_lag_ms = u64::from(max_lag_s) * 1000;
         let good = |replica: &&Replica| {
             replica.feeder.stage() == ReplicaStage::Online && replica.feeder.lag_ms(now_ms) <= max_lag_ms
         };
@@ -182,6 +182,7 @@ impl Replication {
             load: self.loading.facts(),
             link_up: up.primary.as_ref().is_some_and(|primary| primary.link == LinkState::Connected),
             good_replicas: down.replicas.values().filter(good).count() as u32,
+            counted_lag_s: Some(max_lag_s),
             primary: up
                 .primary
                 .as_ref()

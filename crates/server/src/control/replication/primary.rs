@@ -6,6 +6,7 @@ use crate::control::stream::Stream;
 use commands::facts::{LinkClient, LinkState, PrimaryFacts};
 use runtime::control::Task;
 use runtime::mailbox::Sender;
+use std::cell::Cell;
 use transfer::apply::Applier;
 
 /// The primary that this node follows.
@@ -37,6 +38,8 @@ pub struct Primary {
     pub is_halted: bool,
     /// Bytes that the applier has got and not applied yet.
     pub unapplied: Vec<u8>,
+    /// The fsynced offset of the last acknowledgement.
+    pub told_on_disk: Cell<Option<u64>>,
     /// How many times in a row this node could not use the primary's data.
     pub useless: u32,
     /// What the link has told for sync commit.

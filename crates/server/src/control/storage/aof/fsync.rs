@@ -17,6 +17,7 @@ use runtime::clock::mono_us;
 use std::cell::RefCell;
 use std::io;
 use std::rc::Rc;
+use std::time::Duration;
 
 /// How often `appendfsync everysec` fsyncs the file, microseconds.
 const SYNC_EVERY_US: u64 = 1_000_000;
@@ -50,12 +51,21 @@ impl Fsyncs {
 }
 
 impl Storage {
+    /// Returns whether written bytes wait for an fsync that has not begun.
+    fn needs_fsync(&self, fsyncs: &Fsyncs, files: &AofFiles) -> bool {
+        !fsyncs.is_running() && !files.is_synced() && self.env.config().appendfsync() == AppendFsync::EverySec
+    }
+
+    /// Returns the time until the next fsync is due, if one is needed later. The tick after it would be too late for a client
+    /// that gives WAITAOF one second.
+    pub(super) fn until_fsync(&self, fsyncs: &Fsyncs, files: &AofFiles) -> Option<Duration> {
+        let left_us = fsyncs.next_us.saturating_sub(mono_us());
+        (left_us > 0 && self.needs_fsync(fsyncs, files)).then(|| Duration::from_micros(left_us))
+    }
+
     /// Begins an fsync if one is due.
     pub(super) fn begin_fsync_if_due(self: &Rc<Self>, writer: u64, fsyncs: &mut Fsyncs, files: &AofFiles) {
-        if fsyncs.is_running()
-            || files.is_synced()
-            || self.env.config().appendfsync() != AppendFsync::EverySec
-        {
+        if !self.needs_fsync(fsyncs, files) {
             return;
         }
         let begun_us = mono_us();

@@ -36,7 +36,7 @@ const RETRY: Duration = Duration::from_secs(1);
 /// What the writer does next.
 enum Next {
     Write(Batch),
-    /// Nothing until something is to be written, or the next tick.
+    /// Nothing until something is to be written, an fsync is due, or the next tick.
     Rest,
     /// The writer takes the result of the fsync that runs beside it, and waits for that if it has to.
     EndFsync,
@@ -139,6 +139,12 @@ impl Storage {
         self.tell_held();
     }
 
+    /// Tells the commit point and this node's primary how far the AOF is.
+    fn tell_progress(&self) {
+        self.feed_commit_point();
+        self.replication.get().acknowledge_fsync();
+    }
+
     /// Waits until the AOF, if there is one, has all changes up to this number, and until they are fsynced if it `syncs`. That
     /// fsync does not wait for its second.
     pub async fn await_aof(&self, number: u64, syncs: bool) {
@@ -177,7 +183,7 @@ impl Storage {
                 Next::Write(batch) => batch,
                 Next::EndFsync => {
                     match self.end_fsync(writer, &mut fsyncs, &mut files).await {
-                        true => self.feed_commit_point(),
+                        true => self.tell_progress(),
                         false => self.refuse_writes(writer).await,
                     }
                     continue;
@@ -185,7 +191,10 @@ impl Storage {
                 Next::Rest => {
                     self.begin_fsync_if_due(writer, &mut fsyncs, &files);
                     self.feed_commit_point();
-                    self.to_write.changed().await;
+                    match self.until_fsync(&fsyncs, &files) {
+                        Some(left) => self.env.cx.timeout(left, self.to_write.changed()).await.unwrap_or(()),
+                        None => self.to_write.changed().await,
+                    }
                     self.collect_changes().await;
                     continue;
                 }
@@ -197,7 +206,7 @@ impl Storage {
             match self.note_written(writer, &files, done.written) {
                 Outcome::Usual => {
                     let wait = group.end_sync(done.held_replies, sync_us).filter(|_| has_synced);
-                    self.feed_commit_point();
+                    self.tell_progress();
                     self.begin_fsync_if_due(writer, &mut fsyncs, &files);
                     if let Some(wait) = wait {
                         self.await_clients(wait, done.at_us).await;
@@ -208,7 +217,7 @@ impl Storage {
                 Outcome::Failed => self.refuse_writes(writer).await,
                 Outcome::Changed => {
                     // Replies wait for the disk again before the cores accept writes.
-                    self.feed_commit_point();
+                    self.tell_progress();
                     self.cores.tell();
                     self.snapshots.consider();
                 }
