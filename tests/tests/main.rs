@@ -18,6 +18,7 @@ mod beside_scripts;
 mod changes_under_load;
 mod check;
 mod client_filters;
+mod client_reports;
 mod clients;
 mod cluster;
 mod cluster_commands;

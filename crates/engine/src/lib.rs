@@ -549,14 +549,23 @@ impl Engine {
         }
         session.note_error(error);
         if let (CommandError::Denied(_), Some((index, _))) = (error, row) {
-            session.last_command = index;
+            if !session.in_exec {
+                session.last_command = index;
+            }
             commands::rights::log_denial(error, session, &self.facts.node, &self.config, self.now);
         }
         let arity = || match error {
             CommandError::WrongArity(name) => Table::standard().rows().position(|row| row.name == *name),
             _ => None,
         };
-        if let Some(index) = row.map(|(index, _)| index).or_else(|| Some(arity()? as u16)) {
+        // EXEC finds these errors itself in Redis, so they count as calls that have failed.
+        let has_run = |(_, row): &(u16, &Command)| {
+            row.name == "exec"
+                && [CommandError::without_multi("EXEC"), CommandError::exec_aborted()].contains(error)
+        };
+        if let Some((index, _)) = row.filter(has_run) {
+            self.count_call(index, false);
+        } else if let Some(index) = row.map(|(index, _)| index).or_else(|| Some(arity()? as u16)) {
             self.counters(index).rejected += 1;
         }
         session.spent_ns = 0;

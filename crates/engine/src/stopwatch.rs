@@ -111,7 +111,7 @@ impl Engine {
     }
 
     #[inline]
-    fn count_call(&mut self, index: u16, succeeded: bool) {
+    pub(crate) fn count_call(&mut self, index: u16, succeeded: bool) {
         self.facts.totals.commands += 1;
         let counters = self.counters(index);
         counters.calls += 1;

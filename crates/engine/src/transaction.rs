@@ -41,6 +41,8 @@ impl Engine {
                 let args = transaction.args(at);
                 let found = self.find(args);
                 slot = slot.or(found.slot());
+                // ACL LOG shows the client at EXEC, whichever command has run before.
+                session.last_command = index;
                 let (index, row) = found.row.expect("it was queued");
                 let request = Request {
                     row,

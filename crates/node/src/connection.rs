@@ -323,20 +323,16 @@ impl Connection {
         self.big.as_ref().is_some_and(|big| big.asked)
     }
 
-    /// Bytes received and not executed.
+    /// Bytes received and not executed. A value that the shell receives counts whole: its buffer is that long from the start.
     pub fn query_bytes(&self) -> usize {
-        self.input.len() + self.big.as_ref().map_or(0, |big| big.buffer.len())
+        let arriving =
+            self.big.as_ref().map_or(0, |big| if big.asked { big.whole } else { big.buffer.len() });
+        self.input.len() + self.partial.received_big_bytes() + arriving
     }
 
     /// Bytes that the client takes, about, as `maxmemory-clients` and CLIENT LIST count them.
     pub fn memory(&self) -> usize {
-        // The buffer of a value that the shell receives is as long as the value from the start.
-        let announced = self.big.as_ref().filter(|big| big.asked).map_or(0, |big| big.whole);
-        size_of::<Connection>()
-            + self.query_bytes()
-            + announced
-            + self.output_memory()
-            + self.session.memory()
+        size_of::<Connection>() + self.query_bytes() + self.output_memory() + self.session.memory()
     }
 
     fn output_memory(&self) -> usize {

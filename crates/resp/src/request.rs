@@ -261,6 +261,12 @@ impl Partial {
         unfinished.bigs.push(Arc::new(value));
     }
 
+    /// Returns how many bytes the big arguments have that are complete.
+    #[inline]
+    pub fn received_big_bytes(&self) -> usize {
+        self.0.as_deref().map_or(0, |unfinished| unfinished.bigs.iter().map(|big| big.len()).sum())
+    }
+
     /// Returns how many bytes of memory this uses, with big arguments.
     pub fn memory(&self) -> usize {
         self.0.as_deref().map_or(0, |unfinished| {

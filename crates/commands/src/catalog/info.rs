@@ -333,7 +333,7 @@ fn persistence(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
         report.field("current_save_eta_seconds", (elapsed_s / part - elapsed_s).ceil() as u64);
     }
     report.field("rdb_changes_since_last_save", totals.dirty.saturating_sub(facts.changes_saved));
-    report.field("rdb_bgsave_in_progress", u8::from(facts.save.is_some()));
+    report.field("rdb_bgsave_in_progress", u8::from(facts.save.is_some() || facts.is_feeding));
     report.field("rdb_last_save_time", facts.saved_ms / 1000);
     report.field("rdb_last_bgsave_status", Value::status(!facts.save_failed));
     report.field("rdb_last_bgsave_time_sec", seconds(facts.last_save_s));

@@ -22,6 +22,7 @@ pub use crate::error::DiskFault;
 
 use crate::state::core_ports::CorePorts;
 use crate::statistics::{Fullness, HotKeys, HubCounters, Latencies, SlotUses, Totals};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
 /// The version of Redis whose behaviour this node has.
@@ -86,6 +87,15 @@ pub struct NodeFacts {
     pub scale: Scale,
     /// The service manager that the node notifies: `systemd` or `upstart`; empty if there is none.
     pub supervisor: &'static str,
+    /// The id of the newest client.
+    pub last_client_id: Arc<AtomicU64>,
+}
+
+impl NodeFacts {
+    /// Returns the id for a new connection. It is higher than all that any core has given before.
+    pub fn new_client_id(&self) -> u64 {
+        self.last_client_id.fetch_add(1, Ordering::Relaxed) + 1
+    }
 }
 
 /// Figures that the shell reads from the operating system once a second.

@@ -6,7 +6,7 @@
 //!
 //! Nothing here touches a slot that is locked or lent (rule R11).
 
-use super::hand_over::is_blocked;
+use super::hand_over::is_shown_blocked;
 use super::missed::Missed;
 use super::Core;
 use crate::connection::Connection;
@@ -297,7 +297,7 @@ impl Core {
         totals.clients = self.connections.len() as u64;
         totals.paused_clients = self.parked.count(Queue::Gate) as u64;
         totals.own_keys = self.roles.own_keys.len() as u64;
-        let blocked = self.connections.values().filter(|c| is_blocked(c)).count() as u64;
+        let blocked = self.connections.values().filter(|c| is_shown_blocked(c)).count() as u64;
         totals.blocked_clients = blocked + totals.paused_clients;
         totals.timed_clients = self.blocked.count_timed() as u64;
         (totals.blocking_keys, totals.blocking_keys_on_deletion) = self.waiters.count_keys();

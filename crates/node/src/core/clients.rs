@@ -49,7 +49,7 @@ impl ClientsHere<'_> {
             memory: connection.memory(),
             flags: match () {
                 () if connection.close_after_replies => "c",
-                () if super::hand_over::is_blocked(connection) || is_paused => "b",
+                () if super::hand_over::is_shown_blocked(connection) || is_paused => "b",
                 () => "N",
             },
         }

@@ -25,6 +25,13 @@ pub(super) fn is_blocked(connection: &Connection) -> bool {
     }
 }
 
+/// Whether INFO and CLIENT LIST show a client as blocked. They also do while its SHUTDOWN waits, which nothing unblocks.
+pub(super) fn is_shown_blocked(connection: &Connection) -> bool {
+    let Whereabouts::Waiting(batch) = &connection.whereabouts else { return is_blocked(connection) };
+    let found = table().find(batch.commands.args(batch.next));
+    is_blocked(connection) || found.is_some_and(|(_, row)| row.name == "shutdown")
+}
+
 /// Returns the message for the control plane when a client stops waiting for its answer.
 pub(super) fn end_of_wait(connection: &Connection, with_error: bool) -> Option<ToControl> {
     let waits = matches!(connection.whereabouts, Whereabouts::Waiting(_));

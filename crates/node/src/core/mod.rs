@@ -148,7 +148,6 @@ pub struct Core {
     /// Connections that are gone and have commands left to run; and whether new ones wait for that.
     lingering: usize,
     accept_paused: bool,
-    next_client: u64,
     runnable: VecDeque<ConnId>,
     replying: Vec<ConnId>,
     scratch: input::Scratch,
@@ -246,7 +245,6 @@ impl Core {
             connections: HashMap::default(),
             lingering: 0,
             accept_paused: false,
-            next_client: 0,
             runnable: VecDeque::new(),
             replying: Vec::new(),
             scratch: input::Scratch::default(),
@@ -435,8 +433,7 @@ impl Core {
         refusal: Option<CommandError>,
     ) {
         self.engine.facts.totals.connections += 1;
-        self.next_client += 1;
-        let id = (self.next_client - 1) * u64::from(self.cores) + u64::from(self.id) + 1;
+        let id = self.engine.facts.node.new_client_id();
         let authenticated = !self.engine.config.users().need_login();
         let seat = Seat { core: self.id, conn: conn.0 };
         let session = Session { authenticated, seat, ..Session::new(id, peer, local, is_local) };

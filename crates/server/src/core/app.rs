@@ -165,6 +165,9 @@ impl App {
         if self.core.has_client_limit() {
             let clients = self.core.client_memory();
             self.core.set_clients_elsewhere(self.lines.exchange_client_memory(me, clients));
+        } else {
+            self.lines.forget_client_memory(me);
+            self.core.set_clients_elsewhere(node::ClientMemory::default());
         }
         used + elsewhere.used
     }

@@ -291,12 +291,25 @@ impl Lines {
             line.greediest_client.store(here.greediest, Ordering::Release);
         }
         let mut elsewhere = ClientMemory::default();
-        for (_, line) in self.lines.iter().enumerate().filter(|(other, _)| *other != core) {
+        for (other, line) in self.lines.iter().enumerate().filter(|(other, _)| *other != core) {
             // In this order: otherwise a client that has just been closed would be in the sum, and not be the greediest.
-            elsewhere.greediest = elsewhere.greediest.max(line.greediest_client.load(Ordering::Acquire));
+            let greediest = line.greediest_client.load(Ordering::Acquire);
+            // Of equal clients, those of the lower core go first. Otherwise each core would close enough for the whole node.
+            let head_start = i64::from(other < core && greediest > 0);
+            elsewhere.greediest = elsewhere.greediest.max(greediest + head_start);
             elsewhere.total += line.client_memory.load(Ordering::Relaxed);
         }
         elsewhere
+    }
+
+    /// Takes back what a core has told of its clients, so that a later limit does not begin with old figures.
+    pub fn forget_client_memory(&self, core: usize) {
+        let line = &self.lines[core];
+        for known in [&line.client_memory, &line.greediest_client] {
+            if known.load(Ordering::Relaxed) != 0 {
+                known.store(0, Ordering::Release);
+            }
+        }
     }
 
     /// Counts a tick of a core.

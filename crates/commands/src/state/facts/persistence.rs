@@ -9,6 +9,8 @@ pub struct PersistenceFacts {
     pub save: Option<WriteFacts>,
     /// Whether a snapshot begins as soon as nothing is in its way.
     pub save_is_scheduled: bool,
+    /// Whether a snapshot for a full synchronisation is being written.
+    pub is_feeding: bool,
     /// When the last snapshot was complete, in unix milliseconds. Before the first, this is when the node has started.
     pub saved_ms: u64,
     /// How long the last snapshot has taken, in seconds.

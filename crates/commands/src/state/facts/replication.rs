@@ -145,9 +145,6 @@ pub struct LinkClient {
 }
 
 impl LinkClient {
-    /// The ids of connections that this node makes begin here, far above those of the clients that connect to it.
-    pub const FIRST_OWN_ID: u64 = 1 << 48;
-
     /// Returns the link that a client begins with this command.
     pub fn of(session: &crate::state::Session, command: &'static str, since_ms: u64) -> LinkClient {
         let crate::state::Session { id, peer, local, name, user, .. } = session.clone();

@@ -133,7 +133,7 @@ impl Replication {
     /// Makes a new connection to the primary a client.
     pub(super) fn note_connected(&self, stream: &Stream) {
         let client = LinkClient {
-            id: LinkClient::FIRST_OWN_ID + self.env.new_number(),
+            id: self.env.node.new_client_id(),
             peer: stream.peer_addr().to_string().into(),
             local: stream.local_addr().to_string().into(),
             since_ms: runtime::clock::unix_ms(),

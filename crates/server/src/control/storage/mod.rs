@@ -106,6 +106,7 @@ impl Storage {
         PersistenceFacts {
             save: started_ms.map(|started_ms| WriteFacts { started_ms, keys, written }),
             save_is_scheduled: saves.is_wanted && started_ms.is_none(),
+            is_feeding: self.snapshots.purpose() == Some(Purpose::FullSync),
             saved_ms: saves.saved_ms,
             last_save_s: saves.last_save_s,
             save_failed: saves.refuses_writes,
