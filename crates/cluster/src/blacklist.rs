@@ -1,14 +1,12 @@
 //! Forgotten nodes (section 4). After CLUSTER FORGET on one node alone, the gossip of the others would bring the
-//! forgotten node back. So gossip may not add it for a minute, and every ping tells the others the same
+//! forgotten node back. So gossip may not add it for `cluster-blacklist-ttl`, and every ping tells the others the same
 //! (FORGOTTEN_NODE): one FORGET is enough among nodes of 7.2 and later. MEET still brings the node back.
 
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
 use crate::{LogLevel, NodeId};
 
-/// For how long CLUSTER FORGET keeps a node out.
-pub(crate) const BLACKLIST_TTL_S: u64 = 60;
-/// The longest time for which another node's message can keep a node out.
+/// The longest time for which another node's message can keep a node out, unless `cluster-blacklist-ttl` is longer.
 const MAX_TTL_S: u64 = 24 * 3600;
 /// How many nodes can be kept out. If there are more, the one whose time ends first is dropped. Each takes 56 bytes in
 /// every ping.
@@ -22,7 +20,7 @@ impl Cluster {
     pub(crate) fn blacklist_node(&mut self, now_ms: u64, id: NodeId, ttl_s: u64) {
         let now_s = now_ms / 1000;
         self.blacklist.retain(|_, &mut until_s| until_s >= now_s);
-        self.blacklist.insert(id, now_s + ttl_s.min(MAX_TTL_S));
+        self.blacklist.insert(id, now_s.saturating_add(ttl_s));
         if self.blacklist.len() > MAX_ENTRIES {
             let first = self.blacklist.iter().min_by_key(|&(_, until_s)| *until_s).map(|(&id, _)| id);
             if let Some(first) = first {
@@ -46,7 +44,7 @@ impl Cluster {
         let Some(key) = self.nodes.find(&id).filter(|&key| !is_ours(key)) else { return };
         let text = format!("Node {id} is forgotten, as told by {}", self.nodes[teller].label());
         self.log(LogLevel::Notice, text);
-        self.blacklist_node(now_ms, id, ttl_s);
+        self.blacklist_node(now_ms, id, ttl_s.min(MAX_TTL_S.max(self.settings.blacklist_ttl_s)));
         self.delete_node(key);
         self.todo.membership();
     }

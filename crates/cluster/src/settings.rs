@@ -48,6 +48,8 @@ pub struct Settings {
     pub no_failover: bool,
     /// `shutdown-timeout`: for how long the shell lets a primary that stops wait for a successor.
     pub shutdown_timeout_ms: u64,
+    /// `cluster-blacklist-ttl`: for how many seconds CLUSTER FORGET keeps a node out.
+    pub blacklist_ttl_s: u64,
     /// The port of ordinary clients; 0 if there is none.
     pub client_port: u16,
     /// The port of TLS clients; 0 if there is none.
@@ -113,6 +115,7 @@ impl Default for Settings {
             ping_replica_period_ms: 10_000,
             no_failover: false,
             shutdown_timeout_ms: 10_000,
+            blacklist_ttl_s: 60,
             client_port: 6379,
             tls_port: 0,
             tls_cluster: false,

@@ -4,7 +4,6 @@
 //! of slots return a routing version: the reply is sent once the shell has carried out all outputs and the data cores
 //! have applied that version (R3).
 
-use crate::blacklist::BLACKLIST_TTL_S;
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
 use crate::settings::BUS_PORT_OFFSET;
@@ -54,7 +53,7 @@ impl Cluster {
             return Err(ClusterError::ForgetPrimary);
         }
         let id = self.nodes[key].id;
-        self.blacklist_node(now_ms, id, BLACKLIST_TTL_S);
+        self.blacklist_node(now_ms, id, self.settings.blacklist_ttl_s);
         self.delete_node(key);
         self.todo.membership();
         self.finish_turn(now_ms);

@@ -352,6 +352,8 @@ impl Config {
         script_memory_limit: usize = ScriptMemoryLimit;
         /// After how many milliseconds of silence a node is suspected.
         cluster_node_timeout: u64 = ClusterNodeTimeout;
+        /// For how many seconds CLUSTER FORGET keeps a node out.
+        cluster_blacklist_ttl: u64 = ClusterBlacklistTtl;
         /// The milliseconds between pings to one node; 0 means half the node timeout.
         cluster_ping_interval: u64 = ClusterPingInterval;
         /// Ringslot only: the port for metrics, health and the console; 0 means none.

@@ -451,11 +451,14 @@ fn what_is_set_and_unused_is_told() {
 }
 
 /// For each directive with a missing feature, a value that needs the feature.
-const PROMISES: [(&str, &str); 10] = [
+const PROMISES: [(&str, &str); 13] = [
+    ("aof-disable-auto-gc", "yes"),
     ("aof-load-corrupt-tail-max-size", "100"),
+    ("aof-timestamp-enabled", "yes"),
     ("bind-source-addr", "10.0.0.1"),
     ("cluster-announce-client-port", "7000"),
     ("cluster-announce-client-tls-port", "7000"),
+    ("cluster-compatibility-sample-ratio", "100"),
     ("hash-seed", "seed"),
     ("oom-score-adj", "yes"),
     ("rdma-port", "6379"),

@@ -123,6 +123,24 @@ fn forgetting_on_one_node_is_enough_and_lasts_a_minute() {
 }
 
 #[test]
+fn a_node_stays_forgotten_for_as_long_as_is_configured() {
+    let mut world = World::formed(4);
+    let id = world.id(3);
+    world.kill(3);
+    let settings = Settings { blacklist_ttl_s: 600, ..world.members[0].settings.clone() };
+    world.with_node(0, |cluster, now| {
+        cluster.set_settings(settings, now);
+        cluster.forget(now, id.as_bytes()).unwrap()
+    });
+    world.run_for(90_000);
+    for index in 0..3 {
+        world.with_node(index, |cluster, now| {
+            cluster.forget(now, id.as_bytes()).expect("it is still kept out")
+        });
+    }
+}
+
+#[test]
 fn a_node_that_comes_back_at_another_address_is_found() {
     let mut world = World::formed(3);
     let id = world.id(2);

@@ -24,6 +24,7 @@ pub(super) fn settings(config: &Config, bus_port: u16, core_ports: CorePorts) ->
         ping_replica_period_ms: u64::from(config.repl_ping_replica_period()) * 1000,
         no_failover: config.cluster_replica_no_failover(),
         shutdown_timeout_ms: u64::from(config.shutdown_timeout()) * 1000,
+        blacklist_ttl_s: config.cluster_blacklist_ttl(),
         client_port: config.port(),
         tls_port: config.tls_port(),
         tls_cluster: config.tls_cluster(),
