@@ -1,5 +1,7 @@
 //! Tests `cluster-core-ports`: cluster clients find the port of each slot's core, and send their commands there.
 
+mod every_address;
+
 use std::net::TcpListener;
 use std::process::Command;
 use std::time::Duration;
@@ -208,7 +210,10 @@ fn a_redirection_names_only_listed_ports() {
     let (target_port, _target) = (target.port(), target.crash());
     wait::until(AGREE, || client.call(&["CLUSTER", "NODES"]).text().contains("disconnected").then_some(()))
         .expect("the link is closed");
-    assert_eq!(client.call(&["GET", "d"]), moved(target_port), "after CLUSTER NODES");
+    assert_eq!(client.call(&["GET", "d"]), moved(bases[1]), "after CLUSTER NODES by cores");
+    client.call(&["CLIENT", "SETINFO", "lib-name", "redis-py"]).ok();
+    client.call(&["CLUSTER", "NODES"]);
+    assert_eq!(client.call(&["GET", "d"]), moved(target_port), "after CLUSTER NODES by nodes");
     assert_eq!(Client::to_port(bases[0]).call(&["GET", "d"]), moved(bases[1]));
 }
 

@@ -124,4 +124,6 @@ pub use routing::{ClusterState, RoutingMap, RoutingNode, UNASSIGNED};
 pub use settings::{EndpointType, Seed, Settings};
 pub use sync::{Member, Progress, SyncOrders, SyncReport, SyncRole, SyncStatus, Term};
 pub use takeover::{ImportError, Takeover, LEASE_MS};
-pub use views::{Direction, LinkView, NodeHealth, NodeView, ShardNodeView, ShardView, SlotRangeView, HELP};
+pub use views::{
+    Direction, Lines, LinkView, NodeHealth, NodeView, ShardNodeView, ShardView, SlotRangeView, HELP,
+};

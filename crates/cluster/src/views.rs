@@ -12,8 +12,8 @@ use crate::nodes::{Node, NodeKey};
 use crate::{
     ClientKind, ClusterError, ClusterState, CorePorts, EndpointType, Family, NodeFlags, NodeId, ShardId,
 };
-use slot::{Slot, SlotRange, SLOTS};
-use std::collections::BTreeMap;
+use slot::{Slot, SlotRange, SlotSet, SLOTS};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 /// One range in the reply to CLUSTER SLOTS.
@@ -143,6 +143,20 @@ pub(crate) enum Reader {
     File,
     /// A client of this kind.
     Client(ClientKind),
+    /// A client that takes the core at this port for a node. Only one line of CLUSTER NODES `may_be_myself`.
+    OfCore { client: ClientKind, port: u16, may_be_myself: bool },
+}
+
+/// How CLUSTER NODES and CLUSTER REPLICAS list a node whose cores have ports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lines {
+    /// In one line, with its ordinary port.
+    ByNode,
+    /// In a line for each port that CLUSTER SLOTS names.
+    ByCore {
+        /// The core of this node at whose port the client asks.
+        asked: Option<u8>,
+    },
 }
 
 impl Cluster {
@@ -153,26 +167,53 @@ impl Cluster {
 
     /// CLUSTER NODES.
     pub fn nodes_text_for(&self, client: ClientKind) -> String {
-        let mut out = String::new();
-        for (key, node) in self.nodes.iter() {
-            self.describe(&mut out, key, node, Reader::Client(client));
-            out.push('\n');
-        }
-        out
+        self.nodes_text_in(client, Lines::ByNode)
+    }
+
+    /// CLUSTER NODES, in such lines.
+    pub fn nodes_text_in(&self, client: ClientKind, lines: Lines) -> String {
+        let all = self.nodes.iter().flat_map(|(key, node)| self.lines_of(key, node, client, lines));
+        all.map(|line| line + "\n").collect()
     }
 
     /// CLUSTER REPLICAS. Returns lines like those of CLUSTER NODES.
     pub fn replicas(&self, id: &[u8], client: ClientKind) -> Result<Vec<String>, ClusterError> {
+        self.replicas_in(id, client, Lines::ByNode)
+    }
+
+    /// CLUSTER REPLICAS, in such lines.
+    pub fn replicas_in(
+        &self,
+        id: &[u8],
+        client: ClientKind,
+        lines: Lines,
+    ) -> Result<Vec<String>, ClusterError> {
         let key = self.node_of(id).ok_or_else(|| ClusterError::unknown_node(id))?;
         if self.nodes[key].is_replica() {
             return Err(ClusterError::NotAPrimary);
         }
-        let describe = |(key, node): (NodeKey, &Node)| {
+        let replicas = self.replicas_by_name(key).into_iter();
+        Ok(replicas.flat_map(|(key, node)| self.lines_of(key, node, client, lines)).collect())
+    }
+
+    /// Returns the lines of one node for a client.
+    fn lines_of(&self, key: NodeKey, node: &Node, client: ClientKind, lines: Lines) -> Vec<String> {
+        let line = |reader: Reader| {
             let mut line = String::new();
-            self.describe(&mut line, key, node, Reader::Client(client));
+            self.describe(&mut line, key, node, reader);
             line
         };
-        Ok(self.replicas_by_name(key).into_iter().map(describe).collect())
+        let Lines::ByCore { asked } = lines else { return vec![line(Reader::Client(client))] };
+        let served = &node.replica_of().map_or(node, |primary| &self.nodes[primary]).slots;
+        let ports: BTreeSet<u16> =
+            served.iter().map_while(|slot| node.core_ports.of_slot(slot, client)).collect();
+        let Some(&first) = ports.first() else { return vec![line(Reader::Client(client))] };
+        // Tools ask each address for its own line, and add up the slots of these lines.
+        let own = asked
+            .and_then(|core| node.core_ports.of(core))
+            .filter(|port| ports.contains(port))
+            .unwrap_or(first);
+        ports.iter().map(|&port| line(Reader::OfCore { client, port, may_be_myself: port == own })).collect()
     }
 
     /// CLUSTER COUNT-FAILURE-REPORTS.
@@ -370,7 +411,7 @@ impl Cluster {
 
     /// Writes the line of one node in CLUSTER NODES. For nodes.conf the line has more fields.
     pub(crate) fn describe(&self, out: &mut String, key: NodeKey, node: &Node, reader: Reader) {
-        let is_myself = key == self.myself;
+        let is_myself = key == self.myself && !matches!(reader, Reader::OfCore { may_be_myself: false, .. });
         let mut put = |text: std::fmt::Arguments| {
             out.write_fmt(text).expect("a String takes whatever is written to it");
         };
@@ -380,6 +421,9 @@ impl Cluster {
                 node.client_addresses.address(client.family, &node.ip),
                 client.port(node.port, node.tls_port),
             ),
+            Reader::OfCore { client, port, .. } => {
+                (node.client_addresses.address(client.family, &node.ip), port)
+            }
         };
         put(format_args!("{} {ip}:{}@{}", node.id, port, node.bus_port));
         if reader == Reader::File {
@@ -401,13 +445,22 @@ impl Cluster {
         let flags = node.flags().with_if(is_myself, NodeFlags::MYSELF).names();
         let primary_id = primary.map_or("-", |primary| primary.id.as_str());
         let epoch = primary.unwrap_or(node).config_epoch;
-        let is_connected = is_myself || self.is_linked(key);
+        let is_connected = key == self.myself || self.is_linked(key);
         let link = if is_connected { "connected" } else { "disconnected" };
         put(format_args!(
             " {flags} {primary_id} {} {} {epoch} {link}",
             node.ping_sent_ms, node.pong_received_ms
         ));
-        for ends in node.slots.ranges() {
+        let of_core: Option<SlotSet> = match reader {
+            Reader::OfCore { client, .. } => Some(
+                node.slots
+                    .iter()
+                    .filter(|&slot| node.core_ports.of_slot(slot, client) == Some(port))
+                    .collect(),
+            ),
+            _ => None,
+        };
+        for ends in of_core.as_ref().unwrap_or(&node.slots).ranges() {
             put(format_args!(" {}", range(ends)));
         }
         if is_myself {

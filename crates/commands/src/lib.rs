@@ -57,6 +57,6 @@ pub use resp::write_command;
 pub use state::command_log;
 pub use state::subscribers::Published;
 pub use state::transaction::{RunsAt, Transaction, Watched, WatchedKey};
-pub use state::{acl_log, core_ports, facts, functions, subscribers, tracking};
+pub use state::{acl_log, core_ports, facts, functions, repeats, subscribers, tracking};
 pub use state::{script_name, ReplyMode, ScriptName, Scripts, Session, StreamErrors};
 pub use statistics::{LatencyEvent, LatencyEvents};

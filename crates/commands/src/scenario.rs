@@ -281,6 +281,7 @@ impl MiniNode {
                     session: &self.session,
                     config: &self.config,
                     now: self.now,
+                    repeats: &Default::default(),
                     action: None,
                 };
                 let result = handler(&mut cx, args, reply);

@@ -9,6 +9,7 @@ pub(crate) mod event_topics;
 pub mod facts;
 pub mod functions;
 mod key_filter;
+pub mod repeats;
 pub(crate) mod scripts;
 pub(crate) mod secrets;
 pub(crate) mod session;

@@ -121,7 +121,14 @@ impl Engine {
         self.run_as(session, reply, args, found, at_once(), |cx, reply| {
             let (facts, session) = (&*cx.facts.replication, &*cx.session);
             handler(
-                &mut ReplicationExec { facts, session, config: cx.config, now: cx.now, action: None },
+                &mut ReplicationExec {
+                    facts,
+                    session,
+                    config: cx.config,
+                    now: cx.now,
+                    repeats: &cx.facts.node.repeats,
+                    action: None,
+                },
                 args,
                 reply,
             )

@@ -11,7 +11,7 @@
 
 use super::Engine;
 use commands::functions::Library;
-use commands::CommandError;
+use commands::{CommandError, Session};
 use rdb::dump::{open, open_with_optional_checksum, seal, COMMON_VERSION};
 use rdb::file::read_functions;
 use resp::{Args, Reply};
@@ -48,10 +48,11 @@ impl Engine {
     pub(crate) fn load_library(
         &mut self,
         scripting: &mut Scripting,
-        is_from_primary: bool,
+        session: &Session,
         args: Args<'_>,
         reply: &mut Reply,
     ) -> Result<(), CommandError> {
+        let is_from_primary = session.stream.is_some();
         let mut replaces = is_from_primary;
         for option in args.iter().take(args.len() - 1).skip(2) {
             if !option.eq_ignore_ascii_case(b"replace") {
@@ -64,7 +65,10 @@ impl Engine {
             return Err(CommandError::no_function_code());
         }
         let mut name = String::new();
+        let repeats = Arc::clone(&self.facts.node.repeats);
+        let mut attempt = repeats.attempt(session, args);
         self.change_libraries(scripting, |scripting| {
+            let replaces = replaces || attempt.is_repeat(has_library(scripting, code));
             name = run_library(scripting, code, replaces, is_from_primary)?;
             Ok(())
         })?;
@@ -76,7 +80,7 @@ impl Engine {
     pub(crate) fn restore_libraries(
         &mut self,
         scripting: &mut Scripting,
-        is_from_primary: bool,
+        session: &Session,
         args: Args<'_>,
         reply: &mut Reply,
     ) -> Result<(), CommandError> {
@@ -87,14 +91,18 @@ impl Engine {
         if args.len() == 4 && !is(b"flush") && !is(b"append") && !is(b"replace") {
             return Err(CommandError::bad_restore_policy());
         }
+        let is_from_primary = session.stream.is_some();
         let open = if is_from_primary { open_with_optional_checksum } else { open };
         let payload = open(args.get(2)).map_err(|_| CommandError::bad_functions_payload())?;
         let codes = read_functions(payload).map_err(|_| CommandError::not_a_function())?;
+        let repeats = Arc::clone(&self.facts.node.repeats);
+        let mut attempt = repeats.attempt(session, args);
         self.change_libraries(scripting, |scripting| {
             if is(b"flush") {
                 scripting.remove_libraries();
             }
-            let replaces = is(b"replace") || is_from_primary;
+            let is_made = codes.iter().all(|code| has_library(scripting, code));
+            let replaces = is(b"replace") || is_from_primary || attempt.is_repeat(is_made);
             codes
                 .iter()
                 .try_for_each(|code| run_library(scripting, code, replaces, is_from_primary).map(drop))
@@ -195,6 +203,11 @@ impl Engine {
         }
         Ok(())
     }
+}
+
+/// Returns whether a library has exactly this code.
+fn has_library(scripting: &Scripting, code: &[u8]) -> bool {
+    scripting.libraries().any(|library| *library.code == *code)
 }
 
 /// Returns the error that a client gets for a library.

@@ -371,11 +371,11 @@ impl Engine {
             ScriptCall::LoadLibrary | ScriptCall::RestoreLibraries => {
                 match call {
                     ScriptCall::LoadLibrary => {
-                        self.load_library(scripting, session.stream.is_some(), args, reply)?;
+                        self.load_library(scripting, session, args, reply)?;
                         // A replica may have got the library with a snapshot.
                         self.effects.log(&[b"FUNCTION", b"LOAD", b"REPLACE", args.get(args.len() - 1)]);
                     }
-                    _ => self.restore_libraries(scripting, session.stream.is_some(), args, reply)?,
+                    _ => self.restore_libraries(scripting, session, args, reply)?,
                 }
                 self.effects.dirty += 1;
                 self.log_effects(session.db, args);

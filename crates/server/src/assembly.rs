@@ -221,6 +221,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         scripts: Default::default(),
         audience: Arc::default(),
         functions: Default::default(),
+        repeats: Arc::default(),
         last_client_id: Arc::default(),
         command_logs: Arc::default(),
         migrations: Arc::default(),

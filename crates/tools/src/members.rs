@@ -7,7 +7,7 @@ use crate::client::{Address, Client, Login};
 use cluster::{ListedNode, NodeFlags};
 use resp::Response;
 use slot::{Slot, SlotRange, SlotSet};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::time::{Duration, Instant};
 
@@ -76,6 +76,7 @@ pub fn primaries(client: &mut Client) -> Result<Option<Vec<Primary>>, Box<dyn Er
         Response::Error(error) if error.contains("cluster support disabled") => return Ok(None),
         other => return Err(format!("{} answers CLUSTER NODES with {other:?}", client.address()).into()),
     };
+    let text = by_whole_nodes(client, text)?;
     let all = ListedNode::parse_all(&text);
     let all = all.ok_or_else(|| format!("{} describes its cluster in an unknown way", client.address()))?;
     let with_replicas = |primary: Primary| {
@@ -86,9 +87,20 @@ pub fn primaries(client: &mut Client) -> Result<Option<Vec<Primary>>, Box<dyn Er
     Ok(Some(all.iter().filter_map(|node| primary(node, client.address())).map(with_replicas).collect()))
 }
 
+/// Returns a reply to CLUSTER NODES with one line for each node. The port of a core lists cores, until the client names itself.
+fn by_whole_nodes(client: &mut Client, text: String) -> Result<String, Box<dyn Error>> {
+    let mut ids = BTreeSet::new();
+    if text.lines().filter_map(ListedNode::parse).all(|node| ids.insert(node.id.to_owned())) {
+        return Ok(text);
+    }
+    client.call(&["CLIENT", "SETINFO", "LIB-NAME", "ringslot"])?;
+    client.text(&["CLUSTER", "NODES"])
+}
+
 /// Returns the slots of a cluster node, or those of its primary if it is a replica.
 pub fn slots_of_shard(client: &mut Client) -> Result<SlotSet, Box<dyn Error>> {
     let text = client.text(&["CLUSTER", "NODES"])?;
+    let text = by_whole_nodes(client, text)?;
     let nodes: Vec<ListedNode<'_>> = text.lines().filter_map(ListedNode::parse).collect();
     let its_primary =
         nodes.iter().find(|node| node.flags.has(NodeFlags::MYSELF)).and_then(|node| node.primary);

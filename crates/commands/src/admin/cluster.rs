@@ -387,14 +387,16 @@ fn info(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
 
 /// CLUSTER NODES
 fn nodes(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    reply.verbatim("txt", cx.cluster.nodes_text_for(cx.session.kind()).as_bytes());
+    reply.verbatim("txt", cx.cluster.nodes_text_in(cx.session.kind(), cx.session.node_lines()).as_bytes());
     Ok(())
 }
 
 /// CLUSTER REPLICAS node-id, or by its older name CLUSTER SLAVES
 fn replicas(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
-    let lines =
-        cx.cluster.replicas(args.get(2), cx.session.kind()).map_err(|error| CommandError::cluster(&error))?;
+    let lines = cx
+        .cluster
+        .replicas_in(args.get(2), cx.session.kind(), cx.session.node_lines())
+        .map_err(|error| CommandError::cluster(&error))?;
     reply.array(lines.len());
     for line in lines {
         reply.bulk(line.as_bytes());
@@ -424,7 +426,7 @@ fn myshardid(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result
 /// CLUSTER SLOTS
 fn slots(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     let ranges = cx.cluster.slots(cx.session.family());
-    let ranges = divide_slots(ranges, cx.session.kind());
+    let ranges = if cx.session.may_see_cores() { divide_slots(ranges, cx.session.kind()) } else { ranges };
     reply.array(ranges.len());
     for view in ranges {
         reply.array(2 + view.nodes.len());
@@ -452,7 +454,7 @@ fn write_node(reply: &mut Reply, node: &NodeView, client: cluster::ClientKind) {
 /// CLUSTER SHARDS
 fn shards(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     let shards = cx.cluster.shards(cx.session.family());
-    let shards = divide_shards(shards, cx.session.kind());
+    let shards = if cx.session.may_see_cores() { divide_shards(shards, cx.session.kind()) } else { shards };
     reply.array(shards.len());
     for shard in shards {
         reply.map(2);

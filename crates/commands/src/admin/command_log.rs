@@ -76,9 +76,10 @@ fn get(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
             .ok_or_else(CommandError::bad_slow_log_count)?,
     };
     let log = cx.facts.node.command_logs.open(kind(args.try_get(3))?, cx.config);
-    let count = count.min(log.entries.len());
-    reply.array(count);
-    for entry in log.entries.iter().take(count) {
+    let shown: Vec<_> =
+        log.entries.iter().filter(|entry| cx.session.asks_for_core(entry.core)).take(count).collect();
+    reply.array(shown.len());
+    for entry in shown {
         reply.array(6);
         reply.integer(entry.id);
         reply.integer(entry.ended_s as i64);
@@ -93,7 +94,8 @@ fn get(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
 
 /// COMMANDLOG LEN type, and SLOWLOG LEN
 fn len(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
-    reply.integer(cx.facts.node.command_logs.len(kind(args.try_get(2))?, cx.config) as i64);
+    let log = cx.facts.node.command_logs.open(kind(args.try_get(2))?, cx.config);
+    reply.integer(log.entries.iter().filter(|entry| cx.session.asks_for_core(entry.core)).count() as i64);
     Ok(())
 }
 

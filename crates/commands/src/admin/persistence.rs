@@ -29,9 +29,16 @@ pub const TABLE: &[Command] = &[
     ]),
 ];
 
+/// Returns whether a command is refused because a job of its kind `runs`. The ports of other cores may repeat the command that
+/// has begun the job. A repeated save gets a snapshot of its own behind that one, which may lack the client's last writes.
+fn is_in_the_way(cx: &ReplicationExec<'_>, args: Args<'_>, runs: bool) -> bool {
+    let is_repeat = cx.repeats.attempt(cx.session, args).is_repeat(runs);
+    runs && !is_repeat
+}
+
 /// SAVE
-fn save(cx: &mut ReplicationExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    if cx.facts.persistence.save.is_some() {
+fn save(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+    if is_in_the_way(cx, args, cx.facts.persistence.save.is_some()) {
         return Err(CommandError::save_in_progress());
     }
     cx.action = Some(ReplicationAction::Save { waits: true });
@@ -57,7 +64,7 @@ fn bgsave(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) -> Re
         cx.action = Some(ReplicationAction::CancelSave);
         return Ok(());
     }
-    if facts.save.is_some() {
+    if is_in_the_way(cx, args, facts.save.is_some()) {
         return Err(CommandError::save_in_progress());
     }
     let rewrites = facts.journal.as_ref().is_some_and(|journal| journal.rewrite.is_some());
@@ -79,12 +86,13 @@ fn lastsave(cx: &mut ReplicationExec<'_>, _: Args<'_>, reply: &mut Reply) -> Res
 }
 
 /// BGREWRITEAOF
-fn bgrewriteaof(cx: &mut ReplicationExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
+fn bgrewriteaof(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let facts = &cx.facts.persistence;
-    if facts.journal.as_ref().is_some_and(|journal| journal.rewrite.is_some()) {
+    let rewrites = facts.journal.as_ref().is_some_and(|journal| journal.rewrite.is_some());
+    if is_in_the_way(cx, args, rewrites) {
         return Err(CommandError::rewrite_in_progress());
     }
-    cx.action = Some(ReplicationAction::RewriteJournal);
+    cx.action = (!rewrites).then_some(ReplicationAction::RewriteJournal);
     reply.simple(match facts.save.is_some() || cx.session.in_exec {
         true => "Background append only file rewriting scheduled",
         false => "Background append only file rewriting started",

@@ -128,6 +128,9 @@ fn finish(cx: &mut Exec<'_>, args: Args<'_>, gathered: Gathered, reply: &mut Rep
     let figures_of = |slot: Slot| &gathered.slots[slot.index()];
     let mut slots: Vec<Slot> =
         Slot::all().filter(|slot| map.is_some_and(|map| is_ours(map, *slot))).collect();
+    if let Some(core) = cx.session.only_core() {
+        slots.retain(|slot| slot::home_of(*slot, cx.facts.node.cores) == core);
+    }
     match request {
         Request::Range(first, last) => slots.retain(|slot| (first..=last).contains(slot)),
         Request::Ranked { by, limit, descending } => {

@@ -66,10 +66,15 @@ pub const TABLE: &[Command] = &[
 /// FUNCTION DELETE library-name
 fn delete(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let functions = &cx.facts.node.functions;
+    let mut attempt = cx.facts.node.repeats.attempt(cx.session, args);
     loop {
         let (libraries, version) = functions.all();
         let others = libraries.iter().filter(|library| library.name.as_bytes() != args.get(2));
         let others: Vec<Library> = others.cloned().collect();
+        if attempt.is_repeat(others.len() == libraries.len()) {
+            reply.ok();
+            return Ok(());
+        }
         // The snapshot before a stream may lack the library already.
         if others.len() == libraries.len() && cx.session.stream.is_none() {
             return Err(CommandError::no_library());

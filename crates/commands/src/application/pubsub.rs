@@ -195,16 +195,24 @@ fn list(cx: &mut Exec<'_>, shard: bool, args: Args<'_>, reply: &mut Reply) -> Re
     }
     let pattern = args.try_get(2);
     let is_wanted = |name: &[u8]| pattern.is_none_or(|pattern| config::glob::matches(pattern, name));
-    let names = cx.facts.node.audience.names(shard, is_wanted);
+    let names = cx.facts.node.audience.names(shard, |name| is_wanted(name) && (!shard || is_shown(cx, name)));
     reply.array(names.len());
     names.iter().for_each(|name| reply.bulk(name));
     Ok(())
 }
 
+/// Returns whether a client is shown a shard channel. The port of a core shows the channels of that core's slots.
+fn is_shown(cx: &Exec<'_>, channel: &[u8]) -> bool {
+    cx.session
+        .only_core()
+        .is_none_or(|core| core == slot::home_of(slot::slot_of(channel), cx.facts.node.cores))
+}
+
 /// PUBSUB NUMPAT
 fn numpat(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    let [_, patterns, _] = cx.facts.node.audience.counts();
-    reply.integer(patterns as i64);
+    let audience = &cx.facts.node.audience;
+    let [_, patterns, _] = audience.counts();
+    reply.integer(cx.session.only_core().map_or(patterns, |core| audience.patterns_of(core)) as i64);
     Ok(())
 }
 
@@ -224,7 +232,12 @@ fn count(cx: &mut Exec<'_>, shard: bool, args: Args<'_>, reply: &mut Reply) {
     reply.array((args.len() - 2) * 2);
     for channel in args.from(2).iter() {
         reply.bulk(channel);
-        reply.integer(cx.facts.node.audience.subscribers(shard, channel) as i64);
+        let count = match cx.session.only_core() {
+            Some(core) if !shard => cx.facts.node.audience.subscribers_on(core, channel),
+            _ if !is_shown(cx, channel) => 0,
+            _ => cx.facts.node.audience.subscribers(shard, channel),
+        };
+        reply.integer(count as i64);
     }
 }
 

@@ -213,6 +213,8 @@ pub struct ReplicationExec<'a> {
     pub config: &'a config::Config,
     /// The time.
     pub now: Now,
+    /// The changes that clients have sent to the ports of cores.
+    pub repeats: &'a crate::state::repeats::Repeats,
     /// The task for the shell.
     pub action: Option<ReplicationAction>,
 }

@@ -66,12 +66,17 @@ impl Effects {
 
 fn publish(happened: &Happened, node: &NodeFacts, heard: Heard, pushes: &mut Vec<Arc<Push>>) {
     let Happened { event, db, key } = happened;
-    let name = event.name().as_bytes();
+    let (name, before) = (event.name().as_bytes(), pushes.len());
     if event.class() & heard.by_key != 0 {
         node.audience.publish(false, &channel(b"__keyspace@", *db, key), name, pushes);
     }
     if event.class() & heard.by_event != 0 {
         node.audience.publish(false, &channel(b"__keyevent@", *db, name), key, pushes);
+    }
+    if !node.core_ports.is_empty() {
+        // Programs subscribe at every address, and expect each event once.
+        let home = slot::home_of(slot::slot_of(key), node.cores);
+        pushes[before..].iter_mut().for_each(|push| Arc::make_mut(push).of_core = Some(home));
     }
 }
 

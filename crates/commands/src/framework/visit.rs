@@ -92,12 +92,12 @@ impl Visit<'_> {
 
     /// Returns the only core whose keys the client asks for, if the client is connected to the port of one core.
     pub fn only_core(&self) -> Option<u8> {
-        self.facts.node.core_ports.core_at(&self.session.local)
+        self.session.only_core()
     }
 
     /// Whether the client asks for the keys of this core.
     pub fn wants_this_core(&self) -> bool {
-        self.only_core().is_none_or(|core| core == self.core)
+        self.session.asks_for_core(self.core)
     }
 
     /// Returns the routing map if this node is a replica that [hides](cluster::RoutingMap::hides) keys of this core.

@@ -50,6 +50,8 @@ pub(crate) struct Entry {
     /// The client's address. Commands of scripts have none.
     pub client: Arc<str>,
     pub client_name: Option<Arc<[u8]>>,
+    /// The core to which the client is connected.
+    pub core: u8,
 }
 
 impl LogKind {
@@ -103,7 +105,15 @@ impl CommandLogs {
         let mut log = self.open(kind, config);
         let id = log.next_id;
         log.next_id += 1;
-        log.entries.push_front(Entry { id, ended_s, value, arguments, client, client_name });
+        log.entries.push_front(Entry {
+            id,
+            ended_s,
+            value,
+            arguments,
+            client,
+            client_name,
+            core: session.seat.core,
+        });
         log.entries.truncate(kind.max_len(config));
         Some(id)
     }
@@ -113,6 +123,7 @@ impl CommandLogs {
         if let Some(entry) = self.open(LogKind::Slow, config).entries.iter_mut().find(|entry| entry.id == id)
         {
             (entry.client, entry.client_name) = (Arc::clone(&session.peer), session.name.clone());
+            entry.core = session.seat.core;
         }
     }
 }

@@ -12,17 +12,83 @@
 //!
 //! 1. Nodes tell each other their ports on the bus, so all of them give the same answer.
 //! 2. A replica is named with its own ports for the slots of its primary, where clients send reads to it.
-//! 3. Clients add up what DBSIZE, KEYS and SCAN answer at all addresses, so at the port of a core these commands
-//!    count only the keys of that core. All other commands mean the same at each port of the node.
+//! 3. Clients add up what all addresses answer, and subscribe at all of them. So the port of a core shows only that core's
+//!    keys, keyspace events, clients and log entries. A change that clients send to all addresses succeeds at each
+//!    ([`Repeats`](super::repeats::Repeats)).
 //! 4. The ports of a node are either all with TLS or all without. Clients of the other kind are told the ordinary port.
 //! 5. A redirection names the port of a core only to a client that has come by such a port, or has read CLUSTER SLOTS or
 //!    SHARDS on its connection. That client would take the ordinary port for one more node. Others may read CLUSTER NODES, and
 //!    know no ports of cores.
+//! 6. Some clients look up the addresses of CLUSTER NODES among those of CLUSTER SLOTS, and get a line for each core. Others
+//!    keep nodes by id, and are never shown a core. The name of the client's library tells them apart.
 
+use super::Session;
 pub use cluster::CorePorts;
-use cluster::{ClientKind, NodeView, ShardView, SlotRangeView};
-use slot::{Slot, SlotRange};
+use cluster::{ClientKind, Lines, NodeView, ShardView, SlotMove, SlotRangeView};
+use slot::{Slot, SlotRange, SlotSet};
 use std::collections::BTreeMap;
+
+/// Parts of the names of libraries that keep nodes by their ids, and would lose all but one core of each.
+const KEEP_NODES_BY_ID: [&str; 4] = ["Lettuce", "spring-data-redis", "SE.Redis", "NRedisStack"];
+/// Parts of the names of libraries whose users join CLUSTER NODES and CLUSTER SLOTS by address. So does redis-rb, which gives no
+/// name.
+const JOIN_BY_ADDRESS: [&str; 2] = ["jedis", "valkey-java"];
+
+impl Session {
+    /// Returns whether the name of the client's library has one of these parts.
+    fn has_library(&self, parts: &[&str]) -> bool {
+        let name = self.lib_name.as_deref().unwrap_or_default();
+        parts
+            .iter()
+            .any(|part| name.windows(part.len()).any(|window| window.eq_ignore_ascii_case(part.as_bytes())))
+    }
+
+    /// Returns whether the client may be shown the cores of a node as nodes.
+    pub fn may_see_cores(&self) -> bool {
+        !self.has_library(&KEEP_NODES_BY_ID)
+    }
+
+    /// Returns whether the client has the ports of cores among its addresses (rule 5).
+    pub fn knows_cores(&self) -> bool {
+        (self.has_read_slots || self.core_of_port.is_some()) && self.may_see_cores()
+    }
+
+    /// Returns whether CLUSTER NODES has a line for each core for this client (rule 6).
+    pub fn sees_cores_in_nodes(&self) -> bool {
+        self.knows_cores() && (self.lib_name.is_none() || self.has_library(&JOIN_BY_ADDRESS))
+    }
+
+    /// Returns how CLUSTER NODES and CLUSTER REPLICAS list a node for this client.
+    pub(crate) fn node_lines(&self) -> Lines {
+        match self.sees_cores_in_nodes() {
+            true => Lines::ByCore { asked: self.core_of_port },
+            false => Lines::ByNode,
+        }
+    }
+
+    /// Returns the core that the client takes for the whole node, if it is connected to the port of one core (rule 3).
+    pub fn only_core(&self) -> Option<u8> {
+        self.core_of_port.filter(|_| self.may_see_cores())
+    }
+
+    /// Returns whether the client is shown what belongs to this core.
+    #[inline]
+    pub fn asks_for_core(&self, core: u8) -> bool {
+        self.core_of_port.is_none_or(|own| own == core || !self.may_see_cores())
+    }
+}
+
+/// Divides the slots of a move by the ports that CLUSTER SLOTS names for them: at the source, and at the destination.
+pub(crate) fn divide_move(one: &SlotMove, client: ClientKind) -> BTreeMap<[u16; 2], SlotSet> {
+    let mut by_ports: BTreeMap<[u16; 2], SlotSet> = BTreeMap::new();
+    for slot in one.slots.iter() {
+        let port = |node: &cluster::RoutingNode| {
+            node.core_ports.of_slot(slot, client).unwrap_or(node.port_for(client))
+        };
+        by_ports.entry([port(&one.source), port(&one.destination)]).or_default().insert(slot);
+    }
+    by_ports
+}
 
 /// Divides the ranges of CLUSTER SLOTS wherever one of their nodes changes the core, and names the ports of these cores.
 pub(crate) fn divide_slots(ranges: Vec<SlotRangeView>, client: ClientKind) -> Vec<SlotRangeView> {
@@ -115,7 +181,7 @@ mod tests {
         let facts = NodeFacts { core_ports, ..NodeFacts::default() };
         let facts = Arc::new(facts);
         (0..2).for_each(|core| node.facts(core).node = Arc::clone(&facts));
-        node.session.local = format!("127.0.0.1:{client_port}").into();
+        node.session.core_of_port = core_ports.core_at(&format!("127.0.0.1:{client_port}"));
         node
     }
 

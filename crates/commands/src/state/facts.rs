@@ -53,6 +53,8 @@ pub struct NodeFacts {
     pub cores: u8,
     /// The ports that lead to single cores.
     pub core_ports: CorePorts,
+    /// The changes that clients have sent to these ports.
+    pub repeats: Arc<crate::state::repeats::Repeats>,
     /// The scripts that clients have loaded.
     pub scripts: Arc<crate::state::Scripts>,
     /// Who listens to what.

@@ -91,6 +91,8 @@ pub struct Session {
     pub hears_of_moves: bool,
     /// Whether the client has its addresses of nodes from CLUSTER SLOTS or SHARDS, which name the ports of cores.
     pub has_read_slots: bool,
+    /// The core at whose own port the client is connected, if it is.
+    pub core_of_port: Option<u8>,
     /// Whether the client has sent CLIENT CACHING, which holds for the next command.
     pub caching: bool,
     /// The number of the client's last unsubscription in the order of the [audience](crate::state::subscribers): a push that was made
@@ -200,6 +202,7 @@ impl Session {
             tracker: None,
             hears_of_moves: false,
             has_read_slots: false,
+            core_of_port: None,
             caching: false,
             unsubscribed_at: 0,
             transaction: None,

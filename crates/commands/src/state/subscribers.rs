@@ -12,6 +12,7 @@
 //! nothing after the confirmation: its session knows when it unsubscribed last
 //! ([`Session::unsubscribed_at`](crate::state::Session::unsubscribed_at)), and newer pushes than that are looked at closely.
 
+use crate::state::core_ports::divide_move;
 use crate::state::event_topics;
 use crate::state::tracking::{Caches, Tracker};
 use crate::state::Session;
@@ -120,12 +121,14 @@ pub struct Push {
     pub is_of_eviction: bool,
     /// The period of sync commit in which a leader has made it, or 0.
     pub period: u32,
+    /// The core at whose port the push is heard, if not at the ports of all cores.
+    pub of_core: Option<u8>,
 }
 
 impl Push {
     /// Makes a push that does not tell of evicted keys.
     pub fn new(to: Receivers, notice: Notice, made_at: u64) -> Push {
-        Push { to, notice, made_at, is_of_eviction: false, period: 0 }
+        Push { to, notice, made_at, is_of_eviction: false, period: 0, of_core: None }
     }
 
     /// Whether the receivers have to drop keys from their caches.
@@ -164,8 +167,9 @@ pub enum Notice {
     RedirectBroken(u64),
     /// The line of a command, for MONITOR.
     Monitored(Vec<u8>),
-    /// Slots move to other nodes (CLIENT MAINT_NOTIFICATIONS). The receivers come by this kind of address.
-    SlotsMove(Arc<SlotNotice>, ClientKind),
+    /// Slots move to other nodes (CLIENT MAINT_NOTIFICATIONS). The receivers come by this kind of address, and
+    /// know the ports of cores if the flag is set.
+    SlotsMove(Arc<SlotNotice>, ClientKind, bool),
 }
 
 impl Notice {
@@ -213,7 +217,9 @@ impl Notice {
                 reply.integer(*id as i64);
             }
             Notice::Monitored(line) => reply.raw(line),
-            Notice::SlotsMove(notice, client) => write_moves(notice, *client, reply),
+            Notice::SlotsMove(notice, client, knows_cores) => {
+                write_moves(notice, *client, *knows_cores, reply)
+            }
         }
     }
 
@@ -231,7 +237,7 @@ impl Notice {
             }
             Notice::RedirectBroken(_) => HEADERS,
             Notice::Monitored(line) => line.len(),
-            Notice::SlotsMove(notice, _) => HEADERS + notice.moves.len() * HEADERS,
+            Notice::SlotsMove(notice, ..) => HEADERS + notice.moves.len() * HEADERS,
         }
     }
 
@@ -251,7 +257,7 @@ impl Notice {
 }
 
 /// Writes a notice about slots, with the addresses of nodes as CLUSTER SLOTS shows them.
-fn write_moves(notice: &SlotNotice, client: ClientKind, reply: &mut Reply) {
+fn write_moves(notice: &SlotNotice, client: ClientKind, knows_cores: bool, reply: &mut Reply) {
     let text = |slots: &SlotSet| {
         let ranges = slots.ranges().map(|range| match (range.0.get(), range.1.get()) {
             (first, last) if first == last => first.to_string(),
@@ -261,16 +267,24 @@ fn write_moves(notice: &SlotNotice, client: ClientKind, reply: &mut Reply) {
     };
     reply.push(3);
     if notice.is_over {
-        let address =
-            |node: &RoutingNode| format!("{}:{}", node.endpoint_for(client.family), node.port_for(client));
+        let address = |node: &RoutingNode, port: u16| format!("{}:{port}", node.endpoint_for(client.family));
+        let mut rows = Vec::new();
+        for one in &notice.moves {
+            let SlotMove { source, destination, slots } = one;
+            let mut add = |[from, to]: [u16; 2], slots: &SlotSet| {
+                rows.push([address(source, from), address(destination, to), text(slots)])
+            };
+            match knows_cores {
+                true => divide_move(one, client).iter().for_each(|(ports, slots)| add(*ports, slots)),
+                false => add([source.port_for(client), destination.port_for(client)], slots),
+            }
+        }
         reply.bulk(b"SMIGRATED");
         reply.integer(notice.number as i64);
-        reply.array(notice.moves.len());
-        for SlotMove { source, destination, slots } in &notice.moves {
+        reply.array(rows.len());
+        for row in rows {
             reply.array(3);
-            for field in [address(source), address(destination), text(slots)] {
-                reply.bulk(field.as_bytes());
-            }
+            row.iter().for_each(|field| reply.bulk(field.as_bytes()));
         }
     } else {
         let mut all = SlotSet::new();
@@ -416,11 +430,12 @@ impl Audience {
                 && read(&self.patterns).keys().any(|pattern| config::glob::matches(pattern, channel))
     }
 
-    /// Makes the push of a command's line for the clients that monitor.
-    pub fn monitor(&self, line: Vec<u8>, pushes: &mut Vec<Arc<Push>>) {
+    /// Makes the push of a command's line for the clients that monitor. The command's client is connected to `core`.
+    pub fn monitor(&self, line: Vec<u8>, core: u8, pushes: &mut Vec<Arc<Push>>) {
         if let Some(to) = read(&self.monitors).get(&b""[..]) {
             let made_at = self.unsubscribed.load(Ordering::Acquire);
-            pushes.push(Arc::new(Push::new(to.clone(), Notice::Monitored(line), made_at)));
+            let push = Push::new(to.clone(), Notice::Monitored(line), made_at);
+            pushes.push(Arc::new(Push { of_core: Some(core), ..push }));
         }
     }
 
@@ -434,6 +449,16 @@ impl Audience {
     pub fn subscribers(&self, shard: bool, channel: &[u8]) -> usize {
         let channels = if shard { &self.shard_channels } else { &self.channels };
         read(channels.part(channel)).get(channel).map_or(0, Receivers::len)
+    }
+
+    /// Returns how many clients of one core subscribe to a channel.
+    pub fn subscribers_on(&self, core: u8, channel: &[u8]) -> usize {
+        read(self.channels.part(channel)).get(channel).map_or(0, |to| to.on(core).len())
+    }
+
+    /// Returns how many patterns have a subscriber on this core, and none on a lower one. So each counts for one core.
+    pub fn patterns_of(&self, core: u8) -> usize {
+        read(&self.patterns).values().filter(|to| to.cores().trailing_zeros() == u32::from(core)).count()
     }
 
     /// Returns how many channels, patterns and shard channels have subscribers.
@@ -619,6 +644,7 @@ impl Session {
                 self.protocol == Protocol::Resp3 || redirected.is_some() && self.subscriptions.is_some()
             }
             Notice::RedirectBroken(_) | Notice::SlotsMove(..) => self.protocol == Protocol::Resp3,
+            _ if push.of_core.is_some_and(|core| !self.asks_for_core(core)) => false,
             notice => self.unsubscribed_at <= push.made_at || self.still_wants(notice),
         }
     }

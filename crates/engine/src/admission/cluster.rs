@@ -99,10 +99,7 @@ impl Engine {
     #[cold]
     fn address<'a>(&self, node: &'a RoutingNode, slot: Slot, session: &Session) -> (&'a str, u16) {
         let client = session.kind();
-        let knows_cores = |_: &&RoutingMap| {
-            !node.core_ports.is_empty()
-                && (session.has_read_slots || self.facts.node.core_ports.core_at(&session.local).is_some())
-        };
+        let knows_cores = |_: &&RoutingMap| !node.core_ports.is_empty() && session.knows_cores();
         let routing = self.facts.routing.as_deref().filter(knows_cores);
         let of_core = routing.and_then(|routing| routing.core_port(node, slot, client));
         (node.endpoint_for(client.family), of_core.unwrap_or(node.port_for(client)))

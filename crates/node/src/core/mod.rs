@@ -436,7 +436,9 @@ impl Core {
         let id = self.engine.facts.node.new_client_id();
         let authenticated = !self.engine.config.users().need_login();
         let seat = Seat { core: self.id, conn: conn.0 };
-        let session = Session { authenticated, seat, ..Session::new(id, peer, local, is_local) };
+        let core_of_port = self.engine.facts.node.core_ports.core_at(&local);
+        let session =
+            Session { authenticated, seat, core_of_port, ..Session::new(id, peer, local, is_local) };
         let mut connection = Box::new(Connection::new(conn, session, self.engine.now.unix_us));
         if let Some(error) = refusal {
             self.engine.facts.totals.connections -= 1;

@@ -211,13 +211,15 @@ impl Core {
 
     /// Tells clients that have asked for it about slots on their way.
     pub(super) fn tell_of_moves(&mut self, notice: &Arc<SlotNotice>) {
-        for kind in ClientKind::ALL {
+        for (kind, knows_cores) in ClientKind::ALL.into_iter().flat_map(|kind| [(kind, false), (kind, true)])
+        {
             let connections = self.connections.values();
             let hearing = connections.filter(|c| c.session.hears_of_moves && c.session.kind() == kind);
+            let hearing = hearing.filter(|connection| connection.session.knows_cores() == knows_cores);
             let conns: Vec<u64> = hearing.map(|connection| connection.id.0).collect();
             if !conns.is_empty() {
                 let to = Receivers::several(self.id, conns);
-                let notice = Notice::SlotsMove(Arc::clone(notice), kind);
+                let notice = Notice::SlotsMove(Arc::clone(notice), kind, knows_cores);
                 self.deliver(&[Arc::new(Push::new(to, notice, u64::MAX))]);
             }
         }

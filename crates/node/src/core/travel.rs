@@ -168,7 +168,7 @@ impl Core {
         command.push(batch.commands.args(batch.next));
         match super::table().find(command.args(0)).map(|(_, row)| row.name) {
             Some("cluster|slots" | "cluster|shards") => batch.session.has_read_slots = true,
-            Some("cluster|nodes") => batch.session.has_read_slots = false,
+            Some("cluster|nodes") => batch.session.has_read_slots &= batch.session.sees_cores_in_nodes(),
             _ => {}
         }
         let Batch { conn, highest, ref session, .. } = *batch;

@@ -210,7 +210,9 @@ pub(super) fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gather
     let mut add = |row: &ClientRow| {
         let session = session_of(visit, row);
         let wanted = match &selection {
-            Selection::Filtered(filter) => filter.matches(row, session, visit.session.id),
+            Selection::Filtered(filter) => {
+                visit.wants_this_core() && filter.matches(row, session, visit.session.id)
+            }
             Selection::Ids(ids) => ids.contains(&session.id),
         };
         if wanted {

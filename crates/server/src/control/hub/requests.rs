@@ -55,6 +55,7 @@ impl Hub {
             session: &request.session,
             config: &config,
             now: crate::core::commands_now(),
+            repeats: &self.env.node.repeats,
             action: None,
         };
         let result = match Table::standard().find(args).map(|(_, row)| row.run) {
