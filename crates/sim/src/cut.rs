@@ -15,9 +15,17 @@ pub const CUT: Cut = Cut { id: 1, keep_log: true, snapshot: Some(SnapshotFormat:
 #[derive(Default)]
 pub struct Snapshot {
     parts: Vec<SnapshotPart>,
+    turns: u64,
 }
 
 impl Snapshot {
+    /// Returns whether a core goes on with the snapshot in this turn. One step writes all of its few keys, so commands meet a snapshot
+    /// only if steps are rare. The number is a prime, so that cores which take turns in a row each get one.
+    pub fn poll_step(&mut self) -> bool {
+        self.turns += 1;
+        self.turns.is_multiple_of(23)
+    }
+
     /// Adds a part that a core has written.
     pub fn push(&mut self, part: SnapshotPart) {
         self.parts.push(part);

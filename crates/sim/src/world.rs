@@ -503,7 +503,9 @@ impl World {
             self.follow(number, now);
         }
         self.cores[number].work_some();
-        self.cores[number].write_snapshot();
+        if self.snapshot.poll_step() {
+            self.cores[number].write_snapshot();
+        }
         let last = self.cores[number].needs_number().then(|| self.order.draw());
         if let Some(last) = last {
             self.follow(number, last);

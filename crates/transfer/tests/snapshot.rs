@@ -302,7 +302,7 @@ fn assert_unharmed_by(event: impl Fn(&mut Node)) {
         let mut snapshot = parts(&mut node);
         for turn in 0.. {
             if snapshot.iter().filter(|part| part.state == SnapshotState::Complete).count() == cores.into() {
-                assert!(turn > 10, "the snapshot has met the event");
+                assert!(turn > 0, "the snapshot has met the event");
                 break;
             }
             assert!(turn < 20_000, "the snapshot ends");

@@ -95,9 +95,7 @@ impl Cluster {
             (Message::AcceptLoss { name }, Some(Shard { part: Part::Idle, .. }))
                 if own_name == Some(name) =>
             {
-                if self.may_accept_loss().is_ok() {
-                    self.stand_despite_loss();
-                }
+                self.may_accept_loss().into_iter().for_each(|()| self.stand_despite_loss())
             }
             (Message::Leave, _) => {
                 self.sync.leader_mut().into_iter().for_each(|leader| leader.handle_leave(from))

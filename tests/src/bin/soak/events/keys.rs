@@ -55,6 +55,9 @@ pub fn eviction(soak: &Soak, random: &mut Random) -> Outcome {
     // A listener keeps a node from dividing pipelines among its cores, so there is none at other times.
     primary.ask(&mut listener, &["PSUBSCRIBE", "__keyevent@*__:evicted"])?;
     primary.call(&["CONFIG", "SET", "notify-keyspace-events", "Ee"])?;
+    // On a slow machine, the cache expires before it has filled the memory.
+    let limit = |bytes: u64| primary.call(&["CONFIG", "SET", "maxmemory", &bytes.to_string()]);
+    limit(primary.info()?.number("used_memory").min(soak.fleet.maxmemory as u64))?;
     let (mut router, mut heard) = (Router::new(soak, cache::DB), 0);
     soak.await_job(&format!("eviction on {primary}"), || {
         cache::flood(soak, &mut router, random)?;
@@ -79,6 +82,7 @@ pub fn eviction(soak: &Soak, random: &mut Random) -> Outcome {
             _ => Ok(Look::At(format!("it has evicted {heard} keys, and uses {used} MB"))),
         }
     })?;
+    limit(soak.fleet.maxmemory as u64)?;
     primary.call(&["CONFIG", "SET", "notify-keyspace-events", ""]).map(drop)
 }
 
