@@ -446,6 +446,7 @@ impl Engine {
         if is_planted(Bug::ExchangeBreaksSnapshot) {
             self.break_snapshot();
         }
+        self.log.handle_exchange(a, b);
         let guests = self.guests.iter_mut().filter_map(LentCore::snapshot);
         guests.chain(self.snapshot.as_deref_mut()).for_each(|snapshot| snapshot.databases.exchange(a, b));
     }
@@ -601,14 +602,7 @@ impl Engine {
         let guests = self.guests.iter_mut().filter_map(LentCore::snapshot);
         for snapshot in guests.chain(self.snapshot.as_deref_mut()) {
             for (db, command) in snapshot.expiries.take() {
-                match snapshot.databases.are_exchanged() {
-                    false => self.log.append_ahead(db, &command),
-                    // Ahead of a transaction with SWAPDB, the database has another number.
-                    true => self.log.append(db, |bytes| {
-                        bytes.extend_from_slice(&command);
-                        1
-                    }),
-                }
+                self.log.append_ahead(db, &command);
             }
         }
     }

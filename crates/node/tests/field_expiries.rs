@@ -106,3 +106,27 @@ fn the_times_stand_in_front_of_a_script_that_changes_the_hash() {
         assert_eq!(commands, ["HPEXPIREAT", "HPERSIST"], "core {core}");
     }
 }
+
+/// Redis 7.2 discards a whole transaction if it does not know one of its commands.
+#[test]
+fn the_times_stay_out_of_a_script_that_exchanges_databases() {
+    let script = "redis.call('SWAPDB', 1, 2) redis.call('SWAPDB', 2, 3) redis.call('SELECT', 3) \
+                  return redis.call('HSET', 'h', 'new', 3)";
+    let mut node = Node::new(1);
+    // The walk does not get past these before the script has run.
+    for key in 0..2_000 {
+        node.ask(0, &["SET", &format!("key:{key}"), &"x".repeat(1_000)]);
+    }
+    node.ask(0, &["SELECT", "1"]);
+    node.ask(0, &["HSET", "h", "stays", "1", "goes", "2"]);
+    node.ask(0, &["HPEXPIREAT", "h", LATER, "FIELDS", "1", "goes"]);
+    node.log.clear();
+    cut(&mut node, 10);
+    assert_eq!(node.ask(0, &["EVAL", script, "0"]), ":1\r\n");
+    while node.cores.iter().any(node::Core::has_snapshot) {
+        node.turn(0, |_| ());
+    }
+    let units = node.log.iter().flat_map(|sealed| sealed.units_with_bytes());
+    let times = units.filter(|(_, bytes)| String::from_utf8_lossy(bytes).contains("HPEXPIREAT"));
+    assert_eq!(times.map(|(unit, _)| (unit.db, unit.commands)).collect::<Vec<_>>(), [(1, 1)]);
+}

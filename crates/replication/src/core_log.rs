@@ -51,6 +51,8 @@ pub struct CoreLog {
     is_muted: bool,
     transaction: Option<Unit>,
     transaction_bytes: Vec<u8>,
+    /// The pairs of databases that the transaction has exchanged, in their order.
+    exchanges: Vec<(u16, u16)>,
     /// The place among an entry's commands of the command that runs now; 0 if it belongs to no entry.
     tag: u32,
     /// The number of each slot's last change, while replies depend on it.
@@ -102,8 +104,21 @@ impl CoreLog {
         self.units.push(Unit { db, last_db: db, commands, len, cut: None, tag: self.tag });
     }
 
+    /// Notes that two databases were exchanged, for [`CoreLog::append_ahead`].
+    pub fn handle_exchange(&mut self, a: u16, b: u16) {
+        if self.in_transaction {
+            self.exchanges.push((a, b));
+        }
+    }
+
     /// Logs a command in front of the transaction that runs, if one does. The command stays when that is undone, or muted.
+    /// `db` is the number that its database has now. The log gets the one that it had before the transaction.
     pub fn append_ahead(&mut self, db: u16, command: &[u8]) {
+        let db = self.exchanges.iter().rfold(db, |db, &(a, b)| match db {
+            db if db == a => b,
+            db if db == b => a,
+            db => db,
+        });
         let before = (std::mem::take(&mut self.in_transaction), std::mem::take(&mut self.is_muted));
         self.append(db, |bytes| {
             bytes.extend_from_slice(command);
@@ -137,6 +152,7 @@ impl CoreLog {
     /// Forgets what the transaction has changed since [`CoreLog::begin_transaction`]: it was undone.
     pub fn drop_transaction(&mut self) {
         self.in_transaction = false;
+        self.exchanges.clear();
         self.transaction = None;
         self.clear_transaction();
     }
@@ -159,6 +175,7 @@ impl CoreLog {
     /// See [`CoreLog::begin_transaction`].
     pub fn end_transaction(&mut self) {
         self.in_transaction = false;
+        self.exchanges.clear();
         let Some(unit) = self.transaction.take() else { return };
         self.changed = true;
         if self.wanted {

@@ -8,11 +8,6 @@ pub(super) struct Databases {
 }
 
 impl Databases {
-    /// Returns whether there was an exchange since the cut.
-    pub fn are_exchanged(&self) -> bool {
-        !self.now.is_empty()
-    }
-
     /// Returns the number that a database had at the cut.
     pub fn at_cut(&self, now: u16) -> u16 {
         self.at_cut.get(usize::from(now)).copied().unwrap_or(now)
