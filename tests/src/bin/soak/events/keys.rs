@@ -57,7 +57,9 @@ pub fn eviction(soak: &Soak, random: &mut Random) -> Outcome {
     primary.call(&["CONFIG", "SET", "notify-keyspace-events", "Ee"])?;
     // On a slow machine, the cache expires before it has filled the memory.
     let limit = |bytes: u64| primary.call(&["CONFIG", "SET", "maxmemory", &bytes.to_string()]);
-    limit(primary.info()?.number("used_memory").min(soak.fleet.maxmemory as u64))?;
+    let most = soak.fleet.maxmemory as u64;
+    // The data that stays takes a third.
+    limit(primary.info()?.number("used_memory").clamp(most * 2 / 3, most))?;
     let (mut router, mut heard) = (Router::new(soak, cache::DB), 0);
     soak.await_job(&format!("eviction on {primary}"), || {
         cache::flood(soak, &mut router, random)?;
@@ -82,7 +84,7 @@ pub fn eviction(soak: &Soak, random: &mut Random) -> Outcome {
             _ => Ok(Look::At(format!("it has evicted {heard} keys, and uses {used} MB"))),
         }
     })?;
-    limit(soak.fleet.maxmemory as u64)?;
+    limit(most)?;
     primary.call(&["CONFIG", "SET", "notify-keyspace-events", ""]).map(drop)
 }
 

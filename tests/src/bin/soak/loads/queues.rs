@@ -148,7 +148,10 @@ impl Queue {
             std::thread::sleep(Duration::from_secs(1) / self.rate);
             let mut has_ended = false;
             // BullMQ does a job with a priority only when no other one waits. So a worker that is behind must not always have new ones.
-            if ledger.open.keys().next().is_none_or(|oldest| number - oldest < 2 * u64::from(self.rate)) {
+            // Nor must jobs that are written off pile up before it.
+            let is_upset = !self.is_reliable && soak.last_upset() > ledger.recovered;
+            let span = if is_upset { 0 } else { 2 * u64::from(self.rate) };
+            if ledger.open.keys().next().is_none_or(|oldest| number - oldest < span) {
                 number += 1;
                 ledger.open.insert(number, Job { sent: Instant::now(), added: None });
                 has_ended = !program.add(number);
