@@ -270,6 +270,24 @@ impl World {
 
     /// Runs until all commands are answered and the snapshot is written. Fails if some work does not end.
     pub(crate) fn run_to_rest(&mut self) -> Result<(), String> {
+        self.settle()?;
+        while self.log_has_cut() && self.snapshot.ended() < self.cores.len() {
+            self.count_step()?;
+            self.run_all_cores();
+        }
+        // These turns may have begun other work.
+        self.settle()?;
+        if !self.inquiries.open.is_empty() {
+            return Err(format!("the inquiries {:?} have no answer", self.inquiries.open));
+        }
+        let left: Vec<_> = self.cores.iter().map(Core::under_way).collect();
+        match left.iter().all(Vec::is_empty) {
+            true => Ok(()),
+            false => Err(format!("the cores are left with {left:?}")),
+        }
+    }
+
+    fn settle(&mut self) -> Result<(), String> {
         while !self.is_at_rest() {
             self.count_step()?;
             self.one_step();
@@ -280,18 +298,7 @@ impl World {
                 self.tick_all_cores();
             }
         }
-        while self.log_has_cut() && self.snapshot.ended() < self.cores.len() {
-            self.count_step()?;
-            self.run_all_cores();
-        }
-        if !self.inquiries.open.is_empty() {
-            return Err(format!("the inquiries {:?} have no answer", self.inquiries.open));
-        }
-        let left: Vec<_> = self.cores.iter().map(Core::under_way).collect();
-        match left.iter().all(Vec::is_empty) {
-            true => Ok(()),
-            false => Err(format!("the cores are left with {left:?}")),
-        }
+        Ok(())
     }
 
     fn is_at_rest(&self) -> bool {
