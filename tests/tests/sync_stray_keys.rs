@@ -4,7 +4,6 @@ use std::fs;
 
 use crate::sync_commit::{await_info, served, setup, NEVER};
 use ringslot_tests::nodes::{join_halves, my_id, AGREE};
-use ringslot_tests::reply::Value;
 use ringslot_tests::server::Server;
 use ringslot_tests::wait;
 
@@ -41,16 +40,10 @@ fn asked() -> (Server, Server) {
     (source, target)
 }
 
-/// Checks that the key leaves the target, and is in a file then. If the source has given the slot before its filter was set, the
-/// target serves the key instead.
+/// Checks that the key leaves the target, and is in a file then.
 fn await_saved(target: &Server) {
-    let is_served = || match target.client().call(&["GET", "{b}key"]) {
-        Value::Bulk(value) if value == b"only-copy" => Some(true),
-        _ => (!target.client().call(&["INFO", "keyspace"]).text().contains("keys=")).then_some(false),
-    };
-    if wait::until(AGREE, is_served).expect("the import is served or deleted") {
-        return;
-    }
+    let is_empty = || (!target.client().call(&["INFO", "keyspace"]).text().contains("keys=")).then_some(());
+    wait::until(AGREE, is_empty).expect("the import is deleted");
     let paths = fs::read_dir(target.dir()).expect("it is there").map(|entry| entry.expect("an entry").path());
     let file = paths.filter(|path| path.to_string_lossy().contains("stray-keys-")).max().expect("a file");
     assert!(String::from_utf8_lossy(&fs::read(file).expect("it can be read")).contains("only-copy"));

@@ -316,7 +316,6 @@ impl Driver {
             ToBus::Tick => {
                 let waiting = self.links.values().map(Link::queued_bytes).sum();
                 self.facts.fullness.set_link_buffers(waiting);
-                self.cluster.ignore_messages(self.facts.debug.dropped_messages());
                 self.cluster.handle_cores(now_ms, self.watch.tick(TICK.as_millis() as u64));
                 self.cluster
                     .set_memory(Memory { used: self.watch.used_memory(), limit: self.config.maxmemory() });

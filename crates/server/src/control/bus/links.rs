@@ -103,6 +103,7 @@ impl Driver {
             }
             LinkEvent::Bytes(link, bytes) => {
                 if self.links.contains_key(&link) {
+                    self.cluster.ignore_messages(self.facts.debug.dropped_messages());
                     self.cluster.handle_bytes(now_ms, link, &bytes);
                 }
             }
