@@ -10,6 +10,8 @@
 //! 2. Names are resolved anew for each round. There are rounds only while this node looks for a cluster, or cannot reach a member.
 //! 3. A node that is in a cluster meets no stranger: that would merge two clusters. For the same reason, a new node meets one
 //!    member at a time.
+//! 4. An address at which a known node has answered counts as explored while the next probe is under way. A node probes its own
+//!    address in each round, and on a busy machine that would withdraw it from the founding again and again.
 
 use crate::codec::{Body, ClaimedRole, Header, Heartbeat};
 use crate::links::Link;
@@ -34,7 +36,9 @@ const MAX_MEETS: usize = 64;
 /// What the last probe of an address has found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Finding {
-    /// Nothing takes a connection there, or it is this node, or one that it knows.
+    /// This node has answered there, or one that it knows.
+    Known,
+    /// Nothing takes a connection there, or the probe after `Known` has no answer yet (rule 4).
     NoStranger,
     /// A node that we do not know, or one that does not tell who it is, as during its load.
     Stranger,
@@ -113,7 +117,7 @@ impl Cluster {
     pub(crate) fn unexplored(&self) -> Option<String> {
         let Discovery { addresses, findings, .. } = &self.discovery;
         let unresolved = self.settings.join.iter().find(|seed| !addresses.contains_key(&seed.host));
-        let is_open = |address: &SocketAddr| findings.get(address) != Some(&Finding::NoStranger);
+        let is_open = |address: &SocketAddr| matches!(findings.get(address), None | Some(Finding::Stranger));
         let open = || {
             self.listed_addresses()
                 .find(is_open)
@@ -131,7 +135,11 @@ impl Cluster {
 
     /// Sends the PING of a probe whose link is up.
     pub(crate) fn send_probe(&mut self, link: LinkId) {
-        self.note_finding(link, Finding::Stranger);
+        let last = self.discovery.probes.get(&link).and_then(|address| self.discovery.findings.get(address));
+        self.note_finding(
+            link,
+            if last == Some(&Finding::Known) { Finding::NoStranger } else { Finding::Stranger },
+        );
         let heartbeat = Heartbeat { gossip: Vec::new(), gossip_dropped: 0, extensions: Vec::new() };
         let mut message = self.message(Body::Ping(heartbeat));
         message.header.sender =
@@ -149,9 +157,10 @@ impl Cluster {
     pub(crate) fn receive_probed(&mut self, now_ms: u64, link: LinkId, header: &Header) {
         let is_member =
             !header.slots.is_empty() || header.role != ClaimedRole::Primary || !header.state_is_fail;
-        match (self.find_id(header.sender), header.sender) {
+        let known = self.find_id(header.sender);
+        self.note_finding(link, if known.is_some() { Finding::Known } else { Finding::Stranger });
+        match (known, header.sender) {
             (Some(key), _) => {
-                self.note_finding(link, Finding::NoStranger);
                 if key != self.myself && !self.answers(key) {
                     self.update_address(key, link, header);
                 }
@@ -223,7 +232,7 @@ impl Cluster {
         for address in ports.into_iter().flat_map(|port| ips.iter().map(move |&ip| SocketAddr::new(ip, port)))
         {
             if of_members.contains(&address) {
-                self.discovery.findings.insert(address, Finding::NoStranger);
+                self.discovery.findings.insert(address, Finding::Known);
             } else if under_way.insert(address) {
                 let (link, ip) = (self.links.new_id(), address.ip().to_string());
                 self.links.insert(link, Link::outbound(None, ip.clone(), now_ms));

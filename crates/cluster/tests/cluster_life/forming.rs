@@ -113,6 +113,17 @@ fn a_node_that_does_not_tell_who_it_is_stops_the_founding() {
 }
 
 #[test]
+fn a_node_whose_own_answer_is_late_stays_ready_to_found() {
+    const PONG: u16 = 1;
+    let mut world = World::with(1, |_| joining(2, 0));
+    let is_ready = |world: &World| waits_for(world, 0) == "more nodes, having found 1 of 2";
+    world.run_until(2_000, "it is ready", is_ready);
+    world.with_node(0, |cluster, _| cluster.ignore_messages(Some(PONG)));
+    world.run_while(3_000, "it stays ready", is_ready);
+    world.run_until(5_000, "the address counts as a stranger's", |world| !is_ready(world));
+}
+
+#[test]
 fn no_value_of_cluster_info_has_a_colon() {
     let mut world = World::with(2, |_| joining(2, 0));
     world.members[1].ip = "fd00::2".to_owned();
