@@ -12,14 +12,13 @@
 //!    migrating, and clients are sent there for keys that are not here.
 //! 2. A successor gets as much time for its claim as the node that it has replaced (`inheritance.rs`).
 
-use crate::machine::Cluster;
+use crate::machine::{Cluster, TICK_MS};
 use crate::nodes::{Node, NodeKey};
 use crate::LogLevel;
 use slot::{Slot, SlotSet};
 
 /// How many ticks the new owner has besides a node timeout. A live node is heard from within a node timeout.
 const PATIENCE: u64 = 20;
-const TICK_MS: u64 = 100;
 
 #[derive(Debug, Default)]
 pub(crate) struct GivenSlots {

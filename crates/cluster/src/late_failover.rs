@@ -12,23 +12,19 @@
 //! 2. A claim can still be late: its node may be stopped or start again, or its messages may hang. So the primary takes writes
 //!    again only under an epoch above that of the election. A majority of the voters knows that epoch.
 //! 3. That epoch must not beat a successor that serves. So the replica and the voters get time to tell of its claim. They tell it on
-//!    their own links, which may be back later than ours. So a primary that was cut off gives them a node timeout.
+//!    their own links, which may be back later than ours. So a replica that does not answer is awaited for a node timeout.
 //!
 //! With sync commit, the record protects the writes.
 
 use crate::codec::{ClaimedRole, Header};
 use crate::handover::Answers;
-use crate::machine::Cluster;
+use crate::machine::{Cluster, TICK_MS};
 use crate::manual_failover::ManualFailover;
 use crate::nodes::NodeKey;
 use crate::{ClusterState, LinkId, LogLevel, MessageFlags, Output};
 
 /// How long before the end of the pause a claim has to leave, milliseconds.
 const MARGIN_MS: u64 = 500;
-/// For how many ticks a replica that does not answer is awaited (rule 3).
-const GRACE: u64 = 10;
-/// The length of a tick in milliseconds.
-const TICK_MS: u64 = 100;
 /// For how many node timeouts a late successor waits for news of the former primary.
 const TIMEOUTS: u64 = 3;
 
@@ -58,10 +54,8 @@ struct Pause {
     offset: Option<u64>,
     /// The current epoch when the replica asked. An election has a later one.
     epoch: u64,
-    /// The ticks since the failover has timed out.
-    overdue: u64,
-    /// How many of them had passed when the voters had last not answered, or the cluster was down.
-    cut_off: u64,
+    /// For how many ticks in a row the voters have answered after the timeout, in a cluster that is up.
+    waited: u64,
     answers: Answers,
 }
 
@@ -139,8 +133,7 @@ impl Cluster {
         if !self.sync.has_record() {
             let epoch = self.late_failover.pause.as_ref().map_or(epoch, |earlier| earlier.epoch);
             let (offset, answers) = (Some(offset), Answers::default());
-            self.late_failover.pause =
-                Some(Pause { replica, offset, epoch, overdue: 0, cut_off: 0, answers });
+            self.late_failover.pause = Some(Pause { replica, offset, epoch, waited: 0, answers });
         }
     }
 
@@ -159,7 +152,6 @@ impl Cluster {
             return;
         }
         let Some(mut pause) = self.late_failover.pause.take().filter(|_| self.leads()) else { return };
-        pause.overdue += 1;
         let voters: Vec<NodeKey> =
             self.others().filter(|(_, node)| node.is_voter()).map(|(key, _)| key).collect();
         let has_answered = |key: NodeKey| pause.answers.of(key).is_some();
@@ -168,13 +160,13 @@ impl Cluster {
             return;
         }
         if !has_majority || self.state() != ClusterState::Ok {
-            pause.cut_off = pause.overdue;
+            pause.waited = 0;
         } else {
+            pause.waited += 1;
             // Rule 3. A replica that follows another node does not claim that node's slots.
             let followed = self.nodes.get(pause.replica).and_then(|node| node.replica_of());
             let has_told = has_answered(pause.replica) && followed.is_none_or(|key| key == self.myself);
-            let grace = if pause.cut_off > GRACE { self.settings.node_timeout_ms / TICK_MS } else { 0 };
-            if has_told || pause.overdue > pause.cut_off + grace.max(GRACE) {
+            if has_told || pause.waited * TICK_MS > self.settings.node_timeout_ms {
                 // Rule 2. `ResumeWrites` waits for the disk.
                 let Some(epoch) = self.draw_epoch() else { return };
                 self.todo.announce = true;

@@ -41,6 +41,9 @@ use crate::{text, LinkId, LogLevel, Output, Settings, ShardId};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+/// The length of a tick in milliseconds. Time is counted in ticks, because the wall clock may jump.
+pub(crate) const TICK_MS: u64 = 100;
+
 /// One member of a cluster.
 #[derive(Debug)]
 pub struct Cluster {

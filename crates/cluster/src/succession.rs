@@ -31,7 +31,7 @@
 //! `election.rs` has what a replica does when a primary without data lets it synchronise.
 
 use crate::health::WRITABLE_DELAY_MS;
-use crate::machine::Cluster;
+use crate::machine::{Cluster, TICK_MS};
 use crate::nodes::{Node, NodeKey};
 use crate::{LogLevel, Output};
 use canary::{is_planted, Bug};
@@ -39,8 +39,6 @@ use std::collections::BTreeSet;
 
 /// Ticks between two requests: as many as a manual failover may take.
 const ASK_EVERY: u64 = 50;
-/// The length of a tick in milliseconds.
-const TICK_MS: u64 = 100;
 /// For how many ticks other nodes may tell us that they are our replicas. This costs nothing, because no primary serves
 /// earlier.
 const INTRODUCTIONS: u64 = WRITABLE_DELAY_MS / TICK_MS;

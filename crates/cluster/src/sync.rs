@@ -56,8 +56,6 @@ use std::collections::{BTreeSet, VecDeque};
 use transfers::Marks;
 use votes::Votes;
 
-/// The length of a tick in milliseconds. Time is counted in ticks, because the wall clock may jump.
-const TICK_MS: u64 = 100;
 /// The ticks after which a question without an answer is repeated.
 const REPEAT: u64 = 2;
 /// The ticks after which a node tells its shard the record again.

@@ -10,8 +10,8 @@
 use super::leader::{keep_minimum, Leader};
 use super::message::{Message, Standing};
 use super::record::{list, Record, Stage};
-use super::{Member, Part, Shard, HEARD, TICK_MS};
-use crate::machine::Cluster;
+use super::{Member, Part, Shard, HEARD};
+use crate::machine::{Cluster, TICK_MS};
 use crate::manual_failover::ManualFailover;
 use crate::replication::Promotion;
 use crate::{LogLevel, NodeId};

@@ -9,7 +9,8 @@
 use super::record::{Ballot, Record, Stage};
 use super::transfers::Marks;
 use super::votes::{Vote, Votes};
-use super::{Shard, SyncState, TICK_MS};
+use super::{Shard, SyncState};
+use crate::machine::TICK_MS;
 use crate::LoadProblem;
 use std::fmt::Write;
 

@@ -79,15 +79,17 @@ fn a_late_replica_claims_the_slots_of_a_primary_that_has_died() {
 #[test]
 fn a_primary_that_was_cut_off_does_not_beat_a_successor_of_which_it_hears_late() {
     const UPDATE: u16 = 7;
-    let mut world = saving_role();
-    world.cut(&[0], &[1, 2, 3, 4, 5]);
-    end_saves(&mut world);
-    world.run_for(8_000);
-    world.with_node(0, |cluster, _| cluster.ignore_messages(Some(UPDATE)));
-    world.heal();
-    world.cut(&[0], &[3]);
-    world.run_for(NODE_TIMEOUT);
-    world.with_node(0, |cluster, _| cluster.ignore_messages(None));
-    world.heal();
-    assert_whole(&mut world, 3);
+    for cut_ms in [5_000, 5_500, 8_000] {
+        let mut world = saving_role();
+        world.cut(&[0], &[1, 2, 3, 4, 5]);
+        end_saves(&mut world);
+        world.run_for(cut_ms);
+        world.with_node(0, |cluster, _| cluster.ignore_messages(Some(UPDATE)));
+        world.heal();
+        world.cut(&[0], &[3]);
+        world.run_for(NODE_TIMEOUT);
+        world.with_node(0, |cluster, _| cluster.ignore_messages(None));
+        world.heal();
+        assert_whole(&mut world, 3);
+    }
 }
