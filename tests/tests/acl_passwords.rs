@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use crate::acl::{client_of, raw_reply, say};
 use crate::acl_cluster::{join, node};
@@ -128,6 +128,23 @@ fn acl_load_on_another_node_undoes_no_shared_revocation() {
     // A password is removed when the operator says so.
     say(&mut admin, "ACL SETUSER default nopass").ok();
     await_true("the removal spreads", || admits(&b, "default", "any"));
+}
+
+#[test]
+fn acl_load_after_a_restart_takes_only_the_lines_that_were_edited() {
+    let file = File::with("user app on >old +get\nuser edited on >old\n");
+    let server = node().with("aclfile", file.name()).start();
+    nodes::own_all_slots(&server);
+    for user in ["app", "edited"] {
+        server.client().call(&["ACL", "SETUSER", user, "resetpass", ">pw"]).ok();
+    }
+    let server = server.crash();
+    file.write("user app on >old +get\nuser edited on >newest\n");
+    let written = fs::File::options().write(true).open(&file.path).expect("it is there");
+    written.set_modified(SystemTime::now() + PATIENCE).expect("a later time");
+    let server = server.start_again().crash().start_again();
+    say(&mut server.client(), "ACL LOAD").ok();
+    assert!(has_new_password(&server, "app") && admits(&server, "edited", "newest"));
 }
 
 #[test]

@@ -53,12 +53,12 @@ fn add(users: &mut Users, name: &[u8], rules: &[&[u8]], context: Context<'_>) ->
 
 /// Returns the text of a file with these users.
 pub fn write_file(users: &Users) -> Vec<u8> {
-    let mut text = Vec::new();
-    for user in users.iter() {
-        let rules = user.stored_rules().join(&b' ');
-        text.extend([&b"user "[..], &user.name()[..], &b" "[..], &rules[..], &b"\n"[..]].concat());
-    }
-    text
+    users.iter().flat_map(line_of).collect()
+}
+
+/// Returns the line of a user, with its end.
+pub(crate) fn line_of(user: &User) -> Vec<u8> {
+    [&b"user "[..], &user.name()[..], &b" "[..], &user.stored_rules().join(&b' ')[..], &b"\n"[..]].concat()
 }
 
 /// Whether these rules of `default` begin as version 0.6.0 stores them. That version keeps a `requirepass` that ACL SETUSER has

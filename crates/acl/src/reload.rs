@@ -7,7 +7,9 @@
 //!    removed, `off`, or a deletion. Another node's file cannot know of them.
 //! 3. In all else the file holds, as in Redis. Each user whose passwords change has a line in the log.
 
+use crate::file::line_of;
 use crate::{Problem, User, Users, DEFAULT};
+use std::collections::HashSet;
 
 /// The users of an ACL file.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -24,6 +26,23 @@ impl Filed {
     /// Returns the user of this name, if the file has a line for it.
     pub fn find(&self, name: &[u8]) -> Option<&User> {
         self.users.find(name).filter(|_| name != DEFAULT || self.has_default).map(|(_, user)| user)
+    }
+
+    /// Returns the lines of the file, as ACL SAVE would write them.
+    pub fn text(&self) -> Vec<u8> {
+        self.users.iter().filter(|user| self.find(user.name()).is_some()).flat_map(line_of).collect()
+    }
+
+    /// Forgets the lines of these users unless an `earlier` [text](Filed::text) has them. ACL LOAD then takes them as edited.
+    pub fn forget_edited<'a>(&mut self, names: impl Iterator<Item = &'a [u8]>, earlier: &[u8]) {
+        let earlier: HashSet<&[u8]> = earlier.split_inclusive(|&byte| byte == b'\n').collect();
+        for name in names {
+            match self.find(name).map(line_of) {
+                Some(line) if earlier.contains(&line[..]) => {}
+                _ if name == DEFAULT => self.has_default = false,
+                _ => _ = self.users.remove(name),
+            }
+        }
     }
 
     /// Returns the users after ACL LOAD of this file, and warnings for the log. `before` is what the file said earlier.

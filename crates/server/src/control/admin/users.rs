@@ -40,7 +40,9 @@ pub struct StoredUsers {
 pub struct SharedUsers {
     sharing: Sharing<NodeId>,
     file: PathBuf,
-    /// Whether the file lacks something of the ledger.
+    /// With an `aclfile`: where the node keeps the lines that it last knew of it, and their text.
+    known_lines: Option<(PathBuf, Arc<[u8]>)>,
+    /// Whether the files lack something of the ledger, or of those lines.
     is_unsaved: bool,
     /// Seconds until the next problem is logged.
     quiet_s: u32,
@@ -79,7 +81,7 @@ fn contradicts(config: &Config, filed: &Filed, shared: Option<&SharedUsers>) -> 
 
 /// Reads the stored ledger, and lays its users over those of the configuration.
 fn load_ledger(config: &mut Config, filed: &mut Filed) -> Result<SharedUsers, String> {
-    let file = path(&[config.cluster_config_file().unwrap_or(b"nodes.conf"), b".users"].concat()).to_owned();
+    let file = beside_nodes_conf(config, b".users");
     let ledger = match unless_missing(read_file(&file)).map_err(|error| reason(&error)) {
         Ok(Some(text)) => Ledger::from_text(&text).map_err(|damage| damage.to_string()),
         Ok(None) => Ok(Ledger::default()),
@@ -100,16 +102,28 @@ fn load_ledger(config: &mut Config, filed: &mut Filed) -> Result<SharedUsers, St
             user.name().escape_ascii()
         );
     }
-    // A file that was edited after a change is not outdated by it: ACL LOAD takes its line as a new one.
-    let edited_ms = config.aclfile().and_then(|file| modified_ms(path(file))).unwrap_or(0);
-    for entry in ledger.entries().filter(|entry| entry.made_ms() < edited_ms) {
-        if entry.name() != acl::DEFAULT {
-            filed.users.remove(entry.name());
-        } else {
-            filed.has_default = false;
-        }
-    }
-    Ok(SharedUsers { sharing: Sharing::new(ledger), file, is_unsaved: false, quiet_s: 0, is_alone: false })
+    let known_lines = config.aclfile().map(|aclfile| {
+        // A line that was edited after a change is not outdated by it. The time alone does not tell: a mounted file has a new
+        // one at each start.
+        let (edited_ms, known) =
+            (modified_ms(path(aclfile)).unwrap_or(0), beside_nodes_conf(config, b".aclfile"));
+        let older = ledger.entries().filter(|entry| entry.made_ms() < edited_ms);
+        filed.forget_edited(older.map(|entry| entry.name()), &read_file(&known).unwrap_or_default());
+        (known, filed.text().into())
+    });
+    let is_unsaved = known_lines.is_some();
+    Ok(SharedUsers {
+        sharing: Sharing::new(ledger),
+        file,
+        known_lines,
+        is_unsaved,
+        quiet_s: 0,
+        is_alone: false,
+    })
+}
+
+fn beside_nodes_conf(config: &Config, suffix: &[u8]) -> PathBuf {
+    path(&[config.cluster_config_file().unwrap_or(b"nodes.conf"), suffix].concat()).to_owned()
 }
 
 fn modified_ms(file: &std::path::Path) -> Option<u64> {
@@ -147,7 +161,12 @@ fn apply<'a>(
 impl SharedUsers {
     async fn save(&mut self, cx: &Ctx) -> io::Result<()> {
         let (file, ledger) = (self.file.clone(), self.sharing.ledger().clone());
-        let result = cx.spawn_io(move || replace_secret_file(&file, &ledger.to_text())).await;
+        let known_lines = self.known_lines.clone();
+        let write = move || {
+            replace_secret_file(&file, &ledger.to_text())?;
+            known_lines.map_or(Ok(()), |(file, text)| replace_secret_file(&file, &text))
+        };
+        let result = cx.spawn_io(write).await;
         self.is_unsaved = result.is_err();
         result
     }
@@ -205,6 +224,9 @@ impl Admin {
     fn note_acl_file(&mut self, filed: Filed) {
         if contradicts(&self.config, &filed, self.shared_users.as_ref()) {
             tracing::warn!("{TWO_PASSWORDS}. The node may not start with both: remove 'requirepass', as CONFIG REWRITE does");
+        }
+        if let Some(SharedUsers { known_lines: Some((_, text)), is_unsaved, .. }) = &mut self.shared_users {
+            (*text, *is_unsaved) = (filed.text().into(), true);
         }
         self.filed_users = filed;
     }
