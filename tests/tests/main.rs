@@ -37,6 +37,7 @@ mod disks;
 mod events;
 mod eviction;
 mod examples;
+mod expiring_sources;
 mod failover;
 mod fairness;
 mod fields;

@@ -43,8 +43,7 @@ impl Snapshot {
     /// Takes a table if it has keys that are still to be written. Otherwise gives it back.
     fn take_table(&mut self, mut table: RemovedTable) -> Option<RemovedTable> {
         let (db, slot) = (self.databases.at_cut(table.db), table.slot);
-        let is_wanted = !self.ahead.contains(slot) && !self.removals.is_replaced(db, slot);
-        match self.at.filter(|_| is_wanted) {
+        match self.at.filter(|_| !self.skips(db, slot)) {
             Some((at, cursor)) if at == db && cursor.slot() == Some(slot) => table.skip_to(cursor),
             Some(at) if at < (db, Cursor::at_slot(slot.get())) => {}
             _ => return Some(table),
