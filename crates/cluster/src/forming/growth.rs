@@ -290,6 +290,6 @@ impl Cluster {
     }
 
     fn tell_growth(&mut self, key: NodeKey, message: &Message) {
-        self.send_to(key, Body::Module { id: MODULE, kind: 0, payload: message.encode() });
+        self.send_waiting(key, Body::Module { id: MODULE, kind: 0, payload: message.encode() }, false);
     }
 }

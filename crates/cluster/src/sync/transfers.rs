@@ -353,6 +353,6 @@ impl Cluster {
     }
 
     fn tell_node(&mut self, key: NodeKey, message: Message) {
-        self.send_to(key, Body::Module { id: MODULE, kind: 0, payload: message.encode() });
+        self.send_waiting(key, Body::Module { id: MODULE, kind: 0, payload: message.encode() }, false);
     }
 }
