@@ -96,7 +96,7 @@ impl Cluster {
         let is_silent = |node: &Node| node.is_suspected() || node.has_failed();
         let live = self.nodes.iter().filter(|(_, node)| !is_silent(node));
         let mut followed = live.filter_map(|(_, node)| self.nodes.get(node.replica_of()?));
-        followed.any(|primary| primary.is_replica() || is_silent(primary) && !primary.is_voter())
+        followed.any(|primary| primary.is_replica() || is_silent(primary) && !primary.owns_slots())
     }
 
     /// Returns whether the node that got the slot does not claim it, or has been replaced by one that does not.
@@ -111,7 +111,7 @@ impl Cluster {
     /// Returns the node that has replaced this one, if this one has failed.
     fn successor_of(&self, key: NodeKey) -> Option<NodeKey> {
         let node = Some(&self.nodes[key]).filter(|node| node.has_failed())?;
-        let leads = |other: &Node| other.shard == node.shard && other.id != node.id && other.is_voter();
+        let leads = |other: &Node| other.shard == node.shard && other.id != node.id && other.owns_slots();
         self.nodes.iter().find(|(_, other)| leads(other)).map(|(key, _)| key)
     }
 }

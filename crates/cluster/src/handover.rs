@@ -349,8 +349,8 @@ impl Cluster {
     fn is_replaced(&self, key: NodeKey, offer: &Offer) -> bool {
         let node = &self.nodes[key];
         let succeeds = |other: &Node| other.shard == node.shard && other.config_epoch >= node.config_epoch;
-        self.others().any(|(other_key, other)| other_key != key && other.is_voter() && succeeds(other))
-            || self.promoted_beside(key, offer).any(Node::is_voter)
+        self.others().any(|(other_key, other)| other_key != key && other.owns_slots() && succeeds(other))
+            || self.promoted_beside(key, offer).any(Node::owns_slots)
     }
 
     /// Rule 5: returns the primaries of this node's shard that were promoted after it, and during an offer.

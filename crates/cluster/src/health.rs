@@ -46,13 +46,13 @@ impl Cluster {
         self.evaluation.state
     }
 
-    /// Returns how many primaries have slots. Only these count in a majority.
+    /// Returns how many primaries have slots.
     pub(crate) fn size(&self) -> usize {
-        self.nodes.iter().filter(|(_, node)| node.is_voter()).count()
+        self.nodes.iter().filter(|(_, node)| node.owns_slots()).count()
     }
 
     pub(crate) fn quorum(&self) -> usize {
-        self.size() / 2 + 1
+        self.nodes.iter().filter(|(_, node)| node.is_voter()).count() / 2 + 1
     }
 
     pub(crate) fn evaluate_state(&mut self, now_ms: u64) {

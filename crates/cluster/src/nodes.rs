@@ -154,9 +154,14 @@ impl Node {
         matches!(self.health, Health::Failed { .. })
     }
 
-    /// Whether this node counts in the cluster's size, in quorums and in votes: it is a primary with slots.
-    pub fn is_voter(&self) -> bool {
+    /// Whether this node is a primary with slots.
+    pub fn owns_slots(&self) -> bool {
         self.is_primary() && !self.slots.is_empty()
+    }
+
+    /// Whether this node counts in majorities: for failures, elections and the records of sync commit.
+    pub fn is_voter(&self) -> bool {
+        self.owns_slots()
     }
 
     /// Returns the flags as the protocol has them, except for MYSELF, which the caller adds.

@@ -224,7 +224,7 @@ impl Cluster {
             return None;
         }
         let shard = self.nodes[primary].shard;
-        let is_successor = |node: &Node| node.is_voter() && node.shard == shard;
+        let is_successor = |node: &Node| node.owns_slots() && node.shard == shard;
         let successor =
             self.nodes.iter().find(|(key, node)| *key != primary && is_successor(node)).map(|(key, _)| key);
         match is_successor(&self.nodes[taker]) {

@@ -81,7 +81,7 @@ impl Cluster {
     /// routing version is applied.
     pub fn handle_loaded(&mut self, now_ms: u64, offset: Option<u64>) {
         let is_unchecked = self.sync.is_on() && is_planted(Bug::LeadsWithLess);
-        if self.me().is_voter() && !is_unchecked && self.nodes.iter().any(|(key, _)| key != self.myself) {
+        if self.me().owns_slots() && !is_unchecked && self.nodes.iter().any(|(key, _)| key != self.myself) {
             self.succession = Succession::CameBack { ask_at: self.ticks, offset };
             self.stage(Output::RefuseReplicas(true));
         }
@@ -164,7 +164,7 @@ impl Cluster {
 
     /// Returns whether this node is a primary with slots.
     pub fn leads(&self) -> bool {
-        self.me().is_voter()
+        self.me().owns_slots()
     }
 
     /// Returns whether this node came back, perhaps without the latest data, and therefore serves no client (rule 1).
@@ -283,7 +283,7 @@ impl Cluster {
     fn possible_replicas(&self, since_ms: u64) -> impl Iterator<Item = NodeKey> + use<'_> {
         let is_unsure = move |&(key, node): &(NodeKey, &Node)| {
             let is_there = node.in_handshake || self.is_linked(key);
-            is_there && !node.is_voter() && node.replica_of().is_none() && node.data_received_ms <= since_ms
+            is_there && !node.owns_slots() && node.replica_of().is_none() && node.data_received_ms <= since_ms
         };
         self.listening_replicas().chain(self.nodes.iter().filter(is_unsure).map(|(key, _)| key))
     }
@@ -345,7 +345,7 @@ impl Cluster {
                 (true, None) => false,
                 // nodes.conf tells the health that this replica had at another time, so it does not count.
                 (false, Some(primary)) => primary == self.myself && awaits,
-                (false, None) => !node.is_voter() && awaits,
+                (false, None) => !node.owns_slots() && awaits,
             })
     }
 }

@@ -226,7 +226,7 @@ impl Cluster {
     /// Returns a shard that has slots for this one, and these slots (rule 2). Returns `None` if this shard has its part.
     fn next_giver(&self) -> Option<(NodeKey, SlotSet)> {
         let mut shards: Vec<NodeKey> =
-            self.others().filter(|(_, node)| node.is_voter()).map(|(key, _)| key).collect();
+            self.others().filter(|(_, node)| node.owns_slots()).map(|(key, _)| key).collect();
         shards.push(self.myself);
         // Shards that grow at the same time make the same plan.
         shards.sort_by_key(|&key| self.nodes[key].id);

@@ -36,7 +36,7 @@ impl Cluster {
         if served < SLOT_COUNT && self.state() != ClusterState::Ok {
             return Some(format!("all slots to be served, and {} are not", SLOT_COUNT - served));
         }
-        let shards = self.others().filter(|&(key, node)| node.is_voter() && self.answers(key));
+        let shards = self.others().filter(|&(key, node)| node.owns_slots() && self.answers(key));
         let Some((primary, _)) = shards.min_by_key(|&(key, node)| (self.rank_of_shard(key), node.id)) else {
             return Some("an answer from a primary".to_owned());
         };

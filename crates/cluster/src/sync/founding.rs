@@ -21,7 +21,7 @@ use crate::{ClusterState, NodeId};
 impl Cluster {
     /// Returns whether this node wants the mode to be on in its shard.
     pub(super) fn wants_record(&self) -> bool {
-        self.settings.sync_commit && (self.me().is_voter() || self.is_offered_slots())
+        self.settings.sync_commit && (self.me().owns_slots() || self.is_offered_slots())
     }
 
     /// Returns whether this node has made a draft, and still wants it.

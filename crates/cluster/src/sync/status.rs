@@ -14,7 +14,7 @@ impl Cluster {
         let status = self.sync_status();
         let awaits_record = !status.is_on && self.wants_record() && !self.sync.has_served;
         // In a manual failover, clients wait until they can be redirected.
-        let is_deposed = status.is_on && !status.leads && self.me().is_voter() && !self.writes_paused;
+        let is_deposed = status.is_on && !status.leads && self.me().owns_slots() && !self.writes_paused;
         if self.sync.holds_clients != (awaits_record || is_deposed) {
             self.sync.holds_clients = awaits_record || is_deposed;
             self.todo.state = true;
