@@ -13,23 +13,21 @@
 //! 3. An elected replica leads only when the targets of its primary's offers have answered a ping, or are silent. A target that
 //!    has seen the request for votes takes no slots (`takeover.rs`), and the answer of one that has taken them says so.
 
-use crate::codec::{kind, Body};
 use crate::machine::Cluster;
 use crate::nodes::{Health, NodeKey};
 use crate::open_slots::{read_ranges, write_ranges};
+use crate::protocols::ModuleMessage;
 use crate::{LinkId, NodeId};
 use slot::{Slot, SlotSet};
 use std::collections::BTreeSet;
 
-/// The name of the module to which the messages are addressed.
-pub(crate) const MODULE: [u8; 8] = *b"RINGMOVE";
 /// The version of the messages. Others are ignored.
 const VERSION: u8 = 1;
 /// For how many ticks slots are remembered after the last move (rule 2).
 const REMEMBERED: u64 = 6_000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Message {
+pub(crate) struct Message {
     targets: BTreeSet<NodeId>,
     slots: SlotSet,
 }
@@ -55,7 +53,7 @@ impl AtomicSlots {
 }
 
 impl Message {
-    fn encode(&self) -> Vec<u8> {
+    pub fn encode(&self) -> Vec<u8> {
         let mut bytes = vec![VERSION];
         bytes.extend_from_slice(&(self.targets.len() as u16).to_be_bytes());
         self.targets.iter().for_each(|target| bytes.extend_from_slice(target.as_bytes()));
@@ -63,7 +61,7 @@ impl Message {
         bytes
     }
 
-    fn decode(bytes: &[u8]) -> Option<Message> {
+    pub fn decode(bytes: &[u8]) -> Option<Message> {
         let (count, rest) = bytes.strip_prefix(&[VERSION])?.split_first_chunk()?;
         let (targets, mut rest) =
             rest.split_at_checked(usize::from(u16::from_be_bytes(*count)) * NodeId::LEN)?;
@@ -140,19 +138,19 @@ impl Cluster {
         let replica = self.nodes.get(key).filter(|node| node.replica_of() == Some(self.myself));
         let link: Option<LinkId> = replica.and_then(|node| node.outbound);
         if let Some(link) = link.filter(|_| self.atomic_slots.until.is_some() && !self.is_replica()) {
-            let mut message =
-                self.message(Body::Module { id: MODULE, kind: 0, payload: self.atomic_slots.last.encode() });
-            self.replace_unsaved_facts(&mut message.header);
-            self.send(link, kind::MODULE, message.encode().into());
+            self.send_module(
+                [link],
+                ModuleMessage::AtomicSlots(Box::new(self.atomic_slots.last.clone())),
+                false,
+            );
         }
     }
 
     /// Handles the message of another node.
-    pub(crate) fn receive_atomic_slots(&mut self, sender: NodeKey, payload: &[u8]) {
-        let Some(message) = Message::decode(payload).filter(|_| self.me().replica_of() == Some(sender))
-        else {
+    pub(crate) fn receive_atomic_slots(&mut self, sender: NodeKey, message: Message) {
+        if self.me().replica_of() != Some(sender) {
             return;
-        };
+        }
         if message.slots != self.atomic_slots.slots {
             self.todo.membership();
         }

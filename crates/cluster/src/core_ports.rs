@@ -18,14 +18,12 @@
 //! A ping extension would be simpler, but Valkey logs a warning for each one that it does not know. Not here: the replies to
 //! CLUSTER SLOTS and CLUSTER SHARDS (`commands::core_ports`).
 
-use crate::codec::{kind, Body};
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
+use crate::protocols::ModuleMessage;
 use crate::{ClientKind, LinkId};
 use slot::Slot;
 
-/// The name of the module to which the messages are addressed.
-pub(crate) const MODULE: [u8; 8] = *b"RINGPORT";
 /// The version of the messages. Another division of slots among cores needs another version.
 const VERSION: u8 = 1;
 
@@ -85,12 +83,12 @@ impl CorePorts {
         u8::try_from(port.checked_sub(self.first)?).ok().filter(|&core| core < self.cores)
     }
 
-    fn encode(self) -> Vec<u8> {
+    pub(crate) fn encode(self) -> Vec<u8> {
         let [high, low] = self.first.to_be_bytes();
         vec![VERSION, high, low, self.cores, self.have_tls.into()]
     }
 
-    fn decode(bytes: &[u8]) -> CorePorts {
+    pub(crate) fn decode(bytes: &[u8]) -> CorePorts {
         match *bytes {
             [VERSION, high, low, cores, tls @ (0 | 1)] => {
                 CorePorts::new(u16::from_be_bytes([high, low]), cores).with_tls(tls == 1)
@@ -106,9 +104,7 @@ impl Cluster {
         let ports = self.settings.core_ports;
         let Some(found) = self.links.get_mut(link) else { return };
         if found.up && !self.is_silent && std::mem::replace(&mut found.core_ports_told, ports) != ports {
-            let mut message = self.message(Body::Module { id: MODULE, kind: 0, payload: ports.encode() });
-            self.replace_unsaved_facts(&mut message.header);
-            self.send(link, kind::MODULE, message.encode().into());
+            self.send_module([link], ModuleMessage::CorePorts(ports), false);
         }
     }
 
@@ -120,9 +116,9 @@ impl Cluster {
     }
 
     /// Handles the message with the ports of the node at the other end of a link. That node may still be unknown.
-    pub(crate) fn receive_core_ports(&mut self, link: LinkId, sender: Option<NodeKey>, payload: &[u8]) {
+    pub(crate) fn receive_core_ports(&mut self, link: LinkId, sender: Option<NodeKey>, ports: CorePorts) {
         let Some(found) = self.links.get_mut(link) else { return };
-        found.core_ports_heard = CorePorts::decode(payload);
+        found.core_ports_heard = ports;
         sender.into_iter().for_each(|sender| self.learn_core_ports(sender, link));
     }
 

@@ -17,18 +17,18 @@ mod joining;
 mod layout;
 mod status;
 
-pub(crate) use growth::{Phase, MODULE as GROWTH_MODULE};
-pub(crate) use status::{Promise, MODULE};
+pub(crate) use growth::{Message as GrowthMessage, Phase};
+pub(crate) use status::{Promise, Status};
 
-use crate::codec::{kind, Body};
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
+use crate::protocols::ModuleMessage;
 use crate::{LogLevel, NodeId, Output};
 use founding::Offer;
 use growth::Growth;
 use joining::Picture;
 use slot::{Slot, SlotSet, SLOT_COUNT};
-use status::{Place, Stage, Status};
+use status::{Place, Stage};
 use std::collections::{BTreeMap, VecDeque};
 
 /// The ticks of a second.
@@ -124,8 +124,7 @@ impl Cluster {
     }
 
     /// Handles the status of another node.
-    pub(crate) fn receive_status(&mut self, sender: NodeKey, payload: &[u8]) {
-        let Some(status) = Status::decode(payload) else { return };
+    pub(crate) fn receive_status(&mut self, sender: NodeKey, status: Status) {
         self.take_decision(sender, &status);
         let is_asking = status.stage != Stage::Settled;
         self.forming.heard.insert(self.nodes[sender].id, status);
@@ -218,7 +217,6 @@ impl Cluster {
         if self.saves.is_due() || self.todo.fsync {
             return;
         }
-        let Some(link) = self.nodes[key].outbound else { return };
         let status = Status {
             stage: if self.is_waiting() { self.forming.stage.max(Stage::Waiting) } else { Stage::Settled },
             shards: self.settings.shards,
@@ -229,7 +227,6 @@ impl Cluster {
             offer: self.offer_for(key),
             place: self.my_place(),
         };
-        let message = self.message(Body::Module { id: MODULE, kind: 0, payload: status.encode() });
-        self.send(link, kind::MODULE, message.encode().into());
+        self.send_waiting(key, ModuleMessage::Status(status), false);
     }
 }

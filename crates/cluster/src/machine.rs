@@ -12,7 +12,7 @@
 //! until the save is on disk (`disk.rs`).
 
 use crate::atomic_slots::AtomicSlots;
-use crate::codec::{kind, kind_of, Body};
+use crate::codec::{kind, kind_of};
 use crate::discovery::Discovery;
 use crate::disk::Saves;
 use crate::election::Election;
@@ -29,6 +29,7 @@ use crate::manual_failover::ManualFailover;
 use crate::node_id::NodeId;
 use crate::nodes::{Node, NodeKey, Nodes, Role};
 use crate::open_slots::OpenSlots;
+use crate::protocols::ModuleMessage;
 use crate::replication::{Replication, ReplicationOrders};
 use crate::rng::Rng;
 use crate::routing::RoutingState;
@@ -493,15 +494,27 @@ impl Cluster {
         self.staged[before..].iter_mut().for_each(|(_, waits)| *waits = false);
     }
 
-    /// Like [`Cluster::send_to`], for a MODULE message that `waits` for the disk, or tells only what is there.
-    pub(crate) fn send_waiting(&mut self, key: NodeKey, body: Body, waits: bool) {
-        let Some(link) = self.nodes.get(key).and_then(|node| node.outbound) else { return };
-        let (before, mut message) = (self.staged.len(), self.message(body));
+    /// Sends a MODULE message on these links. It `waits` for the disk, or its header tells only what is there.
+    pub(crate) fn send_module(
+        &mut self,
+        links: impl IntoIterator<Item = LinkId>,
+        message: ModuleMessage,
+        waits: bool,
+    ) {
+        let (before, mut message) = (self.staged.len(), self.message(message.into_body()));
         if !waits {
             self.replace_unsaved_facts(&mut message.header);
         }
-        self.send(link, kind::MODULE, message.encode().into());
+        let bytes: Arc<[u8]> = message.encode().into();
+        links.into_iter().for_each(|link| self.send(link, kind::MODULE, Arc::clone(&bytes)));
         self.staged[before..].iter_mut().for_each(|(_, is_held)| *is_held |= waits);
+    }
+
+    /// Sends a MODULE message to a node, if we have a link to it.
+    pub(crate) fn send_waiting(&mut self, key: NodeKey, message: ModuleMessage, waits: bool) {
+        if let Some(link) = self.nodes.get(key).and_then(|node| node.outbound) {
+            self.send_module([link], message, waits);
+        }
     }
 
     pub(crate) fn close_link(&mut self, link: LinkId) {

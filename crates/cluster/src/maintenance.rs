@@ -13,17 +13,15 @@
 //! 3. No two notices have the same number, whichever node makes them: a number has the time in seconds and the node's
 //!    [tag](tag_of).
 
-use crate::codec::{kind, Body};
 use crate::machine::Cluster;
 use crate::output::Output;
+use crate::protocols::ModuleMessage;
 use crate::routing::{RoutingMap, RoutingNode, UNASSIGNED};
 use crate::NodeId;
 use slot::{Slot, SlotRange, SlotSet};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-/// The name of the module to which the messages are addressed.
-const MODULE: [u8; 8] = *b"RINGSLOT";
 /// The version of the messages. Others are ignored.
 const VERSION: u8 = 1;
 /// How long slots that have moved are gathered, milliseconds.
@@ -96,15 +94,15 @@ impl Moves {
 }
 
 /// A notice as nodes send it to each other.
-#[derive(Debug, PartialEq, Eq)]
-struct Message {
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Message {
     number: u64,
     is_over: bool,
     moves: Vec<(NodeId, NodeId, SlotSet)>,
 }
 
 impl Message {
-    fn encode(&self) -> Vec<u8> {
+    pub fn encode(&self) -> Vec<u8> {
         let mut bytes = vec![VERSION, u8::from(self.is_over)];
         bytes.extend_from_slice(&self.number.to_be_bytes());
         bytes.extend_from_slice(&(self.moves.len() as u16).to_be_bytes());
@@ -116,7 +114,7 @@ impl Message {
         bytes
     }
 
-    fn decode(bytes: &[u8]) -> Option<Message> {
+    pub fn decode(bytes: &[u8]) -> Option<Message> {
         let mut rest = bytes;
         let mut take = |len: usize| {
             let (taken, left) = rest.split_at_checked(len)?;
@@ -235,21 +233,13 @@ impl Cluster {
         let second = (now_ms / 1_000).max(self.maintenance.last_second + 1);
         self.maintenance.last_second = second;
         message.number = second << TAG_BITS | tag;
-        let body = Body::Module { id: MODULE, kind: 0, payload: message.encode() };
-        let mut notice = self.message(body);
-        self.replace_unsaved_facts(&mut notice.header);
-        self.broadcast(kind::MODULE, notice.encode());
+        let links: Vec<_> = self.others().filter_map(|(_, node)| node.outbound).collect();
+        self.send_module(links, ModuleMessage::Notice(message.clone()), false);
         self.tell_clients(message);
     }
 
-    /// Handles a MODULE message of another node.
-    pub(crate) fn receive_notice(&mut self, module: [u8; 8], payload: &[u8]) {
-        if let Some(message) = Message::decode(payload).filter(|_| module == MODULE) {
-            self.tell_clients(message);
-        }
-    }
-
-    fn tell_clients(&mut self, message: Message) {
+    /// Passes on a notice of this node or another.
+    pub(crate) fn tell_clients(&mut self, message: Message) {
         let named = |id: NodeId| {
             let key = self.find_id(Some(id))?;
             self.nodes.get(key).map(|node| self.routing_node(key, node))

@@ -12,15 +12,13 @@
 //! ignore the message and send none. Valkey puts each SETSLOT into its replication stream instead. A replica keeps the list
 //! in memory only; `inheritance.rs` uses it.
 
-use crate::codec::{kind, Body};
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
+use crate::protocols::ModuleMessage;
 use crate::{LinkId, NodeId};
 use slot::{Slot, SlotRange, SlotSet};
 use std::collections::BTreeMap;
 
-/// The name of the module to which the messages are addressed.
-pub(crate) const MODULE: [u8; 8] = *b"RINGOPEN";
 /// The version of the messages. Others are ignored.
 const VERSION: u8 = 1;
 
@@ -70,7 +68,7 @@ impl Moves {
         self.migrating.is_empty() && self.importing.is_empty()
     }
 
-    fn encode(&self) -> Vec<u8> {
+    pub fn encode(&self) -> Vec<u8> {
         let mut bytes = vec![VERSION];
         for (direction, slots) in [(0, &self.migrating), (1, &self.importing)] {
             let mut by_node: BTreeMap<NodeId, SlotSet> = BTreeMap::new();
@@ -84,7 +82,7 @@ impl Moves {
         bytes
     }
 
-    fn decode(bytes: &[u8]) -> Option<Moves> {
+    pub fn decode(bytes: &[u8]) -> Option<Moves> {
         let mut moves = Moves::default();
         let mut rest = bytes.strip_prefix(&[VERSION])?;
         while !rest.is_empty() {
@@ -161,18 +159,12 @@ impl Cluster {
     }
 
     fn send_open_slots(&mut self, link: LinkId) {
-        let mut message =
-            self.message(Body::Module { id: MODULE, kind: 0, payload: self.open_slots.told.encode() });
-        self.replace_unsaved_facts(&mut message.header);
-        self.send(link, kind::MODULE, message.encode().into());
+        self.send_module([link], ModuleMessage::OpenSlots(self.open_slots.told.clone()), false);
     }
 
     /// Handles the list of another node's open slots.
-    pub(crate) fn receive_open_slots(&mut self, sender: NodeKey, payload: &[u8]) {
-        if self.me().replica_of() != Some(sender) {
-            return;
-        }
-        if let Some(moves) = Moves::decode(payload) {
+    pub(crate) fn receive_open_slots(&mut self, sender: NodeKey, moves: Moves) {
+        if self.me().replica_of() == Some(sender) {
             (self.open_slots.of_primary, self.open_slots.is_fresh) = (moves, true);
         }
     }

@@ -20,7 +20,8 @@ use crate::codec::{
 use crate::handshake::Proceed;
 use crate::machine::Cluster;
 use crate::nodes::{NodeKey, Role};
-use crate::{open_slots, text, ClientAddresses, LinkId, LogLevel, NodeFlags, Output, ShardId};
+use crate::protocols::ModuleMessage;
+use crate::{text, ClientAddresses, LinkId, LogLevel, NodeFlags, Output, ShardId};
 use slot::SlotSet;
 
 impl Cluster {
@@ -78,9 +79,9 @@ impl Cluster {
             (Body::Unknown { kind, .. }, _) => {
                 self.log(LogLevel::Warning, format!("Received unknown packet type: {kind}"));
             }
-            (Body::Module { id: crate::core_ports::MODULE, payload, .. }, _) => {
-                self.receive_core_ports(link, sender, &payload)
-            }
+            (Body::Module { id, payload, .. }, _) => ModuleMessage::decode(id, payload)
+                .into_iter()
+                .for_each(|it| self.receive_module(link, sender, it)),
             // Unknown nodes may send nothing else.
             (_, None) => {}
             (Body::Fail(about), Some(sender)) => self.receive_fail(now_ms, sender, self.find_id(about)),
@@ -98,28 +99,25 @@ impl Cluster {
                 self.learn_role(sender, &header);
                 self.grant_manual_failover(now_ms, sender);
             }
-            (Body::Module { id: open_slots::MODULE, payload, .. }, Some(sender)) => {
-                self.receive_open_slots(sender, &payload)
+        }
+    }
+
+    fn receive_module(&mut self, link: LinkId, sender: Option<NodeKey>, message: ModuleMessage) {
+        match (message, sender) {
+            (ModuleMessage::CorePorts(ports), _) => self.receive_core_ports(link, sender, ports),
+            (_, None) => {}
+            (ModuleMessage::Notice(notice), Some(_)) => self.tell_clients(notice),
+            (ModuleMessage::OpenSlots(moves), Some(sender)) => self.receive_open_slots(sender, moves),
+            (ModuleMessage::AtomicSlots(message), Some(sender)) => {
+                self.receive_atomic_slots(sender, *message)
             }
-            (Body::Module { id: crate::atomic_slots::MODULE, payload, .. }, Some(sender)) => {
-                self.receive_atomic_slots(sender, &payload)
-            }
-            (Body::Module { id: crate::sync::TRANSFER_MODULE, payload, .. }, Some(sender)) => {
-                self.receive_transfer(sender, &payload)
-            }
-            (Body::Module { id: crate::users::MODULE, payload, .. }, Some(sender)) => {
+            (ModuleMessage::Users(payload), Some(sender)) => {
                 self.stage(Output::Users { from: self.nodes[sender].id, payload })
             }
-            (Body::Module { id: crate::forming::MODULE, payload, .. }, Some(sender)) => {
-                self.receive_status(sender, &payload)
-            }
-            (Body::Module { id: crate::forming::GROWTH_MODULE, payload, .. }, Some(sender)) => {
-                self.receive_growth(sender, &payload)
-            }
-            (Body::Module { id: crate::sync::MODULE, payload, .. }, Some(sender)) => {
-                self.receive_sync(sender, &payload)
-            }
-            (Body::Module { id, payload, .. }, Some(_)) => self.receive_notice(id, &payload),
+            (ModuleMessage::Status(status), Some(sender)) => self.receive_status(sender, status),
+            (ModuleMessage::Growth(message), Some(sender)) => self.receive_growth(sender, message),
+            (ModuleMessage::Sync(message), Some(sender)) => self.receive_sync(sender, message),
+            (ModuleMessage::Transfer(message), Some(sender)) => self.receive_transfer(sender, message),
         }
     }
 

@@ -36,18 +36,18 @@ mod stored;
 mod transfers;
 mod votes;
 
-pub(crate) use message::MODULE;
+pub(crate) use message::Message;
 pub use shell::{Member, Progress, SyncOrders, SyncReport, SyncRole, SyncStatus, Term};
 pub(crate) use stored::Stored;
-pub(crate) use transfers::{Admission, Transfers, MODULE as TRANSFER_MODULE};
+pub(crate) use transfers::{Admission, Message as TransferMessage, Transfers};
 
-use crate::codec::Body;
 use crate::machine::Cluster;
 use crate::nodes::{Health, Node, NodeKey};
+use crate::protocols::ModuleMessage;
 use crate::{NodeId, Output};
 use changes::{Candidacy, Successor};
 use leader::{Leader, Primary};
-use message::{Message, Standing};
+use message::Standing;
 use proposer::Proposer;
 use record::{Ballot, Record, Stage};
 use requests::Requests;
@@ -487,7 +487,7 @@ impl Cluster {
                 self.sync.own_mail.push_back((save, message.clone()));
             }
         } else if let Some(key) = self.nodes.find(&to) {
-            self.send_waiting(key, Body::Module { id: MODULE, kind: 0, payload: message.encode() }, waits);
+            self.send_waiting(key, ModuleMessage::Sync(message.clone()), waits);
         }
     }
 }

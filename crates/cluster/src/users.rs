@@ -2,13 +2,9 @@
 //!
 //! Not here: what they say (`acl::sharing`). The shell sends and takes them only while its bus is authenticated and encrypted.
 
-use crate::codec::{kind, Body};
 use crate::machine::Cluster;
+use crate::protocols::ModuleMessage;
 use crate::{LinkId, NodeId};
-use std::sync::Arc;
-
-/// The name of the module to which the messages are addressed.
-pub(crate) const MODULE: [u8; 8] = *b"RINGUSER";
 
 impl Cluster {
     /// Whether this node knows another node, or is meeting one.
@@ -20,10 +16,7 @@ impl Cluster {
     pub fn send_users(&mut self, now_ms: u64, to: Option<&[NodeId]>, payload: Vec<u8>) {
         let receivers = self.others().filter(|(_, node)| to.is_none_or(|to| to.contains(&node.id)));
         let links: Vec<LinkId> = receivers.filter_map(|(_, node)| node.outbound).collect();
-        let mut message = self.message(Body::Module { id: MODULE, kind: 0, payload });
-        self.replace_unsaved_facts(&mut message.header);
-        let bytes: Arc<[u8]> = message.encode().into();
-        links.into_iter().for_each(|link| self.send(link, kind::MODULE, Arc::clone(&bytes)));
+        self.send_module(links, ModuleMessage::Users(payload), false);
         self.finish_turn(now_ms);
     }
 }

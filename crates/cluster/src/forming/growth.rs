@@ -19,14 +19,14 @@ mod message;
 use super::status::Stage;
 use super::SECOND;
 use crate::balance::{plan, step, Givers, Memory, Share};
-use crate::codec::Body;
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
+use crate::protocols::ModuleMessage;
 use crate::{ClusterState, LogLevel, NodeId, Output};
-use message::{Answer, Message};
+use message::Answer;
 use slot::{SlotSet, SLOT_COUNT};
 
-pub(crate) use message::MODULE;
+pub(crate) use message::Message;
 
 /// Ticks from one request to the next, and from the end of an import to the next request. By then its keys count as used memory.
 const PACE: u64 = 3;
@@ -203,20 +203,18 @@ impl Cluster {
     }
 
     /// Handles a message of another node about growth.
-    pub(crate) fn receive_growth(&mut self, sender: NodeKey, payload: &[u8]) {
+    pub(crate) fn receive_growth(&mut self, sender: NodeKey, message: Message) {
         let (id, is_from_primary) = (self.nodes[sender].id, self.me().replica_of() == Some(sender));
-        match Message::decode(payload) {
-            Some(Message::Ask { shards, room, slots }) => {
+        match message {
+            Message::Ask { shards, room, slots } => {
                 self.forming.growth.was_asked = Some(self.ticks);
                 let answer = self.give_step(sender, shards, room, &slots);
                 self.tell_growth(sender, &Message::Answer(answer));
             }
-            Some(Message::Answer(answer)) => self.forming.growth.answer = Some((id, answer, self.ticks)),
-            Some(Message::Growing) if is_from_primary => self.enter_phase(Phase::Growing),
-            Some(Message::Grown) if is_from_primary => self.enter_phase(Phase::Settled),
-            Some(Message::StillGrowing)
-                if !self.is_replica() && self.forming.growth.phase != Phase::Growing =>
-            {
+            Message::Answer(answer) => self.forming.growth.answer = Some((id, answer, self.ticks)),
+            Message::Growing if is_from_primary => self.enter_phase(Phase::Growing),
+            Message::Grown if is_from_primary => self.enter_phase(Phase::Settled),
+            Message::StillGrowing if !self.is_replica() && self.forming.growth.phase != Phase::Growing => {
                 self.tell_growth(sender, &Message::Grown)
             }
             _ => {}
@@ -290,6 +288,6 @@ impl Cluster {
     }
 
     fn tell_growth(&mut self, key: NodeKey, message: &Message) {
-        self.send_waiting(key, Body::Module { id: MODULE, kind: 0, payload: message.encode() }, false);
+        self.send_waiting(key, ModuleMessage::Growth(message.clone()), false);
     }
 }

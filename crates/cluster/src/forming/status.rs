@@ -10,15 +10,13 @@ use crate::NodeId;
 use slot::SlotRange;
 use std::fmt;
 
-/// The name of the module to which the messages are addressed.
-pub(crate) const MODULE: [u8; 8] = *b"RINGFORM";
 const VERSION: &str = "1";
 /// How many characters of a zone or a machine count.
 const MAX_NAME: usize = 255;
 
 /// How far a node is from having a part.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Stage {
+pub(crate) enum Stage {
     /// The node has a part, or does not look for one.
     #[default]
     Settled,
@@ -39,7 +37,7 @@ const STAGES: [(Stage, &str); 4] = [
 
 /// What a node is in a new cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Part {
+pub(crate) enum Part {
     Primary(SlotRange),
     Replica(NodeId),
     /// The cluster is founded without it, and it joins then.
@@ -96,7 +94,7 @@ fn parse_offer(text: &str) -> Option<(u64, Part)> {
 
 /// Where a node runs. Only equality counts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(crate) struct Place {
     pub zone: String,
     pub machine: String,
 }
@@ -110,7 +108,7 @@ impl Place {
 
 /// The state of the sender, and what it has to say to the receiver.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Status {
+pub(crate) struct Status {
     pub stage: Stage,
     pub shards: u16,
     pub replicas: u16,

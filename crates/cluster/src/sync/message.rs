@@ -4,8 +4,6 @@
 
 use super::record::{Ballot, Record};
 
-/// The name of the module to which the messages are addressed.
-pub(crate) const MODULE: [u8; 8] = *b"RINGSYNC";
 /// The first word of each message. Messages of other versions are ignored.
 const VERSION: &str = "1";
 /// The most words of a message.

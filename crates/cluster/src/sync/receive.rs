@@ -8,8 +8,7 @@ use crate::nodes::NodeKey;
 
 impl Cluster {
     /// Handles the message of another node.
-    pub(crate) fn receive_sync(&mut self, sender: NodeKey, payload: &[u8]) {
-        let Some(message) = Message::decode(payload) else { return };
+    pub(crate) fn receive_sync(&mut self, sender: NodeKey, message: Message) {
         if let Some(node) = self.nodes.get_mut(sender).filter(|node| !node.in_handshake) {
             node.knows_sync = true;
             self.handle_sync(sender, message);

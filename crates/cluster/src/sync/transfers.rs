@@ -30,19 +30,19 @@ mod strays;
 mod target;
 
 pub(crate) use marks::Marks;
-pub(crate) use message::MODULE;
+pub(crate) use message::Message;
 pub(crate) use target::Admission;
 
 use super::holdings::{Deal, Holdings, Party, Wish, MOST_DEALS};
 use super::record::Record;
 use super::{Part, Shard};
-use crate::codec::Body;
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
+use crate::protocols::ModuleMessage;
 use crate::{LogLevel, NodeId, Output};
 use canary::{is_planted, Bug};
 use inquiry::Inquiry;
-use message::{Kind, Message, NO_RECORD};
+use message::{Kind, NO_RECORD};
 use slot::{Slot, SlotSet};
 use source::Export;
 use std::collections::{BTreeMap, VecDeque};
@@ -279,8 +279,7 @@ impl Cluster {
     }
 
     /// Handles the message of another node.
-    pub(crate) fn receive_transfer(&mut self, sender: NodeKey, payload: &[u8]) {
-        let Some(message) = Message::decode(payload) else { return };
+    pub(crate) fn receive_transfer(&mut self, sender: NodeKey, message: Message) {
         let deal = Deal { job: message.job, other: message.from };
         // What a leader with many wishes ignores is repeated.
         let listens = |lead: &&Lead| lead.party.record == message.to.record && lead.wishes.len() < MOST_DEALS;
@@ -353,6 +352,6 @@ impl Cluster {
     }
 
     fn tell_node(&mut self, key: NodeKey, message: Message) {
-        self.send_waiting(key, Body::Module { id: MODULE, kind: 0, payload: message.encode() }, false);
+        self.send_waiting(key, ModuleMessage::Transfer(message), false);
     }
 }

@@ -7,14 +7,12 @@
 use crate::open_slots::{read_ranges, write_ranges};
 use slot::SlotSet;
 
-/// The name of the module to which the messages are addressed.
-pub(crate) const MODULE: [u8; 8] = *b"RINGGROW";
 /// The version of the messages. Others are ignored.
 const VERSION: u8 = 1;
 const ASK: u8 = b'A';
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Message {
+pub(crate) enum Message {
     /// A growing primary asks for the first of these slots that fit into `room` bytes.
     Ask {
         shards: u16,
@@ -32,7 +30,7 @@ pub(super) enum Message {
 
 /// What a giver does about a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(crate) enum Answer {
     /// A migration begins.
     Giving,
     /// The giver moves other slots, or sees the cluster in another way.

@@ -7,15 +7,13 @@
 use crate::sync::holdings::Party;
 use crate::{NodeId, ShardId};
 
-/// The name of the module to which the messages are addressed.
-pub(crate) const MODULE: [u8; 8] = *b"RINGDEED";
 /// The version of the messages. Others are ignored.
 const VERSION: u8 = 1;
 /// Stands for the record of a shard that has none, or whose record the sender does not know.
 pub(super) const NO_RECORD: u64 = 0;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     /// The target has begun the import.
     Expected = 1,
     /// The source has the job, and will make its slots a gift to the record that this message names.
@@ -31,7 +29,7 @@ pub(super) enum Kind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Message {
+pub(crate) struct Message {
     pub kind: Kind,
     pub job: u64,
     pub from: Party,
