@@ -13,11 +13,12 @@
 //! 3. An elected replica leads only when the targets of its primary's offers have answered a ping, or are silent. A target that
 //!    has seen the request for votes takes no slots (`takeover.rs`), and the answer of one that has taken them says so.
 
-use crate::machine::Cluster;
-use crate::nodes::{Health, NodeKey};
-use crate::open_slots::{read_ranges, write_ranges};
+use crate::handover::Exports;
+use crate::nodes::NodeKey;
+use crate::open_slots::{read_ranges, write_ranges, OpenSlots};
 use crate::protocols::ModuleMessage;
-use crate::{LinkId, NodeId};
+use crate::step::{Step, View};
+use crate::NodeId;
 use slot::{Slot, SlotSet};
 use std::collections::BTreeSet;
 
@@ -41,17 +42,6 @@ pub(crate) struct AtomicSlots {
     last: Message,
 }
 
-impl AtomicSlots {
-    pub fn slots(&self) -> &SlotSet {
-        &self.slots
-    }
-
-    /// Notes that an operator decides about this slot (rule 2).
-    pub fn forget(&mut self, slot: Slot) {
-        self.slots.remove(slot);
-    }
-}
-
 impl Message {
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = vec![VERSION];
@@ -71,106 +61,87 @@ impl Message {
     }
 }
 
-impl Cluster {
+impl AtomicSlots {
+    pub fn slots(&self) -> &SlotSet {
+        &self.slots
+    }
+
+    /// Notes that an operator decides about this slot (rule 2).
+    pub fn forget(&mut self, slot: Slot) {
+        self.slots.remove(slot);
+    }
+
     /// Notes that these slots take part in an atomic migration.
-    pub(crate) fn note_atomic_move(&mut self, slots: &SlotSet) {
-        self.atomic_slots.slots.union_with(slots);
-        self.atomic_slots.until = Some(self.ticks + REMEMBERED);
-        self.todo.membership();
-        self.todo.save_first();
+    pub fn note_move(&mut self, cx: &mut Step<'_>, slots: &SlotSet) {
+        self.slots.union_with(slots);
+        self.until = Some(cx.ticks + REMEMBERED);
+        cx.todo.membership();
+        cx.todo.save_first();
     }
 
     /// Rule 1: returns the slots whose keys on this node are copies.
-    pub(crate) fn slots_with_copies(&self) -> SlotSet {
-        let mut slots = self.atomic_slots.slots.clone();
-        slots.difference_with(&self.nodes[self.primary_or_myself()].slots);
-        self.slots.importing_from.keys().for_each(|&slot| _ = slots.remove(slot));
+    pub fn slots_with_copies(&self, cx: &View<'_>) -> SlotSet {
+        let mut slots = self.slots.clone();
+        slots.difference_with(&cx.nodes[cx.primary_or_myself()].slots);
+        cx.slots.importing_from.keys().for_each(|&slot| _ = slots.remove(slot));
         slots
     }
 
     /// Rule 1: returns whether all keys on this replica are copies, because its shard has no slot and no open one.
-    pub(crate) fn has_only_copies(&self) -> bool {
-        let open = [&self.open_slots.of_primary, &self.open_slots.of_stream];
-        self.nodes[self.primary_or_myself()].slots.is_empty()
-            && open.iter().all(|moves| moves.importing.is_empty())
-            && !self.atomic_slots.slots.is_empty()
+    pub fn has_only_copies(&self, cx: &View<'_>, open: &OpenSlots) -> bool {
+        cx.nodes[cx.primary_or_myself()].slots.is_empty()
+            && !open.does_primary_import()
+            && !self.slots.is_empty()
     }
 
-    /// Rule 1: has the copies among these keys saved and deleted, but those of open offers, and returns the slots with other keys.
-    pub(crate) fn drop_copies(&mut self, with_keys: &SlotSet) -> SlotSet {
-        let (mut copies, mut others) = (self.slots_with_copies(), with_keys.clone());
-        others.difference_with(&copies);
-        copies.intersect_with(with_keys);
-        copies.difference_with(&self.offered_slots());
-        self.save_stale_keys(copies);
-        others
+    /// Rule 3: returns the targets of our primary's offers.
+    pub fn targets(&self) -> &BTreeSet<NodeId> {
+        &self.last.targets
     }
 
     /// Rule 2. Called at each tick.
-    pub(crate) fn age_atomic_slots(&mut self) {
+    pub fn tick(&mut self, cx: &mut Step<'_>) {
         // A primary that has failed cannot have told of the end of its moves.
-        let is_unheard =
-            self.atomic_slots.until.is_some() && self.nodes[self.primary_or_myself()].has_failed();
-        if is_unheard || !self.offers.is_empty() || !self.imports.is_empty() {
-            self.atomic_slots.until = Some(self.ticks + REMEMBERED);
-        } else if self.atomic_slots.until.is_some_and(|until| self.ticks >= until) {
-            self.atomic_slots = AtomicSlots::default();
-            self.todo.membership();
+        let is_unheard = self.until.is_some() && cx.nodes[cx.primary_or_myself()].has_failed();
+        if is_unheard || cx.facts.is_exporting || cx.facts.is_importing {
+            self.until = Some(cx.ticks + REMEMBERED);
+        } else if self.until.is_some_and(|until| cx.ticks >= until) {
+            *self = AtomicSlots::default();
+            cx.todo.membership();
         }
     }
 
     /// Tells our replicas of a change.
-    pub(crate) fn tell_atomic_slots(&mut self) {
-        if self.is_replica() || self.atomic_slots.until.is_none() {
+    pub fn tell_replicas(&mut self, cx: &mut Step<'_>, exports: &Exports) {
+        if cx.is_replica() || self.until.is_none() {
             return;
         }
-        let targets = self.stored_offers().map(|(_, target, _)| target).collect();
-        let message = Message { targets, slots: self.atomic_slots.slots.clone() };
-        if message != self.atomic_slots.last {
-            self.atomic_slots.last = message;
-            let replicas: Vec<NodeKey> = self.nodes.replicas_of(self.myself).map(|(key, _)| key).collect();
-            replicas.into_iter().for_each(|key| self.repeat_atomic_slots(key));
+        let targets = exports.stored_offers(cx).map(|(_, target, _)| target).collect();
+        let message = Message { targets, slots: self.slots.clone() };
+        if message != self.last {
+            self.last = message;
+            cx.replicas().for_each(|(key, _)| self.repeat(cx, key));
         }
     }
 
     /// Repeats the last message for a node, if it is our replica.
-    pub(crate) fn repeat_atomic_slots(&mut self, key: NodeKey) {
-        let replica = self.nodes.get(key).filter(|node| node.replica_of() == Some(self.myself));
-        let link: Option<LinkId> = replica.and_then(|node| node.outbound);
-        if let Some(link) = link.filter(|_| self.atomic_slots.until.is_some() && !self.is_replica()) {
-            self.send_module(
-                [link],
-                ModuleMessage::AtomicSlots(Box::new(self.atomic_slots.last.clone())),
-                false,
-            );
+    pub fn repeat(&mut self, cx: &mut Step<'_>, key: NodeKey) {
+        let is_our_replica = cx.nodes.get(key).is_some_and(|node| node.replica_of() == Some(cx.myself));
+        if is_our_replica && self.until.is_some() && !cx.is_replica() {
+            cx.send(key, ModuleMessage::AtomicSlots(Box::new(self.last.clone())), false);
         }
     }
 
     /// Handles the message of another node.
-    pub(crate) fn receive_atomic_slots(&mut self, sender: NodeKey, message: Message) {
-        if self.me().replica_of() != Some(sender) {
+    pub fn receive(&mut self, cx: &mut Step<'_>, sender: NodeKey, message: Message) {
+        if cx.me().replica_of() != Some(sender) {
             return;
         }
-        if message.slots != self.atomic_slots.slots {
-            self.todo.membership();
+        if message.slots != self.slots {
+            cx.todo.membership();
         }
-        let (slots, until) = (message.slots.clone(), Some(self.ticks + REMEMBERED));
-        self.atomic_slots = AtomicSlots { slots, until, last: message };
-    }
-
-    /// Rule 3: returns whether an elected replica may lead, and asks the targets that have not answered.
-    pub(crate) fn have_targets_answered(&mut self, now_ms: u64) -> bool {
-        let targets = self.atomic_slots.last.targets.iter().filter_map(|id| self.nodes.find(id));
-        let is_awaited = |&key: &NodeKey| {
-            key != self.myself
-                && self.nodes[key].health == Health::Online
-                && self.election.targets.of(key).is_none()
-        };
-        let awaited: Vec<NodeKey> = targets.filter(is_awaited).collect();
-        let mut answers = std::mem::take(&mut self.election.targets);
-        awaited.iter().for_each(|&key| self.ask(now_ms, key, &mut answers));
-        self.election.targets = answers;
-        awaited.is_empty()
+        let (slots, until) = (message.slots.clone(), Some(cx.ticks + REMEMBERED));
+        *self = AtomicSlots { slots, until, last: message };
     }
 }
 

@@ -28,11 +28,11 @@
 //! 8. Manual failovers of several shards may begin at the same moment, and so in the same epoch. When a rival has won that
 //!    epoch, we take the next one at once. If the votes are split, rule 4 applies.
 
+use crate::answers::Answers;
 use crate::codec::{kind, Body};
-use crate::handover::Answers;
 use crate::machine::Cluster;
 use crate::manual_failover::ManualFailover;
-use crate::nodes::{Node, NodeKey};
+use crate::nodes::{Health, Node, NodeKey};
 use crate::replication::{Promotion, Replication};
 use crate::LogLevel;
 use std::collections::BTreeSet;
@@ -93,7 +93,8 @@ impl Cluster {
     /// this node has no keys of its shard either, the shell is told to accept.
     pub fn handle_primary_is_empty(&mut self, now_ms: u64, has_keys: bool) {
         // With sync commit, a leader has all that was acknowledged.
-        if !has_keys || self.has_only_copies() || self.sync.is_on() {
+        if !has_keys || self.moves.atomic.has_only_copies(&self.view(), &self.moves.open) || self.sync.is_on()
+        {
             self.accept_empty_primary();
             return self.finish_turn(now_ms);
         }
@@ -129,13 +130,20 @@ impl Cluster {
             self.election.request = None;
             return self.log_obstacle(now_ms, reason);
         }
-        if self.stopped_first && !is_manual && !self.election.primary_is_empty && !self.is_member() {
+        if self.stopped_first
+            && !is_manual
+            && !self.election.primary_is_empty
+            && !self.sync.is_member(&self.view())
+        {
             let reason = "This replica was shut down before its master, which may come back with newer data.";
             return self.log_obstacle(now_ms, reason);
         }
         // Old data is better than none. If our primary is empty, the age of our data does not matter. A member lacks
         // nothing.
-        if !is_manual && !self.election.primary_is_empty && !self.is_member() && self.is_data_too_old(now_ms)
+        if !is_manual
+            && !self.election.primary_is_empty
+            && !self.sync.is_member(&self.view())
+            && self.is_data_too_old(now_ms)
         {
             let reason = "Disconnected from master for longer than allowed. Please check the \
                           'cluster-replica-validity-factor' configuration option.";
@@ -157,7 +165,7 @@ impl Cluster {
 
     /// Returns whether our primary is up, and cannot serve because it lacks data (rule 5).
     pub(crate) fn must_replace_live_primary(&self) -> bool {
-        self.election.primary_is_empty || self.has_primary_resigned()
+        self.election.primary_is_empty || self.sync.has_primary_resigned(&self.view())
     }
 
     /// Counts the vote of a primary for this node.
@@ -188,7 +196,7 @@ impl Cluster {
     /// Asks for votes again if this node has won the epoch in which we have asked (rule 8).
     pub(crate) fn note_winner(&mut self, now_ms: u64, key: NodeKey) {
         if self.nodes[key].is_primary() {
-            self.forget_candidate(key);
+            self.candidates.forget(key);
         }
         let node = &self.nodes[key];
         let is_lost = |request: &mut Request| {
@@ -212,8 +220,10 @@ impl Cluster {
         let Replication { last_heard_ms, .. } = self.replication;
         let is_coordinated = matches!(self.manual, ManualFailover::Wanted { target: Some(_), .. });
         match () {
-            () if self.is_outsider() => Some("This replica is not in the in-sync set of sync commit."),
-            () if !self.replication.has_data() && !self.is_member() => Some(
+            () if self.sync.is_outsider(&self.view()) => {
+                Some("This replica is not in the in-sync set of sync commit.")
+            }
+            () if !self.replication.has_data() && !self.sync.is_member(&self.view()) => Some(
                 "This replica has no whole data set: its synchronization with the master is not finished.",
             ),
             // In a manual failover the primary holds its writes for a replica that has all its data. This one has not.
@@ -312,7 +322,7 @@ impl Cluster {
     }
 
     fn await_votes(&mut self, now_ms: u64, timeout: u64) {
-        let (quorum, current_epoch) = (self.quorum(), self.current_epoch);
+        let (quorum, current_epoch) = (self.view().quorum(), self.current_epoch);
         let Some(request) = &mut self.election.request else { return };
         let votes = request.votes.len();
         if votes >= quorum {
@@ -360,11 +370,26 @@ impl Cluster {
         }
         self.log(LogLevel::Notice, format!("Currently unable to failover: {reason}"));
         if let Some(request) = &self.election.request {
-            let (quorum, votes) = (self.quorum(), request.votes.len());
+            let (quorum, votes) = (self.view().quorum(), request.votes.len());
             self.log(
                 LogLevel::Notice,
                 format!("Needed quorum: {quorum}. Number of votes received so far: {votes}"),
             );
         }
+    }
+
+    /// Returns whether an elected replica may lead, and asks the targets of its primary's offers that have not answered.
+    fn have_targets_answered(&mut self, now_ms: u64) -> bool {
+        let targets = self.moves.atomic.targets().iter().filter_map(|id| self.nodes.find(id));
+        let is_awaited = |&key: &NodeKey| {
+            key != self.myself
+                && self.nodes[key].health == Health::Online
+                && self.election.targets.of(key).is_none()
+        };
+        let awaited: Vec<NodeKey> = targets.filter(is_awaited).collect();
+        let mut answers = std::mem::take(&mut self.election.targets);
+        awaited.iter().for_each(|&key| self.ask(now_ms, key, &mut answers));
+        self.election.targets = answers;
+        awaited.is_empty()
     }
 }

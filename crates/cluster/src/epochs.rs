@@ -65,7 +65,7 @@ impl Cluster {
         let is_successor = node.shard == myself.shard
             && node.promoted_at.is_some()
             && self.elected_epoch != myself.config_epoch
-            && myself.slots.intersects(self.atomic_slots.slots());
+            && myself.slots.intersects(self.moves.atomic.slots());
         if self.yield_to_elected(sender, header.config_epoch, &header.slots) || is_successor {
             return;
         }

@@ -67,7 +67,7 @@ impl Cluster {
             return;
         }
         let reports = node.failure_reports.len() + usize::from(self.me().is_voter());
-        if reports < self.quorum() {
+        if reports < self.view().quorum() {
             return;
         }
         let text = format!("Marking node {} as failing (quorum reached).", self.nodes[key].label());

@@ -16,13 +16,16 @@ mod growth;
 mod joining;
 mod layout;
 mod status;
+#[cfg(test)]
+mod tests;
 
 pub(crate) use growth::{Message as GrowthMessage, Phase};
 pub(crate) use status::{Promise, Status};
 
-use crate::machine::Cluster;
+use crate::discovery::Discovery;
 use crate::nodes::NodeKey;
 use crate::protocols::ModuleMessage;
+use crate::step::{Step, View};
 use crate::{LogLevel, NodeId, Output};
 use founding::Offer;
 use growth::Growth;
@@ -34,13 +37,22 @@ use std::collections::{BTreeMap, VecDeque};
 /// The ticks of a second.
 const SECOND: u64 = 10;
 
+/// What nodes.conf has of the fields of [`Forming`].
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Stored {
+    pub promise: Option<Promise>,
+    pub founded: u64,
+    pub phase: Phase,
+}
+
+/// This node's way to a part in its cluster.
 #[derive(Debug, Default)]
 pub(crate) struct Forming {
-    /// The part that this node has promised to take. It is stored in nodes.conf.
-    pub promise: Option<Promise>,
-    /// The ballot by which this node has founded its cluster with the others; 0 if it has not. It is stored in nodes.conf.
-    pub founded: u64,
-    pub growth: Growth,
+    /// The part that this node has promised to take.
+    promise: Option<Promise>,
+    /// The ballot by which this node has founded its cluster with the others; 0 if it has not.
+    founded: u64,
+    growth: Growth,
     offer: Option<Offer>,
     stage: Stage,
     /// The last status of each node.
@@ -57,176 +69,178 @@ pub(crate) struct Forming {
 }
 
 impl Forming {
+    pub fn from_stored(Stored { promise, founded, phase }: Stored) -> Forming {
+        Forming { promise, founded, growth: Growth::new(phase), ..Forming::default() }
+    }
+
+    pub fn stored(&self) -> Stored {
+        Stored { promise: self.promise, founded: self.founded, phase: self.growth.phase }
+    }
+
     /// Forgets all, for CLUSTER RESET.
     pub fn reset(&mut self) {
         *self = Forming { is_counting: self.is_counting, ..Forming::default() };
     }
-}
 
-impl Cluster {
     /// Returns what this node waits for before it has a part in a cluster, or all slots of that part, in words.
-    pub fn waits_for(&self) -> Option<&str> {
-        let waits = self.is_waiting() || self.forming.growth.phase == Phase::Growing;
-        self.forming.waits_for.as_ref().filter(|_| waits).map(|(what, _)| what.as_str())
+    pub fn waits_for(&self, cx: &View<'_>) -> Option<&str> {
+        let waits = self.is_waiting(cx) || self.growth.phase == Phase::Growing;
+        self.waits_for.as_ref().filter(|_| waits).map(|(what, _)| what.as_str())
     }
 
-    /// Takes the next step. Called at each tick.
-    pub(crate) fn form(&mut self, now_ms: u64) {
-        self.forming.heard.retain(|id, _| self.nodes.find(id).is_some());
-        if self.settings.forms() && self.ticks.is_multiple_of(SECOND) {
-            self.forget_replaced(now_ms);
-            self.meet_again(now_ms);
+    /// Takes the next step. `is_bound` says whether a record of sync commit keeps this node in its shard. Returns what this node
+    /// waits for.
+    pub fn tick(&mut self, cx: &mut Step<'_>, discovery: &Discovery, is_bound: bool) -> Option<String> {
+        self.heard.retain(|id, _| cx.nodes.find(id).is_some());
+        match self.is_waiting(cx) {
+            true => self.seek_part(cx, discovery, is_bound),
+            false => self.grow(cx),
         }
-        let waits_for = match self.is_waiting() {
-            true => self.seek_part(),
-            false => self.grow(),
-        };
-        if !self.is_waiting() {
-            (self.forming.stage, self.forming.offer, self.forming.has_keys) = (Stage::Settled, None, None);
-            if self.is_placed(self.myself) && self.forming.promise.take().is_some() {
+    }
+
+    /// Ends a tick, when its actions are carried out. Returns the nodes that are to get a ping and [our status](Self::tell_status).
+    pub fn end_tick(&mut self, cx: &mut Step<'_>) -> Vec<NodeKey> {
+        if !self.is_waiting(cx) {
+            (self.stage, self.offer, self.has_keys) = (Stage::Settled, None, None);
+            if cx.is_placed(cx.myself) && self.promise.take().is_some() {
                 // An operator has given this node another part.
-                self.todo.save_first();
+                cx.todo.save_first();
             }
-        } else if self.ticks.is_multiple_of(2.max(self.nodes.len() as u64 / 8)) {
-            for key in self.others().map(|(key, _)| key).collect::<Vec<_>>() {
-                self.ping(now_ms, key);
-                self.tell_status(key);
-            }
+        } else if cx.ticks.is_multiple_of(2.max(cx.nodes.len() as u64 / 8)) {
+            return cx.others().map(|(key, _)| key).collect();
         }
-        self.note_waiting(waits_for);
+        Vec::new()
     }
 
     /// Returns whether this node looks for a part, and has not found a cluster that answers.
-    pub(crate) fn seeks_cluster(&self) -> bool {
-        self.is_waiting() && !self.others().any(|(key, _)| self.is_placed(key) && self.answers(key))
+    pub fn seeks_cluster(&self, cx: &View<'_>) -> bool {
+        self.is_waiting(cx) && !cx.others().any(|(key, _)| cx.is_placed(key) && cx.answers(key))
     }
 
     /// Returns whether this node or that one waits for a part, a shard grows, or that node takes part in sync commit. Messages
     /// then come so often that they say nothing about our link to it.
-    pub(crate) fn is_chatty(&self, key: NodeKey) -> bool {
-        self.is_waiting()
-            || self.status_if_waiting(key).is_some()
-            || self.hears_of_growth()
-            || self.nodes[key].knows_sync
+    pub fn is_chatty(&self, cx: &View<'_>, key: NodeKey) -> bool {
+        self.is_waiting(cx)
+            || self.status_if_waiting(cx, key).is_some()
+            || self.hears_of_growth(cx)
+            || cx.nodes[key].knows_sync
     }
 
-    pub(crate) fn is_known_to_be_empty(&self) -> bool {
-        self.forming.has_keys == Some(false)
+    /// Returns whether this node is empty, and looks for a cluster.
+    pub fn may_join(&self, cx: &View<'_>) -> bool {
+        self.seeks_cluster(cx) && self.is_known_to_be_empty()
+    }
+
+    fn is_known_to_be_empty(&self) -> bool {
+        self.has_keys == Some(false)
     }
 
     /// Takes the answer to `FindKeys` if this file has asked. Returns whether it has.
-    pub(crate) fn take_count(&mut self, asked: &SlotSet, with_keys: &SlotSet) -> bool {
-        let is_ours = asked.len() == SLOT_COUNT && std::mem::take(&mut self.forming.is_counting);
-        if is_ours && self.is_waiting() {
-            self.forming.has_keys = Some(!with_keys.is_empty());
+    pub fn take_count(&mut self, cx: &View<'_>, asked: &SlotSet, with_keys: &SlotSet) -> bool {
+        let is_ours = asked.len() == SLOT_COUNT && std::mem::take(&mut self.is_counting);
+        if is_ours && self.is_waiting(cx) {
+            self.has_keys = Some(!with_keys.is_empty());
         }
         is_ours
     }
 
     /// Handles the status of another node.
-    pub(crate) fn receive_status(&mut self, sender: NodeKey, status: Status) {
-        self.take_decision(sender, &status);
+    pub fn receive_status(&mut self, cx: &mut Step<'_>, sender: NodeKey, status: Status) {
+        self.take_decision(cx, sender, &status);
         let is_asking = status.stage != Stage::Settled;
-        self.forming.heard.insert(self.nodes[sender].id, status);
-        if is_asking && !self.is_waiting() {
-            self.tell_status(sender);
+        self.heard.insert(cx.nodes[sender].id, status);
+        if is_asking && !self.is_waiting(cx) {
+            self.tell_status(cx, sender);
         }
     }
 
-    fn is_waiting(&self) -> bool {
-        (self.settings.forms() || self.forming.promise.is_some())
-            && !self.is_placed(self.myself)
-            && !self.is_being_promoted()
-            && self.slots.importing_from.is_empty()
-            && self.stray_keys.in_question.is_empty()
-    }
-
-    /// Returns whether a node has slots, or is a replica.
-    fn is_placed(&self, key: NodeKey) -> bool {
-        self.nodes[key].is_replica() || !self.nodes[key].slots.is_empty()
+    fn is_waiting(&self, cx: &View<'_>) -> bool {
+        (cx.settings.forms() || self.promise.is_some())
+            && !cx.is_placed(cx.myself)
+            && !cx.facts.is_being_promoted
+            && cx.slots.importing_from.is_empty()
+            && cx.slots_in_question.is_empty()
     }
 
     /// Takes a step towards a part. Returns what this node still waits for.
-    fn seek_part(&mut self) -> Option<String> {
-        self.forming.stage = Stage::Waiting;
-        if self.forming.founded == 0 && !self.others().any(|(key, _)| self.is_placed(key)) {
-            self.note_newcomer();
+    fn seek_part(&mut self, cx: &mut Step<'_>, discovery: &Discovery, is_bound: bool) -> Option<String> {
+        self.stage = Stage::Waiting;
+        if self.founded == 0 && !cx.others().any(|(key, _)| cx.is_placed(key)) {
+            self.note_newcomer(cx);
         }
-        if !self.imports.is_empty() || self.is_bound_by_record() {
-            self.forming.stage = Stage::Joining;
+        if cx.facts.is_importing || is_bound {
+            self.stage = Stage::Joining;
             return Some("slots that are on their way".to_owned());
         }
-        let is_due = self.forming.has_keys.is_none()
-            || (!self.is_known_to_be_empty() && self.ticks.is_multiple_of(SECOND));
-        if is_due && !self.forming.is_counting && self.applied_routing_version() == self.routing_version() {
-            self.forming.is_counting = true;
-            self.stage(Output::FindKeys(Box::new(Slot::all().collect())));
+        let is_due =
+            self.has_keys.is_none() || (!self.is_known_to_be_empty() && cx.ticks.is_multiple_of(SECOND));
+        if is_due && !self.is_counting && cx.routing.applied_version() == cx.routing.last_version() {
+            self.is_counting = true;
+            cx.stage(Output::FindKeys(Box::new(Slot::all().collect())));
         }
-        match self.forming.has_keys {
+        match self.has_keys {
             None => return Some("the count of its keys".to_owned()),
             Some(true) => return Some("an operator, because this node has keys and no slots".to_owned()),
             Some(false) => {}
         }
-        let has_cluster = self.discovery.has_seen_cluster
-            || self.forming.founded != 0
-            || self.others().any(|(key, _)| self.is_placed(key));
-        let unexplored = self.unexplored();
+        let has_cluster = discovery.has_seen_cluster()
+            || self.founded != 0
+            || cx.others().any(|(key, _)| cx.is_placed(key));
+        let unexplored = discovery.unexplored(cx);
         if !has_cluster && unexplored.is_none() {
-            self.forming.stage = Stage::Founding;
+            self.stage = Stage::Founding;
         }
-        if let Some(waits_for) = self.await_decision() {
+        if let Some(waits_for) = self.await_decision(cx) {
             return Some(waits_for);
         }
-        if self.forming.stage == Stage::Founding {
-            return self.found();
+        if self.stage == Stage::Founding {
+            return self.found(cx);
         }
-        self.forming.offer = None;
+        self.offer = None;
         match has_cluster {
-            true => self.join(),
+            true => self.join(cx),
             false => unexplored.map(|name| format!("an answer from {name}")),
         }
     }
 
     /// Keeps what this node waits for, and logs it when it has lasted a second.
-    fn note_waiting(&mut self, waits_for: Option<String>) {
-        if self.forming.waits_for.as_ref().map(|(what, _)| what) != waits_for.as_ref() {
-            self.forming.waits_for = waits_for.map(|what| (what, self.ticks));
+    pub fn note_waiting(&mut self, cx: &mut Step<'_>, waits_for: Option<String>) {
+        if self.waits_for.as_ref().map(|(what, _)| what) != waits_for.as_ref() {
+            self.waits_for = waits_for.map(|what| (what, cx.ticks));
         }
-        if let Some((what, _)) =
-            self.forming.waits_for.as_ref().filter(|(_, since)| self.ticks == since + SECOND)
-        {
-            self.log(LogLevel::Notice, format!("This node waits for {what}"));
+        if let Some((what, _)) = self.waits_for.as_ref().filter(|(_, since)| cx.ticks == since + SECOND) {
+            cx.log(LogLevel::Notice, format!("This node waits for {what}"));
         }
     }
 
-    fn my_place(&self) -> Place {
-        Place::new(&self.settings.zone, &self.settings.machine)
+    fn my_place(&self, cx: &View<'_>) -> Place {
+        Place::new(&cx.settings.zone, &cx.settings.machine)
     }
 
-    fn status_of(&self, key: NodeKey) -> Option<&Status> {
-        self.forming.heard.get(&self.nodes[key].id)
+    fn status_of(&self, cx: &View<'_>, key: NodeKey) -> Option<&Status> {
+        self.heard.get(&cx.nodes[key].id)
     }
 
     /// Returns the status of another node if that node waits for a part.
-    fn status_if_waiting(&self, key: NodeKey) -> Option<&Status> {
-        self.status_of(key).filter(|status| status.stage != Stage::Settled && !self.is_placed(key))
+    fn status_if_waiting(&self, cx: &View<'_>, key: NodeKey) -> Option<&Status> {
+        self.status_of(cx, key).filter(|status| status.stage != Stage::Settled && !cx.is_placed(key))
     }
 
-    fn tell_status(&mut self, key: NodeKey) {
+    pub fn tell_status(&mut self, cx: &mut Step<'_>, key: NodeKey) {
         // Rule 3. The status is told again.
-        if self.saves.is_due() || self.todo.fsync {
+        if cx.saves.is_due() || cx.todo.fsync {
             return;
         }
         let status = Status {
-            stage: if self.is_waiting() { self.forming.stage.max(Stage::Waiting) } else { Stage::Settled },
-            shards: self.settings.shards,
-            replicas: self.settings.replicas,
-            promised: self.forming.promise.map(|promise| (promise.founder, promise.ballot)),
-            founded: self.forming.founded,
-            void: self.void_ballot_of(key),
-            offer: self.offer_for(key),
-            place: self.my_place(),
+            stage: if self.is_waiting(cx) { self.stage.max(Stage::Waiting) } else { Stage::Settled },
+            shards: cx.settings.shards,
+            replicas: cx.settings.replicas,
+            promised: self.promise.map(|promise| (promise.founder, promise.ballot)),
+            founded: self.founded,
+            void: self.void_ballot_of(cx, key),
+            offer: self.offer_for(cx, key),
+            place: self.my_place(cx),
         };
-        self.send_waiting(key, ModuleMessage::Status(status), false);
+        cx.send(key, ModuleMessage::Status(status), false);
     }
 }

@@ -13,9 +13,10 @@
 //!    replica does that takes over without having heard.
 //! 3. Changes that come while the replicas are being asked share the next round.
 
-use crate::machine::Cluster;
+use crate::links::Links;
 use crate::nodes::Health;
-use crate::{LinkId, LogLevel};
+use crate::step::View;
+use crate::LinkId;
 
 /// How many ticks a replica has for its answer. Valkey waits as long.
 const PATIENCE: u64 = 20;
@@ -40,61 +41,44 @@ struct Round {
     pings: Vec<(LinkId, u64)>,
 }
 
-impl Cluster {
-    /// Returns the number of the last change of this node's claim that its replicas have to hear of. The reply to the
-    /// command that has made it waits until [`Cluster::confirmed_claim_version`] is there.
-    pub fn claim_version(&self) -> u64 {
-        self.gained_slots.last
+impl GainedSlots {
+    pub fn last(&self) -> u64 {
+        self.last
     }
 
-    /// Returns the number up to which no change of this node's claim waits for its replicas any more.
-    pub fn confirmed_claim_version(&self) -> u64 {
-        self.gained_slots.confirmed
+    pub fn confirmed(&self) -> u64 {
+        self.confirmed
     }
 
     /// Notes that our claim has changed in this turn. The save and the routing of the turn have been asked for.
-    pub(crate) fn note_gain(&mut self) {
-        self.gained_slots.last += 1;
-        self.gained_slots.unsent = Some((self.routing_version(), self.saves.due()));
+    pub fn note_gain(&mut self, cx: &View<'_>) {
+        self.last += 1;
+        self.unsent = Some((cx.routing.last_version(), cx.saves.due()));
     }
 
-    /// Asks the replicas when it is time to, and looks for their answers. Called at the end of each turn.
-    pub(crate) fn confirm_gains(&mut self, now_ms: u64) {
-        self.end_round_if_over();
-        let is_due =
-            |(routing, save)| self.applied_routing_version() >= routing && self.saved_version() >= save;
-        if self.gained_slots.round.is_some() || !self.gained_slots.unsent.is_some_and(is_due) {
-            return;
-        }
-        self.gained_slots.unsent = None;
-        let replicas: Vec<_> = self.nodes.replicas_of(self.myself).map(|(key, _)| key).collect();
-        let mut pings = Vec::new();
-        for replica in replicas {
-            self.ping(now_ms, replica);
-            let node = &self.nodes[replica];
-            let link = node.outbound.filter(|_| node.health == Health::Online);
-            pings.extend(link.and_then(|id| Some((id, self.links.get(id)?.pings))));
-        }
-        let (change, until_tick) = (self.gained_slots.last, self.ticks + PATIENCE);
-        self.gained_slots.round = Some(Round { change, until_tick, pings });
-        self.end_round_if_over();
+    /// Returns whether the replicas are to be pinged now.
+    pub fn is_round_due(&self, cx: &View<'_>) -> bool {
+        let is_due = |(routing, save)| cx.routing.applied_version() >= routing && cx.saves.done >= save;
+        self.round.is_none() && self.unsent.is_some_and(is_due)
     }
 
-    fn end_round_if_over(&mut self) {
-        let Cluster { gained_slots, links, ticks, .. } = self;
+    /// Notes that the replicas have just been pinged.
+    pub fn begin_round(&mut self, cx: &View<'_>) {
+        let links =
+            cx.replicas().filter_map(|(_, node)| node.outbound.filter(|_| node.health == Health::Online));
+        let pings = links.filter_map(|id| Some((id, cx.links.get(id)?.pings))).collect();
+        self.unsent = None;
+        self.round = Some(Round { change: self.last, until_tick: cx.ticks + PATIENCE, pings });
+    }
+
+    /// Ends the round if it is over. Returns its pings that have no answer.
+    pub fn end_round_if_over(&mut self, links: &Links, ticks: u64) -> Vec<(LinkId, u64)> {
         let is_over = |round: &mut Round| {
             round.pings.retain(|&(id, ping)| links.get(id).is_some_and(|link| link.pongs < ping));
-            round.pings.is_empty() || *ticks >= round.until_tick
+            round.pings.is_empty() || ticks >= round.until_tick
         };
-        let Some(round) = gained_slots.round.take_if(is_over) else { return };
-        gained_slots.confirmed = round.change;
-        for &(id, ping) in &round.pings {
-            // A ping that the replica has dropped must not make all later rounds wait.
-            links.get_mut(id).expect("just seen").pongs = ping;
-        }
-        if !round.pings.is_empty() {
-            let text = format!("{} replica(s) did not confirm the new slots of this node", round.pings.len());
-            self.log(LogLevel::Warning, text);
-        }
+        let Some(round) = self.round.take_if(is_over) else { return Vec::new() };
+        self.confirmed = round.change;
+        round.pings
     }
 }

@@ -98,7 +98,8 @@ impl Cluster {
 
     fn add_member(&mut self, now_ms: u64, entry: &GossipEntry, ip: String) {
         if entry.flags.has(NodeFlags::NOADDR)
-            || (entry.flags.any(NodeFlags::FAIL.with(NodeFlags::PFAIL)) && self.was_replaced(&entry.node))
+            || (entry.flags.any(NodeFlags::FAIL.with(NodeFlags::PFAIL))
+                && self.forming.was_replaced(&entry.node))
             || self.is_blacklisted(now_ms, &entry.node)
             || self.nodes.is_full()
         {

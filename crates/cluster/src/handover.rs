@@ -21,12 +21,11 @@
 //! All of it rests on pings and their answers, so the target may be Valkey. `docs/internals/design/0021` has the reasons.
 //! With sync commit, an offer ends at the grant, and `sync/transfers.rs` goes on.
 
-use crate::machine::Cluster;
-use crate::manual_failover::ManualFailover;
+use crate::answers::Answers;
 use crate::nodes::{Node, NodeKey};
-use crate::{ClusterState, LinkId, LogLevel, NodeId, Output};
+use crate::step::{Action, Step, View};
+use crate::{LinkId, LogLevel, NodeId, Output};
 use slot::{Slot, SlotSet};
-use std::collections::BTreeMap;
 
 /// Ticks from the grant to the first question: the target's lease, and a margin.
 const PATIENCE: u64 = crate::takeover::LEASE_MS / 100 + 10;
@@ -36,10 +35,8 @@ pub(crate) const CLIENTS_WAIT: u64 = 10;
 const FRESH_MS: u64 = 1000;
 /// For how many ticks after a promotion in the target's shard it is open which of its two primaries keeps the slots.
 const CONTEST: u64 = 100;
-/// How many epochs a failed target may have drawn unheard: one for each of its imports.
-const UNHEARD_EPOCHS: u64 = 64;
 
-/// What has become of slots that [`Cluster::grant_slots`] was called for.
+/// What has become of slots that [`Cluster::grant_slots`](crate::Cluster::grant_slots) was called for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Handover {
     /// The target may be told to take the slots.
@@ -75,7 +72,7 @@ enum Stage {
 }
 
 #[derive(Debug)]
-pub(crate) struct Offer {
+struct Offer {
     slots: SlotSet,
     target: NodeId,
     stage: Stage,
@@ -86,172 +83,146 @@ pub(crate) struct Offer {
     answers: Answers,
 }
 
-/// Pings that were sent since a question arose, and whether the nodes have some of the slots in the headers of their answers.
+/// The offers of this node.
 #[derive(Debug, Default)]
-pub(crate) struct Answers {
-    /// The link to each node, and which ping of that link was the first.
-    asked: BTreeMap<NodeKey, (LinkId, u64)>,
-    has_slots: BTreeMap<NodeKey, bool>,
+pub(crate) struct Exports {
+    offers: Vec<Offer>,
 }
 
-impl Answers {
-    /// Notes a PONG, the `count`th on its link.
-    pub fn note(&mut self, key: NodeKey, link: LinkId, count: u64, has_slots: bool) {
-        if self.asked.get(&key).is_some_and(|&(asked_on, first)| asked_on == link && count >= first) {
-            self.has_slots.insert(key, has_slots);
+impl Exports {
+    pub fn is_empty(&self) -> bool {
+        self.offers.is_empty()
+    }
+
+    /// Begins an offer. Returns `false` if a slot is not ours, or is still in an earlier offer.
+    pub fn offer(&mut self, cx: &View<'_>, slots: &SlotSet, target: NodeId) -> bool {
+        let is_free = cx.owns_all(slots) && !self.offered_slots().intersects(slots);
+        if is_free {
+            let (save, since, answers) = (Some(cx.saves.asked + 1), cx.ticks, Answers::default());
+            self.offers.push(Offer {
+                slots: slots.clone(),
+                target,
+                stage: Stage::Copying,
+                save,
+                since,
+                answers,
+            });
         }
-    }
-
-    pub fn of(&self, key: NodeKey) -> Option<bool> {
-        self.has_slots.get(&key).copied()
-    }
-}
-
-impl Cluster {
-    /// Notes that the job with this name begins to copy the keys of these slots to the target. Returns `false` if a slot is not
-    /// ours, or is still in an earlier offer.
-    pub fn offer_slots(&mut self, now_ms: u64, name: &str, slots: &SlotSet, target: NodeId) -> bool {
-        if !self.owns_all(slots)
-            || self.offered_slots().intersects(slots)
-            || self.unheld_slots().intersects(slots)
-        {
-            return false;
-        }
-        let save = Some(self.saves.asked + 1);
-        let (since, answers) = (self.ticks, Answers::default());
-        self.offers.push(Offer { slots: slots.clone(), target, stage: Stage::Copying, save, since, answers });
-        self.note_atomic_move(slots);
-        self.note_export(name, slots, target);
-        self.maintenance.note_begun(target, slots);
-        self.finish_turn(now_ms);
-        true
-    }
-
-    /// Returns whether the node with this id owns a slot.
-    pub fn has_slots(&self, id: NodeId) -> bool {
-        self.nodes.find(&id).is_some_and(|key| !self.nodes[key].slots.is_empty())
+        is_free
     }
 
     /// Ends the offer of these slots, unless they have been granted.
-    pub fn withdraw_slots(&mut self, now_ms: u64, slots: &SlotSet) {
+    pub fn withdraw(&mut self, slots: &SlotSet) {
         self.offers.retain(|offer| offer.slots != *slots || offer.is_granted());
-        self.forget_export(slots);
-        self.todo.membership();
-        self.finish_turn(now_ms);
     }
 
-    /// Asks to let the target take these slots. No write to them may run until [`Output::Handover`] allows it.
-    pub fn grant_slots(&mut self, now_ms: u64, slots: &SlotSet) {
-        match self.offers.iter().position(|offer| offer.slots == *slots && offer.stage == Stage::Copying) {
-            Some(at) if self.must_give(slots) => {
-                self.offers.remove(at);
-                self.give_slots(slots);
-            }
+    /// Asks for the grant of these slots. If they are to be a gift of sync commit, the offer ends, and this returns `true`.
+    pub fn grant(&mut self, cx: &mut Step<'_>, slots: &SlotSet, is_gift: bool) -> bool {
+        let at = self.offers.iter().position(|offer| offer.slots == *slots && offer.stage == Stage::Copying);
+        match at {
+            Some(at) if is_gift => _ = self.offers.remove(at),
             Some(at) => self.offers[at].stage = Stage::Wanted,
-            None => self.stage(Output::Handover(Box::new(slots.clone()), Handover::Refused)),
+            None => cx.stage(Output::Handover(Box::new(slots.clone()), Handover::Refused)),
         }
-        self.finish_turn(now_ms);
+        at.is_some() && is_gift
     }
 
-    /// Takes an offer from nodes.conf (rule 1).
-    pub(crate) fn restore_offer(&mut self, slots: SlotSet, target: NodeId, epoch: u64) {
-        let stage = Stage::Granted { epoch, tick: 0 };
-        self.offers.push(Offer { slots, target, stage, save: None, since: 0, answers: Answers::default() });
-    }
-
-    /// Returns what [`Cluster::restore_offer`] needs of each offer.
-    pub(crate) fn stored_offers(&self) -> impl Iterator<Item = (&SlotSet, NodeId, u64)> {
-        self.offers.iter().map(|offer| match offer.stage {
-            Stage::Granted { epoch, .. } => (&offer.slots, offer.target, epoch),
-            _ => (&offer.slots, offer.target, self.my_config_epoch()),
-        })
-    }
-
-    /// Returns the slots of all offers.
-    pub(crate) fn offered_slots(&self) -> SlotSet {
-        self.slots_of_offers(|_| true)
-    }
-
-    /// Returns the slots whose keys stay although another node may own them (rule 4).
-    pub(crate) fn granted_slots(&self) -> SlotSet {
-        self.slots_of_offers(Offer::is_granted)
-    }
-
-    /// Returns the granted slots that we claim under a lower epoch than this one (rule 3).
-    pub(crate) fn granted_below(&self, limit: u64) -> SlotSet {
-        self.slots_of_offers(|offer| matches!(offer.stage, Stage::Granted { epoch, .. } if epoch < limit))
-    }
-
-    /// Returns the slots of ours for which clients are refused (rule 1).
-    pub(crate) fn slots_in_doubt(&self) -> SlotSet {
-        let mut slots = self.slots_of_offers(|offer| match offer.stage {
-            Stage::Granted { tick, .. } => offer.save.is_none() || self.ticks >= tick + CLIENTS_WAIT,
-            _ => false,
-        });
-        slots.intersect_with(&self.me().slots);
-        slots.union_with(&self.unheld_slots());
-        slots
-    }
-
-    /// Returns the node to which a slot is offered.
-    pub(crate) fn target_of(&self, slot: Slot) -> Option<NodeId> {
-        self.offers.iter().find(|offer| offer.slots.contains(slot)).map(|offer| offer.target)
-    }
-
-    /// Notes a PONG on a link of ours, with the slots in its header.
-    pub(crate) fn note_answer(&mut self, sender: NodeKey, link: LinkId, slots: &SlotSet) {
-        let Some(count) = self.links.get(link).map(|link| link.pongs) else { return };
+    /// Notes a PONG, the `count`th on its link, with the slots in its header.
+    pub fn note_answer(&mut self, sender: NodeKey, link: LinkId, count: u64, slots: &SlotSet) {
         for offer in &mut self.offers {
             offer.answers.note(sender, link, count, slots.intersects(&offer.slots));
-        }
-        self.election.targets.note(sender, link, count, false);
-        self.late_failover.note_answer(sender, link, count);
-    }
-
-    /// Pings a node for its answer to a question.
-    pub(crate) fn ask(&mut self, now_ms: u64, key: NodeKey, answers: &mut Answers) {
-        let Some(link) = self.nodes[key].outbound.filter(|&link| self.links.is_up(link)) else { return };
-        self.ping(now_ms, key);
-        if answers.asked.get(&key).is_none_or(|&(asked_on, _)| asked_on != link) {
-            answers.asked.insert(key, (link, self.links.get(link).map_or(0, |link| link.pings)));
         }
     }
 
     /// Moves the offers on as far as the table of slots and the answers allow. Called at the end of each turn.
-    pub(crate) fn review_offers(&mut self) {
-        self.with_each_offer(Cluster::review);
+    pub fn review(&mut self, cx: &mut Step<'_>) {
+        self.end_offers_unless(cx, Offer::review);
     }
 
-    /// Asks the nodes whose answers the offers need, and takes back what no target has. Called at each tick.
-    pub(crate) fn tick_offers(&mut self, now_ms: u64) {
-        self.with_each_offer(|cluster, offer| {
-            match offer.stage {
-                Stage::Granted { tick, .. } if cluster.ticks >= tick + PATIENCE => {}
-                Stage::Granted { tick, .. } => {
-                    cluster.todo.routing |= cluster.ticks == tick + CLIENTS_WAIT;
-                    return true;
-                }
-                Stage::Given => {}
-                Stage::Copying | Stage::Wanted => return true,
-            }
-            !cluster.take_back(now_ms, offer)
+    /// Takes back what no target has. Called at each tick.
+    pub fn tick(&mut self, cx: &mut Step<'_>, now_ms: u64) {
+        self.end_offers_unless(cx, |offer, cx| {
+            cx.todo.routing |=
+                matches!(offer.stage, Stage::Granted { tick, .. } if cx.ticks == tick + CLIENTS_WAIT);
+            !(offer.needs_answers(cx) && offer.take_back(cx, now_ms))
         });
-        self.ask_about_offers(now_ms);
     }
 
-    /// Ends all offers, because this node becomes a replica or is reset.
-    pub(crate) fn forget_offers(&mut self) {
-        for offer in std::mem::take(&mut self.offers) {
-            match offer.stage {
-                Stage::Wanted => self.tell_job(&offer, Handover::Refused),
-                Stage::Granted { .. } => self.tell_job(&offer, Handover::Moved),
-                Stage::Copying | Stage::Given => {}
-            }
+    /// Returns the index of each offer that needs answers, and the nodes that are to be asked.
+    pub fn questions(&self, cx: &View<'_>) -> Vec<(usize, Vec<NodeKey>)> {
+        let open = self.offers.iter().enumerate().filter(|(_, offer)| offer.needs_answers(cx));
+        open.map(|(at, offer)| (at, offer.nodes_to_ask(cx))).collect()
+    }
+
+    /// Returns the answers of the offer with this index.
+    pub fn answers_mut(&mut self, at: usize) -> &mut Answers {
+        &mut self.offers[at].answers
+    }
+
+    fn end_offers_unless(
+        &mut self,
+        cx: &mut Step<'_>,
+        mut goes_on: impl FnMut(&mut Offer, &mut Step<'_>) -> bool,
+    ) {
+        for offer in self.offers.extract_if(.., |offer| !goes_on(offer, cx)).collect::<Vec<_>>() {
+            cx.act(Action::EndOffer { was_granted: offer.is_granted(), slots: Box::new(offer.slots) });
         }
     }
 
-    pub(crate) fn owns_all(&self, slots: &SlotSet) -> bool {
-        slots.is_subset(&self.me().slots)
+    /// Takes an offer from nodes.conf (rule 1).
+    pub fn restore_offer(&mut self, slots: SlotSet, target: NodeId, epoch: u64) {
+        let stage = Stage::Granted { epoch, tick: 0 };
+        self.offers.push(Offer { slots, target, stage, save: None, since: 0, answers: Answers::default() });
+    }
+
+    /// Returns what [`Self::restore_offer`] needs of each offer.
+    pub fn stored_offers(&self, cx: &View<'_>) -> impl Iterator<Item = (&SlotSet, NodeId, u64)> {
+        let own_epoch = cx.me().config_epoch;
+        self.offers.iter().map(move |offer| match offer.stage {
+            Stage::Granted { epoch, .. } => (&offer.slots, offer.target, epoch),
+            _ => (&offer.slots, offer.target, own_epoch),
+        })
+    }
+
+    /// Returns the slots of all offers.
+    pub fn offered_slots(&self) -> SlotSet {
+        self.slots_of_offers(|_| true)
+    }
+
+    /// Returns the slots whose keys stay although another node may own them (rule 4).
+    pub fn granted_slots(&self) -> SlotSet {
+        self.slots_of_offers(Offer::is_granted)
+    }
+
+    /// Returns the granted slots that we claim under a lower epoch than this one (rule 3).
+    pub fn granted_below(&self, limit: u64) -> SlotSet {
+        self.slots_of_offers(|offer| matches!(offer.stage, Stage::Granted { epoch, .. } if epoch < limit))
+    }
+
+    /// Returns the slots of ours for which clients are refused (rule 1).
+    pub fn slots_in_doubt(&self, cx: &View<'_>) -> SlotSet {
+        let mut slots = self.slots_of_offers(|offer| match offer.stage {
+            Stage::Granted { tick, .. } => offer.save.is_none() || cx.ticks >= tick + CLIENTS_WAIT,
+            _ => false,
+        });
+        slots.intersect_with(&cx.me().slots);
+        slots
+    }
+
+    /// Returns the node to which a slot is offered.
+    pub fn target_of(&self, slot: Slot) -> Option<NodeId> {
+        self.offers.iter().find(|offer| offer.slots.contains(slot)).map(|offer| offer.target)
+    }
+
+    /// Ends all offers, because this node becomes a replica or is reset.
+    pub fn forget_offers(&mut self, cx: &mut Step<'_>) {
+        for offer in std::mem::take(&mut self.offers) {
+            match offer.stage {
+                Stage::Wanted => offer.tell_job(cx, Handover::Refused),
+                Stage::Granted { .. } => offer.tell_job(cx, Handover::Moved),
+                Stage::Copying | Stage::Given => {}
+            }
+        }
     }
 
     fn slots_of_offers(&self, counts: impl Fn(&Offer) -> bool) -> SlotSet {
@@ -259,104 +230,76 @@ impl Cluster {
         self.offers.iter().filter(|offer| counts(offer)).for_each(|offer| slots.union_with(&offer.slots));
         slots
     }
+}
 
-    /// Calls `goes_on` for each offer, and ends those for which it returns `false`. It must not send, because messages read the offers.
-    fn with_each_offer(&mut self, mut goes_on: impl FnMut(&mut Cluster, &mut Offer) -> bool) {
-        if self.offers.is_empty() {
-            return;
-        }
-        let mut offers = std::mem::take(&mut self.offers);
-        let ended: Vec<Offer> = offers.extract_if(.., |offer| !goes_on(self, offer)).collect();
-        self.offers = offers;
-        for mut offer in ended {
-            self.todo.membership();
-            offer.slots.difference_with(&self.me().slots);
-            let heir = offer.slots.iter().find_map(|slot| self.slots.owner(slot));
-            let Some(heir) = heir.filter(|_| offer.is_granted() && !self.is_replica()) else { continue };
-            let next = self.primary_to_follow(self.myself, heir, self.settings.allow_replica_migration);
-            if !next.is_some_and(|next| self.follow_unless_keys_are_left(next)) {
-                self.stage(Output::DropKeys(Box::new(offer.slots)));
-            }
-        }
-    }
-
+impl Offer {
     /// Returns whether the offer goes on.
-    fn review(&mut self, offer: &mut Offer) -> bool {
-        match offer.stage {
+    fn review(&mut self, cx: &mut Step<'_>) -> bool {
+        match self.stage {
             // A target that loses power closes no link, and writes may be waiting for it.
-            Stage::Copying
-                if self.nodes.find(&offer.target).is_none_or(|key| self.nodes[key].has_failed()) =>
-            {
-                self.tell_job(offer, Handover::TargetFailed);
+            Stage::Copying if cx.nodes.find(&self.target).is_none_or(|key| cx.nodes[key].has_failed()) => {
+                self.tell_job(cx, Handover::TargetFailed);
                 false
             }
-            Stage::Copying => self.owns_all(&offer.slots),
-            Stage::Wanted if !self.owns_all(&offer.slots) || !self.is_settled() => {
-                self.tell_job(offer, Handover::Refused);
+            Stage::Copying => cx.owns_all(&self.slots),
+            Stage::Wanted if !cx.owns_all(&self.slots) || !cx.is_settled() => {
+                self.tell_job(cx, Handover::Refused);
                 false
             }
             Stage::Wanted => {
-                if offer.save.is_some_and(|save| self.saved_version() >= save) {
-                    offer.stage = Stage::Granted { epoch: self.my_config_epoch(), tick: self.ticks };
-                    self.tell_job(offer, Handover::Granted { epoch: self.current_epoch });
+                if self.save.is_some_and(|save| cx.saves.done >= save) {
+                    self.stage = Stage::Granted { epoch: cx.me().config_epoch, tick: cx.ticks };
+                    self.tell_job(cx, Handover::Granted { epoch: cx.current_epoch });
                 }
                 true
             }
             Stage::Granted { .. } => {
-                if !offer.slots.intersects(&self.me().slots) {
-                    self.tell_job(offer, Handover::Moved);
-                    (offer.stage, offer.answers) = (Stage::Given, Answers::default());
+                if !self.slots.intersects(&cx.me().slots) {
+                    self.tell_job(cx, Handover::Moved);
+                    (self.stage, self.answers) = (Stage::Given, Answers::default());
                 }
                 true
             }
-            Stage::Given => !self.is_safe_with_owner(offer),
+            Stage::Given => !self.is_safe_with_owner(cx),
         }
-    }
-
-    /// Returns whether the cluster is up, and no replica is about to take this node's place.
-    pub(crate) fn is_settled(&self) -> bool {
-        self.state() == ClusterState::Ok
-            && matches!(self.manual, ManualFailover::None)
-            && !self.awaits_outcome()
-            && !self.has_candidate(self.myself)
     }
 
     /// Rule 4: returns whether the keys may be deleted.
-    fn is_safe_with_owner(&self, offer: &Offer) -> bool {
-        if canary::is_planted(canary::Bug::SourceDeletesEarly) || self.owns_all(&offer.slots) {
+    fn is_safe_with_owner(&self, cx: &View<'_>) -> bool {
+        if canary::is_planted(canary::Bug::SourceDeletesEarly) || cx.owns_all(&self.slots) {
             return true;
         }
-        let Some(owner) = self.owner_of(offer) else { return false };
+        let Some(owner) = self.owner_of(cx) else { return false };
         let all_answer = |primary, has_slots| {
-            let mut live = self.nodes.replicas_of(primary).filter(|(_, node)| !node.has_failed());
-            live.all(|(key, _)| offer.answers.of(key) == Some(has_slots))
+            let mut live = cx.nodes.replicas_of(primary).filter(|(_, node)| !node.has_failed());
+            live.all(|(key, _)| self.answers.of(key) == Some(has_slots))
         };
         let is_rival = |node: &Node| {
-            !node.has_failed() && node.promoted_at.is_some_and(|tick| self.ticks < tick + CONTEST)
+            !node.has_failed() && node.promoted_at.is_some_and(|tick| cx.ticks < tick + CONTEST)
         };
-        offer.answers.of(owner) == Some(true)
-            && !self.is_replaced(owner, offer)
-            && !self.promoted_beside(owner, offer).any(is_rival)
+        self.answers.of(owner) == Some(true)
+            && !self.is_replaced(cx, owner)
+            && !self.promoted_beside(cx, owner).any(is_rival)
             && all_answer(owner, true)
-            && all_answer(self.myself, false)
+            && all_answer(cx.myself, false)
     }
 
-    fn owner_of(&self, offer: &Offer) -> Option<NodeKey> {
-        offer.slots.iter().find_map(|slot| self.slots.owner(slot).filter(|&owner| owner != self.myself))
+    fn owner_of(&self, cx: &View<'_>) -> Option<NodeKey> {
+        self.slots.iter().find_map(|slot| cx.slots.owner(slot).filter(|&owner| owner != cx.myself))
     }
 
     /// Returns whether a replica of this node has taken its place, without the slots that it has got since.
-    fn is_replaced(&self, key: NodeKey, offer: &Offer) -> bool {
-        let node = &self.nodes[key];
+    fn is_replaced(&self, cx: &View<'_>, key: NodeKey) -> bool {
+        let node = &cx.nodes[key];
         let succeeds = |other: &Node| other.shard == node.shard && other.config_epoch >= node.config_epoch;
-        self.others().any(|(other_key, other)| other_key != key && other.owns_slots() && succeeds(other))
-            || self.promoted_beside(key, offer).any(Node::owns_slots)
+        cx.others().any(|(other_key, other)| other_key != key && other.owns_slots() && succeeds(other))
+            || self.promoted_beside(cx, key).any(Node::owns_slots)
     }
 
-    /// Rule 5: returns the primaries of this node's shard that were promoted after it, and during an offer.
-    fn promoted_beside(&self, key: NodeKey, offer: &Offer) -> impl Iterator<Item = &Node> {
-        let (node, since) = (&self.nodes[key], Some(offer.since));
-        self.others().map(|(_, other)| other).filter(move |other| {
+    /// Rule 5: returns the primaries of this node's shard that were promoted after it, and during the offer.
+    fn promoted_beside<'a>(&self, cx: &View<'a>, key: NodeKey) -> impl Iterator<Item = &'a Node> {
+        let (node, since) = (&cx.nodes[key], Some(self.since));
+        cx.others().map(|(_, other)| other).filter(move |other| {
             other.shard == node.shard
                 && other.is_primary()
                 && other.promoted_at >= since
@@ -365,92 +308,84 @@ impl Cluster {
     }
 
     /// Returns the nodes of the shard that has the slots of an offer, or may have them.
-    fn receivers(&self, offer: &Offer) -> Vec<NodeKey> {
-        let owner = self.owner_of(offer).filter(|_| offer.stage == Stage::Given);
-        let Some(receiver) = owner.or_else(|| self.nodes.find(&offer.target)) else { return Vec::new() };
-        let shard = self.nodes[receiver].shard;
-        self.others().filter(|(_, node)| node.shard == shard).map(|(key, _)| key).collect()
+    fn receivers(&self, cx: &View<'_>) -> Vec<NodeKey> {
+        let owner = self.owner_of(cx).filter(|_| self.stage == Stage::Given);
+        let Some(receiver) = owner.or_else(|| cx.nodes.find(&self.target)) else { return Vec::new() };
+        let shard = cx.nodes[receiver].shard;
+        cx.others().filter(|(_, node)| node.shard == shard).map(|(key, _)| key).collect()
     }
 
     /// Rule 2: takes the slots back if no node of the target's shard has them. Returns whether it did.
-    fn take_back(&mut self, now_ms: u64, offer: &Offer) -> bool {
-        let receivers = self.receivers(offer);
-        let is_gone = |key: NodeKey| self.nodes[key].has_failed() || self.is_replaced(key, offer);
-        let lacks_slots = |&key: &NodeKey| is_gone(key) || offer.answers.of(key) == Some(false);
+    fn take_back(&self, cx: &mut Step<'_>, now_ms: u64) -> bool {
+        let receivers = self.receivers(cx);
+        let is_gone = |key: NodeKey| cx.nodes[key].has_failed() || self.is_replaced(cx, key);
+        let lacks_slots = |&key: &NodeKey| is_gone(key) || self.answers.of(key) == Some(false);
         if !receivers.iter().all(lacks_slots) {
             return false;
         }
-        let may_be_claimed = |&key: &NodeKey| is_gone(key) && !self.nodes[key].is_replica();
-        let is_granted = offer.stage != Stage::Given;
+        let may_be_claimed = |&key: &NodeKey| is_gone(key) && !cx.nodes[key].is_replica();
+        let is_granted = self.stage != Stage::Given;
         if !is_granted || receivers.is_empty() || receivers.iter().any(may_be_claimed) {
             // Slots that have gone on to a third shard stay there.
-            let is_lost = |slot: &Slot| match self.slots.owner(*slot) {
-                Some(owner) => owner == self.myself || is_gone(owner) && receivers.contains(&owner),
+            let is_lost = |slot: &Slot| match cx.slots.owner(*slot) {
+                Some(owner) => owner == cx.myself || is_gone(owner) && receivers.contains(&owner),
                 None => true,
             };
-            let lost: SlotSet = offer.slots.iter().filter(is_lost).collect();
+            let lost: SlotSet = self.slots.iter().filter(is_lost).collect();
             if !lost.is_empty() {
-                if self.came_back() || !self.hears_majority(now_ms, offer) {
+                if cx.facts.came_back || !self.hears_majority(cx, now_ms) {
                     return false;
                 }
-                self.current_epoch = self.current_epoch.saturating_add(UNHEARD_EPOCHS);
-                self.seize_slots(&lost);
+                cx.act(Action::TakeBack(Box::new(lost)));
             }
         }
         if is_granted {
-            self.tell_job(offer, Handover::Kept);
+            self.tell_job(cx, Handover::Kept);
         }
-        self.todo.announce = true;
+        cx.todo.announce = true;
         let text = format!(
             "{} slot(s) were granted to {}, whose shard does not claim them",
-            offer.slots.len(),
-            offer.target
+            self.slots.len(),
+            self.target
         );
-        self.log(LogLevel::Warning, text);
+        cx.log(LogLevel::Warning, text);
         true
     }
 
     /// Returns whether a majority of the voters has answered, and would have told us of a newer claim or of a successor. A node
     /// that has given away its last slots counts itself.
-    fn hears_majority(&self, now_ms: u64, offer: &Offer) -> bool {
+    fn hears_majority(&self, cx: &View<'_>, now_ms: u64) -> bool {
         let is_heard = |(key, node): &(NodeKey, &Node)| {
             let is_fresh = now_ms.saturating_sub(node.data_received_ms) < FRESH_MS;
-            node.is_voter() && offer.answers.of(*key).is_some() && is_fresh
+            node.is_voter() && self.answers.of(*key).is_some() && is_fresh
         };
-        1 + self.others().filter(is_heard).count() >= self.quorum() && !self.has_candidate(self.myself)
+        1 + cx.others().filter(is_heard).count() >= cx.quorum() && !cx.has_candidate(cx.myself)
     }
 
-    /// Pings the nodes whose answers the offers need.
-    fn ask_about_offers(&mut self, now_ms: u64) {
-        for at in 0..self.offers.len() {
-            let offer = &self.offers[at];
-            let is_due = match offer.stage {
-                Stage::Granted { tick, .. } => self.ticks >= tick + PATIENCE,
-                stage => stage == Stage::Given,
-            };
-            if !is_due {
-                continue;
-            }
-            let mut keys = self.receivers(offer);
-            let needs_majority = keys.is_empty()
-                || keys.iter().any(|&key| self.nodes[key].has_failed() || self.is_replaced(key, offer));
-            let is_needed =
-                |node: &Node| node.replica_of() == Some(self.myself) || needs_majority && node.is_voter();
-            keys.extend(self.others().filter(|(_, node)| is_needed(node)).map(|(key, _)| key));
-            let mut answers = std::mem::take(&mut self.offers[at].answers);
-            keys.into_iter().for_each(|key| self.ask(now_ms, key, &mut answers));
-            self.offers[at].answers = answers;
+    fn tell_job(&self, cx: &mut Step<'_>, news: Handover) {
+        if self.save.is_some() {
+            cx.stage(Output::Handover(Box::new(self.slots.clone()), news));
         }
     }
 
-    fn tell_job(&mut self, offer: &Offer, news: Handover) {
-        if offer.save.is_some() {
-            self.stage(Output::Handover(Box::new(offer.slots.clone()), news));
+    /// Returns whether the target's lease is over, or it has claimed the slots.
+    fn needs_answers(&self, cx: &View<'_>) -> bool {
+        match self.stage {
+            Stage::Granted { tick, .. } => cx.ticks >= tick + PATIENCE,
+            stage => stage == Stage::Given,
         }
     }
-}
 
-impl Offer {
+    fn nodes_to_ask(&self, cx: &View<'_>) -> Vec<NodeKey> {
+        let mut keys = self.receivers(cx);
+        let needs_majority = keys.is_empty()
+            || keys.iter().any(|&key| cx.nodes[key].has_failed() || self.is_replaced(cx, key));
+        let is_needed =
+            |node: &Node| node.replica_of() == Some(cx.myself) || needs_majority && node.is_voter();
+        keys.extend(cx.others().filter(|(_, node)| is_needed(node)).map(|(key, _)| key));
+        keys
+    }
+
     fn is_granted(&self) -> bool {
         matches!(self.stage, Stage::Granted { .. } | Stage::Given)
     }

@@ -46,15 +46,6 @@ impl Cluster {
         self.evaluation.state
     }
 
-    /// Returns how many primaries have slots.
-    pub(crate) fn size(&self) -> usize {
-        self.nodes.iter().filter(|(_, node)| node.owns_slots()).count()
-    }
-
-    pub(crate) fn quorum(&self) -> usize {
-        self.nodes.iter().filter(|(_, node)| node.is_voter()).count() / 2 + 1
-    }
-
     pub(crate) fn evaluate_state(&mut self, now_ms: u64) {
         let first_ms = *self.evaluation.first_ms.get_or_insert(now_ms);
         let is_primary = self.me().is_primary();
@@ -70,12 +61,12 @@ impl Cluster {
             .iter()
             .filter(|(_, node)| node.is_voter() && !node.has_failed() && !node.is_suspected())
             .count();
-        let is_minority = self.is_silent || reachable < self.quorum();
+        let is_minority = self.is_silent || reachable < self.view().quorum();
         if is_minority {
             self.evaluation.minority_ms = now_ms;
         }
-        let is_covered = !self.settings.require_full_coverage || self.served_slots() == SLOT_COUNT;
-        let serves = is_covered && !is_minority && !self.sync.holds_clients;
+        let is_covered = !self.settings.require_full_coverage || self.view().served_slots() == SLOT_COUNT;
+        let serves = is_covered && !is_minority && !self.sync.holds_clients();
         let state = if serves { ClusterState::Ok } else { ClusterState::Fail };
         if state == self.evaluation.state {
             return;
@@ -93,11 +84,5 @@ impl Cluster {
             ClusterState::Ok => self.log(LogLevel::Notice, "Cluster state changed: ok".to_owned()),
             ClusterState::Fail => self.log(LogLevel::Warning, "Cluster state changed: fail".to_owned()),
         }
-    }
-
-    /// Returns how many slots have an owner that has not failed. Each slot is in the set of one node at most.
-    pub(crate) fn served_slots(&self) -> usize {
-        let serving = self.nodes.iter().filter(|(_, node)| !node.has_failed());
-        serving.map(|(_, node)| node.slots.len()).sum()
     }
 }

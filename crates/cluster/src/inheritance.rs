@@ -101,7 +101,7 @@ impl Cluster {
 
     /// Goes on with the moves of the primary that this node has just replaced. `with_keys` are the slots with keys here.
     pub(crate) fn inherit_moves(&mut self, predecessor: NodeKey, with_keys: &SlotSet) {
-        let told = self.open_slots.take_those_of_primary();
+        let told = self.moves.open.take_those_of_primary();
         // With sync commit, the record tells which keys stay.
         if self.sync.is_on() || canary::is_planted(canary::Bug::SuccessorLacksSlot) {
             return;

@@ -16,8 +16,8 @@
 //!
 //! With sync commit, the record protects the writes.
 
+use crate::answers::Answers;
 use crate::codec::{ClaimedRole, Header};
-use crate::handover::Answers;
 use crate::machine::{Cluster, TICK_MS};
 use crate::manual_failover::ManualFailover;
 use crate::nodes::NodeKey;
@@ -155,7 +155,8 @@ impl Cluster {
         let voters: Vec<NodeKey> =
             self.others().filter(|(_, node)| node.is_voter()).map(|(key, _)| key).collect();
         let has_answered = |key: NodeKey| pause.answers.of(key).is_some();
-        let has_majority = 1 + voters.iter().filter(|&&key| has_answered(key)).count() >= self.quorum();
+        let has_majority =
+            1 + voters.iter().filter(|&&key| has_answered(key)).count() >= self.view().quorum();
         if has_majority && self.current_epoch == pause.epoch {
             return;
         }

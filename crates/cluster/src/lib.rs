@@ -50,6 +50,7 @@
 //!
 //! Not here: copying data. The outputs `Follow` and `Lead` tell the shell which node to copy from and when to stop.
 
+mod answers;
 mod atomic_slots;
 pub mod balance;
 mod blacklist;
@@ -77,6 +78,7 @@ mod listing;
 mod machine;
 mod maintenance;
 mod manual_failover;
+mod moves;
 mod node_id;
 mod nodes;
 mod nodes_conf;
@@ -95,6 +97,7 @@ mod rng;
 mod routing;
 mod settings;
 mod slots;
+mod step;
 mod stray_keys;
 mod stuck_cores;
 mod succession;
@@ -103,6 +106,7 @@ mod takeover;
 mod text;
 mod users;
 mod verbs;
+mod view;
 mod views;
 mod voting;
 

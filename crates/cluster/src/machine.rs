@@ -11,24 +11,24 @@
 //! So a turn with many changes has one save and one routing version. A staged output that depends on a save is held
 //! until the save is on disk (`disk.rs`).
 
-use crate::atomic_slots::AtomicSlots;
+mod forming;
+mod moves;
+mod steps;
+mod sync;
+
 use crate::codec::{kind, kind_of};
 use crate::discovery::Discovery;
 use crate::disk::Saves;
 use crate::election::Election;
 use crate::forming::Forming;
-use crate::gained_slots::GainedSlots;
-use crate::given_slots::GivenSlots;
-use crate::handover::Offer;
 use crate::health::Evaluation;
 use crate::inheritance::Inheritance;
 use crate::late_failover::LateFailover;
 use crate::links::{Link, Links, MAX_STRANGER_MESSAGE};
-use crate::maintenance::Maintenance;
 use crate::manual_failover::ManualFailover;
+use crate::moves::SlotMoves;
 use crate::node_id::NodeId;
 use crate::nodes::{Node, NodeKey, Nodes, Role};
-use crate::open_slots::OpenSlots;
 use crate::protocols::ModuleMessage;
 use crate::replication::{Replication, ReplicationOrders};
 use crate::rng::Rng;
@@ -36,8 +36,8 @@ use crate::routing::RoutingState;
 use crate::slots::SlotTable;
 use crate::stray_keys::StrayKeys;
 use crate::succession::Succession;
-use crate::sync::{SyncState, Transfers};
-use crate::takeover::Imports;
+use crate::sync::SyncCommit;
+use crate::voting::Candidates;
 use crate::{text, LinkId, LogLevel, Output, Settings, ShardId};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -70,20 +70,14 @@ pub struct Cluster {
     /// What the shell has been told to do about replication.
     pub(crate) replication_orders: ReplicationOrders,
     pub(crate) election: Election,
+    pub(crate) candidates: Candidates,
     pub(crate) manual: ManualFailover,
     pub(crate) late_failover: LateFailover,
     pub(crate) succession: Succession,
-    pub(crate) sync: SyncState,
-    pub(crate) given_slots: GivenSlots,
-    pub(crate) gained_slots: GainedSlots,
-    pub(crate) open_slots: OpenSlots,
-    pub(crate) offers: Vec<Offer>,
-    pub(crate) imports: Imports,
-    pub(crate) transfers: Transfers,
-    pub(crate) atomic_slots: AtomicSlots,
+    pub(crate) sync: SyncCommit,
+    pub(crate) moves: SlotMoves,
     pub(crate) stray_keys: StrayKeys,
     pub(crate) inheritance: Inheritance,
-    pub(crate) maintenance: Maintenance,
     pub(crate) discovery: Discovery,
     pub(crate) forming: Forming,
     pub(crate) saves: Saves,
@@ -191,20 +185,14 @@ impl Cluster {
             replication: Replication::default(),
             replication_orders: ReplicationOrders::default(),
             election: Election::default(),
+            candidates: Candidates::default(),
             manual: ManualFailover::default(),
             late_failover: LateFailover::default(),
             succession: Succession::default(),
-            sync: SyncState::default(),
-            given_slots: GivenSlots::default(),
-            gained_slots: GainedSlots::default(),
-            open_slots: OpenSlots::default(),
-            offers: Vec::new(),
-            imports: Imports::default(),
-            transfers: Transfers::default(),
-            atomic_slots: AtomicSlots::default(),
+            sync: SyncCommit::default(),
+            moves: SlotMoves::default(),
             stray_keys: StrayKeys::default(),
             inheritance: Inheritance::default(),
-            maintenance: Maintenance::default(),
             discovery: Discovery::default(),
             forming: Forming::default(),
             saves: Saves::default(),
@@ -274,16 +262,13 @@ impl Cluster {
         self.stand_for_election(now_ms);
         self.consider_migration(now_ms);
         self.seek_successor(now_ms);
-        self.tick_sync();
-        self.tick_transfers();
-        self.reclaim_slots();
-        self.tick_offers(now_ms);
-        self.age_atomic_slots();
-        self.tell_of_moves(now_ms);
+        self.step(|parts, cx| parts.sync.tick(cx));
+        self.step(|parts, cx| parts.sync.tick_transfers(cx));
+        self.tick_moves(now_ms);
         self.ask_owners();
         self.watch_stale_keys();
-        self.form(now_ms);
-        self.discover(now_ms);
+        self.tick_forming(now_ms);
+        self.tick_discovery(now_ms);
         if self.evaluation.is_fail() {
             self.todo.state = true;
         }
@@ -301,7 +286,7 @@ impl Cluster {
 
     /// Notes that a link that we asked for could not be made. The next tick tries again.
     pub fn handle_connect_failed(&mut self, now_ms: u64, link: LinkId) {
-        self.note_unreachable(link);
+        self.discovery.handle_unreachable(link);
         let node = self.forget_link(link);
         if let Some(node) = node.and_then(|key| self.nodes.get_mut(key)) {
             // A node that we cannot even ping must be found failed, too: its silence counts from now.
@@ -431,7 +416,7 @@ impl Cluster {
 
     /// Returns the other nodes whose names we know.
     pub(crate) fn others(&self) -> impl Iterator<Item = (NodeKey, &Node)> {
-        self.nodes.iter().filter(|&(key, node)| key != self.myself && !node.in_handshake)
+        self.nodes.others(self.myself)
     }
 
     pub(crate) fn stage(&mut self, output: Output) {
@@ -450,12 +435,7 @@ impl Cluster {
                 | Output::Handover(..)
                 | Output::Takeover(..)
         );
-        self.stage_waiting(output, !passes);
-    }
-
-    /// Stages an output that `waits` for the saves that are due, or does not.
-    pub(crate) fn stage_waiting(&mut self, output: Output, waits: bool) {
-        self.staged.push((output, waits));
+        self.staged.push((output, !passes));
     }
 
     pub(crate) fn emit(&mut self, output: Output) {
@@ -468,7 +448,10 @@ impl Cluster {
 
     /// Sends a message if the link is up and this node is not silent.
     pub(crate) fn send(&mut self, link: LinkId, kind: u16, bytes: Arc<[u8]>) {
-        if self.links.is_up(link) && !self.is_silent && !(kind == kind::PONG && self.must_not_answer(link)) {
+        if self.links.is_up(link)
+            && !self.is_silent
+            && !(kind == kind::PONG && self.moves.imports.must_not_answer(&self.view(), link))
+        {
             self.stats.sent[kind as usize] += 1;
             if let Some(link) = self.links.get_mut(link) {
                 link.pings += u64::from(matches!(kind, kind::PING | kind::MEET));
@@ -510,13 +493,6 @@ impl Cluster {
         self.staged[before..].iter_mut().for_each(|(_, is_held)| *is_held |= waits);
     }
 
-    /// Sends a MODULE message to a node, if we have a link to it.
-    pub(crate) fn send_waiting(&mut self, key: NodeKey, message: ModuleMessage, waits: bool) {
-        if let Some(link) = self.nodes.get(key).and_then(|node| node.outbound) {
-            self.send_module([link], message, waits);
-        }
-    }
-
     pub(crate) fn close_link(&mut self, link: LinkId) {
         if self.links.get(link).is_some() {
             self.forget_link(link);
@@ -526,7 +502,7 @@ impl Cluster {
 
     /// Removes a link from the tables, and returns the node that it belonged to.
     fn forget_link(&mut self, link: LinkId) -> Option<NodeKey> {
-        self.discovery.probes.remove(&link);
+        self.discovery.handle_closed(link);
         let key = self.links.remove(link)?.node?;
         if let Some(node) = self.nodes.get_mut(key) {
             if node.outbound == Some(link) {
@@ -573,10 +549,9 @@ impl Cluster {
     /// Forgets the slot moves in which this node had a part, because it becomes a replica or is reset.
     pub(crate) fn forget_moves(&mut self) {
         self.slots.close_open_slots();
-        self.forget_offers();
-        self.atomic_slots = AtomicSlots::default();
-        self.given_slots = GivenSlots::default();
-        self.open_slots.of_primary = Default::default();
+        self.step(|parts, cx| parts.moves.exports.forget_offers(cx));
+        (self.moves.atomic, self.moves.given) = Default::default();
+        self.moves.open.forget_told();
         self.stray_keys = StrayKeys::default();
         self.inheritance = Inheritance::default();
         self.late_failover = LateFailover::default();
@@ -606,10 +581,8 @@ impl Cluster {
     pub(crate) fn finish_turn(&mut self, now_ms: u64) {
         self.review_claim(now_ms);
         self.review_sync();
-        self.review_exports();
-        self.review_offers();
-        self.review_imports();
-        self.review_growth();
+        self.review_moves();
+        self.step(|parts, cx| parts.forming.review_growth(cx));
         if self.todo.routing {
             self.watch_unclaimed_keys();
         }
@@ -623,8 +596,10 @@ impl Cluster {
             if let Some(map) = self.next_routing_map() {
                 self.outputs.push_back(Output::Routing(map));
             }
-            self.tell_open_slots();
-            self.tell_atomic_slots();
+            self.step(|parts, cx| {
+                parts.moves.open.tell_replicas(cx, parts.moves.given.slots());
+                parts.moves.atomic.tell_replicas(cx, &parts.moves.exports);
+            });
         }
         if std::mem::take(&mut self.todo.role) {
             self.note_role_version();
@@ -636,7 +611,7 @@ impl Cluster {
             self.announce_if_due(now_ms);
         }
         if std::mem::take(&mut self.todo.gain) {
-            self.note_gain();
+            self.step(|parts, cx| parts.moves.gained.note_gain(cx));
         }
         self.confirm_gains(now_ms);
         for (output, waits) in std::mem::take(&mut self.staged) {
@@ -659,11 +634,6 @@ impl Cluster {
             }
         }
         self.outputs.push_back(Output::Save { version: new.0, text: new.1, fsync: new.2 });
-    }
-
-    /// Returns whether the other nodes are still to be told of a change to our slots.
-    pub(crate) fn is_announcing(&self) -> bool {
-        self.todo.announce || self.announce_at.is_some()
     }
 
     fn announce_if_due(&mut self, now_ms: u64) {

@@ -13,10 +13,11 @@
 //! 3. No two notices have the same number, whichever node makes them: a number has the time in seconds and the node's
 //!    [tag](tag_of).
 
-use crate::machine::Cluster;
+use crate::handover::Exports;
 use crate::output::Output;
 use crate::protocols::ModuleMessage;
 use crate::routing::{RoutingMap, RoutingNode, UNASSIGNED};
+use crate::step::Step;
 use crate::NodeId;
 use slot::{Slot, SlotRange, SlotSet};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -70,21 +71,6 @@ struct Moves {
     by_node: BTreeMap<NodeId, SlotSet>,
     /// When the next notice may go.
     due_ms: Option<u64>,
-}
-
-impl Maintenance {
-    /// Notes that slots begin to move atomically.
-    pub(crate) fn note_begun(&mut self, target: NodeId, slots: &SlotSet) {
-        self.begun.by_node.entry(target).or_default().union_with(slots);
-    }
-
-    /// Returns the slots that have moved and that clients may not know of.
-    pub(crate) fn given_lately(&self) -> SlotSet {
-        let mut slots = SlotSet::new();
-        let told = self.told.iter().map(|(_, slots)| slots);
-        self.over.by_node.values().chain(told).for_each(|more| slots.union_with(more));
-        slots
-    }
 }
 
 impl Moves {
@@ -163,12 +149,25 @@ fn tag_of(myself: NodeId, all: impl Iterator<Item = NodeId>) -> u64 {
     unreachable!("this node is among them")
 }
 
-impl Cluster {
+impl Maintenance {
+    /// Notes that slots begin to move atomically.
+    pub fn note_begun(&mut self, target: NodeId, slots: &SlotSet) {
+        self.begun.by_node.entry(target).or_default().union_with(slots);
+    }
+
+    /// Returns the slots that have moved and that clients may not know of.
+    pub fn given_lately(&self) -> SlotSet {
+        let mut slots = SlotSet::new();
+        let told = self.told.iter().map(|(_, slots)| slots);
+        self.over.by_node.values().chain(told).for_each(|more| slots.union_with(more));
+        slots
+    }
+
     /// Notes which of our slots begin to move, or have moved, from one routing map to the next.
-    pub(crate) fn note_moves(&mut self, old: &RoutingMap, new: &RoutingMap) {
+    pub fn note_moves(&mut self, old: &RoutingMap, new: &RoutingMap) {
         for (&slot, &node) in &new.migrating {
             if !old.migrating.contains_key(&slot) {
-                self.maintenance.begun.add(new.nodes[usize::from(node)].id, slot);
+                self.begun.add(new.nodes[usize::from(node)].id, slot);
             }
         }
         let mut lost = old.mine.clone();
@@ -176,43 +175,50 @@ impl Cluster {
         for slot in lost.iter() {
             match new.owners[slot.index()] {
                 UNASSIGNED => {}
-                node => self.maintenance.over.add(new.nodes[usize::from(node)].id, slot),
+                node => self.over.add(new.nodes[usize::from(node)].id, slot),
             }
         }
     }
 
     /// Sends the notices that are due.
-    pub(crate) fn tell_of_moves(&mut self, now_ms: u64) {
-        let begun = &mut self.maintenance.begun;
+    pub fn tick(&mut self, cx: &mut Step<'_>, now_ms: u64, exports: &Exports) {
+        let begun = &mut self.begun;
         if !begun.by_node.is_empty() && begun.due_ms.is_none_or(|due| now_ms >= due) {
             begun.due_ms = Some(now_ms + GATHERED_MS);
             let moves = std::mem::take(&mut begun.by_node);
-            self.send_notice(now_ms, false, moves);
+            self.send_notice(cx, now_ms, exports, false, moves);
         }
-        let over = &mut self.maintenance.over;
+        let over = &mut self.over;
         if !over.by_node.is_empty() && now_ms >= *over.due_ms.get_or_insert(now_ms + GATHERED_MS) {
             over.due_ms = None;
             let moves = std::mem::take(&mut over.by_node);
             let mut slots = SlotSet::new();
             moves.values().for_each(|more| slots.union_with(more));
-            self.maintenance.told.push_back((now_ms + FETCHED_MS, slots));
-            self.send_notice(now_ms, true, moves);
+            self.told.push_back((now_ms + FETCHED_MS, slots));
+            self.send_notice(cx, now_ms, exports, true, moves);
         }
-        while self.maintenance.told.front().is_some_and(|(until, _)| now_ms >= *until) {
-            self.maintenance.told.pop_front();
-            self.todo.routing = true;
+        while self.told.front().is_some_and(|(until, _)| now_ms >= *until) {
+            self.told.pop_front();
+            cx.todo.routing = true;
         }
     }
 
-    fn send_notice(&mut self, now_ms: u64, is_over: bool, moves: BTreeMap<NodeId, SlotSet>) {
-        let myself = self.me().id;
+    fn send_notice(
+        &mut self,
+        cx: &mut Step<'_>,
+        now_ms: u64,
+        exports: &Exports,
+        is_over: bool,
+        moves: BTreeMap<NodeId, SlotSet>,
+    ) {
+        let myself = cx.me().id;
         let is_true = |node: NodeId, slot: Slot| {
-            let Some(key) = self.find_id(Some(node)) else { return false };
+            let Some(key) = cx.nodes.find(&node) else { return false };
             match is_over {
-                true => self.nodes.get(key).is_some_and(|node| node.slots.contains(slot)),
+                true => cx.nodes.get(key).is_some_and(|node| node.slots.contains(slot)),
                 false => {
-                    let is_offered = self.target_of(slot) == Some(node) && self.me().slots.contains(slot);
-                    is_offered || self.slots.migrating_to.get(&slot) == Some(&key)
+                    let is_offered = exports.target_of(slot) == Some(node) && cx.me().slots.contains(slot);
+                    is_offered || cx.slots.migrating_to.get(&slot) == Some(&key)
                 }
             }
         };
@@ -229,20 +235,19 @@ impl Cluster {
         if message.moves.is_empty() {
             return;
         }
-        let tag = tag_of(myself, self.nodes.iter().map(|(_, node)| node.id));
-        let second = (now_ms / 1_000).max(self.maintenance.last_second + 1);
-        self.maintenance.last_second = second;
+        let tag = tag_of(myself, cx.nodes.iter().map(|(_, node)| node.id));
+        let second = (now_ms / 1_000).max(self.last_second + 1);
+        self.last_second = second;
         message.number = second << TAG_BITS | tag;
-        let links: Vec<_> = self.others().filter_map(|(_, node)| node.outbound).collect();
-        self.send_module(links, ModuleMessage::Notice(message.clone()), false);
-        self.tell_clients(message);
+        cx.others().for_each(|(key, _)| cx.send(key, ModuleMessage::Notice(message.clone()), false));
+        self.tell_clients(cx, message);
     }
 
     /// Passes on a notice of this node or another.
-    pub(crate) fn tell_clients(&mut self, message: Message) {
+    pub fn tell_clients(&mut self, cx: &mut Step<'_>, message: Message) {
         let named = |id: NodeId| {
-            let key = self.find_id(Some(id))?;
-            self.nodes.get(key).map(|node| self.routing_node(key, node))
+            let key = cx.nodes.find(&id)?;
+            cx.nodes.get(key).map(|node| cx.routing_node(key, node))
         };
         let moves: Option<Vec<SlotMove>> = message
             .moves
@@ -254,7 +259,7 @@ impl Cluster {
         // A notice that names a node which we do not know would tell half of the truth.
         if let Some(moves) = moves {
             let (number, is_over) = (message.number, message.is_over);
-            self.stage(Output::SlotsMove(Arc::new(SlotNotice { number, is_over, moves })));
+            cx.stage(Output::SlotsMove(Arc::new(SlotNotice { number, is_over, moves })));
         }
     }
 }

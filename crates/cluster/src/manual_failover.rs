@@ -95,20 +95,20 @@ impl Cluster {
             return Err(ClusterError::FailoverWhileStopping);
         }
         let primary = self.me().replica_of().ok_or(ClusterError::FailoverWithoutPrimary)?;
-        let is_down = self.nodes[primary].has_failed() || !self.is_linked(primary);
+        let is_down = self.nodes[primary].has_failed() || !self.view().is_linked(primary);
         if kind == FailoverKind::Coordinated && is_down {
             return Err(ClusterError::FailoverNeedsForce);
         }
-        if self.is_outsider() {
+        if self.sync.is_outsider(&self.view()) {
             return Err(ClusterError::FailoverOfOutsider);
         }
-        let has_data = self.replication.has_data() || self.is_member();
+        let has_data = self.replication.has_data() || self.sync.is_member(&self.view());
         // TAKEOVER is the last resort when the data is lost. As long as the primary is up, the data is there.
         if !has_data && (kind != FailoverKind::TakeOver || !is_down) {
             return Err(ClusterError::FailoverWithoutData);
         }
         if kind == FailoverKind::TakeOver {
-            self.await_takeover()?;
+            self.sync.await_takeover()?;
         }
         self.end_manual_failover();
         let is_ready = kind != FailoverKind::Coordinated;
@@ -223,7 +223,8 @@ impl Cluster {
     pub(crate) fn tell_shell_about_writes(&mut self) {
         let makes_way = matches!(self.manual, ManualFailover::Granted { .. }) || self.awaits_outcome();
         // The final offset goes with a header whose slots are final, too.
-        let slots_are_known = || self.granted_below(u64::MAX).is_empty() && !self.imports.has_unclaimed();
+        let slots_are_known =
+            || self.moves.exports.granted_below(u64::MAX).is_empty() && !self.moves.imports.has_unclaimed();
         if makes_way && !self.writes_paused && slots_are_known() {
             self.writes_paused = true;
             self.stage(Output::PauseWrites);

@@ -259,6 +259,11 @@ impl Nodes {
         self.keys[rng.below(self.keys.len())]
     }
 
+    /// Returns the nodes whose names we know, but for one.
+    pub fn others(&self, myself: NodeKey) -> impl Iterator<Item = (NodeKey, &Node)> {
+        self.iter().filter(move |&(key, node)| key != myself && !node.in_handshake)
+    }
+
     pub fn replicas_of(&self, primary: NodeKey) -> impl Iterator<Item = (NodeKey, &Node)> {
         self.iter().filter(move |(_, node)| node.replica_of() == Some(primary))
     }

@@ -12,12 +12,12 @@
 //! start with them, and each heartbeat tells the zone again. The functions here take and return bytes; the shell reads
 //! and writes the file.
 
-use crate::forming::{Phase, Promise};
+use crate::forming::{self, Forming, Phase, Promise};
 use crate::machine::Cluster;
 use crate::nodes::{Health, Node, NodeKey, Nodes, Role};
 use crate::rng::Rng;
 use crate::settings::BUS_PORT_OFFSET;
-use crate::sync::{Stored, SyncState};
+use crate::sync::{Stored, SyncCommit};
 use crate::views::Reader;
 use crate::{text, Family, LogLevel, NodeFlags, NodeId, Settings, ShardId};
 use slot::{Slot, SlotRange, SlotSet};
@@ -103,10 +103,8 @@ impl Cluster {
             moved_away: Vec::new(),
             atomic: Vec::new(),
             offers: Vec::new(),
-            promise: None,
-            founded: 0,
+            forming: forming::Stored::default(),
             stopped_first: false,
-            growth: Phase::Settled,
             sync: Stored::default(),
         };
         let mut lines = Vec::new();
@@ -143,9 +141,8 @@ impl Cluster {
             }
         }
         let mut cluster = Cluster::assemble(settings, loader.rng, loader.nodes, myself);
-        (cluster.forming.promise, cluster.forming.founded) = (loader.promise, loader.founded);
-        cluster.forming.growth.phase = loader.growth;
-        cluster.sync = SyncState::from_stored(loader.sync);
+        cluster.forming = Forming::from_stored(loader.forming);
+        cluster.sync = SyncCommit::from_stored(loader.sync);
         for line in &lines {
             for slot in line.slots.iter().flat_map(|range| range.slots()) {
                 match cluster.slots.owner(slot) {
@@ -158,12 +155,14 @@ impl Cluster {
         for slot in not_claimed.iter().flat_map(|range| range.slots()) {
             cluster.slots.mark_not_claimed(slot);
         }
-        moved_away.iter().flat_map(|range| range.slots()).for_each(|slot| cluster.note_moved_away(slot));
+        cluster.step(|parts, cx| {
+            set_of(&moved_away).iter().for_each(|slot| parts.moves.given.note_moved_away(cx, slot))
+        });
         if !loader.atomic.is_empty() {
-            cluster.note_atomic_move(&set_of(&loader.atomic));
+            cluster.step(|parts, cx| parts.moves.atomic.note_move(cx, &set_of(&loader.atomic)));
         }
         for (slots, target, epoch) in loader.offers {
-            cluster.restore_offer(slots, target, epoch);
+            cluster.moves.exports.restore_offer(slots, target, epoch);
         }
         for (slot, key, is_import) in open {
             let table =
@@ -206,24 +205,27 @@ impl Cluster {
         // than that of its claim. Without the second we would not take back slots that no node claims. The digit in a name is the version of its value.
         for (name, slots) in [
             ("notClaimed", self.slots.not_claimed()),
-            ("movedAway", self.given_slots.slots()),
-            ("atomicSlots1", self.atomic_slots.slots()),
+            ("movedAway", self.moves.given.slots()),
+            ("atomicSlots1", self.moves.atomic.slots()),
         ] {
             if !slots.is_empty() {
                 out.push_str(&format!(" {name} {}", text_of(slots)));
             }
         }
-        for (slots, target, epoch) in self.stored_offers().filter(|_| !self.sync.has_record()) {
+        for (slots, target, epoch) in
+            self.moves.exports.stored_offers(&self.view()).filter(|_| !self.sync.has_record())
+        {
             out.push_str(&format!(" offered1 {target}:{epoch}:{}", text_of(slots)));
         }
-        if let Some(phase) = self.forming.growth.phase.word() {
+        let forming = self.forming.stored();
+        if let Some(phase) = forming.phase.word() {
             out.push_str(&format!(" growth1 {phase}"));
         }
-        if let Some(promise) = self.forming.promise {
+        if let Some(promise) = forming.promise {
             out.push_str(&format!(" promised {promise}"));
         }
-        if self.forming.founded != 0 {
-            out.push_str(&format!(" founded {}", self.forming.founded));
+        if forming.founded != 0 {
+            out.push_str(&format!(" founded {}", forming.founded));
         }
         if self.stopped_first && self.is_replica() {
             out.push_str(" stoppedFirst 1");
@@ -250,10 +252,8 @@ struct Loader {
     moved_away: Vec<SlotRange>,
     atomic: Vec<SlotRange>,
     offers: Vec<(SlotSet, NodeId, u64)>,
-    promise: Option<Promise>,
-    founded: u64,
+    forming: forming::Stored,
     stopped_first: bool,
-    growth: Phase,
     sync: Stored,
 }
 
@@ -281,14 +281,14 @@ impl Loader {
                 };
                 self.offers.push((set_of(&ranges(slots)?), id(target)?, number(epoch)?));
             } else if pair[0].eq_ignore_ascii_case("promised") {
-                self.promise =
+                self.forming.promise =
                     Some(Promise::parse(pair[1]).ok_or_else(|| LoadProblem::Promise(pair[1].to_owned()))?);
             } else if pair[0].eq_ignore_ascii_case("founded") {
-                self.founded = number(pair[1])?;
+                self.forming.founded = number(pair[1])?;
             } else if pair[0].eq_ignore_ascii_case("stoppedFirst") {
                 self.stopped_first = pair[1] == "1";
             } else if pair[0].eq_ignore_ascii_case("growth1") {
-                self.growth = Phase::parse(pair[1]);
+                self.forming.phase = Phase::parse(pair[1]);
             } else {
                 self.sync.read(pair[0], pair[1])?;
             }

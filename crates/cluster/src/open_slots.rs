@@ -12,10 +12,10 @@
 //! ignore the message and send none. Valkey puts each SETSLOT into its replication stream instead. A replica keeps the list
 //! in memory only; `inheritance.rs` uses it.
 
-use crate::machine::Cluster;
 use crate::nodes::NodeKey;
 use crate::protocols::ModuleMessage;
-use crate::{LinkId, NodeId};
+use crate::step::{Step, View};
+use crate::NodeId;
 use slot::{Slot, SlotRange, SlotSet};
 use std::collections::BTreeMap;
 
@@ -34,9 +34,9 @@ pub(crate) struct OpenSlots {
     /// What our replicas were told last.
     told: Moves,
     /// What our primary has told last.
-    pub of_primary: Moves,
+    of_primary: Moves,
     /// What a Valkey primary has opened by commands in its stream.
-    pub of_stream: Moves,
+    of_stream: Moves,
     /// Whether our primary has told that since its last PING.
     is_fresh: bool,
 }
@@ -50,17 +50,6 @@ pub enum SlotState {
     Importing(NodeId),
     /// The slot is not open.
     Stable,
-}
-
-impl OpenSlots {
-    /// Returns the open slots of our primary, and forgets them.
-    pub fn take_those_of_primary(&mut self) -> Moves {
-        let (mut told, mut sent) =
-            (std::mem::take(&mut self.of_primary), std::mem::take(&mut self.of_stream));
-        told.migrating.append(&mut sent.migrating);
-        told.importing.append(&mut sent.importing);
-        told
-    }
 }
 
 impl Moves {
@@ -126,52 +115,69 @@ pub(crate) fn read_ranges(bytes: &mut &[u8]) -> Option<SlotSet> {
     Some(slots)
 }
 
-impl Cluster {
-    /// Tells our replicas of our open slots if these have changed.
-    pub(crate) fn tell_open_slots(&mut self) {
+impl OpenSlots {
+    /// Returns whether our primary is importing a slot.
+    pub fn does_primary_import(&self) -> bool {
+        !self.of_primary.importing.is_empty() || !self.of_stream.importing.is_empty()
+    }
+
+    /// Forgets what our primary has told on the bus.
+    pub fn forget_told(&mut self) {
+        self.of_primary = Moves::default();
+    }
+
+    /// Forgets what our primary has told in its stream.
+    pub fn forget_stream(&mut self) {
+        self.of_stream = Moves::default();
+    }
+
+    /// Returns the open slots of our primary, and forgets them.
+    pub fn take_those_of_primary(&mut self) -> Moves {
+        let (mut told, mut sent) =
+            (std::mem::take(&mut self.of_primary), std::mem::take(&mut self.of_stream));
+        told.migrating.append(&mut sent.migrating);
+        told.importing.append(&mut sent.importing);
+        told
+    }
+
+    /// Tells our replicas of our open slots if these have changed. An operator has moved the slots in `given` away.
+    pub fn tell_replicas(&mut self, cx: &mut Step<'_>, given: &SlotSet) {
         let named = |slots: &BTreeMap<Slot, NodeKey>| {
-            slots.iter().map(|(&slot, &key)| (slot, self.nodes[key].id)).collect()
+            slots.iter().map(|(&slot, &key)| (slot, cx.nodes[key].id)).collect()
         };
-        let mut moves = Moves {
-            migrating: named(&self.slots.migrating_to),
-            importing: named(&self.slots.importing_from),
-        };
+        let mut moves =
+            Moves { migrating: named(&cx.slots.migrating_to), importing: named(&cx.slots.importing_from) };
         // Until the new owner claims a slot that we have given away, our successor would take it for ours.
-        let given = self.given_slots.slots().iter().filter(|&slot| !self.me().slots.contains(slot));
-        moves.migrating.extend(given.filter_map(|slot| Some((slot, self.nodes[self.slots.owner(slot)?].id))));
-        if moves != self.open_slots.told {
-            self.open_slots.told = moves;
-            let links: Vec<LinkId> =
-                self.nodes.replicas_of(self.myself).filter_map(|(_, node)| node.outbound).collect();
-            links.into_iter().for_each(|link| self.send_open_slots(link));
+        let given = given.iter().filter(|&slot| !cx.me().slots.contains(slot));
+        moves.migrating.extend(given.filter_map(|slot| Some((slot, cx.nodes[cx.slots.owner(slot)?].id))));
+        if moves != self.told {
+            self.told = moves;
+            cx.replicas().for_each(|(key, _)| self.send_list(cx, key));
         }
     }
 
-    /// Repeats our open slots and those of atomic moves for a node, if there are some and it is our replica.
-    pub(crate) fn repeat_open_slots(&mut self, key: NodeKey) {
-        self.repeat_atomic_slots(key);
-        let replica = self.nodes.get(key).filter(|node| node.replica_of() == Some(self.myself));
-        if let Some(link) =
-            replica.and_then(|node| node.outbound).filter(|_| !self.open_slots.told.is_empty())
+    /// Repeats our open slots for a node, if there are some and it is our replica.
+    pub fn repeat(&mut self, cx: &mut Step<'_>, key: NodeKey) {
+        if !self.told.is_empty() && cx.nodes.get(key).is_some_and(|node| node.replica_of() == Some(cx.myself))
         {
-            self.send_open_slots(link);
+            self.send_list(cx, key);
         }
     }
 
-    fn send_open_slots(&mut self, link: LinkId) {
-        self.send_module([link], ModuleMessage::OpenSlots(self.open_slots.told.clone()), false);
+    fn send_list(&mut self, cx: &mut Step<'_>, key: NodeKey) {
+        cx.send(key, ModuleMessage::OpenSlots(self.told.clone()), false);
     }
 
     /// Handles the list of another node's open slots.
-    pub(crate) fn receive_open_slots(&mut self, sender: NodeKey, moves: Moves) {
-        if self.me().replica_of() == Some(sender) {
-            (self.open_slots.of_primary, self.open_slots.is_fresh) = (moves, true);
+    pub fn receive(&mut self, cx: &View<'_>, sender: NodeKey, moves: Moves) {
+        if cx.me().replica_of() == Some(sender) {
+            (self.of_primary, self.is_fresh) = (moves, true);
         }
     }
 
     /// Notes a CLUSTER SETSLOT in the stream of our primary.
     pub fn handle_slot_of_primary(&mut self, slot: Slot, state: SlotState) {
-        let Moves { migrating, importing } = &mut self.open_slots.of_stream;
+        let Moves { migrating, importing } = &mut self.of_stream;
         migrating.remove(&slot);
         importing.remove(&slot);
         match state {
@@ -182,9 +188,9 @@ impl Cluster {
     }
 
     /// Notes a PING. If it is our primary's, and no list came before it, the last list is out of date.
-    pub(crate) fn note_ping(&mut self, sender: NodeKey) {
-        if self.me().replica_of() == Some(sender) && !std::mem::take(&mut self.open_slots.is_fresh) {
-            self.open_slots.of_primary = Moves::default();
+    pub fn note_ping(&mut self, cx: &View<'_>, sender: NodeKey) {
+        if cx.me().replica_of() == Some(sender) && !std::mem::take(&mut self.is_fresh) {
+            self.of_primary = Moves::default();
         }
     }
 }

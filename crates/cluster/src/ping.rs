@@ -69,7 +69,11 @@ impl Cluster {
         for _ in 0..RANDOM_PING_CANDIDATES {
             let key = self.nodes.random(&mut self.rng);
             let node = &self.nodes[key];
-            if key == self.myself || node.in_handshake || node.ping_sent_ms != 0 || !self.is_linked(key) {
+            if key == self.myself
+                || node.in_handshake
+                || node.ping_sent_ms != 0
+                || !self.view().is_linked(key)
+            {
                 continue;
             }
             if oldest.is_none_or(|(pong_ms, _)| node.pong_received_ms < pong_ms) {
@@ -95,7 +99,7 @@ impl Cluster {
             }
             let pong_age = now_ms.saturating_sub(node.pong_received_ms);
             if node.ping_sent_ms == 0 && pong_age > interval {
-                if self.is_linked(key) {
+                if self.view().is_linked(key) {
                     self.ping(now_ms, key);
                     continue;
                 }
@@ -113,7 +117,7 @@ impl Cluster {
                 let link_age = self.links.get(link).map_or(0, |link| now_ms.saturating_sub(link.created_ms));
                 if link_age > timeout
                     && ping_age > timeout / 2
-                    && (data_age > timeout / 2 || self.is_chatty(key))
+                    && (data_age > timeout / 2 || self.forming.is_chatty(&self.view(), key))
                 {
                     // Perhaps only this connection is dead, and the node is not.
                     self.close_link(link);
@@ -151,15 +155,10 @@ impl Cluster {
         }
     }
 
-    /// Whether a message can be sent to this node now.
-    pub(crate) fn is_linked(&self, key: NodeKey) -> bool {
-        self.nodes.get(key).and_then(|node| node.outbound).is_some_and(|link| self.links.is_up(link))
-    }
-
     /// Pings a node, if there is a link to it. If an earlier ping is still unanswered, the time of that one keeps
     /// counting.
     pub(crate) fn ping(&mut self, now_ms: u64, key: NodeKey) {
-        if !self.is_linked(key) {
+        if !self.view().is_linked(key) {
             return;
         }
         let Some(node) = self.nodes.get_mut(key) else { return };

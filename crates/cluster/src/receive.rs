@@ -38,10 +38,10 @@ impl Cluster {
 
     fn receive_message(&mut self, now_ms: u64, link: LinkId, message: Message) {
         let Message { header, body } = message;
-        if self.discovery.probes.contains_key(&link) {
+        if self.discovery.is_probe(link) {
             return self.receive_probed(now_ms, link, &header);
         }
-        if header.sender.is_some_and(|id| id == self.my_id() || Some(id) == self.discovery.alias) {
+        if header.sender.is_some_and(|id| id == self.my_id() || Some(id) == self.discovery.alias()) {
             return self.receive_from_myself(now_ms, link, &header, &body);
         }
         if self.is_from_another_node(link, &header) {
@@ -65,7 +65,9 @@ impl Cluster {
         }
         match (body, sender) {
             (Body::Ping(heartbeat), _) => {
-                sender.into_iter().for_each(|sender| self.note_ping(sender));
+                sender
+                    .into_iter()
+                    .for_each(|sender| self.step(|parts, cx| parts.moves.open.note_ping(cx, sender)));
                 self.answer(now_ms, link, sender, &header, None);
                 self.receive_heartbeat(now_ms, link, sender, &header, heartbeat, HeartbeatKind::Ping);
             }
@@ -106,18 +108,28 @@ impl Cluster {
         match (message, sender) {
             (ModuleMessage::CorePorts(ports), _) => self.receive_core_ports(link, sender, ports),
             (_, None) => {}
-            (ModuleMessage::Notice(notice), Some(_)) => self.tell_clients(notice),
-            (ModuleMessage::OpenSlots(moves), Some(sender)) => self.receive_open_slots(sender, moves),
+            (ModuleMessage::Notice(notice), Some(_)) => {
+                self.step(|parts, cx| parts.moves.notices.tell_clients(cx, notice))
+            }
+            (ModuleMessage::OpenSlots(moves), Some(sender)) => {
+                self.step(|parts, cx| parts.moves.open.receive(cx, sender, moves))
+            }
             (ModuleMessage::AtomicSlots(message), Some(sender)) => {
-                self.receive_atomic_slots(sender, *message)
+                self.step(|parts, cx| parts.moves.atomic.receive(cx, sender, *message))
             }
             (ModuleMessage::Users(payload), Some(sender)) => {
                 self.stage(Output::Users { from: self.nodes[sender].id, payload })
             }
-            (ModuleMessage::Status(status), Some(sender)) => self.receive_status(sender, status),
-            (ModuleMessage::Growth(message), Some(sender)) => self.receive_growth(sender, message),
+            (ModuleMessage::Status(status), Some(sender)) => {
+                self.step(|parts, cx| parts.forming.receive_status(cx, sender, status))
+            }
+            (ModuleMessage::Growth(message), Some(sender)) => {
+                self.step(|parts, cx| parts.forming.receive_growth(cx, sender, message))
+            }
             (ModuleMessage::Sync(message), Some(sender)) => self.receive_sync(sender, message),
-            (ModuleMessage::Transfer(message), Some(sender)) => self.receive_transfer(sender, message),
+            (ModuleMessage::Transfer(message), Some(sender)) => {
+                self.step(|parts, cx| parts.sync.receive_transfer(cx, sender, message))
+            }
         }
     }
 
@@ -209,7 +221,7 @@ impl Cluster {
         self.follow_top_primary();
         // 7. Only now do we know which node owns the slots in the header.
         self.learn_slots(sender, header);
-        self.note_arrivals(sender, &header.slots);
+        self.step(|parts, cx| parts.moves.given.note_arrivals(cx, sender, &header.slots));
         if kind == HeartbeatKind::Pong {
             self.note_answer(sender, link, &header.slots);
         }

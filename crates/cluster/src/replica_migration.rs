@@ -52,7 +52,7 @@ impl Cluster {
         let is_candidate = |node: &Node| node.replica_of().is_some_and(|primary| of(primary).kept == most);
         let first = self.nodes.iter().filter(|(_, node)| is_candidate(node)).map(|(_, node)| node.id).min();
         // A member of an in-sync set has itself dropped first.
-        if first == Some(self.my_id()) && !self.leave_set() {
+        if first == Some(self.my_id()) && !self.step(|parts, cx| parts.sync.leave_set(cx)) {
             let text = format!("Migrating to orphaned master {}", self.nodes[target].id);
             self.log(LogLevel::Notice, text);
             self.become_replica_of(target);

@@ -76,7 +76,7 @@ impl Cluster {
 
     /// Returns whether this node is about to become a primary. A reply to TAKEOVER or RESET waits for that.
     pub fn is_being_promoted(&self) -> bool {
-        self.is_told_to_lead() || self.is_succeeding()
+        self.is_told_to_lead() || self.sync.has_part() && self.is_replica()
     }
 
     /// Returns whether `Lead` was put out and `handle_led` has not been called yet.
@@ -115,11 +115,13 @@ impl Cluster {
 
     /// CLUSTER REPLICATE. `has_keys` says whether this node holds any keys.
     pub fn replicate(&mut self, now_ms: u64, id: &[u8], has_keys: bool) -> Result<u64, ClusterError> {
-        let primary = self.may_replicate(id)?;
-        if self.me().is_primary() && (has_keys || !self.me().slots.is_empty() || self.is_bound_by_record()) {
+        let primary = self.view().may_replicate(id)?;
+        if self.me().is_primary()
+            && (has_keys || !self.me().slots.is_empty() || self.sync.is_bound_by_record())
+        {
             return Err(ClusterError::ReplicateNeedsEmptyNode);
         }
-        if !self.leave_set_for(primary)? {
+        if !self.step(|parts, cx| parts.sync.leave_set_for(cx, primary))? {
             self.become_replica_of(primary);
         }
         self.finish_turn(now_ms);
@@ -145,26 +147,16 @@ impl Cluster {
 
     /// Makes this replica a primary without slots, and has the shell delete its keys.
     pub(crate) fn become_empty_primary(&mut self) {
-        self.forget_record();
+        self.step(|parts, cx| parts.sync.forget_record(cx));
         self.set_primary(self.myself);
         self.lead(Promotion::Reset);
         self.todo.role = true;
     }
 
-    /// Finds the node that CLUSTER REPLICATE names, and refuses it if no node could replicate it.
-    pub(crate) fn may_replicate(&self, id: &[u8]) -> Result<NodeKey, ClusterError> {
-        let primary = self.node_of(id).ok_or_else(|| ClusterError::unknown_node(id))?;
-        match () {
-            () if primary == self.myself => Err(ClusterError::ReplicateMyself),
-            () if self.nodes[primary].is_replica() => Err(ClusterError::ReplicateReplica),
-            () => Ok(primary),
-        }
-    }
-
     /// Makes this node, which has no slots, a replica of `primary`.
     pub(crate) fn become_replica_of(&mut self, primary: NodeKey) {
         assert!(self.me().slots.is_empty(), "a replica owns no slots");
-        self.note_new_primary(primary);
+        self.step(|parts, cx| parts.sync.note_new_primary(cx, primary));
         self.forget_moves();
         // Within a shard, the keys here are an older copy of the primary's. From another shard, they are of no use.
         self.replication_orders.has_foreign_keys |= self.me().shard != self.nodes[primary].shard;
@@ -172,7 +164,7 @@ impl Cluster {
             self.replication = Replication::default();
         }
         if self.me().replica_of() != Some(primary) {
-            self.open_slots.of_stream = Default::default();
+            self.moves.open.forget_stream();
         }
         self.set_replica_of(self.myself, primary);
         self.me_mut().migrate_to = false;
@@ -206,10 +198,7 @@ impl Cluster {
             self.bump_without_consensus();
         }
         self.set_primary(self.myself);
-        for slot in self.nodes[former].slots.clone().iter() {
-            self.release_slot(slot);
-            self.bind_slot(slot, self.myself);
-        }
+        self.assign_slots(&self.nodes[former].slots.clone(), Some(self.myself));
         self.withhold_claim();
         self.inherit_moves(former, with_keys);
         self.end_manual_failover();
@@ -222,10 +211,7 @@ impl Cluster {
 
     /// Takes back a promotion that no node has heard a claim of, and in which no write has run.
     pub(crate) fn return_to(&mut self, former: NodeKey) {
-        for slot in self.me().slots.clone().iter() {
-            self.release_slot(slot);
-            self.bind_slot(slot, former);
-        }
+        self.assign_slots(&self.me().slots.clone(), Some(former));
         self.become_replica_of(former);
         // Rule 3: this node has followed that primary before.
         self.replication_orders.accepts_empty = false;

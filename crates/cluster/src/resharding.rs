@@ -28,7 +28,7 @@ impl Cluster {
         }
         let target = self.other_end(id)?;
         self.slots.migrating_to.insert(slot, target);
-        self.atomic_slots.forget(slot);
+        self.moves.atomic.forget(slot);
         Ok(self.slot_changed(now_ms))
     }
 
@@ -63,7 +63,8 @@ impl Cluster {
     /// marked as migrating. Otherwise the slot has another owner already, as on every node except the source, and on
     /// the source once the target has claimed the slot.
     pub fn must_count_keys(&self, slot: Slot, id: &[u8]) -> bool {
-        let leaves = self.slots.owner(slot) == Some(self.myself) && self.node_of(id) != Some(self.myself);
+        let leaves =
+            self.slots.owner(slot) == Some(self.myself) && self.view().node_of(id) != Some(self.myself);
         leaves || self.slots.migrating_to.contains_key(&slot)
     }
 
@@ -76,7 +77,7 @@ impl Cluster {
         id: &[u8],
         keys: u64,
     ) -> Result<u64, ClusterError> {
-        let key = self.node_of(id).ok_or_else(|| ClusterError::unknown_node(id))?;
+        let key = self.view().node_of(id).ok_or_else(|| ClusterError::unknown_node(id))?;
         if self.nodes[key].is_replica() {
             return Err(ClusterError::TargetNotAPrimary);
         }
@@ -103,7 +104,7 @@ impl Cluster {
             self.release_slot(slot);
             self.bind_slot(slot, key);
             if was_mine {
-                self.note_moved_away(slot);
+                self.step(|parts, cx| parts.moves.given.note_moved_away(cx, slot));
             }
             if was_mine && self.me().slots.is_empty() && self.settings.allow_replica_migration {
                 self.follow_unless_keys_are_left(key);
@@ -137,6 +138,7 @@ impl Cluster {
             return Err(ClusterError::MovesOnlyAtomically);
         }
         let key = self
+            .view()
             .node_of(id)
             .ok_or_else(|| ClusterError::UnknownOtherEnd(String::from_utf8_lossy(id).into_owned()))?;
         match self.nodes[key].is_replica() {
@@ -149,7 +151,7 @@ impl Cluster {
     fn leave_to_operator(&mut self, slot: Slot) {
         self.stray_keys.forget(slot);
         self.inheritance.imports.remove(slot);
-        self.atomic_slots.forget(slot);
+        self.moves.atomic.forget(slot);
     }
 
     fn slot_changed(&mut self, now_ms: u64) -> u64 {

@@ -13,7 +13,7 @@
 //! lacks.
 
 use crate::machine::Cluster;
-use crate::nodes::{Node, NodeKey};
+use crate::nodes::NodeKey;
 use crate::{ClientKind, CorePorts, Family, NodeId};
 use slot::{Slot, SlotSet, SLOT_COUNT};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -171,6 +171,7 @@ const MAX_PENDING: usize = 64;
 #[derive(Debug)]
 pub(crate) struct RoutingState {
     last: Option<Arc<RoutingMap>>,
+    last_version: u64,
     applied_version: u64,
     /// The slots that the applied version has and that no later version has taken away.
     claimable: SlotSet,
@@ -184,11 +185,18 @@ impl RoutingState {
     pub fn new() -> RoutingState {
         RoutingState {
             last: None,
+            last_version: 0,
             applied_version: 0,
             claimable: SlotSet::new(),
             pending: VecDeque::new(),
             is_loading: false,
         }
+    }
+
+    /// Returns the state in which the cores have applied all versions.
+    #[cfg(test)]
+    pub fn running() -> RoutingState {
+        RoutingState { applied_version: 1, last_version: 1, ..RoutingState::new() }
     }
 
     /// Returns whether any version has been applied, and the data is loaded. Until then this node has no links.
@@ -201,7 +209,7 @@ impl RoutingState {
     }
 
     pub fn last_version(&self) -> u64 {
-        self.last.as_ref().map_or(0, |map| map.version)
+        self.last_version
     }
 
     pub fn claimable(&self) -> &SlotSet {
@@ -223,7 +231,7 @@ impl RoutingState {
             self.pending.pop_front();
         }
         self.pending.push_back((map.version, map.mine.clone()));
-        self.last = Some(map);
+        (self.last_version, self.last) = (map.version, Some(map));
     }
 
     pub fn applied(&mut self, version: u64) {
@@ -258,7 +266,7 @@ impl Cluster {
         }
         let mut claimed = self.me().slots.clone();
         claimed.intersect_with(self.routing.claimable());
-        claimed.difference_with(&self.granted_below(self.my_config_epoch()));
+        claimed.difference_with(&self.moves.exports.granted_below(self.my_config_epoch()));
         claimed
     }
 
@@ -266,9 +274,9 @@ impl Cluster {
     pub(crate) fn next_routing_map(&mut self) -> Option<Arc<RoutingMap>> {
         let mut map = self.build_routing_map();
         if let Some(last) = self.routing.last.clone() {
-            self.note_moves(&last, &map);
-            map.given_lately = self.maintenance.given_lately();
-            map.given_lately.difference_with(self.atomic_slots.slots());
+            self.moves.notices.note_moves(&last, &map);
+            map.given_lately = self.moves.notices.given_lately();
+            map.given_lately.difference_with(self.moves.atomic.slots());
         }
         if let Some(last) = &self.routing.last {
             map.version = last.version;
@@ -282,26 +290,15 @@ impl Cluster {
         Some(map)
     }
 
-    /// Returns what clients are told of a node.
-    pub(crate) fn routing_node(&self, key: NodeKey, node: &Node) -> RoutingNode {
-        RoutingNode {
-            id: node.id,
-            endpoint: self.endpoint(node, Family::Ipv4).unwrap_or_default(),
-            endpoint_ipv6: self.endpoint(node, Family::Ipv6).unwrap_or_default(),
-            port: node.port,
-            tls_port: node.tls_port,
-            core_ports: node.core_ports,
-            is_myself: key == self.myself,
-        }
-    }
-
     fn build_routing_map(&self) -> RoutingMap {
-        let primary = self.me().replica_of();
+        let (view, primary) = (self.view(), self.me().replica_of());
+        let mut in_doubt = self.moves.exports.slots_in_doubt(&view);
+        in_doubt.union_with(&self.sync.unheld_slots(&view));
         let open = || self.slots.migrating_to.iter().chain(&self.slots.importing_from);
         let named: BTreeSet<NodeKey> = open()
             .map(|(_, &key)| key)
             .chain(primary)
-            .chain(self.unsaved_imports().map(|(_, source)| source))
+            .chain(self.moves.imports.unsaved_imports(&view).map(|(_, source)| source))
             .collect();
         let others = self
             .nodes
@@ -313,17 +310,17 @@ impl Cluster {
         for (key, node) in std::iter::once((self.myself, self.me())).chain(others) {
             let index = nodes.len() as u16;
             indices.insert(key, index);
-            nodes.push(self.routing_node(key, node));
+            nodes.push(view.routing_node(key, node));
             for (first, last) in node.slots.ranges() {
                 owners[first.index()..=last.index()].fill(index);
             }
         }
-        let (mut mine, mut hidden) = (self.me().slots.clone(), self.slots_with_copies());
+        let (mut mine, mut hidden) = (self.me().slots.clone(), self.moves.atomic.slots_with_copies(&view));
         // Their new owner may have changed the keys that are still here.
         let mut given = self.sync.gifts();
         given.difference_with(&self.nodes[self.primary_or_myself()].slots);
         hidden.union_with(&given);
-        for (slots, source) in self.unsaved_imports() {
+        for (slots, source) in self.moves.imports.unsaved_imports(&view) {
             for slot in slots.iter().filter(|&slot| mine.remove(slot)) {
                 owners[slot.index()] = indices[&source];
                 hidden.insert(slot);
@@ -345,12 +342,12 @@ impl Cluster {
             migrating,
             importing: indexed(&self.slots.importing_from),
             given_lately: SlotSet::new(),
-            in_doubt: self.slots_in_doubt(),
+            in_doubt,
             hidden,
             is_replica: self.me().is_replica(),
             primary: primary.map(|key| indices[&key]),
             nodes,
-            sync: self.sync.status.clone(),
+            sync: self.sync.status().clone(),
         }
     }
 }

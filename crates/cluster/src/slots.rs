@@ -113,6 +113,14 @@ impl Cluster {
         }
     }
 
+    /// Takes slots from their owners, and gives them to this node or to none.
+    pub(crate) fn assign_slots(&mut self, slots: &SlotSet, owner: Option<NodeKey>) {
+        for slot in slots.iter() {
+            self.release_slot(slot);
+            owner.into_iter().for_each(|owner| self.bind_slot(slot, owner));
+        }
+    }
+
     pub(crate) fn release_slots_of(&mut self, key: NodeKey) {
         let Some(node) = self.nodes.get(key) else { return };
         for slot in node.slots.clone().iter() {
@@ -134,7 +142,7 @@ impl Cluster {
         let (mut lost, mut open) = (SlotSet::new(), SlotSet::new());
         let is_other_shard = self.nodes[claimant].shard != self.me().shard;
         let (mut taken, mut rebound) = (0, false);
-        let granted = self.granted_below(epoch);
+        let granted = self.moves.exports.granted_below(epoch);
         for slot in Slot::all() {
             let owner = self.slots.owner(slot);
             if !claim.contains(slot) {
@@ -171,7 +179,7 @@ impl Cluster {
             // operator moves slots one by one with SETSLOT: should we forget them, their owner tells us again.
             self.todo.membership();
         }
-        lost.difference_with(&self.granted_slots());
+        lost.difference_with(&self.moves.exports.granted_slots());
         let saves_keys = is_other_shard && !self.sync.has_record();
         if saves_keys {
             self.question_lost_slots(lost.clone());
@@ -198,10 +206,7 @@ impl Cluster {
 
     /// Takes slots from their owner under a new epoch, without asking.
     pub(crate) fn seize_slots(&mut self, slots: &SlotSet) {
-        for slot in slots.iter() {
-            self.release_slot(slot);
-            self.bind_slot(slot, self.myself);
-        }
+        self.assign_slots(slots, Some(self.myself));
         // The owner may only have been killed, and come back with the slots under the next epoch, which it drew for them
         // and told nobody. That claim must not win, or writes from now on would be lost. So we skip that epoch.
         self.current_epoch = self.current_epoch.saturating_add(1);

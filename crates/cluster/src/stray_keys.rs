@@ -76,10 +76,10 @@ impl Cluster {
 
     /// Tells which slots have keys. This answers `FindKeys(asked)`.
     pub fn handle_keys_found(&mut self, now_ms: u64, asked: &SlotSet, with_keys: &SlotSet) {
-        if self.take_count(asked, with_keys) {
+        if self.step(|parts, cx| parts.forming.take_count(cx, asked, with_keys)) {
             return;
         }
-        self.note_strays_found(asked, with_keys);
+        self.step(|parts, cx| parts.sync.note_strays_found(cx, asked, with_keys));
         let mut slots = asked.clone();
         slots.intersect_with(&self.stray_keys.in_question);
         self.stray_keys.in_question.difference_with(&slots);
@@ -91,7 +91,7 @@ impl Cluster {
         let is_foreign = |slot: &Slot| {
             self.me().is_primary()
                 && !self.me().slots.contains(*slot)
-                && !self.atomic_slots.slots().contains(*slot)
+                && !self.moves.atomic.slots().contains(*slot)
         };
         let (full, empty): (SlotSet, SlotSet) =
             lost.iter().filter(is_foreign).partition(|&slot| with_keys.contains(slot));
@@ -106,7 +106,7 @@ impl Cluster {
 
     /// Tells whether the keys of these slots are in a file. This answers `SaveKeys(asked)`.
     pub fn handle_keys_saved(&mut self, now_ms: u64, asked: &SlotSet, are_saved: bool) {
-        self.note_strays_saved(asked, are_saved);
+        self.step(|parts, cx| parts.sync.note_strays_saved(cx, asked, are_saved));
         let is_open = |slot: &Slot| self.me().is_primary() && self.slots.importing_from.contains_key(slot);
         self.stray_keys.unsaved = self.stray_keys.unsaved.iter().filter(is_open).collect();
         let mut slots = asked.clone();
@@ -144,6 +144,16 @@ impl Cluster {
         if has_nothing && self.nodes.get(successor).is_some_and(|node| node.is_primary()) {
             self.follow_successor(successor);
         }
+    }
+
+    /// Has the copies of atomic migrations among these keys saved and deleted, but those of open offers, and returns the slots with other keys.
+    pub(crate) fn drop_copies(&mut self, with_keys: &SlotSet) -> SlotSet {
+        let (mut copies, mut others) = (self.moves.atomic.slots_with_copies(&self.view()), with_keys.clone());
+        others.difference_with(&copies);
+        copies.intersect_with(with_keys);
+        copies.difference_with(&self.moves.exports.offered_slots());
+        self.save_stale_keys(copies);
+        others
     }
 
     fn sort_out_keys(&mut self, with_keys: &SlotSet) {
@@ -236,11 +246,11 @@ impl Cluster {
     pub(crate) fn follow_unless_keys_are_left(&mut self, successor: NodeKey) -> bool {
         let open = self.open_and_unclaimed_slots();
         let is_own_shard = self.nodes[successor].shard == self.me().shard;
-        if !is_own_shard && (!self.granted_slots().is_empty() || self.sync.has_record()) {
+        if !is_own_shard && (!self.moves.exports.granted_slots().is_empty() || self.sync.has_record()) {
             // The end of the last offer brings us here again. With sync commit, the record says when a shard has nothing left.
             return false;
         }
-        if self.must_answer_claim_of(successor) {
+        if self.sync.must_answer_claim_of(&self.view(), successor) {
             return false;
         }
         let follows = open.is_empty() || is_own_shard;

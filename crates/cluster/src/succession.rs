@@ -94,7 +94,7 @@ impl Cluster {
     /// Notes that this node will stop soon, and so must not be promoted (rule 7). Call it before the last snapshot begins.
     pub fn handle_stopping(&mut self, now_ms: u64) {
         // A primary that hands over will be such a replica, too.
-        self.stopped_first |= self.me().replica_of().is_none_or(|primary| self.is_linked(primary));
+        self.stopped_first |= self.me().replica_of().is_none_or(|primary| self.view().is_linked(primary));
         if !std::mem::replace(&mut self.is_stopping, true) && self.is_replica() && !self.is_being_promoted() {
             self.end_manual_failover();
             self.tell_flags(now_ms);
@@ -106,7 +106,7 @@ impl Cluster {
     /// Asks a replica to take over, because this node will stop soon. Returns whether there is a replica that might.
     /// The handover is done when [`Cluster::leads`] returns `false`.
     pub fn hand_over(&mut self, now_ms: u64) -> bool {
-        self.note_stop(true);
+        self.step(|parts, cx| parts.sync.note_stop(cx, true));
         self.handle_stopping(now_ms);
         let has_replica = self.successor().is_some() || self.possible_replicas(now_ms).next().is_some();
         // A node that came back asks by itself, and must not begin to serve.
@@ -135,7 +135,7 @@ impl Cluster {
     /// Ends what [`Cluster::hand_over`] or [`Cluster::handle_stopping`] began, because this node does not stop. A replica that was
     /// asked may still take over.
     pub fn stay(&mut self, now_ms: u64) {
-        self.note_stop(false);
+        self.step(|parts, cx| parts.sync.note_stop(cx, false));
         if self.awaits_successor() {
             self.end_succession();
         }
@@ -217,12 +217,12 @@ impl Cluster {
         if !self.leads() && !is_promoted {
             return self.end_succession();
         }
-        let successor = self.successor().filter(|&key| self.is_linked(key));
+        let successor = self.successor().filter(|&key| self.view().is_linked(key));
         let unsure: Vec<NodeKey> = self
             .possible_replicas(search.pinged_ms)
             .filter(|_| successor.is_none() && age < FRESH_NEWS)
             .collect();
-        let has_votes = self.reachable_voters(search) >= self.quorum();
+        let has_votes = self.reachable_voters(search) >= self.view().quorum();
         let is_possible = is_promoted || has_votes && (successor.is_some() || !unsure.is_empty());
         let is_gone = search.asked.is_some_and(|asked| self.listening_replicas().all(|key| key != asked));
         let next = successor.filter(|_| has_votes && (is_gone || ticks >= search.ask_at));
@@ -269,20 +269,22 @@ impl Cluster {
             self.ticks < search.began_at + PATIENCE || node.data_received_ms >= search.pinged_ms
         };
         let voters = self.nodes.iter().filter(|(_, node)| node.is_voter());
-        voters.filter(|&(key, node)| key == self.myself || self.is_linked(key) && answers(node)).count()
+        voters
+            .filter(|&(key, node)| key == self.myself || self.view().is_linked(key) && answers(node))
+            .count()
     }
 
     /// Returns the replicas with a link that are willing to take over, whatever data they have.
     fn listening_replicas(&self) -> impl Iterator<Item = NodeKey> + use<'_> {
         let willing = self.nodes.replicas_of(self.myself).filter(|(_, node)| !node.no_failover);
-        willing.map(|(key, _)| key).filter(|&key| self.is_linked(key) && !self.has_refused(key))
+        willing.map(|(key, _)| key).filter(|&key| self.view().is_linked(key) && !self.has_refused(key))
     }
 
     /// Returns the nodes that may turn out to be replicas with data (rule 6): our replicas, and nodes without a part that have
     /// said nothing since this time.
     fn possible_replicas(&self, since_ms: u64) -> impl Iterator<Item = NodeKey> + use<'_> {
         let is_unsure = move |&(key, node): &(NodeKey, &Node)| {
-            let is_there = node.in_handshake || self.is_linked(key);
+            let is_there = node.in_handshake || self.view().is_linked(key);
             is_there && !node.owns_slots() && node.replica_of().is_none() && node.data_received_ms <= since_ms
         };
         self.listening_replicas().chain(self.nodes.iter().filter(is_unsure).map(|(key, _)| key))
@@ -325,7 +327,7 @@ impl Cluster {
         let replicas = self.nodes.replicas_of(self.myself);
         let able = replicas.filter(|(key, node)| is_able(node) && !self.has_refused(*key));
         let worth = |&(key, node): &(NodeKey, &Node)| {
-            let is_there = !self.awaits_successor() || self.is_linked(key);
+            let is_there = !self.awaits_successor() || self.view().is_linked(key);
             (is_there, node.offset, std::cmp::Reverse(node.id))
         };
         able.max_by_key(worth).map(|(key, _)| key)

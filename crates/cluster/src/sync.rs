@@ -33,17 +33,19 @@ mod requests;
 mod shell;
 mod status;
 mod stored;
+#[cfg(test)]
+mod tests;
 mod transfers;
 mod votes;
 
 pub(crate) use message::Message;
 pub use shell::{Member, Progress, SyncOrders, SyncReport, SyncRole, SyncStatus, Term};
 pub(crate) use stored::Stored;
-pub(crate) use transfers::{Admission, Message as TransferMessage, Transfers};
+pub(crate) use transfers::{Admission, Message as TransferMessage};
 
-use crate::machine::Cluster;
 use crate::nodes::{Health, Node, NodeKey};
 use crate::protocols::ModuleMessage;
+use crate::step::{Action, Step, View};
 use crate::{NodeId, Output};
 use changes::{Candidacy, Successor};
 use leader::{Leader, Primary};
@@ -53,7 +55,7 @@ use record::{Ballot, Record, Stage};
 use requests::Requests;
 use slot::SlotSet;
 use std::collections::{BTreeSet, VecDeque};
-use transfers::Marks;
+use transfers::{Marks, Transfers};
 use votes::Votes;
 
 /// The ticks after which a question without an answer is repeated.
@@ -65,7 +67,7 @@ const HEARD: u64 = 3 * TELL_EVERY;
 
 /// This node's part in sync commit.
 #[derive(Debug, Default)]
-pub(crate) struct SyncState {
+pub(crate) struct SyncCommit {
     /// The state of this node's own shard, if that has a record.
     shard: Option<Shard>,
     votes: Votes,
@@ -73,16 +75,16 @@ pub(crate) struct SyncState {
     own_mail: VecDeque<(u64, Message)>,
     requests: Requests,
     marks: Marks,
+    transfers: Transfers,
     /// The last orders to the shell.
     orders: Option<SyncOrders>,
     report: SyncReport,
     /// The version of the first orders with the present record, or `u64::MAX` if they are still to come.
     record_since: u64,
-    pub status: SyncStatus,
+    status: SyncStatus,
     /// Whether the shard has served clients without the mode. Then it goes on while the mode is being turned on.
     has_served: bool,
-    /// Whether this node has slots, and may not serve them.
-    pub holds_clients: bool,
+    holds_clients: bool,
     /// The tick at which the leases are over that this node gave before its start.
     old_leases_end: u64,
 }
@@ -144,7 +146,16 @@ impl Shard {
     }
 }
 
-impl SyncState {
+impl SyncCommit {
+    pub fn status(&self) -> &SyncStatus {
+        &self.status
+    }
+
+    /// Returns whether this node has slots, and may not serve them.
+    pub fn holds_clients(&self) -> bool {
+        self.holds_clients
+    }
+
     /// Returns whether the mode is on in this node's shard.
     pub fn is_on(&self) -> bool {
         self.known().is_some_and(|record| record.stage != Stage::Draft)
@@ -203,156 +214,149 @@ impl SyncState {
     fn next_version(&self) -> u64 {
         self.orders.as_ref().map_or(1, |orders| orders.version + 1)
     }
-}
 
-impl Cluster {
-    /// Tells what the shell knows of sync commit.
-    pub fn set_sync_report(&mut self, now_ms: u64, report: SyncReport) {
+    /// Takes what the shell knows of sync commit. Returns whether the primary has offered a new term.
+    pub fn handle_report(&mut self, report: SyncReport) -> bool {
         // A report about another record has the name of another copy.
-        if report.version >= self.sync.record_since {
-            let is_offered = report.offered.is_some() && report.offered != self.sync.report.offered;
-            self.sync.report = report;
-            self.review_replicas();
-            if let Some(primary) = self.me().replica_of().filter(|_| is_offered) {
-                // The primary may not know yet that we are its replica.
-                self.ping(now_ms, primary);
-                self.query_primary();
-            }
+        if report.version < self.record_since {
+            return false;
         }
-        self.finish_turn(now_ms);
+        let is_offered = report.offered.is_some() && report.offered != self.report.offered;
+        self.report = report;
+        self.review_replicas();
+        is_offered
     }
 
     /// Returns whether this node's copy is in its shard's in-sync set, as far as it knows.
-    pub(crate) fn is_member(&self) -> bool {
-        self.sync.known().zip(self.own_copy()).is_some_and(|(record, own)| record.members.contains(&own))
+    pub fn is_member(&self, cx: &View<'_>) -> bool {
+        self.known().zip(self.own_copy(cx)).is_some_and(|(record, own)| record.members.contains(&own))
     }
 
     /// Returns whether this node's shard has a record that this node may not change.
-    pub(crate) fn is_outsider(&self) -> bool {
-        self.sync.known().is_some_and(|record| !self.own_copy().is_some_and(|own| record.admits(own)))
+    pub fn is_outsider(&self, cx: &View<'_>) -> bool {
+        self.known().is_some_and(|record| !self.own_copy(cx).is_some_and(|own| record.admits(own)))
     }
 
     /// Returns whether our primary is up, but has said that its copy is not in the set.
-    pub(crate) fn has_primary_resigned(&self) -> bool {
-        self.sync
-            .shard
-            .as_ref()
-            .and_then(|shard| shard.resigned_at)
-            .is_some_and(|tick| self.ticks < tick + HEARD)
+    pub fn has_primary_resigned(&self, cx: &View<'_>) -> bool {
+        self.shard.as_ref().and_then(|shard| shard.resigned_at).is_some_and(|tick| cx.ticks < tick + HEARD)
     }
 
     /// Rule 13: returns whether this node leads, and the node that has claimed its slots cannot have changed the record. A replica
     /// without sync commit does that on CLUSTER FAILOVER TAKEOVER, whatever it lacks.
-    pub(crate) fn must_answer_claim_of(&self, claimant: NodeKey) -> bool {
-        self.sync.leader().is_some() && !self.nodes[claimant].knows_sync
+    pub fn must_answer_claim_of(&self, cx: &View<'_>, claimant: NodeKey) -> bool {
+        self.leader().is_some() && !cx.nodes[claimant].knows_sync
     }
 
     /// Notes that this node is about to become a replica of `primary`.
-    pub(crate) fn note_new_primary(&mut self, primary: NodeKey) {
+    pub fn note_new_primary(&mut self, cx: &mut Step<'_>, primary: NodeKey) {
         // A primary that waits for the mode learns of its replicas at once.
-        self.todo.announce |= self.settings.sync_commit || self.sync.shard.is_some();
-        self.step_down();
-        if let Some(shard) = &mut self.sync.shard {
+        cx.todo.announce |= cx.settings.sync_commit || self.shard.is_some();
+        self.step_down(cx);
+        if let Some(shard) = &mut self.shard {
             (shard.resigned_at, shard.live_member) = (None, None);
             let name = shard.known().name;
-            self.send_sync(self.nodes[primary].id, &Message::Query { name });
+            self.send_sync(cx, cx.nodes[primary].id, &Message::Query { name });
         }
     }
 
     /// Forgets the record, because this node leaves its shard or the mode has ended. The name of its copy ends with that.
-    pub(crate) fn forget_record(&mut self) {
-        self.step_down();
-        if self.sync.shard.take().is_some() {
+    pub fn forget_record(&mut self, cx: &mut Step<'_>) {
+        self.step_down(cx);
+        if self.shard.take().is_some() {
             self.transfers.forget_added();
-            self.sync.marks = Marks::default();
-            self.sync.report = SyncReport::default();
-            self.sync.record_since = u64::MAX;
-            self.todo.save_first();
+            self.marks = Marks::default();
+            self.report = SyncReport::default();
+            self.record_since = u64::MAX;
+            cx.todo.save_first();
         }
     }
 
     /// Forgets what this node has promised as a voter, because it has taken another name.
-    pub(crate) fn forget_votes(&mut self) {
-        self.sync.votes = Votes::default();
+    pub fn forget_votes(&mut self) {
+        self.votes = Votes::default();
     }
 
     /// Repeats what has no answer, and tells the shard the record. Called at each tick.
-    pub(crate) fn tick_sync(&mut self) {
-        self.ask_to_be_dropped();
-        if self.sync.shard.is_none() && !self.wants_record() {
+    pub fn tick(&mut self, cx: &mut Step<'_>) {
+        self.ask_to_be_dropped(cx);
+        if self.shard.is_none() && !self.wants_record(cx) {
             return;
         }
-        let (primaries, is_covered) = (self.primaries(), self.served_slots() == slot::SLOT_COUNT);
-        if let Some(leader) = self.sync.leader_mut() {
+        let (primaries, is_covered) = (self.primaries(cx), cx.served_slots() == slot::SLOT_COUNT);
+        if let Some(leader) = self.leader_mut() {
             leader.handle_tick(&primaries, is_covered);
         }
         self.review_replicas();
-        if self.ticks.is_multiple_of(REPEAT) {
-            self.ask_voters();
-            self.ask_for_consent();
+        if cx.ticks.is_multiple_of(REPEAT) {
+            self.ask_voters(cx);
+            self.ask_for_consent(cx);
         }
-        if self.ticks.is_multiple_of(TELL_EVERY / 2) {
-            self.greet_strangers();
-            self.inform_other_primaries();
-            self.query_voters();
+        if cx.ticks.is_multiple_of(TELL_EVERY / 2) {
+            self.greet_strangers(cx);
+            self.inform_other_primaries(cx);
+            self.query_voters(cx);
         }
-        if let Some(shard) = self.sync.shard.as_mut().filter(|_| self.ticks.is_multiple_of(TELL_EVERY)) {
+        if let Some(shard) = self.shard.as_mut().filter(|_| cx.ticks.is_multiple_of(TELL_EVERY)) {
             shard.told.clear();
         }
-        self.tell_shard();
+        self.tell_shard(cx);
     }
 
-    /// Takes the steps that have become possible, and gives the shell its orders. Called at the end of each turn.
-    pub(crate) fn review_sync(&mut self) {
-        self.note_service();
-        if self.sync.shard.is_none() && !self.settings.sync_commit && self.sync.is_at_rest() {
-            return;
+    /// Begins the review at the end of a turn. Returns whether it has further steps: [`Self::take_own_mail`],
+    /// [`Self::draft_record`], [`Self::review_part`], [`Self::review_request`] and [`Self::end_review`].
+    pub fn begin_review(&mut self, cx: &View<'_>) -> bool {
+        self.note_service(cx);
+        self.shard.is_some() || cx.settings.sync_commit || !self.is_at_rest()
+    }
+
+    /// Handles a message of this node to itself whose save has ended. Returns whether there was one.
+    pub fn take_own_mail(&mut self, cx: &mut Step<'_>) -> bool {
+        let mail = self.own_mail.pop_front_if(|(save, _)| *save <= cx.saves.done);
+        mail.map(|(_, message)| self.handle_sync(cx, cx.myself, message)).is_some()
+    }
+
+    /// Gives the shell its orders, and brings the status up to date. `has_open_moves` is as for [`Self::draft_record`].
+    pub fn end_review(&mut self, cx: &mut Step<'_>, has_open_moves: bool) {
+        if self.is_in_another_shard(cx) {
+            self.forget_record(cx);
         }
-        let saved = self.saved_version();
-        while let Some((_, message)) = self.sync.own_mail.pop_front_if(|(save, _)| *save <= saved) {
-            self.handle_sync(self.myself, message);
-        }
-        self.draft_record();
-        self.review_part();
-        self.review_request();
-        if self.is_in_another_shard() {
-            self.forget_record();
-        }
-        self.give_orders();
-        self.review_status();
+        self.give_orders(cx);
+        self.review_status(cx, has_open_moves);
     }
 
     fn review_replicas(&mut self) {
-        let version = self.sync.next_version();
-        if let Some(Shard { part: Part::Leader(leader), .. }) = &mut self.sync.shard {
-            leader.handle_report(&self.sync.report, version);
+        let version = self.next_version();
+        if let Some(Shard { part: Part::Leader(leader), .. }) = &mut self.shard {
+            leader.handle_report(&self.report, version);
         }
     }
 
-    fn give_orders(&mut self) {
-        let Some(role) = self.sync_role() else { return };
-        let (node, record) = (self.my_id(), self.sync.known().map(|record| record.name));
-        let last = self.sync.orders.as_ref();
+    fn give_orders(&mut self, cx: &mut Step<'_>) {
+        let Some(role) = self.sync_role(cx) else { return };
+        let (node, record) = (cx.my_id(), self.known().map(|record| record.name));
+        let last = self.orders.as_ref();
         if last.map_or((None, &SyncRole::Off), |last| (last.record, &last.role)) == (record, &role) {
             return;
         }
-        let orders = SyncOrders { version: self.sync.next_version(), node, record, role };
-        if record.is_some() && self.sync.record_since == u64::MAX {
-            self.sync.record_since = orders.version;
+        let orders = SyncOrders { version: self.next_version(), node, record, role };
+        if record.is_some() && self.record_since == u64::MAX {
+            self.record_since = orders.version;
         }
-        self.sync.orders = Some(orders.clone());
+        self.orders = Some(orders.clone());
         // The shell knows that it leads before the cores serve.
-        self.emit(Output::Sync(orders));
+        cx.act(Action::Emit(Output::Sync(orders)));
     }
 
     /// Returns the role that the shell should have, or `None` if it has to keep its orders for a moment.
-    fn sync_role(&self) -> Option<SyncRole> {
-        let Some(shard) = self.sync.shard.as_ref().filter(|_| self.sync.is_on()) else {
+    fn sync_role(&self, cx: &View<'_>) -> Option<SyncRole> {
+        let Some(shard) = self.shard.as_ref().filter(|_| self.is_on()) else {
             // Cores that still serve the slots of a former leader would acknowledge writes.
-            let has_waited = self.sync.orders.as_ref().is_some_and(|orders| orders.role == SyncRole::Waiting);
-            return (!has_waited || (!self.todo.role && self.is_role_applied())).then_some(SyncRole::Off);
+            let has_waited = self.orders.as_ref().is_some_and(|orders| orders.role == SyncRole::Waiting);
+            return (!has_waited || (!cx.facts.has_new_role && cx.facts.is_role_applied))
+                .then_some(SyncRole::Off);
         };
-        let is_saved = self.saved_version() >= shard.term_save;
+        let is_saved = cx.saves.done >= shard.term_save;
         let term = |number| Term { record: shard.known().name, number };
         Some(match (&shard.part, shard.term) {
             (Part::Leader(_), _) if !is_saved => return None,
@@ -360,73 +364,70 @@ impl Cluster {
                 SyncRole::Leader { term: term(leader.term), awaited: leader.awaited() }
             }
             (Part::Successor(successor), _) => SyncRole::Successor { paused_at: successor.paused_at },
-            (_, Some(last)) if is_saved && self.is_replica() && last.node != self.my_id() => {
+            (_, Some(last)) if is_saved && cx.is_replica() && last.node != cx.my_id() => {
                 SyncRole::Follower(term(last.number))
             }
             _ => SyncRole::Waiting,
         })
     }
 
-    fn own_copy(&self) -> Option<Member> {
-        self.sync.report.copy.map(|copy| Member { node: self.my_id(), copy })
+    fn own_copy(&self, cx: &View<'_>) -> Option<Member> {
+        self.report.copy.map(|copy| Member { node: cx.my_id(), copy })
     }
 
     /// Returns whether this node follows a primary of another shard than its record's. The shard id of a node that we know only
     /// by gossip is made up.
-    fn is_in_another_shard(&self) -> bool {
-        let primary =
-            self.me().replica_of().map(|key| &self.nodes[key]).filter(|primary| primary.has_told_shard);
-        primary.zip(self.sync.known()).is_some_and(|(primary, record)| primary.shard != record.shard)
+    fn is_in_another_shard(&self, cx: &View<'_>) -> bool {
+        let primary = cx.me().replica_of().map(|key| &cx.nodes[key]).filter(|primary| primary.has_told_shard);
+        primary.zip(self.known()).is_some_and(|(primary, record)| primary.shard != record.shard)
     }
 
-    fn primaries(&self) -> Vec<Primary> {
+    fn primaries(&self, cx: &View<'_>) -> Vec<Primary> {
         // A source that has given its last slots away stays a voter until its gift ends. The target may be lost before that.
         let has_gift = |key: NodeKey, node: &Node| {
-            let record = match key == self.myself {
-                true => self.sync.known(),
-                false => self
-                    .sync
-                    .votes
-                    .of_primary(node.shard, node.id)
-                    .filter(|it| it.voters.contains(&self.my_id())),
+            let record = match key == cx.myself {
+                true => self.known(),
+                false => {
+                    self.votes.of_primary(node.shard, node.id).filter(|it| it.voters.contains(&cx.my_id()))
+                }
             };
             node.is_primary() && record.is_some_and(|record| !record.holdings.gifts.is_empty())
         };
-        let primaries = self.nodes.iter().filter(|&(key, node)| node.is_voter() || has_gift(key, node));
-        primaries.map(|(key, node)| Primary { id: node.id, answers: self.can_vote(key, node) }).collect()
+        let primaries = cx.nodes.iter().filter(|&(key, node)| node.is_voter() || has_gift(key, node));
+        primaries.map(|(key, node)| Primary { id: node.id, answers: self.can_vote(cx, key, node) }).collect()
     }
 
-    fn can_vote(&self, key: NodeKey, node: &Node) -> bool {
-        key == self.myself || (node.knows_sync && node.health == Health::Online && self.is_linked(key))
+    fn can_vote(&self, cx: &View<'_>, key: NodeKey, node: &Node) -> bool {
+        key == cx.myself || (node.knows_sync && node.health == Health::Online && cx.is_linked(key))
     }
 
     /// Asks the nodes that could be voters, or have to agree to a record, whether they know sync commit.
-    fn greet_strangers(&mut self) {
-        let matters = |node: &Node| node.is_voter() || node.replica_of() == Some(self.myself);
-        let strangers = self.others().filter(|(_, node)| !node.knows_sync && matters(node));
+    fn greet_strangers(&mut self, cx: &mut Step<'_>) {
+        let matters = |node: &Node| node.is_voter() || node.replica_of() == Some(cx.myself);
+        let strangers = cx.others().filter(|(_, node)| !node.knows_sync && matters(node));
         for id in strangers.map(|(_, node)| node.id).collect::<Vec<_>>() {
-            self.send_sync(id, &Message::Hello);
+            self.send_sync(cx, id, &Message::Hello);
         }
     }
 
     /// Has the primaries that are no voters keep a record of this term. In a large cluster, they alone could elect a replica that
     /// has not heard of the record.
-    fn inform_other_primaries(&mut self) {
-        let Some(Shard { part: Part::Leader(leader), consents, .. }) = &self.sync.shard else { return };
+    fn inform_other_primaries(&mut self, cx: &mut Step<'_>) {
+        let Some(Shard { part: Part::Leader(leader), consents, .. }) = &self.shard else { return };
         let is_informed = |id| consents.contains(&id) || leader.settled.all_voters().any(|voter| voter == id);
         let others =
-            self.others().filter(|(_, node)| node.is_voter() && node.knows_sync && !is_informed(node.id));
+            cx.others().filter(|(_, node)| node.is_voter() && node.knows_sync && !is_informed(node.id));
         let (others, keep): (Vec<NodeId>, _) =
             (others.map(|(_, node)| node.id).collect(), Message::Keep(leader.settled.clone()));
-        others.into_iter().for_each(|id| self.send_sync(id, &keep));
+        others.into_iter().for_each(|id| self.send_sync(cx, id, &keep));
     }
 
     /// Returns the record as this node tells it to its shard.
-    fn own_tell(&self) -> Option<Message> {
-        let shard = self.sync.shard.as_ref()?;
+    fn own_tell(&self, cx: &View<'_>) -> Option<Message> {
+        let shard = self.shard.as_ref()?;
         Some(match &shard.part {
             Part::Leader(leader) => Message::Tell(leader.settled.clone(), Standing::Leader(leader.term)),
-            _ if self.is_outsider() && self.own_copy().is_some() => {
+            _ if self.is_outsider(cx) && self.own_copy(cx).is_some() => {
                 Message::Tell(shard.known().clone(), Standing::Outsider)
             }
             _ => Message::Tell(shard.known().clone(), Standing::Member),
@@ -434,60 +435,60 @@ impl Cluster {
     }
 
     /// Tells the record to the nodes of the shard that have not been told lately.
-    fn tell_shard(&mut self) {
+    fn tell_shard(&mut self, cx: &mut Step<'_>) {
         // A new leader claims its slots first, so that the old one redirects its clients and does not refuse them.
-        if !self.sync.is_on() || !self.is_role_applied() || self.is_being_promoted() || self.is_announcing() {
+        if !self.is_on() || !cx.facts.is_role_applied || self.is_promoted(cx) || cx.facts.is_announcing {
             return;
         }
-        let Some(tell) = self.own_tell() else { return };
-        let peers = self.others().filter(|&(key, node)| node.shard == self.me().shard && self.is_linked(key));
+        let Some(tell) = self.own_tell(cx) else { return };
+        let peers = cx.others().filter(|&(key, node)| node.shard == cx.me().shard && cx.is_linked(key));
         for (key, id) in peers.map(|(key, node)| (key, node.id)).collect::<Vec<_>>() {
-            if self.sync.shard.as_mut().is_some_and(|shard| shard.told.insert(key)) {
-                self.send_sync(id, &tell);
+            if self.shard.as_mut().is_some_and(|shard| shard.told.insert(key)) {
+                self.send_sync(cx, id, &tell);
             }
         }
     }
 
     /// Asks our primary for the record whose term it has offered.
-    fn query_primary(&mut self) {
-        if let Some((primary, term)) = self.me().replica_of().zip(self.sync.report.offered) {
-            self.send_sync(self.nodes[primary].id, &Message::Query { name: term.record });
+    pub fn query_primary(&mut self, cx: &mut Step<'_>) {
+        if let Some((primary, term)) = cx.me().replica_of().zip(self.report.offered) {
+            self.send_sync(cx, cx.nodes[primary].id, &Message::Query { name: term.record });
         }
     }
 
     /// Asks the voters for the record while no leader tells it: a newer one may have this node's copy, or may have ended.
-    fn query_voters(&mut self) {
-        self.query_primary();
-        let Some(shard) = self.sync.shard.as_ref().filter(|shard| matches!(shard.part, Part::Idle)) else {
+    fn query_voters(&mut self, cx: &mut Step<'_>) {
+        self.query_primary(cx);
+        let Some(shard) = self.shard.as_ref().filter(|shard| matches!(shard.part, Part::Idle)) else {
             return;
         };
-        let primary = &self.nodes[self.primary_or_myself()];
-        let has_leader = self.is_replica()
+        let primary = &cx.nodes[cx.primary_or_myself()];
+        let has_leader = cx.is_replica()
             && shard.term.is_some_and(|term| term.node == primary.id)
             && primary.health == Health::Online
-            && self.sync.report.offered.is_none()
-            && !self.has_primary_resigned();
+            && self.report.offered.is_none()
+            && !self.has_primary_resigned(cx);
         if !has_leader {
             let query = Message::Query { name: shard.known().name };
             for voter in shard.known().all_voters().collect::<Vec<_>>() {
-                self.send_sync(voter, &query);
+                self.send_sync(cx, voter, &query);
             }
         }
     }
 
     /// Sends a message when all that this node has noted so far is on disk. A node without a link does not get it.
-    fn send_sync(&mut self, to: NodeId, message: &Message) {
+    fn send_sync(&mut self, cx: &mut Step<'_>, to: NodeId, message: &Message) {
         // A ballot that a crash makes us draw again has had no proposal. So the voters may save while we do.
         let waits = !matches!(message, Message::Ask { .. });
-        if to == self.my_id() && !waits {
-            self.handle_sync(self.myself, message.clone());
-        } else if to == self.my_id() {
-            let save = if self.todo.fsync { self.saves.asked + 1 } else { self.saves.due() };
-            if self.sync.own_mail.iter().all(|(_, waiting)| waiting != message) {
-                self.sync.own_mail.push_back((save, message.clone()));
+        if to == cx.my_id() && !waits {
+            self.handle_sync(cx, cx.myself, message.clone());
+        } else if to == cx.my_id() {
+            let save = if cx.todo.fsync { cx.saves.asked + 1 } else { cx.saves.due() };
+            if self.own_mail.iter().all(|(_, waiting)| waiting != message) {
+                self.own_mail.push_back((save, message.clone()));
             }
-        } else if let Some(key) = self.nodes.find(&to) {
-            self.send_waiting(key, ModuleMessage::Sync(message.clone()), waits);
+        } else if let Some(key) = cx.nodes.find(&to) {
+            cx.send(key, ModuleMessage::Sync(message.clone()), waits);
         }
     }
 }

@@ -14,17 +14,15 @@
 //!
 //! With sync commit, `sync/transfers.rs` opens an import and takes its slots in place of these rules.
 
-use crate::machine::Cluster;
 use crate::nodes::NodeKey;
+use crate::step::{Action, Step, View};
 use crate::sync::Admission;
-use crate::{LinkId, LogLevel, NodeId, Output};
+use crate::{LinkId, NodeId, Output};
 use slot::SlotSet;
 use std::collections::BTreeMap;
 
 /// For how long the target may take slots after it has asked for them, milliseconds.
 pub const LEASE_MS: u64 = 2000;
-/// For how many ticks after its last request for votes a replica may still win.
-const CANDIDACY: u64 = 50;
 
 /// Why slots cannot be imported. The texts are those of Valkey, where it has one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -97,7 +95,7 @@ pub enum Takeover {
     /// The slots are this node's. The import is over.
     Taken,
     /// The import cannot go on. The shell has to delete its keys, unless the import is [`ImportError::Undecided`], and then to call
-    /// [`Cluster::end_import`].
+    /// [`Cluster::end_import`](crate::Cluster::end_import).
     Failed(ImportError),
 }
 
@@ -112,14 +110,34 @@ struct Import {
     has_failed: bool,
 }
 
+impl Import {
+    /// Tells the shell of the first obstacle.
+    fn fail(&mut self, cx: &mut Step<'_>, number: u64, obstacle: Option<ImportError>) {
+        if let Some(error) = obstacle.filter(|_| !self.has_failed) {
+            self.has_failed = true;
+            cx.stage(Output::Takeover(number, Takeover::Failed(error)));
+        }
+    }
+}
+
+/// The source's leave to take the slots.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Grant {
+    /// The target has to take a higher epoch than this one.
+    pub epoch: u64,
+    /// How long ago the source was asked.
+    pub age_ms: u64,
+    /// How many replicas of the target have all keys.
+    pub replicas: usize,
+}
+
+/// The imports of this node.
 #[derive(Debug, Default)]
 pub(crate) struct Imports {
     /// By the number that the shell has given them.
     open: BTreeMap<u64, Import>,
     /// Slots that were taken and are not claimed yet, each set with its source and the save that has it (rule 3).
     unclaimed: Vec<(SlotSet, NodeKey, u64)>,
-    /// The tick of each node's last request for votes.
-    candidates: BTreeMap<NodeKey, u64>,
 }
 
 impl Imports {
@@ -131,163 +149,123 @@ impl Imports {
     pub fn has_unclaimed(&self) -> bool {
         !self.unclaimed.is_empty()
     }
-}
 
-impl Cluster {
-    /// Begins the import with this number, for the job with this name. [`Output::Takeover`] tells how it goes on.
-    pub fn begin_import(&mut self, now_ms: u64, number: u64, name: &str, slots: &SlotSet, source: &[u8]) {
-        match self.may_import(slots, source) {
-            Ok(source) => {
-                let (slots, save) = (slots.clone(), self.saves.asked + 1);
-                self.note_atomic_move(&slots);
-                self.note_import(number, name, &slots, source);
-                let import = Import { slots, source, save, replicas: None, has_failed: false };
-                self.imports.open.insert(number, import);
-            }
-            Err(error) => self.stage(Output::Takeover(number, Takeover::Failed(error))),
-        }
-        self.finish_turn(now_ms);
+    /// Returns the numbers of the open imports.
+    pub fn numbers(&self) -> impl Iterator<Item = u64> + '_ {
+        self.open.keys().copied()
     }
 
-    /// Takes the slots of an import. The source has granted them under `epoch`, `age_ms` after it was asked, and so many
-    /// replicas have all keys.
-    pub fn take_slots(&mut self, now_ms: u64, number: u64, epoch: u64, age_ms: u64, replicas: usize) {
-        if self.admission_of(number) != Admission::Ordinary {
-            if self.imports.open.get(&number).is_some_and(|import| !import.has_failed) {
-                self.take_gift(number);
-            }
-            return self.finish_turn(now_ms);
-        }
-        let Some(mut import) = self.imports.open.remove(&number) else { return };
-        let obstacle = self.end_of(&import).or(match () {
-            () if age_ms > LEASE_MS.min(self.settings.node_timeout_ms) => Some(ImportError::TooLate),
-            () if self.state() != crate::ClusterState::Ok => Some(ImportError::ClusterDown),
-            () if !self.is_settled() || self.has_candidate(import.source) => Some(ImportError::Failover),
-            () if replicas < self.live_replicas() => Some(ImportError::ReplicaLacksKeys),
+    /// Returns whether an import is open, and has not failed.
+    pub fn goes_on(&self, number: u64) -> bool {
+        self.open.get(&number).is_some_and(|import| !import.has_failed)
+    }
+
+    /// Begins an import, and returns its source. Returns `None` if the import is refused.
+    pub fn begin(
+        &mut self,
+        cx: &mut Step<'_>,
+        number: u64,
+        slots: &SlotSet,
+        source: &[u8],
+    ) -> Option<NodeKey> {
+        let source = self.may_import(cx, slots, source);
+        let source =
+            source.map_err(|error| cx.stage(Output::Takeover(number, Takeover::Failed(error)))).ok()?;
+        let (slots, save) = (slots.clone(), cx.saves.asked + 1);
+        self.open.insert(number, Import { slots, source, save, replicas: None, has_failed: false });
+        Some(source)
+    }
+
+    /// Takes the slots of an import, or lets it fail. `offered` are the slots of this node's own offers.
+    pub fn take(&mut self, cx: &mut Step<'_>, number: u64, grant: Grant, offered: &SlotSet) {
+        let Some(mut import) = self.open.remove(&number) else { return };
+        let obstacle = self.end_of(cx, &import, offered).or(match () {
+            () if grant.age_ms > LEASE_MS.min(cx.settings.node_timeout_ms) => Some(ImportError::TooLate),
+            () if cx.state != crate::ClusterState::Ok => Some(ImportError::ClusterDown),
+            () if !cx.is_settled() || cx.has_candidate(import.source) => Some(ImportError::Failover),
+            () if grant.replicas < self.live_replicas(cx) => Some(ImportError::ReplicaLacksKeys),
             () => None,
         });
-        match obstacle {
-            None if !import.has_failed => self.take(number, import, epoch),
-            obstacle => {
-                self.fail_import(number, &mut import, obstacle);
-                self.imports.open.insert(number, import);
-            }
-        }
-        self.finish_turn(now_ms);
-    }
-
-    /// Gives up an import that has asked for its slots, unless it is taking them. [`Output::Takeover`] tells which it is.
-    pub fn withdraw_import(&mut self, now_ms: u64, number: u64) {
-        if self.admission_of(number) != Admission::Taking {
-            if let Some(mut import) = self.imports.open.remove(&number) {
-                self.fail_import(number, &mut import, Some(ImportError::TooLate));
-                self.imports.open.insert(number, import);
-                self.refuse_gift(number);
-            }
-        }
-        self.finish_turn(now_ms);
-    }
-
-    /// Ends an import that has failed. Its keys are deleted.
-    pub fn end_import(&mut self, number: u64) {
-        self.imports.open.remove(&number);
-        self.forget_import(number);
-    }
-
-    /// Returns whether slots come here, or have just come, without sync commit.
-    pub(crate) fn has_ordinary_import(&self) -> bool {
-        let is_ordinary = |&number: &u64| self.admission_of(number) == Admission::Ordinary;
-        self.imports.has_unclaimed() || self.imports.open.keys().any(is_ordinary)
-    }
-
-    /// Returns the address at which this node asks another one as a client.
-    pub fn asking_address(&self, id: &NodeId) -> Option<(String, u16)> {
-        let node = &self.nodes[self.nodes.find(id)?];
-        Some((node.ip.clone(), self.settings.asking_port(node)))
-    }
-
-    /// Opens and ends imports, and lets slots be served that are on disk. Called at the end of each turn.
-    pub(crate) fn review_imports(&mut self) {
-        if self.imports.is_empty() {
+        if obstacle.is_some() || import.has_failed {
+            import.fail(cx, number, obstacle);
+            self.open.insert(number, import);
             return;
         }
+        let Import { slots, source, .. } = import;
+        cx.act(Action::TakeImport { slots: Box::new(slots.clone()), source, epoch: grant.epoch });
+        self.unclaimed.push((slots, source, cx.saves.asked + 1));
+        cx.stage(Output::Takeover(number, Takeover::Taken));
+    }
+
+    /// Gives up an import. Returns whether it is open.
+    pub fn withdraw(&mut self, cx: &mut Step<'_>, number: u64) -> bool {
+        self.open.get_mut(&number).map(|import| import.fail(cx, number, Some(ImportError::TooLate))).is_some()
+    }
+
+    pub fn end(&mut self, number: u64) {
+        self.open.remove(&number);
+    }
+
+    /// Opens and ends imports, by what sync commit says to each. Called at the end of each turn.
+    pub fn review(&mut self, cx: &mut Step<'_>, offered: &SlotSet, admission_of: impl Fn(u64) -> Admission) {
         // With sync commit, the shell waits for the in-sync set.
-        let replicas = if self.sync.has_record() { 0 } else { self.live_replicas() };
-        for (number, mut import) in std::mem::take(&mut self.imports.open) {
-            let admission = self.admission_of(number);
+        let replicas = if cx.facts.has_record { 0 } else { self.live_replicas(cx) };
+        for (number, mut import) in std::mem::take(&mut self.open) {
+            let admission = admission_of(number);
             let obstacle = match admission {
                 Admission::Asked | Admission::Taking => None,
                 Admission::Failed(error) => Some(error),
-                _ => self.end_of(&import),
+                _ => self.end_of(cx, &import, offered),
             };
-            self.fail_import(number, &mut import, obstacle);
+            import.fail(cx, number, obstacle);
             // Slots that have just left this node come back when their old keys are deleted.
             let is_ready = !import.has_failed
                 && admission != Admission::Waits
-                && self.saved_version() >= import.save
-                && !self.offered_slots().intersects(&import.slots);
+                && cx.saves.done >= import.save
+                && !offered.intersects(&import.slots);
             if is_ready && import.replicas != Some(replicas) {
-                let news = Output::Takeover(number, Takeover::Open { replicas, target: self.my_id() });
+                let news = Output::Takeover(number, Takeover::Open { replicas, target: cx.my_id() });
                 // The news stays behind the `DropKeys` of that offer.
-                self.stage_waiting(news, true);
+                cx.act(Action::StageAfterSave(news));
                 import.replicas = Some(replicas);
             }
-            self.imports.open.insert(number, import);
+            self.open.insert(number, import);
         }
-        let (saved, mine, claimed) = (self.saved_version(), self.me().slots.clone(), self.claimed_slots());
-        let served = self.routing_map();
-        let is_due =
-            |(slots, _, save): &(SlotSet, NodeKey, u64)| *save <= saved && !slots.intersects(&served.mine);
-        self.imports.unclaimed.retain(|(slots, ..)| slots.intersects(&mine) && !slots.intersects(&claimed));
-        if self.imports.unclaimed.iter().any(is_due) {
-            (self.todo.routing, self.todo.announce) = (true, true);
+    }
+
+    /// Rule 3: lets slots be served that are on disk. Our headers have `claimed`, and the cores are to have `routed`.
+    pub fn review_unclaimed(&mut self, cx: &mut Step<'_>, claimed: &SlotSet, routed: &SlotSet) {
+        self.unclaimed.retain(|(slots, ..)| slots.intersects(&cx.me().slots) && !slots.intersects(claimed));
+        if self.unclaimed.iter().any(|(slots, _, save)| *save <= cx.saves.done && !slots.intersects(routed)) {
+            (cx.todo.routing, cx.todo.announce) = (true, true);
         }
     }
 
     /// Rule 3: returns the slots that were taken and are not on disk yet, each set with the node that serves it until then.
-    pub(crate) fn unsaved_imports(&self) -> impl Iterator<Item = (&SlotSet, NodeKey)> {
-        let unsaved = self.imports.unclaimed.iter().filter(|(.., save)| *save > self.saved_version());
+    pub fn unsaved_imports<'a>(&'a self, cx: &'a View<'_>) -> impl Iterator<Item = (&'a SlotSet, NodeKey)> {
+        let unsaved = self.unclaimed.iter().filter(|(.., save)| *save > cx.saves.done);
         unsaved
-            .filter(|(_, source, _)| self.nodes.get(*source).is_some())
+            .filter(|(_, source, _)| cx.nodes.get(*source).is_some())
             .map(|(slots, source, _)| (slots, *source))
     }
 
     /// Rule 3: returns whether a PONG on this link would hide slots that we have taken from a node that must know.
-    pub(crate) fn must_not_answer(&self, link: LinkId) -> bool {
-        let shard = |key: NodeKey| self.nodes.get(key).map(|node| node.shard);
-        let asker = self.links.get(link).filter(|_| !link.is_outbound()).and_then(|link| shard(link.node?));
-        asker.is_some() && self.imports.unclaimed.iter().any(|&(_, source, _)| shard(source) == asker)
+    pub fn must_not_answer(&self, cx: &View<'_>, link: LinkId) -> bool {
+        let shard = |key: NodeKey| cx.nodes.get(key).map(|node| node.shard);
+        let asker = cx.links.get(link).filter(|_| !link.is_outbound()).and_then(|link| shard(link.node?));
+        asker.is_some() && self.unclaimed.iter().any(|&(_, source, _)| shard(source) == asker)
     }
 
-    /// Notes a request for votes.
-    pub(crate) fn note_candidate(&mut self, key: NodeKey) {
-        let ticks = self.ticks;
-        self.imports.candidates.retain(|_, tick| ticks < *tick + CANDIDACY);
-        self.imports.candidates.insert(key, ticks);
-    }
-
-    /// Returns whether a replica of this primary may be about to win an election.
-    pub(crate) fn has_candidate(&self, primary: NodeKey) -> bool {
-        let has_asked =
-            |key| self.imports.candidates.get(&key).is_some_and(|tick| self.ticks < tick + CANDIDACY);
-        self.nodes.replicas_of(primary).any(|(key, _)| has_asked(key))
-    }
-
-    /// Notes that a node has become a primary, so that its election is over.
-    pub(crate) fn forget_candidate(&mut self, key: NodeKey) {
-        self.imports.candidates.remove(&key);
-    }
-
-    fn may_import(&self, slots: &SlotSet, source: &[u8]) -> Result<NodeKey, ImportError> {
-        let key = self.node_of(source);
+    fn may_import(&self, cx: &View<'_>, slots: &SlotSet, source: &[u8]) -> Result<NodeKey, ImportError> {
+        let key = cx.node_of(source);
         Err(match key {
-            _ if self.is_replica() || self.is_being_promoted() => ImportError::NotAPrimary,
-            _ if !self.slots.importing_from.is_empty() => ImportError::OpenForImport,
-            _ if !self.slots.migrating_to.is_empty() => ImportError::OpenForMigration,
+            _ if cx.is_replica() || cx.facts.is_being_promoted => ImportError::NotAPrimary,
+            _ if !cx.slots.importing_from.is_empty() => ImportError::OpenForImport,
+            _ if !cx.slots.migrating_to.is_empty() => ImportError::OpenForMigration,
             None => ImportError::UnknownSource,
-            Some(key) if key == self.myself => ImportError::SourceIsMyself,
-            Some(key) if !slots.is_subset(&self.nodes[key].slots) => ImportError::OtherOwner,
-            _ if self.imports.open.values().any(|other| other.slots.intersects(slots)) => {
+            Some(key) if key == cx.myself => ImportError::SourceIsMyself,
+            Some(key) if !slots.is_subset(&cx.nodes[key].slots) => ImportError::OtherOwner,
+            _ if self.open.values().any(|other| other.slots.intersects(slots)) => {
                 ImportError::AlreadyImported
             }
             Some(key) => return Ok(key),
@@ -295,53 +273,21 @@ impl Cluster {
     }
 
     /// Returns why an import cannot go on, if that is so.
-    fn end_of(&self, import: &Import) -> Option<ImportError> {
-        match self.nodes.get(import.source) {
-            _ if self.is_replica() => Some(ImportError::Failover),
-            _ if self.is_being_emptied() => Some(ImportError::Emptied),
+    fn end_of(&self, cx: &View<'_>, import: &Import, offered: &SlotSet) -> Option<ImportError> {
+        match cx.nodes.get(import.source) {
+            _ if cx.is_replica() => Some(ImportError::Failover),
+            // This node offers all slots that it has, or has just given them away.
+            _ if !offered.is_empty() && cx.me().slots.is_subset(offered) => Some(ImportError::Emptied),
             Some(source) if source.has_failed() => Some(ImportError::SourceFailed),
             Some(source) if import.slots.is_subset(&source.slots) => None,
             _ => Some(ImportError::OwnerChanged),
         }
     }
 
-    /// Returns whether this node offers all slots that it has, or has just given them away.
-    fn is_being_emptied(&self) -> bool {
-        let offered = self.offered_slots();
-        !offered.is_empty() && self.me().slots.is_subset(&offered)
-    }
-
-    fn live_replicas(&self) -> usize {
+    fn live_replicas(&self, cx: &View<'_>) -> usize {
         if canary::is_planted(canary::Bug::TargetIgnoresReplicas) {
             return 0;
         }
-        self.nodes.replicas_of(self.myself).filter(|(_, node)| !node.has_failed()).count()
-    }
-
-    fn take(&mut self, number: u64, import: Import, epoch: u64) {
-        let Import { slots, source, .. } = import;
-        for slot in slots.iter() {
-            self.release_slot(slot);
-            self.bind_slot(slot, self.myself);
-        }
-        self.current_epoch = self.current_epoch.max(epoch);
-        self.draw_epoch();
-        self.todo.membership();
-        self.todo.save_first();
-        let (count, from, epoch) = (slots.len(), self.nodes[source].label(), self.my_config_epoch());
-        self.log(
-            LogLevel::Notice,
-            format!("Took over {count} slot(s) from {from}. configEpoch set to {epoch}"),
-        );
-        self.imports.unclaimed.push((slots, source, self.saves.asked + 1));
-        self.stage(Output::Takeover(number, Takeover::Taken));
-    }
-
-    /// Tells the shell of an import's first obstacle.
-    fn fail_import(&mut self, number: u64, import: &mut Import, obstacle: Option<ImportError>) {
-        if let Some(error) = obstacle.filter(|_| !import.has_failed) {
-            import.has_failed = true;
-            self.stage(Output::Takeover(number, Takeover::Failed(error)));
-        }
+        cx.nodes.replicas_of(cx.myself).filter(|(_, node)| !node.has_failed()).count()
     }
 }

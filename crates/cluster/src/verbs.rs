@@ -5,7 +5,6 @@
 //! have applied that version (R3).
 
 use crate::machine::Cluster;
-use crate::nodes::NodeKey;
 use crate::settings::BUS_PORT_OFFSET;
 use crate::{ClusterError, LogLevel, NodeId, ShardId};
 use slot::{Slot, SlotRange, SlotSet};
@@ -29,7 +28,9 @@ impl Cluster {
         let begun = match text.parse::<IpAddr>() {
             Ok(ip) if self.begin_handshake(now_ms, ip.to_string(), client_port, bus_port) => Ok(()),
             Ok(_) => Err(ClusterError::TooManyNodes),
-            Err(_) if crate::text::is_resolvable(&text) => self.meet_name(&text, client_port, bus_port),
+            Err(_) if crate::text::is_resolvable(&text) => {
+                self.step(|parts, cx| parts.discovery.meet_name(cx, &text, client_port, bus_port))
+            }
             Err(_) => Err(invalid()),
         };
         self.finish_turn(now_ms);
@@ -38,7 +39,7 @@ impl Cluster {
 
     /// CLUSTER FORGET. It is no error if the node was forgotten a moment ago, perhaps because another node told us to.
     pub fn forget(&mut self, now_ms: u64, id: &[u8]) -> Result<u64, ClusterError> {
-        let Some(key) = self.node_of(id) else {
+        let Some(key) = self.view().node_of(id) else {
             let is_blacklisted = NodeId::parse(id).is_some_and(|id| self.is_blacklisted(now_ms, &id));
             return if is_blacklisted {
                 Ok(self.routing_version())
@@ -142,7 +143,7 @@ impl Cluster {
         } else if has_keys {
             return Err(ClusterError::ResetNeedsEmptyDb);
         }
-        self.forget_record();
+        self.step(|parts, cx| parts.sync.forget_record(cx));
         self.end_manual_failover();
         self.election = Default::default();
         self.forget_moves();
@@ -156,13 +157,13 @@ impl Cluster {
         }
         self.blacklist.clear();
         self.forming.reset();
-        self.discovery.has_seen_cluster = false;
+        self.discovery.reset();
         // The old cluster would take this node's gossip about the next one that it joins.
         if hard || !self.settings.join.is_empty() {
             self.current_epoch = 0;
             self.last_vote_epoch = 0;
             self.elected_epoch = 0;
-            self.forget_votes();
+            self.sync.forget_votes();
             let (id, shard) = (NodeId::random(&mut self.rng), ShardId::random(&mut self.rng));
             self.nodes.rename(self.myself, id);
             let myself = self.me_mut();
@@ -176,11 +177,6 @@ impl Cluster {
         self.todo.save_first();
         self.finish_turn(now_ms);
         Ok(self.routing_version())
-    }
-
-    /// Finds the node with this id.
-    pub(crate) fn node_of(&self, id: &[u8]) -> Option<NodeKey> {
-        self.nodes.find(&NodeId::parse(id)?)
     }
 
     /// Checks that an operator may take these slots from their owners. With sync commit, this node keeps its own.
@@ -246,7 +242,7 @@ impl Cluster {
         }
         if adding {
             self.todo.gain();
-            self.note_added_slots(slots);
+            self.sync.note_added_slots(slots);
         }
         self.todo.membership();
         self.finish_turn(now_ms);

@@ -188,7 +188,7 @@ impl Cluster {
         client: ClientKind,
         lines: Lines,
     ) -> Result<Vec<String>, ClusterError> {
-        let key = self.node_of(id).ok_or_else(|| ClusterError::unknown_node(id))?;
+        let key = self.view().node_of(id).ok_or_else(|| ClusterError::unknown_node(id))?;
         if self.nodes[key].is_replica() {
             return Err(ClusterError::NotAPrimary);
         }
@@ -218,7 +218,7 @@ impl Cluster {
 
     /// CLUSTER COUNT-FAILURE-REPORTS.
     pub fn count_failure_reports(&self, now_ms: u64, id: &[u8]) -> Result<usize, ClusterError> {
-        let key = self.node_of(id).ok_or_else(|| ClusterError::unknown_node(id))?;
+        let key = self.view().node_of(id).ok_or_else(|| ClusterError::unknown_node(id))?;
         Ok(self.count_reports(now_ms, key))
     }
 
@@ -250,7 +250,7 @@ impl Cluster {
         line("cluster_slots_pfail", &suspected);
         line("cluster_slots_fail", &failed);
         line("cluster_known_nodes", &self.nodes.len());
-        line("cluster_size", &self.size());
+        line("cluster_size", &self.view().size());
         line("cluster_current_epoch", &self.current_epoch);
         line("cluster_my_epoch", &self.nodes[self.primary_or_myself()].config_epoch);
         for (direction, counts) in [("sent", &self.stats.sent), ("received", &self.stats.received)] {
@@ -260,7 +260,7 @@ impl Cluster {
             line(&format!("cluster_stats_messages_{direction}"), &counts.iter().sum::<u64>());
         }
         line("total_cluster_links_buffer_limit_exceeded", &self.stats.links_over_limit);
-        if let Some((has, part)) = self.growth_progress() {
+        if let Some((has, part)) = self.forming.growth_progress(&self.view()) {
             line("cluster_growing_slots", &has);
             line("cluster_growing_slots_wanted", &part);
         }
@@ -290,7 +290,7 @@ impl Cluster {
                         |&(key, node): &(NodeKey, &Node)| !node.has_failed() && self.offset_of(key) != 0;
                     let replicas = self.replicas_by_name(owner).into_iter().filter(serving);
                     let views = std::iter::once((owner, &self.nodes[owner])).chain(replicas);
-                    views.map(|(_, node)| self.view(node, family)).collect()
+                    views.map(|(_, node)| self.node_view(node, family)).collect()
                 });
                 SlotRangeView { range, nodes: nodes.clone() }
             })
@@ -327,7 +327,7 @@ impl Cluster {
             tls_port: node.tls_port,
             core_ports: node.core_ports,
             ip: node.client_addresses.address(family, &node.ip).to_owned(),
-            endpoint: self.endpoint(node, family).unwrap_or_default(),
+            endpoint: self.view().endpoint(node, family).unwrap_or_default(),
             hostname: node.hostname.clone(),
             is_replica: node.is_replica(),
             offset,
@@ -377,7 +377,7 @@ impl Cluster {
         }
     }
 
-    fn view(&self, node: &Node, family: Family) -> NodeView {
+    fn node_view(&self, node: &Node, family: Family) -> NodeView {
         let preferred = self.settings.preferred_endpoint_type;
         let mut metadata = Vec::new();
         if preferred != EndpointType::Ip {
@@ -390,22 +390,12 @@ impl Cluster {
             metadata.push(("availability-zone", node.zone.clone()));
         }
         NodeView {
-            endpoint: self.endpoint(node, family),
+            endpoint: self.view().endpoint(node, family),
             port: node.port,
             tls_port: node.tls_port,
             core_ports: node.core_ports,
             id: node.id,
             metadata,
-        }
-    }
-
-    /// Returns the address that such a client gets for the node. `None` is the unknown endpoint.
-    pub(crate) fn endpoint(&self, node: &Node, family: Family) -> Option<String> {
-        match self.settings.preferred_endpoint_type {
-            EndpointType::Ip => Some(node.client_addresses.address(family, &node.ip).to_owned()),
-            EndpointType::Hostname if node.hostname.is_empty() => Some("?".to_owned()),
-            EndpointType::Hostname => Some(node.hostname.clone()),
-            EndpointType::UnknownEndpoint => None,
         }
     }
 
@@ -445,7 +435,7 @@ impl Cluster {
         let flags = node.flags().with_if(is_myself, NodeFlags::MYSELF).names();
         let primary_id = primary.map_or("-", |primary| primary.id.as_str());
         let epoch = primary.unwrap_or(node).config_epoch;
-        let is_connected = key == self.myself || self.is_linked(key);
+        let is_connected = key == self.myself || self.view().is_linked(key);
         let link = if is_connected { "connected" } else { "disconnected" };
         put(format_args!(
             " {flags} {primary_id} {} {} {epoch} {link}",

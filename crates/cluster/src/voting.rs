@@ -13,11 +13,35 @@ use crate::codec::{Body, Header};
 use crate::machine::Cluster;
 use crate::nodes::NodeKey;
 use crate::{LogLevel, MessageFlags};
+use std::collections::BTreeMap;
+
+/// For how many ticks after its last request for votes a replica may still win.
+const CANDIDACY: u64 = 50;
+
+/// The replicas that have lately asked for votes, each with the tick of its last request.
+#[derive(Debug, Default)]
+pub(crate) struct Candidates(BTreeMap<NodeKey, u64>);
+
+impl Candidates {
+    pub fn may_win(&self, key: NodeKey, ticks: u64) -> bool {
+        self.0.get(&key).is_some_and(|tick| ticks < tick + CANDIDACY)
+    }
+
+    /// Notes that a node has become a primary, so that its election is over.
+    pub fn forget(&mut self, key: NodeKey) {
+        self.0.remove(&key);
+    }
+
+    fn note(&mut self, key: NodeKey, ticks: u64) {
+        self.0.retain(|_, tick| ticks < *tick + CANDIDACY);
+        self.0.insert(key, ticks);
+    }
+}
 
 impl Cluster {
     /// Handles an AUTH_REQUEST of a known node: sends a vote, or nothing.
     pub(crate) fn consider_vote(&mut self, now_ms: u64, candidate: NodeKey, request: &Header) {
-        self.note_candidate(candidate);
+        self.candidates.note(candidate, self.ticks);
         let label = self.nodes[candidate].label();
         let primary = match self.may_vote(now_ms, candidate, request) {
             Ok(primary) => primary,
@@ -26,7 +50,7 @@ impl Cluster {
                 return self.log(LogLevel::Warning, format!("Failover auth denied to {label}: {reason}"));
             }
         };
-        if !self.brief_candidate(candidate, primary) {
+        if !self.step(|parts, cx| parts.sync.brief_candidate(cx, candidate, primary)) {
             let text =
                 format!("Failover auth withheld from {label} until it shows that it knows sync commit");
             return self.log(LogLevel::Verbose, text);
@@ -79,7 +103,7 @@ impl Cluster {
         // 5. We have not voted for another replica of this primary lately. If the shard has a record, that one may be no member.
         let wait = self.settings.node_timeout_ms.saturating_mul(2);
         let since = now_ms.saturating_sub(primary.voted_ms);
-        if since < wait && !has_our_vote && !self.has_record_of(primary_key) {
+        if since < wait && !has_our_vote && !self.sync.has_record_of(&self.view(), primary_key) {
             let left = wait - since;
             return Err(Some(format!("can't vote about this master before {left} milliseconds")));
         }

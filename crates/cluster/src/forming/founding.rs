@@ -14,8 +14,9 @@
 
 use super::layout::{lay_out, Candidate};
 use super::status::{Part, Promise, Stage, Status};
-use crate::machine::Cluster;
+use super::Forming;
 use crate::nodes::NodeKey;
+use crate::step::{Action, Step, View};
 use crate::{LogLevel, NodeId};
 use std::collections::BTreeMap;
 
@@ -26,76 +27,74 @@ pub(super) struct Offer {
     parts: BTreeMap<NodeId, Part>,
 }
 
-impl Cluster {
+impl Forming {
     /// Founds the cluster if it is this node's turn and all have promised. Returns what it waits for.
-    pub(super) fn found(&mut self) -> Option<String> {
-        let parts = match self.plan_layout() {
+    pub(super) fn found(&mut self, cx: &mut Step<'_>) -> Option<String> {
+        let parts = match self.plan_layout(cx) {
             Ok(parts) => parts,
             Err(waits_for) => {
-                self.forming.offer = None;
+                self.offer = None;
                 return Some(waits_for);
             }
         };
-        let kept = self.forming.offer.take().filter(|offer| offer.parts == parts);
-        let offer = kept.unwrap_or_else(|| Offer { ballot: self.rng.next().max(1), parts });
-        let (myself, heard) = (self.my_id(), &self.forming.heard);
+        let kept = self.offer.take().filter(|offer| offer.parts == parts);
+        let offer = kept.unwrap_or_else(|| Offer { ballot: cx.rng.next().max(1), parts });
+        let (myself, heard) = (cx.my_id(), &self.heard);
         let has_promised =
             |id: &NodeId| heard.get(id).is_some_and(|status| status.promised == Some((myself, offer.ballot)));
         if let Some(missing) = offer.parts.keys().find(|&id| *id != myself && !has_promised(id)) {
             let waits_for = format!("node {missing} to accept its part");
-            self.forming.offer = Some(offer);
+            self.offer = Some(offer);
             return Some(waits_for);
         }
-        self.take_part(offer.ballot, offer.parts[&myself]);
+        self.take_part(cx, offer.ballot, offer.parts[&myself]);
         None
     }
 
     /// Returns whom this node waits for if it has promised a part.
-    pub(super) fn await_decision(&mut self) -> Option<String> {
-        let founder = self.forming.promise?.founder;
-        if self.nodes.find(&founder).is_none() {
-            self.drop_promise();
+    pub(super) fn await_decision(&mut self, cx: &mut Step<'_>) -> Option<String> {
+        let founder = self.promise?.founder;
+        if cx.nodes.find(&founder).is_none() {
+            self.drop_promise(cx);
             return None;
         }
         Some(format!("the decision of node {founder}, which founds the cluster"))
     }
 
     /// Acts on what a status says about ballots.
-    pub(super) fn take_decision(&mut self, sender: NodeKey, status: &Status) {
-        if !self.is_waiting() {
+    pub(super) fn take_decision(&mut self, cx: &mut Step<'_>, sender: NodeKey, status: &Status) {
+        if !self.is_waiting(cx) {
             return;
         }
-        let founder = self.nodes[sender].id;
-        match (self.forming.promise, status.offer) {
+        let founder = cx.nodes[sender].id;
+        match (self.promise, status.offer) {
             (Some(promise), _) if promise.ballot == status.founded => {
-                self.take_part(promise.ballot, promise.part)
+                self.take_part(cx, promise.ballot, promise.part)
             }
             (Some(promise), _) if (promise.founder, promise.ballot) == (founder, status.void) => {
-                self.drop_promise()
+                self.drop_promise(cx)
             }
-            (None, Some((_, Part::Replica(primary)))) if self.nodes.find(&primary).is_none() => {}
-            (None, Some((ballot, part)))
-                if self.forming.stage == Stage::Founding && self.forming.offer.is_none() =>
-            {
-                self.forming.promise = Some(Promise { founder, ballot, part });
-                self.todo.save_first();
+            (None, Some((_, Part::Replica(primary)))) if cx.nodes.find(&primary).is_none() => {}
+            (None, Some((ballot, part))) if self.stage == Stage::Founding && self.offer.is_none() => {
+                self.promise = Some(Promise { founder, ballot, part });
+                cx.todo.save_first();
             }
             _ => {}
         }
     }
 
     /// Returns the ballot and the part that this node offers another.
-    pub(super) fn offer_for(&self, key: NodeKey) -> Option<(u64, Part)> {
-        let offer = self.forming.offer.as_ref()?;
-        Some((offer.ballot, *offer.parts.get(&self.nodes[key].id)?))
+    pub(super) fn offer_for(&self, cx: &View<'_>, key: NodeKey) -> Option<(u64, Part)> {
+        let offer = self.offer.as_ref()?;
+        Some((offer.ballot, *offer.parts.get(&cx.nodes[key].id)?))
     }
 
     /// Returns the ballot of ours to which a node has given its promise, if it is void (rule 3); or else 0.
-    pub(super) fn void_ballot_of(&self, key: NodeKey) -> u64 {
-        let is_offered = |ballot| self.forming.offer.as_ref().is_some_and(|offer| offer.ballot == ballot);
-        match self.status_of(key).and_then(|status| status.promised) {
+    pub(super) fn void_ballot_of(&self, cx: &View<'_>, key: NodeKey) -> u64 {
+        let is_offered = |ballot| self.offer.as_ref().is_some_and(|offer| offer.ballot == ballot);
+        match self.status_of(cx, key).and_then(|status| status.promised) {
             Some((founder, ballot))
-                if founder == self.my_id() && ballot != self.forming.founded && !is_offered(ballot) =>
+                if founder == cx.my_id() && ballot != self.founded && !is_offered(ballot) =>
             {
                 ballot
             }
@@ -104,20 +103,21 @@ impl Cluster {
     }
 
     /// Returns the parts of all nodes that answer if this node is the founder (rule 1), or else what it waits for.
-    fn plan_layout(&self) -> Result<BTreeMap<NodeId, Part>, String> {
-        let (shards, replicas) = (self.settings.shards, self.settings.replicas);
+    fn plan_layout(&self, cx: &View<'_>) -> Result<BTreeMap<NodeId, Part>, String> {
+        let (shards, replicas) = (cx.settings.shards, cx.settings.replicas);
         if shards == 0 {
             return Err("a cluster at the addresses of cluster-join".to_owned());
         }
         let mut candidates =
-            vec![Candidate { id: self.my_id(), place: self.my_place(), ip: self.me().ip.clone() }];
+            vec![Candidate { id: cx.my_id(), place: self.my_place(cx), ip: cx.me().ip.clone() }];
         let mut spares = Vec::new();
-        for (key, node) in self.others() {
+        for (key, node) in cx.others() {
             let (id, ip) = (node.id, node.ip.clone());
-            let status =
-                self.status_of(key).map(|status| (status, status.stage, (status.shards, status.replicas)));
+            let status = self
+                .status_of(cx, key)
+                .map(|status| (status, status.stage, (status.shards, status.replicas)));
             match status {
-                _ if !self.answers(key) => {}
+                _ if !cx.answers(key) => {}
                 None | Some((_, Stage::Settled, _)) => {
                     return Err(format!("node {id} at {ip}, which has neither a cluster nor cluster-join"))
                 }
@@ -140,7 +140,7 @@ impl Cluster {
             return Err(format!("more nodes, having found {} of {wanted}", candidates.len()));
         }
         candidates.sort_by_key(|candidate| candidate.id);
-        if candidates[0].id != self.my_id() {
+        if candidates[0].id != cx.my_id() {
             return Err(format!("node {} to found the cluster", candidates[0].id));
         }
         spares.extend(candidates.drain(wanted..).map(|candidate| candidate.id));
@@ -149,41 +149,34 @@ impl Cluster {
         Ok(parts)
     }
 
-    fn drop_promise(&mut self) {
-        self.forming.promise = None;
-        self.todo.save_first();
+    fn drop_promise(&mut self, cx: &mut Step<'_>) {
+        self.promise = None;
+        cx.todo.save_first();
     }
 
-    fn take_part(&mut self, ballot: u64, part: Part) {
-        (self.forming.founded, self.forming.promise, self.forming.offer) = (ballot, None, None);
-        self.forming.stage = Stage::Waiting;
-        self.todo.save_first();
+    fn take_part(&mut self, cx: &mut Step<'_>, ballot: u64, part: Part) {
+        (self.founded, self.promise, self.offer) = (ballot, None, None);
+        self.stage = Stage::Waiting;
+        cx.todo.save_first();
         match part {
             Part::Primary(range) => {
-                self.log(
+                cx.log(
                     LogLevel::Notice,
                     format!("The cluster is founded. This node serves the slots {range}"),
                 );
-                for slot in range.slots() {
-                    // An operator may have given it to another node meanwhile.
-                    if self.slots.owner(slot).is_none() {
-                        self.bind_slot(slot, self.myself);
-                    }
-                }
-                self.evaluation.forget_minority();
-                self.todo.membership();
+                cx.act(Action::Found(range));
             }
             Part::Replica(id) => {
-                if let Ok(primary) = self.may_replicate(id.as_bytes()) {
-                    self.log(
+                if let Ok(primary) = cx.may_replicate(id.as_bytes()) {
+                    cx.log(
                         LogLevel::Notice,
                         format!("The cluster is founded. This node is a replica of {id}"),
                     );
-                    self.become_replica_of(primary);
+                    cx.act(Action::Replicate(primary));
                 }
             }
             Part::Spare => {}
         }
-        self.todo.announce = true;
+        cx.todo.announce = true;
     }
 }

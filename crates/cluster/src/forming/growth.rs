@@ -17,11 +17,11 @@
 mod message;
 
 use super::status::Stage;
-use super::SECOND;
+use super::{Forming, SECOND};
 use crate::balance::{plan, step, Givers, Memory, Share};
-use crate::machine::Cluster;
 use crate::nodes::NodeKey;
 use crate::protocols::ModuleMessage;
+use crate::step::{Step, View};
 use crate::{ClusterState, LogLevel, NodeId, Output};
 use message::Answer;
 use slot::{SlotSet, SLOT_COUNT};
@@ -67,7 +67,7 @@ impl Phase {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Growth {
+pub(super) struct Growth {
     pub phase: Phase,
     memory: Memory,
     /// The tick before which this node asks for no slots.
@@ -90,110 +90,119 @@ struct Gift {
     pause: u64,
 }
 
-impl Cluster {
-    /// Tells how full this node is. Call this before each tick.
+impl Growth {
+    pub fn new(phase: Phase) -> Growth {
+        Growth { phase, ..Growth::default() }
+    }
+}
+
+impl Forming {
+    pub fn is_growing(&self) -> bool {
+        self.growth.phase == Phase::Growing
+    }
+
     pub fn set_memory(&mut self, memory: Memory) {
-        self.forming.growth.memory = memory;
+        self.growth.memory = memory;
     }
 
     /// Returns how many slots this node's shard has and is to get, while it grows.
-    pub(crate) fn growth_progress(&self) -> Option<(usize, usize)> {
-        let has = self.nodes[self.primary_or_myself()].slots.len();
-        let part = SLOT_COUNT / usize::from(self.settings.shards).max(1);
-        (self.forming.growth.phase == Phase::Growing).then_some((has, part.max(has)))
+    pub fn growth_progress(&self, cx: &View<'_>) -> Option<(usize, usize)> {
+        let has = cx.nodes[cx.primary_or_myself()].slots.len();
+        let part = SLOT_COUNT / usize::from(cx.settings.shards).max(1);
+        (self.growth.phase == Phase::Growing).then_some((has, part.max(has)))
     }
 
     /// Returns whether messages about growth may be coming several times a second.
-    pub(super) fn hears_of_growth(&self) -> bool {
-        let growth = &self.forming.growth;
-        growth.phase == Phase::Growing || growth.was_asked.is_some_and(|tick| self.is_recent(tick))
+    pub(super) fn hears_of_growth(&self, cx: &View<'_>) -> bool {
+        let growth = &self.growth;
+        growth.phase == Phase::Growing || growth.was_asked.is_some_and(|tick| self.is_recent(cx, tick))
     }
 
     /// Rule 1.
     pub(super) fn may_found_shard(&self) -> bool {
-        self.forming.growth.phase != Phase::Settled
+        self.growth.phase != Phase::Settled
     }
 
     /// Notes that this node waits for a part, and knows no node that has one.
-    pub(super) fn note_newcomer(&mut self) {
-        if self.forming.growth.phase == Phase::Settled {
-            self.enter_phase(Phase::Newcomer);
+    pub(super) fn note_newcomer(&mut self, cx: &mut Step<'_>) {
+        if self.growth.phase == Phase::Settled {
+            self.enter_phase(cx, Phase::Newcomer);
         }
     }
 
     /// Follows the changes of a turn with the phase, so that one save has both.
-    pub(crate) fn review_growth(&mut self) {
-        let Growth { phase, asked, .. } = self.forming.growth;
-        let has_asked = asked.is_some_and(|(_, tick)| self.is_recent(tick));
+    pub fn review_growth(&mut self, cx: &mut Step<'_>) {
+        let Growth { phase, asked, .. } = self.growth;
+        let has_asked = asked.is_some_and(|(_, tick)| self.is_recent(cx, tick));
         match phase {
-            Phase::Newcomer if self.is_placed(self.myself) => self.enter_phase(Phase::Settled),
-            Phase::Newcomer if has_asked && !self.imports.is_empty() => {
-                self.log(
+            Phase::Newcomer if cx.is_placed(cx.myself) => self.enter_phase(cx, Phase::Settled),
+            Phase::Newcomer if has_asked && cx.facts.is_importing => {
+                cx.log(
                     LogLevel::Notice,
                     "This node founds a shard, and gets its part of the slots".to_owned(),
                 );
-                self.enter_phase(Phase::Growing);
+                self.enter_phase(cx, Phase::Growing);
             }
-            Phase::Growing if !self.offers.is_empty() || !self.slots.migrating_to.is_empty() => {
-                self.end_growth("an operator moves its slots")
+            Phase::Growing if cx.facts.is_exporting || !cx.slots.migrating_to.is_empty() => {
+                self.end_growth(cx, "an operator moves its slots")
             }
             _ => {}
         }
     }
 
     /// Goes on with the growth of a shard that has slots. Called at each tick. Returns what this node waits for.
-    pub(super) fn grow(&mut self) -> Option<String> {
-        if self.forming.growth.phase != Phase::Growing {
+    pub(super) fn grow(&mut self, cx: &mut Step<'_>) -> Option<String> {
+        if self.growth.phase != Phase::Growing {
             return None;
         }
-        if self.is_replica() {
-            if let Some(primary) = self.me().replica_of().filter(|_| self.ticks.is_multiple_of(SECOND)) {
-                self.tell_growth(primary, &Message::StillGrowing);
+        if cx.is_replica() {
+            if let Some(primary) = cx.me().replica_of().filter(|_| cx.ticks.is_multiple_of(SECOND)) {
+                self.tell_growth(cx, primary, &Message::StillGrowing);
             }
             return None;
         }
-        if usize::from(self.settings.shards) < self.size() {
-            self.end_growth("the cluster has more shards than cluster-shards");
+        if usize::from(cx.settings.shards) < cx.size() {
+            self.end_growth(cx, "the cluster has more shards than cluster-shards");
             return None;
         }
-        if self.ticks.is_multiple_of(PACE) {
-            self.tell_replicas_of_growth(&Message::Growing);
+        if cx.ticks.is_multiple_of(PACE) {
+            self.tell_replicas_of_growth(cx, &Message::Growing);
         }
-        let replicas = self.nodes.replicas_of(self.myself).count();
+        let replicas = cx.nodes.replicas_of(cx.myself).count();
         let is_joining =
-            |key| self.status_if_waiting(key).is_some_and(|status| status.stage == Stage::Joining);
-        if replicas < usize::from(self.settings.replicas)
-            && self.others().any(|(key, _)| self.answers(key) && is_joining(key))
+            |key| self.status_if_waiting(cx, key).is_some_and(|status| status.stage == Stage::Joining);
+        if replicas < usize::from(cx.settings.replicas)
+            && cx.others().any(|(key, _)| cx.answers(key) && is_joining(key))
         {
             return Some("a replica, before it gets more slots".to_owned());
         }
-        self.ask_for_slots()
+        self.ask_for_slots(cx)
     }
 
     /// Asks for the next step if it is time to. Returns what this node waits for.
-    pub(super) fn ask_for_slots(&mut self) -> Option<String> {
-        if self.state() != ClusterState::Ok || self.served_slots() < SLOT_COUNT {
+    pub(super) fn ask_for_slots(&mut self, cx: &mut Step<'_>) -> Option<String> {
+        if cx.state != ClusterState::Ok || cx.served_slots() < SLOT_COUNT {
             return Some("all slots to be served".to_owned());
         }
-        if !self.imports.is_empty() || !self.slots.importing_from.is_empty() {
-            self.forming.growth.rests_until = self.ticks + PACE;
+        if cx.facts.is_importing || !cx.slots.importing_from.is_empty() {
+            self.growth.rests_until = cx.ticks + PACE;
             return Some("slots that are on their way".to_owned());
         }
-        if self.ticks >= self.forming.growth.rests_until {
-            let Some((giver, mut slots)) = self.next_giver() else {
-                self.end_growth("it has its part");
+        if cx.ticks >= self.growth.rests_until {
+            let Some((giver, mut slots)) = self.next_giver(cx) else {
+                self.end_growth(cx, "it has its part");
                 return None;
             };
-            if self.me().slots.is_empty() {
+            if cx.me().slots.is_empty() {
                 slots = slots.iter().take(1).collect();
             }
-            let (id, growth) = (self.nodes[giver].id, &mut self.forming.growth);
-            (growth.rests_until, growth.asked) = (self.ticks + PACE, Some((id, self.ticks)));
-            let (shards, room) = (self.settings.shards, growth.memory.room());
-            self.tell_growth(giver, &Message::Ask { shards, room, slots: Box::new(slots) });
+            let (id, growth) = (cx.nodes[giver].id, &mut self.growth);
+            (growth.rests_until, growth.asked) = (cx.ticks + PACE, Some((id, cx.ticks)));
+            let (shards, room) = (cx.settings.shards, growth.memory.room());
+            self.tell_growth(cx, giver, &Message::Ask { shards, room, slots: Box::new(slots) });
         }
-        let Some((id, _)) = self.forming.growth.asked else { return Some("slots".to_owned()) };
-        let answer = self.forming.growth.answer.filter(|&(from, _, tick)| from == id && self.is_recent(tick));
+        let Some((id, _)) = self.growth.asked else { return Some("slots".to_owned()) };
+        let answer = self.growth.answer.filter(|&(from, _, tick)| from == id && self.is_recent(cx, tick));
         Some(match answer.map(|(_, answer, _)| answer) {
             None => format!("an answer about slots from node {id}, which needs atomic slot migration"),
             Some(Answer::Giving | Answer::Busy) => format!("slots from node {id}"),
@@ -203,91 +212,94 @@ impl Cluster {
     }
 
     /// Handles a message of another node about growth.
-    pub(crate) fn receive_growth(&mut self, sender: NodeKey, message: Message) {
-        let (id, is_from_primary) = (self.nodes[sender].id, self.me().replica_of() == Some(sender));
+    pub fn receive_growth(&mut self, cx: &mut Step<'_>, sender: NodeKey, message: Message) {
+        let (id, is_from_primary) = (cx.nodes[sender].id, cx.me().replica_of() == Some(sender));
         match message {
             Message::Ask { shards, room, slots } => {
-                self.forming.growth.was_asked = Some(self.ticks);
-                let answer = self.give_step(sender, shards, room, &slots);
-                self.tell_growth(sender, &Message::Answer(answer));
+                self.growth.was_asked = Some(cx.ticks);
+                let answer = self.give_step(cx, sender, shards, room, &slots);
+                self.tell_growth(cx, sender, &Message::Answer(answer));
             }
-            Message::Answer(answer) => self.forming.growth.answer = Some((id, answer, self.ticks)),
-            Message::Growing if is_from_primary => self.enter_phase(Phase::Growing),
-            Message::Grown if is_from_primary => self.enter_phase(Phase::Settled),
-            Message::StillGrowing if !self.is_replica() && self.forming.growth.phase != Phase::Growing => {
-                self.tell_growth(sender, &Message::Grown)
+            Message::Answer(answer) => self.growth.answer = Some((id, answer, cx.ticks)),
+            Message::Growing if is_from_primary => self.enter_phase(cx, Phase::Growing),
+            Message::Grown if is_from_primary => self.enter_phase(cx, Phase::Settled),
+            Message::StillGrowing if !cx.is_replica() && self.growth.phase != Phase::Growing => {
+                self.tell_growth(cx, sender, &Message::Grown)
             }
             _ => {}
         }
     }
 
     /// Returns a shard that has slots for this one, and these slots (rule 2). Returns `None` if this shard has its part.
-    fn next_giver(&self) -> Option<(NodeKey, SlotSet)> {
+    fn next_giver(&self, cx: &View<'_>) -> Option<(NodeKey, SlotSet)> {
         let mut shards: Vec<NodeKey> =
-            self.others().filter(|(_, node)| node.owns_slots()).map(|(key, _)| key).collect();
-        shards.push(self.myself);
+            cx.others().filter(|(_, node)| node.owns_slots()).map(|(key, _)| key).collect();
+        shards.push(cx.myself);
         // Shards that grow at the same time make the same plan.
-        shards.sort_by_key(|&key| self.nodes[key].id);
+        shards.sort_by_key(|&key| cx.nodes[key].id);
         let share = |slots: SlotSet| Share { slots, weight: 1 };
-        let mut shares: Vec<Share> = shards.iter().map(|&key| share(self.nodes[key].slots.clone())).collect();
-        shares.resize(shares.len().max(usize::from(self.settings.shards)), share(SlotSet::new()));
+        let mut shares: Vec<Share> = shards.iter().map(|&key| share(cx.nodes[key].slots.clone())).collect();
+        shares.resize(shares.len().max(usize::from(cx.settings.shards)), share(SlotSet::new()));
         let mut transfers = plan(&shares, Givers::Any, &|_| 1).into_iter();
-        let transfer = transfers.find(|transfer| shards.get(transfer.to) == Some(&self.myself))?;
+        let transfer = transfers.find(|transfer| shards.get(transfer.to) == Some(&cx.myself))?;
         Some((shards[transfer.from], transfer.slots))
     }
 
     /// Begins to move the first of these slots to a growing shard, if rule 3 allows it.
-    fn give_step(&mut self, target: NodeKey, shards: u16, room: u64, wanted: &SlotSet) -> Answer {
-        let is_moving = !self.offers.is_empty()
-            || !self.imports.is_empty()
-            || !self.slots.migrating_to.is_empty()
-            || !self.slots.importing_from.is_empty();
+    fn give_step(
+        &mut self,
+        cx: &mut Step<'_>,
+        target: NodeKey,
+        shards: u16,
+        room: u64,
+        wanted: &SlotSet,
+    ) -> Answer {
+        let is_moving = cx.facts.is_exporting || cx.facts.is_importing || cx.has_open_slots();
         // Another node may have founded the last shard since this one has asked.
-        let is_one_too_many = self.nodes[target].slots.is_empty() && self.size() >= usize::from(shards);
-        let may_give = self.owns_all(wanted) && wanted.len() < self.me().slots.len();
-        let are_ready = self.is_settled() && self.nodes[target].is_primary() && self.answers(target);
+        let is_one_too_many = cx.nodes[target].slots.is_empty() && cx.size() >= usize::from(shards);
+        let may_give = cx.owns_all(wanted) && wanted.len() < cx.me().slots.len();
+        let are_ready = cx.is_settled() && cx.nodes[target].is_primary() && cx.answers(target);
         if is_moving || is_one_too_many || !may_give || !are_ready || self.may_found_shard() {
             return Answer::Busy;
         }
-        let growth = &self.forming.growth;
-        let failed = growth.gift.as_ref().filter(|gift| self.owns_all(&gift.slots));
-        if failed.is_some_and(|gift| self.ticks < gift.tick + gift.pause) {
+        let growth = &self.growth;
+        let failed = growth.gift.as_ref().filter(|gift| cx.owns_all(&gift.slots));
+        if failed.is_some_and(|gift| cx.ticks < gift.tick + gift.pause) {
             return Answer::Failed;
         }
         let pause = failed.map_or(SECOND, |gift| LONGEST_PAUSE.min(2 * gift.pause));
-        let bytes_of_slot = growth.memory.used.div_ceil(self.me().slots.len() as u64);
+        let bytes_of_slot = growth.memory.used.div_ceil(cx.me().slots.len() as u64);
         let slots = step(wanted, &|_| bytes_of_slot, room);
         if slots.is_empty() {
             return Answer::NoRoom;
         }
-        self.forming.growth.gift = Some(Gift { slots: slots.clone(), tick: self.ticks, pause });
-        self.stage(Output::Export(Box::new(slots), self.nodes[target].id));
+        self.growth.gift = Some(Gift { slots: slots.clone(), tick: cx.ticks, pause });
+        cx.stage(Output::Export(Box::new(slots), cx.nodes[target].id));
         Answer::Giving
     }
 
-    fn end_growth(&mut self, why: &str) {
-        let text = format!("This shard stops growing at {} slots, because {why}", self.me().slots.len());
-        self.log(LogLevel::Notice, text);
-        self.enter_phase(Phase::Settled);
-        self.tell_replicas_of_growth(&Message::Grown);
+    fn end_growth(&mut self, cx: &mut Step<'_>, why: &str) {
+        let text = format!("This shard stops growing at {} slots, because {why}", cx.me().slots.len());
+        cx.log(LogLevel::Notice, text);
+        self.enter_phase(cx, Phase::Settled);
+        self.tell_replicas_of_growth(cx, &Message::Grown);
     }
 
-    fn enter_phase(&mut self, phase: Phase) {
-        if std::mem::replace(&mut self.forming.growth.phase, phase) != phase {
-            self.todo.save_first();
+    fn enter_phase(&mut self, cx: &mut Step<'_>, phase: Phase) {
+        if std::mem::replace(&mut self.growth.phase, phase) != phase {
+            cx.todo.save_first();
         }
     }
 
-    fn is_recent(&self, tick: u64) -> bool {
-        self.ticks < tick + RECENT
+    fn is_recent(&self, cx: &View<'_>, tick: u64) -> bool {
+        cx.ticks < tick + RECENT
     }
 
-    fn tell_replicas_of_growth(&mut self, message: &Message) {
-        let replicas: Vec<NodeKey> = self.nodes.replicas_of(self.myself).map(|(key, _)| key).collect();
-        replicas.into_iter().for_each(|key| self.tell_growth(key, message));
+    fn tell_replicas_of_growth(&mut self, cx: &mut Step<'_>, message: &Message) {
+        cx.replicas().for_each(|(key, _)| self.tell_growth(cx, key, message));
     }
 
-    fn tell_growth(&mut self, key: NodeKey, message: &Message) {
-        self.send_waiting(key, ModuleMessage::Growth(message.clone()), false);
+    fn tell_growth(&mut self, cx: &mut Step<'_>, key: NodeKey, message: &Message) {
+        cx.send(key, ModuleMessage::Growth(message.clone()), false);
     }
 }

@@ -6,11 +6,10 @@
 //! 3. Each node forgets a dead one by itself, and tells no other. A node that was forgotten by mistake sends MEET again.
 
 use super::status::Stage;
-use super::SECOND;
-use crate::codec::Body;
-use crate::machine::Cluster;
+use super::{Forming, SECOND};
 use crate::nodes::{Node, NodeKey};
-use crate::{ClusterState, LogLevel, NodeId};
+use crate::step::{Action, Step, View};
+use crate::{ClusterState, LinkId, LogLevel, NodeId};
 use slot::SLOT_COUNT;
 
 /// How many forgotten nodes are remembered.
@@ -26,139 +25,140 @@ const RETURN_TICKS: u64 = 30 * SECOND;
 /// For each node that answers: its name, its primary, and whether it waits.
 pub(super) type Picture = Vec<(NodeId, Option<NodeKey>, bool)>;
 
-impl Cluster {
+impl Forming {
     /// Becomes a replica of the shard with the fewest, or founds a shard, if it is time to (rule 1). Returns what this node waits for.
-    pub(super) fn join(&mut self) -> Option<String> {
-        if self.seeks_cluster() {
+    pub(super) fn join(&mut self, cx: &mut Step<'_>) -> Option<String> {
+        if self.seeks_cluster(cx) {
             return Some("an answer from its cluster".to_owned());
         }
-        let served = self.served_slots();
-        if served < SLOT_COUNT && self.state() != ClusterState::Ok {
+        let served = cx.served_slots();
+        if served < SLOT_COUNT && cx.state != ClusterState::Ok {
             return Some(format!("all slots to be served, and {} are not", SLOT_COUNT - served));
         }
-        let shards = self.others().filter(|&(key, node)| node.owns_slots() && self.answers(key));
-        let Some((primary, _)) = shards.min_by_key(|&(key, node)| (self.rank_of_shard(key), node.id)) else {
+        let shards = cx.others().filter(|&(key, node)| node.owns_slots() && cx.answers(key));
+        let Some((primary, _)) = shards.min_by_key(|&(key, node)| (self.rank_of_shard(cx, key), node.id))
+        else {
             return Some("an answer from a primary".to_owned());
         };
-        let (size, wanted) = (self.size(), usize::from(self.settings.shards));
-        let replicas = usize::from(self.settings.replicas);
-        let (answering_replicas, known_replicas, ..) = self.rank_of_shard(primary);
+        let (size, wanted) = (cx.size(), usize::from(cx.settings.shards));
+        let replicas = usize::from(cx.settings.replicas);
+        let (answering_replicas, known_replicas, ..) = self.rank_of_shard(cx, primary);
         let founds = size < wanted && answering_replicas >= replicas;
         if founds && !self.may_found_shard() {
             return Some(format!("slots, as the cluster has {size} of {wanted} shards"));
         }
-        self.forming.stage = Stage::Joining;
-        let answering = || self.others().filter(|&(key, _)| self.answers(key));
+        self.stage = Stage::Joining;
+        let answering = || cx.others().filter(|&(key, _)| cx.answers(key));
         let is_ahead = |&(key, node): &(NodeKey, &Node)| {
-            self.status_if_waiting(key).is_some_and(|status| {
-                status.promised.is_some() || (status.stage == Stage::Joining && node.id < self.my_id())
+            self.status_if_waiting(cx, key).is_some_and(|status| {
+                status.promised.is_some() || (status.stage == Stage::Joining && node.id < cx.my_id())
             })
         };
         let ahead = answering().find(is_ahead).map(|(_, node)| node.id);
         let picture: Picture = answering()
-            .map(|(key, node)| (node.id, node.replica_of(), self.status_if_waiting(key).is_some()))
+            .map(|(key, node)| (node.id, node.replica_of(), self.status_if_waiting(cx, key).is_some()))
             .collect();
-        if self.forming.picture.0 != picture {
-            self.forming.picture = (picture, self.ticks);
+        if self.picture.0 != picture {
+            self.picture = (picture, cx.ticks);
         }
         if let Some(id) = ahead {
             return Some(format!("node {id} to join first"));
         }
-        if self.ticks <= self.forming.picture.1 + SECOND {
+        if cx.ticks <= self.picture.1 + SECOND {
             return Some("answers from all nodes".to_owned());
         }
         if founds {
-            return self.ask_for_slots();
+            return self.ask_for_slots(cx);
         }
-        if size < wanted && known_replicas >= replicas && self.ticks <= self.forming.picture.1 + RETURN_TICKS
-        {
-            return Some(format!("a replica of node {} to come back", self.nodes[primary].id));
+        if size < wanted && known_replicas >= replicas && cx.ticks <= self.picture.1 + RETURN_TICKS {
+            return Some(format!("a replica of node {} to come back", cx.nodes[primary].id));
         }
-        let text = format!("This node joins the cluster as a replica of {}", self.nodes[primary].id);
-        self.log(LogLevel::Notice, text);
-        self.become_replica_of(primary);
-        self.todo.announce = true;
+        let text = format!("This node joins the cluster as a replica of {}", cx.nodes[primary].id);
+        cx.log(LogLevel::Notice, text);
+        cx.act(Action::Replicate(primary));
+        cx.todo.announce = true;
         None
     }
 
     /// Returns how many replicas of a primary answer, how many have an address, and whether the primary is in our zone and on our
     /// machine. Less is better.
-    fn rank_of_shard(&self, primary: NodeKey) -> (usize, usize, bool, bool) {
-        let replicas = self.nodes.replicas_of(primary).filter(|&(key, _)| self.answers(key)).count();
-        let (mine, theirs) = (self.my_place(), self.status_of(primary).map(|status| &status.place));
+    fn rank_of_shard(&self, cx: &View<'_>, primary: NodeKey) -> (usize, usize, bool, bool) {
+        let replicas = cx.nodes.replicas_of(primary).filter(|&(key, _)| cx.answers(key)).count();
+        let (mine, theirs) = (self.my_place(cx), self.status_of(cx, primary).map(|status| &status.place));
         // A primary that was replaced is in the shard, and becomes a replica when it is back.
         let is_member =
-            |node: &Node| node.replica_of() == Some(primary) || node.shard == self.nodes[primary].shard;
+            |node: &Node| node.replica_of() == Some(primary) || node.shard == cx.nodes[primary].shard;
         (
             replicas,
-            self.others()
-                .filter(|&(key, node)| key != primary && is_member(node) && !node.no_address)
-                .count(),
+            cx.others().filter(|&(key, node)| key != primary && is_member(node) && !node.no_address).count(),
             theirs.is_some_and(|place| place.zone == mine.zone),
             theirs.is_some_and(|place| place.machine == mine.machine),
         )
     }
 
+    /// Returns whether it is time for [`Self::forget_replaced`] and [`Self::links_to_meet_again`].
+    pub fn is_upkeep_due(&self, cx: &View<'_>) -> bool {
+        cx.settings.forms() && cx.ticks.is_multiple_of(SECOND)
+    }
+
     /// Forgets dead nodes without slots if the cluster has enough others, or if another node has their address.
-    pub(super) fn forget_replaced(&mut self, now_ms: u64) {
-        if self.state() != ClusterState::Ok {
+    pub fn forget_replaced(&mut self, cx: &mut Step<'_>, now_ms: u64) {
+        if cx.state != ClusterState::Ok {
             return;
         }
-        let is_alive = |key| key == self.myself || self.answers(key);
-        let placed = self.nodes.iter().filter(|&(key, _)| self.is_placed(key) && is_alive(key)).count();
-        let is_complete = placed >= self.size() * (1 + usize::from(self.settings.replicas));
-        let silence_ms = self.settings.node_timeout_ms.saturating_mul(DEAD_TIMEOUTS);
+        let is_alive = |key| key == cx.myself || cx.answers(key);
+        let placed = cx.nodes.iter().filter(|&(key, _)| cx.is_placed(key) && is_alive(key)).count();
+        let is_complete = placed >= cx.size() * (1 + usize::from(cx.settings.replicas));
+        let silence_ms = cx.settings.node_timeout_ms.saturating_mul(DEAD_TIMEOUTS);
         let is_replaced = |&(key, node): &(NodeKey, &Node)| {
             let is_dead = node.has_failed()
                 || (node.is_suspected() && now_ms.saturating_sub(node.ping_sent_ms) > silence_ms);
             // A node that has come back speaks before it is cleared.
-            let is_silent = now_ms.saturating_sub(node.data_received_ms) > self.settings.node_timeout_ms;
+            let is_silent = now_ms.saturating_sub(node.data_received_ms) > cx.settings.node_timeout_ms;
             let is_needed = !node.slots.is_empty()
-                || self.nodes.replicas_of(key).any(|(replica, _)| is_alive(replica))
-                || self
+                || cx.nodes.replicas_of(key).any(|(replica, _)| is_alive(replica))
+                || cx
                     .slots
                     .migrating_to
                     .values()
-                    .chain(self.slots.importing_from.values())
+                    .chain(cx.slots.importing_from.values())
                     .any(|&other| other == key);
             is_dead && is_silent && !is_needed && (is_complete || node.no_address)
         };
         let replaced: Vec<(NodeKey, NodeId)> =
-            self.others().filter(is_replaced).map(|(key, node)| (key, node.id)).collect();
+            cx.others().filter(is_replaced).map(|(key, node)| (key, node.id)).collect();
         for (key, id) in replaced {
-            self.log(
+            cx.log(
                 LogLevel::Notice,
                 format!("Node {id} is forgotten: it is dead, has no slots, and is replaced"),
             );
-            if self.forming.forgotten.len() == MAX_FORGOTTEN {
-                self.forming.forgotten.pop_front();
+            if self.forgotten.len() == MAX_FORGOTTEN {
+                self.forgotten.pop_front();
             }
-            self.forming.forgotten.push_back(id);
-            self.delete_node(key);
-            self.todo.membership();
+            self.forgotten.push_back(id);
+            cx.act(Action::Forget(key));
+            cx.todo.membership();
         }
     }
 
     /// Returns whether we have forgotten this node as replaced. Gossip brings it back only if it is alive.
-    pub(crate) fn was_replaced(&self, id: &NodeId) -> bool {
-        self.forming.forgotten.contains(id)
+    pub fn was_replaced(&self, id: &NodeId) -> bool {
+        self.forgotten.contains(id)
     }
 
-    /// Sends MEET to the nodes that answer our pings and send none, because they do not know us (rule 3).
+    /// Returns the links for a MEET: to nodes that answer our pings and send none, because they do not know us (rule 3).
     ///
     /// Such a node may as well have been reset, and be in another cluster. So a node that has a part sends MEET only if it is a
     /// replica that no node knows. Otherwise gossip tells the rest of it.
-    pub(super) fn meet_again(&mut self, now_ms: u64) {
-        let is_known = self.others().any(|(key, node)| node.inbound.is_some() && self.answers(key));
-        if !self.is_waiting() && (is_known || !self.me().is_replica()) {
-            return;
+    pub fn links_to_meet_again(&self, cx: &View<'_>, now_ms: u64) -> Vec<LinkId> {
+        let is_known = cx.others().any(|(key, node)| node.inbound.is_some() && cx.answers(key));
+        if !self.is_waiting(cx) && (is_known || !cx.me().is_replica()) {
+            return Vec::new();
         }
         let is_old = |link: &_| {
-            self.links.get(*link).is_some_and(|link| now_ms.abs_diff(link.created_ms) > LINK_BACK_MS)
+            cx.links.get(*link).is_some_and(|link| now_ms.abs_diff(link.created_ms) > LINK_BACK_MS)
         };
-        let one_way = self.others().filter(|&(key, node)| node.inbound.is_none() && self.answers(key));
-        for link in one_way.filter_map(|(_, node)| node.outbound).filter(is_old).collect::<Vec<_>>() {
-            self.heartbeat(now_ms, link, Body::Meet);
-        }
+        let one_way = cx.others().filter(|&(key, node)| node.inbound.is_none() && cx.answers(key));
+        one_way.filter_map(|(_, node)| node.outbound).filter(is_old).collect()
     }
 }

@@ -10,10 +10,11 @@
 use super::leader::{keep_minimum, Leader};
 use super::message::{Message, Standing};
 use super::record::{list, Record, Stage};
+use super::SyncCommit;
 use super::{Member, Part, Shard, HEARD};
-use crate::machine::{Cluster, TICK_MS};
-use crate::manual_failover::ManualFailover;
+use crate::machine::TICK_MS;
 use crate::replication::Promotion;
+use crate::step::{Action, Step, View};
 use crate::{LogLevel, NodeId};
 use canary::{is_planted, Bug};
 use std::sync::Arc;
@@ -50,215 +51,220 @@ pub(super) struct Successor {
     awaits: Option<u64>,
 }
 
-impl Cluster {
-    /// Makes this replica a primary: at once, or after a change of the record if its shard has one.
-    pub(crate) fn promote(&mut self, promotion: Promotion) {
-        if self.sync.shard.is_none() {
-            return self.lead(promotion);
+impl SyncCommit {
+    /// Makes this replica a primary: at once, or after a change of the record if its shard has one. `paused_at` is the final offset of a
+    /// primary that holds its writes.
+    pub fn promote(&mut self, cx: &mut Step<'_>, promotion: Promotion, paused_at: Option<u64>) {
+        if self.shard.is_none() {
+            return cx.act(Action::Lead(promotion));
         }
-        let paused_at = match self.manual {
-            ManualFailover::Wanted { target, .. } => target,
-            _ => None,
-        };
-        if !self.is_being_promoted() {
-            let until = Some(self.deadline());
-            self.stand(Candidacy { promotion: Some(promotion), paused_at, until, ..Candidacy::default() });
+        if !self.is_promoted(cx) {
+            let until = Some(self.deadline(cx));
+            self.stand(
+                cx,
+                Candidacy { promotion: Some(promotion), paused_at, until, ..Candidacy::default() },
+            );
         }
     }
 
-    /// Returns whether this replica is changing the record in order to lead, or waits for the end of a lease.
-    pub(crate) fn is_succeeding(&self) -> bool {
-        self.is_replica() && self.sync.shard.as_ref().is_some_and(|shard| !matches!(shard.part, Part::Idle))
+    /// Returns whether this node has a change or a term under way. A replica then is about to lead.
+    pub fn has_part(&self) -> bool {
+        self.shard.as_ref().is_some_and(|shard| !matches!(shard.part, Part::Idle))
+    }
+
+    /// Returns whether this node is about to become a primary. Unlike the view, this knows the changes of the present step.
+    pub(super) fn is_promoted(&self, cx: &View<'_>) -> bool {
+        cx.facts.is_told_to_lead || cx.is_replica() && self.has_part()
+    }
+
+    /// Returns whether a member has to take over from this node, whatever the offsets are.
+    pub fn must_make_way(&self, cx: &View<'_>) -> bool {
+        self.is_on() && self.own_copy(cx).is_some() && self.is_outsider(cx)
     }
 
     /// Returns the tick by which a change that begins now is given up.
-    pub(super) fn deadline(&self) -> u64 {
-        self.ticks + (self.settings.node_timeout_ms / TICK_MS * 2).max(MIN_PATIENCE)
+    pub(super) fn deadline(&self, cx: &View<'_>) -> u64 {
+        cx.ticks + (cx.settings.node_timeout_ms / TICK_MS * 2).max(MIN_PATIENCE)
     }
 
-    pub(super) fn stand(&mut self, candidacy: Candidacy) {
-        if let Some(shard) = &mut self.sync.shard {
+    pub(super) fn stand(&mut self, cx: &View<'_>, candidacy: Candidacy) {
+        if let Some(shard) = &mut self.shard {
             shard.proposer.give_up();
-            (shard.part, shard.next_try, shard.began_at) = (Part::Candidate(candidacy), 0, self.ticks);
+            (shard.part, shard.next_try, shard.began_at) = (Part::Candidate(candidacy), 0, cx.ticks);
         }
     }
 
     /// Ends this node's term, or its attempt to begin one.
-    pub(super) fn step_down(&mut self) {
-        if self.is_succeeding() {
+    pub(super) fn step_down(&mut self, cx: &mut Step<'_>) {
+        if cx.is_replica() && self.has_part() {
             // The votes are used up.
-            self.election = Default::default();
-            self.end_manual_failover();
+            cx.act(Action::EndElection);
+            cx.act(Action::EndManualFailover);
         }
-        let Some(shard) = &mut self.sync.shard else { return };
+        let Some(shard) = &mut self.shard else { return };
         shard.proposer.give_up();
         shard.told.clear();
         if let Part::Leader(leader) = std::mem::replace(&mut shard.part, Part::Idle) {
-            self.log(
+            cx.log(
                 LogLevel::Notice,
                 format!("Sync commit: this node no longer leads in term {}", leader.term),
             );
-            self.end_transfers();
+            self.end_transfers(cx);
             // The shell must not take a later `Off` for a reason to send the replies that it holds.
-            self.give_orders();
+            self.give_orders(cx);
         }
     }
 
     /// Takes the next step of this node's part, if one is due.
-    pub(super) fn review_part(&mut self) {
-        if self.came_back() && self.sync.is_on() && self.own_copy().is_some() && self.is_outsider() {
-            // A member takes over, whatever the offsets are.
-            self.end_succession();
-        }
-        let Some(shard) = self.sync.shard.as_mut() else { return };
+    pub fn review_part(&mut self, cx: &mut Step<'_>) {
+        let Some(shard) = self.shard.as_mut() else { return };
         if shard.term.is_some()
-            && self.nodes[self.myself].is_replica()
-            && shard.lease_ms < self.settings.sync_commit_lease_ms
+            && cx.nodes[cx.myself].is_replica()
+            && shard.lease_ms < cx.settings.sync_commit_lease_ms
         {
-            shard.lease_ms = self.settings.sync_commit_lease_ms;
-            self.todo.save_first();
+            shard.lease_ms = cx.settings.sync_commit_lease_ms;
+            cx.todo.save_first();
         }
-        let Some(shard) = self.sync.shard.as_ref().filter(|_| self.routing.started()) else { return };
-        let is_renamed = |own: Member| self.own_copy().is_some_and(|now| now != own);
+        let Some(shard) = self.shard.as_ref().filter(|_| cx.routing.started()) else { return };
+        let is_renamed = |own: Member| self.own_copy(cx).is_some_and(|now| now != own);
         match &shard.part {
-            Part::Idle if self.ticks >= shard.next_try && self.must_stand() => {
-                self.stand(Candidacy::default())
+            Part::Idle if cx.ticks >= shard.next_try && self.must_stand(cx) => {
+                self.stand(cx, Candidacy::default())
             }
-            Part::Candidate(candidacy) if candidacy.until.is_some_and(|until| self.ticks >= until) => {
-                self.log(
+            Part::Candidate(candidacy) if candidacy.until.is_some_and(|until| cx.ticks >= until) => {
+                cx.log(
                     LogLevel::Warning,
                     "Sync commit: no majority of the voters has answered in time".to_owned(),
                 );
-                self.step_down();
+                self.step_down(cx);
             }
             Part::Successor(Successor { own, .. }) | Part::Leader(Leader { own, .. }) if is_renamed(*own) => {
-                self.step_down()
+                self.step_down(cx)
             }
-            Part::Successor(_) => self.succeed(),
+            Part::Successor(_) => self.succeed(cx),
             _ => {}
         }
-        self.begin_change();
+        self.begin_change(cx);
     }
 
     /// Returns whether this node is a primary that needs a change of its own before it can serve, or can forget a draft.
-    fn must_stand(&self) -> bool {
-        let awaits_consent = self.is_founder() && self.objectors().next().is_some();
-        let may_change = !self.is_outsider() || self.is_vacant();
-        !self.is_replica() && may_change && !awaits_consent && !self.came_back()
+    fn must_stand(&self, cx: &View<'_>) -> bool {
+        let awaits_consent = self.is_founder(cx) && self.objectors(cx).next().is_some();
+        let may_change = !self.is_outsider(cx) || self.is_vacant(cx);
+        !cx.is_replica() && may_change && !awaits_consent && !cx.facts.came_back
     }
 
     /// Returns whether the record has no keys to keep, and no member is up. Then any copy is complete.
-    fn is_vacant(&self) -> bool {
-        self.sync.shard.as_ref().is_some_and(|shard| {
+    fn is_vacant(&self, cx: &View<'_>) -> bool {
+        self.shard.as_ref().is_some_and(|shard| {
             let heard_at = shard.live_member.map_or(0, |(_, tick)| tick);
-            self.ticks >= heard_at + HEARD && shard.known().holdings.kept().is_empty()
+            cx.ticks >= heard_at + HEARD && shard.known().holdings.kept().is_empty()
         })
     }
 
-    fn begin_change(&mut self) {
-        let Some(shard) = &self.sync.shard else { return };
+    fn begin_change(&mut self, cx: &mut Step<'_>) {
+        let Some(shard) = &self.shard else { return };
         let is_wanted = match &shard.part {
             Part::Candidate(_) => true,
             // A change that was cut short may have left a record that this leader does not want any more.
             Part::Leader(leader) => {
                 shard.proposer.last_number > leader.settled.ballot.number
-                    || self.sync.requests.wants_end()
+                    || self.requests.wants_end()
                     || self.transfers.wants_change()
-                    || leader.wants_change(self.settings.min_sync_replicas)
+                    || leader.wants_change(cx.settings.min_sync_replicas)
             }
             Part::Idle | Part::Successor(_) => false,
         };
         if !is_wanted
             || shard.proposer.is_changing()
-            || self.ticks < shard.next_try
-            || self.own_copy().is_none()
+            || cx.ticks < shard.next_try
+            || self.own_copy(cx).is_none()
         {
             return;
         }
-        let (id, ticks) = (self.my_id(), self.ticks);
-        let Some(shard) = &mut self.sync.shard else { return };
+        let (id, ticks) = (cx.my_id(), cx.ticks);
+        let Some(shard) = &mut self.shard else { return };
         shard.proposer.begin(id);
         (shard.began_at, shard.next_try) = (ticks, ticks + 1);
-        self.todo.save_first();
-        self.ask_voters();
+        cx.todo.save_first();
+        self.ask_voters(cx);
     }
 
     /// Sends the question of this round to the voters that have not answered.
-    pub(super) fn ask_voters(&mut self) {
+    pub(super) fn ask_voters(&mut self, cx: &mut Step<'_>) {
         if is_planted(Bug::VotersFromGossip) {
             let seen =
-                self.primaries().into_iter().filter(|primary| primary.answers).map(|primary| primary.id);
-            let seen = seen.chain([self.my_id()]).collect();
-            if let Some(shard) = &mut self.sync.shard {
+                self.primaries(cx).into_iter().filter(|primary| primary.answers).map(|primary| primary.id);
+            let seen = seen.chain([cx.my_id()]).collect();
+            if let Some(shard) = &mut self.shard {
                 (shard.proposer.known.voters, shard.proposer.known.next_voters) = (seen, Default::default());
             }
         }
-        let Some((message, voters)) = self.sync.shard.as_ref().and_then(|shard| shard.proposer.question())
-        else {
+        let Some((message, voters)) = self.shard.as_ref().and_then(|shard| shard.proposer.question()) else {
             return;
         };
-        voters.into_iter().for_each(|voter| self.send_sync(voter, &message));
+        voters.into_iter().for_each(|voter| self.send_sync(cx, voter, &message));
     }
 
     /// Takes a record of our shard that another node has told.
-    pub(super) fn learn_record(&mut self, record: Record) {
-        let is_foreign = record.ballot.node != self.my_id();
-        let Some(shard) = &mut self.sync.shard else { return };
+    pub(super) fn learn_record(&mut self, cx: &mut Step<'_>, record: Record) {
+        let is_foreign = record.ballot.node != cx.my_id();
+        let Some(shard) = &mut self.shard else { return };
         if !shard.proposer.learn(record) {
             return;
         }
-        self.todo.save_first();
+        cx.todo.save_first();
         // A replica that stands expects the record of its primary.
         let expects_it = matches!(shard.part, Part::Candidate(Candidacy { until: Some(_), .. }));
         if is_foreign && !expects_it {
-            shard.next_try = self.ticks + COURTESY;
+            shard.next_try = cx.ticks + COURTESY;
             if !matches!(shard.part, Part::Idle) {
-                self.step_down();
+                self.step_down(cx);
             }
         }
-        self.ask_voters();
+        self.ask_voters(cx);
     }
 
     /// Begins the second round, with what follows from the newest record.
-    pub(super) fn propose(&mut self) {
-        let Some(next) = self.next_record() else { return self.step_down() };
-        let may_lack_keys = self.is_outsider() && self.sync.leader().is_none();
-        let Some(returns) = (if may_lack_keys { self.returns_of_lost_imports() } else { Some(Vec::new()) })
+    pub(super) fn propose(&mut self, cx: &mut Step<'_>) {
+        let Some(next) = self.next_record(cx) else { return self.step_down(cx) };
+        let may_lack_keys = self.is_outsider(cx) && self.leader().is_none();
+        let Some(returns) = (if may_lack_keys { self.returns_of_lost_imports(cx) } else { Some(Vec::new()) })
         else {
             // The next tick begins another change.
-            return self.sync.shard.iter_mut().for_each(|shard| shard.proposer.give_up());
+            return self.shard.iter_mut().for_each(|shard| shard.proposer.give_up());
         };
-        let holdings = self.propose_holdings(&returns);
-        let Some(shard) = &mut self.sync.shard else { return };
+        let holdings = self.propose_holdings(cx, &returns);
+        let Some(shard) = &mut self.shard else { return };
         if let Part::Candidate(candidacy) = &mut shard.part {
             candidacy.is_first = shard.proposer.known.stage == Stage::Draft;
         }
-        shard.proposer.propose(Record { shard: self.nodes[self.myself].shard, holdings, ..next });
-        self.ask_voters();
+        shard.proposer.propose(Record { shard: cx.nodes[cx.myself].shard, holdings, ..next });
+        self.ask_voters(cx);
     }
 
     /// Derives the next record from the newest one. Returns `None` if this node may not change it.
-    fn next_record(&self) -> Option<Record> {
-        let shard = self.sync.shard.as_ref()?;
-        let (newest, min) = (shard.known(), self.settings.min_sync_replicas);
-        let own = self.sync.leader().map(|leader| leader.own).or(self.own_copy())?;
+    fn next_record(&self, cx: &View<'_>) -> Option<Record> {
+        let shard = self.shard.as_ref()?;
+        let (newest, min) = (shard.known(), cx.settings.min_sync_replicas);
+        let own = self.leader().map(|leader| leader.own).or(self.own_copy(cx))?;
         let accepts_loss = matches!(shard.part, Part::Candidate(candidacy)
-            if candidacy.accepts_loss || !newest.admits(own) && !self.is_replica() && self.is_vacant());
+            if candidacy.accepts_loss || !newest.admits(own) && !cx.is_replica() && self.is_vacant(cx));
         if !newest.admits(own) && !accepts_loss {
             return None;
         }
         let alone = || Record { stage: Stage::On, members: [own].into(), ..newest.clone() };
         Some(match (&shard.part, newest.stage) {
             (Part::Idle | Part::Successor(_), _) => return None,
-            (_, Stage::Draft) if self.is_founder() => alone(),
-            (Part::Leader(leader), Stage::On) if !self.sync.requests.wants_end() => {
+            (_, Stage::Draft) if self.is_founder(cx) => alone(),
+            (Part::Leader(leader), Stage::On) if !self.requests.wants_end() => {
                 leader.next_record(newest, min)
             }
             (Part::Candidate(_), Stage::On) if accepts_loss => alone(),
             (Part::Candidate(candidacy), Stage::On) => {
-                let failed = self.me().replica_of().filter(|_| candidacy.paused_at.is_none());
+                let failed = cx.me().replica_of().filter(|_| candidacy.paused_at.is_none());
                 let is_gone = |member: &Member| {
-                    member.node == own.node || failed.is_some_and(|key| self.nodes[key].id == member.node)
+                    member.node == own.node || failed.is_some_and(|key| cx.nodes[key].id == member.node)
                 };
                 let others = newest.members.iter().copied().filter(|&member| member != own);
                 let staying = others.clone().filter(|member| !is_gone(member));
@@ -269,19 +275,19 @@ impl Cluster {
     }
 
     /// Goes on after a change of this node has succeeded.
-    pub(super) fn settle(&mut self, record: Record) {
-        let version = self.sync.next_version();
-        let own = self.own_copy().filter(|own| record.members.contains(own));
-        let Some(shard) = &mut self.sync.shard else { return };
+    pub(super) fn settle(&mut self, cx: &mut Step<'_>, record: Record) {
+        let version = self.next_version();
+        let own = self.own_copy(cx).filter(|own| record.members.contains(own));
+        let Some(shard) = &mut self.shard else { return };
         shard.next_try = 0;
         match (&mut shard.part, own) {
             (part, _) if record.stage == Stage::Ending => {
                 let promotion =
                     if let Part::Candidate(candidacy) = part { candidacy.promotion } else { None };
                 *part = Part::Idle;
-                self.end_transfers();
-                self.end_everywhere(&record);
-                promotion.into_iter().for_each(|promotion| self.lead(promotion));
+                self.end_transfers(cx);
+                self.end_everywhere(cx, &record);
+                promotion.into_iter().for_each(|promotion| cx.act(Action::Lead(promotion)));
             }
             (Part::Leader(leader), _) => {
                 let has_other_members = leader.settled.members != record.members;
@@ -290,15 +296,15 @@ impl Cluster {
                 let former: Vec<NodeId> = leader.settled.all_voters().filter(is_former).collect();
                 let keep = Message::Keep(record.clone());
                 leader.settle(record, version);
-                self.todo.save_first();
+                cx.todo.save_first();
                 shard.told.clear();
                 if has_other_members {
-                    self.log_members();
+                    self.log_members(cx);
                 }
                 // A former voter may be waiting for this, before it stops.
-                former.into_iter().for_each(|voter| self.send_sync(voter, &keep));
-                self.tell_shard();
-                self.settle_transfers(holdings);
+                former.into_iter().for_each(|voter| self.send_sync(cx, voter, &keep));
+                self.tell_shard(cx);
+                self.settle_transfers(cx, holdings);
             }
             (Part::Candidate(candidacy), Some(own))
                 if shard.term.is_none_or(|term| term.number < record.ballot.number) =>
@@ -308,7 +314,7 @@ impl Cluster {
                 shard.term = Some(record.ballot);
                 // The shard goes on serving while the mode begins: no node has led it before.
                 match is_first {
-                    true => self.begin_term(record, own),
+                    true => self.begin_term(cx, record, own),
                     false => {
                         shard.part = Part::Successor(Successor {
                             record,
@@ -320,73 +326,71 @@ impl Cluster {
                     }
                 }
             }
-            _ => self.step_down(),
+            _ => self.step_down(cx),
         }
     }
 
     /// Rule 3: lets a successor lead when its link is ended and all leases are over.
-    fn succeed(&mut self) {
-        let (is_replica, is_told) = (self.is_replica(), self.is_told_to_lead());
-        let state = &mut self.sync;
-        let Some(Shard { part: Part::Successor(successor), .. }) = &mut state.shard else {
+    fn succeed(&mut self, cx: &mut Step<'_>) {
+        let (is_replica, is_told) = (cx.is_replica(), cx.facts.is_told_to_lead);
+        let Some(Shard { part: Part::Successor(successor), .. }) = &mut self.shard else {
             return;
         };
         // A primary that pauses has given up all leases, and this process has had bytes of it since.
-        let are_old_leases_over = self.ticks >= state.old_leases_end
+        let are_old_leases_over = cx.ticks >= self.old_leases_end
             || successor.paused_at.is_some()
             || is_planted(Bug::SuccessorSkipsWait);
-        let is_fenced = |version: &mut u64| state.report.version >= *version && state.report.is_fenced;
+        let is_fenced = |version: &mut u64| self.report.version >= *version && self.report.is_fenced;
         successor.awaits.take_if(|version| is_fenced(version) && are_old_leases_over);
         if successor.awaits.is_some() || is_told {
             return;
         }
         let (record, own) = (successor.record.clone(), successor.own);
         // A primary that has become a replica meanwhile has no slots to inherit.
-        let has_primary =
-            self.nodes[self.myself].replica_of().is_some_and(|key| self.nodes[key].is_primary());
+        let has_primary = cx.nodes[cx.myself].replica_of().is_some_and(|key| cx.nodes[key].is_primary());
         match successor.promotion.take().filter(|_| has_primary) {
-            _ if !is_replica => self.begin_term(record, own),
-            Some(promotion) => self.lead(promotion),
-            None => self.step_down(),
+            _ if !is_replica => self.begin_term(cx, record, own),
+            Some(promotion) => cx.act(Action::Lead(promotion)),
+            None => self.step_down(cx),
         }
     }
 
-    fn begin_term(&mut self, record: Record, own: Member) {
-        let (version, term) = (self.sync.next_version(), record.ballot.number);
-        self.begin_transfers(&record);
-        let Some(shard) = &mut self.sync.shard else { return };
+    fn begin_term(&mut self, cx: &mut Step<'_>, record: Record, own: Member) {
+        let (version, term) = (self.next_version(), record.ballot.number);
+        self.begin_transfers(cx, &record);
+        let Some(shard) = &mut self.shard else { return };
         shard.part = Part::Leader(Leader::new(record, own, version));
         shard.told.clear();
         shard.consents.clear();
         shard.outsiders.clear();
-        (shard.lease_ms, shard.resigned_at, shard.term_save) = (0, None, self.saves.asked + 1);
-        self.todo.save_first();
-        self.log(LogLevel::Notice, format!("Sync commit: this node leads in term {term}"));
-        self.log_members();
+        (shard.lease_ms, shard.resigned_at, shard.term_save) = (0, None, cx.saves.asked + 1);
+        cx.todo.save_first();
+        cx.log(LogLevel::Notice, format!("Sync commit: this node leads in term {term}"));
+        self.log_members(cx);
     }
 
     /// Ends the mode, and tells all nodes: each of them may have been a voter.
-    pub(super) fn end_everywhere(&mut self, record: &Record) {
-        self.end_record(record);
+    pub(super) fn end_everywhere(&mut self, cx: &mut Step<'_>, record: &Record) {
+        self.end_record(cx, record);
         let tell = Message::Tell(record.ended(), Standing::Voter);
-        let nodes: Vec<NodeId> = self.others().map(|(_, node)| node.id).collect();
-        nodes.into_iter().for_each(|id| self.send_sync(id, &tell));
+        let nodes: Vec<NodeId> = cx.others().map(|(_, node)| node.id).collect();
+        nodes.into_iter().for_each(|id| self.send_sync(cx, id, &tell));
     }
 
     /// Notes that the mode has ended in the shard that had this record.
-    pub(super) fn end_record(&mut self, record: &Record) {
-        self.sync.votes.end(record);
-        self.save_votes();
-        if self.sync.known().is_some_and(|known| known.name == record.name) {
-            self.forget_record();
-            self.log(LogLevel::Notice, "Sync commit is off in this shard".to_owned());
+    pub(super) fn end_record(&mut self, cx: &mut Step<'_>, record: &Record) {
+        self.votes.end(record);
+        self.save_votes(cx);
+        if self.known().is_some_and(|known| known.name == record.name) {
+            self.forget_record(cx);
+            cx.log(LogLevel::Notice, "Sync commit is off in this shard".to_owned());
         }
     }
 
-    fn log_members(&mut self) {
-        if let Some(record) = self.sync.known() {
+    fn log_members(&mut self, cx: &mut Step<'_>) {
+        if let Some(record) = self.known() {
             let nodes = list(record.members.iter().map(|member| member.node));
-            self.log(LogLevel::Notice, format!("Sync commit: the in-sync set is {nodes}"));
+            cx.log(LogLevel::Notice, format!("Sync commit: the in-sync set is {nodes}"));
         }
     }
 }

@@ -35,11 +35,12 @@ pub(crate) use target::Admission;
 
 use super::holdings::{Deal, Holdings, Party, Wish, MOST_DEALS};
 use super::record::Record;
+use super::SyncCommit;
 use super::{Part, Shard};
-use crate::machine::Cluster;
 use crate::nodes::NodeKey;
 use crate::protocols::ModuleMessage;
-use crate::{LogLevel, NodeId, Output};
+use crate::step::{Action, Step, View};
+use crate::{NodeId, Output};
 use canary::{is_planted, Bug};
 use inquiry::Inquiry;
 use message::{Kind, NO_RECORD};
@@ -60,7 +61,7 @@ const LONG: u64 = 20;
 const REMEMBERED: usize = 16;
 
 #[derive(Debug, Default)]
-pub(crate) struct Transfers {
+pub(super) struct Transfers {
     /// What this node knows while it leads.
     lead: Option<Lead>,
     /// Slots that an operator has added, and that the record may lack.
@@ -130,12 +131,12 @@ impl Transfers {
     }
 }
 
-impl Cluster {
+impl SyncCommit {
     /// Returns the holdings for the record that this node proposes, with these further wishes.
-    pub(super) fn propose_holdings(&mut self, wishes: &[Wish]) -> Arc<Holdings> {
-        let mut next = match self.sync.known().filter(|_| self.sync.is_on()) {
+    pub(super) fn propose_holdings(&mut self, cx: &View<'_>, wishes: &[Wish]) -> Arc<Holdings> {
+        let mut next = match self.known().filter(|_| self.is_on()) {
             Some(newest) => (*newest.holdings).clone(),
-            None => Holdings { slots: self.me().slots.clone(), ..Holdings::default() },
+            None => Holdings { slots: cx.me().slots.clone(), ..Holdings::default() },
         };
         wishes.iter().for_each(|wish| next.apply(wish));
         let mut added = self.transfers.added.clone();
@@ -149,80 +150,82 @@ impl Cluster {
     }
 
     /// Notes that this primary begins to lead, with the record of its first change.
-    pub(super) fn begin_transfers(&mut self, record: &Record) {
+    pub(super) fn begin_transfers(&mut self, cx: &mut Step<'_>, record: &Record) {
         let (holdings, wishes, ages) = (Arc::clone(&record.holdings), Vec::new(), BTreeMap::new());
         let party = Party { record: record.name, shard: record.shard };
-        let mut kept = holdings.kept();
-        let strays = Strays::new(SlotSet::new(), self.sync.next_version());
+        let strays = Strays::new(SlotSet::new(), self.next_version());
         self.transfers.lead = Some(Lead { party, holdings, wishes, proposed: 0, ages, heir: None, strays });
-        self.match_table();
-        // Rule 5.
-        kept.union_with(&self.me().slots);
-        let mut moved = self.atomic_slots.slots().clone();
+        self.match_table(cx);
+        cx.act(Action::SortOutKeys);
+    }
+
+    /// Rule 5, once the table agrees with the record. `moved` are the slots of recent atomic migrations.
+    pub fn sort_out_keys(&mut self, cx: &mut Step<'_>, moved: &SlotSet) {
+        let Some(lead) = &mut self.transfers.lead else { return };
+        let (mut kept, mut moved) = (lead.holdings.kept(), moved.clone());
+        kept.union_with(&cx.me().slots);
         moved.difference_with(&kept);
-        let has_left = |slot: Slot| self.slots.owner(slot).is_some() && !moved.contains(slot);
+        let has_left = |slot: Slot| cx.slots.owner(slot).is_some() && !moved.contains(slot);
         let copies: SlotSet = Slot::all().filter(|&slot| !kept.contains(slot) && has_left(slot)).collect();
-        if let Some(lead) = &mut self.transfers.lead {
-            lead.strays.slots = moved;
-        }
-        self.stage(Output::DropKeys(Box::new(copies)));
+        lead.strays.slots = moved;
+        cx.stage(Output::DropKeys(Box::new(copies)));
     }
 
     /// Notes that a later change of this leader has succeeded.
-    pub(super) fn settle_transfers(&mut self, holdings: Arc<Holdings>) {
+    pub(super) fn settle_transfers(&mut self, cx: &mut Step<'_>, holdings: Arc<Holdings>) {
         let Some(lead) = &mut self.transfers.lead else { return };
         let before = std::mem::replace(&mut lead.holdings, Arc::clone(&holdings));
         let fulfilled: Vec<Wish> = lead.wishes.drain(..std::mem::take(&mut lead.proposed)).collect();
         for wish in fulfilled {
             match wish {
-                Wish::Give(deal, _) => self.note_given(deal),
-                Wish::Take(deal, _) => self.note_taken(deal),
+                Wish::Give(deal, _) => self.note_given(cx, deal),
+                Wish::Take(deal, _) => self.note_taken(cx, deal),
                 Wish::Refuse(deal) if !holdings.receipts.contains(&deal) => {
-                    self.tell_other_shard(Kind::Refused, deal)
+                    self.tell_other_shard(cx, Kind::Refused, deal)
                 }
-                Wish::Close(deal) => self.note_closed(deal),
+                Wish::Close(deal) => self.note_closed(cx, deal),
                 _ => {}
             }
         }
         for (deal, slots) in before.gifts.iter().filter(|(deal, _)| holdings.gift(*deal).is_none()) {
-            self.note_gift_ended(*deal, slots, &holdings);
+            self.note_gift_ended(cx, *deal, slots, &holdings);
         }
-        self.match_table();
+        self.match_table(cx);
     }
 
     /// Notes that this node does not lead, if it did. Its successor ends the hand-overs.
-    pub(super) fn end_transfers(&mut self) {
+    pub(super) fn end_transfers(&mut self, cx: &mut Step<'_>) {
         if self.transfers.lead.take().is_some() {
             self.transfers.inquiries.clear();
-            self.end_exports();
-            self.end_imports();
-            self.todo.routing = true;
+            self.end_exports(cx);
+            self.end_imports(cx);
+            cx.todo.routing = true;
         }
     }
 
     /// Notes that an operator has given this node slots that had no owner.
-    pub(crate) fn note_added_slots(&mut self, slots: &SlotSet) {
-        if self.sync.has_record() {
+    pub fn note_added_slots(&mut self, slots: &SlotSet) {
+        if self.has_record() {
             self.transfers.added.union_with(slots);
             self.transfers.wish(Wish::Confirm);
         }
     }
 
     /// Returns the slots of this leader's table that it must not serve (rule 1), except for those whose commands wait.
-    pub(crate) fn unheld_slots(&self) -> SlotSet {
+    pub fn unheld_slots(&self, cx: &View<'_>) -> SlotSet {
         let mut slots =
-            if self.transfers.lead.is_some() { self.me().slots.clone() } else { return SlotSet::new() };
+            if self.transfers.lead.is_some() { cx.me().slots.clone() } else { return SlotSet::new() };
         slots.difference_with(&self.transfers.own_slots());
-        slots.difference_with(&self.paused_slots());
+        slots.difference_with(&self.paused_slots(cx));
         slots
     }
 
     /// Returns what a hand-over has been waiting for, if that has taken long.
-    pub(super) fn why_transfer_waits(&self) -> Option<String> {
+    pub(super) fn why_transfer_waits(&self, cx: &View<'_>) -> Option<String> {
         let lead = self.transfers.lead.as_ref()?;
         let is_old = |deal: &Deal| lead.ages.get(&deal.job).is_some_and(|&age| age >= LONG);
         let deal = lead.holdings.deals().find(is_old)?;
-        let advice = match self.is_orphaned(deal) {
+        let advice = match self.is_orphaned(cx, deal) {
             true => " No copy of its in-sync set is up. If all are lost, CLUSTER SYNC ACCEPT-LOSS keeps the best copy that is left.",
             false => "",
         };
@@ -243,21 +246,21 @@ impl Cluster {
 
     /// Returns whether the record of this primary has slots or hand-overs, or may have. Then the node stays in its shard,
     /// whatever its table says.
-    pub(crate) fn is_bound_by_record(&self) -> bool {
+    pub fn is_bound_by_record(&self) -> bool {
         let is_bound = |shard: &Shard| {
             matches!(shard.part, Part::Candidate(_) | Part::Successor(_))
                 || *shard.known().holdings != Holdings::default()
         };
-        self.transfers.is_busy() || self.sync.shard.as_ref().is_some_and(is_bound)
+        self.transfers.is_busy() || self.shard.as_ref().is_some_and(is_bound)
     }
 
     /// Repeats what has no answer, and ends what has taken too long. Called at each tick.
-    pub(crate) fn tick_transfers(&mut self) {
-        self.tick_exports();
-        self.tick_imports();
-        self.tick_inquiries();
-        self.tick_strays();
-        let (ticks, Some(lead)) = (self.ticks, &mut self.transfers.lead) else { return };
+    pub fn tick_transfers(&mut self, cx: &mut Step<'_>) {
+        self.tick_exports(cx);
+        self.tick_imports(cx);
+        self.tick_inquiries(cx);
+        self.tick_strays(cx);
+        let (ticks, Some(lead)) = (cx.ticks, &mut self.transfers.lead) else { return };
         let holdings = Arc::clone(&lead.holdings);
         let aged = |deal: Deal| (deal.job, lead.ages.get(&deal.job).map_or(0, |age| age + 1));
         lead.ages = holdings.deals().map(aged).collect();
@@ -265,35 +268,37 @@ impl Cluster {
         for deal in holdings.deals().filter(is_due).collect::<Vec<_>>() {
             match holdings.gift(deal) {
                 Some(_) if is_planted(Bug::TakesBackUnasked) => self.transfers.wish(Wish::TakeBack(deal)),
-                Some(_) => self.tell_other_shard(Kind::Given, deal),
+                Some(_) => self.tell_other_shard(cx, Kind::Given, deal),
                 // The source would delete the keys that it is to serve again.
                 None if holdings.is_returned(deal.reverse()) => {}
-                None => self.tell_other_shard(Kind::Taken, deal),
+                None => self.tell_other_shard(cx, Kind::Taken, deal),
             }
         }
         // Rule 4.
-        if ticks.is_multiple_of(REPEAT) && !self.owns_all(&self.transfers.own_slots()) {
+        if ticks.is_multiple_of(REPEAT) && !cx.owns_all(&self.transfers.own_slots()) {
             self.transfers.wish(Wish::Confirm);
         }
-        self.follow_heir();
+        self.follow_heir(cx);
     }
 
     /// Handles the message of another node.
-    pub(crate) fn receive_transfer(&mut self, sender: NodeKey, message: Message) {
+    pub fn receive_transfer(&mut self, cx: &mut Step<'_>, sender: NodeKey, message: Message) {
         let deal = Deal { job: message.job, other: message.from };
         // What a leader with many wishes ignores is repeated.
         let listens = |lead: &&Lead| lead.party.record == message.to.record && lead.wishes.len() < MOST_DEALS;
         let holdings = self.transfers.lead.as_ref().filter(listens).map(|lead| Arc::clone(&lead.holdings));
         match (message.kind, holdings) {
-            (Kind::Expected, _) => self.receive_expected(sender, message),
-            (Kind::Offered, _) => self.receive_offered(message),
+            (Kind::Expected, _) => self.receive_expected(cx, sender, message),
+            (Kind::Offered, _) => self.receive_offered(cx, message),
             // The inquiry about our own gift tells which slots are returned.
             (Kind::Given, Some(holdings)) if holdings.gift(deal.reverse()).is_some() => {}
-            (Kind::Given, Some(holdings)) if !holdings.receipts.contains(&deal) => self.receive_given(deal),
-            (Kind::Taken, _) if self.transfers.closed.contains(&deal) => {
-                self.tell_node(sender, message.answer(Kind::Closed))
+            (Kind::Given, Some(holdings)) if !holdings.receipts.contains(&deal) => {
+                self.receive_given(cx, deal)
             }
-            (Kind::Taken, Some(holdings)) => self.receive_taken(sender, deal, holdings.gift(deal)),
+            (Kind::Taken, _) if self.transfers.closed.contains(&deal) => {
+                self.tell_node(cx, sender, message.answer(Kind::Closed))
+            }
+            (Kind::Taken, Some(holdings)) => self.receive_taken(cx, sender, deal, holdings.gift(deal)),
             (Kind::Refused, Some(holdings)) if holdings.gift(deal).is_some() => {
                 self.transfers.wish(Wish::TakeBack(deal))
             }
@@ -305,53 +310,48 @@ impl Cluster {
     }
 
     /// Makes the table of slots agree with the record of a change that has just succeeded (rule 4).
-    fn match_table(&mut self) {
+    fn match_table(&mut self, cx: &mut Step<'_>) {
         let Some(lead) = &self.transfers.lead else { return };
-        let (mut surplus, mut missing) = (self.me().slots.clone(), self.transfers.own_slots());
+        let (mut surplus, mut missing) = (cx.me().slots.clone(), self.transfers.own_slots());
         let kept = lead.holdings.kept();
         self.transfers.added.difference_with(&kept);
         surplus.difference_with(&kept);
         surplus.difference_with(&self.transfers.added);
-        missing.difference_with(&self.me().slots);
+        missing.difference_with(&cx.me().slots);
         if !surplus.is_empty() {
-            surplus.iter().for_each(|slot| self.release_slot(slot));
-            self.todo.membership();
-            self.todo.announce = true;
+            cx.act(Action::Assign(Box::new(surplus), None));
+            cx.todo.membership();
+            cx.todo.announce = true;
         }
         if !missing.is_empty() {
-            self.seize_slots(&missing);
-            let (count, epoch) = (missing.len(), self.my_config_epoch());
-            self.log(
-                LogLevel::Notice,
-                format!("Claiming {count} slot(s) of this shard's record. configEpoch set to {epoch}"),
-            );
+            cx.act(Action::Claim(Box::new(missing)));
         }
         if !self.transfers.added.is_empty() {
             self.transfers.wish(Wish::Confirm);
         }
-        self.todo.routing = true;
+        cx.todo.routing = true;
     }
 
     /// Returns this node's shard. Only a leader names its record.
-    fn party(&self) -> Party {
+    fn party(&self, cx: &View<'_>) -> Party {
         self.transfers
             .lead
             .as_ref()
-            .map_or(Party { record: NO_RECORD, shard: self.me().shard }, |lead| lead.party)
+            .map_or(Party { record: NO_RECORD, shard: cx.me().shard }, |lead| lead.party)
     }
 
     /// Sends a message to all nodes of the other shard, of which the leader answers. A shard that has given away its last
     /// slots may have dissolved, so a message for an unknown one goes to all nodes.
-    fn tell_other_shard(&mut self, kind: Kind, deal: Deal) {
-        let message = Message { kind, job: deal.job, from: self.party(), to: deal.other };
-        let is_known = self.others().any(|(_, node)| node.shard == deal.other.shard);
-        let nodes = self.others().filter(|(_, node)| node.shard == deal.other.shard || !is_known);
+    fn tell_other_shard(&mut self, cx: &mut Step<'_>, kind: Kind, deal: Deal) {
+        let message = Message { kind, job: deal.job, from: self.party(cx), to: deal.other };
+        let is_known = cx.others().any(|(_, node)| node.shard == deal.other.shard);
+        let nodes = cx.others().filter(|(_, node)| node.shard == deal.other.shard || !is_known);
         for key in nodes.map(|(key, _)| key).collect::<Vec<_>>() {
-            self.tell_node(key, message);
+            self.tell_node(cx, key, message);
         }
     }
 
-    fn tell_node(&mut self, key: NodeKey, message: Message) {
-        self.send_waiting(key, ModuleMessage::Transfer(message), false);
+    fn tell_node(&mut self, cx: &mut Step<'_>, key: NodeKey, message: Message) {
+        cx.send(key, ModuleMessage::Transfer(message), false);
     }
 }

@@ -15,21 +15,22 @@
 
 use super::inquiry::Inquiry;
 use super::REPEAT;
-use crate::machine::Cluster;
 use crate::nodes::{Health, NodeKey};
+use crate::step::{Step, View};
 use crate::sync::holdings::{Deal, Holdings, Party, Wish};
 use crate::sync::message::{Message, Standing};
 use crate::sync::record::{Record, Stage};
+use crate::sync::SyncCommit;
 use crate::{LogLevel, NodeId};
 use std::sync::Arc;
 
 /// For how many ticks ACCEPT-LOSS tries to change the other record, before it ends the hand-overs without that.
 const FENCE_TICKS: u64 = 30;
 
-impl Cluster {
+impl SyncCommit {
     /// Asks about the shards whose hand-overs wait, and fences those without a member. Called at each tick.
-    pub(super) fn tick_inquiries(&mut self) {
-        let (ticks, awaited) = (self.ticks, self.awaited_shards());
+    pub(super) fn tick_inquiries(&mut self, cx: &mut Step<'_>) {
+        let (ticks, awaited) = (cx.ticks, self.awaited_shards(cx));
         self.transfers.inquiries.retain(|name, _| awaited.iter().any(|party| party.record == *name));
         for party in awaited {
             self.transfers.inquiries.entry(party.record).or_insert_with(|| Inquiry::new(party, ticks));
@@ -39,16 +40,21 @@ impl Cluster {
             inquiry.handle_tick(ticks);
             if inquiry.accepted_at.take_if(|tick| ticks >= *tick + FENCE_TICKS).is_some() {
                 let party = inquiry.party;
-                self.end_deals_alone(party);
+                self.end_deals_alone(cx, party);
             } else if (ticks - inquiry.since).is_multiple_of(REPEAT) {
-                self.query_other_shard(name);
-                self.fence(name);
+                self.query_other_shard(cx, name);
+                self.fence(cx, name);
             }
         }
     }
 
     /// Takes a message of sync commit, if it is about the record of a shard that this node asks about.
-    pub(in crate::sync) fn note_for_inquiry(&mut self, sender: NodeKey, message: &Message) {
+    pub(in crate::sync) fn note_for_inquiry(
+        &mut self,
+        cx: &mut Step<'_>,
+        sender: NodeKey,
+        message: &Message,
+    ) {
         let name = match message {
             Message::Tell(record, _) => record.name,
             Message::Promise { name, .. }
@@ -57,25 +63,25 @@ impl Cluster {
             | Message::Intact { name, .. } => *name,
             _ => return,
         };
-        let (from, ticks) = (self.nodes[sender].id, self.ticks);
+        let (from, ticks) = (cx.nodes[sender].id, cx.ticks);
         let Some(inquiry) = self.transfers.inquiries.get_mut(&name) else { return };
         match (message, &mut inquiry.proposer) {
             (Message::Tell(record, standing), _) => {
                 inquiry.handle_tell(from, record.clone(), *standing, ticks);
                 if matches!(standing, Standing::Leader(_)) || record.stage == Stage::Ended {
                     self.reclaim_returned(record);
-                    self.review_asked_imports(record, Some(sender));
+                    self.review_asked_imports(cx, record, Some(sender));
                 }
             }
             (Message::Intact { job, .. }, _) => inquiry.handle_intact(from, *job, ticks),
             (Message::Promise { ballot, record, .. }, Some(proposer)) => {
                 record.iter().for_each(|record| _ = proposer.learn(record.clone()));
                 if proposer.handle_promise(from, *ballot) {
-                    self.propose_fence(name);
+                    self.propose_fence(cx, name);
                 }
             }
             (Message::Stored { ballot, .. }, Some(proposer)) => {
-                proposer.handle_stored(from, *ballot).iter().for_each(|record| self.conclude(record))
+                proposer.handle_stored(from, *ballot).iter().for_each(|record| self.conclude(cx, record))
             }
             (Message::Refused { promised, .. }, Some(proposer)) => _ = proposer.handle_refused(*promised),
             _ => {}
@@ -83,91 +89,91 @@ impl Cluster {
     }
 
     /// Tells a node that asks for our record which imports this copy has, if it is no member.
-    pub(in crate::sync) fn tell_intact_imports(&mut self, asker: NodeKey, name: u64) {
-        if self.is_outsider() && self.own_copy().is_some() && self.nodes[asker].shard != self.me().shard {
-            for job in self.sync.marks.passed_by(self.replication.offset).collect::<Vec<_>>() {
-                self.send_sync(self.nodes[asker].id, &Message::Intact { name, job });
+    pub(in crate::sync) fn tell_intact_imports(&mut self, cx: &mut Step<'_>, asker: NodeKey, name: u64) {
+        if self.is_outsider(cx) && self.own_copy(cx).is_some() && cx.nodes[asker].shard != cx.me().shard {
+            for job in self.marks.passed_by(cx.facts.offset).collect::<Vec<_>>() {
+                self.send_sync(cx, cx.nodes[asker].id, &Message::Intact { name, job });
             }
         }
     }
 
     /// Returns whether no member of the other shard of a hand-over is up.
-    pub(super) fn is_orphaned(&self, deal: Deal) -> bool {
+    pub(super) fn is_orphaned(&self, cx: &View<'_>, deal: Deal) -> bool {
         let inquiry = self.transfers.inquiries.get(&deal.other.record);
-        inquiry.is_some_and(|inquiry| inquiry.is_orphaned(&self.nodes, self.ticks))
+        inquiry.is_some_and(|inquiry| inquiry.is_orphaned(cx.nodes, cx.ticks))
     }
 
     /// CLUSTER SYNC ACCEPT-LOSS on a leader: ends the hand-overs with shards that have no member up. Returns whether there are any.
-    pub(in crate::sync) fn give_up_deals(&mut self) -> bool {
+    pub(in crate::sync) fn give_up_deals(&mut self, cx: &mut Step<'_>) -> bool {
         let Some(lead) = &self.transfers.lead else { return false };
-        let deals: Vec<Deal> = lead.holdings.deals().filter(|&deal| self.is_orphaned(deal)).collect();
+        let deals: Vec<Deal> = lead.holdings.deals().filter(|&deal| self.is_orphaned(cx, deal)).collect();
         let mut heirs: Vec<(u64, NodeId)> = Vec::new();
         for deal in &deals {
             let copies = self.transfers.inquiries[&deal.other.record].intact_copies(deal.job);
-            let best = copies.filter_map(|id| self.nodes.find(&id)).max_by_key(|&key| self.nodes[key].offset);
-            heirs.extend(best.map(|key| (deal.other.record, self.nodes[key].id)));
+            let best = copies.filter_map(|id| cx.nodes.find(&id)).max_by_key(|&key| cx.nodes[key].offset);
+            heirs.extend(best.map(|key| (deal.other.record, cx.nodes[key].id)));
         }
         for &Deal { other: Party { record: name, shard }, .. } in &deals {
             let how = match heirs.iter().find(|(record, _)| *record == name) {
                 Some(&(_, heir)) => {
-                    self.send_sync(heir, &Message::AcceptLoss { name });
+                    self.send_sync(cx, heir, &Message::AcceptLoss { name });
                     format!("node {heir} has the newest copy, and is asked to lead")
                 }
                 None => {
                     let inquiry = self.transfers.inquiries.get_mut(&name).expect("it has no member up");
-                    inquiry.accepted_at.get_or_insert(self.ticks);
+                    inquiry.accepted_at.get_or_insert(cx.ticks);
                     inquiry.next_try = 0;
-                    self.fence(name);
+                    self.fence(cx, name);
                     "this shard's copy is kept".to_owned()
                 }
             };
             let text = format!("Sync commit: ending a hand-over with shard {shard} (user request): {how}.");
-            self.log(LogLevel::Warning, text);
+            cx.log(LogLevel::Warning, text);
         }
         !deals.is_empty()
     }
 
     /// Rule 1: returns the wishes with which this copy, which may lack anything, becomes the only member. Returns `None` while
     /// the records of the sources are not known.
-    pub(in crate::sync) fn returns_of_lost_imports(&self) -> Option<Vec<Wish>> {
-        let has_keys = |job| self.sync.marks.passed_by(self.replication.offset).any(|passed| passed == job);
+    pub(in crate::sync) fn returns_of_lost_imports(&self, cx: &View<'_>) -> Option<Vec<Wish>> {
+        let has_keys = |job| self.marks.passed_by(cx.facts.offset).any(|passed| passed == job);
         let mut wishes = Vec::new();
-        for &deal in self.sync.known()?.holdings.receipts.iter().filter(|deal| !has_keys(deal.job)) {
+        for &deal in self.known()?.holdings.receipts.iter().filter(|deal| !has_keys(deal.job)) {
             let inquiry = self.transfers.inquiries.get(&deal.other.record);
-            let theirs = inquiry.filter(|inquiry| inquiry.is_informed(self.ticks))?.known();
+            let theirs = inquiry.filter(|inquiry| inquiry.is_informed(cx.ticks))?.known();
             let gift = theirs.and_then(|theirs| theirs.holdings.gift(theirs.holdings.deal_of(deal.job)?));
             wishes.extend(gift.map(|slots| Wish::Return(deal, Box::new(slots.clone()))));
         }
         Some(wishes)
     }
 
-    fn awaited_shards(&self) -> Vec<Party> {
-        let deals: Vec<Deal> = match (&self.transfers.lead, self.sync.known()) {
+    fn awaited_shards(&self, cx: &View<'_>) -> Vec<Party> {
+        let deals: Vec<Deal> = match (&self.transfers.lead, self.known()) {
             (Some(lead), _) => {
                 let is_old = |deal: &Deal| lead.ages.get(&deal.job).is_some_and(|&age| age >= REPEAT);
-                lead.holdings.deals().filter(is_old).chain(self.unanswered_imports()).collect()
+                lead.holdings.deals().filter(is_old).chain(self.unanswered_imports(cx)).collect()
             }
-            (None, Some(record)) if self.is_outsider() => record.holdings.receipts.clone(),
+            (None, Some(record)) if self.is_outsider(cx) => record.holdings.receipts.clone(),
             (None, _) => Vec::new(),
         };
         deals.iter().map(|deal| deal.other).collect()
     }
 
-    fn query_other_shard(&mut self, name: u64) {
+    fn query_other_shard(&mut self, cx: &mut Step<'_>, name: u64) {
         let Some(inquiry) = self.transfers.inquiries.get(&name) else { return };
         let voters: Vec<NodeId> = inquiry.known().into_iter().flat_map(Record::all_voters).collect();
-        let asked = self.nodes.iter().filter(|(_, node)| {
+        let asked = cx.nodes.iter().filter(|(_, node)| {
             node.shard == inquiry.party.shard
                 || voters.contains(&node.id)
                 || voters.is_empty() && node.is_primary()
         });
         for id in asked.map(|(_, node)| node.id).collect::<Vec<_>>() {
-            self.send_sync(id, &Message::Query { name });
+            self.send_sync(cx, id, &Message::Query { name });
         }
     }
 
     /// Begins or repeats the change of a record that has no member up, if a hand-over can end by that.
-    fn fence(&mut self, name: u64) {
+    fn fence(&mut self, cx: &mut Step<'_>, name: u64) {
         let (Some(lead), Some(inquiry)) = (&self.transfers.lead, self.transfers.inquiries.get(&name)) else {
             return;
         };
@@ -180,12 +186,11 @@ impl Cluster {
             Some(_) => theirs.deal_of(deal.job).is_none() || has_gift(deal.reverse().job),
             None => ours.gift(deal.reverse()).is_none(),
         };
-        let deals = ours.deals().chain(self.unanswered_imports()).filter(|deal| deal.other.record == name);
+        let deals = ours.deals().chain(self.unanswered_imports(cx)).filter(|deal| deal.other.record == name);
         let deals: Vec<Deal> = deals.collect();
-        let is_due = deals.iter().any(can_end) && inquiry.is_orphaned(&self.nodes, self.ticks);
-        let (id, ticks) = (self.my_id(), self.ticks);
-        let (Some(inquiry), Some(shard)) = (self.transfers.inquiries.get_mut(&name), &mut self.sync.shard)
-        else {
+        let is_due = deals.iter().any(can_end) && inquiry.is_orphaned(cx.nodes, cx.ticks);
+        let (id, ticks) = (cx.my_id(), cx.ticks);
+        let (Some(inquiry), Some(shard)) = (self.transfers.inquiries.get_mut(&name), &mut self.shard) else {
             return;
         };
         let Some(proposer) = &mut inquiry.proposer else { return };
@@ -198,20 +203,20 @@ impl Cluster {
             proposer.begin(id);
             shard.proposer.last_number = proposer.last_number;
             (inquiry.fenced, inquiry.next_try) = (deals, ticks + 2 * REPEAT);
-            self.todo.save_first();
+            cx.todo.save_first();
         }
-        self.ask_other_voters(name);
+        self.ask_other_voters(cx, name);
     }
 
-    fn ask_other_voters(&mut self, name: u64) {
+    fn ask_other_voters(&mut self, cx: &mut Step<'_>, name: u64) {
         let proposer = self.transfers.inquiries.get(&name).and_then(|inquiry| inquiry.proposer.as_ref());
         if let Some((message, voters)) = proposer.and_then(|proposer| proposer.question()) {
-            voters.into_iter().for_each(|voter| self.send_sync(voter, &message));
+            voters.into_iter().for_each(|voter| self.send_sync(cx, voter, &message));
         }
     }
 
     /// Begins the second round of a fence, with what the other shard's leader would wish.
-    fn propose_fence(&mut self, name: u64) {
+    fn propose_fence(&mut self, cx: &mut Step<'_>, name: u64) {
         let Some(inquiry) = self.transfers.inquiries.get_mut(&name) else { return };
         let Some(proposer) = &mut inquiry.proposer else { return };
         let Some(lead) = self.transfers.lead.as_ref().filter(|_| proposer.known.stage == Stage::On) else {
@@ -231,13 +236,13 @@ impl Cluster {
             }
         }
         proposer.propose(Record { holdings: Arc::new(theirs), ..proposer.known.clone() });
-        self.ask_other_voters(name);
+        self.ask_other_voters(cx, name);
     }
 
     /// Ends the hand-overs that the record of a fence decides.
-    fn conclude(&mut self, record: &Record) {
+    fn conclude(&mut self, cx: &View<'_>, record: &Record) {
         self.reclaim_returned(record);
-        self.review_asked_imports(record, None);
+        self.review_asked_imports(cx, record, None);
         let (Some(lead), Some(inquiry)) = (&self.transfers.lead, self.transfers.inquiries.get(&record.name))
         else {
             return;
@@ -271,13 +276,11 @@ impl Cluster {
     }
 
     /// Ends the hand-overs with a shard whose record cannot be changed, unless one of its nodes is up.
-    fn end_deals_alone(&mut self, party: Party) {
-        let is_up = self.others().any(|(_, node)| node.shard == party.shard && node.health == Health::Online);
+    fn end_deals_alone(&mut self, cx: &mut Step<'_>, party: Party) {
+        let is_up = cx.others().any(|(_, node)| node.shard == party.shard && node.health == Health::Online);
         let Some(lead) = self.transfers.lead.as_ref().filter(|_| !is_up) else { return };
         let is_free = |slot| {
-            self.slots
-                .owner(slot)
-                .is_none_or(|key| key == self.myself || self.nodes[key].shard == party.shard)
+            cx.slots.owner(slot).is_none_or(|key| key == cx.myself || cx.nodes[key].shard == party.shard)
         };
         let end = |deal: Deal| match lead.holdings.gift(deal) {
             Some(slots) if slots.iter().all(is_free) => Wish::TakeBack(deal),
@@ -290,6 +293,6 @@ impl Cluster {
             "Sync commit: the record of shard {} cannot be changed. Its nodes must not come back.",
             party.shard
         );
-        self.log(LogLevel::Warning, text);
+        cx.log(LogLevel::Warning, text);
     }
 }

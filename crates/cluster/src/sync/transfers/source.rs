@@ -7,9 +7,10 @@
 use super::message::{Kind, Message, NO_RECORD};
 use super::{number_of, INTRODUCTIONS, REMEMBERED};
 use crate::handover::CLIENTS_WAIT;
-use crate::machine::Cluster;
 use crate::nodes::NodeKey;
+use crate::step::{Action, Step, View};
 use crate::sync::holdings::{Deal, Holdings, Party, Wish, MOST_DEALS};
+use crate::sync::SyncCommit;
 use crate::{Handover, LogLevel, NodeId, Output};
 use slot::SlotSet;
 
@@ -27,27 +28,27 @@ pub(super) struct Export {
     since: u64,
 }
 
-impl Cluster {
+impl SyncCommit {
     /// Notes the offer of a job, if it falls under these rules.
-    pub(crate) fn note_export(&mut self, name: &str, slots: &SlotSet, target: NodeId) {
-        if self.sync.has_record() {
-            let (job, slots, since) = (number_of(name), slots.clone(), self.ticks);
+    pub fn note_export(&mut self, cx: &View<'_>, name: &str, slots: &SlotSet, target: NodeId) {
+        if self.has_record() {
+            let (job, slots, since) = (number_of(name), slots.clone(), cx.ticks);
             self.transfers.exports.push(Export { job, slots, target, other: None, is_paused: false, since });
         }
     }
 
     /// Notes that the job with these slots has ended.
-    pub(crate) fn forget_export(&mut self, slots: &SlotSet) {
+    pub fn forget_export(&mut self, slots: &SlotSet) {
         self.transfers.exports.retain(|export| export.slots != *slots);
     }
 
     /// Returns whether the job with these slots has to make them a gift.
-    pub(crate) fn must_give(&self, slots: &SlotSet) -> bool {
-        self.sync.has_record() || self.transfers.exports.iter().any(|export| export.slots == *slots)
+    pub fn must_give(&self, slots: &SlotSet) -> bool {
+        self.has_record() || self.transfers.exports.iter().any(|export| export.slots == *slots)
     }
 
     /// Wishes to make the slots of a job a gift. The cores hold them.
-    pub(crate) fn give_slots(&mut self, slots: &SlotSet) {
+    pub fn give_slots(&mut self, cx: &mut Step<'_>, slots: &SlotSet) {
         let has_room = self
             .transfers
             .lead
@@ -55,128 +56,136 @@ impl Cluster {
             .is_some_and(|lead| lead.holdings.gifts.len() + lead.wishes.len() < MOST_DEALS);
         let may_give = has_room
             && slots.is_subset(&self.transfers.own_slots())
-            && self.owns_all(slots)
-            && self.is_settled()
-            && !self.sync.requests.wants_end();
+            && cx.owns_all(slots)
+            && cx.is_settled()
+            && !self.requests.wants_end();
         let export = self.transfers.exports.iter_mut().find(|export| export.slots == *slots);
         let refusal = match export.map(|export| (export.other, export)) {
             Some((Some(other), export)) if may_give => {
-                (export.is_paused, export.since) = (true, self.ticks);
+                (export.is_paused, export.since) = (true, cx.ticks);
                 let deal = Deal { job: export.job, other };
                 return self.transfers.wish(Wish::Give(deal, Box::new(slots.clone())));
             }
             Some((None, _)) => Handover::OtherMode,
             _ => Handover::Refused,
         };
-        self.stage(Output::Handover(Box::new(slots.clone()), refusal));
+        cx.stage(Output::Handover(Box::new(slots.clone()), refusal));
     }
 
     /// Ends the jobs whose slots the table has for another node. Called at the end of each turn.
-    pub(crate) fn review_exports(&mut self) {
+    pub fn review_exports(&mut self, cx: &mut Step<'_>) {
         if !self.transfers.exports.is_empty() {
-            let mine = self.me().slots.clone();
-            self.end_exports_if(Handover::Moved, |export| {
+            let mine = cx.me().slots.clone();
+            self.end_exports_if(cx, Handover::Moved, |export| {
                 export.is_paused && !export.slots.intersects(&mine)
             });
         }
     }
 
     /// Returns the slots whose commands wait on the cores, and have not done so for long.
-    pub(super) fn paused_slots(&self) -> SlotSet {
-        let is_brief = |export: &&Export| export.is_paused && self.ticks < export.since + CLIENTS_WAIT;
+    pub(super) fn paused_slots(&self, cx: &View<'_>) -> SlotSet {
+        let is_brief = |export: &&Export| export.is_paused && cx.ticks < export.since + CLIENTS_WAIT;
         self.transfers.exports.iter().filter(is_brief).flat_map(|export| export.slots.iter()).collect()
     }
 
-    pub(super) fn tick_exports(&mut self) {
-        let ticks = self.ticks;
-        self.todo.routing |= self.transfers.exports.iter().any(|export| ticks == export.since + CLIENTS_WAIT);
-        self.end_exports_if(Handover::OtherMode, |export| {
+    pub(super) fn tick_exports(&mut self, cx: &mut Step<'_>) {
+        let ticks = cx.ticks;
+        cx.todo.routing |= self.transfers.exports.iter().any(|export| ticks == export.since + CLIENTS_WAIT);
+        self.end_exports_if(cx, Handover::OtherMode, |export| {
             export.other.is_none() && ticks > export.since + INTRODUCTIONS
         });
     }
 
-    pub(super) fn end_exports(&mut self) {
-        self.end_exports_if(Handover::Undecided, |_| true);
+    pub(super) fn end_exports(&mut self, cx: &mut Step<'_>) {
+        self.end_exports_if(cx, Handover::Undecided, |_| true);
     }
 
-    pub(super) fn receive_expected(&mut self, sender: NodeKey, message: Message) {
-        let (id, from) = (self.nodes[sender].id, self.party());
+    pub(super) fn receive_expected(&mut self, cx: &mut Step<'_>, sender: NodeKey, message: Message) {
+        let (id, from) = (cx.nodes[sender].id, self.party(cx));
         let is_meant =
             |export: &&mut Export| export.job == message.job && export.target == id && !export.is_paused;
         let Some(export) = self.transfers.exports.iter_mut().find(is_meant) else { return };
         if from.record != NO_RECORD {
             export.other = Some(message.from).filter(|other| other.record != NO_RECORD).or(export.other);
-            self.tell_node(sender, Message { from, ..message.answer(Kind::Offered) });
+            self.tell_node(cx, sender, Message { from, ..message.answer(Kind::Offered) });
         }
     }
 
-    pub(super) fn receive_taken(&mut self, sender: NodeKey, deal: Deal, gift: Option<&SlotSet>) {
+    pub(super) fn receive_taken(
+        &mut self,
+        cx: &mut Step<'_>,
+        sender: NodeKey,
+        deal: Deal,
+        gift: Option<&SlotSet>,
+    ) {
         self.transfers.wish(Wish::Close(deal));
         let (Some(gift), Some(lead)) = (gift, &mut self.transfers.lead) else { return };
         if !lead.holdings.is_returned(deal) {
-            lead.heir = Some(self.nodes[sender].id);
+            lead.heir = Some(cx.nodes[sender].id);
         }
         // The target's claim may not have come, or may have a lower epoch than ours.
-        let mut unclaimed = self.me().slots.clone();
+        let mut unclaimed = cx.me().slots.clone();
         unclaimed.intersect_with(gift);
-        if self.nodes[sender].is_primary() && !unclaimed.is_empty() {
-            for slot in unclaimed.iter() {
-                self.release_slot(slot);
-                self.bind_slot(slot, sender);
-            }
-            self.todo.membership();
-            self.todo.announce = true;
+        if cx.nodes[sender].is_primary() && !unclaimed.is_empty() {
+            cx.act(Action::Assign(Box::new(unclaimed), Some(sender)));
+            cx.todo.membership();
+            cx.todo.announce = true;
         }
     }
 
     /// Rule 1.
-    pub(super) fn note_given(&mut self, deal: Deal) {
+    pub(super) fn note_given(&mut self, cx: &mut Step<'_>, deal: Deal) {
         if let Some(export) = self.transfers.exports.iter().find(|export| export.job == deal.job) {
-            let granted = Handover::Granted { epoch: self.current_epoch };
-            self.stage(Output::Handover(Box::new(export.slots.clone()), granted));
+            let granted = Handover::Granted { epoch: cx.current_epoch };
+            cx.stage(Output::Handover(Box::new(export.slots.clone()), granted));
         }
     }
 
-    pub(super) fn note_closed(&mut self, deal: Deal) {
-        self.tell_other_shard(Kind::Closed, deal);
+    pub(super) fn note_closed(&mut self, cx: &mut Step<'_>, deal: Deal) {
+        self.tell_other_shard(cx, Kind::Closed, deal);
         self.transfers.closed.push_front(deal);
         self.transfers.closed.truncate(REMEMBERED);
     }
 
     /// Rule 2. Only the new record tells which slots have gone: one change may have several wishes for a gift.
-    pub(super) fn note_gift_ended(&mut self, deal: Deal, gift: &SlotSet, holdings: &Holdings) {
+    pub(super) fn note_gift_ended(
+        &mut self,
+        cx: &mut Step<'_>,
+        deal: Deal,
+        gift: &SlotSet,
+        holdings: &Holdings,
+    ) {
         let mut gone = gift.clone();
         gone.difference_with(&holdings.kept());
         let count = gift.len() - gone.len();
         if !gone.is_empty() {
-            self.note_atomic_move(&gone);
-            self.stage(Output::DropKeys(Box::new(gone)));
+            cx.act(Action::NoteAtomicMove(Box::new(gone.clone())));
+            cx.stage(Output::DropKeys(Box::new(gone)));
         }
         if count > 0 {
             let shard = deal.other.shard;
             let text = format!("{count} slot(s) were granted to the shard {shard}, which does not have them");
-            self.log(LogLevel::Warning, text);
-            self.end_exports_if(Handover::Kept, |export| export.job == deal.job);
+            cx.log(LogLevel::Warning, text);
+            self.end_exports_if(cx, Handover::Kept, |export| export.job == deal.job);
         }
     }
 
     /// Follows the node that has taken the last slot, when the record has nothing left.
-    pub(super) fn follow_heir(&mut self) {
-        let Some(lead) = self.transfers.lead.as_ref().filter(|_| self.settings.allow_replica_migration)
-        else {
+    pub(super) fn follow_heir(&mut self, cx: &mut Step<'_>) {
+        let Some(lead) = self.transfers.lead.as_ref().filter(|_| cx.settings.allow_replica_migration) else {
             return;
         };
-        let is_empty = lead.holdings.slots.is_empty() && self.me().slots.is_empty();
-        let heir = lead.heir.and_then(|id| self.nodes.find(&id)).filter(|&key| self.nodes[key].is_primary());
+        let is_empty = lead.holdings.slots.is_empty() && cx.me().slots.is_empty();
+        let heir = lead.heir.and_then(|id| cx.nodes.find(&id)).filter(|&key| cx.nodes[key].is_primary());
         if let Some(heir) = heir.filter(|_| is_empty && !self.transfers.is_busy()) {
-            self.follow_successor(heir);
+            cx.act(Action::FollowSuccessor(heir));
         }
     }
 
-    fn end_exports_if(&mut self, news: Handover, ends: impl Fn(&Export) -> bool) {
+    fn end_exports_if(&mut self, cx: &mut Step<'_>, news: Handover, ends: impl Fn(&Export) -> bool) {
         for export in self.transfers.exports.extract_if(.., |export| ends(export)).collect::<Vec<_>>() {
-            self.todo.routing = true;
-            self.stage(Output::Handover(Box::new(export.slots), news));
+            cx.todo.routing = true;
+            cx.stage(Output::Handover(Box::new(export.slots), news));
         }
     }
 }

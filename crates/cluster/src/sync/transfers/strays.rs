@@ -6,7 +6,8 @@
 //!
 //! The keys are hidden meanwhile (`atomic_slots.rs`), and no import opens their slots. The term does not wait for the file.
 
-use crate::machine::Cluster;
+use crate::step::Step;
+use crate::sync::SyncCommit;
 use crate::Output;
 use slot::SlotSet;
 
@@ -29,34 +30,34 @@ impl Strays {
     }
 }
 
-impl Cluster {
+impl SyncCommit {
     /// Asks the shell for the keys, if that is due. Called at each tick.
-    pub(super) fn tick_strays(&mut self) {
-        let (ticks, obeyed) = (self.ticks, self.sync.report.version);
+    pub(super) fn tick_strays(&mut self, cx: &mut Step<'_>) {
+        let (ticks, obeyed) = (cx.ticks, self.report.version);
         let Some(strays) = self.transfers.lead.as_mut().map(|lead| &mut lead.strays) else { return };
         let is_wanted = obeyed >= strays.version && !strays.slots.is_empty();
         if is_wanted && strays.ask_at.take_if(|at| *at <= ticks).is_some() {
             let slots = Box::new(strays.slots.clone());
-            self.stage(Output::FindKeys(slots));
+            cx.stage(Output::FindKeys(slots));
         }
     }
 
     /// Takes the answer to `FindKeys(asked)`.
-    pub(crate) fn note_strays_found(&mut self, asked: &SlotSet, with_keys: &SlotSet) {
+    pub fn note_strays_found(&mut self, cx: &mut Step<'_>, asked: &SlotSet, with_keys: &SlotSet) {
         let (full, empty): (SlotSet, SlotSet) =
             self.strays_among(asked).iter().partition(|&slot| with_keys.contains(slot));
-        self.drop_strays(empty);
+        self.drop_strays(cx, empty);
         if !full.is_empty() {
-            self.stage(Output::SaveKeys(Box::new(full)));
+            cx.stage(Output::SaveKeys(Box::new(full)));
         }
     }
 
     /// Takes the answer to `SaveKeys(asked)`.
-    pub(crate) fn note_strays_saved(&mut self, asked: &SlotSet, are_saved: bool) {
+    pub fn note_strays_saved(&mut self, cx: &mut Step<'_>, asked: &SlotSet, are_saved: bool) {
         if are_saved {
-            self.drop_strays(self.strays_among(asked));
+            self.drop_strays(cx, self.strays_among(asked));
         } else if let Some(lead) = &mut self.transfers.lead {
-            lead.strays.ask_at = Some(self.ticks + RETRY_TICKS);
+            lead.strays.ask_at = Some(cx.ticks + RETRY_TICKS);
         }
     }
 
@@ -65,14 +66,14 @@ impl Cluster {
         asked.iter().filter(|&slot| lead.strays.slots.contains(slot)).collect()
     }
 
-    fn drop_strays(&mut self, mut slots: SlotSet) {
+    fn drop_strays(&mut self, cx: &mut Step<'_>, mut slots: SlotSet) {
         let Some(lead) = &mut self.transfers.lead else { return };
         lead.strays.slots.difference_with(&slots);
         // An operator may have added a slot meanwhile.
         slots.difference_with(&lead.holdings.kept());
-        slots.difference_with(&self.me().slots);
+        slots.difference_with(&cx.me().slots);
         if !slots.is_empty() {
-            self.stage(Output::DropKeys(Box::new(slots)));
+            cx.stage(Output::DropKeys(Box::new(slots)));
         }
     }
 }

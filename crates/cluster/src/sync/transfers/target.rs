@@ -14,10 +14,11 @@
 
 use super::message::{Kind, Message, NO_RECORD};
 use super::{number_of, INTRODUCTIONS};
-use crate::machine::Cluster;
 use crate::nodes::NodeKey;
+use crate::step::{Action, Step, View};
 use crate::sync::holdings::{Deal, Party, Wish, MOST_DEALS};
 use crate::sync::record::Record;
+use crate::sync::SyncCommit;
 use crate::{ImportError, LogLevel, Output, Takeover};
 use slot::SlotSet;
 
@@ -73,41 +74,40 @@ pub(crate) enum Admission {
     Failed(ImportError),
 }
 
-impl Cluster {
+impl SyncCommit {
     /// Rule 4: notes that an import asks for its slots. The in-sync set has their keys, and the stream has them at this offset.
-    /// From now on the shell keeps the keys until [`Output::Takeover`] tells of the end.
-    pub fn await_grant(&mut self, now_ms: u64, number: u64, offset: u64) {
+    pub fn await_grant(&mut self, cx: &mut Step<'_>, number: u64, offset: u64) {
         let Some(import) = self.transfers.imports.get_mut(&number) else { return };
         if let (Stage::Open(source, given_at), job) = (import.stage, import.job) {
-            import.stage = Stage::Asked(Request { source, since: self.ticks, given_at, is_lost: false });
+            import.stage = Stage::Asked(Request { source, since: cx.ticks, given_at, is_lost: false });
             // The change that takes the slots saves the mark.
-            self.sync.marks.note(job, offset);
-            let replicas: Vec<_> = self.nodes.replicas_of(self.myself).map(|(_, node)| node.id).collect();
+            self.marks.note(job, offset);
+            let replicas: Vec<_> = cx.nodes.replicas_of(cx.myself).map(|(_, node)| node.id).collect();
             let mark = crate::sync::message::Message::Imported { job, offset };
-            replicas.into_iter().for_each(|id| self.send_sync(id, &mark));
+            replicas.into_iter().for_each(|id| self.send_sync(cx, id, &mark));
         }
-        self.finish_turn(now_ms);
     }
 
-    /// Notes that the link of an import that has asked for its slots is lost.
-    pub fn handle_grant_lost(&mut self, now_ms: u64, number: u64) {
-        match self.transfers.imports.get_mut(&number).map(|import| &mut import.stage) {
-            Some(Stage::Asked(request)) => request.is_lost = true,
-            _ => self.withdraw_import(now_ms, number),
-        }
+    /// Notes that the link of an import is lost. Returns whether the import has asked for its slots, and so goes on.
+    pub fn handle_grant_lost(&mut self, number: u64) -> bool {
+        let import = self.transfers.imports.get_mut(&number);
+        let Some(Import { stage: Stage::Asked(request), .. }) = import else { return false };
+        request.is_lost = true;
+        true
     }
 
     /// Notes that an import has been given up.
-    pub(crate) fn refuse_gift(&mut self, number: u64) {
+    pub fn refuse_gift(&mut self, number: u64) {
         if let Some(import) = self.transfers.imports.get_mut(&number) {
             import.stage = Stage::Failed(ImportError::TooLate);
         }
     }
 
     /// Returns the imports that have asked, and whose grant is overdue.
-    pub(super) fn unanswered_imports(&self) -> impl Iterator<Item = Deal> + '_ {
-        self.transfers.imports.values().filter_map(|import| match import.stage {
-            Stage::Asked(request) if request.is_lost || self.ticks >= request.since + CURIOSITY => {
+    pub(super) fn unanswered_imports(&self, cx: &View<'_>) -> impl Iterator<Item = Deal> + '_ {
+        let ticks = cx.ticks;
+        self.transfers.imports.values().filter_map(move |import| match import.stage {
+            Stage::Asked(request) if request.is_lost || ticks >= request.since + CURIOSITY => {
                 Some(Deal { job: import.job, other: request.source })
             }
             _ => None,
@@ -115,14 +115,14 @@ impl Cluster {
     }
 
     /// Rule 4: takes a record of a source that a majority has stored. Its `leader` has told it, or this node has fenced it.
-    pub(super) fn review_asked_imports(&mut self, record: &Record, leader: Option<NodeKey>) {
+    pub(super) fn review_asked_imports(&mut self, cx: &View<'_>, record: &Record, leader: Option<NodeKey>) {
         for import in self.transfers.imports.values_mut() {
             let Stage::Asked(request) = &mut import.stage else { continue };
             if request.source.record != record.name {
                 continue;
             }
             if record.holdings.deal_of(import.job).is_some() {
-                request.given_at.get_or_insert(self.ticks);
+                request.given_at.get_or_insert(cx.ticks);
             } else if request.given_at.is_none() && (request.is_lost || leader != Some(import.source)) {
                 import.stage = Stage::Failed(ImportError::SourceFailed);
             }
@@ -130,28 +130,35 @@ impl Cluster {
     }
 
     /// Notes an import that has begun, if it may fall under these rules.
-    pub(crate) fn note_import(&mut self, number: u64, name: &str, slots: &SlotSet, source: NodeKey) {
-        if self.sync.has_record() || self.settings.sync_commit {
-            let (job, slots, since) = (number_of(name), slots.clone(), self.ticks);
+    pub fn note_import(
+        &mut self,
+        cx: &mut Step<'_>,
+        number: u64,
+        name: &str,
+        slots: &SlotSet,
+        source: NodeKey,
+    ) {
+        if self.has_record() || cx.settings.sync_commit {
+            let (job, slots, since) = (number_of(name), slots.clone(), cx.ticks);
             self.transfers
                 .imports
                 .insert(number, Import { job, slots, source, stage: Stage::Introduced(false), since });
-            self.introduce(job, source);
+            self.introduce(cx, job, source);
         }
     }
 
-    pub(crate) fn forget_import(&mut self, number: u64) {
+    pub fn forget_import(&mut self, number: u64) {
         self.transfers.imports.remove(&number);
     }
 
     /// Returns whether a source waits for this node's first record.
-    pub(crate) fn is_offered_slots(&self) -> bool {
+    pub fn is_offered_slots(&self) -> bool {
         self.transfers.imports.values().any(|import| import.stage == Stage::Introduced(true))
     }
 
-    pub(crate) fn admission_of(&self, number: u64) -> Admission {
+    pub fn admission_of(&self, number: u64) -> Admission {
         match self.transfers.imports.get(&number).map(|import| import.stage) {
-            None if self.sync.has_record() => Admission::Failed(ImportError::OtherMode),
+            None if self.has_record() => Admission::Failed(ImportError::OtherMode),
             None => Admission::Ordinary,
             Some(Stage::Introduced(_)) => Admission::Waits,
             Some(Stage::Open(..)) => Admission::Open,
@@ -162,7 +169,7 @@ impl Cluster {
     }
 
     /// Wishes to take the slots of an open import, which the source has granted.
-    pub(crate) fn take_gift(&mut self, number: u64) {
+    pub fn take_gift(&mut self, number: u64) {
         let Some(import) = self.transfers.imports.get_mut(&number) else { return };
         if let Stage::Open(other, _) | Stage::Asked(Request { source: other, .. }) = import.stage {
             let wish = Wish::Take(Deal { job: import.job, other }, Box::new(import.slots.clone()));
@@ -171,9 +178,9 @@ impl Cluster {
         }
     }
 
-    pub(super) fn tick_imports(&mut self) {
-        let (ticks, has_record, mut unanswered) = (self.ticks, self.sync.has_record(), Vec::new());
-        let obstacle = if self.lacks_replicas_for_import() {
+    pub(super) fn tick_imports(&mut self, cx: &mut Step<'_>) {
+        let (ticks, has_record, mut unanswered) = (cx.ticks, self.has_record(), Vec::new());
+        let obstacle = if self.lacks_replicas_for_import(cx) {
             ImportError::LacksReplicas
         } else {
             ImportError::OtherMode
@@ -199,11 +206,11 @@ impl Cluster {
             true
         });
         given.into_iter().for_each(|number| self.take_gift(number));
-        unanswered.into_iter().for_each(|(job, source)| self.introduce(job, source));
+        unanswered.into_iter().for_each(|(job, source)| self.introduce(cx, job, source));
     }
 
     /// Rule 1.
-    pub(super) fn end_imports(&mut self) {
+    pub(super) fn end_imports(&mut self, cx: &mut Step<'_>) {
         let mut undecided = Vec::new();
         for (&number, import) in &mut self.transfers.imports {
             match import.stage {
@@ -213,14 +220,15 @@ impl Cluster {
             }
         }
         for number in undecided {
-            self.end_import(number);
-            self.stage(Output::Takeover(number, Takeover::Failed(ImportError::Undecided)));
+            self.forget_import(number);
+            cx.act(Action::EndImport(number));
+            cx.stage(Output::Takeover(number, Takeover::Failed(ImportError::Undecided)));
         }
     }
 
-    pub(super) fn receive_offered(&mut self, message: Message) {
-        let is_named = message.to.record == self.party().record;
-        let is_fit = is_named && !self.lacks_replicas_for_import() && !self.sync.requests.wants_end();
+    pub(super) fn receive_offered(&mut self, cx: &View<'_>, message: Message) {
+        let is_named = message.to.record == self.party(cx).record;
+        let is_fit = is_named && !self.lacks_replicas_for_import(cx) && !self.requests.wants_end();
         let open = self.transfers.imports.len();
         let lead = self
             .transfers
@@ -243,37 +251,38 @@ impl Cluster {
     }
 
     /// Handles the question for a gift for which the record has no receipt.
-    pub(super) fn receive_given(&mut self, deal: Deal) {
+    pub(super) fn receive_given(&mut self, cx: &View<'_>, deal: Deal) {
         let import = self.transfers.imports.values_mut().find(|import| import.job == deal.job);
         match import.map(|import| &mut import.stage) {
             Some(Stage::Open(_, asked) | Stage::Asked(Request { given_at: asked, .. })) => {
-                _ = asked.get_or_insert(self.ticks)
+                _ = asked.get_or_insert(cx.ticks)
             }
             Some(Stage::Introduced(_) | Stage::Taking) => {}
             Some(Stage::Failed(_)) | None => self.transfers.wish(Wish::Refuse(deal)),
         }
     }
 
-    pub(super) fn note_taken(&mut self, deal: Deal) {
+    pub(super) fn note_taken(&mut self, cx: &mut Step<'_>, deal: Deal) {
         let Some((&number, import)) =
             self.transfers.imports.iter().find(|(_, import)| import.job == deal.job)
         else {
             return;
         };
         let text = format!("Took over {} slot(s) from the shard {}", import.slots.len(), deal.other.shard);
-        self.log(LogLevel::Notice, text);
-        self.end_import(number);
-        self.stage(Output::Takeover(number, Takeover::Taken));
+        cx.log(LogLevel::Notice, text);
+        self.forget_import(number);
+        cx.act(Action::EndImport(number));
+        cx.stage(Output::Takeover(number, Takeover::Taken));
     }
 
     /// Returns whether `min-sync-replicas` forbids an import. A shard that grows gets its replicas after its first slot.
-    fn lacks_replicas_for_import(&self) -> bool {
-        self.sync.status.lacks_replicas && !(self.me().slots.is_empty() && self.growth_progress().is_some())
+    fn lacks_replicas_for_import(&self, cx: &View<'_>) -> bool {
+        self.status.lacks_replicas && !(cx.me().slots.is_empty() && cx.facts.is_growing)
     }
 
-    fn introduce(&mut self, job: u64, source: NodeKey) {
-        let Some(node) = self.nodes.get(source) else { return };
+    fn introduce(&mut self, cx: &mut Step<'_>, job: u64, source: NodeKey) {
+        let Some(node) = cx.nodes.get(source) else { return };
         let to = Party { record: NO_RECORD, shard: node.shard };
-        self.tell_node(source, Message { kind: Kind::Expected, job, from: self.party(), to });
+        self.tell_node(cx, source, Message { kind: Kind::Expected, job, from: self.party(cx), to });
     }
 }

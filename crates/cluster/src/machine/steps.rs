@@ -1,0 +1,111 @@
+//! Runs steps of the sub-machines, and carries out their actions (`step.rs`).
+
+use super::Cluster;
+use crate::discovery::Discovery;
+use crate::forming::Forming;
+use crate::manual_failover::ManualFailover;
+use crate::moves::SlotMoves;
+use crate::step::{Action, Step};
+use crate::sync::SyncCommit;
+use crate::view::{Facts, View};
+
+/// Borrows the fields of the view one by one, so that the sub-machines can be borrowed beside them.
+macro_rules! view_of {
+    ($cluster:ident) => {
+        View {
+            facts: $cluster.shared_facts(),
+            settings: &$cluster.settings,
+            myself: $cluster.myself,
+            nodes: &$cluster.nodes,
+            slots: &$cluster.slots,
+            links: &$cluster.links,
+            routing: &$cluster.routing,
+            saves: &$cluster.saves,
+            candidates: &$cluster.candidates,
+            slots_in_question: &$cluster.stray_keys.in_question,
+            state: $cluster.evaluation.state(),
+            ticks: $cluster.ticks,
+            current_epoch: $cluster.current_epoch,
+        }
+    };
+}
+
+/// The sub-machines, for the length of a step.
+pub(crate) struct Parts<'a> {
+    pub discovery: &'a mut Discovery,
+    pub forming: &'a mut Forming,
+    pub moves: &'a mut SlotMoves,
+    pub sync: &'a mut SyncCommit,
+}
+
+impl Cluster {
+    pub(crate) fn view(&self) -> View<'_> {
+        view_of!(self)
+    }
+
+    /// Runs one step, and then carries out its actions.
+    pub(crate) fn step<T>(&mut self, run: impl FnOnce(Parts<'_>, &mut Step<'_>) -> T) -> T {
+        let mut step =
+            Step { view: view_of!(self), todo: &mut self.todo, rng: &mut self.rng, actions: Vec::new() };
+        let parts = Parts {
+            discovery: &mut self.discovery,
+            forming: &mut self.forming,
+            moves: &mut self.moves,
+            sync: &mut self.sync,
+        };
+        let result = run(parts, &mut step);
+        for action in step.actions {
+            self.carry_out(action);
+        }
+        result
+    }
+
+    fn shared_facts(&self) -> Facts {
+        Facts {
+            offset: self.replication.offset,
+            came_back: self.came_back(),
+            is_standing: !self.election.is_idle(),
+            is_in_manual_failover: !matches!(self.manual, ManualFailover::None) || self.awaits_outcome(),
+            is_told_to_lead: self.is_told_to_lead(),
+            is_being_promoted: self.is_being_promoted(),
+            has_new_role: self.todo.role,
+            is_role_applied: self.is_role_applied(),
+            is_announcing: self.todo.announce || self.announce_at.is_some(),
+            writes_paused: self.writes_paused,
+            is_exporting: !self.moves.exports.is_empty(),
+            is_importing: !self.moves.imports.is_empty(),
+            is_growing: self.forming.is_growing(),
+            has_record: self.sync.has_record(),
+        }
+    }
+
+    fn carry_out(&mut self, action: Action) {
+        match action {
+            Action::Stage(output) => self.stage(output),
+            Action::StageAfterSave(output) => self.staged.push((output, true)),
+            Action::Emit(output) => self.emit(output),
+            Action::Send { to, message, waits } => {
+                if let Some(link) = self.nodes.get(to).and_then(|node| node.outbound) {
+                    self.send_module([link], message, waits);
+                }
+            }
+            Action::Forget(key) => self.delete_node(key),
+            Action::Replicate(primary) => self.become_replica_of(primary),
+            Action::FollowSuccessor(successor) => self.follow_successor(successor),
+            Action::Lead(promotion) => self.lead(promotion),
+            Action::EndElection => self.election = Default::default(),
+            Action::EndManualFailover => self.end_manual_failover(),
+            Action::Found(range) => self.found(range),
+            Action::Assign(slots, owner) => self.assign_slots(&slots, owner),
+            Action::Claim(slots) => self.claim_for_record(&slots),
+            Action::TakeBack(slots) => self.take_back(&slots),
+            Action::TakeImport { slots, source, epoch } => self.take_import(&slots, source, epoch),
+            Action::EndOffer { slots, was_granted } => self.end_offer(slots, was_granted),
+            Action::EndImport(number) => self.end_import(number),
+            Action::NoteAtomicMove(slots) => self.step(|parts, cx| parts.moves.atomic.note_move(cx, &slots)),
+            Action::SortOutKeys => {
+                self.step(|parts, cx| parts.sync.sort_out_keys(cx, parts.moves.atomic.slots()))
+            }
+        }
+    }
+}
