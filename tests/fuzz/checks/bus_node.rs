@@ -1,15 +1,20 @@
 //! Tests a node on a bus with hostile nodes. The input is a script: messages of known and unknown senders, links that
 //! open and close, and time that passes. The fields of the messages come from small pools, so that messages refer to
-//! one another.
+//! one another. A step can make the node a member of a cluster, where it takes part in the protocols between Ringslot nodes.
 //!
 //! 1. Nothing makes the node panic.
 //! 2. Every file that it has saved can be loaded.
 //! 3. The node's current epoch never goes back, and the versions of its routing grow.
 
+#[path = "bus_node/payloads.rs"]
+mod payloads;
+
 use cluster::codec::{
     Body, ClaimedRole, Extension, GossipEntry, Header, Heartbeat, Message, Packet, Publication, Recipients,
 };
-use cluster::{Cluster, LinkId, MessageFlags, NodeFlags, NodeId, Output, Settings, ShardId};
+use cluster::{
+    Cluster, LinkId, MessageFlags, NodeFlags, NodeId, Output, Protocol, Settings, ShardId, SyncReport,
+};
 use slot::{Slot, SlotSet};
 
 const START_MS: u64 = 1_700_000_000_000;
@@ -110,6 +115,11 @@ impl World {
 
     fn step(&mut self, step: u8, script: &mut Script<'_>) {
         match step % 16 {
+            _ if step == u8::MAX => self.become_member(script),
+            _ if step >= 160 => {
+                let message = self.module_message(script);
+                self.deliver(script, message);
+            }
             0..=7 => {
                 let message = self.message(script);
                 self.deliver(script, message);
@@ -156,6 +166,28 @@ impl World {
         }
     }
 
+    /// Starts the node again in a cluster of the strangers: as a primary with or without slots, or as a replica of the first.
+    fn become_member(&mut self, script: &mut Script<'_>) {
+        let line = |at: usize, rest: &str| format!("{} 10.0.0.{at}:7000@17000 {rest}\n", self.names[at]);
+        let own = match script.pick(3) {
+            0 => "myself,master - 0 0 5 connected 12000-16383".to_owned(),
+            1 => "myself,master - 0 0 5 connected".to_owned(),
+            _ => format!("myself,slave {} 0 0 1 connected", self.names[1]),
+        };
+        let others = (1..5).map(|at| {
+            line(at, &format!("master - 0 0 {at} connected {}-{}", 3000 * (at - 1), 3000 * at - 1))
+        });
+        let text = line(0, &own) + &others.collect::<String>() + "vars currentEpoch 5 lastVoteEpoch 0\n";
+        let (sync_commit, shards) = (script.pick(2) == 0, 3 * script.pick(3) as u16);
+        let settings = Settings { node_timeout_ms: 1000, sync_commit, shards, ..Settings::default() };
+        self.node = Cluster::load(text.as_bytes(), settings, 1, self.now_ms).expect("the file is right");
+        (self.routing_version, self.epoch) = (0, 0);
+        self.links.clear();
+        self.asked_for.clear();
+        self.answer();
+        (0..4).for_each(|_| self.accept());
+    }
+
     /// Carries out the node's outputs at once and successfully. Only links that the node asks for open in a later step.
     fn answer(&mut self) {
         while let Some(output) = self.node.poll_output() {
@@ -184,6 +216,15 @@ impl World {
                 Output::Lead { .. } => self.node.handle_led(self.now_ms, &Default::default()),
                 Output::FindKeys(slots) => self.node.handle_keys_found(self.now_ms, &slots, &slots),
                 Output::SaveKeys(slots) => self.node.handle_keys_saved(self.now_ms, &slots, true),
+                Output::Sync(orders) => {
+                    let report = SyncReport {
+                        version: orders.version,
+                        copy: Some(1),
+                        is_fenced: true,
+                        ..SyncReport::default()
+                    };
+                    self.node.set_sync_report(self.now_ms, report);
+                }
                 Output::PauseWrites => self.node.handle_writes_paused(self.now_ms, 0),
                 Output::DropKeys(_)
                 | Output::Follow { .. }
@@ -192,7 +233,6 @@ impl World {
                 | Output::AskFailover { .. }
                 | Output::AskNodes { .. }
                 | Output::RefuseReplicas(_)
-                | Output::Sync(_)
                 | Output::Publish { .. }
                 | Output::SlotsMove(_)
                 | Output::Resolve(_)
@@ -232,8 +272,8 @@ impl World {
         (script.pick(8) > 0).then(|| self.name(script))
     }
 
-    fn message(&self, script: &mut Script<'_>) -> Vec<u8> {
-        let mut header = Header {
+    fn header(&self, script: &mut Script<'_>) -> Header {
+        Header {
             current_epoch: script.epoch(),
             config_epoch: script.epoch(),
             offset: u64::from(script.byte()),
@@ -250,7 +290,26 @@ impl World {
             flags: NodeFlags(u16::from(script.byte())),
             state_is_fail: script.pick(2) == 0,
             message_flags: MessageFlags(script.byte() & !MessageFlags::EXT_DATA.0),
-        };
+        }
+    }
+
+    fn module_message(&self, script: &mut Script<'_>) -> Vec<u8> {
+        // Sync commit has the most kinds of messages.
+        let protocol = Protocol::ALL.get(script.pick(16)).copied().unwrap_or(Protocol::Sync);
+        let mut payload = payloads::payload(protocol, &self.names, script);
+        if script.pick(4) == 3 {
+            let at = (script.pick(256) * 256 + script.pick(256)) % payload.len();
+            payload[at] = script.byte();
+        }
+        Message {
+            header: self.header(script),
+            body: Body::Module { id: protocol.module(), kind: 0, payload },
+        }
+        .encode()
+    }
+
+    fn message(&self, script: &mut Script<'_>) -> Vec<u8> {
+        let mut header = self.header(script);
         let body = match script.pick(12) {
             0..=2 => Body::Ping(self.heartbeat(script)),
             3..=5 => Body::Pong(self.heartbeat(script)),
