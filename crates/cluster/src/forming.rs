@@ -11,6 +11,8 @@
 //!
 //! Not here: how nodes find each other (`discovery.rs`).
 
+pub mod balance;
+pub mod discovery;
 mod founding;
 mod growth;
 mod joining;
@@ -22,11 +24,11 @@ mod tests;
 pub(crate) use growth::{Message as GrowthMessage, Phase};
 pub(crate) use status::{Promise, Status};
 
-use crate::discovery::Discovery;
-use crate::nodes::NodeKey;
-use crate::protocols::ModuleMessage;
+use crate::membership::nodes::NodeKey;
 use crate::step::{Step, View};
+use crate::wire::protocols::ModuleMessage;
 use crate::{LogLevel, NodeId, Output};
+use discovery::Discovery;
 use founding::Offer;
 use growth::Growth;
 use joining::Picture;

@@ -27,109 +27,61 @@
 //!    that restarts never says that it has lost its slots. A shell that has data to load says so before
 //!    ([`Cluster::await_keys`]); then the machine waits for the end of the load, too.
 //!
-//! The files, by topic:
+//! The folders:
 //!
-//! - bytes: [`codec`], [`packet_reader`]; tables: `nodes`, `links`
-//! - messages: `receive` (what each message does, in order), `handshake`, `ping` (what is sent, and when), `gossip`
-//! - a cluster that forms itself: `discovery` (names and probes), `forming` (founding, later nodes, growing),
-//!   [`balance`] (which slots move where)
-//! - failures: `failure_detection`, `stuck_cores` (stuck data cores), `health` (whether the cluster is up)
-//! - slots: `epochs`, `slots`, `routing` (the data cores' map), `stray_keys` (keys in slots of other nodes)
-//! - moving slots: `resharding`, `given_slots` (slots moved to another node), `gained_slots` (slots moved here),
-//!   `open_slots` (what replicas are told), `inheritance` (what a successor does)
-//! - atomic migration: `handover` (the source), `takeover` (the target), `atomic_slots` (what replicas are told)
-//! - replicas: `replication` (which node this one follows), `election`, `voting`, `manual_failover`, `succession`,
-//!   `replica_migration`
-//! - sync commit: `sync` (the record of a shard's in-sync set, and who may lead)
-//! - files: `nodes_conf`, `disk` (which outputs wait for nodes.conf)
-//! - operators: `verbs` (CLUSTER subcommands that change something), `views` (CLUSTER NODES, INFO, SLOTS, SHARDS and
-//!   LINKS), `blacklist` (CLUSTER FORGET), `client_address`, `core_ports`
-//! - clients of a cluster: `listing` (reads CLUSTER NODES)
+//! - `wire`: bytes ([`codec`], [`packet_reader`]), and the [`Protocol`]s between Ringslot nodes
+//! - `membership`: nodes, links, pings, gossip and failure detection. `receive.rs` has what each message does, in order
+//! - `ownership`: claims to slots, epochs, the data cores' map, and keys in slots of other nodes
+//! - `failover`: replicas, elections, manual failovers and the handover at a stop
+//! - `storage`: nodes.conf; `operator`: the subcommands of CLUSTER; `clients`: addresses, ports, publications and users
+//! - `forming`, `moves` and `sync`: a cluster that forms itself, slots that move, and sync commit. These are sub-machines with
+//!   private state (`step.rs`), and `machine` gives them their events
 //!
 //! Section numbers in the comments are those of the table in `docs/internals/cluster-bus.md`.
 //!
 //! Not here: copying data. The outputs `Follow` and `Lead` tell the shell which node to copy from and when to stop.
 
-mod answers;
-mod atomic_slots;
-pub mod balance;
-mod blacklist;
-mod client_address;
-pub mod codec;
-mod core_ports;
-mod discovery;
-mod disk;
-mod election;
-mod epochs;
+mod clients;
 mod error;
-mod failure_detection;
-mod flags;
+mod failover;
 mod forming;
-mod gained_slots;
-mod given_slots;
-mod gossip;
-mod handover;
-mod handshake;
-mod health;
-mod inheritance;
-mod late_failover;
-mod links;
-mod listing;
 mod machine;
-mod maintenance;
-mod manual_failover;
+mod membership;
 mod moves;
 mod node_id;
-mod nodes;
-mod nodes_conf;
-mod open_slots;
+mod operator;
 mod output;
-pub mod packet_reader;
-mod ping;
-mod ports;
-mod protocols;
-mod publish;
-mod receive;
-mod replica_migration;
-mod replication;
-mod resharding;
+mod ownership;
 mod rng;
-mod routing;
 mod settings;
-mod slots;
 mod step;
-mod stray_keys;
-mod stuck_cores;
-mod succession;
+mod storage;
 mod sync;
-mod takeover;
-mod text;
-mod users;
-mod verbs;
 mod view;
-mod views;
-mod voting;
+mod wire;
 
-pub use client_address::{ClientAddresses, ClientKind, Family};
-pub use core_ports::CorePorts;
+pub use clients::client_address::{ClientAddresses, ClientKind, Family};
+pub use clients::core_ports::CorePorts;
 pub use error::ClusterError;
-pub use flags::{MessageFlags, NodeFlags};
-pub use handover::Handover;
-pub use links::LinkId;
-pub use listing::ListedNode;
+pub use failover::manual_failover::FailoverKind;
+pub use failover::replication::Replication;
+pub use forming::balance;
 pub use machine::Cluster;
-pub use maintenance::{SlotMove, SlotNotice};
-pub use manual_failover::FailoverKind;
+pub use membership::links::LinkId;
+pub use moves::exports::Handover;
+pub use moves::imports::{ImportError, Takeover, LEASE_MS};
+pub use moves::notices::{SlotMove, SlotNotice};
+pub use moves::open_slots::SlotState;
 pub use node_id::{NodeId, ShardId};
-pub use nodes_conf::{LoadError, LoadProblem};
-pub use open_slots::SlotState;
-pub use output::{LogLevel, Output};
-pub use protocols::Protocol;
-pub use replication::Replication;
-pub use routing::{ClusterState, RoutingMap, RoutingNode, UNASSIGNED};
-pub use settings::{EndpointType, Seed, Settings};
-pub use sync::{Member, Progress, SyncOrders, SyncReport, SyncRole, SyncStatus, Term};
-pub use takeover::{ImportError, Takeover, LEASE_MS};
-pub use views::{
+pub use operator::listing::ListedNode;
+pub use operator::views::{
     Direction, Lines, LinkView, NodeHealth, NodeView, ShardNodeView, ShardView, SlotRangeView, HELP,
 };
+pub use output::{LogLevel, Output};
+pub use ownership::routing::{ClusterState, RoutingMap, RoutingNode, UNASSIGNED};
+pub use settings::{EndpointType, Seed, Settings};
+pub use storage::nodes_conf::{LoadError, LoadProblem};
+pub use sync::{Member, Progress, SyncOrders, SyncReport, SyncRole, SyncStatus, Term};
+pub use wire::flags::{MessageFlags, NodeFlags};
+pub use wire::protocols::Protocol;
+pub use wire::{codec, packet_reader};

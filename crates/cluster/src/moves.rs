@@ -1,15 +1,22 @@
 //! Slots that move between nodes. Each part has its own state, and a file.
 
+pub mod atomic_slots;
+pub mod exports;
+pub mod gained_slots;
+pub mod given_slots;
+pub mod imports;
+pub mod notices;
+pub mod open_slots;
 #[cfg(test)]
 mod tests;
 
-use crate::atomic_slots::AtomicSlots;
-use crate::gained_slots::GainedSlots;
-use crate::given_slots::GivenSlots;
-use crate::handover::Exports;
-use crate::maintenance::Maintenance;
-use crate::open_slots::OpenSlots;
-use crate::takeover::Imports;
+use atomic_slots::AtomicSlots;
+use exports::Exports;
+use gained_slots::GainedSlots;
+use given_slots::GivenSlots;
+use imports::Imports;
+use notices::Notices;
+use open_slots::OpenSlots;
 
 /// This node's part in moves of slots.
 #[derive(Debug, Default)]
@@ -27,7 +34,7 @@ pub(crate) struct SlotMoves {
     /// What a primary tells its replicas of its open slots.
     pub open: OpenSlots,
     /// What clients are told.
-    pub notices: Maintenance,
+    pub notices: Notices,
 }
 
 impl SlotMoves {

@@ -10,11 +10,11 @@
 #[cfg(test)]
 pub(crate) mod fixture;
 
+use crate::failover::replication::Promotion;
 use crate::machine::Todo;
-use crate::nodes::NodeKey;
-use crate::protocols::ModuleMessage;
-use crate::replication::Promotion;
+use crate::membership::nodes::NodeKey;
 use crate::rng::Rng;
+use crate::wire::protocols::ModuleMessage;
 use crate::{LogLevel, Output};
 use slot::{SlotRange, SlotSet};
 

@@ -43,9 +43,9 @@ pub use shell::{Member, Progress, SyncOrders, SyncReport, SyncRole, SyncStatus, 
 pub(crate) use stored::Stored;
 pub(crate) use transfers::{Admission, Message as TransferMessage};
 
-use crate::nodes::{Health, Node, NodeKey};
-use crate::protocols::ModuleMessage;
+use crate::membership::nodes::{Health, Node, NodeKey};
 use crate::step::{Action, Step, View};
+use crate::wire::protocols::ModuleMessage;
 use crate::{NodeId, Output};
 use changes::{Candidacy, Successor};
 use leader::{Leader, Primary};

@@ -1,11 +1,11 @@
 //! What the sub-machines read of the cluster, and the questions that the tables answer.
 
-use crate::disk::Saves;
-use crate::links::Links;
-use crate::nodes::{Node, NodeKey, Nodes};
-use crate::routing::RoutingState;
-use crate::slots::SlotTable;
-use crate::voting::Candidates;
+use crate::failover::voting::Candidates;
+use crate::membership::links::Links;
+use crate::membership::nodes::{Node, NodeKey, Nodes};
+use crate::ownership::routing::RoutingState;
+use crate::ownership::slots::SlotTable;
+use crate::storage::disk::Saves;
 use crate::{ClusterError, ClusterState, EndpointType, Family, NodeId, RoutingNode, Settings};
 use slot::SlotSet;
 

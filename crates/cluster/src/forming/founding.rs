@@ -15,7 +15,7 @@
 use super::layout::{lay_out, Candidate};
 use super::status::{Part, Promise, Stage, Status};
 use super::Forming;
-use crate::nodes::NodeKey;
+use crate::membership::nodes::NodeKey;
 use crate::step::{Action, Step, View};
 use crate::{LogLevel, NodeId};
 use std::collections::BTreeMap;

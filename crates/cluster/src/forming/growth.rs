@@ -18,10 +18,10 @@ mod message;
 
 use super::status::Stage;
 use super::{Forming, SECOND};
-use crate::balance::{plan, step, Givers, Memory, Share};
-use crate::nodes::NodeKey;
-use crate::protocols::ModuleMessage;
+use crate::forming::balance::{plan, step, Givers, Memory, Share};
+use crate::membership::nodes::NodeKey;
 use crate::step::{Step, View};
+use crate::wire::protocols::ModuleMessage;
 use crate::{ClusterState, LogLevel, NodeId, Output};
 use message::Answer;
 use slot::{SlotSet, SLOT_COUNT};

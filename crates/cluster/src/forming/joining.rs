@@ -7,7 +7,7 @@
 
 use super::status::Stage;
 use super::{Forming, SECOND};
-use crate::nodes::{Node, NodeKey};
+use crate::membership::nodes::{Node, NodeKey};
 use crate::step::{Action, Step, View};
 use crate::{ClusterState, LinkId, LogLevel, NodeId};
 use slot::SLOT_COUNT;

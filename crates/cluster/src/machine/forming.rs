@@ -1,9 +1,9 @@
 //! The events of discovery and forming, and the links and handshakes that they need.
 
 use super::Cluster;
-use crate::balance::Memory;
-use crate::codec::{Body, Header, Heartbeat};
-use crate::links::Link;
+use crate::forming::balance::Memory;
+use crate::membership::links::Link;
+use crate::wire::codec::{Body, Header, Heartbeat};
 use crate::{LinkId, Output};
 use slot::{SlotRange, SlotSet};
 use std::net::IpAddr;

@@ -1,9 +1,9 @@
 //! The events of slot moves: what the shell's exports and imports ask, and how these meet sync commit and the table of slots.
 
 use super::Cluster;
-use crate::nodes::NodeKey;
+use crate::membership::nodes::NodeKey;
+use crate::moves::imports::Grant;
 use crate::sync::Admission;
-use crate::takeover::Grant;
 use crate::{LogLevel, NodeId, Output, SlotState};
 use slot::{Slot, SlotSet};
 

@@ -1,9 +1,9 @@
 //! Runs steps of the sub-machines, and carries out their actions (`step.rs`).
 
 use super::Cluster;
-use crate::discovery::Discovery;
+use crate::failover::manual_failover::ManualFailover;
+use crate::forming::discovery::Discovery;
 use crate::forming::Forming;
-use crate::manual_failover::ManualFailover;
 use crate::moves::SlotMoves;
 use crate::step::{Action, Step};
 use crate::sync::SyncCommit;

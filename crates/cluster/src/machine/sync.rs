@@ -1,9 +1,9 @@
 //! The events and the operators' commands of sync commit, and the order of its steps.
 
 use super::Cluster;
-use crate::manual_failover::ManualFailover;
-use crate::nodes::NodeKey;
-use crate::replication::Promotion;
+use crate::failover::manual_failover::ManualFailover;
+use crate::failover::replication::Promotion;
+use crate::membership::nodes::NodeKey;
 use crate::sync::{Admission, Message};
 use crate::{ClusterError, LogLevel, SyncReport};
 use slot::SlotSet;

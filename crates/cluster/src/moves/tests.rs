@@ -1,8 +1,8 @@
 use super::*;
-use crate::nodes::{Health, NodeKey};
+use crate::membership::nodes::{Health, NodeKey};
+use crate::moves::imports::{Grant, LEASE_MS};
 use crate::step::fixture::{id, slots, Fixture};
 use crate::step::Action;
-use crate::takeover::{Grant, LEASE_MS};
 use crate::{Handover, ImportError, Output, Settings, Takeover};
 use slot::SlotSet;
 

@@ -1,16 +1,16 @@
 //! The surroundings of a sub-machine in unit tests.
 
 use super::{Action, Step};
-use crate::disk::Saves;
-use crate::links::{Link, Links};
+use crate::failover::voting::Candidates;
 use crate::machine::Todo;
-use crate::nodes::{Node, NodeKey, Nodes, Role};
-use crate::protocols::ModuleMessage;
+use crate::membership::links::{Link, Links};
+use crate::membership::nodes::{Node, NodeKey, Nodes, Role};
+use crate::ownership::routing::RoutingState;
+use crate::ownership::slots::SlotTable;
 use crate::rng::Rng;
-use crate::routing::RoutingState;
-use crate::slots::SlotTable;
+use crate::storage::disk::Saves;
 use crate::view::{Facts, View};
-use crate::voting::Candidates;
+use crate::wire::protocols::ModuleMessage;
 use crate::{ClusterState, NodeId, Settings, ShardId};
 use slot::{SlotRange, SlotSet};
 

@@ -15,7 +15,7 @@ use super::message::Message;
 use super::record::{Ballot, Record, Stage};
 use super::Shard;
 use super::SyncCommit;
-use crate::nodes::{Node, NodeKey};
+use crate::membership::nodes::{Node, NodeKey};
 use crate::step::{Step, View};
 use crate::{ClusterState, NodeId};
 

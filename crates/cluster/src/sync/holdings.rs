@@ -8,7 +8,7 @@
 //! keys stay. A receipt says that this shard has taken a gift. A gift with the reverse of a receipt's number returns those
 //! slots to their source. `transfers.rs` has the rules.
 
-use crate::nodes_conf::{slots_of_text, text_of};
+use crate::storage::nodes_conf::{slots_of_text, text_of};
 use crate::ShardId;
 use slot::SlotSet;
 use std::fmt;

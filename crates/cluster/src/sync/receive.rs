@@ -4,7 +4,7 @@ use super::message::{Message, Standing};
 use super::record::{Ballot, Record, Stage};
 use super::SyncCommit;
 use super::{Part, Shard, REPEAT};
-use crate::nodes::NodeKey;
+use crate::membership::nodes::NodeKey;
 use crate::step::{Action, Step, View};
 
 impl SyncCommit {

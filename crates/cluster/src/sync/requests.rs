@@ -6,8 +6,8 @@ use super::changes::Candidacy;
 use super::message::Message;
 use super::SyncCommit;
 use super::{Part, HEARD};
-use crate::nodes::NodeKey;
-use crate::replication::Promotion;
+use crate::failover::replication::Promotion;
+use crate::membership::nodes::NodeKey;
 use crate::step::{Action, Step, View};
 use crate::{ClusterError, LogLevel};
 

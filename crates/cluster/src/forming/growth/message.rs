@@ -4,7 +4,7 @@
 //!     version 1, a letter for the kind; a request goes on: cluster-shards (2 bytes), room (8 bytes), a count, so many ranges
 //! ```
 
-use crate::open_slots::{read_ranges, write_ranges};
+use crate::moves::open_slots::{read_ranges, write_ranges};
 use slot::SlotSet;
 
 /// The version of the messages. Others are ignored.

@@ -8,7 +8,7 @@
 //! Such a change is a *fence*. No older proposal can succeed after it, and a leader that finds it ends its term, with all imports.
 //! It keeps the members, so the other shard goes on when one of them is back. Not here: what follows from it (`recovery.rs`).
 
-use crate::nodes::{Health, Nodes};
+use crate::membership::nodes::{Health, Nodes};
 use crate::sync::holdings::{Deal, Party};
 use crate::sync::message::Standing;
 use crate::sync::proposer::Proposer;

@@ -15,7 +15,7 @@
 
 use super::inquiry::Inquiry;
 use super::REPEAT;
-use crate::nodes::{Health, NodeKey};
+use crate::membership::nodes::{Health, NodeKey};
 use crate::step::{Step, View};
 use crate::sync::holdings::{Deal, Holdings, Party, Wish};
 use crate::sync::message::{Message, Standing};

@@ -1,4 +1,4 @@
-//! The source of a hand-over with sync commit. Until the grant, its job has an ordinary offer (`handover.rs`).
+//! The source of a hand-over with sync commit. Until the grant, its job has an ordinary offer (`moves/exports.rs`).
 //!
 //! 1. The target hears of the grant when a change with the gift has succeeded. The cores hold reads and writes from before.
 //! 2. The keys stay until a change without the gift has succeeded.
@@ -6,8 +6,8 @@
 
 use super::message::{Kind, Message, NO_RECORD};
 use super::{number_of, INTRODUCTIONS, REMEMBERED};
-use crate::handover::CLIENTS_WAIT;
-use crate::nodes::NodeKey;
+use crate::membership::nodes::NodeKey;
+use crate::moves::exports::CLIENTS_WAIT;
 use crate::step::{Action, Step, View};
 use crate::sync::holdings::{Deal, Holdings, Party, Wish, MOST_DEALS};
 use crate::sync::SyncCommit;

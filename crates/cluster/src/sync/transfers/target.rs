@@ -1,4 +1,4 @@
-//! The target of a hand-over with sync commit. `takeover.rs` has the import itself.
+//! The target of a hand-over with sync commit. `moves/imports.rs` has the import itself.
 //!
 //! ```text
 //!     Introduced --the source names our record--> Open --> Asked --its gift--> Taking --the change succeeds--> taken
@@ -14,7 +14,7 @@
 
 use super::message::{Kind, Message, NO_RECORD};
 use super::{number_of, INTRODUCTIONS};
-use crate::nodes::NodeKey;
+use crate::membership::nodes::NodeKey;
 use crate::step::{Action, Step, View};
 use crate::sync::holdings::{Deal, Party, Wish, MOST_DEALS};
 use crate::sync::record::Record;

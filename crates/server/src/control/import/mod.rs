@@ -10,7 +10,7 @@
 //! 2. The cluster keeps the slots for an import until it hears of its end. So no other import meets keys that are being deleted.
 //! 3. A node that has become a replica deletes and appends nothing: its new primary does.
 //!
-//! The decisions are those of [`migration::import`] and of the cluster's `takeover.rs`.
+//! The decisions are those of [`migration::import`] and of the cluster's `moves/imports.rs`.
 
 mod link;
 

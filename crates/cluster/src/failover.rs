@@ -1,0 +1,9 @@
+//! Which primary this node follows, and how a replica takes its place.
+
+pub mod election;
+pub mod late_failover;
+pub mod manual_failover;
+pub mod replica_migration;
+pub mod replication;
+pub mod succession;
+pub mod voting;

@@ -1,0 +1,395 @@
+//! Elections: a replica replaces its failed primary (sections 8.1 to 8.5; `voting.rs` has the voters' side).
+//!
+//! ```text
+//!     primary FAIL --scheduled--> waits 0.5 to 1 s, and 1 s per rank --next epoch, saved--> AUTH_REQUEST to all
+//!                       |                  ^                                                  |
+//!                       '--PING siblings---'  none has more data: at once     AUTH_ACKs of a majority: lead
+//!                                                                             not in time: all again, later
+//! ```
+//!
+//! 1. The epoch is on disk before any node hears of it (but see rule 7). A vote counts only for the epoch in its header.
+//!    Voters vote once an epoch, and candidates vote for themselves. So an epoch has one winner.
+//! 2. The delays only make it likely that the best replica wins; safety does not depend on them. They end early when
+//!    every sibling has told its offset and none has more data than we. This is faster than Redis, and works with Redis
+//!    nodes.
+//! 3. A voter refuses as long as it has not heard that the primary failed. So we repeat our request in the same epoch,
+//!    at growing intervals. A node that has voted does not vote again.
+//! 4. If another election has used our epoch or a later one, the missing votes will not come. We begin again soon, a
+//!    few times, and then wait as long as Redis does.
+//! 5. A primary that has come back without its data counts as failed for a replica that has the data. Like a manual
+//!    failover, this election asks for votes although the primary is up. Until it ends, we do not synchronise from that
+//!    primary.
+//! 6. A replica without a whole data set does not stand, not even when an operator says so: it would win the slots
+//!    without their data, and the others would delete their copies. If the replica is loading its primary's data, this
+//!    ends by itself.
+//! 7. In a manual failover clients wait, so the request leaves while the epoch is being saved, and the voters save at the
+//!    same time. If a power cut makes us ask in the same epoch again, those who have voted do not vote again. We lead when the
+//!    epoch is on disk, and only if the primary will hold its writes for as long again as that took: the role has to be saved, too.
+//! 8. Manual failovers of several shards may begin at the same moment, and so in the same epoch. When a rival has won that
+//!    epoch, we take the next one at once. If the votes are split, rule 4 applies.
+
+use crate::failover::manual_failover::ManualFailover;
+use crate::failover::replication::{Promotion, Replication};
+use crate::machine::Cluster;
+use crate::membership::answers::Answers;
+use crate::membership::nodes::{Health, Node, NodeKey};
+use crate::wire::codec::{kind, Body};
+use crate::LogLevel;
+use std::collections::BTreeSet;
+
+/// Time for FAIL to spread, and for siblings to tell their offsets.
+const FIXED_DELAY_MS: u64 = 500;
+const RANDOM_DELAY_MS: usize = 500;
+const RANK_DELAY_MS: u64 = 1000;
+const MIN_TIMEOUT_MS: u64 = 2000;
+/// The time between the first request and its repetition. It doubles each time.
+const FIRST_REPEAT_MS: u64 = 100;
+/// Votes arrive within a round trip. After this time we give up an epoch that others have used.
+const VOTES_ARRIVE_MS: u64 = 200;
+/// How many epochs one election may use.
+const MAX_TRIES: u32 = 3;
+/// For how long one reason may prevent a failover before we log it, and the time between later log lines.
+const LOG_OBSTACLE_EVERY_MS: u64 = 10_000;
+
+#[derive(Debug, Default)]
+pub(crate) struct Election {
+    /// When we ask for votes, without the delay for the rank; 0 if no election is scheduled.
+    start_ms: u64,
+    rank: u64,
+    /// Whether the election may begin before the delay is over (rule 2).
+    may_begin_early: bool,
+    /// The siblings that have not told their offset since the election was scheduled.
+    silent_siblings: BTreeSet<NodeKey>,
+    request: Option<Request>,
+    tries: u32,
+    /// What prevents the failover, and since when, or when it was last logged.
+    obstacle: Option<(&'static str, u64)>,
+    /// Whether the primary has come back without its data (rule 5).
+    pub primary_is_empty: bool,
+    /// What the targets of the primary's atomic migrations have answered since the votes came (`atomic_slots.rs`).
+    pub targets: Answers,
+}
+
+impl Election {
+    /// Returns whether this node is not asking for votes.
+    pub fn is_idle(&self) -> bool {
+        self.request.is_none()
+    }
+}
+
+#[derive(Debug)]
+struct Request {
+    epoch: u64,
+    sent_ms: u64,
+    repeat_ms: u64,
+    interval_ms: u64,
+    votes: BTreeSet<NodeKey>,
+    /// Whether this is a manual failover, and another node asks for votes in the same epoch (rule 8).
+    has_rival: bool,
+}
+
+impl Cluster {
+    /// Notes that the primary offered a full synchronisation without keys, and that the shell did not accept it. If
+    /// this node has no keys of its shard either, the shell is told to accept.
+    pub fn handle_primary_is_empty(&mut self, now_ms: u64, has_keys: bool) {
+        // With sync commit, a leader has all that was acknowledged.
+        if !has_keys || self.moves.atomic.has_only_copies(&self.view(), &self.moves.open) || self.sync.is_on()
+        {
+            self.accept_empty_primary();
+            return self.finish_turn(now_ms);
+        }
+        if !self.me().is_replica() || self.accepts_empty() || self.election.primary_is_empty {
+            return;
+        }
+        self.election.primary_is_empty = true;
+        let text =
+            "Our master came back without data. Not synchronizing: a replica that has it should take over. \
+                    CLUSTER REPLICATE makes this node as empty as the master.";
+        self.log(LogLevel::Warning, text.to_owned());
+        self.stand_for_election(now_ms);
+        self.finish_turn(now_ms);
+    }
+
+    /// Begins or continues an election if there is a reason for one. Called at each tick, and when an event that the
+    /// election waits for has happened.
+    pub(crate) fn stand_for_election(&mut self, now_ms: u64) {
+        let Some(primary) = self.me().replica_of() else { return };
+        if self.is_being_promoted() || self.is_silent || self.is_stopping {
+            return;
+        }
+        let is_manual = self.manual.is_ready();
+        let is_due = is_manual || self.nodes[primary].has_failed() || self.must_replace_live_primary();
+        // A shard with a record may be about to get slots.
+        let matters = !self.nodes[primary].slots.is_empty() || self.sync.is_on();
+        if !is_due || (self.settings.no_failover && !is_manual) || !matters {
+            self.election.obstacle = None;
+            return;
+        }
+        if let Some(reason) = self.lacks_data() {
+            // Votes that are on their way must not count, because the data that they were asked for is gone.
+            self.election.request = None;
+            return self.log_obstacle(now_ms, reason);
+        }
+        if self.stopped_first
+            && !is_manual
+            && !self.election.primary_is_empty
+            && !self.sync.is_member(&self.view())
+        {
+            let reason = "This replica was shut down before its master, which may come back with newer data.";
+            return self.log_obstacle(now_ms, reason);
+        }
+        // Old data is better than none. If our primary is empty, the age of our data does not matter. A member lacks
+        // nothing.
+        if !is_manual
+            && !self.election.primary_is_empty
+            && !self.sync.is_member(&self.view())
+            && self.is_data_too_old(now_ms)
+        {
+            let reason = "Disconnected from master for longer than allowed. Please check the \
+                          'cluster-replica-validity-factor' configuration option.";
+            return self.log_obstacle(now_ms, reason);
+        }
+        let timeout = self.settings.node_timeout_ms.saturating_mul(2).max(MIN_TIMEOUT_MS);
+        if self.election.start_ms == 0 || now_ms > self.election.start_ms.saturating_add(timeout * 2) {
+            self.schedule_election(now_ms, is_manual);
+        }
+        if self.election.request.is_some() {
+            return self.await_votes(now_ms, timeout);
+        }
+        self.update_rank(is_manual);
+        if now_ms < self.election.start_ms + self.election.rank * RANK_DELAY_MS && !self.is_best_informed() {
+            return self.log_obstacle(now_ms, "Waiting the delay before I can start a new failover.");
+        }
+        self.request_votes(now_ms);
+    }
+
+    /// Returns whether our primary is up, and cannot serve because it lacks data (rule 5).
+    pub(crate) fn must_replace_live_primary(&self) -> bool {
+        self.election.primary_is_empty || self.sync.has_primary_resigned(&self.view())
+    }
+
+    /// Counts the vote of a primary for this node.
+    pub(crate) fn receive_vote(&mut self, now_ms: u64, voter: NodeKey, epoch: u64) {
+        let is_voter = self.nodes[voter].is_voter();
+        if let Some(request) =
+            self.election.request.as_mut().filter(|request| request.epoch == epoch && is_voter)
+        {
+            request.votes.insert(voter);
+            self.stand_for_election(now_ms);
+        }
+    }
+
+    /// Goes on with a manual failover that may have waited for the disk (rule 7).
+    pub(crate) fn note_epoch_saved(&mut self, now_ms: u64) {
+        if self.manual.is_ready() && self.election.request.is_some() {
+            self.stand_for_election(now_ms);
+        }
+    }
+
+    /// Notes that another node asks for votes in this epoch.
+    pub(crate) fn note_rival(&mut self, epoch: u64) {
+        if let Some(request) = self.election.request.as_mut().filter(|request| request.epoch == epoch) {
+            request.has_rival |= self.manual.is_ready();
+        }
+    }
+
+    /// Asks for votes again if this node has won the epoch in which we have asked (rule 8).
+    pub(crate) fn note_winner(&mut self, now_ms: u64, key: NodeKey) {
+        if self.nodes[key].is_primary() {
+            self.candidates.forget(key);
+        }
+        let node = &self.nodes[key];
+        let is_lost = |request: &mut Request| {
+            request.has_rival && node.is_primary() && node.config_epoch == request.epoch
+        };
+        if self.election.request.take_if(is_lost).is_some() {
+            // Each such round has a winner, so there cannot be many.
+            self.election.tries -= 1;
+            self.stand_for_election(now_ms);
+        }
+    }
+
+    /// Notes that a sibling has told its offset, as every message does. The election goes on at the next tick only: the
+    /// candidates of several failed primaries hear the same news at the same moment, and their ticks differ.
+    pub(crate) fn note_offset_told(&mut self, sender: NodeKey) {
+        self.election.silent_siblings.remove(&sender);
+    }
+
+    /// Returns why this replica must not lead with the data that it has (rule 6), or `None` if it may.
+    fn lacks_data(&self) -> Option<&'static str> {
+        let Replication { last_heard_ms, .. } = self.replication;
+        let is_coordinated = matches!(self.manual, ManualFailover::Wanted { target: Some(_), .. });
+        match () {
+            () if self.sync.is_outsider(&self.view()) => {
+                Some("This replica is not in the in-sync set of sync commit.")
+            }
+            () if !self.replication.has_data() && !self.sync.is_member(&self.view()) => Some(
+                "This replica has no whole data set: its synchronization with the master is not finished.",
+            ),
+            // In a manual failover the primary holds its writes for a replica that has all its data. This one has not.
+            () if is_coordinated && last_heard_ms == 0 => {
+                Some("This replica has not synchronized with its master yet.")
+            }
+            () => None,
+        }
+    }
+
+    /// Returns whether our data is too old to stand for election (section 8.2). The time that it took to find the
+    /// primary failed does not count.
+    fn is_data_too_old(&self, now_ms: u64) -> bool {
+        let timeout = self.settings.node_timeout_ms;
+        let factor = u64::from(self.settings.replica_validity_factor);
+        let age = now_ms.saturating_sub(self.replication.last_heard_ms);
+        let age = if age > timeout { age - timeout } else { age };
+        factor != 0
+            && age > self.settings.ping_replica_period_ms.saturating_add(timeout.saturating_mul(factor))
+    }
+
+    fn schedule_election(&mut self, now_ms: u64, is_manual: bool) {
+        let random_ms = self.rng.below(RANDOM_DELAY_MS) as u64;
+        let competitors = self.competitors();
+        let delay = if is_manual { 0 } else { FIXED_DELAY_MS + random_ms };
+        self.election.start_ms = now_ms + delay;
+        self.election.may_begin_early = true;
+        self.election.request = None;
+        self.election.tries = 0;
+        self.election.silent_siblings = competitors.iter().copied().collect();
+        self.update_rank(is_manual);
+        let (rank, offset) = (self.election.rank, self.replication.offset);
+        let delay = delay + rank * RANK_DELAY_MS;
+        self.log(
+            LogLevel::Notice,
+            format!("Start of election delayed for {delay} milliseconds (rank #{rank}, offset {offset})."),
+        );
+        // The ping tells them our offset, and their answer tells us theirs.
+        for sibling in competitors {
+            self.ping(now_ms, sibling);
+        }
+    }
+
+    /// Returns the siblings that may stand for election and are alive, as far as we know.
+    fn competitors(&self) -> Vec<NodeKey> {
+        let competes =
+            |node: &Node| !node.no_failover && !node.has_failed() && !node.is_suspected() && !node.no_address;
+        self.siblings().into_iter().filter(|&key| competes(&self.nodes[key])).collect()
+    }
+
+    /// Sets our rank: the number of siblings that go before us. They have more data, or equal data and a smaller name.
+    fn update_rank(&mut self, is_manual: bool) {
+        let mine = (std::cmp::Reverse(self.replication.offset), self.my_id());
+        let is_better = |&key: &NodeKey| {
+            let node = &self.nodes[key];
+            !node.no_failover && (std::cmp::Reverse(node.offset), node.id) < mine
+        };
+        let rank = if is_manual { 0 } else { self.siblings().iter().filter(|key| is_better(key)).count() };
+        self.election.rank = rank as u64;
+    }
+
+    /// Returns whether the election may begin at once (rule 2).
+    fn is_best_informed(&self) -> bool {
+        let has_told = |key: &NodeKey| !self.election.silent_siblings.contains(key);
+        self.election.may_begin_early && self.election.rank == 0 && self.competitors().iter().all(has_told)
+    }
+
+    fn request_votes(&mut self, now_ms: u64) {
+        let Some(epoch) = self.current_epoch.checked_add(1) else { return };
+        let asks_at_once = self.manual.is_ready() && self.is_all_saved();
+        self.current_epoch = epoch;
+        // This is our vote for ourselves. If we win we are a voter at once, and another candidate may still ask for
+        // votes in this epoch.
+        self.last_vote_epoch = epoch;
+        self.election.tries += 1;
+        self.election.targets = Answers::default();
+        self.election.request = Some(Request {
+            epoch,
+            sent_ms: now_ms,
+            repeat_ms: now_ms + FIRST_REPEAT_MS,
+            interval_ms: FIRST_REPEAT_MS,
+            votes: BTreeSet::new(),
+            has_rival: false,
+        });
+        self.log(LogLevel::Notice, format!("Starting a failover election for epoch {epoch}."));
+        self.todo.save_first();
+        self.todo.state = true;
+        match asks_at_once {
+            true => self.broadcast_at_once(kind::AUTH_REQUEST, self.encode_request()),
+            false => self.broadcast(kind::AUTH_REQUEST, self.encode_request()),
+        }
+    }
+
+    fn encode_request(&self) -> Vec<u8> {
+        self.message(Body::AuthRequest).encode()
+    }
+
+    fn await_votes(&mut self, now_ms: u64, timeout: u64) {
+        let (quorum, current_epoch) = (self.view().quorum(), self.current_epoch);
+        let Some(request) = &mut self.election.request else { return };
+        let votes = request.votes.len();
+        if votes >= quorum {
+            let (epoch, took_ms) = (request.epoch, now_ms.saturating_sub(request.sent_ms));
+            if self.manual.is_ready() && (!self.is_all_saved() || self.manual.is_too_late(now_ms + took_ms)) {
+                return;
+            }
+            let is_coordinated = matches!(self.manual, ManualFailover::Wanted { target: Some(_), .. });
+            if !is_coordinated && !self.have_targets_answered(now_ms) {
+                return;
+            }
+            self.log(LogLevel::Notice, "Failover election won: I'm the new master.".to_owned());
+            self.note_elected();
+            return self.promote(Promotion::Elected(epoch));
+        }
+        if now_ms.saturating_sub(request.sent_ms) > timeout {
+            return self.log_obstacle(now_ms, "Failover attempt expired.");
+        }
+        let is_overtaken = current_epoch > request.epoch;
+        let is_contested = is_overtaken || request.has_rival;
+        if is_contested && now_ms >= request.sent_ms + VOTES_ARRIVE_MS && self.election.tries < MAX_TRIES {
+            // Rule 4. Other candidates that asked at the same time draw another moment, too.
+            self.election.request = None;
+            self.election.may_begin_early = false;
+            self.election.start_ms = now_ms + self.rng.below(RANDOM_DELAY_MS) as u64;
+            return;
+        }
+        if now_ms >= request.repeat_ms && !is_overtaken {
+            request.interval_ms *= 2;
+            request.repeat_ms = now_ms + request.interval_ms;
+            self.broadcast(kind::AUTH_REQUEST, self.encode_request());
+        }
+        self.log_obstacle(now_ms, "Waiting for votes, but majority still not reached.");
+    }
+
+    /// Logs what prevents the failover, once it has done so for a while.
+    fn log_obstacle(&mut self, now_ms: u64, reason: &'static str) {
+        match self.election.obstacle {
+            Some((told, at)) if told == reason && now_ms < at + LOG_OBSTACLE_EVERY_MS => return,
+            Some((told, _)) if told == reason => self.election.obstacle = Some((reason, now_ms)),
+            _ => {
+                self.election.obstacle = Some((reason, now_ms));
+                return;
+            }
+        }
+        self.log(LogLevel::Notice, format!("Currently unable to failover: {reason}"));
+        if let Some(request) = &self.election.request {
+            let (quorum, votes) = (self.view().quorum(), request.votes.len());
+            self.log(
+                LogLevel::Notice,
+                format!("Needed quorum: {quorum}. Number of votes received so far: {votes}"),
+            );
+        }
+    }
+
+    /// Returns whether an elected replica may lead, and asks the targets of its primary's offers that have not answered.
+    fn have_targets_answered(&mut self, now_ms: u64) -> bool {
+        let targets = self.moves.atomic.targets().iter().filter_map(|id| self.nodes.find(id));
+        let is_awaited = |&key: &NodeKey| {
+            key != self.myself
+                && self.nodes[key].health == Health::Online
+                && self.election.targets.of(key).is_none()
+        };
+        let awaited: Vec<NodeKey> = targets.filter(is_awaited).collect();
+        let mut answers = std::mem::take(&mut self.election.targets);
+        awaited.iter().for_each(|&key| self.ask(now_ms, key, &mut answers));
+        self.election.targets = answers;
+        awaited.is_empty()
+    }
+}

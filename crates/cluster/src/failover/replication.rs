@@ -1,0 +1,293 @@
+//! Replication as the machine sees it: which primary this node follows, and what the shell is told to do.
+//!
+//! The machine decides which node this one replicates, and the shell copies the data. There is one rule for each
+//! direction. The shell is told to follow a primary only when the data cores know that this node is a replica. And this
+//! node calls itself a primary only when the shell has applied everything that it received:
+//!
+//! ```text
+//!     claim of another, REPLICATE     role, Routing --applied--> Follow(primary)
+//!     elected, TAKEOVER, RESET        Lead --handle_led--> role, Routing --applied--> claimed on the bus
+//! ```
+//!
+//! 1. A node that follows a replica changes to the primary at the top (7.2).
+//! 2. A replica speaks for its primary: its headers carry the primary's slots and epoch.
+//! 3. A full synchronisation replaces the data of this node. `accepts_empty` says whether it may do so when the primary
+//!    has no keys. It may if an operator or an election has sent us to this primary. It may not if we have followed
+//!    this primary before: then it has come back without its data (see `election.rs`).
+
+use crate::machine::Cluster;
+use crate::membership::nodes::NodeKey;
+use crate::{ClusterError, LogLevel, Output, ShardId};
+use slot::SlotSet;
+
+/// The state of replication, as the shell tells it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Replication {
+    /// On a primary, the length of its replication stream. On a replica, how much of its primary's stream it has
+    /// processed: 0 without a whole data set, and [`Replication::OLD_COPY`] with a copy of another history.
+    pub offset: u64,
+    /// When the last byte of the primary arrived, in unix milliseconds; 0 if none ever did.
+    pub last_heard_ms: u64,
+    /// Whether the link to the primary is up, and the first synchronisation done.
+    pub is_linked: bool,
+}
+
+impl Replication {
+    /// The offset of a replica whose copy belongs to another history than its primary's. It is more than that of a
+    /// replica without data, and less than that of every replica that follows.
+    pub const OLD_COPY: u64 = 1;
+
+    /// Returns whether a replica has a whole data set, however old. It has none while it loads one, and before its
+    /// first synchronisation.
+    pub(crate) fn has_data(&self) -> bool {
+        self.offset > 0 || self.last_heard_ms > 0
+    }
+}
+
+/// Why this node is becoming a primary.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Promotion {
+    /// This node was elected in this epoch.
+    Elected(u64),
+    /// An operator asked for it, and no node has voted.
+    TakeOver,
+    /// CLUSTER RESET or REPLICATE NO ONE. This node is a primary already, without slots.
+    Reset,
+}
+
+/// What the shell was told about replication, and what it still has to be told.
+#[derive(Debug, Default)]
+pub(crate) struct ReplicationOrders {
+    following: Option<(String, u16)>,
+    accepts_empty: bool,
+    /// The routing version from which on the data cores know our role.
+    role_version: u64,
+    promotion: Option<Promotion>,
+    /// Whether the keys here are not those of our primary's shard. This is so until we have synchronised with the
+    /// primary.
+    has_foreign_keys: bool,
+}
+
+impl Cluster {
+    /// Returns whether this node is a replica.
+    pub fn is_replica(&self) -> bool {
+        self.me().is_replica()
+    }
+
+    /// Returns whether this node is about to become a primary. A reply to TAKEOVER or RESET waits for that.
+    pub fn is_being_promoted(&self) -> bool {
+        self.is_told_to_lead() || self.sync.has_part() && self.is_replica()
+    }
+
+    /// Returns whether `Lead` was put out and `handle_led` has not been called yet.
+    pub(crate) fn is_told_to_lead(&self) -> bool {
+        self.replication_orders.promotion.is_some()
+    }
+
+    /// Tells the state of replication. Call this before each tick, and when a replica has caught up with its primary.
+    pub fn set_replication(&mut self, now_ms: u64, replication: Replication) {
+        self.replication_orders.has_foreign_keys &=
+            !(replication.is_linked && self.replication_orders.following.is_some());
+        self.replication = match self.replication_orders.has_foreign_keys {
+            true => Replication { is_linked: replication.is_linked, ..Replication::default() },
+            false => replication,
+        };
+        if replication.is_linked {
+            // From now on our data is that of this primary.
+            self.replication_orders.accepts_empty = false;
+            self.election.primary_is_empty = false;
+        }
+        self.step_manual_failover(now_ms);
+        self.finish_turn(now_ms);
+    }
+
+    /// Notes that `Lead` is done: all received changes are applied, and this node follows no primary. `with_keys` are
+    /// the slots that have keys.
+    pub fn handle_led(&mut self, now_ms: u64, with_keys: &SlotSet) {
+        self.replication_orders.has_foreign_keys = false;
+        match self.replication_orders.promotion.take() {
+            None | Some(Promotion::Reset) => {}
+            Some(Promotion::Elected(epoch)) => self.replace_primary(Some(epoch), with_keys),
+            Some(Promotion::TakeOver) => self.replace_primary(None, with_keys),
+        }
+        self.finish_turn(now_ms);
+    }
+
+    /// CLUSTER REPLICATE. `has_keys` says whether this node holds any keys.
+    pub fn replicate(&mut self, now_ms: u64, id: &[u8], has_keys: bool) -> Result<u64, ClusterError> {
+        let primary = self.view().may_replicate(id)?;
+        if self.me().is_primary()
+            && (has_keys || !self.me().slots.is_empty() || self.sync.is_bound_by_record())
+        {
+            return Err(ClusterError::ReplicateNeedsEmptyNode);
+        }
+        if !self.step(|parts, cx| parts.sync.leave_set_for(cx, primary))? {
+            self.become_replica_of(primary);
+        }
+        self.finish_turn(now_ms);
+        Ok(self.routing_version())
+    }
+
+    /// CLUSTER REPLICATE NO ONE. A replica becomes a primary without keys and slots, in a shard of its own. The reply waits
+    /// until the keys are deleted ([`Cluster::is_being_promoted`]). A primary stays as it is.
+    pub fn replicate_no_one(&mut self, now_ms: u64) -> u64 {
+        if self.is_replica() {
+            self.become_empty_primary();
+            self.end_manual_failover();
+            self.election = Default::default();
+            self.forget_moves();
+            self.me_mut().shard = ShardId::random(&mut self.rng);
+            self.log(LogLevel::Notice, "This node leaves its shard, and is an empty primary".to_owned());
+            self.todo.announce = true;
+            self.todo.save_first();
+            self.finish_turn(now_ms);
+        }
+        self.routing_version()
+    }
+
+    /// Makes this replica a primary without slots, and has the shell delete its keys.
+    pub(crate) fn become_empty_primary(&mut self) {
+        self.step(|parts, cx| parts.sync.forget_record(cx));
+        self.set_primary(self.myself);
+        self.lead(Promotion::Reset);
+        self.todo.role = true;
+    }
+
+    /// Makes this node, which has no slots, a replica of `primary`.
+    pub(crate) fn become_replica_of(&mut self, primary: NodeKey) {
+        assert!(self.me().slots.is_empty(), "a replica owns no slots");
+        self.step(|parts, cx| parts.sync.note_new_primary(cx, primary));
+        self.forget_moves();
+        // Within a shard, the keys here are an older copy of the primary's. From another shard, they are of no use.
+        self.replication_orders.has_foreign_keys |= self.me().shard != self.nodes[primary].shard;
+        if self.replication_orders.has_foreign_keys {
+            self.replication = Replication::default();
+        }
+        if self.me().replica_of() != Some(primary) {
+            self.moves.open.forget_stream();
+        }
+        self.set_replica_of(self.myself, primary);
+        self.me_mut().migrate_to = false;
+        self.end_manual_failover();
+        self.election = Default::default();
+        self.replication_orders.promotion = None;
+        self.replication_orders.following = None;
+        self.replication_orders.accepts_empty = true;
+        self.todo.role = true;
+        self.todo.membership();
+        self.todo.save_first();
+    }
+
+    /// Asks the shell to end replication. Our role changes in `handle_led`.
+    pub(crate) fn lead(&mut self, promotion: Promotion) {
+        self.replication_orders.promotion = Some(promotion);
+        self.replication_orders.following = None;
+        self.stage(Output::Lead { keeps_data: promotion != Promotion::Reset });
+    }
+
+    /// Takes the primary's place and slots: the last step of every failover. `epoch` is the one of the election;
+    /// without an election a new one is drawn.
+    fn replace_primary(&mut self, epoch: Option<u64>, with_keys: &SlotSet) {
+        let Some(former) = self.me().replica_of() else { return };
+        if let Some(epoch) = epoch {
+            self.elected_epoch = epoch;
+            let myself = self.me_mut();
+            myself.config_epoch = myself.config_epoch.max(epoch);
+            self.log(LogLevel::Notice, format!("configEpoch set to {epoch} after successful failover"));
+        } else {
+            self.bump_without_consensus();
+        }
+        self.set_primary(self.myself);
+        self.assign_slots(&self.nodes[former].slots.clone(), Some(self.myself));
+        self.withhold_claim();
+        self.inherit_moves(former, with_keys);
+        self.end_manual_failover();
+        self.election = Default::default();
+        self.todo.role = true;
+        self.todo.announce = true;
+        self.todo.membership();
+        self.todo.save_first();
+    }
+
+    /// Takes back a promotion that no node has heard a claim of, and in which no write has run.
+    pub(crate) fn return_to(&mut self, former: NodeKey) {
+        self.assign_slots(&self.me().slots.clone(), Some(former));
+        self.become_replica_of(former);
+        // Rule 3: this node has followed that primary before.
+        self.replication_orders.accepts_empty = false;
+        self.todo.announce = true;
+    }
+
+    /// Rule 1: follows the primary at the top if our primary has become a replica itself.
+    pub(crate) fn follow_top_primary(&mut self) {
+        let Some(primary) = self.me().replica_of() else { return };
+        let mut top = primary;
+        // After a TAKEOVER, replicas may follow each other in a ring, which only an operator can open.
+        for _ in 0..self.nodes.len() {
+            match self.nodes[top].replica_of() {
+                Some(above) if above == self.myself => return,
+                Some(above) => top = above,
+                None if top == primary => return,
+                None => {
+                    let label = self.nodes[top].label();
+                    self.log(
+                        LogLevel::Notice,
+                        format!(
+                            "I'm a sub-replica! Reconfiguring myself as a replica of grandmaster {label}"
+                        ),
+                    );
+                    return self.become_replica_of(top);
+                }
+            }
+        }
+    }
+
+    /// Notes the routing version that tells the data cores our new role.
+    pub(crate) fn note_role_version(&mut self) {
+        self.replication_orders.role_version = self.routing_version();
+    }
+
+    /// Returns whether the data cores have applied our role.
+    pub(crate) fn is_role_applied(&self) -> bool {
+        self.applied_routing_version() >= self.replication_orders.role_version.max(1)
+    }
+
+    /// Tells the shell which primary to follow, if that has changed, or if the primary has another address.
+    pub(crate) fn tell_shell_to_follow(&mut self) {
+        if !self.is_role_applied() || self.replication_orders.promotion.is_some() {
+            return;
+        }
+        let Some(primary) = self.me().replica_of().map(|key| &self.nodes[key]) else { return };
+        let port = self.settings.replication_port(primary);
+        let is_there = |(ip, at): &(String, u16)| *ip == primary.ip && *at == port;
+        if primary.ip.is_empty() || self.replication_orders.following.as_ref().is_some_and(is_there) {
+            return;
+        }
+        let (ip, id) = (primary.ip.clone(), primary.id);
+        self.replication_orders.following = Some((ip.clone(), port));
+        self.stage(Output::Follow { ip, port, id, accepts_empty: self.replication_orders.accepts_empty });
+    }
+
+    /// Tells the shell to accept whatever data the primary has, because this node has nothing to lose.
+    pub(crate) fn accept_empty_primary(&mut self) {
+        self.replication_orders.following = None;
+        self.replication_orders.accepts_empty = true;
+    }
+
+    /// Returns whether a full synchronisation may leave this node with less data than it has.
+    pub(crate) fn accepts_empty(&self) -> bool {
+        self.replication_orders.accepts_empty
+    }
+
+    /// Returns the node whose slots and epoch our headers carry: our primary, or this node.
+    pub(crate) fn primary_or_myself(&self) -> NodeKey {
+        self.me().replica_of().unwrap_or(self.myself)
+    }
+
+    /// Returns the other replicas of our primary, but for those that sync commit does not let succeed it.
+    pub(crate) fn siblings(&self) -> Vec<NodeKey> {
+        let Some(primary) = self.me().replica_of() else { return Vec::new() };
+        let replicas = self.nodes.replicas_of(primary).filter(|(_, node)| self.sync.may_succeed(node.id));
+        replicas.map(|(key, _)| key).filter(|&key| key != self.myself).collect()
+    }
+}

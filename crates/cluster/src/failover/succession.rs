@@ -1,0 +1,353 @@
+//! A primary that wants a replica to take its place: it is about to stop, or it has come back without its latest data.
+//!
+//! ```text
+//!     about to stop    CLUSTER FAILOVER --------> replica: manual failover, no write is lost
+//!     came back        CLUSTER FAILOVER FORCE --> replica: is elected, and keeps the data that only it has
+//! ```
+//!
+//! The bus has no message by which a primary could ask to be replaced, and replicas that run Redis would not know a new
+//! one. So we ask as an operator would: with CLUSTER FAILOVER, on the replica's client port.
+//!
+//! 1. A primary that came back serves no client and lets no replica synchronise while a replica may have more data: a
+//!    full synchronisation would delete the last copy of it. This ends when another node has taken its place, when every
+//!    live replica has told that it has no more data, or by CLUSTER FAILOVER TAKEOVER on this node.
+//! 2. A replica with `cluster-replica-no-failover` is not asked. A primary with it asks no replica before it stops.
+//! 3. Time is counted in ticks: clocks are often set when machines start, and a jump of the clock must not cost data.
+//! 4. The replicas that we had when we stopped need not be the ones with the data now. The primary that we replaced may
+//!    have learnt of that only a moment ago, and come with its old copy. So other nodes get time to tell us that they
+//!    are our replicas.
+//! 5. A primary that is about to stop waits only while a hand-over can succeed: it has links to a replica that has data and
+//!    has not refused, and to a majority of the voters. Its last snapshot comes afterwards, and whoever stops it may lose
+//!    patience. So no attempt begins in the second half of `shutdown-timeout`, which the shell enforces.
+//! 6. What the bus has last told of a replica may be seconds old. So replicas that seem to have no data are asked again first,
+//!    and so are nodes without slots, which may have become our replicas.
+//! 7. A replica that is about to stop takes no part in a failover, and its flags say so. Its last snapshot may have begun, and
+//!    would lack the last writes of its primary.
+//! 8. A replica that has stopped before its primary may also start before it. So it gives the primary, which has the newer
+//!    data, ten node timeouts to come back. It does not wait for ever: the primary's disk may be lost.
+//! 9. With sync commit, rule 1 holds for the members of the in-sync set: a copy cannot always tell that its files are old or cut.
+//!    A primary that is no member leaves the shard to the record.
+//!
+//! `election.rs` has what a replica does when a primary without data lets it synchronise.
+
+use crate::machine::{Cluster, TICK_MS};
+use crate::membership::health::WRITABLE_DELAY_MS;
+use crate::membership::nodes::{Node, NodeKey};
+use crate::{LogLevel, Output};
+use canary::{is_planted, Bug};
+use std::collections::BTreeSet;
+
+/// Ticks between two requests: as many as a manual failover may take.
+const ASK_EVERY: u64 = 50;
+/// For how many ticks other nodes may tell us that they are our replicas. This costs nothing, because no primary serves
+/// earlier.
+const INTRODUCTIONS: u64 = WRITABLE_DELAY_MS / TICK_MS;
+/// How many ticks a link to a replica may take to come back.
+const RECONNECTION: u64 = 3;
+/// For how many ticks a replica may tell that it has data after all (rule 6).
+const FRESH_NEWS: u64 = 10;
+/// How many ticks a voter has to answer a ping, and a promotion of this node to end.
+const PATIENCE: u64 = 20;
+/// For how many node timeouts a replica that has stopped first leaves the shard to its primary (rule 8).
+const PRIMARY_MAY_START: u64 = 10;
+
+#[derive(Debug, Default)]
+pub(crate) enum Succession {
+    #[default]
+    Unwanted,
+    /// This node has slots, and a replica may have more data. `offset` is what this node has loaded, if there was anything.
+    CameBack { ask_at: u64, offset: Option<u64> },
+    /// This node is about to stop.
+    Leaving(Search),
+}
+
+/// The search of a node that is about to stop.
+#[derive(Debug)]
+pub(crate) struct Search {
+    /// The tick at which the search began.
+    began_at: u64,
+    /// When the voters were pinged.
+    pinged_ms: u64,
+    ask_at: u64,
+    /// The replica that was asked last.
+    asked: Option<NodeKey>,
+    refused: BTreeSet<NodeKey>,
+    /// The last tick in which a hand-over could succeed.
+    possible_at: u64,
+}
+
+impl Cluster {
+    /// Tells up to which replication offset this node has stored data, or that it has none. Call it once, before the first
+    /// routing version is applied.
+    pub fn handle_loaded(&mut self, now_ms: u64, offset: Option<u64>) {
+        let is_unchecked = self.sync.is_on() && is_planted(Bug::LeadsWithLess);
+        if self.me().owns_slots() && !is_unchecked && self.nodes.iter().any(|(key, _)| key != self.myself) {
+            self.succession = Succession::CameBack { ask_at: self.ticks, offset };
+            self.stage(Output::RefuseReplicas(true));
+        }
+        if offset.is_none() {
+            self.accept_empty_primary();
+        }
+        self.finish_turn(now_ms);
+    }
+
+    /// Notes that this node will stop soon, and so must not be promoted (rule 7). Call it before the last snapshot begins.
+    pub fn handle_stopping(&mut self, now_ms: u64) {
+        // A primary that hands over will be such a replica, too.
+        self.stopped_first |= self.me().replica_of().is_none_or(|primary| self.view().is_linked(primary));
+        if !std::mem::replace(&mut self.is_stopping, true) && self.is_replica() && !self.is_being_promoted() {
+            self.end_manual_failover();
+            self.tell_flags(now_ms);
+            self.todo.save();
+        }
+        self.finish_turn(now_ms);
+    }
+
+    /// Asks a replica to take over, because this node will stop soon. Returns whether there is a replica that might.
+    /// The handover is done when [`Cluster::leads`] returns `false`.
+    pub fn hand_over(&mut self, now_ms: u64) -> bool {
+        self.step(|parts, cx| parts.sync.note_stop(cx, true));
+        self.handle_stopping(now_ms);
+        let has_replica = self.successor().is_some() || self.possible_replicas(now_ms).next().is_some();
+        // A node that came back asks by itself, and must not begin to serve.
+        let searches = (self.leads() && has_replica || self.is_being_promoted())
+            && !self.settings.no_failover
+            && !self.came_back();
+        if searches {
+            self.succession = Succession::Leaving(Search {
+                began_at: self.ticks,
+                pinged_ms: now_ms,
+                ask_at: self.ticks,
+                asked: None,
+                refused: BTreeSet::new(),
+                possible_at: self.ticks,
+            });
+            let voters = self.others().filter(|(_, node)| node.is_voter());
+            for voter in voters.map(|(key, _)| key).collect::<Vec<_>>() {
+                self.ping(now_ms, voter);
+            }
+            self.seek_successor(now_ms);
+        }
+        self.finish_turn(now_ms);
+        searches
+    }
+
+    /// Ends what [`Cluster::hand_over`] or [`Cluster::handle_stopping`] began, because this node does not stop. A replica that was
+    /// asked may still take over.
+    pub fn stay(&mut self, now_ms: u64) {
+        self.step(|parts, cx| parts.sync.note_stop(cx, false));
+        if self.awaits_successor() {
+            self.end_succession();
+        }
+        if std::mem::take(&mut self.is_stopping) {
+            self.tell_flags(now_ms);
+        }
+        self.finish_turn(now_ms);
+    }
+
+    /// Returns whether this node, which is about to stop, still waits for a successor. If it no longer waits and still
+    /// leads, there is none.
+    pub fn awaits_successor(&self) -> bool {
+        matches!(self.succession, Succession::Leaving(_))
+    }
+
+    /// Notes that the replica at this address did not accept the command of an `AskFailover`.
+    pub fn handle_failover_refused(&mut self, now_ms: u64, ip: &str, port: u16) {
+        let is_there = |node: &Node| node.ip == ip && self.settings.asking_port(node) == port;
+        let key = self.nodes.replicas_of(self.myself).find(|(_, node)| is_there(node)).map(|(key, _)| key);
+        if let (Some(key), Succession::Leaving(search)) = (key, &mut self.succession) {
+            search.refused.insert(key);
+            self.seek_successor(now_ms);
+        }
+        self.finish_turn(now_ms);
+    }
+
+    /// Returns whether this node is a primary with slots.
+    pub fn leads(&self) -> bool {
+        self.me().owns_slots()
+    }
+
+    /// Returns whether this node came back, perhaps without the latest data, and therefore serves no client (rule 1).
+    pub(crate) fn came_back(&self) -> bool {
+        matches!(self.succession, Succession::CameBack { .. })
+    }
+
+    /// Ends the wait of rule 8 when this node follows its primary again, or has waited long enough. Called at each tick.
+    pub(crate) fn review_stopped_first(&mut self) {
+        let has_waited =
+            self.ticks * TICK_MS > self.settings.node_timeout_ms.saturating_mul(PRIMARY_MAY_START);
+        let is_over = has_waited || self.replication.is_linked || !self.is_replica();
+        if self.stopped_first && !self.is_stopping && is_over {
+            self.stopped_first = false;
+            self.todo.save();
+        }
+    }
+
+    /// Asks a replica to take over if it is time to, and ends the search when it is over. Called at each tick.
+    pub(crate) fn seek_successor(&mut self, now_ms: u64) {
+        let (ask_at, offset) = match self.succession {
+            Succession::Unwanted => return,
+            Succession::Leaving(_) => return self.seek_before_stop(now_ms),
+            Succession::CameBack { ask_at, offset } => (ask_at, offset),
+        };
+        if !self.leads() || !self.may_a_replica_have_more(offset.unwrap_or(0)) {
+            return self.end_succession();
+        }
+        let Some(successor) = self.successor().filter(|_| self.ticks >= ask_at) else { return };
+        self.succession = Succession::CameBack { ask_at: self.ticks + ASK_EVERY, offset };
+        let label = self.nodes[successor].label();
+        let text = match offset {
+            None => format!(
+                "This node came back without data, and its replica {label} has some: asking it to take over. CLUSTER \
+                 FAILOVER TAKEOVER on this node makes it serve without."
+            ),
+            Some(_) => format!(
+                "This node came back with older data than its replica {label}: asking it to take over. CLUSTER FAILOVER \
+                 TAKEOVER on this node makes it serve what it has."
+            ),
+        };
+        self.ask_to_take_over(successor, text);
+    }
+
+    /// Takes the next step of the search before a stop (rules 5 and 6).
+    fn seek_before_stop(&mut self, now_ms: u64) {
+        let Succession::Leaving(search) = &self.succession else { return };
+        let (ticks, age) = (self.ticks, self.ticks - search.began_at);
+        let is_promoted = self.is_being_promoted() && age < PATIENCE;
+        if !self.leads() && !is_promoted {
+            return self.end_succession();
+        }
+        let successor = self.successor().filter(|&key| self.view().is_linked(key));
+        let unsure: Vec<NodeKey> = self
+            .possible_replicas(search.pinged_ms)
+            .filter(|_| successor.is_none() && age < FRESH_NEWS)
+            .collect();
+        let has_votes = self.reachable_voters(search) >= self.view().quorum();
+        let is_possible = is_promoted || has_votes && (successor.is_some() || !unsure.is_empty());
+        let is_gone = search.asked.is_some_and(|asked| self.listening_replicas().all(|key| key != asked));
+        let next = successor.filter(|_| has_votes && (is_gone || ticks >= search.ask_at));
+        let is_late = search.asked.is_some() && age * TICK_MS * 2 >= self.settings.shutdown_timeout_ms;
+        let obstacle = match () {
+            () if next.is_some() && is_late => Some("No replica has taken over in time"),
+            () if is_possible || ticks <= search.possible_at + RECONNECTION => None,
+            () if has_votes => Some("No replica is left that could take over"),
+            () => Some("Too few primaries are left to elect a replica"),
+        };
+        if let Some(obstacle) = obstacle {
+            self.log(LogLevel::Warning, format!("{obstacle}: this node stops without a successor."));
+            return self.end_succession();
+        }
+        let Succession::Leaving(search) = &mut self.succession else { return };
+        if is_possible {
+            search.possible_at = ticks;
+        }
+        if let Some(next) = next {
+            (search.asked, search.ask_at) = (Some(next), ticks + ASK_EVERY);
+            let label = self.nodes[next].label();
+            self.ask_to_take_over(
+                next,
+                format!("Asking replica {label} to take over before this node stops"),
+            );
+        }
+        for key in unsure {
+            if !self.nodes[key].in_handshake {
+                self.ping(now_ms, key);
+            }
+        }
+    }
+
+    fn ask_to_take_over(&mut self, replica: NodeKey, text: String) {
+        let node = &self.nodes[replica];
+        let (ip, port) = (node.ip.clone(), self.settings.asking_port(node));
+        self.log(LogLevel::Warning, text);
+        self.stage(Output::AskFailover { ip, port, force: self.came_back() });
+    }
+
+    /// Returns how many voters a replica can count on: this node, and those with a link that answer.
+    fn reachable_voters(&self, search: &Search) -> usize {
+        let answers = |node: &Node| {
+            self.ticks < search.began_at + PATIENCE || node.data_received_ms >= search.pinged_ms
+        };
+        let voters = self.nodes.iter().filter(|(_, node)| node.is_voter());
+        voters
+            .filter(|&(key, node)| key == self.myself || self.view().is_linked(key) && answers(node))
+            .count()
+    }
+
+    /// Returns the replicas with a link that are willing to take over, whatever data they have.
+    fn listening_replicas(&self) -> impl Iterator<Item = NodeKey> + use<'_> {
+        let willing = self.nodes.replicas_of(self.myself).filter(|(_, node)| !node.no_failover);
+        willing.map(|(key, _)| key).filter(|&key| self.view().is_linked(key) && !self.has_refused(key))
+    }
+
+    /// Returns the nodes that may turn out to be replicas with data (rule 6): our replicas, and nodes without a part that have
+    /// said nothing since this time.
+    fn possible_replicas(&self, since_ms: u64) -> impl Iterator<Item = NodeKey> + use<'_> {
+        let is_unsure = move |&(key, node): &(NodeKey, &Node)| {
+            let is_there = node.in_handshake || self.view().is_linked(key);
+            is_there && !node.owns_slots() && node.replica_of().is_none() && node.data_received_ms <= since_ms
+        };
+        self.listening_replicas().chain(self.nodes.iter().filter(is_unsure).map(|(key, _)| key))
+    }
+
+    fn has_refused(&self, replica: NodeKey) -> bool {
+        matches!(&self.succession, Succession::Leaving(search) if search.refused.contains(&replica))
+    }
+
+    /// Tells our flags to our primary and its other replicas, if this node is a replica.
+    fn tell_flags(&mut self, now_ms: u64) {
+        if let Some(primary) = self.me().replica_of() {
+            self.broadcast_pong(now_ms, |key, node| key == primary || node.replica_of() == Some(primary));
+        }
+    }
+
+    pub(crate) fn end_succession(&mut self) {
+        if self.came_back() {
+            self.stage(Output::RefuseReplicas(false));
+            self.todo.state = true;
+        }
+        self.succession = Succession::Unwanted;
+    }
+
+    /// Returns the replica with the most data among those that this process has heard from. If this node is about to
+    /// stop, replicas to which we have a link come first. If it came back, only replicas with more data count.
+    fn successor(&self) -> Option<NodeKey> {
+        let least = match self.succession {
+            Succession::CameBack { offset, .. } => offset.unwrap_or(0),
+            _ => 0,
+        };
+        let is_able = |node: &Node| {
+            !node.no_failover
+                && !node.has_failed()
+                && !node.is_suspected()
+                && node.data_received_ms > 0
+                && (node.offset > least || self.sync.is_on() && !self.came_back())
+                && self.sync.may_succeed(node.id)
+        };
+        let replicas = self.nodes.replicas_of(self.myself);
+        let able = replicas.filter(|(key, node)| is_able(node) && !self.has_refused(*key));
+        let worth = |&(key, node): &(NodeKey, &Node)| {
+            let is_there = !self.awaits_successor() || self.view().is_linked(key);
+            (is_there, node.offset, std::cmp::Reverse(node.id))
+        };
+        able.max_by_key(worth).map(|(key, _)| key)
+    }
+
+    /// Returns whether some replica has data beyond this offset, or has not told yet and may still be alive. A primary
+    /// without slots counts, too: it may be a replica that does not know it yet (rule 4).
+    fn may_a_replica_have_more(&self, offset: u64) -> bool {
+        let awaits = self.ticks * TICK_MS <= self.settings.node_timeout_ms;
+        let mut others = self.nodes.iter().filter(|(key, _)| *key != self.myself);
+        self.ticks < INTRODUCTIONS
+            || others.any(|(_, node)| match (node.data_received_ms > 0, node.replica_of()) {
+                _ if self.sync.is_on() && !self.sync.may_succeed(node.id) => false,
+                // A member that has just started may not know its offset yet.
+                (has_told, _) if self.sync.is_on() && (!has_told || node.offset == 0) => awaits,
+                (true, Some(primary)) => primary == self.myself && node.offset > offset && !node.has_failed(),
+                (true, None) => false,
+                // nodes.conf tells the health that this replica had at another time, so it does not count.
+                (false, Some(primary)) => primary == self.myself && awaits,
+                (false, None) => !node.owns_slots() && awaits,
+            })
+    }
+}

@@ -1,0 +1,123 @@
+//! Voting: a replica of a failed primary asks for the right to replace it (section 8.4).
+//!
+//! ```text
+//!     AUTH_REQUEST --all six rules hold--> last_vote_epoch, time of the vote --> Save, fsync --> AUTH_ACK
+//!                  '--otherwise--> no answer
+//! ```
+//!
+//! A node votes once in an epoch, and never again, because the vote is on disk before it is sent (`disk.rs`). Also, it
+//! votes for only one replica of the same primary within 2 * node_timeout, so that no other replica overtakes a slow
+//! winner. That one replica may need a second epoch. Not here: standing for election ourselves (`election.rs`).
+
+use crate::machine::Cluster;
+use crate::membership::nodes::NodeKey;
+use crate::wire::codec::{Body, Header};
+use crate::{LogLevel, MessageFlags};
+use std::collections::BTreeMap;
+
+/// For how many ticks after its last request for votes a replica may still win.
+const CANDIDACY: u64 = 50;
+
+/// The replicas that have lately asked for votes, each with the tick of its last request.
+#[derive(Debug, Default)]
+pub(crate) struct Candidates(BTreeMap<NodeKey, u64>);
+
+impl Candidates {
+    pub fn may_win(&self, key: NodeKey, ticks: u64) -> bool {
+        self.0.get(&key).is_some_and(|tick| ticks < tick + CANDIDACY)
+    }
+
+    /// Notes that a node has become a primary, so that its election is over.
+    pub fn forget(&mut self, key: NodeKey) {
+        self.0.remove(&key);
+    }
+
+    fn note(&mut self, key: NodeKey, ticks: u64) {
+        self.0.retain(|_, tick| ticks < *tick + CANDIDACY);
+        self.0.insert(key, ticks);
+    }
+}
+
+impl Cluster {
+    /// Handles an AUTH_REQUEST of a known node: sends a vote, or nothing.
+    pub(crate) fn consider_vote(&mut self, now_ms: u64, candidate: NodeKey, request: &Header) {
+        self.candidates.note(candidate, self.ticks);
+        let label = self.nodes[candidate].label();
+        let primary = match self.may_vote(now_ms, candidate, request) {
+            Ok(primary) => primary,
+            Err(None) => return,
+            Err(Some(reason)) => {
+                return self.log(LogLevel::Warning, format!("Failover auth denied to {label}: {reason}"));
+            }
+        };
+        if !self.step(|parts, cx| parts.sync.brief_candidate(cx, candidate, primary)) {
+            let text =
+                format!("Failover auth withheld from {label} until it shows that it knows sync commit");
+            return self.log(LogLevel::Verbose, text);
+        }
+        if !canary::is_planted(canary::Bug::SecondVote) {
+            self.last_vote_epoch = self.current_epoch;
+        }
+        if let Some(primary) = self.nodes.get_mut(primary) {
+            primary.voted_ms = now_ms;
+            primary.voted_for = Some(candidate);
+        }
+        self.todo.save_first();
+        self.tell_missed_slots(candidate, primary, request);
+        self.send_to(candidate, Body::AuthAck);
+        let epoch = self.current_epoch;
+        self.log(LogLevel::Notice, format!("Failover auth granted to {label} for epoch {epoch}"));
+    }
+
+    /// Returns the primary of the candidate if we may vote. Otherwise returns the reason for the log, or no reason if
+    /// the refusal need not be logged.
+    fn may_vote(&self, now_ms: u64, candidate: NodeKey, request: &Header) -> Result<NodeKey, Option<String>> {
+        // 1. Only primaries with slots are counted, so only they vote.
+        if !self.me().is_voter() {
+            return Err(None);
+        }
+        // 2. The header has already raised our epoch. So a request with a lower epoch is an old one.
+        if request.current_epoch < self.current_epoch {
+            let (asked, ours) = (request.current_epoch, self.current_epoch);
+            return Err(Some(format!("reqEpoch ({asked}) < curEpoch({ours})")));
+        }
+        // 3. One vote per epoch. Candidates repeat their requests, so a refusal to one that has our vote is not logged.
+        let node = &self.nodes[candidate];
+        let has_our_vote =
+            node.replica_of().is_some_and(|primary| self.nodes[primary].voted_for == Some(candidate));
+        if self.last_vote_epoch == self.current_epoch {
+            let reason = format!("already voted for epoch {}", self.current_epoch);
+            return Err(Some(reason).filter(|_| !has_our_vote));
+        }
+        // 4. The candidate is a replica. Its primary has failed, or the request says that it need not have (FORCEACK).
+        if !node.is_replica() {
+            return Err(Some("it is a master node".to_owned()));
+        }
+        let Some(primary_key) = node.replica_of() else {
+            return Err(Some("I don't know its master".to_owned()));
+        };
+        let primary = &self.nodes[primary_key];
+        if !primary.has_failed() && !request.message_flags.has(MessageFlags::FORCEACK) {
+            return Err(Some("its master is up".to_owned()));
+        }
+        // 5. We have not voted for another replica of this primary lately. If the shard has a record, that one may be no member.
+        let wait = self.settings.node_timeout_ms.saturating_mul(2);
+        let since = now_ms.saturating_sub(primary.voted_ms);
+        if since < wait && !has_our_vote && !self.sync.has_record_of(&self.view(), primary_key) {
+            let left = wait - since;
+            return Err(Some(format!("can't vote about this master before {left} milliseconds")));
+        }
+        // 6. The candidate must not win slots that another node owns under a newer claim.
+        for slot in request.slots.iter() {
+            let Some(owner) = self.slots.owner(slot) else { continue };
+            let epoch = self.nodes[owner].config_epoch;
+            if !self.slots.is_unclaimed(slot) && epoch > request.config_epoch {
+                return Err(Some(format!(
+                    "slot {slot} epoch ({epoch}) > reqEpoch ({})",
+                    request.config_epoch
+                )));
+            }
+        }
+        Ok(primary_key)
+    }
+}
