@@ -23,7 +23,7 @@ pub(super) fn payload(protocol: Protocol, names: &[NodeId], script: &mut Script<
         Protocol::Growth if script.pick(2) == 0 => {
             vec![vec![b'A', 0, script.byte()], number(script), range(script)]
         }
-        Protocol::Growth => vec![vec![script.byte() % 128]],
+        Protocol::Growth => vec![vec![b"gbfn+-?"[script.pick(7)]]],
         Protocol::Transfer => vec![
             byte_below(script, 8),
             number(script),
