@@ -91,9 +91,8 @@ impl Cores {
     }
 
     /// Sends all cores the current facts if these have changed: a message wakes every core.
-    pub(super) fn tell_if_changed(&self) {
-        let facts = self.replication.get().facts();
-        if self.state.borrow().told.as_deref() != Some(&facts) {
+    pub(super) fn tell_if_changed(&self, facts: &ReplicationFacts) {
+        if self.state.borrow().told.as_deref() != Some(facts) {
             self.tell();
         }
     }

@@ -199,9 +199,10 @@ impl Hub {
                 self.cores.tell();
             }
             self.log.tell_whether_behind();
-            self.cores.tell_if_changed();
+            let facts = self.replication.facts();
+            self.cores.tell_if_changed(&facts);
             self.replication.tell_cluster();
-            self.look_for_stalls(&mut watchdog);
+            self.look_for_stalls(&facts, &mut watchdog);
             self.env.changed.notify();
         }
     }

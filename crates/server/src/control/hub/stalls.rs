@@ -2,20 +2,21 @@
 
 use super::watchdog::{News, Sighting, Watchdog};
 use super::Hub;
-use commands::facts::LinkState;
+use commands::facts::{LinkState, ReplicationFacts};
 use commands::statistics::JobKind;
 use migration::{Job, State};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 impl Hub {
-    pub(super) fn look_for_stalls(&self, watchdog: &mut Watchdog) {
-        let (facts, node) = (self.replication.facts(), &self.env.node);
+    pub(super) fn look_for_stalls(&self, facts: &ReplicationFacts, watchdog: &mut Watchdog) {
+        let node = &self.env.node;
         let counted = |kind, id, count| Sighting { kind, id, mark: [count, 0, 0] };
         let expiry =
             (0..node.cores).map(|core| counted(JobKind::Expiry, core.into(), node.stalls.expiry_of(core)));
         let load = facts.loading.then(|| counted(JobKind::Load, facts.load.started_ms, facts.load.loaded));
         // Before its first byte, a replica may wait for another snapshot of its primary.
-        let received = facts.primary.filter(|primary| primary.link == LinkState::Sync && !facts.loading);
+        let received =
+            facts.primary.as_ref().filter(|primary| primary.link == LinkState::Sync && !facts.loading);
         let received = received.map(|primary| primary.snapshot.1).filter(|bytes| *bytes > 0);
         let jobs = expiry
             .chain(load)
