@@ -16,7 +16,7 @@
 //! Not here: the keys of the snapshot, which the shell sends between the cut and [`Export::handle_snapshot_end`].
 
 use crate::{Job, Progress, State, Step, CANCELLED};
-use resp::{for_each_command, write_command};
+use resp::{for_each_command, write_command, Login};
 use std::collections::VecDeque;
 
 /// How often the target gets an ACK.
@@ -140,13 +140,11 @@ impl Export {
         (State::Snapshotting..=State::WaitingToPause).contains(&self.job.state)
     }
 
-    /// Notes that the link is there. `login` has the arguments of AUTH, if there are any.
-    pub fn handle_connected(&mut self, now_ms: u64, login: &[&[u8]]) {
-        if login.is_empty() {
-            return self.establish(now_ms);
-        }
+    /// Notes that the link is there, and logs in if this node has a login.
+    pub fn handle_connected(&mut self, now_ms: u64, login: Option<&Login>) {
+        let Some(login) = login else { return self.establish(now_ms) };
         let mut bytes = Vec::new();
-        write_command(&mut bytes, [&[&b"AUTH"[..]], login].concat());
+        login.write(&mut bytes);
         self.send_bytes(bytes);
         self.job.set_state(State::ReadingAuthResponse, now_ms);
     }

@@ -15,7 +15,7 @@
 
 use crate::history::ReplicationId;
 use crate::sync::{CopyFacts, Term};
-use resp::{format_integer, parse_integer, write_command};
+use resp::{format_integer, parse_integer, write_command, Login};
 use std::collections::VecDeque;
 
 /// The longest line that a primary may send.
@@ -25,10 +25,8 @@ const MARK: usize = 40;
 /// What a replica tells its primary in the handshake.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Greeting {
-    /// The password (`masterauth`), if there is one.
-    pub password: Option<Vec<u8>>,
-    /// The user name (`masteruser`), if there is one.
-    pub user: Option<Vec<u8>>,
+    /// The login (`masteruser`, `masterauth`), if there is one.
+    pub login: Option<Login>,
     /// The port on which clients reach the replica.
     pub port: u16,
     /// The address at which clients reach the replica, if not the one that it connects from.
@@ -265,11 +263,8 @@ impl Link {
     fn send_greeting(&mut self) {
         let (greeting, into) = (&self.greeting, &mut self.output);
         let mut asked = VecDeque::new();
-        if let Some(password) = &greeting.password {
-            let mut args = vec![&b"AUTH"[..]];
-            args.extend(greeting.user.as_deref());
-            args.push(password);
-            write_command(into, args);
+        if let Some(login) = &greeting.login {
+            login.write(into);
             asked.push_back(AwaitedReply::Auth);
         }
         write_command(into, [&b"REPLCONF"[..], b"listening-port", &format_integer(greeting.port.into())]);
@@ -440,8 +435,7 @@ mod tests {
     #[test]
     fn it_introduces_itself_and_asks() {
         let greeting = Greeting {
-            password: Some(b"secret".to_vec()),
-            user: Some(b"replica".to_vec()),
+            login: Some(Login::new(Some(b"replica"), b"secret")),
             port: 6380,
             address: Some(b"10.0.0.7".to_vec()),
             known: Some((ReplicationId::parse(ID.as_bytes()).expect("an id"), 43)),
@@ -515,9 +509,9 @@ mod tests {
         assert!(matches!(refuses(format!("{start}-ERR no\r\n").as_bytes()), LinkError::Aborted(_)));
         assert!(matches!(refuses(format!("{start}$-1\r\n").as_bytes()), LinkError::Unexpected(_)));
         assert!(matches!(refuses(format!("{start}$EOF:short\r\n").as_bytes()), LinkError::Unexpected(_)));
-        let mut link = Link::new(Greeting { password: Some(b"x".to_vec()), ..Greeting::default() });
+        let mut link = Link::new(Greeting { login: Some(Login::new(None, b"x")), ..Greeting::default() });
         assert!(matches!(talk(&mut link, &[b"-MISCONF x\r\n"]), Err(LinkError::Ping(_))));
-        let mut link = Link::new(Greeting { password: Some(b"x".to_vec()), ..Greeting::default() });
+        let mut link = Link::new(Greeting { login: Some(Login::new(None, b"x")), ..Greeting::default() });
         assert!(matches!(talk(&mut link, &[b"+PONG\r\n-WRONGPASS\r\n"]), Err(LinkError::Auth(_))));
     }
 

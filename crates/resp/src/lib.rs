@@ -22,7 +22,7 @@ mod response;
 
 pub use args::{Arg, Args, ArgsIter, Batch, CommandFrame, OwnedBatch};
 pub use integer::{format_integer, parse_integer, IntegerText};
-pub use login::refusal_of_login;
+pub use login::{refusal_of_login, Login};
 pub use reply::{Deferred, Mark, Protocol, Reply, Segments, Splice, SPLICE_FROM};
 pub use request::{
     for_each_command, parse, write_bulk, write_command, Limits, Partial, Progress, ProtocolError, State,

@@ -189,8 +189,7 @@ impl<'m> Dialogue<'m> {
         let mut bytes = Vec::new();
         let Migration { auth, db, .. } = self.migration;
         if let Some((user, password)) = auth {
-            let login = std::iter::once(&b"AUTH"[..]).chain(user.as_deref()).chain([&password[..]]);
-            write_command(&mut bytes, login.collect::<Vec<_>>());
+            resp::Login::new(user.as_deref(), password).write(&mut bytes);
             self.missing_login_replies += 1;
         }
         if selected != Some(*db) {

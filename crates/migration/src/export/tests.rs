@@ -38,7 +38,7 @@ fn hear(export: &mut Export, step: Step) {
 /// What happens to an export that succeeds, and what it does then.
 type Event = (fn(&mut Export), &'static str);
 const COURSE: [Event; 12] = [
-    (|export| export.handle_connected(0, &[b"secret"]), "AUTH"),
+    (|export| export.handle_connected(0, Some(&Login::new(None, b"secret"))), "AUTH"),
     (|export| export.handle_bytes(0, b"+OK\r\n"), "ESTABLISH"),
     (|export| export.handle_bytes(0, b"+OK\r\n"), "ACK Snapshot"),
     (|export| export.handle_cut(0), ""),

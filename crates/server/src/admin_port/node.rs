@@ -2,13 +2,15 @@
 
 use super::Asker;
 use crate::assembly::Access;
-use crate::control::stream::{tls_to, Stream};
+use crate::control::dial::Dialer;
+use crate::control::stream::Stream;
 use crate::encryption::Tls;
 use crate::health::{self, Verdict};
 use crate::messages::Inbound;
 use commands::facts::NodeFacts;
 use config::Config;
 use node::{Answer, Inquiry};
+use peer_client::Purpose;
 use runtime::control::{resolve, Ctx};
 use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
 use std::cell::Cell;
@@ -67,15 +69,14 @@ impl Node {
         self.cx.timeout(PATIENCE, verdict.recv()).await?
     }
 
-    /// Connects to the client port of another node, by TLS if `tls-cluster` is set. `timeout` holds for the connection, and
-    /// again for the handshake.
+    /// Connects to the client port of another node. `timeout` holds for the connection, and again for the handshake of TLS.
     pub async fn connect(&self, host: &str, port: u16, timeout: Duration) -> io::Result<Stream> {
         let address = match host.parse() {
             Ok(address) => address,
             Err(_) => self.look_up(host.to_owned()).await?,
         };
-        let tls = self.config().tls_cluster().then(|| tls_to(self.tls(), host)).transpose()?;
-        Stream::connect(&self.cx, SocketAddr::new(address, port), tls, timeout).await
+        let dialer = Dialer::new(Purpose::Console, &self.cx, &self.config(), &self.access.tls);
+        dialer.connect(host, SocketAddr::new(address, port), timeout).await
     }
 
     /// Returns the address of a name in `cluster-announce-ip`: the first one, to which the bus connects, too.

@@ -19,6 +19,7 @@ pub use published::Published;
 pub use users::load_at_start as load_users_at_start;
 
 use super::certificates;
+use super::dial::Dialer;
 use super::migrate::Carrier;
 use super::storage::check_directory;
 use super::storage::places::path;
@@ -34,6 +35,7 @@ use commands::{ControlExec, Run, Table};
 use config::{Config, SetError, Shutdown};
 use ending::Ending;
 use node::{ControlRequest, FromControl};
+use peer_client::Purpose;
 use resp::{Args, Reply};
 use runtime::clock::mono_us;
 use runtime::control::{replace_file, spawn_executor, Ctx, Durability, Executor, ExecutorError, Worker};
@@ -193,7 +195,7 @@ async fn run(cx: Ctx, parts: Parts) {
                 admin.request(&cx, core, *request).await
             }
             ToAdmin::Core { message: node::ToAdmin::Ship(shipment), .. } => {
-                carrier.carry(*shipment, admin.config.tls_cluster().then(|| Arc::clone(&admin.tls)))
+                carrier.carry(*shipment, Dialer::new(Purpose::Migrate, &cx, &admin.config, &admin.tls))
             }
             ToAdmin::Core { message: node::ToAdmin::ConfigApplied(version), .. } => {
                 admin.applied(version).await

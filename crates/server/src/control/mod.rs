@@ -10,6 +10,7 @@
 //!     snapshot     makes snapshots for replication and storage
 //!     export       sends slots to the targets of atomic migrations
 //!     migrate      sends keys to the targets of MIGRATE, on the thread of `admin`
+//!     dial         connects to the client port of another node, for any of these and for the console
 //!     stream       is a connection of any of these: plain, or encrypted
 //!
 //! `bus`, `admin` and `hub` have one mailbox each for messages from the cores and from each other (`messages.rs`).
@@ -17,6 +18,7 @@
 pub mod admin;
 pub mod bus;
 mod certificates;
+pub mod dial;
 mod export;
 pub mod hub;
 pub mod import;

@@ -18,13 +18,12 @@ pub use sessions::{tls_for_admin_port, tls_for_bus, tls_to};
 
 use futures_lite::io::{AsyncRead, AsyncWrite};
 use futures_lite::{ready, AsyncReadExt, AsyncWriteExt};
-use runtime::control::{Ctx, TcpStream};
+use runtime::control::TcpStream;
 use sessions::Session;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use std::time::Duration;
 use tls::Half;
 
 /// Bytes read at once during a handshake.
@@ -62,20 +61,6 @@ impl From<TcpStream> for Stream {
 }
 
 impl Stream {
-    /// Connects to another server, by TLS if there is a session for that. `timeout` holds for the connection, and again
-    /// for the handshake.
-    pub async fn connect(
-        cx: &Ctx,
-        to: SocketAddr,
-        tls: Option<tls::Session>,
-        timeout: Duration,
-    ) -> io::Result<Stream> {
-        let stream = Stream::from(cx.connect(to, timeout).await?);
-        let Some(session) = tls else { return Ok(stream) };
-        let late = || Err(io::Error::new(io::ErrorKind::TimedOut, "it does not answer the TLS handshake"));
-        cx.timeout(timeout, stream.with_tls(session)).await.unwrap_or_else(late)
-    }
-
     /// Does the handshake of TLS, and returns the encrypted stream. Fails if a side refuses the other.
     pub async fn with_tls(self, session: tls::Session) -> io::Result<Stream> {
         self.with_tls_then(session, |_| ()).await

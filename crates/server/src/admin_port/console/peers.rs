@@ -9,11 +9,12 @@ use super::rights::Identity;
 use super::{drop_unused, Used};
 use crate::admin_port::turns::Turns;
 use crate::admin_port::{Client, Node};
+use crate::control::dial::Exchange;
 use crate::control::stream::Stream;
 use console::nodes::{self, Way};
 use console::{Answer, Command};
-use futures_lite::{AsyncReadExt, AsyncWriteExt};
-use resp::{write_command, Response, ResponseReader};
+use peer_client::Patience;
+use resp::{Login, Response};
 use runtime::clock;
 use std::io;
 use std::rc::Rc;
@@ -30,7 +31,6 @@ const KEPT_FOR: Duration = Duration::from_secs(15);
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 /// The most bytes of one node's answer. The longest is the list of its clients.
 const LONGEST_ANSWER: usize = 16 << 20;
-const READ_AT_ONCE: usize = 16 << 10;
 
 /// The way to the other nodes.
 pub struct Peers {
@@ -110,13 +110,11 @@ impl Peers {
 
     async fn send(&self, target: Target, commands: &[Command]) -> Answer {
         let _turn = self.turns.take().await;
-        let mut request = Vec::new();
-        commands.iter().for_each(|command| write_command(&mut request, *command));
         // The node may have closed a kept connection. Then a new one is tried.
         if let Some(mut stream) = self.take(&target)? {
             if let Ok(verdict) = self.log_in(&target, &mut stream).await {
                 verdict?;
-                if let Ok(replies) = exchange(&mut stream, &request, commands.len()).await {
+                if let Ok(replies) = self.run(&mut stream, commands).await {
                     self.keep(target, Ok(stream));
                     return Ok(replies);
                 }
@@ -127,7 +125,7 @@ impl Peers {
         }
         let mut stream = self.node.connect(&target.ip, target.port, CONNECT_WITHIN).await.map_err(failure)?;
         self.log_in(&target, &mut stream).await.map_err(failure)??;
-        let replies = exchange(&mut stream, &request, commands.len()).await.map_err(failure)?;
+        let replies = self.run(&mut stream, commands).await.map_err(failure)?;
         self.keep(target, Ok(stream));
         Ok(replies)
     }
@@ -135,13 +133,14 @@ impl Peers {
     /// Logs in, and returns the reason if that is refused. Fails if the connection does.
     async fn log_in(&self, target: &Target, stream: &mut Stream) -> io::Result<Result<(), String>> {
         let Identity { user, password, .. } = &*target.identity;
-        let mut request = Vec::new();
+        let mut exchange = self.exchange(stream);
         match password {
-            Some(password) => write_command(&mut request, [&b"AUTH"[..], user, password]),
+            Some(password) => exchange.client.log_in(&Login::new(Some(user), password)),
             // The connection becomes a new one, which is not admitted if `default` has got a password.
-            None => write_command(&mut request, ["RESET"]),
+            None => exchange.client.request(&["RESET"]),
         }
-        if let ([Response::Error(error)], Some(_)) = (&exchange(stream, &request, 1).await?[..], password) {
+        let replies = exchange.call(peer_client::Client::poll_replies).await?;
+        if let ([Response::Error(error)], Some(_)) = (&replies[..], password) {
             // The rest of an error may quote the command, with the password.
             let code: String = error.chars().take_while(char::is_ascii_uppercase).take(16).collect();
             let reason = format!("it refuses the login with {code}");
@@ -149,6 +148,18 @@ impl Peers {
             return Ok(Err(reason));
         }
         Ok(Ok(()))
+    }
+
+    /// Sends commands as one pipeline, and returns their replies.
+    async fn run(&self, stream: &mut Stream, commands: &[Command]) -> io::Result<Vec<Response>> {
+        let mut exchange = self.exchange(stream);
+        commands.iter().for_each(|command| exchange.client.request(command));
+        Ok(exchange.call(peer_client::Client::poll_replies).await?)
+    }
+
+    /// Begins an exchange. [`Peers::ask_all`] has the deadline.
+    fn exchange<'a>(&'a self, stream: &'a mut Stream) -> Exchange<'a> {
+        Exchange::new(&self.node.cx, stream, Patience::Unlimited, LONGEST_ANSWER)
     }
 
     /// Takes the kept connection to a target. Fails if the target has lately refused the login.
@@ -175,27 +186,6 @@ pub async fn ask_here(client: &Client, commands: &[Command]) -> Answer {
 
 fn words(command: &Command) -> Vec<&'static [u8]> {
     command.iter().map(|word| word.as_bytes()).collect()
-}
-
-/// Sends a request, and reads so many replies.
-async fn exchange(stream: &mut Stream, request: &[u8], count: usize) -> io::Result<Vec<Response>> {
-    stream.write_all(request).await?;
-    let (mut reader, mut replies) = (ResponseReader::default(), Vec::new());
-    let (mut buffer, mut received) = (vec![0; READ_AT_ONCE], 0);
-    while replies.len() < count {
-        let length = stream.read(&mut buffer).await?;
-        received += length;
-        if length == 0 {
-            return Err(io::Error::other("the node has closed it"));
-        } else if received > LONGEST_ANSWER {
-            return Err(resp::BadResponse::TooLong.into());
-        }
-        let mut input = &buffer[..length];
-        while let Some(reply) = reader.feed(&mut input)? {
-            replies.push(reply);
-        }
-    }
-    Ok(replies)
 }
 
 fn failure(error: io::Error) -> String {

@@ -76,6 +76,18 @@ mod tests {
     }
 
     #[test]
+    fn a_node_is_asked_by_tls_exactly_if_the_cluster_chooses_its_tls_port() {
+        for (cluster, replication) in [("no", "no"), ("no", "yes"), ("yes", "no"), ("yes", "yes")] {
+            let (mut config, context) = (Config::default(), config::SetContext::default());
+            config
+                .set(&[("tls-cluster", cluster), ("tls-replication", replication)], context)
+                .expect("good values");
+            let has_tls_port = settings(&config, 17000, CorePorts::default()).asks_by_tls();
+            assert_eq!(peer_client::Purpose::Ask.uses_tls(&config), has_tls_port, "{cluster} {replication}");
+        }
+    }
+
+    #[test]
     fn the_ports_of_cores_are_announced_as_clients_reach_them() {
         let ports = CorePorts::new(18000, 2);
         for (name, value, announced) in [

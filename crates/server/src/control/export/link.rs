@@ -1,16 +1,17 @@
 //! The connection of an export to its target.
 
 use super::Exports;
+use crate::control::dial::Dialer;
 use crate::control::snapshot::Item;
-use crate::control::stream::{tls_to, ReadHalf, Stream, WriteHalf};
+use crate::control::stream::{ReadHalf, WriteHalf};
 use futures_lite::future::or;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use migration::export::Export;
 use migration::FAREWELL;
+use peer_client::{login_of_node, Purpose};
 use runtime::mailbox::Receiver;
 use std::cell::OnceCell;
 use std::io;
-use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -31,19 +32,16 @@ impl Exports {
         items: Receiver<Item>,
         last_words: LastWords,
     ) {
-        let (reader, writer) = match self.connect(&ip, port).await {
+        let dialer = Dialer::new(Purpose::Export, &self.env.cx, &self.env.config(), &self.env.tls);
+        let (reader, writer) = match dialer.connect_to_ip(&ip, port, CONNECTING).await {
             Ok(stream) => stream.split(),
             Err(error) => {
                 let message = format!("Unable to connect to target node: {error}");
                 return self.with_job(id, |export, now_ms| export.fail(now_ms, &message));
             }
         };
-        let config = self.env.config();
-        let login: Vec<&[u8]> = match config.masterauth() {
-            Some(password) => config.masteruser().into_iter().chain([password]).collect(),
-            None => Vec::new(),
-        };
-        self.with_job(id, |export, now_ms| export.handle_connected(now_ms, &login));
+        let login = login_of_node(&self.env.config());
+        self.with_job(id, |export, now_ms| export.handle_connected(now_ms, login.as_ref()));
         let write = async {
             let _ = self.write(id, writer, items, &last_words).await;
             // The target may have told why it takes no more, or has yet to read why it gets no more.
@@ -51,12 +49,6 @@ impl Exports {
         };
         or(self.read(id, reader), write).await;
         self.with_job(id, Export::handle_closed);
-    }
-
-    async fn connect(&self, ip: &str, port: u16) -> io::Result<Stream> {
-        let address = ip.parse().map_err(|_| io::Error::other("it has no address"))?;
-        let tls = self.env.config().tls_replication().then(|| tls_to(&self.env.tls, ip)).transpose()?;
-        Stream::connect(&self.env.cx, SocketAddr::new(address, port), tls, CONNECTING).await
     }
 
     async fn read(self: &Rc<Self>, id: u64, mut reader: ReadHalf) {

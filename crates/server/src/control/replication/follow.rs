@@ -14,16 +14,17 @@
 
 use super::replace::Payload;
 use super::Replication;
-use crate::control::stream::{tls_to, Stream, WriteHalf};
+use crate::control::dial::{address_of, Dialer};
+use crate::control::stream::WriteHalf;
 use crate::messages::ToBus;
 use commands::facts::LinkState;
 use config::{Config, Id};
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use node::{FromControl, Ran};
+use peer_client::{login_of_node, Purpose};
 use replication::{acknowledgement, Event, Greeting, Link, LinkError, ReplicationId};
 use runtime::mailbox::{mailbox, Notify, Receiver};
 use std::future::Future;
-use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 use transfer::apply::{Applier, Step};
@@ -115,11 +116,9 @@ impl Replication {
         });
         tracing::info!("Connecting to MASTER {host}:{port}");
         let timeout = Duration::from_secs(config.number(Id::ReplTimeout) as u64).min(CONNECTING);
-        let tls = config.tls_replication().then(|| tls_to(&self.env.tls, &host)).transpose();
-        let tls = tls.map_err(|error| error.to_string())?;
-        let address = self.resolve(host, port).await?;
-        let stream =
-            Stream::connect(&self.env.cx, address, tls, timeout).await.map_err(|error| error.to_string())?;
+        let dialer = Dialer::new(Purpose::Replication, &self.env.cx, &config, &self.env.tls);
+        let address = address_of(&host, port).await.map_err(|error| error.to_string())?;
+        let stream = dialer.connect(&host, address, timeout).await.map_err(|error| error.to_string())?;
         self.note_connected(&stream);
         let (mut reader, writer) = stream.split();
         let (outgoing, outbox) = mailbox(UNSENT, Notify::Task);
@@ -206,8 +205,7 @@ impl Replication {
             port => port as u16,
         };
         Greeting {
-            password: config.text(Id::Masterauth).filter(|text| !text.is_empty()).map(<[u8]>::to_vec),
-            user: config.text(Id::Masteruser).filter(|text| !text.is_empty()).map(<[u8]>::to_vec),
+            login: login_of_node(config),
             port,
             address: config.text(Id::ReplicaAnnounceIp).filter(|text| !text.is_empty()).map(<[u8]>::to_vec),
             known: history.backlog().map(|_| (history.id(), history.offset() + 1)),
@@ -215,15 +213,6 @@ impl Replication {
             primary_id: self.with_primary(|primary| primary.id.clone()),
             copy: self.with_primary(|primary| primary.sync.copy.clone()),
         }
-    }
-
-    /// Returns the address of a host, which may be a name. Fails if the name has no address.
-    async fn resolve(&self, host: String, port: u16) -> Result<SocketAddr, String> {
-        if let Ok(ip) = host.parse() {
-            return Ok(SocketAddr::new(ip, port));
-        }
-        let found = runtime::control::look_up(&host, port).await.map_err(|error| error.to_string())?;
-        found.first().copied().ok_or_else(|| "its name has no address".to_string())
     }
 
     /// Continues the stream where this node's history ends, because the primary has accepted a partial synchronisation.
