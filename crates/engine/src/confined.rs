@@ -121,7 +121,7 @@ fn uses_named_keys(tokens: &[Token<'_>], behind: &[Token<'_>]) -> bool {
         || row.flags.has(Flags::MOVABLEKEYS)
         || row.has(Trait::ReachesOtherDatabases)
     {
-        return row.name == "time";
+        return row.has(Trait::TellsTime);
     }
     // A call at the end may have several results, or none. The number of arguments is not known then.
     let is_open = arguments.last().is_some_and(|last| matches!(last, [.., Sign(b')')]));

@@ -533,7 +533,7 @@ impl Engine {
         error: &CommandError,
     ) {
         let (mark, mode) = (reply.mark(), begin_command(session));
-        let watch = row.filter(|(_, row)| row.name == "watch" && session.transaction.is_none());
+        let watch = row.filter(|(_, row)| row.has(Trait::Watches) && session.transaction.is_none());
         if let Some((_, watch)) = watch.filter(|_| error.text().starts_with(b"BUSY ")) {
             // A script has the keys, and may change them. After an error, a pipelined EXEC would run without its guard.
             session.watched.get_or_insert_default().give_up();
@@ -542,7 +542,7 @@ impl Engine {
             return after_command(session, reply, mark, mode, watch);
         }
         let is_exec = matches!(error, CommandError::WrongArity("exec"))
-            || matches!((error, row), (CommandError::NoAuth, Some((_, row))) if row.name == "exec");
+            || matches!((error, row), (CommandError::NoAuth, Some((_, row))) if row.has(Trait::EndsTransaction));
         match is_exec {
             true => self.write_error(reply, &CommandError::exec_refused(error)),
             false => self.write_error(reply, error),
@@ -560,7 +560,7 @@ impl Engine {
         };
         // EXEC finds these errors itself in Redis, so they count as calls that have failed.
         let has_run = |(_, row): &(u16, &Command)| {
-            row.name == "exec"
+            row.has(Trait::EndsTransaction)
                 && [CommandError::without_multi("EXEC"), CommandError::exec_aborted()].contains(error)
         };
         if let Some((index, _)) = row.filter(has_run) {

@@ -14,7 +14,8 @@
 
 use super::{Engine, Found, Random};
 use commands::statistics::HotKeyRules;
-use commands::{Command, ReplyMode, Run, Session};
+use commands::table::Trait;
+use commands::{ReplyMode, Run, Session};
 use resp::{Args, Mark, Reply};
 use slot::Slot;
 
@@ -62,11 +63,6 @@ impl Samples {
     }
 }
 
-/// Whether a command tells how a value is stored, and uses it for nothing else.
-fn only_inspects(row: &Command) -> bool {
-    row.name.starts_with("object|") || row.name.starts_with("memory|")
-}
-
 impl Engine {
     /// Looks at a command that has just run. Its reply begins at `mark`.
     #[cold]
@@ -103,7 +99,7 @@ impl Engine {
     /// Counts the keys of a command for HOTKEYS.
     fn count_keys(&mut self, session: &Session, args: Args<'_>, found: &Found) {
         let Some((_, row)) = found.row else { return };
-        if session.stream.is_some() || !matches!(row.run, Run::Keys(_)) || only_inspects(row) {
+        if session.stream.is_some() || !matches!(row.run, Run::Keys(_)) || row.has(Trait::Inspects) {
             return;
         }
         let (hot_keys, keyspace) = (&mut self.facts.hot_keys, &self.keyspace);

@@ -723,13 +723,13 @@ impl Engine {
         match () {
             () if runs_here(row) => {
                 let began = self.now;
-                self.now = self.scripts.clock.filter(|_| row.name == "time").unwrap_or(began);
+                self.now = self.scripts.clock.filter(|_| row.has(Trait::TellsTime)).unwrap_or(began);
                 let is_answered =
                     self.run(session, reply, args, &found, How { at_once: true, ..How::default() });
                 self.now = began;
                 debug_assert!(is_answered, "nothing waits in a script");
             }
-            () if reads_facts(row) => self.read_facts(session, reply, args, &found),
+            () if row.has(Trait::ReadsFacts) => self.read_facts(session, reply, args, &found),
             () if !needs_counters() => self.visit_alone(session, reply, args, &found),
             () if self.check_tour(session, reply, args, &found) => return Err(Stop::Gathers),
             () => {}
@@ -740,7 +740,7 @@ impl Engine {
     /// Whether this core has all that a command of the script needs. `call` is the client's command.
     fn has_keys_for(&self, running: &Running, call: Args<'_>, row: &Command, args: Args<'_>) -> bool {
         if running.is_confined {
-            let ends_at_once = row.ends_at_once() || row.name == "time";
+            let ends_at_once = row.ends_at_once() || row.has(Trait::TellsTime);
             return ends_at_once && names_all_keys(call, running.slots.len(), row, args);
         }
         // The home of a borrowed slot has made sure only of the named keys that they are not busy.
@@ -750,7 +750,8 @@ impl Engine {
         if self.has_all_keys() || row.has(Trait::WaitsForReplicas) {
             return true;
         }
-        let mut is_here = runs_here(row) || reads_facts(row) || commands::needs_no_counters(row, args);
+        let mut is_here =
+            runs_here(row) || row.has(Trait::ReadsFacts) || commands::needs_no_counters(row, args);
         let _ = row.for_each_key(args, |at| {
             let slot = slot::slot_of(args.get(at));
             is_here &= running.slots.contains(&slot) || self.is_home(slot) && self.may_use_core();
@@ -772,7 +773,7 @@ fn names_all_keys(call: Args<'_>, named: usize, row: &Command, args: Args<'_>) -
 pub(crate) fn is_callable(row: &Command) -> bool {
     runs_here(row)
         || matches!(row.run, Run::EveryCore(_))
-        || reads_facts(row)
+        || row.has(Trait::ReadsFacts)
         || commands::only_shows_cluster(row)
         || row.has(Trait::WaitsForReplicas)
 }
@@ -780,11 +781,6 @@ pub(crate) fn is_callable(row: &Command) -> bool {
 /// Whether a command needs only its keys.
 fn runs_here(row: &Command) -> bool {
     matches!(row.run, Run::Keys(_) | Run::Here(_) | Run::Shard(_) | Run::Slot(..) | Run::Origin(_))
-}
-
-/// Whether a command of the control plane needs only facts that every core has.
-fn reads_facts(row: &Command) -> bool {
-    matches!(row.run, Run::Replication(_)) && row.name == "lastsave"
 }
 
 /// Ends the script that runs. Where it catches the error, it fails again at its next instruction.

@@ -15,7 +15,7 @@ pub(crate) fn has_data(row: &Command) -> bool {
     match row.run {
         Run::Keys(_) | Run::Slot(..) => true,
         Run::Script(call) => call != ScriptCall::Load,
-        _ => row.flags.has(Flags::WRITE.or(Flags::READONLY)) || row.name == "function|dump",
+        _ => row.flags.has(Flags::WRITE.or(Flags::READONLY)) || row.has(Trait::ShowsLibraries),
     }
 }
 

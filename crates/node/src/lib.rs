@@ -14,7 +14,6 @@ mod busy;
 pub mod connection;
 pub mod control;
 pub mod core;
-mod cost;
 mod loans;
 pub mod locks;
 pub mod message;

@@ -23,7 +23,7 @@
 
 use acl::{Name, Renames};
 pub use commands::problems::{Problem, Problems};
-use commands::table::Flags;
+use commands::table::{Flags, ScriptCall, Trait};
 use commands::{Command, Run, Table};
 use node::{Errand, Ran};
 use resp::{Args, Limits, OwnedBatch, Partial, ProtocolError, State};
@@ -488,12 +488,8 @@ impl Applier {
 
     /// Gives each core the keys that it has of a command on several cores. Returns `false` if the command cannot be divided.
     fn divide(&mut self, args: Args<'_>) -> bool {
-        let name = args.get(0).to_ascii_lowercase();
-        let step = match name.as_slice() {
-            b"mset" => 2,
-            b"del" | b"unlink" => 1,
-            _ => return false,
-        };
+        let row = Table::standard().find(args).filter(|(_, row)| row.is_write() && row.joined.is_some());
+        let Some(step) = row.map(|(_, row)| usize::from(row.key_range().step)) else { return false };
         for at in (1..args.len()).step_by(step) {
             let core = slot::home_of(slot::slot_of(args.get(at)), self.rules.cores);
             let mut words = vec![args.get(0), args.get(at)];
@@ -534,7 +530,7 @@ impl Applier {
             self.note_problem(Problem::outside_of_import(self.offset, row.name), true);
             return Place::Nowhere;
         };
-        if matches!(place, Place::Nowhere) && row.name == "cluster|setslot" {
+        if matches!(place, Place::Nowhere) && row.has(Trait::SetsSlot) {
             let mut command = OwnedBatch::new();
             command.push(args);
             self.steps.push_back(Step::SetSlot(command));
@@ -556,7 +552,8 @@ impl Applier {
             return Some(Place::Nowhere);
         }
         if !matches!(row.run, Run::Keys(_)) || !propagates {
-            return matches!(row.name, "ping" | "function|load").then(|| self.place_of(row, args));
+            let is_load = matches!(row.run, Run::Script(ScriptCall::LoadLibrary));
+            return (is_load || row.has(Trait::ChecksHealth)).then(|| self.place_of(row, args));
         }
         let (mut first, mut is_crossed) = (None, false);
         let _ = row.for_each_key(args, |at| {

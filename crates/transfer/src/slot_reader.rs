@@ -4,6 +4,7 @@
 //!    sees the slots on the target.
 //! 2. A command that empties databases or slots cannot be passed on, and neither can one that has keys of other slots, too.
 
+use commands::table::Trait;
 use commands::{Run, Table};
 use resp::{for_each_command, format_integer, parse_integer, write_command, Args};
 use slot::SlotSet;
@@ -58,7 +59,7 @@ impl SlotReader {
         let (mut inside, mut outside) = (false, false);
         match row.run {
             Run::EveryCore(_) if row.is_write() => return Err(Unreadable::Flushed),
-            _ if row.name == "select" => self.db = parse_integer(args.get(1)).unwrap_or(self.db),
+            _ if row.has(Trait::Selects) => self.db = parse_integer(args.get(1)).unwrap_or(self.db),
             Run::Keys(_) => {
                 let _ = row.for_each_key(args, |at| {
                     let is_inside = self.slots.contains(slot::slot_of(args.get(at)));

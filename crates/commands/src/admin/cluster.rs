@@ -72,21 +72,21 @@ pub const TABLE: &[Command] = &[Command::container(
         on_cluster("cluster|migration", migration).arity(-4).flags(CHANGES),
         on_cluster("cluster|myid", myid).arity(2).flags(ASKS),
         on_cluster("cluster|myshardid", myshardid).arity(2).flags(ASKS).tips(VARIES),
-        on_cluster("cluster|nodes", nodes).arity(2).flags(ASKS).tips(VARIES),
+        on_cluster("cluster|nodes", nodes).arity(2).flags(ASKS).tips(VARIES).with_trait(Trait::ListsNodes),
         on_cluster("cluster|replicas", replicas).arity(3).flags(ADMIN).tips(VARIES),
         on_cluster("cluster|replicate", replicate).arity(-3).flags(CHANGES),
         on_cluster("cluster|reset", reset).arity(-2).flags(RESETS),
         on_cluster("cluster|saveconfig", saveconfig).arity(2).flags(CHANGES),
         on_cluster("cluster|set-config-epoch", set_config_epoch).arity(3).flags(CHANGES),
-        on_cluster("cluster|setslot", setslot).arity(-4).flags(CHANGES),
-        on_cluster("cluster|shards", shards).arity(2).flags(QUIET).tips(VARIES),
+        on_cluster("cluster|setslot", setslot).arity(-4).flags(CHANGES).with_trait(Trait::SetsSlot),
+        on_cluster("cluster|shards", shards).arity(2).flags(QUIET).tips(VARIES).with_trait(Trait::ListsSlots),
         on_cluster("cluster|slaves", replicas).arity(3).flags(ADMIN).tips(VARIES),
         Command::running("cluster|slot-stats", Run::EveryCore(crate::admin::slot_stats::SLOT_STATS))
             .with_trait(Trait::LooksAtAllKeys)
             .arity(-4)
             .flags(QUIET)
             .tips(&["nondeterministic_output", "request_policy:all_shards"]),
-        on_cluster("cluster|slots", slots).arity(2).flags(QUIET).tips(VARIES),
+        on_cluster("cluster|slots", slots).arity(2).flags(QUIET).tips(VARIES).with_trait(Trait::ListsSlots),
         on_cluster("cluster|sync", sync).arity(-3).flags(CHANGES),
         Command::running("cluster|syncslots", Run::Replication(syncslots)).arity(-3).flags(CHANGES),
     ],

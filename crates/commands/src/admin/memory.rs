@@ -50,7 +50,11 @@ pub const TABLE: &[Command] = &[Command::container(
             .arity(2)
             .with_trait(Trait::LooksAtAllKeys)
             .tips(TIPS),
-        Command::new("memory|usage", usage).arity(-3).keys(&[at(2, &[RO])]).flags(&[Flags::READONLY]),
+        Command::new("memory|usage", usage)
+            .arity(-3)
+            .keys(&[at(2, &[RO])])
+            .flags(&[Flags::READONLY])
+            .with_trait(Trait::Inspects),
     ],
 )];
 

@@ -4,7 +4,7 @@
 //! SAVE differs from BGSAVE only in that its reply leaves when the snapshot is complete.
 
 use crate::error::CommandError;
-use crate::framework::table::{Categories, Command, Flags, Run};
+use crate::framework::table::{Categories, Command, Flags, Run, Trait};
 use crate::framework::{ReplicationAction, ReplicationExec};
 use resp::{Args, Reply};
 
@@ -17,6 +17,7 @@ pub const TABLE: &[Command] = &[
     Command::running("bgrewriteaof", Run::Replication(bgrewriteaof)).arity(1).flags(SAVING),
     Command::running("bgsave", Run::Replication(bgsave)).arity(-1).flags(SAVING),
     Command::running("lastsave", Run::Replication(lastsave))
+        .with_trait(Trait::ReadsFacts)
         .arity(1)
         .flags(&[Flags::LOADING, Flags::STALE, Flags::FAST])
         .acl(Categories::ADMIN.or(Categories::DANGEROUS))

@@ -4,7 +4,7 @@
 //! that empty or count databases are in `keys/databases.rs`.
 
 use crate::error::CommandError;
-use crate::framework::table::{Command, Flags, Run};
+use crate::framework::table::{Command, Flags, Run, Trait};
 use crate::framework::{ControlAction, ControlExec, Exec};
 use config::Shutdown;
 use resp::{Args, Reply};
@@ -13,7 +13,7 @@ type Result = std::result::Result<(), CommandError>;
 
 /// TIME and SHUTDOWN.
 pub const TABLE: &[Command] = &[
-    Command::running("shutdown", Run::Control(shutdown)).arity(-1).flags(&[
+    Command::running("shutdown", Run::Control(shutdown)).with_trait(Trait::StopsNode).arity(-1).flags(&[
         Flags::ADMIN,
         Flags::NOSCRIPT,
         Flags::LOADING,
@@ -22,6 +22,7 @@ pub const TABLE: &[Command] = &[
         Flags::ALLOW_BUSY,
     ]),
     Command::running("time", Run::Here(time))
+        .with_trait(Trait::TellsTime)
         .arity(1)
         .flags(&[Flags::LOADING, Flags::STALE, Flags::FAST])
         .tips(&["nondeterministic_output"]),

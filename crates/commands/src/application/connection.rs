@@ -9,7 +9,7 @@
 //!    HELLO's own AUTH.
 
 use crate::error::{CommandError, Way};
-use crate::framework::table::{Categories, Command, Flags, Handler, Run, Trait};
+use crate::framework::table::{Categories, Command, Cost, Flags, Handler, Run, Trait};
 use crate::framework::Exec;
 use crate::state::acl_log::{Attempt, Refused};
 use crate::state::ReplyMode;
@@ -39,7 +39,13 @@ pub const TABLE: &[Command] = &[
     row("auth", auth).arity(-2).flags(ALWAYS),
     row("echo", echo).arity(2).flags(QUIET),
     row("hello", hello).arity(-1).flags(ALWAYS),
-    row("ping", ping).arity(-1).flags(&[Flags::FAST]).tips(TO_ALL_SHARDS).while_subscribed(),
+    row("ping", ping)
+        .arity(-1)
+        .flags(&[Flags::FAST])
+        .with_trait(Trait::ChecksHealth)
+        .costing(Cost::Arguments)
+        .tips(TO_ALL_SHARDS)
+        .while_subscribed(),
     row("quit", quit).arity(-1).flags(ALWAYS).with_trait(Trait::NeverQueued).while_subscribed(),
     row("readonly", readonly).arity(1).flags(QUIET).for_session(),
     row("readwrite", readwrite).arity(1).flags(QUIET).for_session(),

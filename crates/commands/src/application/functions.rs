@@ -5,7 +5,7 @@
 
 use crate::application::scripting::{call, is_flush, kill_here, killed, read_only_call};
 use crate::error::CommandError;
-use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, ScriptCall};
+use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, ScriptCall, Trait};
 use crate::framework::Exec;
 use crate::state::functions::Library;
 use rdb::dump::{seal, COMMON_VERSION};
@@ -31,7 +31,9 @@ pub const TABLE: &[Command] = &[
             sub("function|delete", Run::Here(delete), &[Flags::NOSCRIPT, Flags::WRITE])
                 .arity(3)
                 .tips(ALL_SHARDS),
-            sub("function|dump", Run::Here(dump), &[Flags::NOSCRIPT]).arity(2),
+            sub("function|dump", Run::Here(dump), &[Flags::NOSCRIPT])
+                .arity(2)
+                .with_trait(Trait::ShowsLibraries),
             sub("function|flush", Run::Here(flush), &[Flags::NOSCRIPT, Flags::WRITE])
                 .arity(-2)
                 .tips(ALL_SHARDS),

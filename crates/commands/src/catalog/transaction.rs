@@ -11,7 +11,7 @@
 
 use crate::error::{CommandError, Way};
 use crate::framework::rights::{log_denial, permit};
-use crate::framework::table::{through, Categories, Command, Flags, KeySpec, Run, Trait};
+use crate::framework::table::{through, Categories, Command, Cost, Flags, KeySpec, Run, Trait};
 use crate::framework::{ClusterExec, Exec, Table, ToCount};
 use crate::spec::key_flags::RO;
 use crate::state::transaction::{Slots, Transaction, WatchedKey};
@@ -31,9 +31,14 @@ const fn row(name: &'static str, run: Run) -> Command {
 
 /// The transaction commands.
 pub const TABLE: &[Command] = &[
-    row("multi", Run::Here(multi)).flags(&[Flags::NO_MULTI]).with_trait(Trait::NeverQueued),
+    row("multi", Run::Here(multi))
+        .flags(&[Flags::NO_MULTI])
+        .with_trait(Trait::BeginsTransaction)
+        .costing(Cost::Arguments)
+        .with_trait(Trait::NeverQueued),
     Command::running("exec", Run::Transaction(exec_on_cluster))
         .with_trait(Trait::EndsTransaction)
+        .costing(Cost::Arguments)
         .arity(1)
         .flags(&[Flags::NOSCRIPT, Flags::LOADING, Flags::STALE, Flags::SKIP_SLOWLOG])
         .acl(Categories::TRANSACTION),
@@ -42,6 +47,7 @@ pub const TABLE: &[Command] = &[
         .flags(&[Flags::NO_MULTI])
         .arity(-2)
         .keys(WATCHED)
+        .with_trait(Trait::Watches)
         .with_trait(Trait::NeverQueued),
     row("unwatch", Run::Here(unwatch)),
 ];

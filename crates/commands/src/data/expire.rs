@@ -32,15 +32,15 @@ const CHANGES: &[KeySpec] = &[at(1, &[RW, UPDATE])];
 const VARIES: &[&str] = &["nondeterministic_output"];
 
 pub const TABLE: &[Command] = &[
-    Command::new("expire", expire).arity(-3).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
-    Command::new("expireat", expireat).arity(-3).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
-    Command::new("expiretime", expiretime).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE),
-    Command::new("persist", persist).arity(2).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
-    Command::new("pexpire", pexpire).arity(-3).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
-    Command::new("pexpireat", pexpireat).arity(-3).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
-    Command::new("pexpiretime", pexpiretime).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE),
-    Command::new("pttl", pttl).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE).tips(VARIES),
-    Command::new("ttl", ttl).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE).tips(VARIES),
+    Command::cheap("expire", expire).arity(-3).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
+    Command::cheap("expireat", expireat).arity(-3).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
+    Command::cheap("expiretime", expiretime).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE),
+    Command::cheap("persist", persist).arity(2).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
+    Command::cheap("pexpire", pexpire).arity(-3).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
+    Command::cheap("pexpireat", pexpireat).arity(-3).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
+    Command::cheap("pexpiretime", pexpiretime).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE),
+    Command::cheap("pttl", pttl).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE).tips(VARIES),
+    Command::cheap("ttl", ttl).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE).tips(VARIES),
 ];
 
 /// EXPIRE key seconds [NX | XX | GT | LT]

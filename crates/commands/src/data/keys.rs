@@ -51,14 +51,14 @@ pub const TABLE: &[Command] = &[
     .flags(&[READONLY, FAST])
     .acl(KEYSPACE)
     .tips(&["request_policy:all_shards", "response_policy:agg_sum"]),
-    Command::new("del", del)
+    Command::cheap("del", del)
         .joined(Joined::Sum)
         .arity(-2)
         .keys(&[through(1, -1, 1, &[RM, DELETE])])
         .flags(&[WRITE])
         .acl(KEYSPACE)
         .tips(SUMMED),
-    Command::new("exists", exists)
+    Command::cheap("exists", exists)
         .joined(Joined::Sum)
         .arity(-2)
         .keys(&[through(1, -1, 1, &[RO])])
@@ -82,6 +82,7 @@ pub const TABLE: &[Command] = &[
     .acl(KEYSPACE.or(DANGEROUS))
     .tips(EVERYWHERE),
     Command::new("move", move_to_db)
+        .with_trait(Trait::LeavesDatabase)
         .with_trait(Trait::ReachesOtherDatabases)
         .arity(3)
         .keys(&[at(1, &[RW, ACCESS, UPDATE])])
@@ -115,7 +116,7 @@ pub const TABLE: &[Command] = &[
     .arity(3)
     .flags(&[WRITE, FAST])
     .acl(KEYSPACE.or(DANGEROUS)),
-    Command::new("touch", touch)
+    Command::cheap("touch", touch)
         .with_trait(Trait::Touches)
         .joined(Joined::Sum)
         .arity(-2)
@@ -123,8 +124,8 @@ pub const TABLE: &[Command] = &[
         .flags(&[READONLY, FAST])
         .acl(KEYSPACE)
         .tips(SUMMED),
-    Command::new("type", type_of).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(KEYSPACE),
-    Command::new("unlink", del)
+    Command::cheap("type", type_of).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(KEYSPACE),
+    Command::cheap("unlink", del)
         .joined(Joined::Sum)
         .arity(-2)
         .keys(&[through(1, -1, 1, &[RM, DELETE])])

@@ -51,13 +51,13 @@ const ANY_ORDER: &[&str] = &["nondeterministic_output_order"];
 const ANY_OUTPUT: &[&str] = &["nondeterministic_output"];
 
 pub const TABLE: &[Command] = &[
-    Command::new("sadd", sadd)
+    Command::cheap("sadd", sadd)
         .arity(-3)
         .member(2)
         .keys(&[at(1, &[RW, INSERT])])
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(SET),
-    Command::new("scard", scard).arity(2).keys(ASKED).flags(&[READONLY, FAST]).acl(SET),
+    Command::cheap("scard", scard).arity(2).keys(ASKED).flags(&[READONLY, FAST]).acl(SET),
     Command::new("sdiff", algebra::sdiff)
         .arity(-2)
         .keys(READ_ALL)
@@ -77,15 +77,15 @@ pub const TABLE: &[Command] = &[
         .keys(&[at(1, &[RW, UPDATE]), through(2, -1, 1, &[RO, ACCESS])])
         .flags(&[WRITE, DENYOOM])
         .acl(SET),
-    Command::new("sismember", sismember).arity(3).member(2).keys(ASKED).flags(&[READONLY, FAST]).acl(SET),
-    Command::new("smembers", smembers).arity(2).keys(READ).flags(&[READONLY]).acl(SET).tips(ANY_ORDER),
-    Command::new("smismember", smismember).arity(-3).member(2).keys(READ).flags(&[READONLY, FAST]).acl(SET),
+    Command::cheap("sismember", sismember).arity(3).member(2).keys(ASKED).flags(&[READONLY, FAST]).acl(SET),
+    Command::linear("smembers", smembers).arity(2).keys(READ).flags(&[READONLY]).acl(SET).tips(ANY_ORDER),
+    Command::cheap("smismember", smismember).arity(-3).member(2).keys(READ).flags(&[READONLY, FAST]).acl(SET),
     Command::new("smove", smove)
         .arity(4)
         .keys(&[at(1, &[RW, ACCESS, DELETE]), at(2, &[RW, INSERT])])
         .flags(&[WRITE, FAST])
         .acl(SET),
-    Command::new("spop", random::spop)
+    Command::linear("spop", random::spop)
         .arity(-2)
         .keys(&[at(1, &[RW, ACCESS, DELETE])])
         .flags(&[WRITE, FAST])
@@ -97,7 +97,7 @@ pub const TABLE: &[Command] = &[
         .flags(&[READONLY])
         .acl(SET)
         .tips(ANY_OUTPUT),
-    Command::new("srem", srem)
+    Command::cheap("srem", srem)
         .arity(-3)
         .member(2)
         .keys(&[at(1, &[RW, DELETE])])

@@ -79,21 +79,21 @@ pub const TABLE: &[Command] = &[
         .keys(TAKES_FROM_ANY)
         .flags(&[WRITE, FAST, BLOCKING])
         .acl(ZSET),
-    Command::new("zadd", zadd)
+    Command::cheap("zadd", zadd)
         .arity(-4)
         .member(3)
         .keys(&[at(1, &[RW, UPDATE])])
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(ZSET),
-    Command::new("zcard", zcard).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(ZSET),
-    Command::new("zcount", range::zcount).arity(4).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
+    Command::cheap("zcard", zcard).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(ZSET),
+    Command::cheap("zcount", range::zcount).arity(4).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
     Command::new("zdiff", algebra::zdiff).arity(-3).keys(READS_COUNTED).flags(&[READONLY]).acl(ZSET),
     Command::new("zdiffstore", algebra::zdiffstore)
         .arity(-4)
         .keys(STORES_COUNTED)
         .flags(&[WRITE, DENYOOM])
         .acl(ZSET),
-    Command::new("zincrby", zincrby)
+    Command::cheap("zincrby", zincrby)
         .arity(4)
         .member(3)
         .keys(&[at(1, &[RW, ACCESS, UPDATE])])
@@ -112,42 +112,46 @@ pub const TABLE: &[Command] = &[
         .acl(ZSET),
     Command::new("zlexcount", range::zlexcount).arity(4).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
     Command::new("zmpop", pop::zmpop).arity(-4).keys(TAKES_FROM_COUNTED).flags(&[WRITE]).acl(ZSET),
-    Command::new("zmscore", zmscore).arity(-3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
-    Command::new("zpopmax", pop::zpopmax).arity(-2).keys(TAKES).flags(&[WRITE, FAST]).acl(ZSET),
-    Command::new("zpopmin", pop::zpopmin).arity(-2).keys(TAKES).flags(&[WRITE, FAST]).acl(ZSET),
+    Command::cheap("zmscore", zmscore).arity(-3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
+    Command::linear("zpopmax", pop::zpopmax).arity(-2).keys(TAKES).flags(&[WRITE, FAST]).acl(ZSET),
+    Command::linear("zpopmin", pop::zpopmin).arity(-2).keys(TAKES).flags(&[WRITE, FAST]).acl(ZSET),
     Command::new("zrandmember", random::zrandmember)
         .arity(-2)
         .keys(READS)
         .flags(&[READONLY])
         .acl(ZSET)
         .tips(ANY_OUTPUT),
-    Command::new("zrange", range::zrange).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
+    Command::linear("zrange", range::zrange).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
     Command::new("zrangebylex", range::zrangebylex).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
-    Command::new("zrangebyscore", range::zrangebyscore).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
+    Command::linear("zrangebyscore", range::zrangebyscore).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
     Command::new("zrangestore", range::zrangestore)
         .arity(-5)
         .keys(&[at(1, &[OW, UPDATE]), at(2, &[RO, ACCESS])])
         .flags(&[WRITE, DENYOOM])
         .acl(ZSET),
-    Command::new("zrank", zrank).arity(-3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
-    Command::new("zrem", zrem).arity(-3).member(2).keys(DELETES).flags(&[WRITE, FAST]).acl(ZSET),
+    Command::cheap("zrank", zrank).arity(-3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
+    Command::cheap("zrem", zrem).arity(-3).member(2).keys(DELETES).flags(&[WRITE, FAST]).acl(ZSET),
     Command::new("zremrangebylex", range::zremrangebylex).arity(4).keys(DELETES).flags(&[WRITE]).acl(ZSET),
-    Command::new("zremrangebyrank", range::zremrangebyrank).arity(4).keys(DELETES).flags(&[WRITE]).acl(ZSET),
-    Command::new("zremrangebyscore", range::zremrangebyscore)
+    Command::linear("zremrangebyrank", range::zremrangebyrank)
         .arity(4)
         .keys(DELETES)
         .flags(&[WRITE])
         .acl(ZSET),
-    Command::new("zrevrange", range::zrevrange).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
+    Command::linear("zremrangebyscore", range::zremrangebyscore)
+        .arity(4)
+        .keys(DELETES)
+        .flags(&[WRITE])
+        .acl(ZSET),
+    Command::linear("zrevrange", range::zrevrange).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
     Command::new("zrevrangebylex", range::zrevrangebylex).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
-    Command::new("zrevrangebyscore", range::zrevrangebyscore)
+    Command::linear("zrevrangebyscore", range::zrevrangebyscore)
         .arity(-4)
         .keys(READS)
         .flags(&[READONLY])
         .acl(ZSET),
-    Command::new("zrevrank", zrevrank).arity(-3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
+    Command::cheap("zrevrank", zrevrank).arity(-3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
     Command::new("zscan", zscan).arity(-3).keys(READS).flags(&[READONLY]).acl(ZSET).tips(ANY_OUTPUT),
-    Command::new("zscore", zscore).arity(3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
+    Command::cheap("zscore", zscore).arity(3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
     Command::new("zunion", algebra::zunion).arity(-3).keys(READS_COUNTED).flags(&[READONLY]).acl(ZSET),
     Command::new("zunionstore", algebra::zunionstore)
         .arity(-4)

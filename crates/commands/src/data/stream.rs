@@ -73,7 +73,7 @@ pub const TABLE: &[Command] = &[
         .keys(&[at(1, &[RW, UPDATE, DELETE])])
         .flags(&[WRITE, FAST])
         .acl(STREAM),
-    Command::new("xadd", add::xadd)
+    Command::linear("xadd", add::xadd)
         .arity(-5)
         .keys(UPDATED)
         .flags(&[WRITE, DENYOOM, FAST])
@@ -101,7 +101,7 @@ pub const TABLE: &[Command] = &[
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(STREAM),
     Command::container("xinfo", XINFO),
-    Command::new("xlen", xlen).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(STREAM),
+    Command::cheap("xlen", xlen).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(STREAM),
     Command::new("xnack", release::xnack).arity(-7).keys(UPDATED).flags(&[WRITE, FAST]).acl(STREAM),
     Command::new("xpending", pending::xpending)
         .arity(-3)
@@ -109,7 +109,7 @@ pub const TABLE: &[Command] = &[
         .flags(&[READONLY])
         .acl(STREAM)
         .tips(ANY_OUTPUT),
-    Command::new("xrange", xrange).arity(-4).keys(READ).flags(&[READONLY]).acl(STREAM),
+    Command::linear("xrange", xrange).arity(-4).keys(READ).flags(&[READONLY]).acl(STREAM),
     Command::new("xread", read::xread)
         .arity(-4)
         .keys(&[after_streams(1)])
@@ -122,7 +122,7 @@ pub const TABLE: &[Command] = &[
         .keys_found_by(read::keys)
         .flags(&[BLOCKING, WRITE])
         .acl(STREAM),
-    Command::new("xrevrange", xrevrange).arity(-4).keys(READ).flags(&[READONLY]).acl(STREAM),
+    Command::linear("xrevrange", xrevrange).arity(-4).keys(READ).flags(&[READONLY]).acl(STREAM),
     Command::new("xsetid", xsetid).arity(-3).keys(UPDATED).flags(&[WRITE, DENYOOM, FAST]).acl(STREAM),
     Command::new("xtrim", add::xtrim).arity(-4).keys(SHORTENED).flags(&[WRITE]).acl(STREAM).tips(ANY_OUTPUT),
 ];

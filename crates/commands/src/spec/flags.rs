@@ -148,8 +148,16 @@ pub enum Trait {
     MovesKeys,
     /// The command marks keys as used, even for a client that has set CLIENT NO-TOUCH.
     Touches,
-    /// The command ends a transaction.
+    /// The command only tells how a value is stored, which is no use of its key.
+    Inspects,
+    /// The command brings its key into another database, whatever its options are.
+    LeavesDatabase,
+    /// The command begins a transaction.
+    BeginsTransaction,
+    /// The command ends a transaction by running it.
     EndsTransaction,
+    /// The command guards the next transaction against changes of its keys.
+    Watches,
     /// The command runs at once in a transaction, too.
     NeverQueued,
     /// The command waits for replicas.
@@ -168,6 +176,22 @@ pub enum Trait {
     SubscribesToPatterns,
     /// CLIENT CACHING goes on to hold behind the command.
     KeepsCaching,
+    /// The command only reads the clock.
+    TellsTime,
+    /// The command runs on the control plane, but needs only facts that every core has.
+    ReadsFacts,
+    /// The command shows the libraries of functions, which sync commit treats as data.
+    ShowsLibraries,
+    /// The command asks whether the node works.
+    ChecksHealth,
+    /// The command ends the process.
+    StopsNode,
+    /// The command lists the slots with their nodes.
+    ListsSlots,
+    /// The command lists the nodes with their slots.
+    ListsNodes,
+    /// The command changes the state of a slot, on replicas too.
+    SetsSlot,
 }
 
 /// A set of traits.

@@ -91,7 +91,7 @@ impl Engine {
             args.get(at - 1).eq_ignore_ascii_case(b"db")
                 && resp::parse_integer(args.get(at)) != Some(db.into())
         };
-        row.name == "move" || (4..args.len()).any(is_other)
+        row.has(Trait::LeavesDatabase) || (4..args.len()).any(is_other)
     }
 
     /// Returns the address to which a client is redirected for a slot of another node. A client that knows the ports of

@@ -4,7 +4,7 @@ use super::{Caller, KeysAre, Request, Shut};
 use crate::shown::has_data;
 use crate::Engine;
 use commands::facts::{DiskFault, FailoverState};
-use commands::table::Flags;
+use commands::table::{Flags, Trait};
 use commands::{Command, CommandError, Run, Session};
 use replication::sync::Stage;
 use resp::{Args, Protocol};
@@ -213,7 +213,7 @@ impl Engine {
             Gate::Memory if gates.out_of_memory && flags.has(Flags::DENYOOM) => CommandError::OutOfMemory,
             Gate::Disk => match gates.disk {
                 // Sentinel learns from PING that this node cannot keep its data, and lets a replica take over.
-                Some(fault) if writes || row.name == "ping" && !session.in_script => {
+                Some(fault) if writes || row.has(Trait::ChecksHealth) && !session.in_script => {
                     CommandError::disk_fault(fault)
                 }
                 _ => return Ok(()),

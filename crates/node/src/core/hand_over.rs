@@ -11,7 +11,7 @@ use crate::connection::{Connection, Whereabouts};
 use crate::control::{ToControl, ToReplication};
 use crate::message::ConnId;
 use crate::output::Output;
-use commands::table::Flags;
+use commands::table::{Flags, Trait};
 
 /// Whether a client is blocked, in Redis's sense: by a command that may wait for long.
 pub(super) fn is_blocked(connection: &Connection) -> bool {
@@ -29,7 +29,7 @@ pub(super) fn is_blocked(connection: &Connection) -> bool {
 pub(super) fn is_shown_blocked(connection: &Connection) -> bool {
     let Whereabouts::Waiting(batch) = &connection.whereabouts else { return is_blocked(connection) };
     let found = table().find(batch.commands.args(batch.next));
-    is_blocked(connection) || found.is_some_and(|(_, row)| row.name == "shutdown")
+    is_blocked(connection) || found.is_some_and(|(_, row)| row.has(Trait::StopsNode))
 }
 
 /// Returns the message for the control plane when a client stops waiting for its answer.

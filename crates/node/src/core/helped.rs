@@ -6,17 +6,17 @@
 //!                                            '-------> the core's own thread is woken: end_helped_turn <-----'
 //! ```
 //!
-//! 1. The helper's own clients wait meanwhile. So everything that the turn runs has a bound that is known before: commands of
-//!    `cost.rs`, on a core where nothing else waits that they could set going.
+//! 1. The helper's own clients wait meanwhile. So everything that the turn runs has a bound that is known before: commands whose
+//!    rows have a [`Cost`], on a core where nothing else waits that they could set going.
 //! 2. The turn has no sockets and sets no timer. If it leaves anything for these, the core is woken.
 //! 3. Otherwise it is a turn as any other: it follows the order first, and is sealed before anything leaves (rule R1).
 
 use super::{table, Core};
-use crate::cost::Cost;
 use crate::locks::Admits;
 use crate::message::{Batch, Message};
 use crate::share::{Commands, Task};
 use canary::{is_planted, Bug};
+use commands::table::Cost;
 use commands::{Now, Row};
 use order::Order;
 use resp::Args;
@@ -65,8 +65,8 @@ impl Budget<'_> {
         Some(())
     }
 
-    fn command(&mut self, db: u16, (index, row): Row, args: Args<'_>) -> Option<()> {
-        let cost = Cost::of(index, args)?;
+    fn command(&mut self, db: u16, (_, row): Row, args: Args<'_>) -> Option<()> {
+        let cost = row.cost(args)?;
         self.spend(args.len() * ARGUMENT)?;
         self.spend(args.iter().map(<[u8]>::len).sum())?;
         let Core { engine, waiters, .. } = self.core;

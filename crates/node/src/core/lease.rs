@@ -89,7 +89,9 @@ impl Core {
             let found = self.engine.find(args);
             let mut want = |slot: Slot| slots.push((self.homes.of(slot), slot));
             match found.row.map(|(_, row)| (row, row.run)) {
-                Some((row, Run::Here(_))) if i > batch.next && row.name == "multi" => is_queued = true,
+                Some((row, Run::Here(_))) if i > batch.next && row.has(Trait::BeginsTransaction) => {
+                    is_queued = true
+                }
                 None | Some((_, Run::Here(_) | Run::Container)) => {}
                 Some((row, Run::Keys(_))) if is_queued && row.reach.is_some() => break,
                 Some((row, Run::Keys(_))) => {

@@ -166,9 +166,11 @@ impl Core {
         }
         let mut command = OwnedBatch::new();
         command.push(batch.commands.args(batch.next));
-        match super::table().find(command.args(0)).map(|(_, row)| row.name) {
-            Some("cluster|slots" | "cluster|shards") => batch.session.has_read_slots = true,
-            Some("cluster|nodes") => batch.session.has_read_slots &= batch.session.sees_cores_in_nodes(),
+        match super::table().find(command.args(0)) {
+            Some((_, row)) if row.has(Trait::ListsSlots) => batch.session.has_read_slots = true,
+            Some((_, row)) if row.has(Trait::ListsNodes) => {
+                batch.session.has_read_slots &= batch.session.sees_cores_in_nodes()
+            }
             _ => {}
         }
         let Batch { conn, highest, ref session, .. } = *batch;

@@ -2,7 +2,7 @@
 
 use super::{Outcome, KEYSPACE, READONLY};
 use crate::error::CommandError;
-use crate::framework::table::{at, Command, Flags, KeySpec, Run};
+use crate::framework::table::{at, Command, Flags, KeySpec, Run, Trait};
 use crate::framework::Exec;
 use crate::spec::help;
 use crate::spec::key_flags::RO;
@@ -27,6 +27,7 @@ const fn about(name: &'static str, handler: crate::framework::table::Handler) ->
     Command::new(name, handler)
         .arity(3)
         .keys(ABOUT)
+        .with_trait(Trait::Inspects)
         .flags(&[READONLY])
         .acl(KEYSPACE)
         .tips(&["nondeterministic_output"])
