@@ -15,7 +15,6 @@
 //! command makes, if it has a full list of bigger ones.
 
 use crate::cursor::{Cursor, PREFIX_BITS};
-use crate::entry::Entry;
 use crate::keyspace::Keyspace;
 use crate::place::{hash, Place};
 use crate::record::Record;
@@ -128,7 +127,7 @@ impl Keyspace {
     #[cold]
     pub(crate) fn note_big(&mut self, db: u16, slot: Slot, record: Record) {
         self.memory.grown = 0;
-        let (entry, seed) = (Entry::of(record), self.setup().hash_seed);
+        let (entry, seed) = (record.entry(), self.setup().hash_seed);
         let place = Place { slot, hash: hash(seed, entry.key()) };
         self.biggest.note(Listed { db, place, bytes: entry.memory() });
     }
@@ -152,7 +151,7 @@ impl Keyspace {
     /// Returns the biggest keys, in any order.
     pub fn biggest(&self) -> impl Iterator<Item = BigKey<'_>> {
         self.biggest.keys.iter().filter_map(|listed| {
-            let entry = Entry::of(self.record_at(listed.db, listed.place)?);
+            let entry = self.entry(self.record_at(listed.db, listed.place)?);
             let (value_type, bytes) = (entry.value_type(), entry.memory());
             self.biggest.keeps(bytes).then(|| BigKey { db: listed.db, key: entry.key(), value_type, bytes })
         })
@@ -163,7 +162,7 @@ impl Keyspace {
     pub fn look_for_big(&mut self) {
         let mut keys = std::mem::take(&mut self.biggest.keys);
         keys.retain_mut(|key| {
-            key.bytes = self.record_at(key.db, key.place).map_or(0, |record| Entry::of(record).memory());
+            key.bytes = self.record_at(key.db, key.place).map_or(0, |record| record.entry().memory());
             self.biggest.keeps(key.bytes)
         });
         self.biggest.keys = keys;

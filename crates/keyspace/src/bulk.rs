@@ -10,7 +10,7 @@
 use crate::keyspace::Keyspace;
 use crate::memory::MAX_SLAB;
 use crate::place::Place;
-use crate::record::{Draft, Record};
+use crate::record::{Draft, Unlinked};
 use crate::value::{AccessClock, NewValue};
 
 /// How many keys wait: enough to hide the time that memory takes.
@@ -20,7 +20,7 @@ const AHEAD: usize = 16;
 pub struct Bulk<'k> {
     keyspace: &'k mut Keyspace,
     /// The keys that wait, in a ring: the oldest is at `next` once the ring is full.
-    waiting: Vec<(u16, Place, Record)>,
+    waiting: Vec<(u16, Place, Unlinked)>,
     next: usize,
     replaced: usize,
 }
@@ -48,7 +48,7 @@ impl<'k> Bulk<'k> {
         clock: AccessClock,
     ) {
         self.keyspace.prefetch_insertion(db, at);
-        let record = Record::create(&mut self.keyspace.memory, Draft { key, value, expiry, clock });
+        let record = Unlinked::create(&mut self.keyspace.memory, Draft { key, value, expiry, clock });
         if self.waiting.len() < AHEAD {
             return self.waiting.push((db, at, record));
         }
@@ -70,7 +70,8 @@ impl<'k> Bulk<'k> {
         }
     }
 
-    fn link(&mut self, (db, at, record): (u16, Place, Record)) {
+    fn link(&mut self, (db, at, new): (u16, Place, Unlinked)) {
+        let record = new.record();
         if let Some(old) = self.keyspace.find_record(db, at, record.key()) {
             self.keyspace.remove_record(db, at, old);
             self.replaced += 1;
@@ -79,7 +80,7 @@ impl<'k> Bulk<'k> {
             // The record got its memory a while ago, and another one was looked at since.
             self.keyspace.memory.grown = i64::MAX;
         }
-        self.keyspace.link_one_of_many(db, at, record);
+        self.keyspace.link_one_of_many(db, at, new);
     }
 }
 

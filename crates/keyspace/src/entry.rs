@@ -1,7 +1,8 @@
-//! A key and its value, as found in the table.
+//! A key and its value, as found in the table. `record.rs` reads the key and the value themselves.
 
+use crate::keyspace::Keyspace;
 use crate::record::Record;
-use crate::value::{AccessClock, OwnedRecord, OwnedValue, StrRef, ValueRef, ValueType};
+use crate::value::{AccessClock, OwnedRecord, OwnedValue, ValueRef, ValueType};
 use datatypes::hash::HashRef;
 use datatypes::list::ListRef;
 use datatypes::set::SetRef;
@@ -12,30 +13,28 @@ use std::marker::PhantomData;
 /// A key and its value.
 #[derive(Clone, Copy)]
 pub struct Entry<'a> {
-    record: Record,
+    pub(crate) record: Record,
     /// The entry borrows the keyspace, so the record stays as long as the entry lives.
     keyspace: PhantomData<&'a ()>,
 }
 
-impl<'a> Entry<'a> {
-    pub(crate) fn of(record: Record) -> Entry<'a> {
+impl Keyspace {
+    /// Returns the entry of a record that was just found here. Nothing can change the keyspace while it lives.
+    #[inline]
+    pub(crate) fn entry(&self, record: Record) -> Entry<'_> {
         Entry { record, keyspace: PhantomData }
     }
+}
 
-    pub(crate) fn string(self) -> StrRef<'a> {
-        self.record.string()
+impl Record {
+    /// Returns an entry that cannot outlive this pointer, for a look within one function.
+    #[inline]
+    pub(crate) fn entry(&self) -> Entry<'_> {
+        Entry { record: *self, keyspace: PhantomData }
     }
+}
 
-    /// Returns the key.
-    pub fn key(self) -> &'a [u8] {
-        self.record.key()
-    }
-
-    /// Returns the value.
-    pub fn value(self) -> ValueRef<'a> {
-        self.record.value()
-    }
-
+impl Entry<'_> {
     /// Returns the type of the value.
     pub fn value_type(self) -> ValueType {
         self.record.value_type()

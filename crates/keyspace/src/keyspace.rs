@@ -21,7 +21,7 @@ use crate::memory::Memory;
 use crate::notes::Notes;
 use crate::pin::{Pin, Pinned, Pins};
 use crate::place::{hash, locate_in, Key, Place};
-use crate::record::{Boxed, Draft, Record};
+use crate::record::{Boxed, Draft, Record, Unlinked};
 use crate::table::Table;
 use crate::value::{AccessClock, Form, NewValue, OwnedRecord, Progress, Replaced, ValueRef, INLINE_MAX};
 use crate::watch::Watch;
@@ -277,7 +277,7 @@ impl Keyspace {
     /// fourth stage, for several commands in a row on one key.
     pub fn prefetch_members<'m>(&self, db: u16, key: Key<'_>, members: impl Iterator<Item = &'m [u8]>) {
         let Some(record) = self.find_record(db, key.place, key.bytes) else { return };
-        let dict = match record.value() {
+        let dict = match self.entry(record).value() {
             ValueRef::Hash(HashRef::Large(hash)) => hash.dict(),
             ValueRef::Set(SetRef::Large(set)) => set.dict(),
             ValueRef::SortedSet(SortedSetRef::Large(set)) => {
@@ -296,7 +296,7 @@ impl Keyspace {
     /// Returns the entry of a key, expired or not.
     #[inline]
     pub fn find(&self, db: u16, at: Place, key: &[u8]) -> Option<Entry<'_>> {
-        self.find_record(db, at, key).map(Entry::of)
+        self.find_record(db, at, key).map(|record| self.entry(record))
     }
 
     /// Sets the access clock of a key. Returns whether the key is there.
@@ -333,31 +333,31 @@ impl Keyspace {
 
     /// Inserts a key that is not there.
     pub(crate) fn insert_record(&mut self, db: u16, at: Place, draft: Draft<'_>) -> Record {
-        let record = Record::create(&mut self.memory, draft);
-        self.link(db, at, record);
-        record
+        let new = Unlinked::create(&mut self.memory, draft);
+        self.link(db, at, new)
     }
 
     /// Puts a new record into its table, which has no record of this key.
     #[inline]
-    fn link(&mut self, db: u16, at: Place, record: Record) {
-        let seed = self.setup.hash_seed;
+    fn link(&mut self, db: u16, at: Place, new: Unlinked) -> Record {
+        let (seed, record) = (self.setup.hash_seed, new.record());
         let Keyspace { memory, databases, .. } = self;
         let database = databases[usize::from(db)].get_or_insert_with(|| Box::new(Database::new()));
-        database.slots[at.slot.index()].insert(memory, &|key| hash(seed, key), at.hash, record);
+        database.slots[at.slot.index()].insert(memory, &|key| hash(seed, key), at.hash, new);
         database.groups[at.slot.index() / GROUP] += 1;
         database.keys += 1;
         self.changed(db, at.slot, record, false);
+        record
     }
 
     /// Does the same as [`Keyspace::link`]. A table that is full gets more room, because many keys will follow.
     #[inline]
-    pub(crate) fn link_one_of_many(&mut self, db: u16, at: Place, record: Record) {
+    pub(crate) fn link_one_of_many(&mut self, db: u16, at: Place, new: Unlinked) {
         let Keyspace { memory, databases, .. } = self;
         if let Some(database) = &mut databases[usize::from(db)] {
             database.slots[at.slot.index()].make_room(memory, at.hash);
         }
-        self.link(db, at, record);
+        self.link(db, at, new);
     }
 
     /// Notes that a record was made or that its value has changed. `was_volatile` tells whether the record was counted
@@ -428,7 +428,9 @@ impl Keyspace {
         if self.pins.has(db, at, old) {
             self.keep_pinned(db, at, old);
         }
-        let (record, boxed) = old.replace(&mut self.memory, draft);
+        // SAFETY: the table gets the new record below, and only compares the old one.
+        #[allow(unsafe_code)]
+        let (record, boxed) = unsafe { old.replace(&mut self.memory, draft) };
         self.garbage.discard(boxed);
         if record != old {
             self.database(db).slots[at.slot.index()].repoint(at.hash, old, record);
@@ -518,7 +520,7 @@ impl Keyspace {
         offset: usize,
         bytes: &[u8],
     ) -> usize {
-        let string = record.string();
+        let string = record.entry().string();
         let (old, end) = (string.bytes.len(), offset + bytes.len());
         let len = old.max(end);
         if string.shared.is_some() {
@@ -562,8 +564,7 @@ impl Keyspace {
         if self.pins.has(db, at, record) {
             self.keep_pinned(db, at, record);
         }
-        self.unlink(db, at, record);
-        let boxed = record.free(&mut self.memory);
+        let boxed = self.unlink(db, at, record).free(&mut self.memory);
         self.garbage.discard(boxed);
     }
 
@@ -576,8 +577,8 @@ impl Keyspace {
         self.remove_record(db, at, record);
     }
 
-    /// Removes a record from its table. The caller frees its block.
-    fn unlink(&mut self, db: u16, at: Place, record: Record) {
+    /// Removes a record from its table.
+    fn unlink(&mut self, db: u16, at: Place, record: Record) -> Unlinked {
         self.touched(db, at.slot, record, true);
         if record.is_volatile() {
             self.note_expiry(db, at.slot, true, None);
@@ -585,12 +586,13 @@ impl Keyspace {
         let Keyspace { memory, databases, garbage, .. } = self;
         let database = databases[usize::from(db)].as_mut().expect("the record was found in it");
         let table = &mut database.slots[at.slot.index()];
-        table.remove(memory, at.hash, record);
+        let unlinked = table.remove(memory, at.hash, record);
         if table.is_hollow() {
             garbage.tables.push(std::mem::replace(table, Table::EMPTY));
         }
         database.groups[at.slot.index() / GROUP] -= 1;
         database.keys -= 1;
+        unlinked
     }
 
     /// Removes a key and returns its value, expiry and clock.
@@ -601,9 +603,9 @@ impl Keyspace {
 
     pub(crate) fn take_record(&mut self, db: u16, at: Place, record: Record) -> OwnedRecord {
         let (expiry, clock) = (record.expiry(), record.clock());
-        self.unlink(db, at, record);
+        let unlinked = self.unlink(db, at, record);
         let value = record.take_value(&mut self.memory);
-        let nothing = record.free(&mut self.memory);
+        let nothing = unlinked.free(&mut self.memory);
         debug_assert!(nothing.is_none());
         OwnedRecord { value, expiry, clock }
     }
@@ -667,7 +669,7 @@ impl Keyspace {
             let table = &database.slots[slot.index()];
             let next = table.walk(&|key| hash(seed, key), prefix, budget - seen, |_, record| {
                 seen += 1;
-                f(Entry::of(record));
+                f(self.entry(record));
             });
             if next >> crate::cursor::PREFIX_BITS == 0 {
                 return Cursor::within(slot, next);
@@ -690,7 +692,7 @@ impl Keyspace {
         for table in &database.slots[group * GROUP..(group + 1) * GROUP] {
             match nth.checked_sub(table.keys as usize) {
                 Some(rest) => nth = rest,
-                None => return table.random(random).map(Entry::of),
+                None => return table.random(random).map(|record| self.entry(record)),
             }
         }
         None
@@ -884,7 +886,7 @@ impl Keyspace {
             None => Pinned::Away,
             Some(Ok(kept)) => Pinned::Here(kept.as_ref()),
             Some(Err((db, place, key))) => match self.find_record(db, place, key) {
-                Some(record) => Pinned::Here(record.value()),
+                Some(record) => Pinned::Here(self.entry(record).value()),
                 None => Pinned::Taken,
             },
         }

@@ -10,9 +10,9 @@
 //! its type. The pointer is aligned, so that a reference to it can be given out.
 //!
 //! 1. A [`Record`] is a pointer. It is valid until its key is next changed, moved or removed. The table holds the
-//!    only lasting one.
-//! 2. Only [`Record::free`], [`Record::replace`] and [`Record::take_value`] let go of a boxed value. [`Record::lend`]
-//!    leaves a null pointer in the record, which all of them take for no value.
+//!    only lasting one, and none leaves this crate. Keys and values are read through an [`Entry`], which is a borrow.
+//! 2. Only an [`Unlinked`] record can be freed, once. Only that, [`Record::replace`] and [`Record::take_value`] let go of a
+//!    boxed value. [`Record::lend`] leaves a null pointer in the record, which all of them take for no value.
 //! 3. A record is volatile if its table counts its key among those that will expire, whole or in part. The keyspace
 //!    sets the bit by [`Record::due`]. The bit can still be read while the value is lent.
 //!
@@ -20,6 +20,7 @@
 
 #![allow(unsafe_code)]
 
+use crate::entry::Entry;
 use crate::memory::{Memory, MAX_SLAB};
 use crate::value::{AccessClock, Form, NewValue, OwnedValue, StrRef, ValueRef, INLINE_MAX};
 use datatypes::collection::{Large, Parts, ValueType};
@@ -38,6 +39,10 @@ pub(crate) struct Record(NonNull<u8>);
 
 // SAFETY: a record is plain memory that one core at a time refers to (rule R11).
 unsafe impl Send for Record {}
+
+/// A record that is in no table, with the right to free it.
+#[must_use = "a record that is dropped leaks its block"]
+pub(crate) struct Unlinked(Record);
 
 const TYPE: u8 = 0x07;
 const VOLATILE: u8 = 1 << 3;
@@ -121,7 +126,7 @@ impl Draft<'_> {
     fn head(&self) -> u8 {
         let (value_type, form) = match &self.value {
             NewValue::Copy(_, form) | NewValue::Shared(_, form) => (ValueType::String, form_bits(*form)),
-            NewValue::Compact(value_type, form, _) => (*value_type, form << FORM),
+            NewValue::Compact(value_type, form, _) => (*value_type, (form & 3) << FORM),
             NewValue::Large(large) => (large.value_type(), 0),
         };
         value_type as u8
@@ -147,22 +152,49 @@ pub(crate) fn same_block(a: usize, b: usize) -> bool {
     a == b || (a <= MAX_SLAB && b <= MAX_SLAB && a.div_ceil(8) == b.div_ceil(8))
 }
 
-impl Record {
+impl Unlinked {
     /// Makes a record in a block of its own.
     #[inline]
-    pub(crate) fn create(memory: &mut Memory, draft: Draft<'_>) -> Record {
+    pub(crate) fn create(memory: &mut Memory, draft: Draft<'_>) -> Unlinked {
         let size = draft.size();
         let record = Record(memory.alloc_record(size));
         // SAFETY: the block is new and holds `size` bytes.
         unsafe { record.write(memory, draft) };
-        record
+        Unlinked(record)
     }
 
+    /// # Safety
+    /// The caller has just taken the record out of its table.
+    #[inline]
+    pub(crate) unsafe fn of(record: Record) -> Unlinked {
+        Unlinked(record)
+    }
+
+    /// Returns the pointer.
+    #[inline]
+    pub(crate) fn record(&self) -> Record {
+        self.0
+    }
+
+    /// Frees the record. Returns its boxed value, which the caller may free later.
+    pub(crate) fn free(self, memory: &mut Memory) -> Option<Boxed> {
+        let Unlinked(record) = self;
+        let (size, boxed) = (record.size(), record.take_box(record.value_type(), memory));
+        // SAFETY: the block was allocated for a record of this size, and no table refers to it.
+        unsafe { memory.free_record(record.0, size) };
+        boxed
+    }
+}
+
+impl Record {
     /// Overwrites a record of the same key, in place if the new one fits into its block. Returns the record that
     /// holds the key from then on, and the boxed value that the old one held. Nothing of `draft` may lie in the old
     /// record.
+    ///
+    /// # Safety
+    /// If another record is returned, this one is freed. The caller puts the new one in its place, and reads it no more.
     #[inline]
-    pub(crate) fn replace(self, memory: &mut Memory, draft: Draft<'_>) -> (Record, Option<Boxed>) {
+    pub(crate) unsafe fn replace(self, memory: &mut Memory, draft: Draft<'_>) -> (Record, Option<Boxed>) {
         let old = self.size();
         let new = draft.size();
         let boxed = self.take_box(self.value_type(), memory);
@@ -173,7 +205,7 @@ impl Record {
         }
         // SAFETY: the old block is not referred to any more once the caller has the new record.
         unsafe { memory.free_record(self.0, old) };
-        (Record::create(memory, draft), boxed)
+        (Unlinked::create(memory, draft).0, boxed)
     }
 
     /// # Safety
@@ -298,7 +330,14 @@ impl Record {
         self.head() & BOXED != 0
     }
 
+    /// Returns whether the record has a boxed string that is not taken out.
+    #[inline]
+    fn has_buffer(self) -> bool {
+        self.is_boxed() && self.value_type() == ValueType::String && !self.is_lent()
+    }
+
     /// Returns whether the boxed value is lent to a command.
+    #[inline]
     pub(crate) fn is_lent(self) -> bool {
         // SAFETY: the field of a boxed record holds a pointer, or null.
         self.is_boxed() && unsafe { self.0.as_ptr().add(8).cast::<*mut u8>().read().is_null() }
@@ -334,19 +373,10 @@ impl Record {
         parts.key + parts.key_len + parts.value_len
     }
 
-    #[inline]
-    fn bytes<'a>(self, at: usize, len: usize) -> &'a [u8] {
-        // SAFETY: inside of a live record; callers give it the lifetime of their borrow of the table.
-        unsafe { std::slice::from_raw_parts(self.0.as_ptr().add(at), len) }
-    }
-
     /// Returns the key.
     #[inline]
-    pub(crate) fn key<'a>(self) -> &'a [u8] {
-        let mut at = self.after_expiry();
-        let len = self.read_varint(&mut at);
-        let at = if self.is_boxed() { at } else { self.skip_varint(at) };
-        self.bytes(at, len)
+    pub(crate) fn key(&self) -> &[u8] {
+        self.entry().key()
     }
 
     /// Returns the type of the value.
@@ -361,71 +391,6 @@ impl Record {
         self.head() >> FORM & 3
     }
 
-    /// Returns the bytes of a value that lies in the record.
-    #[inline]
-    fn inline<'a>(self) -> &'a [u8] {
-        let parts = self.parts();
-        self.bytes(parts.key + parts.key_len, parts.value_len)
-    }
-
-    /// Returns the value.
-    #[inline]
-    pub(crate) fn value<'a>(self) -> ValueRef<'a> {
-        let value_type = self.value_type();
-        if value_type == ValueType::String {
-            return ValueRef::Str(self.string());
-        }
-        if self.is_boxed() {
-            // SAFETY: the field holds the pointer of a box of the type that the head names, which the record
-            // owns; callers give it the lifetime of their borrow of the table.
-            unsafe { self.large_ref(value_type) }
-        } else {
-            let (form, bytes) = (self.compact_form(), self.inline());
-            match value_type {
-                ValueType::List => ValueRef::List(ListRef::from_compact(form, bytes)),
-                ValueType::Set => ValueRef::Set(SetRef::from_compact(form, bytes)),
-                ValueType::SortedSet => ValueRef::SortedSet(SortedSetRef::from_compact(form, bytes)),
-                ValueType::Hash => ValueRef::Hash(HashRef::from_compact(form, bytes)),
-                ValueType::String | ValueType::Stream => unreachable!("it has no compact form"),
-            }
-        }
-    }
-
-    /// # Safety
-    /// The box field holds a box of this type.
-    unsafe fn large_ref<'a>(self, value_type: ValueType) -> ValueRef<'a> {
-        // SAFETY: the caller's promise.
-        unsafe {
-            let pointer = self.0.as_ptr().add(8).cast::<*mut u8>().read();
-            debug_assert!(!pointer.is_null(), "it is lent");
-            match value_type {
-                ValueType::List => ValueRef::List(ListRef::Large(&*pointer.cast())),
-                ValueType::Set => ValueRef::Set(SetRef::Large(&*pointer.cast())),
-                ValueType::SortedSet => ValueRef::SortedSet(SortedSetRef::Large(&*pointer.cast())),
-                ValueType::Hash => ValueRef::Hash(HashRef::Large(&*pointer.cast())),
-                ValueType::Stream => ValueRef::Stream(StreamRef::Large(&*pointer.cast())),
-                ValueType::String => unreachable!("strings are read by `string`"),
-            }
-        }
-    }
-
-    /// Returns the value of a record that holds a string.
-    #[inline]
-    pub(crate) fn string<'a>(self) -> StrRef<'a> {
-        debug_assert!(self.value_type() == ValueType::String);
-        let form = match self.head() >> FORM & 3 {
-            0 => Form::Auto,
-            1 => Form::Raw,
-            _ => Form::Embstr,
-        };
-        if self.is_boxed() {
-            // SAFETY: the field holds an Arc that the record owns, aligned, as `&Arc` needs it.
-            let buffer: &'a Arc<Vec<u8>> = unsafe { &*self.0.as_ptr().add(8).cast::<Arc<Vec<u8>>>() };
-            return StrRef { bytes: buffer, shared: Some(buffer), form };
-        }
-        StrRef { bytes: self.inline(), shared: None, form }
-    }
-
     /// Lends a collection of this type to a command that changes it. A compact one is copied into `scratch`, which is
     /// taken. A large one is taken out itself: [`Record::return_large`] must bring it back, unless the record is
     /// overwritten or freed.
@@ -437,7 +402,7 @@ impl Record {
             None => {
                 let mut bytes = std::mem::take(scratch);
                 bytes.clear();
-                bytes.extend_from_slice(self.inline());
+                bytes.extend_from_slice(self.entry().inline());
                 Parts::Compact(self.compact_form(), bytes)
             }
         }
@@ -459,7 +424,7 @@ impl Record {
             return None;
         }
         let mut bytes = [0; 8];
-        bytes[..EXPIRY].copy_from_slice(self.bytes(self.front(), EXPIRY));
+        bytes[..EXPIRY].copy_from_slice(self.entry().bytes(self.front(), EXPIRY));
         Some(u64::from_le_bytes(bytes))
     }
 
@@ -471,7 +436,7 @@ impl Record {
         if !matches!(self.value_type(), ValueType::Hash | ValueType::Stream) {
             return expiry;
         }
-        let of_part = match self.value() {
+        let of_part = match self.entry().value() {
             ValueRef::Hash(hash) => hash.next_expiry(),
             ValueRef::Stream(stream) => stream.producers().and_then(|producers| producers.next_expiry()),
             _ => unreachable!("by its type"),
@@ -509,7 +474,7 @@ impl Record {
     /// Returns the access clock.
     #[inline]
     pub(crate) fn clock(self) -> AccessClock {
-        let bytes = self.bytes(1, 3);
+        let bytes = self.entry().bytes(1, 3);
         AccessClock::new(u32::from_le_bytes([bytes[0], bytes[1], bytes[2], 0]))
     }
 
@@ -536,8 +501,8 @@ impl Record {
     /// Changes the boxed value of a string in place, after making the record the only owner of its buffer. The value
     /// becomes [`Form::Raw`].
     pub(crate) fn edit_box(self, memory: &mut Memory, edit: impl FnOnce(&mut Vec<u8>)) {
-        assert!(self.is_boxed());
-        // SAFETY: as in `string`; nobody else refers to the field while the caller edits.
+        assert!(self.has_buffer());
+        // SAFETY: as in `Entry::string`; nobody else refers to the field while the caller edits.
         let buffer = unsafe { &mut *self.0.as_ptr().add(8).cast::<Arc<Vec<u8>>>() };
         memory.large -= buffer.capacity() as i64;
         edit(Arc::make_mut(buffer));
@@ -578,31 +543,26 @@ impl Record {
         Some(boxed)
     }
 
-    /// Frees the record. Returns its boxed value, which the caller may free later.
-    pub(crate) fn free(self, memory: &mut Memory) -> Option<Boxed> {
-        let (size, boxed) = (self.size(), self.take_box(self.value_type(), memory));
-        // SAFETY: the block was allocated for a record of this size, and the caller has dropped the
-        // table's pointer to it.
-        unsafe { memory.free_record(self.0, size) };
-        boxed
-    }
-
     /// Takes the value out. The record must then be freed or overwritten without a look at its value.
     pub(crate) fn take_value(self, memory: &mut Memory) -> OwnedValue {
         let (value_type, form) = (self.value_type(), self.compact_form());
-        let string_form = if value_type == ValueType::String { self.string().form } else { Form::default() };
+        let string_form =
+            if value_type == ValueType::String { self.entry().string().form } else { Form::default() };
         match self.take_box(value_type, memory) {
             Some(Boxed::Buffer(buffer)) => OwnedValue::Shared(buffer, string_form),
             Some(Boxed::Large(large)) => OwnedValue::Large(large),
             None if value_type == ValueType::String => {
-                OwnedValue::Inline(self.inline().to_vec(), string_form)
+                OwnedValue::Inline(self.entry().inline().to_vec(), string_form)
             }
-            None => OwnedValue::Compact(value_type, form, self.inline().to_vec()),
+            None => OwnedValue::Compact(value_type, form, self.entry().inline().to_vec()),
         }
     }
 
     /// Moves the record to another block if [`Memory::should_move`] says so. Returns the new record if it was moved.
-    pub(crate) fn relocate(self, memory: &mut Memory) -> Option<Record> {
+    ///
+    /// # Safety
+    /// As for [`Record::replace`].
+    pub(crate) unsafe fn relocate(self, memory: &mut Memory) -> Option<Record> {
         let size = self.size();
         // SAFETY: the record is live. It is copied whole, a boxed value's pointer with it, and the old block is not used
         // afterwards.
@@ -645,8 +605,11 @@ impl Record {
     }
 
     /// Makes a record from the 48 bits of its pointer, which are not zero.
+    ///
+    /// # Safety
+    /// The bits are those of a live record, or else the record is never read.
     #[inline]
-    pub(crate) fn from_bits(bits: u64) -> Record {
+    pub(crate) unsafe fn from_bits(bits: u64) -> Record {
         Record(
             NonNull::new(std::ptr::with_exposed_provenance_mut(bits as usize))
                 .expect("a record is somewhere"),
@@ -659,5 +622,88 @@ impl Record {
         for offset in [0, 48, 95] {
             crate::table::prefetch(self.0.as_ptr().wrapping_add(offset));
         }
+    }
+}
+
+/// The references that these methods return live as long as the borrow for which the entry stands.
+impl<'a> Entry<'a> {
+    #[inline]
+    fn bytes(self, at: usize, len: usize) -> &'a [u8] {
+        // SAFETY: inside of a live record.
+        unsafe { std::slice::from_raw_parts(self.record.0.as_ptr().add(at), len) }
+    }
+
+    /// Returns the key.
+    #[inline]
+    pub fn key(self) -> &'a [u8] {
+        let mut at = self.record.after_expiry();
+        let len = self.record.read_varint(&mut at);
+        let at = if self.record.is_boxed() { at } else { self.record.skip_varint(at) };
+        self.bytes(at, len)
+    }
+
+    /// Returns the bytes of a value that lies in the record.
+    #[inline]
+    fn inline(self) -> &'a [u8] {
+        let parts = self.record.parts();
+        self.bytes(parts.key + parts.key_len, parts.value_len)
+    }
+
+    /// Returns the value.
+    #[inline]
+    pub fn value(self) -> ValueRef<'a> {
+        let value_type = self.record.value_type();
+        if value_type == ValueType::String {
+            return ValueRef::Str(self.string());
+        }
+        if self.record.is_boxed() {
+            // SAFETY: the field holds null, or the pointer of a box of the type that the head names, which the record owns.
+            unsafe { self.large_ref(value_type) }
+        } else {
+            let (form, bytes) = (self.record.compact_form(), self.inline());
+            match value_type {
+                ValueType::List => ValueRef::List(ListRef::from_compact(form, bytes)),
+                ValueType::Set => ValueRef::Set(SetRef::from_compact(form, bytes)),
+                ValueType::SortedSet => ValueRef::SortedSet(SortedSetRef::from_compact(form, bytes)),
+                ValueType::Hash => ValueRef::Hash(HashRef::from_compact(form, bytes)),
+                ValueType::String | ValueType::Stream => unreachable!("it has no compact form"),
+            }
+        }
+    }
+
+    /// # Safety
+    /// The box field holds a box of this type, or null.
+    unsafe fn large_ref(self, value_type: ValueType) -> ValueRef<'a> {
+        // SAFETY: the caller's promise.
+        unsafe {
+            let pointer = self.record.0.as_ptr().add(8).cast::<*mut u8>().read();
+            assert!(!pointer.is_null(), "the value is taken out");
+            match value_type {
+                ValueType::List => ValueRef::List(ListRef::Large(&*pointer.cast())),
+                ValueType::Set => ValueRef::Set(SetRef::Large(&*pointer.cast())),
+                ValueType::SortedSet => ValueRef::SortedSet(SortedSetRef::Large(&*pointer.cast())),
+                ValueType::Hash => ValueRef::Hash(HashRef::Large(&*pointer.cast())),
+                ValueType::Stream => ValueRef::Stream(StreamRef::Large(&*pointer.cast())),
+                ValueType::String => unreachable!("strings are read by `string`"),
+            }
+        }
+    }
+
+    /// Returns the value of a record that holds a string.
+    #[inline]
+    pub(crate) fn string(self) -> StrRef<'a> {
+        debug_assert!(self.record.value_type() == ValueType::String);
+        let form = match self.record.head() >> FORM & 3 {
+            0 => Form::Auto,
+            1 => Form::Raw,
+            _ => Form::Embstr,
+        };
+        if self.record.is_boxed() {
+            assert!(self.record.has_buffer());
+            // SAFETY: the field holds an Arc that the record owns, aligned, as `&Arc` needs it.
+            let buffer: &'a Arc<Vec<u8>> = unsafe { &*self.record.0.as_ptr().add(8).cast::<Arc<Vec<u8>>>() };
+            return StrRef { bytes: buffer, shared: Some(buffer), form };
+        }
+        StrRef { bytes: self.inline(), shared: None, form }
     }
 }

@@ -113,7 +113,7 @@ impl Keyspace {
         table.read(seed, budget, |_, record| {
             // The walk knows only the top bits of the hash.
             let place = Place { slot, hash: hash(seed, record.key()) };
-            if !skips(&Key { bytes: record.key(), place }) && f(Entry::of(record)) {
+            if !skips(&Key { bytes: record.key(), place }) && f(record.entry()) {
                 taken.push(self.take_key(db, place, record));
             }
         });
@@ -137,7 +137,7 @@ impl Keyspace {
 
     /// Takes the value out of a record, which then has to be freed or overwritten without a look at its value.
     pub(crate) fn take_key(&mut self, db: u16, place: Place, record: Record) -> RemovedKey {
-        let (expiry, clock, memory) = (record.expiry(), record.clock(), Entry::of(record).memory());
+        let (expiry, clock, memory) = (record.expiry(), record.clock(), record.entry().memory());
         let (key, value) = (record.key().to_vec(), Arc::new(record.take_value(&mut self.memory)));
         RemovedKey { db, place, key, value, expiry, clock, memory }
     }

@@ -70,7 +70,7 @@ impl Keyspace {
                 table.visit_some(0, passed * wanted / database.keys - before, |record| {
                     if !big.contains(&(db, record.key())) {
                         seen += 1;
-                        class_of(Entry::of(record))
+                        class_of(record.entry())
                             .into_iter()
                             .for_each(|class| *sample.entry(class).or_insert(0) += 1);
                     }

@@ -27,7 +27,7 @@ impl Spot<'_> {
     /// Returns the key's entry, if the key is there.
     #[inline]
     pub fn entry(&self) -> Option<Entry<'_>> {
-        self.record.map(Entry::of)
+        self.record.map(|record| self.keyspace.entry(record))
     }
 
     /// Stores a value in place of any other.
@@ -81,7 +81,7 @@ impl Spot<'_> {
     pub fn append(self, tail: &[u8]) -> usize {
         match self.record {
             Some(record) => {
-                let len = record.string().bytes().len();
+                let len = record.entry().string().bytes().len();
                 self.keyspace.write_record(self.db, &self.key, record, len, tail)
             }
             None => {

@@ -25,8 +25,8 @@ mod segment;
 use crate::keyspace::Moves;
 use crate::memory::{Memory, GRANULE, MAX_SLAB};
 use crate::place::are_equal;
-use crate::record::Record;
-use segment::{granules_for, limit_of, pointer_of, tag_of, Segment, MOST_GRANULES};
+use crate::record::{Record, Unlinked};
+use segment::{granules_for, limit_of, tag_of, Segment, MOST_GRANULES};
 use std::ptr::NonNull;
 
 /// Bits of the hash that a node consumes at most. Such a node has 4 KB, and with one level of nodes below it a table
@@ -280,7 +280,7 @@ impl Table {
     }
 
     /// Inserts a record whose key is not in the table.
-    pub fn insert(&mut self, memory: &mut Memory, rehash: Rehash<'_>, hash: u64, record: Record) {
+    pub fn insert(&mut self, memory: &mut Memory, rehash: Rehash<'_>, hash: u64, new: Unlinked) {
         self.keys = self.keys.checked_add(1).expect("so many keys of one slot fit into no memory");
         loop {
             let segment = match self.segment(hash) {
@@ -291,7 +291,7 @@ impl Table {
                     first
                 }
             };
-            if segment.insert(segment.tag(hash), record) {
+            if segment.insert(segment.tag(hash), new.record()) {
                 return;
             }
             self.enlarge(memory, rehash, hash, segment);
@@ -325,16 +325,16 @@ impl Table {
 
     /// Splits a segment by the next bit of the hash.
     fn split(&mut self, memory: &mut Memory, rehash: Rehash<'_>, hash: u64, segment: Segment) {
-        let old: Vec<u64> = segment.all().map(pointer_of).collect();
+        let old: Vec<Record> = segment.records(0).collect();
         let mut entries = Vec::with_capacity(old.len());
-        for (i, &pointer) in old.iter().enumerate() {
+        for (i, record) in old.iter().enumerate() {
             if let Some(&ahead) = old.get(i + 12) {
-                Record::from_bits(ahead).prefetch();
+                ahead.prefetch();
             }
             // The hashes come nearly sorted: only entries that share a tag may be out of order.
-            let hash = rehash(Record::from_bits(pointer).key());
+            let hash = rehash(record.key());
             let at = entries.iter().rposition(|&(before, _)| before <= hash).map_or(0, |at| at + 1);
-            entries.insert(at, (hash, pointer));
+            entries.insert(at, (hash, record.to_bits()));
         }
         let depth = segment.depth();
         self.put_halves(memory, &entries, hash >> (63 - depth) >> 1 << 1 << (63 - depth), depth);
@@ -384,17 +384,19 @@ impl Table {
 
     /// Removes a record from the table. The caller frees its memory. With the last key, a table of one segment frees
     /// its own memory; a larger one is then hollow ([`Table::is_hollow`]), and its owner must drop it in steps.
-    pub fn remove(&mut self, memory: &mut Memory, hash: u64, record: Record) {
+    pub fn remove(&mut self, memory: &mut Memory, hash: u64, record: Record) -> Unlinked {
         let segment = self.segment(hash).expect("the record is there");
         let at = segment.find(segment.tag(hash), |found| found == record).expect("the record is there");
         segment.remove(at);
+        // SAFETY: its entry was found and removed.
+        let unlinked = unsafe { Unlinked::of(record) };
         self.keys -= 1;
         if self.keys == 0 {
             if let Target::Segment(last) = target(self.root) {
                 last.free(memory);
                 self.root = 0;
             }
-            return;
+            return unlinked;
         }
         let count = segment.count();
         if count * 10 < limit_of(segment.granules()) * 6 {
@@ -405,6 +407,7 @@ impl Table {
                 }
             }
         }
+        unlinked
     }
 
     /// Makes the entry of a record that has moved point to its new place.
@@ -422,19 +425,18 @@ impl Table {
 
     /// Frees the last segment and hands its records to `f`. Returns whether there was one. The table can be used for
     /// nothing else afterwards.
-    pub fn drop_segment(&mut self, memory: &mut Memory, mut f: impl FnMut(&mut Memory, Record)) -> bool {
+    pub fn drop_segment(&mut self, memory: &mut Memory, mut f: impl FnMut(&mut Memory, Unlinked)) -> bool {
         let mut place: *mut u64 = &mut self.root;
         // SAFETY: `place` is the root or a reference in a node of ours, and a node is freed only once it
-        // has none left; its own place is the root or in a node that stays.
+        // has none left; its own place is the root or in a node that stays. A segment leaves the table before its
+        // records are handed out.
         unsafe {
             loop {
                 match target(*place) {
                     Target::Nothing => return false,
                     Target::Segment(segment) => {
                         *place = 0;
-                        for entry in segment.all() {
-                            f(memory, Record::from_bits(pointer_of(entry)));
-                        }
+                        segment.records(0).for_each(|record| f(memory, Unlinked::of(record)));
                         segment.free(memory);
                         return true;
                     }
@@ -499,17 +501,13 @@ impl Table {
         }
         for place in segment.home(start)..segment.total() {
             segment.prefetch_record(place + PREFETCHED);
-            let entry = segment.get(place);
-            if entry == 0 || tag_of(entry) < start {
-                continue;
-            }
-            let tag = tag_of(entry);
+            let tag = tag_of(segment.get(place));
+            let Some(record) = segment.record(place).filter(|_| tag >= start) else { continue };
             // Up to this depth, the end of a tag is also the end of a prefix.
             if seen >= budget && last != Some(tag) && depth + 16 <= PREFIX_BITS {
                 let above = if depth == 0 { 0 } else { hash >> (64 - depth) << 16 };
                 return (above | u64::from(tag)) << (PREFIX_BITS - depth - 16);
             }
-            let record = Record::from_bits(pointer_of(entry));
             let hash = rehash(record.key());
             if hash >> (64 - PREFIX_BITS) >= from {
                 f(hash, record);
@@ -528,9 +526,8 @@ impl Table {
         while left > 0 {
             let Some(segment) = self.segment(hash) else { return };
             let from = first.take().map_or(0, |first| first % segment.total());
-            let entries = (from..segment.total()).map(|at| segment.get(at)).filter(|&entry| entry != 0);
-            for entry in entries.take(left) {
-                f(Record::from_bits(pointer_of(entry)));
+            for record in segment.records(from).take(left) {
+                f(record);
                 left -= 1;
             }
             // The bit of the prefix behind the last one is shifted out.
@@ -543,8 +540,7 @@ impl Table {
     pub fn visit_segment(&self, from: u64, f: impl FnMut(Record)) -> Option<u64> {
         let hash = from << (64 - PREFIX_BITS);
         let segment = self.segment(hash)?;
-        let entries = (0..segment.total()).map(|at| segment.get(at)).filter(|&entry| entry != 0);
-        entries.map(|entry| Record::from_bits(pointer_of(entry))).for_each(f);
+        segment.records(0).for_each(f);
         Some(next_prefix(hash, segment.depth())).filter(|&next| next < 1 << PREFIX_BITS)
     }
 
@@ -577,21 +573,18 @@ impl Table {
         let mut steps = segment.total();
         for at in 0..segment.total() {
             segment.prefetch_record(at + PREFETCHED);
-            let entry = segment.get(at);
-            if entry == 0 {
-                continue;
-            }
-            let record = Record::from_bits(pointer_of(entry));
+            let Some(record) = segment.record(at) else { continue };
             let (mut gathered, is_large) = (0, record.is_boxed() || record.size() > MAX_SLAB);
             if let Some(is_sparse) = memory.sparse.filter(|_| is_large) {
                 gathered = record.gather_value(memory, is_sparse);
                 steps += STEPS_FOR_VALUE + gathered / GATHERED_IN_A_STEP;
             }
-            let moved = record.relocate(memory);
+            // SAFETY: the entry gets the new record below.
+            let moved = unsafe { record.relocate(memory) };
             moves.count_key(moved.is_some() || gathered > 0);
             if let Some(new) = moved {
                 steps += new.size() / GATHERED_IN_A_STEP;
-                segment.set(at, u64::from(tag_of(entry)) << 48 | new.to_bits());
+                segment.set(at, u64::from(tag_of(segment.get(at))) << 48 | new.to_bits());
             }
         }
         (next_prefix(hash, segment.depth()), steps)
@@ -602,9 +595,8 @@ impl Table {
         // A place of a random segment that holds a key is a fair choice. It may take some tries.
         for _ in 0..64 {
             let segment = self.segment(random())?;
-            let entry = segment.get((random() % segment.total() as u64) as usize);
-            if entry != 0 {
-                return Some(Record::from_bits(pointer_of(entry)));
+            if let Some(record) = segment.record((random() % segment.total() as u64) as usize) {
+                return Some(record);
             }
         }
         // In a nearly empty table it is the first record from a random prefix on.
@@ -634,7 +626,7 @@ mod tests {
         let key = hash.to_le_bytes();
         let value = NewValue::Copy(b"", Form::Auto);
         let draft = Draft { key: &key, value, expiry: None, clock: AccessClock::new(0) };
-        let record = Record::create(memory, draft);
+        let record = Unlinked::create(memory, draft);
         table.insert(memory, &rehash, hash, record);
     }
 
@@ -677,8 +669,7 @@ mod tests {
             for (n, &hash) in hashes.iter().enumerate() {
                 let record = table.find(hash, &hash.to_le_bytes()).expect("it was put in");
                 if n % 3 != 0 {
-                    table.remove(&mut memory, hash, record);
-                    drop(record.free(&mut memory));
+                    drop(table.remove(&mut memory, hash, record).free(&mut memory));
                     assert!(table.find(hash, &hash.to_le_bytes()).is_none());
                 }
             }

@@ -126,7 +126,7 @@ impl<'k> View<'k> {
         if found.is_none() {
             self.keyspace.note(Noted::Missed, self.db, key.bytes);
         }
-        found.map(Entry::of)
+        found.map(|record| self.keyspace.entry(record))
     }
 
     /// Does the same as [`View::find`], but notes no miss. The two are apart because this function would keep the key in
@@ -161,7 +161,7 @@ impl<'k> View<'k> {
     pub fn find_for_write(&mut self, key: &Key<'_>) -> Option<Entry<'_>> {
         let record = self.live(key)?;
         self.touch(record);
-        Some(Entry::of(record))
+        Some(self.keyspace.entry(record))
     }
 
     /// Looks a key up so that its value can be read and then changed. Updates the access clock if the key is
@@ -201,7 +201,7 @@ impl<'k> View<'k> {
         if found.is_none() {
             self.keyspace.note(Noted::Missed, self.db, key.bytes);
         }
-        found.map(Entry::of)
+        found.map(|record| self.keyspace.entry(record))
     }
 
     #[inline]

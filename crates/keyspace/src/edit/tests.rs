@@ -252,3 +252,19 @@ fn watched_slots_tell_what_was_touched_also_from_another_core() {
     assert!(!keys.has_touched());
     let _ = keys.dismantle();
 }
+
+/// Returns a keyspace with a large list under the key `l`, and the place of that key.
+fn with_large_list() -> (Keyspace, crate::Key<'static>) {
+    let mut keys = keyspace(0);
+    let key = view(&mut keys).locate(b"l");
+    view(&mut keys).edit::<List>(&key).unwrap().push([&[0; 20_000][..]].into_iter(), End::Back, &LIMITS);
+    assert!(keys.find(0, key.place, key.bytes).unwrap().can_be_pinned());
+    (keys, key)
+}
+
+#[test]
+#[should_panic(expected = "has_buffer")]
+fn a_large_collection_is_not_taken_for_a_string() {
+    let (mut keys, key) = with_large_list();
+    view(&mut keys).open(&key).make_raw();
+}

@@ -62,7 +62,7 @@ pub(super) fn granules_for(keys: usize) -> usize {
     granules.min(MOST_GRANULES)
 }
 
-pub(super) fn pointer_of(entry: u64) -> u64 {
+fn pointer_of(entry: u64) -> u64 {
     entry & ((1 << 48) - 1)
 }
 
@@ -127,11 +127,24 @@ impl Segment {
         unsafe { self.entry(at).read() }
     }
 
+    /// Returns the record of an entry, unless the entry is empty.
+    #[inline]
+    pub(super) fn record(self, at: usize) -> Option<Record> {
+        let entry = self.get(at);
+        // SAFETY: an entry that is not empty has the bits of a live record.
+        (entry != 0).then(|| unsafe { Record::from_bits(pointer_of(entry)) })
+    }
+
+    /// Returns the records from a place on.
+    pub(super) fn records(self, from: usize) -> impl Iterator<Item = Record> {
+        (from..self.total()).filter_map(move |at| self.record(at))
+    }
+
     /// Prefetches the record of an entry, unless the entry is empty or behind the end.
     #[inline]
     pub(super) fn prefetch_record(self, at: usize) {
-        if at < self.total() && self.get(at) != 0 {
-            Record::from_bits(pointer_of(self.get(at))).prefetch();
+        if at < self.total() {
+            self.record(at).into_iter().for_each(Record::prefetch);
         }
     }
 
@@ -293,8 +306,7 @@ impl Segment {
             let mut equal = self.match_eight(at, tag);
             while equal != 0 {
                 let place = at + equal.trailing_zeros() as usize;
-                let entry = self.get(place);
-                if entry != 0 && is_it(Record::from_bits(pointer_of(entry))) {
+                if self.record(place).is_some_and(&mut is_it) {
                     return Some(place);
                 }
                 equal &= equal - 1;
@@ -315,7 +327,7 @@ impl Segment {
             if entry == 0 || tag_of(entry) > tag {
                 break;
             }
-            if tag_of(entry) == tag && is_it(Record::from_bits(pointer_of(entry))) {
+            if tag_of(entry) == tag && self.record(at).is_some_and(&mut is_it) {
                 return Some(at);
             }
         }
@@ -439,7 +451,8 @@ mod tests {
                 state ^= state << 17;
                 // The pointers have few bits set, and the tags lie on both sides of the sign.
                 record += 8;
-                if !segment.insert(state as u16, Record::from_bits(record)) {
+                // SAFETY: no record is read.
+                if !segment.insert(state as u16, unsafe { Record::from_bits(record) }) {
                     break;
                 }
                 for at in 0..=segment.total() - 8 {
