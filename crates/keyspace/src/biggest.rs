@@ -193,10 +193,11 @@ impl Keyspace {
 mod tests {
     use super::*;
     use crate::keyspace::Setup;
+    use crate::tests::two_cores;
     use crate::value::{AccessClock, Form, NewValue};
 
-    fn keyspace(core: u8) -> Keyspace {
-        Keyspace::new(Setup { core, cores: 2, databases: 2, hash_seed: 5 })
+    fn keyspace() -> Keyspace {
+        Keyspace::new(Setup { core: 0, cores: 2, databases: 2, hash_seed: 5 })
     }
 
     fn set(keys: &mut Keyspace, db: u16, name: &str, bytes: usize) {
@@ -219,7 +220,7 @@ mod tests {
 
     #[test]
     fn the_biggest_keys_are_listed_at_once_and_after_others_are_gone() {
-        let mut keys = keyspace(0);
+        let mut keys = keyspace();
         let count = if cfg!(miri) { 200 } else { 3_000 };
         // Big and small values in any order.
         for n in (0..count).map(|n| n * 1_009 % count) {
@@ -238,7 +239,7 @@ mod tests {
 
     #[test]
     fn keys_that_grow_and_shrink_are_measured() {
-        let mut keys = keyspace(0);
+        let mut keys = keyspace();
         set(&mut keys, 0, "a", 3_000);
         set(&mut keys, 0, "b", 20_000);
         set(&mut keys, 0, "small", 300);
@@ -255,19 +256,18 @@ mod tests {
 
     #[test]
     fn keys_are_listed_where_their_slot_is() {
-        let (mut keys, mut other) = (keyspace(0), keyspace(1));
+        let (mut keys, mut other) = two_cores(keyspace().setup());
         set(&mut keys, 0, "{a}1", 3_000);
         other.attach(keys.detach(slot::slot_of(b"a")));
         set(&mut other, 0, "{a}2", 4_000);
         assert_eq!((top(&keys, 9), top(&other, 9)), (vec![], vec!["{a}2".to_string(), "{a}1".to_string()]));
         keys.attach(other.detach(slot::slot_of(b"a")));
         assert_eq!((top(&keys, 9), top(&other, 9)), (vec!["{a}2".to_string(), "{a}1".to_string()], vec![]));
-        let _ = (keys.dismantle(), other.dismantle());
     }
 
     #[test]
     fn keys_that_are_stored_in_bulk_are_listed() {
-        let mut keys = keyspace(0);
+        let mut keys = keyspace();
         let mut bulk = crate::Bulk::new(&mut keys);
         for n in 0..100 {
             let (name, value) = (format!("key:{n}"), vec![b'x'; if n % 10 == 0 { 2_000 + n } else { 5 }]);

@@ -12,7 +12,7 @@ impl Keyspace {
     /// Does the same as [`Keyspace::drop_slot`], but keeps the keys for [`Keyspace::name_dropped`].
     pub fn drop_slot_for_naming(&mut self, slot: Slot) {
         for (db, table) in self.take_slot(slot) {
-            let dropped = RemovedTable::new(db, slot, table);
+            let dropped = RemovedTable::new(self.memory.id(), db, slot, table);
             self.garbage.kept.iter_mut().for_each(|kept| kept.tables.push(dropped.share()));
             self.garbage.dropped.push(dropped);
         }

@@ -4,6 +4,7 @@
 //! or a removed key leaves is put aside here, and [`Keyspace::background`](crate::Keyspace::background) frees it.
 
 use crate::chunk::give_back_within;
+use crate::memory::MemoryId;
 use crate::record::{Boxed, MOST_GATHERED};
 use crate::removed::{Removed, RemovedTable};
 use crate::reuse::Reusable;
@@ -69,9 +70,9 @@ impl Garbage {
     }
 
     /// Puts aside the table that a slot had in a database.
-    pub fn discard_table(&mut self, db: u16, slot: Slot, table: Table) {
+    pub fn discard_table(&mut self, node: MemoryId, db: u16, slot: Slot, table: Table) {
         match &mut self.kept {
-            Some(kept) => kept.tables.push(RemovedTable::new(db, slot, table)),
+            Some(kept) => kept.tables.push(RemovedTable::new(node, db, slot, table)),
             None => self.tables.push(table),
         }
     }

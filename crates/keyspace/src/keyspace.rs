@@ -17,7 +17,7 @@ use crate::evict::Sample;
 use crate::expire::{ExpiryWalk, Gone};
 use crate::garbage::{Garbage, HUGE};
 use crate::lend::LentSlot;
-use crate::memory::Memory;
+use crate::memory::{Memory, NodeMemory};
 use crate::notes::Notes;
 use crate::pin::{Pin, Pinned, Pins};
 use crate::place::{hash, locate_in, Key, Place};
@@ -194,11 +194,17 @@ pub struct Keyspace {
 }
 
 impl Keyspace {
-    /// Makes an empty keyspace. This is cheap: memory is taken with the first key that needs it.
+    /// Makes an empty keyspace that exchanges no keys with others. This is cheap: memory is taken with the first key that
+    /// needs it.
     pub fn new(setup: Setup) -> Keyspace {
+        Keyspace::in_node(&NodeMemory::default(), setup)
+    }
+
+    /// Makes an empty keyspace for a core of a node. Panics if that core has had one.
+    pub fn in_node(node: &NodeMemory, setup: Setup) -> Keyspace {
         Keyspace {
             setup,
-            memory: Memory::new(setup.core),
+            memory: Memory::new(node, setup.core),
             databases: (0..setup.databases).map(|_| None).collect(),
             garbage: Garbage::default(),
             expiry_walk: ExpiryWalk::default(),
@@ -714,7 +720,9 @@ impl Keyspace {
 
     /// Removes all keys of a slot in all databases. [`Keyspace::background`] frees them.
     pub fn drop_slot(&mut self, slot: Slot) {
-        self.take_slot(slot).into_iter().for_each(|(db, table)| self.garbage.discard_table(db, slot, table));
+        for (db, table) in self.take_slot(slot) {
+            self.garbage.discard_table(self.memory.id(), db, slot, table);
+        }
     }
 
     /// Removes all keys of a slot. Returns their tables, each with its database.
@@ -738,7 +746,8 @@ impl Keyspace {
             }
             if table.keys > 0 {
                 database.keys -= table.keys as usize;
-                self.garbage.discard_table(db, slot, std::mem::replace(table, Table::EMPTY));
+                let table = std::mem::replace(table, Table::EMPTY);
+                self.garbage.discard_table(self.memory.id(), db, slot, table);
             }
         }
         database.groups.fill(0);
@@ -998,9 +1007,8 @@ fn with_room(len: usize) -> usize {
 }
 
 impl Keyspace {
-    /// Frees everything. This is for the orderly end of several keyspaces in one process: first all are dismantled,
-    /// then each gets the blocks that the others freed, and only then are they dropped.
-    pub fn dismantle(&mut self) -> Vec<FreeChain> {
+    /// Frees all keys. Returns the blocks that belong to other cores.
+    pub(crate) fn dismantle(&mut self) -> Vec<FreeChain> {
         std::mem::take(&mut self.garbage.dropped).into_iter().for_each(|dropped| self.free_table(dropped));
         self.flush_all();
         while self.background(usize::MAX) {}
@@ -1009,12 +1017,8 @@ impl Keyspace {
 }
 
 impl Drop for Keyspace {
-    /// A keyspace without other cores frees what lies outside its own chunks: boxed values and large records. With
-    /// other cores, its records may lie in their chunks, which may be unmapped already. [`Keyspace::dismantle`] serves
-    /// that case, and a process that ends needs neither.
+    /// Frees what lies outside of the node's pages: boxed values and large records.
     fn drop(&mut self) {
-        if self.setup.cores == 1 {
-            let _ = self.dismantle();
-        }
+        let _ = self.dismantle();
     }
 }

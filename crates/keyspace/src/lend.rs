@@ -6,10 +6,11 @@
 //! ```
 //!
 //! Tables come and go by pointer (rule R5); their blocks stay in the pages of the core that made them (rule R11). Who
-//! waits for keys, or watches them, goes with them.
+//! waits for keys, or watches them, goes with them. A keyspace panics if it is given keys of another node.
 
 use crate::biggest::Listed;
 use crate::keyspace::{Database, Keyspace, GROUP};
+use crate::memory::MemoryId;
 use crate::pin;
 use crate::table::Table;
 use crate::watch::Interest;
@@ -20,6 +21,7 @@ use slot::{Slot, SLOT_COUNT};
 /// dropped leaks its memory.
 #[must_use]
 pub struct LentSlot {
+    node: MemoryId,
     slot: Slot,
     pub(crate) parts: Vec<(u16, Table)>,
     interest: Interest,
@@ -37,6 +39,7 @@ impl LentSlot {
 /// All keys of a core, on their way to another core or back. Like a `LentSlot`, they must arrive.
 #[must_use]
 pub struct LentKeys {
+    node: MemoryId,
     /// The core whose keys they are.
     home: u8,
     databases: Vec<Option<Box<Database>>>,
@@ -64,11 +67,19 @@ impl Keyspace {
             }
         }
         let (interest, pins) = (self.watch.leave(slot), self.pins.leave(slot));
-        LentSlot { slot, parts, interest, pins, big: self.biggest.leave(|of| of == slot) }
+        LentSlot {
+            node: self.memory.id(),
+            slot,
+            parts,
+            interest,
+            pins,
+            big: self.biggest.leave(|of| of == slot),
+        }
     }
 
     /// Takes over a slot that arrives from another core, or comes back.
     pub fn attach(&mut self, lent: LentSlot) {
+        self.memory.accept(lent.node);
         self.watch.join(lent.slot, lent.interest);
         self.pins.join(lent.pins);
         self.biggest.join(lent.big);
@@ -86,6 +97,7 @@ impl Keyspace {
         }
         let slots = self.watch.interesting().into_iter();
         LentKeys {
+            node: self.memory.id(),
             home: self.setup().core,
             interests: slots.map(|slot| (slot, self.watch.leave(slot))).collect(),
             databases: self.databases.iter_mut().map(Option::take).collect(),
@@ -98,6 +110,7 @@ impl Keyspace {
     /// Takes over all keys of another core, until [`Keyspace::return_all`]. What comes back is an empty hull, which has to
     /// be given to that function.
     pub fn borrow_all(&mut self, mut lent: LentKeys) -> LentKeys {
+        self.memory.accept(lent.node);
         for (slot, interest) in lent.interests.drain(..) {
             self.watch.join(slot, interest);
         }
@@ -109,6 +122,7 @@ impl Keyspace {
 
     /// Gives another core's keys back to what [`Keyspace::borrow_all`] has returned.
     pub fn return_all(&mut self, mut lent: LentKeys) -> LentKeys {
+        self.memory.accept(lent.node);
         let (home, cores) = (lent.home, self.setup().cores);
         let is_theirs = |slot: Slot| slot::home_of(slot, cores) == home;
         let slots = self.watch.interesting().into_iter().filter(|slot| is_theirs(*slot));
@@ -121,6 +135,7 @@ impl Keyspace {
 
     /// Takes this core's keys back.
     pub fn take_back_all(&mut self, lent: LentKeys) {
+        self.memory.accept(lent.node);
         debug_assert!(lent.home == self.setup().core, "they belong to core {}", lent.home);
         self.databases = lent.databases;
         if lent.are_exchanged {

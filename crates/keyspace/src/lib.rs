@@ -46,6 +46,7 @@ pub use evict::{Demand, Evicted, Victims, Worth};
 pub use expire::{ExpiryPlace, Gone};
 pub use keyspace::{Chunk, ExpiredKey, FreeChain, Keyspace, Mark, MemoryUse, Moves, Setup, Stats, Touched};
 pub use lend::{LentKeys, LentSlot};
+pub use memory::NodeMemory;
 pub use notes::{Note, Noted};
 pub use pin::{Pin, Pinned};
 pub use place::{are_equal, hash, locate_in, Key, Place};

@@ -10,16 +10,19 @@
 //!
 //! Rule R11 of the architecture holds here. Every page of a slab and every chunk of a heap belongs to one core, and
 //! only that core touches its lists and counts. A block that another core frees goes back to its owner on a
-//! [`FreeChain`], which links the freed blocks through their own bytes.
+//! [`FreeChain`], which links the freed blocks through their own bytes. Pages outlive their core (`memory/node.rs`).
 //!
 //! Not here: what is in a block (`record.rs`, `table.rs`) and which pages to evacuate (`defragment.rs`).
 
 #![allow(unsafe_code)]
 
 mod heap;
+mod node;
 mod slab;
 
 pub(crate) use heap::{Heap, GRANULE};
+pub(crate) use node::MemoryId;
+pub use node::NodeMemory;
 pub(crate) use slab::{Slab, MAX_SLAB};
 
 use crate::chunk::{Chunk, CHUNK};
@@ -35,6 +38,7 @@ const TAKEN_BACK_AT_ONCE: usize = 256;
 /// Freed blocks on their way back to the core that owns them. A chain that is dropped leaks its blocks.
 #[must_use]
 pub struct FreeChain {
+    node: MemoryId,
     owner: u8,
     /// The first block of a slab. Each block begins with the address of the next.
     records: *mut u8,
@@ -55,6 +59,7 @@ impl FreeChain {
 
 /// The memory of one core.
 pub(crate) struct Memory {
+    node: NodeMemory,
     core: u8,
     pub(crate) slab: Slab,
     pub(crate) heap: Heap,
@@ -89,8 +94,9 @@ fn take_chunk(spare: &mut Option<Chunk>) -> (Chunk, bool) {
 }
 
 impl Memory {
-    pub(crate) fn new(core: u8) -> Memory {
+    pub(crate) fn new(node: &NodeMemory, core: u8) -> Memory {
         Memory {
+            node: node.join(core),
             core,
             slab: Slab::new(core),
             heap: Heap::new(core),
@@ -103,6 +109,16 @@ impl Memory {
             trim_at: 0,
             sparse: None,
         }
+    }
+
+    /// Returns the mark for pointers that leave the keyspace.
+    pub(crate) fn id(&self) -> MemoryId {
+        self.node.id
+    }
+
+    /// Panics unless pointers with this mark lead into the memory of this node.
+    pub(crate) fn accept(&self, id: MemoryId) {
+        assert!(id == self.node.id, "these keys belong to another node");
     }
 
     /// Returns whether a record of this size lies in memory that is being evacuated, or that belongs to another core.
@@ -221,7 +237,12 @@ impl Memory {
         let at = match self.foreign.iter().position(|chain| chain.owner == owner) {
             Some(at) => at,
             None => {
-                self.foreign.push(FreeChain { owner, records: null_mut(), segments: null_mut() });
+                self.foreign.push(FreeChain {
+                    node: self.node.id,
+                    owner,
+                    records: null_mut(),
+                    segments: null_mut(),
+                });
                 self.foreign.len() - 1
             }
         };
@@ -235,6 +256,7 @@ impl Memory {
 
     /// Takes back blocks that another core freed: at once if they are few, else the rest by [`Memory::take_back`].
     pub(crate) fn give_back(&mut self, chain: FreeChain) {
+        self.accept(chain.node);
         assert_eq!(chain.owner, self.core, "a chain of freed blocks came to the wrong core");
         self.returned.push(chain);
         self.take_back(TAKEN_BACK_AT_ONCE);
@@ -295,6 +317,13 @@ impl Memory {
     }
 }
 
+impl Drop for Memory {
+    fn drop(&mut self) {
+        let slab = std::mem::replace(&mut self.slab, Slab::new(self.core));
+        self.node.keep(slab, std::mem::replace(&mut self.heap, Heap::new(self.core)));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -309,7 +338,7 @@ mod tests {
     #[test]
     #[cfg_attr(miri, ignore = "it fills megabytes")]
     fn each_chunk_is_asked_for_once() {
-        let mut memory = Memory::new(0);
+        let mut memory = Memory::new(&Default::default(), 0);
         let requests_until = |memory: &mut Memory, chunks: usize| {
             let mut requests = 0;
             while memory.slab.chunks() < chunks {
@@ -327,7 +356,8 @@ mod tests {
 
     #[test]
     fn foreign_blocks_go_home_by_a_chain() {
-        let (mut ours, mut theirs) = (Memory::new(0), Memory::new(1));
+        let node = NodeMemory::default();
+        let (mut ours, mut theirs) = (Memory::new(&node, 0), Memory::new(&node, 1));
         // SAFETY: each block is freed once.
         unsafe {
             for _ in 0..10 {

@@ -10,6 +10,7 @@
 
 use crate::cursor::{Cursor, PREFIX_BITS};
 use crate::entry::Entry;
+use crate::memory::MemoryId;
 use crate::place::{hash, Key, Place};
 use crate::record::{Boxed, Record};
 use crate::table::Table;
@@ -52,14 +53,15 @@ pub struct RemovedTable {
     pub db: u16,
     /// The slot.
     pub slot: Slot,
+    node: MemoryId,
     table: Arc<Mutex<Table>>,
     /// The hash prefix from which on no key was read.
     from: u64,
 }
 
 impl RemovedTable {
-    pub(crate) fn new(db: u16, slot: Slot, table: Table) -> RemovedTable {
-        RemovedTable { db, slot, table: Arc::new(Mutex::new(table)), from: 0 }
+    pub(crate) fn new(node: MemoryId, db: u16, slot: Slot, table: Table) -> RemovedTable {
+        RemovedTable { db, slot, node, table: Arc::new(Mutex::new(table)), from: 0 }
     }
 
     /// Returns the same table for a second reader (rule 3).
@@ -108,6 +110,7 @@ impl Keyspace {
         skips: impl Fn(&Key<'_>) -> bool,
         mut f: impl FnMut(Entry<'_>) -> bool,
     ) -> Vec<RemovedKey> {
+        self.memory.accept(table.node);
         let (db, slot, mut taken) = (table.db, table.slot, Vec::new());
         let seed = self.setup().hash_seed;
         table.read(seed, budget, |_, record| {
@@ -122,6 +125,7 @@ impl Keyspace {
 
     /// Has [`Keyspace::background`] free a table, unless it has another reader.
     pub fn free_table(&mut self, removed: RemovedTable) {
+        self.memory.accept(removed.node);
         let table = Arc::into_inner(removed.table);
         self.garbage.tables.extend(table.map(|it| it.into_inner().unwrap_or_else(PoisonError::into_inner)));
     }

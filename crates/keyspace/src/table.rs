@@ -635,7 +635,7 @@ mod tests {
     #[cfg_attr(miri, ignore = "it takes its many keys")]
     fn uneven_hashes_cost_no_more_memory() {
         for shared in [0, 7, 8, 9, 10, 18, 20, 24] {
-            let (mut memory, mut table) = (Memory::new(0), Table::EMPTY);
+            let (mut memory, mut table) = (Memory::new(&Default::default(), 0), Table::EMPTY);
             let count = 20_000u64;
             let mut state = 42u64;
             let mut hashes = Vec::new();
@@ -687,7 +687,7 @@ mod tests {
     /// When a chunk of the heap is evacuated, its segments and nodes move to another one, and the chunk is unmapped.
     #[test]
     fn a_chunk_of_the_heap_is_emptied() {
-        let (mut memory, mut table) = (Memory::new(0), Table::EMPTY);
+        let (mut memory, mut table) = (Memory::new(&Default::default(), 0), Table::EMPTY);
         // The filler leaves the table just enough room in the first chunk.
         let filler = memory.alloc_block(30_000);
         let hashes: Vec<u64> = (0..1500).map(|n: u64| n.wrapping_mul(0x9e37_79b9_7f4a_7c15)).collect();

@@ -2,8 +2,8 @@
 
 use crate::twin::Twin;
 use crate::{
-    locate_in, Access, AccessClock, Cursor, ExpiryChange, Form, Key, Keyspace, Mark, NewValue, Replaced,
-    Setup, Touch, View,
+    locate_in, Access, AccessClock, Cursor, ExpiryChange, Form, Key, Keyspace, Mark, NewValue, NodeMemory,
+    Replaced, Setup, Touch, View,
 };
 use slot::{Slot, SLOTS};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,8 +19,17 @@ pub(crate) fn many(count: u64, under_miri: u64) -> u64 {
     }
 }
 
-fn keyspace(core: u8) -> Keyspace {
-    Keyspace::new(Setup { core, cores: 2, databases: 2, hash_seed: SEED })
+fn keyspace() -> Keyspace {
+    Keyspace::new(Setup { core: 0, cores: 2, databases: 2, hash_seed: SEED })
+}
+
+/// Returns the keyspaces of cores 0 and 1 of a new node.
+pub(crate) fn two_cores(setup: Setup) -> (Keyspace, Keyspace) {
+    let node = NodeMemory::default();
+    (
+        Keyspace::in_node(&node, Setup { core: 0, ..setup }),
+        Keyspace::in_node(&node, Setup { core: 1, ..setup }),
+    )
 }
 
 struct Random(u64);
@@ -57,7 +66,7 @@ fn insert(keys: &mut Keyspace, db: u16, key: &[u8], value: &[u8], expiry: Option
 /// Does random operations on a keyspace and its twin, with keys of `names` different names. With `tagged` all
 /// are in one slot.
 fn duel(seed: u64, steps: usize, names: u64, tagged: bool) {
-    let (mut random, mut keys, mut twin) = (Random(seed | 1), keyspace(0), Twin::new(2));
+    let (mut random, mut keys, mut twin) = (Random(seed | 1), keyspace(), Twin::new(2));
     for step in 0..steps {
         let db = random.below(2) as u16;
         let n = random.below(names);
@@ -139,7 +148,7 @@ fn a_scan_shows_what_stays_exactly_once() {
     let mut random = Random(99);
     let (stays, others, rounds) = (many(2000, 100), many(20_000, 500), many(20, 4));
     for round in 0..rounds {
-        let mut keys = keyspace(0);
+        let mut keys = keyspace();
         let name = |n: u64| if round % 2 == 0 { format!("{{t}}{n}") } else { format!("k{n}") };
         let stay: BTreeSet<String> = (0..stays).map(name).collect();
         stay.iter().for_each(|key| insert(&mut keys, 0, key.as_bytes(), b"v", None));
@@ -178,7 +187,7 @@ fn a_scan_shows_what_stays_exactly_once() {
 /// lost.
 #[test]
 fn lent_slots_come_back_with_what_was_done_to_them() {
-    let (mut home, mut runner) = (keyspace(0), keyspace(1));
+    let (mut home, mut runner) = two_cores(keyspace().setup());
     let name = |n: u64| format!("key:{n}");
     let count = many(3000, 600);
     (0..count).for_each(|n| insert(&mut home, 0, name(n).as_bytes(), b"before", None));
@@ -215,7 +224,7 @@ fn lent_slots_come_back_with_what_was_done_to_them() {
 
 #[test]
 fn active_expiry_removes_what_is_due_and_nothing_else() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     let (count, scale) = (many(5000, 100), many(1, 50));
     for n in (0..count).map(|n| n * scale) {
         let expiry = (n % 3 != 0).then_some(n);
@@ -238,7 +247,7 @@ fn active_expiry_removes_what_is_due_and_nothing_else() {
 
 #[test]
 fn big_values_are_kept_by_reference_and_freed() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     let at = keys.locate(b"big");
     let buffer = std::sync::Arc::new(vec![7u8; 3 << 20]);
     keys.insert(0, at, b"big", NewValue::Shared(buffer.clone(), Form::Auto), None, AccessClock::new(0));
@@ -258,7 +267,7 @@ fn big_values_are_kept_by_reference_and_freed() {
 #[test]
 #[cfg_attr(miri, ignore = "it takes its many keys; the twin's duel defragments too")]
 fn deleting_most_keys_gives_memory_back() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     (0..300_000u64).for_each(|n| insert(&mut keys, 0, format!("k{n}").as_bytes(), &[b'v'; 64], None));
     let full = keys.memory().mapped;
     for n in (0..300_000u64).filter(|n| n % 3 != 0) {
@@ -279,7 +288,7 @@ fn deleting_most_keys_gives_memory_back() {
 #[test]
 #[cfg_attr(miri, ignore = "it takes its many keys")]
 fn free_pages_are_kept_for_later_until_somebody_asks_for_them() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     (0..30_000u64).for_each(|n| insert(&mut keys, 0, format!("k{n}").as_bytes(), &[b'v'; 64], None));
     keys.flush_db(0);
     assert_eq!((keys.waiting_to_be_freed(), keys.stats().lazily_freed), (30_000, 0));
@@ -295,7 +304,7 @@ fn free_pages_are_kept_for_later_until_somebody_asks_for_them() {
 
 #[test]
 fn large_records_leave_sparse_pages() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     // The longest are buffers of their own, to which records point.
     let value = |n: u64| vec![n as u8; 400 + 400 * n as usize];
     (0..60).for_each(|n| insert(&mut keys, 0, format!("k{n}").as_bytes(), &value(n), None));
@@ -327,7 +336,7 @@ fn view(keys: &mut Keyspace, now_ms: u64) -> View<'_> {
 /// As in Redis, a key is there in the very millisecond at which it expires, and gone after it.
 #[test]
 fn a_key_lives_through_the_millisecond_of_its_expiry() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     insert(&mut keys, 0, b"k", b"v", Some(1000));
     let mut at_expiry = view(&mut keys, 1000);
     let key = at_expiry.locate(b"k");
@@ -344,7 +353,7 @@ fn a_key_lives_through_the_millisecond_of_its_expiry() {
 #[test]
 fn active_expiry_returns_to_a_slot_that_it_had_to_leave() {
     for by_swap in [false, true] {
-        let mut keys = keyspace(0);
+        let mut keys = keyspace();
         for n in 0..many(5000, 60) {
             insert(&mut keys, 0, format!("{{t}}{n}").as_bytes(), b"v", Some(10 + n % 7));
         }
@@ -368,7 +377,7 @@ fn active_expiry_returns_to_a_slot_that_it_had_to_leave() {
 #[test]
 fn nothing_large_is_freed_in_one_step() {
     let big = || NewValue::Shared(std::sync::Arc::new(vec![7u8; 64 << 20]), Form::Auto);
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     let at = keys.locate(b"big");
     for overwrite in [true, false] {
         keys.insert(0, at, b"big", big(), None, AccessClock::new(0));
@@ -405,7 +414,7 @@ fn nothing_large_is_freed_in_one_step() {
 #[test]
 #[cfg_attr(miri, ignore = "a hundred thousand reads, and nothing unsafe that others do not do")]
 fn frequencies_grow_by_logarithms_and_decay_by_minutes() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     let touch = Touch::Lfu { log_factor: 10, decay_minutes: 1 };
     let access = Access { touch, ..Access::default() };
     // The 16 bits of minutes start again at 0 here.
@@ -443,7 +452,7 @@ fn frequencies_grow_by_logarithms_and_decay_by_minutes() {
 
 #[test]
 fn a_spot_changes_what_it_found() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     let mut view = view(&mut keys, 1000);
     let key = view.locate(b"k");
     let shown = |view: &View, len: usize| {
@@ -476,8 +485,33 @@ fn a_spot_changes_what_it_found() {
 /// RANDOMKEY reaches every key in every slot, also after slots came and went and most keys of a table were
 /// removed.
 #[test]
+fn a_lent_slot_outlives_the_keyspace_in_whose_pages_it_lies() {
+    let (mut home, mut runner) = two_cores(keyspace().setup());
+    insert(&mut home, 0, b"key", b"value", None);
+    let lent = home.detach(slot::slot_of(b"key"));
+    drop(home);
+    runner.attach(lent);
+    assert_eq!(scanned(&runner, 0, 10)[&b"key"[..]].0, b"value");
+}
+
+#[test]
+#[should_panic(expected = "these keys belong to another node")]
+fn a_slot_of_another_node_is_refused() {
+    let lent = keyspace().detach(Slot::MIN);
+    keyspace().attach(lent);
+}
+
+#[test]
+#[should_panic(expected = "core 0 has a keyspace already")]
+fn a_core_has_one_keyspace() {
+    let (node, setup) = (NodeMemory::default(), keyspace().setup());
+    drop(Keyspace::in_node(&node, setup));
+    Keyspace::in_node(&node, setup);
+}
+
+#[test]
 fn random_keys_come_from_everywhere() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     let count = many(20_000, 100);
     for n in 0..count {
         insert(&mut keys, 0, format!("{{t}}{n}").as_bytes(), b"v", None);
@@ -538,7 +572,7 @@ fn large_keys_and_records_are_as_good_as_small_ones() {
 #[test]
 #[cfg_attr(miri, ignore = "it takes its many keys; `table.rs` moves a heap's chunk too")]
 fn a_hollow_slot_is_moved_together() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     let name = |n: u64| format!("{{t}}{n}");
     (0..300_000u64).for_each(|n| insert(&mut keys, 0, name(n).as_bytes(), b"0123456789abcdef", Some(n)));
     let full = keys.memory();
@@ -561,7 +595,7 @@ fn a_hollow_slot_is_moved_together() {
 /// Bytes that are written into a string where it lies change it as any other command does (WATCH).
 #[test]
 fn writing_into_a_string_tells_who_watches_it() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     for len in [3, 20_000] {
         insert(&mut keys, 0, b"k", &vec![b'x'; len], None);
         let (at, mark) = (keys.locate(b"k"), Mark::default());

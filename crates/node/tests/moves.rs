@@ -18,8 +18,9 @@ struct World {
 
 impl World {
     fn new() -> World {
+        let facts = Arc::new(NodeFacts { cores: 2, ..NodeFacts::default() });
         let cores = [0, 1].map(|core| {
-            let node = Arc::new(NodeFacts { cores: 2, ..NodeFacts::default() });
+            let node = Arc::clone(&facts);
             let config = Arc::new(config::Config::default());
             let setup =
                 Setup { core, cores: 2, seed: 1, hash_seed: 7, config, node, routing: None, loads: false };

@@ -7,7 +7,7 @@
 //! 3. A cache that sees a value has been told before of all of its keys that the writer changed earlier.
 
 use crate::model::{text, Key, Op};
-use crate::world::{catch_panic, dismantle, new_core_of, Failure, World};
+use crate::world::{catch_panic, new_core_of, Failure, World};
 use commands::facts::NodeFacts;
 use node::Random;
 use std::collections::VecDeque;
@@ -58,7 +58,6 @@ fn new_world(seed: u64) -> World {
         .set(&[("notify-keyspace-events", "KEA")], config::SetContext::default())
         .expect("it is a directive");
     let (config, node) = (Arc::new(config), Arc::new(NodeFacts { cores, ..NodeFacts::default() }));
-    dismantle(&mut world.cores);
     world.cores = (0..cores).map(|core| new_core_of(&node, core, seed, &config)).collect();
     world
 }

@@ -174,20 +174,6 @@ pub(crate) fn new_core_of(node: &Arc<NodeFacts>, core: u8, seed: u64, config: &A
     core
 }
 
-impl Drop for World {
-    fn drop(&mut self) {
-        dismantle(&mut self.cores);
-    }
-}
-
-/// Gives every core of a node its memory back. The keyspace requires that before any of them ends.
-pub(crate) fn dismantle(cores: &mut [Core]) {
-    let chains: Vec<_> = cores.iter_mut().flat_map(|core| core.keyspace_mut().dismantle()).collect();
-    for chain in chains {
-        cores[usize::from(chain.owner())].keyspace_mut().give_back(chain);
-    }
-}
-
 impl World {
     /// Makes a world with a random number of cores and clients. `op` makes the commands of the clients.
     pub(crate) fn new(seed: u64, op: fn(&mut World) -> Op) -> World {
@@ -208,8 +194,10 @@ impl World {
     /// Makes a world with `count` cores and without clients.
     pub(crate) fn of(count: usize, mut random: Random) -> World {
         let config = Arc::new(config::Config::default());
-        let cores =
-            (0..count).map(|core| new_core(core as u8, count as u8, random.bits(), &config)).collect();
+        let memory = keyspace::NodeMemory::default();
+        let node =
+            || Arc::new(NodeFacts { cores: count as u8, memory: memory.clone(), ..NodeFacts::default() });
+        let cores = (0..count).map(|core| new_core_of(&node(), core as u8, random.bits(), &config)).collect();
         let rings =
             || (0..count).map(|_| (0..count).map(|_| VecDeque::new()).collect()).collect::<Vec<Vec<_>>>();
         World {

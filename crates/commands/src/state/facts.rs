@@ -51,6 +51,8 @@ pub struct NodeFacts {
     pub io_engine_reason: &'static str,
     /// Number of data cores.
     pub cores: u8,
+    /// The memory in which the keys of all cores lie.
+    pub memory: keyspace::NodeMemory,
     /// The ports that lead to single cores.
     pub core_ports: CorePorts,
     /// The changes that clients have sent to these ports.

@@ -2,7 +2,7 @@
 //! to their records.
 
 use super::*;
-use crate::tests::many;
+use crate::tests::{many, two_cores};
 use crate::{Access, Keyspace, Setup, Touched, View};
 use datatypes::list::{End, Limits, List, ListRef};
 use datatypes::set::Set;
@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 const LIMITS: Limits = Limits { listpack_size: -1, plain_from: 1 << 30 };
 
-fn keyspace(core: u8) -> Keyspace {
-    Keyspace::new(Setup { core, cores: 2, databases: 2, hash_seed: 5 })
+fn keyspace() -> Keyspace {
+    Keyspace::new(Setup { core: 0, cores: 2, databases: 2, hash_seed: 5 })
 }
 
 fn view(keys: &mut Keyspace) -> View<'_> {
@@ -32,7 +32,7 @@ fn elements(list: ListRef<'_>) -> Vec<Vec<u8>> {
 #[test]
 fn lists_agree_with_plain_ones() {
     let mut state = 7;
-    let (mut keys, mut other) = (keyspace(0), keyspace(1));
+    let (mut keys, mut other) = two_cores(keyspace().setup());
     let mut model = BTreeMap::<String, (VecDeque<Vec<u8>>, Option<u64>)>::new();
     let slots: BTreeSet<_> = (0..12).map(|n| slot::slot_of(format!("k{n}").as_bytes())).collect();
     for step in 0..many(30_000, 401) {
@@ -122,7 +122,7 @@ fn lists_agree_with_plain_ones() {
 
 #[test]
 fn a_key_of_another_type_is_refused_and_left_alone() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     let mut view = view(&mut keys);
     let key = view.locate(b"k");
     view.edit::<List>(&key).unwrap().push([&b"1"[..]].into_iter(), End::Back, &LIMITS);
@@ -135,7 +135,7 @@ fn a_key_of_another_type_is_refused_and_left_alone() {
 
 #[test]
 fn what_is_only_looked_at_makes_and_changes_nothing() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     let mut view = view(&mut keys);
     let key = view.locate(b"k");
     assert_eq!(view.edit::<List>(&key).unwrap().store(), Stored::Unchanged);
@@ -159,7 +159,7 @@ fn what_is_only_looked_at_makes_and_changes_nothing() {
 #[test]
 #[cfg_attr(miri, ignore = "it takes its many members")]
 fn large_collections_are_freed_in_steps() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     let fill = |keys: &mut Keyspace| {
         let mut view = view(keys);
         let key = view.locate(b"k");
@@ -194,7 +194,7 @@ fn large_collections_are_freed_in_steps() {
 #[test]
 fn a_quiet_change_lasts_and_touches_nobody() {
     use datatypes::stream::{NewId, Stream, StreamId};
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     keys.watch_slot(slot::slot_of(b"s"), true);
     let mut view = view(&mut keys);
     let key = view.locate(b"s");
@@ -218,7 +218,7 @@ fn a_quiet_change_lasts_and_touches_nobody() {
 
 #[test]
 fn watched_slots_tell_what_was_touched_also_from_another_core() {
-    let (mut keys, mut other) = (keyspace(0), keyspace(1));
+    let (mut keys, mut other) = two_cores(keyspace().setup());
     let touched = |db: u16, name: &[u8]| Touched { db, slot: slot::slot_of(name), key: name.to_vec() };
     let push = |keys: &mut Keyspace, name: &[u8]| {
         let mut view = view(keys);
@@ -250,12 +250,11 @@ fn watched_slots_tell_what_was_touched_also_from_another_core() {
     keys.watch_slot(slot::slot_of(b"b"), false);
     push(&mut keys, b"b");
     assert!(!keys.has_touched());
-    let _ = keys.dismantle();
 }
 
 /// Returns a keyspace with a large list under the key `l`, and the place of that key.
 fn with_large_list() -> (Keyspace, crate::Key<'static>) {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     let key = view(&mut keys).locate(b"l");
     view(&mut keys).edit::<List>(&key).unwrap().push([&[0; 20_000][..]].into_iter(), End::Back, &LIMITS);
     assert!(keys.find(0, key.place, key.bytes).unwrap().can_be_pinned());

@@ -2,6 +2,7 @@
 //! keyspace's own tests.
 
 use super::*;
+use crate::tests::two_cores;
 use crate::{Access, Cursor, Expired, ExpiryChange, Form, NewValue, Setup, Touch, ValueRef, View};
 use datatypes::hash::{ExpirySet, Limits, SetExpiry};
 use std::collections::BTreeMap;
@@ -20,8 +21,8 @@ fn limits() -> Limits {
     Limits { listpack_entries: 8, listpack_value: 64, hash_seed: 3 }
 }
 
-fn keyspace(core: u8) -> Keyspace {
-    Keyspace::new(Setup { core, cores: 2, databases: 2, hash_seed: 9 })
+fn keyspace() -> Keyspace {
+    Keyspace::new(Setup { core: 0, cores: 2, databases: 2, hash_seed: 9 })
 }
 
 fn random(state: &mut u64, bound: u64) -> u64 {
@@ -75,7 +76,7 @@ fn check(keys: &Keyspace, model: &Model) {
 fn hashes_lose_the_fields_that_expire_and_no_others() {
     for seed in 1..if cfg!(miri) { 2 } else { 20 } {
         let mut state = seed;
-        let (mut keys, mut other) = (keyspace(0), keyspace(1));
+        let (mut keys, mut other) = two_cores(keyspace().setup());
         let (mut model, mut now) = (Model::new(), 1_000);
         for _ in 0..if cfg!(miri) { 25 } else { 3_000 } {
             let name = format!("{{t{}}}{}", random(&mut state, 2), random(&mut state, 8)).into_bytes();
@@ -172,7 +173,7 @@ fn expiring(keys: &mut Keyspace, name: &[u8], fields: usize) {
 #[test]
 #[cfg_attr(miri, ignore = "it takes its many fields")]
 fn many_expired_fields_go_in_bounded_steps() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     expiring(&mut keys, b"{t}h", 10_000);
     expiring(&mut keys, b"{t}g", 3);
     assert_eq!(walk(&mut keys, 1_000, 100), (Vec::new(), 1), "not before their time is past");
@@ -183,7 +184,7 @@ fn many_expired_fields_go_in_bounded_steps() {
 
 #[test]
 fn a_hash_that_is_overwritten_is_volatile_no_more() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     expiring(&mut keys, b"large", 100);
     expiring(&mut keys, b"small", 2);
     assert_eq!(keys.volatile_len(0), 2);
@@ -200,7 +201,7 @@ fn a_hash_that_is_overwritten_is_volatile_no_more() {
 #[test]
 fn messages_of_producers_expire_in_steps_and_their_memory_is_counted() {
     use datatypes::stream::{StreamId, Window};
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     let mut view = View::new(&mut keys, 0, 0, SHOW);
     let key = view.locate(b"s");
     let mut stream = view.edit::<Stream>(&key).expect("there is no key");
@@ -238,7 +239,7 @@ fn the_walk_ends_a_large_table_whatever_comes_between_its_steps() {
         keys.take_back_all(other.return_all(hull));
     });
     for between in ["lock", "loan of the slot", "loan of all", "swap", "swap elsewhere"] {
-        let (mut keys, mut other, slot) = (keyspace(0), keyspace(1), slot::slot_of(tag.as_bytes()));
+        let ((mut keys, mut other), slot) = (two_cores(keyspace().setup()), slot::slot_of(tag.as_bytes()));
         mostly_lasting(&mut keys, &tag);
         let all = keys.len(0);
         for step in 0..200 {
@@ -258,6 +259,5 @@ fn the_walk_ends_a_large_table_whatever_comes_between_its_steps() {
         walk(&mut keys, 9_001, 50);
         walk(&mut keys, 9_001, 50);
         assert_eq!(keys.len(0) + keys.len(1), 0, "{between}");
-        let _ = (keys.dismantle(), other.dismantle());
     }
 }

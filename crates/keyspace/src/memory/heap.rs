@@ -375,7 +375,7 @@ impl Heap {
 impl Drop for Heap {
     fn drop(&mut self) {
         for base in self.chunks.drain(..).flatten() {
-            // SAFETY: the tables that referred to this memory are gone with the keyspace.
+            // SAFETY: the tables that referred to this memory are out of reach: all keyspaces of the node have ended.
             drop(unsafe { Chunk::from_base(base) });
         }
     }
@@ -389,7 +389,7 @@ mod tests {
 
     #[test]
     fn heap_blocks_do_not_overlap_and_join_when_freed() {
-        let mut memory = Memory::new(0);
+        let mut memory = Memory::new(&Default::default(), 0);
         let mut state = 1234567;
         let mut live: Vec<(NonNull<u8>, usize, u8)> = Vec::new();
         let rounds = if cfg!(miri) { 200 } else { 20_000 };

@@ -428,7 +428,7 @@ unsafe impl Send for PageRef {}
 impl Drop for Slab {
     fn drop(&mut self) {
         for chunk in self.chunks.drain(..).flatten() {
-            // SAFETY: the tables that referred to this memory are gone with the keyspace.
+            // SAFETY: the tables that referred to this memory are out of reach: all keyspaces of the node have ended.
             drop(unsafe { Chunk::from_base(chunk.base) });
         }
     }
@@ -442,7 +442,7 @@ mod tests {
 
     #[test]
     fn records_do_not_overlap_and_pages_are_used_again() {
-        let mut memory = Memory::new(3);
+        let mut memory = Memory::new(&Default::default(), 3);
         let mut state = 88172645463325252;
         let mut live: Vec<(NonNull<u8>, usize, u8)> = Vec::new();
         let rounds = if cfg!(miri) { 300 } else { 60_000 };

@@ -1,14 +1,15 @@
 //! A pinned value stays as it was, in every way in which its key can lose it.
 
 use super::*;
+use crate::tests::two_cores;
 use crate::{Access, AccessClock, ExpiryChange, Form, Key, Keyspace, NewValue, Setup, View};
 use datatypes::hash::{Hash, Limits, SetExpiry};
 
 const LIMITS: Limits = Limits { listpack_entries: 4, listpack_value: 64, hash_seed: 3 };
 const NOW: u64 = 1_000;
 
-fn keyspace(core: u8) -> Keyspace {
-    Keyspace::new(Setup { core, cores: 1, databases: 2, hash_seed: 3 })
+fn keyspace() -> Keyspace {
+    Keyspace::new(Setup { core: 0, cores: 1, databases: 2, hash_seed: 3 })
 }
 
 fn key<'k>(keys: &Keyspace, name: &'k str) -> Key<'k> {
@@ -58,7 +59,7 @@ fn a_pinned_value_outlives_its_key() {
         }),
     ];
     for (fate, happens) in fates {
-        let mut keys = keyspace(0);
+        let mut keys = keyspace();
         fill(&mut keys, "h", 100);
         let key = key(&keys, "h");
         let (first, second) = (keys.pin(0, &key).unwrap(), keys.pin(0, &key).unwrap());
@@ -75,7 +76,7 @@ fn a_pinned_value_outlives_its_key() {
 
 #[test]
 fn a_pin_travels_with_its_slot() {
-    let (mut home, mut other) = (keyspace(0), keyspace(1));
+    let (mut home, mut other) = two_cores(keyspace().setup());
     fill(&mut home, "h", 100);
     let key = key(&home, "h");
     let pin = home.pin(0, &key).unwrap();
@@ -93,7 +94,7 @@ fn a_pin_travels_with_its_slot() {
 
 #[test]
 fn what_is_taken_elsewhere_is_told() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     fill(&mut keys, "h", 100);
     let key = key(&keys, "h");
     let pin = keys.pin(0, &key).unwrap();
@@ -104,7 +105,7 @@ fn what_is_taken_elsewhere_is_told() {
 
 #[test]
 fn small_values_and_missing_ones_are_not_pinned() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     let key = key(&keys, "s");
     assert!(keys.pin(0, &key).is_none());
     keys.insert(0, key.place, b"s", NewValue::Copy(b"small", Form::Auto), None, AccessClock::default());
@@ -113,7 +114,7 @@ fn small_values_and_missing_ones_are_not_pinned() {
 
 #[test]
 fn fields_of_a_pinned_hash_expire_later() {
-    let mut keys = keyspace(0);
+    let mut keys = keyspace();
     fill(&mut keys, "h", 100);
     let key = key(&keys, "h");
     let mut view = View::new(&mut keys, 0, NOW, Access::default());

@@ -220,12 +220,15 @@ impl Core {
             routing: setup.routing,
             ..CoreFacts::default()
         };
-        let keyspace = Keyspace::new(keyspace::Setup {
-            core: setup.core,
-            cores: setup.cores,
-            databases: setup.config.usable_databases(),
-            hash_seed: setup.hash_seed,
-        });
+        let keyspace = Keyspace::in_node(
+            &facts.node.memory,
+            keyspace::Setup {
+                core: setup.core,
+                cores: setup.cores,
+                databases: setup.config.usable_databases(),
+                hash_seed: setup.hash_seed,
+            },
+        );
         let mut core = Core {
             id: setup.core,
             cores: setup.cores,
@@ -331,7 +334,7 @@ impl Core {
         (0..self.engine.keyspace.setup().databases).map(|db| self.engine.keyspace.len(db)).sum()
     }
 
-    /// Returns the core's keys, to be dismantled in the end.
+    /// Returns the core's keys, to be changed without a command.
     pub fn keyspace_mut(&mut self) -> &mut Keyspace {
         &mut self.engine.keyspace
     }

@@ -130,13 +130,3 @@ impl Node {
         all
     }
 }
-
-impl Drop for Node {
-    /// The cores end in order, as the keyspace wants it.
-    fn drop(&mut self) {
-        let chains: Vec<_> = self.cores.iter_mut().flat_map(|core| core.keyspace_mut().dismantle()).collect();
-        for chain in chains {
-            self.cores[usize::from(chain.owner())].keyspace_mut().give_back(chain);
-        }
-    }
-}

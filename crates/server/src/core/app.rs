@@ -57,8 +57,7 @@ const STOP_GRACE_US: u64 = 2_000_000;
 /// The application of a core: everything that the core's thread owns. While that thread sleeps, another one may take a
 /// turn with it (`help.rs`).
 pub struct App {
-    /// The core. It is not taken apart when the thread ends: another core may still read records that lie
-    /// in its pages, and the process ends anyway.
+    /// The core. It is not dropped when the thread ends: to free every key would take long, and the process ends anyway.
     pub core: ManuallyDrop<Core>,
     /// This core's ends of the rings between cores.
     pub mesh: Endpoints<Message, Share>,

@@ -140,7 +140,6 @@ impl Drop for Process {
     /// Frees the memory of the cores, which the operating system does for a real process.
     fn drop(&mut self) {
         let apps = self.threads.drain(..).map(|thread| thread.core.into_app().into_app());
-        let mut cores: Vec<node::Core> = apps.map(|app| ManuallyDrop::into_inner(app.core)).collect();
-        crate::world::dismantle(&mut cores);
+        apps.for_each(|app| drop(ManuallyDrop::into_inner(app.core)));
     }
 }

@@ -1,0 +1,57 @@
+//! The memory of a whole node. Tables and records go from core to core by pointer, so they may outlive the keyspace in whose
+//! pages they lie.
+//!
+//! 1. A keyspace that ends leaves its pages here. They are unmapped when the last keyspace of the node has ended.
+//! 2. Whatever carries pointers outside of a keyspace has the [`MemoryId`], and a keyspace of another node refuses it. So no
+//!    pointer is followed when its pages are gone.
+//! 3. Each core joins once, so the number of a core names the owner of a page.
+
+use super::{Heap, Slab};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// Tells the memories of the nodes in one process apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct MemoryId(u32);
+
+/// What the keyspaces of a node share, so that they can lend each other their keys. A clone is the same memory.
+#[derive(Clone)]
+pub struct NodeMemory {
+    pub(super) id: MemoryId,
+    cores: Arc<Mutex<Cores>>,
+}
+
+#[derive(Default)]
+struct Cores {
+    joined: Vec<u8>,
+    ended: Vec<(Slab, Heap)>,
+}
+
+impl Default for NodeMemory {
+    fn default() -> NodeMemory {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        let id = NEXT.fetch_add(1, Ordering::Relaxed).try_into().expect("no process makes so many nodes");
+        NodeMemory { id: MemoryId(id), cores: Arc::default() }
+    }
+}
+
+impl std::fmt::Debug for NodeMemory {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("NodeMemory")
+    }
+}
+
+impl NodeMemory {
+    /// Returns the memory for a new core. Panics if the node has had a core with this number.
+    pub(super) fn join(&self, core: u8) -> NodeMemory {
+        let joined = &mut self.cores.lock().unwrap_or_else(PoisonError::into_inner).joined;
+        assert!(!joined.contains(&core), "core {core} has a keyspace already");
+        joined.push(core);
+        self.clone()
+    }
+
+    /// Keeps the pages of a core that ends.
+    pub(super) fn keep(&self, slab: Slab, heap: Heap) {
+        self.cores.lock().unwrap_or_else(PoisonError::into_inner).ended.push((slab, heap));
+    }
+}
