@@ -1,12 +1,12 @@
 //! The rules of a user hold on every way by which a command can come.
 
-use crate::common::{key_of, Node};
+use crate::harness::{key_of, Node};
 use config::Config;
 use std::sync::Arc;
 
 /// A node of two cores, with a key of core 0 and one of core 1. Clients 0 and 2 are on core 0.
 fn node() -> (Node, String, String) {
-    (Node::new(2, None), key_of(0, "here"), key_of(1, "there"))
+    (Node::new(2), key_of(0, "here"), key_of(1, "there"))
 }
 
 /// Returns the next version of a configuration, in which a user has these further rules.

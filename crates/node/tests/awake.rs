@@ -1,6 +1,6 @@
 //! How busy each core is, as INFO tells it.
 
-use crate::support::Node;
+use crate::harness::Node;
 
 /// What `INFO cores` says of each core: the part of the last second for which it was busy, and had a processor.
 fn busy(node: &mut Node) -> Vec<String> {
@@ -13,7 +13,7 @@ fn busy(node: &mut Node) -> Vec<String> {
 fn a_core_was_busy_for_the_time_that_its_thread_did_not_sleep() {
     let mut node = Node::new(2);
     let tick = |node: &mut Node, core: u8, ran_us: u64, waited_us: u64| {
-        node.turn(core, |core| {
+        node.play(core, |core| {
             core.set_awake(ran_us, waited_us);
             core.handle_timer();
         });

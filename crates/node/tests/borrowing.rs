@@ -1,10 +1,10 @@
 //! What needs keys of several cores shares the time for which the cores wait for each other.
 
-use crate::common::{self, key_of, Node};
+use crate::harness::{self, key_of, Node};
 
 /// Returns in how many turns of all cores clients 0 and 2 of core 0 are answered, who send these lines together.
 fn turns(lines: &[&[String]]) -> usize {
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     for name in ["a", "b"] {
         node.run(0, &[b"RPUSH", key_of(0, name).as_bytes(), b"x", b"y", b"z"]);
     }
@@ -25,7 +25,7 @@ fn turns(lines: &[&[String]]) -> usize {
     let turns = (0..).take_while(|_| node.step()).count();
     for client in [0, 2].into_iter().take(lines.len()) {
         let reply = node.replies(client);
-        assert!(!reply.is_empty() && !reply.contains(&b'-'), "{}", common::brief(&reply));
+        assert!(!reply.is_empty() && !reply.contains(&b'-'), "{}", harness::brief(&reply));
     }
     turns
 }
@@ -53,10 +53,10 @@ fn transactions_of_a_pipeline_wait_once() {
 fn a_client_that_begins_to_wait_gets_what_the_next_one_pushes_with_the_same_slots() {
     let (here, empty, there) = (key_of(0, "a"), key_of(0, "b"), key_of(1, "c"));
     let [here, empty, there] = [&here, &empty, &there].map(|key| key.as_bytes());
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     node.run(0, &[b"RPUSH", here, b"job"]);
     let waits: &[&[u8]] = &[b"BLMOVE", there, empty, b"LEFT", b"RIGHT", b"0"];
     node.send_together(0, &[(0, waits), (2, &[b"LMOVE", here, there, b"LEFT", b"RIGHT"])]);
     node.settle();
-    assert_eq!([0, 2].map(|client| common::brief(&node.replies(client))), ["$3 job", "$3 job"]);
+    assert_eq!([0, 2].map(|client| harness::brief(&node.replies(client))), ["$3 job", "$3 job"]);
 }

@@ -1,6 +1,6 @@
 //! What needs all cores, while a script has one of them.
 
-use crate::common::{self, Node};
+use crate::harness::{self, Node};
 
 /// A node with a script that does not end never settles.
 fn take_steps(node: &mut Node, steps: usize) {
@@ -50,7 +50,7 @@ fn what_needs_the_core_of_a_script_is_refused_and_does_not_wait() {
         &[b"EVAL", b"return redis.call('get', 'a') or redis.call('get', 'b')", b"0"],
     ];
     for (cores, client) in [(1, 1), (2, 2), (2, 3)] {
-        let mut node = Node::new(cores, None);
+        let mut node = Node::new(cores);
         // The script has the core of `KEY`.
         node.send(cores - 1, &[&[b"EVAL", b"while true do end", b"1", KEY]]);
         node.pass_ms(6000);
@@ -59,13 +59,13 @@ fn what_needs_the_core_of_a_script_is_refused_and_does_not_wait() {
             node.send(client, &[command]);
             take_steps(&mut node, 12);
             let reply = node.replies(client);
-            assert!(reply.starts_with(b"-BUSY"), "{cores} cores: {command:?} {}", common::brief(&reply));
+            assert!(reply.starts_with(b"-BUSY"), "{cores} cores: {command:?} {}", harness::brief(&reply));
         }
         node.send(client, &[&[b"MULTI"], &[b"DBSIZE"], &[b"EXEC"]]);
         take_steps(&mut node, 12);
         let replies = node.replies(client);
         let refused = replies.windows(10).any(|text| text == b"-EXECABORT");
-        assert!(refused, "{cores} cores: {}", common::brief(&replies));
+        assert!(refused, "{cores} cores: {}", harness::brief(&replies));
     }
 }
 
@@ -74,7 +74,7 @@ fn a_script_may_end_while_a_refused_tour_is_on_its_way() {
     for (killer, kills_first, steps) in
         (0..32).map(|case| (2 + case % 2, case / 2 % 2 == 0, usize::from(case) / 4))
     {
-        let mut node = Node::new(2, None);
+        let mut node = Node::new(2);
         node.send(1, &[&[b"EVAL", b"while true do end", b"0"]]);
         make_busy(&mut node);
         let mut commands: [(u8, &[&[u8]]); 2] = [(killer, &[b"SCRIPT", b"KILL"]), (0, &[b"FLUSHALL"])];
@@ -94,7 +94,7 @@ fn a_script_may_end_while_a_refused_tour_is_on_its_way() {
 #[test]
 fn a_script_keeps_its_core_when_a_transaction_of_the_same_core_wants_all_keys() {
     for steps in 0..12 {
-        let mut node = Node::new(2, None);
+        let mut node = Node::new(2);
         node.send(3, &[&[b"MULTI"], &[b"SET", KEY, b"1"], &[b"DBSIZE"]]);
         node.settle();
         node.replies(3);
@@ -125,7 +125,7 @@ fn run_slowly(node: &mut Node, cores: u8) {
 fn time_stands_still_in_a_script() {
     // The last script has all keys of the node.
     for (cores, begin) in [(1, ""), (2, ""), (2, "redis.call('dbsize')")] {
-        let mut node = Node::new(cores, None);
+        let mut node = Node::new(cores);
         let script = format!(
             "{begin} local time = redis.call('time') redis.call('set', KEYS[1], 5, 'px', 5) {LONG}
              local is_same = table.concat(time) == table.concat(redis.call('time'))
@@ -141,19 +141,19 @@ fn time_stands_still_in_a_script() {
 #[test]
 fn time_stands_still_in_a_transaction_with_a_long_script() {
     for cores in [1, 2] {
-        let mut node = Node::new(cores, None);
+        let mut node = Node::new(cores);
         let set: &[&[u8]] = &[b"SET", KEY, b"5", b"PX", b"5"];
         node.send(1, &[&[b"MULTI"], set, &[b"EVAL", LONG.as_bytes(), b"0"], &[b"INCR", KEY], &[b"EXEC"]]);
         run_slowly(&mut node, cores);
         let replies = node.replies(1);
-        assert!(replies.ends_with(b"$-1\r\n:6\r\n"), "{cores} cores: {}", common::brief(&replies));
+        assert!(replies.ends_with(b"$-1\r\n:6\r\n"), "{cores} cores: {}", harness::brief(&replies));
     }
 }
 
 #[test]
 fn a_script_that_exchanges_or_empties_databases_wakes_clients() {
     for (cores, end) in [(1, ""), (1, LONG), (2, ""), (2, LONG)] {
-        let mut node = Node::new(cores, None);
+        let mut node = Node::new(cores);
         let eval = |node: &mut Node, call: &str| {
             node.run(0, &[b"EVAL", format!("redis.call({call}) {end}").as_bytes(), b"0"]);
         };
@@ -176,7 +176,7 @@ fn a_script_that_exchanges_or_empties_databases_wakes_clients() {
 #[test]
 fn a_script_may_be_killed_while_it_waits_for_info() {
     for steps in 0..12 {
-        let mut node = Node::new(2, None);
+        let mut node = Node::new(2);
         node.send(1, &[&[b"EVAL", b"while true do redis.call('info', 'stats') end", b"0"]]);
         take_steps(&mut node, 20 + steps);
         node.send(2, &[&[b"SCRIPT", b"KILL"]]);
@@ -186,7 +186,7 @@ fn a_script_may_be_killed_while_it_waits_for_info() {
 
 /// A node with two cores, and a list of more than 64 KB in `KEY`.
 fn node_with_large_list() -> Node {
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     (0..200).for_each(|_| drop(node.run(1, &[b"RPUSH", KEY, &[b'x'; 1000]])));
     node
 }
@@ -200,7 +200,7 @@ fn a_long_script_on_a_large_value_does_not_stop_other_cores() {
     {
         node.send(1, &[&[b"EVAL", script, b"1", KEY, rounds.as_bytes()]]);
         take_steps(&mut node, 8);
-        node.send(0, &[&[b"GET", common::key_of(0, "other").as_bytes()]]);
+        node.send(0, &[&[b"GET", harness::key_of(0, "other").as_bytes()]]);
         take_steps(&mut node, 2);
         assert_eq!(node.replies(0) == b"$-1\r\n", serves_others);
         node.settle();
@@ -218,11 +218,11 @@ fn a_change_of_a_large_value_is_undone_when_the_script_begins_again() {
 
 #[test]
 fn commands_without_keys_are_refused_on_every_core() {
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     let ask = |node: &mut Node, line: &str| {
         node.send(0, &[&line.split(' ').map(str::as_bytes).collect::<Vec<_>>()]);
         take_steps(node, 6);
-        common::brief(&node.replies(0))
+        harness::brief(&node.replies(0))
     };
     node.send(1, &[&[b"EVAL", b"while true do end", b"1", KEY]]);
     assert_eq!(ask(&mut node, "PING"), "+PONG", "the script is not stuck yet");
@@ -230,7 +230,7 @@ fn commands_without_keys_are_refused_on_every_core() {
     for line in ["PING", "ECHO x", "INFO", "PUBLISH c m", "EVAL return 0", "SCAN 0", "CONFIG GET port"] {
         assert!(ask(&mut node, line).starts_with("-BUSY"), "{line}");
     }
-    let key = common::key_of(0, "other");
+    let key = harness::key_of(0, "other");
     for (line, reply) in [
         (&*format!("SET {key} 1"), "+OK"),
         (&format!("EVAL return 1 {key}"), "$-1"),
@@ -259,7 +259,7 @@ fn pipe(node: &mut Node, client: u8, lines: &[&str]) -> String {
 
 /// Returns a node whose core 1 is busy with the script of client 1.
 fn busy_node() -> Node {
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     node.send(1, &[&[b"EVAL", b"while true do end", b"1", KEY]]);
     make_busy(&mut node);
     node
@@ -268,7 +268,7 @@ fn busy_node() -> Node {
 #[test]
 fn commands_for_the_session_pass_on_every_core() {
     for client in [2, 3] {
-        let (mut node, key) = (busy_node(), common::key_of(0, "other"));
+        let (mut node, key) = (busy_node(), harness::key_of(0, "other"));
         assert_eq!(pipe(&mut node, client, &["SELECT 3", &format!("SET {key} 1")]), "+OK +OK ");
         for line in ["TRACKING ON OPTIN", "CACHING YES", "NO-TOUCH ON", "NO-EVICT ON", "SETNAME n"] {
             assert_eq!(pipe(&mut node, client, &[&format!("CLIENT {line}")]), "+OK ", "{line}");
@@ -287,7 +287,7 @@ fn commands_for_the_session_pass_on_every_core() {
 
 #[test]
 fn a_watch_of_keys_that_a_script_has_lets_exec_do_nothing() {
-    let (mut node, key) = (busy_node(), common::key_of(0, "other"));
+    let (mut node, key) = (busy_node(), harness::key_of(0, "other"));
     let (incr, both) = (format!("INCR {key}"), format!("WATCH {key} a"));
     for (client, watch) in [(2, "WATCH a"), (3, "WATCH a"), (2, &both), (3, &both)] {
         assert_eq!(pipe(&mut node, client, &[watch]), "+OK ", "{client} {watch}");
@@ -306,13 +306,13 @@ fn time_goes_on_above_the_threshold_and_no_key_expires() {
     let eval: &[&[u8]] = &[b"EVAL", script, b"1", KEY];
     for cores in [1, 2] {
         for commands in [&[eval][..], &[&[b"MULTI"], eval, &[b"EXEC"]]] {
-            let mut node = Node::new(cores, None);
+            let mut node = Node::new(cores);
             node.send(1, commands);
             take_steps(&mut node, 12);
             node.pass_ms(6000);
             take_steps(&mut node, 12);
             let replies = node.replies(1);
-            assert!(replies.ends_with(b":5\r\n"), "{cores} cores: {}", common::brief(&replies));
+            assert!(replies.ends_with(b":5\r\n"), "{cores} cores: {}", harness::brief(&replies));
         }
     }
 }
@@ -324,7 +324,7 @@ fn with_a_threshold_of_zero_commands_wait_for_the_script() {
     node.pass_ms(6000);
     node.send(2, &[&[b"GET", KEY]]);
     take_steps(&mut node, 4);
-    assert_eq!([1, 2].map(|client| common::brief(&node.replies(client))), ["", ""]);
+    assert_eq!([1, 2].map(|client| harness::brief(&node.replies(client))), ["", ""]);
     node.settle();
-    assert_eq!([1, 2].map(|client| common::brief(&node.replies(client))), [":1", "$1 1"]);
+    assert_eq!([1, 2].map(|client| harness::brief(&node.replies(client))), [":1", "$1 1"]);
 }

@@ -1,6 +1,6 @@
 //! Pipelines over keys of several cores answer what one core answers.
 
-use crate::common::Node;
+use crate::harness::Node;
 use node::Random;
 
 const KEYS: [&str; 9] = ["a", "b", "c", "d", "e", "g", "i", "m", "k"];
@@ -40,7 +40,7 @@ fn command(random: &mut Random) -> Vec<Vec<u8>> {
 fn several_cores_answer_as_one() {
     for seed in 0..200 {
         let mut random = Random::new(seed);
-        let (mut one, mut several) = (Node::new(1, None), Node::new(2 + seed as u8 % 3, None));
+        let (mut one, mut several) = (Node::new(1), Node::new(2 + seed as u8 % 3));
         for _ in 0..20 {
             let pipeline: Vec<Vec<Vec<u8>>> =
                 (0..1 + random.below(40)).map(|_| command(&mut random)).collect();
@@ -60,7 +60,7 @@ fn several_cores_answer_as_one() {
 
 #[test]
 fn each_command_is_counted_once() {
-    let mut node = Node::new(3, None);
+    let mut node = Node::new(3);
     let words: Vec<&[u8]> = std::iter::once("MGET").chain(KEYS).map(str::as_bytes).collect();
     node.send(0, &[&words, &words]);
     node.settle();

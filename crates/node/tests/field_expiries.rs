@@ -1,6 +1,6 @@
 //! Replicas whose snapshot has no room for the expiry of hash fields get it by the log.
 
-use crate::support::Node;
+use crate::harness::Node;
 use node::{Cut, FromControl, SnapshotFormat, SnapshotState, ToControl, ToReplication};
 
 const LATER: &str = "1900000000000";
@@ -10,7 +10,7 @@ fn node() -> Node {
     let mut node = Node::new(1);
     node.ask(0, &["HSET", "h", "stays", "1", "goes", "2"]);
     node.ask(0, &["HPEXPIREAT", "h", LATER, "FIELDS", "1", "goes"]);
-    node.settle();
+    node.tick_until_settled();
     node.told.clear();
     node.log.clear();
     node
@@ -31,15 +31,15 @@ fn cut(node: &mut Node, version: u16) {
 
 /// The log once the snapshot is complete, on one line.
 fn log(node: &mut Node) -> String {
-    let is_complete = |told: &ToControl| matches!(told, ToControl::Replication(ToReplication::Snapshot(part)) if part.state == SnapshotState::Complete);
+    let is_complete = |(_, told): &(u8, ToControl)| matches!(told, ToControl::Replication(ToReplication::Snapshot(part)) if part.state == SnapshotState::Complete);
     for _ in 0..10_000 {
         if node.told.iter().any(is_complete) {
             break;
         }
-        node.turn(0, |core| core.handle_timer());
+        node.play(0, |core| core.handle_timer());
     }
     assert!(node.told.iter().any(is_complete));
-    node.turn(0, |core| core.handle_timer());
+    node.play(0, |core| core.handle_timer());
     let bytes: Vec<u8> = node.log.iter().flat_map(|sealed| sealed.bytes.clone()).collect();
     let text = String::from_utf8(bytes).expect("text");
     let words = text.lines().filter(|line| !line.starts_with(['*', '$']));
@@ -97,7 +97,7 @@ fn the_times_stand_in_front_of_a_script_that_changes_the_hash() {
         cut(&mut node, 10);
         assert_eq!(node.ask(core, &["EVAL", script, "0"]), "$-1\r\n");
         while node.cores.iter().any(node::Core::has_snapshot) {
-            (0..2).for_each(|core| node.turn(core, |_| ()));
+            (0..2).for_each(|core| node.play(core, |_| ()));
         }
         node.log.sort_by_key(|sealed| sealed.number);
         let bytes: Vec<u8> = node.log.iter().flat_map(|sealed| sealed.bytes.clone()).collect();
@@ -124,7 +124,7 @@ fn the_times_stay_out_of_a_script_that_exchanges_databases() {
     cut(&mut node, 10);
     assert_eq!(node.ask(0, &["EVAL", script, "0"]), ":1\r\n");
     while node.cores.iter().any(node::Core::has_snapshot) {
-        node.turn(0, |_| ());
+        node.play(0, |_| ());
     }
     let units = node.log.iter().flat_map(|sealed| sealed.units_with_bytes());
     let times = units.filter(|(_, bytes)| String::from_utf8_lossy(bytes).contains("HPEXPIREAT"));

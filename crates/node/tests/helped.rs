@@ -1,6 +1,6 @@
 //! What another thread may run for a core that sleeps (rule R15).
 
-use crate::common::{key_of, Node};
+use crate::harness::{key_of, Node};
 use node::{ConnId, Core, Message};
 
 const CLIENT: ConnId = ConnId(1_000);
@@ -45,7 +45,7 @@ fn only_commands_of_bounded_cost_are_helped() {
         (format!("RPUSH {awaited} x;"), false),
         (format!("MGET{};", format!(" {small}").repeat(300)), false),
     ] {
-        let mut node = Node::new(2, None);
+        let mut node = Node::new(2);
         node.run(0, &[b"SET", small.as_bytes(), b"1"]);
         node.run(0, &[b"SETRANGE", medium.as_bytes(), b"10000", b"x"]);
         node.run(0, &[b"SETRANGE", large.as_bytes(), b"100000", b"x"]);
@@ -56,7 +56,7 @@ fn only_commands_of_bounded_cost_are_helped() {
 
 #[test]
 fn only_a_cores_own_thread_can_read_its_sockets() {
-    let core = &Node::new(2, None).cores[1];
+    let core = &Node::new(2).cores[1];
     assert!(core.may_be_helped(core.now(), &[]));
     assert!(!core.may_be_helped(core.now(), &[(0, Message::Read(1))]));
 }

@@ -1,6 +1,6 @@
 //! Which pipelines are divided while clients listen.
 
-use crate::common::{key_of, Node};
+use crate::harness::{key_of, Node};
 
 /// Returns a node with two cores that publishes all events. Client 1 has sent these lines.
 fn node_after(lines: &str) -> Node {

@@ -1,8 +1,6 @@
 //! The integration tests of this package. They are one program, so that they are linked once.
 
-mod common;
-mod following;
-mod support;
+mod harness;
 
 mod admission;
 mod awake;

@@ -1,6 +1,6 @@
 //! Slots on their way between nodes: who is served here, who is sent on, and who must try again.
 
-use crate::common::{brief, key_of, Node};
+use crate::harness::{brief, key_of, Node};
 use cluster::{ClusterState, NodeId, RoutingMap, RoutingNode};
 use commands::facts::ReplicationFacts;
 use node::FromControl;
@@ -66,7 +66,7 @@ fn check(node: &mut Node, cases: &[(&str, &str)]) {
 
 #[test]
 fn a_migrating_slot_serves_the_keys_that_are_left() {
-    let mut node = Node::new(2, Some(map(|_| ())));
+    let mut node = Node::in_cluster(2, map(|_| ()));
     node.say(0, &[b"MSET", b"{a}1", b"v", b"{a}2", b"w"]);
     node.say(0, &[b"SET", b"{a}gone", b"v", b"PX", b"1"]);
     let open = map(|map| assert!(map.migrating.insert(slot_of_a(), 1).is_none()));
@@ -111,7 +111,7 @@ fn with_sync_commit_no_script_reads_a_held_slot() {
 
 /// Returns a leader of sync commit with the key `a`.
 fn leader() -> Node {
-    let mut node = Node::new(2, Some(leading(|_| ())));
+    let mut node = Node::in_cluster(2, leading(|_| ()));
     let mut facts = ReplicationFacts::default();
     facts.sync.periods.serve();
     node.tell(|| FromControl::Role(1, Arc::new(facts.clone())));
@@ -210,7 +210,7 @@ fn a_write_waits_for_a_key_on_its_way() {
     ];
     for (cores, write) in (1..3).flat_map(|cores| writes.map(|write| (cores, write))) {
         let open = map(|map| assert!(map.migrating.insert(slot_of_a(), 1).is_none()));
-        let mut node = Node::new(cores, Some(map(|_| ())));
+        let mut node = Node::in_cluster(cores, map(|_| ()));
         assert_eq!(node.say(0, &[b"MSET", b"{a}k", b"1", b"{a}l", b"1"]), "+OK");
         node.tell(|| FromControl::Routing(Arc::clone(&open)));
         node.send(0, &[&[b"MIGRATE", b"host", b"1", b"{a}k", b"0", b"1000"]]);
@@ -231,7 +231,7 @@ fn a_write_waits_for_a_key_on_its_way() {
 
 #[test]
 fn a_pipelined_mset_that_is_refused_for_a_key_on_its_way_changes_no_other() {
-    let mut node = Node::new(2, Some(map(|_| ())));
+    let mut node = Node::in_cluster(2, map(|_| ()));
     assert_eq!(node.say(0, &[b"MSET", b"{a}k", b"1", b"{a}l", b"1"]), "+OK");
     let open = map(|map| assert!(map.migrating.insert(slot_of_a(), 1).is_none()));
     node.tell(|| FromControl::Routing(Arc::clone(&open)));
@@ -260,7 +260,7 @@ fn an_importing_slot_serves_who_asks() {
         map.owners[A] = 2;
         map.importing.insert(slot_of_a(), 2);
     });
-    let mut node = Node::new(2, Some(open));
+    let mut node = Node::in_cluster(2, open);
     const MOVED: &str = "-MOVED 15495 10.0.0.1:7002";
     check(
         &mut node,
@@ -304,7 +304,7 @@ fn a_replica_serves_reads_to_who_wants_them() {
         map.owners[A] = 2;
         (map.is_replica, map.primary) = (true, Some(1));
     });
-    let mut node = Node::new(2, Some(replica));
+    let mut node = Node::in_cluster(2, replica);
     check(
         &mut node,
         &[
@@ -320,7 +320,7 @@ fn a_replica_serves_reads_to_who_wants_them() {
 
 #[test]
 fn scripts_that_may_write_count_as_writes() {
-    let mut node = Node::new(2, Some(map(|_| ())));
+    let mut node = Node::in_cluster(2, map(|_| ()));
     let library = "#!lua name=l\nredis.register_function('write', function() return 1 end) \
                    redis.register_function{function_name='read', flags={'no-writes'}, callback=function() return 1 end}";
     node.say(0, &[b"FUNCTION", b"LOAD", library.as_bytes()]);
@@ -379,7 +379,7 @@ fn who_waits_for_a_key_that_left_is_told() {
         ),
     ];
     for (change, expected) in cases {
-        let mut node = Node::new(2, Some(map(|_| ())));
+        let mut node = Node::in_cluster(2, map(|_| ()));
         for client in [0, 1] {
             assert_eq!(node.say(client, &[b"BLPOP", b"a", b"0"]), "");
         }

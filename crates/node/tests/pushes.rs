@@ -1,6 +1,6 @@
 //! What clients are told without asking, and when: published messages, and keys that their caches have to drop.
 
-use crate::common::{key_of, Node};
+use crate::harness::{brief, key_of, Node};
 use commands::Now;
 use node::{ConnId, Core};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ fn say(node: &mut Node, client: u8, line: &str) -> String {
 /// Clients 0 and 2 are on core 0, clients 1 and 3 on core 1.
 #[test]
 fn messages_reach_the_subscribers_of_all_cores() {
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     for client in 0..3 {
         let confirmation = say(&mut node, client, "SUBSCRIBE news");
         assert_eq!(confirmation, "*3 $9 subscribe $4 news :1");
@@ -37,7 +37,7 @@ fn a_message_waits_for_a_subscription_that_was_not_read() {
     let transaction: &[&[&[u8]]] = &[&[b"MULTI"], publish, &[b"EXEC"]];
     let cases = [(&[publish][..], ":1\r\n"), (transaction, "+OK\r\n+QUEUED\r\n*1\r\n:1\r\n")];
     for (commands, replies) in cases {
-        let mut node = Node::new(2, None);
+        let mut node = Node::new(2);
         node.unread = 1 << 1;
         node.send(0, commands);
         let mut answer = node.replies(0);
@@ -52,7 +52,7 @@ fn a_message_waits_for_a_subscription_that_was_not_read() {
 
 #[test]
 fn a_message_does_not_wait_for_a_core_that_is_busy_for_long() {
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     let core = &mut node.cores[0];
     let at = |ms: u64| Now { unix_us: 1_700_000_000_000_000 + 1_000 * ms };
     core.begin_turn(at(0));
@@ -71,7 +71,7 @@ fn a_message_does_not_wait_for_a_core_that_is_busy_for_long() {
 #[test]
 fn a_client_gets_its_own_message_behind_the_reply() {
     for cores in [1, 2] {
-        let mut node = Node::new(cores, None);
+        let mut node = Node::new(cores);
         say(&mut node, 0, "HELLO 3");
         say(&mut node, 0, "SUBSCRIBE a");
         assert_eq!(say(&mut node, 0, "PUBLISH a x"), ":1 >3 $7 message $1 a $1 x", "{cores} cores");
@@ -86,7 +86,7 @@ fn a_client_gets_its_own_message_behind_the_reply() {
 #[test]
 fn a_cache_is_told_before_its_client_can_see_a_later_change() {
     for case in 0..16 {
-        let (mut node, bit) = (Node::new(2, None), |at: u8| case >> at & 1);
+        let (mut node, bit) = (Node::new(2), |at: u8| case >> at & 1);
         let (first, second) = (key_of(bit(0), "k"), format!("{{{}}}2", key_of(bit(1), "k")));
         let (reader, writer) = (bit(2), 2 + bit(3));
         say(&mut node, reader, "HELLO 3");
@@ -109,14 +109,15 @@ fn a_cache_is_told_before_its_client_can_see_a_later_change() {
 #[test]
 fn a_cache_hears_of_its_own_change_behind_the_reply() {
     for core in [0, 1] {
-        let (mut node, key) = (Node::new(2, None), key_of(core, "k"));
+        let (mut node, key) = (Node::new(2), key_of(core, "k"));
         say(&mut node, 0, "HELLO 3");
         say(&mut node, 0, "CLIENT TRACKING ON");
         say(&mut node, 0, &format!("GET {key}"));
         let expected = format!("+OK >2 $10 invalidate *1 $2 {key}");
-        node.pieces.clear();
-        assert_eq!(say(&mut node, 0, &format!("SET {key} 1")), expected);
-        assert_eq!(node.pieces.len(), 1, "one piece, or the client may look at its cache in between");
+        node.send(0, &[&[b"SET", key.as_bytes(), b"1"]]);
+        node.settle();
+        assert_eq!(node.sends.len(), 1, "one piece, or the client may look at its cache in between");
+        assert_eq!(brief(&node.replies(0)), expected);
         assert_eq!(say(&mut node, 0, &format!("SET {key} 1")), "+OK", "the key was not read again");
     }
 }
@@ -149,7 +150,7 @@ fn the_events_of_a_command_are_published_before_it_waits() {
 
 #[test]
 fn a_monitor_sees_commands_of_all_cores_in_their_order() {
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     assert_eq!(say(&mut node, 0, "MONITOR"), "+OK");
     let keys = [key_of(0, "k"), key_of(1, "k")];
     let commands: Vec<[&[u8]; 3]> = (0..8).map(|at| [&b"SET"[..], keys[at % 2].as_bytes(), b"x"]).collect();
@@ -178,7 +179,7 @@ fn turn(core: &mut Core, sent: Vec<ConnId>, client: ConnId, input: &[u8]) -> Vec
 #[test]
 fn a_publisher_is_answered_before_all_subscribers_have_the_message() {
     const SUBSCRIBERS: u64 = 1000;
-    let mut node = Node::new(1, None);
+    let mut node = Node::new(1);
     let (core, publisher, mut sent) = (&mut node.cores[0], ConnId(0), Vec::new());
     for conn in (10..10 + SUBSCRIBERS).map(ConnId) {
         let address: Arc<str> = Arc::from("test:1");
@@ -204,7 +205,7 @@ fn a_publisher_is_answered_before_all_subscribers_have_the_message() {
 #[test]
 fn a_cache_is_told_of_a_script_that_began_again() {
     for core in 0..2 {
-        let mut node = Node::new(2, None);
+        let mut node = Node::new(2);
         let (key, other) = (key_of(core, "k"), key_of(1 - core, "k"));
         say(&mut node, 0, "HELLO 3");
         say(&mut node, 0, "CLIENT TRACKING ON");
@@ -222,7 +223,7 @@ fn a_cache_is_told_of_a_script_that_began_again() {
 #[test]
 fn a_transaction_that_kills_its_client_runs_to_its_end() {
     for cores in 1..3 {
-        let mut node = Node::new(cores, None);
+        let mut node = Node::new(cores);
         let id = say(&mut node, 0, "CLIENT ID").replace(':', "");
         for line in ["MULTI", "INCR a", &format!("CLIENT KILL ID {id} SKIPME no"), "INCR b", "EXEC"] {
             say(&mut node, 0, line);

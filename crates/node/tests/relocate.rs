@@ -1,6 +1,6 @@
 //! Clients move to the core of their keys, and nobody notices.
 
-use crate::common::Node;
+use crate::harness::Node;
 
 /// The first keys that are at home on a core of two.
 fn keys(core: u8) -> Vec<String> {
@@ -10,7 +10,7 @@ fn keys(core: u8) -> Vec<String> {
 
 /// Two cores, from which clients move after so many batches and milliseconds.
 fn two_cores(batches: u32, ms: u64) -> Node {
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     node.cores.iter_mut().for_each(|core| core.set_steady(batches, ms * 1_000));
     node
 }
@@ -113,7 +113,7 @@ fn a_busy_core_takes_no_clients() {
 
 #[test]
 fn clients_stay_spread() {
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     node.cores.iter_mut().for_each(|core| core.set_steady(3, 0));
     let address: std::sync::Arc<str> = std::sync::Arc::from("test:1");
     // Others that do nothing: so the second core has more clients than the first, and takes no more.

@@ -1,6 +1,6 @@
 //! Which scripts do without all keys of the node.
 
-use crate::common::{key_of, Node};
+use crate::harness::{key_of, Node};
 
 const COUNT: &[u8] = b"return redis.call('incr', KEYS[1])";
 /// Counts all its keys, and then loops so many times.
@@ -29,7 +29,7 @@ fn run(node: &mut Node, commands: &[&[&[u8]]]) -> (String, bool) {
 
 #[test]
 fn a_script_borrows_the_slots_of_its_keys_unless_it_takes_long() {
-    let (mut node, [a, b]) = (Node::new(3, None), keys());
+    let (mut node, [a, b]) = (Node::new(3), keys());
     // After a long call, one short call has all keys.
     let calls = [("1", false), ("1e6", true), ("1e6", true), ("1", true), ("1", false)];
     for (count, (rounds, closes)) in (1..).zip(calls) {
@@ -41,7 +41,7 @@ fn a_script_borrows_the_slots_of_its_keys_unless_it_takes_long() {
 
 #[test]
 fn a_script_with_borrowed_slots_begins_again_for_a_key_that_it_has_not_named() {
-    let (mut node, [a, b]) = (Node::new(3, None), keys());
+    let (mut node, [a, b]) = (Node::new(3), keys());
     let script = b"redis.call('incr', KEYS[2]) return redis.call('incr', '{' .. KEYS[2] .. '}x')";
     assert_eq!(run(&mut node, &[&[b"EVAL", script, b"2", &a, &b]]), (":1 ".into(), true));
     assert_eq!(node.say(0, &[b"GET", &b]), "$1 1");
@@ -49,7 +49,7 @@ fn a_script_with_borrowed_slots_begins_again_for_a_key_that_it_has_not_named() {
 
 #[test]
 fn a_script_with_keys_of_two_cores_makes_both_busy_and_can_be_killed() {
-    let (mut node, [a, b]) = (Node::new(3, None), keys());
+    let (mut node, [a, b]) = (Node::new(3), keys());
     let take_steps = |node: &mut Node| (0..12).for_each(|_| _ = node.step());
     node.send(0, &[&[b"EVAL", b"while true do end", b"2", &a, &b]]);
     take_steps(&mut node);
@@ -65,7 +65,7 @@ fn a_script_with_keys_of_two_cores_makes_both_busy_and_can_be_killed() {
 
 #[test]
 fn a_transaction_needs_only_the_slots_of_a_confined_script() {
-    let (mut node, [a, b]) = (Node::new(3, None), keys());
+    let (mut node, [a, b]) = (Node::new(3), keys());
     // The core learns of the script by its first call.
     for (count, closes) in [(1, true), (2, false)] {
         let ran = run(&mut node, &[&[b"MULTI"], &[b"INCR", &a], &[b"EVAL", COUNT, b"1", &b], &[b"EXEC"]]);

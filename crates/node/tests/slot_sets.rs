@@ -1,7 +1,6 @@
 //! Holds of writes for some slots, and the removal of lost slots.
 
-use crate::common::{brief, key_of, Node};
-use crate::support;
+use crate::harness::{brief, key_of, Node};
 use node::{Cut, FromControl, HeldBy, ToControl, ToReplication};
 use slot::SlotSet;
 use std::sync::Arc;
@@ -12,12 +11,12 @@ fn slot_of(key: &str) -> Arc<SlotSet> {
 
 #[test]
 fn only_writes_to_held_slots_wait() {
-    let mut node = Node::new(3, None);
+    let mut node = Node::new(3);
     let (held, free) = (key_of(1, "held"), key_of(1, "free"));
     node.tell(|| FromControl::HoldSlots(7, slot_of(&held)));
     node.settle();
     let is_answer = |asked: &ToControl| matches!(asked, ToControl::Replication(ToReplication::SlotsHeld(held)) if held.version == 7);
-    assert_eq!(node.asked.iter().filter(|(_, asked)| is_answer(asked)).count(), 3);
+    assert_eq!(node.told.iter().filter(|(_, asked)| is_answer(asked)).count(), 3);
 
     let (held, free) = (held.as_bytes(), free.as_bytes());
     let increase = b"return redis.call('incr', KEYS[1])";
@@ -45,17 +44,17 @@ fn only_writes_to_held_slots_wait() {
 fn the_keys_of_a_lost_slot_are_logged_in_steps_unless_writes_are_held() {
     const KEYS: usize = 5000;
     for is_held in [false, true] {
-        let mut node = support::Node::new(1);
+        let mut node = Node::new(1);
         (0..KEYS).for_each(|number| _ = node.ask(0, &["SET", &format!("{{lost}}{number}"), "v"]));
         node.control(0, FromControl::Cut(Cut { id: 9, keep_log: true, ..Cut::default() }));
-        node.turn(0, |core| {
+        node.play(0, |core| {
             core.handle_control(FromControl::DropSlots(slot_of("lost")));
             if is_held {
                 core.handle_control(FromControl::HoldWrites(HeldBy::Cluster, 1));
             }
             assert_eq!(core.keys(), 0);
         });
-        (0..5).for_each(|_| node.turn(0, |core| _ = core.work_some()));
+        (0..5).for_each(|_| node.play(0, |core| _ = core.work_some()));
         let counts: Vec<usize> = node
             .log
             .iter()

@@ -1,6 +1,6 @@
 //! Huge values are written and read in steps: others are served meanwhile, and nobody writes into them.
 
-use crate::common::{brief, key_of, Node};
+use crate::harness::{brief, key_of, Node};
 use node::{ConnId, FromControl, Shipped, ToAdmin, ToControl};
 
 /// Fields of a hash whose payload takes dozens of steps.
@@ -27,7 +27,7 @@ fn payload(reply: &[u8]) -> &[u8] {
 
 #[test]
 fn a_huge_value_is_dumped_and_restored_while_others_are_served() {
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     let (huge, copy) = (key(1, "h"), key(0, "copy"));
     fill(&mut node, &huge);
     node.send(0, &[&[b"DUMP", &huge], &[b"PING"]]);
@@ -61,7 +61,7 @@ fn a_huge_value_is_dumped_and_restored_while_others_are_served() {
 
 #[test]
 fn the_value_of_a_restore_that_is_refused_after_its_steps_is_not_given_to_the_next_one() {
-    let mut node = Node::new(1, None);
+    let mut node = Node::new(1);
     fill(&mut node, b"huge");
     node.run(0, &[b"SET", b"small", b"v"]);
     let (huge, small) = (node.run(0, &[b"DUMP", b"huge"]), node.run(0, &[b"DUMP", b"small"]));
@@ -78,7 +78,7 @@ fn the_value_of_a_restore_that_is_refused_after_its_steps_is_not_given_to_the_ne
 
 #[test]
 fn who_writes_a_value_that_is_read_waits() {
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     let (huge, here) = (key(1, "h"), key(0, "s"));
     fill(&mut node, &huge);
     node.send(0, &[&[b"DUMP", &huge]]);
@@ -101,7 +101,7 @@ fn who_writes_a_value_that_is_read_waits() {
 
 #[test]
 fn what_befalls_all_keys_does_not_wait_for_a_reader() {
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     let huge = key(1, "h");
     for (command, reply, left) in [
         (&[&b"FLUSHALL"[..]][..], "+OK", 0),
@@ -129,7 +129,7 @@ fn what_befalls_all_keys_does_not_wait_for_a_reader() {
 /// Between two commands of the reader no key is busy, but the next one begins at once.
 #[test]
 fn a_script_with_all_keys_has_its_turn_between_two_reads() {
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     let (huge, here) = (key(1, "h"), key(0, "s"));
     fill(&mut node, &huge);
     node.send(1, &[&[&b"DUMP"[..], &huge][..]; 20]);
@@ -150,7 +150,7 @@ fn a_script_with_all_keys_has_its_turn_between_two_reads() {
 
 #[test]
 fn held_keys_follow_exchanged_databases() {
-    let mut node = Node::new(2, None);
+    let mut node = Node::new(2);
     let huge = key(1, "h");
     fill(&mut node, &huge);
     node.send(0, &[&[b"DUMP", &huge]]);
@@ -171,7 +171,7 @@ fn held_keys_follow_exchanged_databases() {
 /// Payloads are kept until the target has confirmed them, so who has large ones waits for the others' to arrive.
 #[test]
 fn large_values_migrate_one_after_the_other() {
-    let mut node = Node::new(1, None);
+    let mut node = Node::new(1);
     for client in 0..2 {
         let key = [b"first", b"other"][usize::from(client)];
         assert_eq!(node.say(client, &[b"SETRANGE", key, b"40000000", b"x"]), ":40000001");
@@ -179,11 +179,11 @@ fn large_values_migrate_one_after_the_other() {
     }
     for client in 0..2 {
         node.settle();
-        let Some((0, ToControl::Admin(ToAdmin::Ship(shipment)))) = node.asked.pop_front() else {
-            panic!("nothing is sent")
+        let told = std::mem::take(&mut node.told);
+        let [(0, ToControl::Admin(ToAdmin::Ship(shipment)))] = &told[..] else {
+            panic!("one key is sent, and the other waits")
         };
         assert_eq!((shipment.conn, shipment.parcels.len()), (ConnId(client.into()), 1));
-        assert!(node.asked.is_empty(), "the other waits");
         let arrived = || Shipped { arrived: vec![true], error: None };
         node.tell(|| FromControl::Shipped(ConnId(client.into()), arrived()));
         assert_eq!(brief(&node.replies(client)), "+OK");
@@ -205,7 +205,7 @@ fn whoever_reaches_a_key_on_its_way_waits() {
         (b"1", &[b"MOVE", b"{a}k", b"1"]),
     ];
     for (cores, (db, write)) in (1..3).flat_map(|cores| cases.map(|case| (cores, case))) {
-        let mut node = Node::new(cores, None);
+        let mut node = Node::new(cores);
         node.run(1, &[b"MSET", b"{a}k", b"7", b"{a}o", b"1"]);
         assert_eq!(node.say(0, &[b"SELECT", db]), "+OK");
         assert_eq!(node.say(0, &[b"SET", b"{a}k", b"7"]), "+OK");

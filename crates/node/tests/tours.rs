@@ -1,6 +1,6 @@
 //! Commands that visit every core.
 
-use crate::support::Node;
+use crate::harness::Node;
 use node::{Cut, FromControl};
 use replication::Merge;
 

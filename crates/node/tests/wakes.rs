@@ -1,11 +1,11 @@
 //! What wakes those who wait for a key, and what does not.
 
-use crate::common::{brief, Node};
+use crate::harness::{brief, Node};
 
 #[test]
 fn a_key_whose_time_has_come_wakes_nobody() {
     for cores in [1, 2] {
-        let mut node = Node::new(cores, None);
+        let mut node = Node::new(cores);
         let (waiter, writer) = (0, 1);
         assert_eq!(node.say(waiter, &[b"BLPOP", b"k", b"0"]), "");
         for words in [&[&b"SELECT"[..], b"1"][..], &[b"RPUSH", b"k", b"old"], &[b"PEXPIRE", b"k", b"5"]] {
@@ -27,7 +27,7 @@ fn a_chain_of_waits_ends_before_the_next_command() {
         for second in clients.clone().filter(|&second| second != first) {
             let writer =
                 clients.clone().find(|writer| ![first, second].contains(writer)).expect("there are four");
-            let mut node = Node::new(2, None);
+            let mut node = Node::new(2);
             assert_eq!(node.say(first, &[b"BRPOPLPUSH", b"{t}1", b"{t}2", b"0"]), "");
             assert_eq!(node.say(second, &[b"BRPOPLPUSH", b"{t}2", b"{t}1", b"0"]), "");
             node.send(writer, &[&[b"RPUSH", b"{t}1", b"x"], &[b"LRANGE", b"{t}1", b"0", b"-1"]]);

@@ -1,6 +1,6 @@
 //! A replica applies a stream: in order where order can be seen, whole where it must be, and to the byte.
 
-use crate::support::Node;
+use crate::harness::Node;
 use node::{FromControl, Random, ToControl, ToReplication};
 use transfer::apply::{Applier, Rules, Step};
 
@@ -24,7 +24,7 @@ fn work(node: &mut Node, applier: &mut Applier, acknowledged: &mut Vec<u64>) -> 
             Step::Acknowledge(offset) => acknowledged.push(offset),
             Step::Import(_) | Step::SetSlot(_) => {}
         }
-        for told in std::mem::take(&mut node.told) {
+        for (_, told) in std::mem::take(&mut node.told) {
             if let ToControl::Replication(ToReplication::Ran(ran)) = told {
                 applier.handle_ran(ran).expect("the stream is well formed");
             }
@@ -76,7 +76,7 @@ fn any_split_and_any_number_of_cores_give_the_same_keys() {
         let stream = random_stream(&mut random, 400, true);
         let commands = random_stream(&mut Random::new(seed), 400, false);
         let mut expected = Node::new(1);
-        expected.turn(0, |core| core.handle_received(node::ConnId(0), &commands));
+        expected.play(0, |core| core.handle_received(node::ConnId(0), &commands));
 
         let cores = 1 + random.below(4) as u8;
         let mut node = Node::new(cores);
@@ -270,7 +270,7 @@ fn a_message_comes_when_the_writes_before_it_are_made() {
         assert_eq!(errand.commands.len(), 1, "no message among the writes");
         node.control(core, FromControl::Run(Box::new(errand)));
     }
-    for told in std::mem::take(&mut node.told) {
+    for (_, told) in std::mem::take(&mut node.told) {
         if let ToControl::Replication(ToReplication::Ran(ran)) = told {
             applier.handle_ran(ran).expect("the stream is well formed");
         }

@@ -1,7 +1,7 @@
 //! What a node writes for a full synchronisation or to a file, another one loads, however its bytes come. Both formats have the same
 //! cases.
 
-use crate::support::{self, Node};
+use crate::harness::{self, Node};
 use node::{Cut, FromControl, KeysHere, LoadError, Random, SnapshotFormat, ToControl, ToReplication};
 use rdb::file::{EntryWriter, Origin, Usage};
 use rdb::{Corrupt, ValueRef};
@@ -31,7 +31,7 @@ fn payload(node: &mut Node, format: SnapshotFormat) -> Vec<u8> {
     node.control(0, FromControl::Cut(Cut { id: 1, keep_log: false, snapshot: Some(format), exported: None }));
     let mut joiner = Joiner::new(1, node.cores.len() as u8);
     while !joiner.is_complete() {
-        for told in std::mem::take(&mut node.told) {
+        for (_, told) in std::mem::take(&mut node.told) {
             if let ToControl::Replication(ToReplication::Snapshot(part)) = told {
                 joiner.handle_part(part);
             }
@@ -42,7 +42,7 @@ fn payload(node: &mut Node, format: SnapshotFormat) -> Vec<u8> {
             let taken = FromControl::SnapshotTaken { id: part.id, bytes: part.bytes.len() };
             node.control(part.core, taken);
         }
-        (0..node.cores.len()).for_each(|core| node.turn(core as u8, |_| ()));
+        (0..node.cores.len()).for_each(|core| node.play(core as u8, |_| ()));
     }
     frame.end(&mut payload);
     payload
@@ -63,8 +63,8 @@ fn load(node: &mut Node, number: u64, payload: &[u8], piece: usize) -> Result<Fa
         while let Some((core, part)) = loader.poll_part() {
             node.control(core, FromControl::Load(Box::new(part)));
         }
-        (0..node.cores.len()).for_each(|core| node.turn(core as u8, |_| ()));
-        for told in std::mem::take(&mut node.told) {
+        (0..node.cores.len()).for_each(|core| node.play(core as u8, |_| ()));
+        for (_, told) in std::mem::take(&mut node.told) {
             let ToControl::Replication(ToReplication::Loaded(loaded)) = told else { continue };
             if let Err(error) = loader.handle_loaded(loaded) {
                 result = Err(error);
@@ -140,7 +140,7 @@ fn answers(node: &mut Node) -> Vec<Vec<String>> {
 }
 
 /// The keys of a node, but for the collections that [`answers`] reads.
-fn contents(node: &Node) -> support::Contents {
+fn contents(node: &Node) -> harness::Contents {
     let mut contents = node.contents();
     contents.retain(|(_, key), _| !key.starts_with(b"table:"));
     contents

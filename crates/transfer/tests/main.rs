@@ -1,9 +1,7 @@
 //! The integration tests of this package. They are one program, so that they are linked once.
 
-#[path = "../../node/tests/following/mod.rs"]
-mod following;
-#[path = "../../node/tests/support/mod.rs"]
-mod support;
+#[path = "../../node/tests/harness/mod.rs"]
+mod harness;
 
 mod apply;
 mod load;

@@ -1,7 +1,7 @@
 //! A snapshot is the keys as they were at its cut, whatever commands do meanwhile; with the log behind the cut it
 //! gives the keys as they are.
 
-use crate::support::Node;
+use crate::harness::Node;
 use commands::dump::value::{limits, to_store};
 use commands::TypeLimits;
 use keyspace::{AccessClock, OwnedRecord};
@@ -47,7 +47,7 @@ fn random_command(node: &mut Node, random: &mut Random) {
 /// What was told of the snapshot since the last look.
 fn parts(node: &mut Node) -> Vec<SnapshotPart> {
     let told = std::mem::take(&mut node.told).into_iter();
-    told.filter_map(|told| {
+    told.filter_map(|(_, told)| {
         if let ToControl::Replication(ToReplication::Snapshot(part)) = told {
             Some(part)
         } else {
@@ -115,7 +115,7 @@ fn with_the_log_behind_its_cut_it_gives_the_keys_as_they_are() {
         if random.below(3) > 0 {
             huge_lists(&mut node);
         }
-        node.settle();
+        node.tick_until_settled();
         node.told.clear();
         let at_the_cut = node.contents();
         let cut = Cut { id: 9, keep_log: true, snapshot: Some(format), exported: None };
@@ -141,7 +141,7 @@ fn with_the_log_behind_its_cut_it_gives_the_keys_as_they_are() {
         }
 
         (0..100).for_each(|_| random_command(&mut node, &mut random));
-        node.settle();
+        node.tick_until_settled();
         let mut stream = Vec::new();
         let mut merge = Merge::starting_at(9);
         std::mem::take(&mut node.log).into_iter().for_each(|sealed| merge.push(sealed));
@@ -152,7 +152,7 @@ fn with_the_log_behind_its_cut_it_gives_the_keys_as_they_are() {
         while let Some(step) = applier.poll_step() {
             let transfer::apply::Step::Run(core, errand) = step else { panic!("{step:?}") };
             copy.control(core, FromControl::Run(Box::new(errand)));
-            for told in std::mem::take(&mut copy.told) {
+            for (_, told) in std::mem::take(&mut copy.told) {
                 if let ToControl::Replication(ToReplication::Ran(ran)) = told {
                     applier.handle_ran(ran).expect("well formed");
                 }
@@ -237,12 +237,12 @@ fn a_script_that_needs_all_keys_does_not_meet_one_busy_key_after_the_other() {
     node.told.clear();
     let at_the_cut = node.contents();
     node.control(0, FromControl::Cut(Cut { id: 9, keep_log: true, snapshot: Some(format), exported: None }));
-    (0..6).for_each(|turn| node.turn(turn % 2, |_| ()));
+    (0..6).for_each(|turn| node.play(turn % 2, |_| ()));
     node.ask(0, &["EVAL", "for i = 1, 20 do redis.call('incr', 'k' .. i) end", "0"]);
     for core in (0..2).cycle().take(2000) {
         node.control(core, FromControl::SnapshotTaken { id: 9, bytes: 1 << 30 });
     }
-    (0..20).for_each(|turn| node.turn(turn % 2, |core| core.handle_timer()));
+    (0..20).for_each(|turn| node.play(turn % 2, |core| core.handle_timer()));
     assert!(node.ask(0, &["GET", "k1"]).ends_with("$1\r\n1\r\n"));
     let snapshot = parts(&mut node);
     // A list that is read in steps takes some 30 of them.
@@ -260,7 +260,7 @@ fn slots_that_are_lent_to_be_read_are_not_written_at_once() {
         let keys: Vec<String> = (0..1000).map(|i| format!("key:{i}")).collect();
         let value: String = (0..5_000).map(|_| char::from(33 + random.below(94) as u8)).collect();
         keys.iter().for_each(|key| drop(node.ask(0, &["SET", key, &value])));
-        node.settle();
+        node.tick_until_settled();
         node.told.clear();
         node.control(
             0,
@@ -292,7 +292,7 @@ fn assert_unharmed_by(event: impl Fn(&mut Node)) {
             (0..2_000).for_each(|i| drop(node.ask(0, &["SET", &format!("{{{}}}{i}", i % 40), db])));
             huge_lists(&mut node);
         }
-        node.settle();
+        node.tick_until_settled();
         node.told.clear();
         let at_the_cut = node.contents();
         node.control(

@@ -1,12 +1,21 @@
-//! A node without threads: its cores take turns until nothing is under way.
-#![allow(dead_code)] // each test uses a part of it
+//! A node without threads, for the tests of `node` and `transfer`.
+//!
+//! A test goes at its own pace: [`Node::turn`] and [`Node::deliver`] are one turn of one core, [`Node::step`] is one of each
+//! core, and [`Node::play`] is a turn with all that follows from it. Each turn takes a microsecond. What leaves the cores is
+//! kept in the fields of the node.
+#![allow(dead_code)] // each package uses a part of it
 
-use crate::following::Following;
+mod following;
+
 use commands::facts::NodeFacts;
 use commands::Now;
-use node::{ConnId, Core, FromControl, Message, Output, Setup, Shipped, ToAdmin, ToControl};
-use std::collections::VecDeque;
+use following::Following;
+use node::{ConnId, Core, FromControl, Message, Output, Sealed, Setup, Shipped, ToAdmin, ToControl};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+
+/// Database and key, with expiry and payload.
+pub type Contents = BTreeMap<(u16, Vec<u8>), (Option<u64>, Vec<u8>)>;
 
 /// The beginning of some replies, to be read by people.
 pub fn brief(replies: &[u8]) -> String {
@@ -34,29 +43,48 @@ impl config::Sources for NoFiles {
 /// The core of a client that is on its way to another.
 const MOVES: u8 = u8::MAX;
 
+/// What a core has sent to a client in one piece.
+pub struct Send {
+    pub conn: ConnId,
+    pub bytes: Vec<u8>,
+    /// Whether the shell has to tell of its end at once.
+    pub is_awaited: bool,
+}
+
 /// Several cores and their clients.
 pub struct Node {
     pub cores: Vec<Core>,
+    /// What the cores have told the control plane, each with its core.
+    pub told: Vec<(u8, ToControl)>,
+    /// What they have logged.
+    pub log: Vec<Sealed>,
+    /// What they have sent to clients, and [`Node::replies`] has not taken.
+    pub sends: Vec<Send>,
+    /// What they have asked of the shell, and the node does not answer.
+    pub outputs: Vec<Output>,
+    pub now_us: u64,
+    /// The cores that have not read all that clients have sent, one bit each.
+    pub unread: u64,
+    /// Whether clients read. Otherwise no send ends, and none is kept.
+    pub reads: bool,
+    /// How many bytes a client has sent, and how many it has taken, for a core that asks its socket.
+    pub moved: (u64, u64),
     /// `(from, to, message)`, in the order of sending.
     messages: VecDeque<(u8, u8, Message)>,
-    /// What the control plane was asked.
-    pub asked: VecDeque<(u8, ToControl)>,
-    replies: Vec<Vec<u8>>,
-    /// What was sent to clients, piece by piece.
-    pub pieces: Vec<(ConnId, Vec<u8>)>,
     /// The core of each client.
     clients: Vec<u8>,
     following: Following,
-    now_us: u64,
-    /// The cores that have not read all that clients have sent, one bit each.
-    pub unread: u64,
 }
 
 impl Node {
-    /// With two clients a core: client 0 is core 0's, client 1 core 1's, and so on, round and round.
-    pub fn new(cores: u8, routing: Option<Arc<cluster::RoutingMap>>) -> Node {
-        let mode = if routing.is_some() { "yes" } else { "no" };
-        Node::started_with(cores, routing, &["--cluster-enabled", mode])
+    /// A standalone node with two clients a core: client 0 is core 0's, client 1 core 1's, and so on, round and round.
+    pub fn new(cores: u8) -> Node {
+        Node::started_with(cores, None, &["--cluster-enabled", "no"])
+    }
+
+    /// As [`Node::new`], in a cluster.
+    pub fn in_cluster(cores: u8, routing: Arc<cluster::RoutingMap>) -> Node {
+        Node::started_with(cores, Some(routing), &["--cluster-enabled", "yes"])
     }
 
     /// As [`Node::new`], with the directives of a command line.
@@ -73,14 +101,17 @@ impl Node {
         };
         let mut node = Node {
             cores: (0..cores).map(core).collect(),
-            messages: VecDeque::new(),
-            asked: VecDeque::new(),
-            replies: vec![Vec::new(); 2 * usize::from(cores)],
-            pieces: Vec::new(),
-            clients: (0..2 * cores).map(|client| client % cores).collect(),
-            following: Following::new(cores),
+            told: Vec::new(),
+            log: Vec::new(),
+            sends: Vec::new(),
+            outputs: Vec::new(),
             now_us: 1_700_000_000_000_000,
             unread: 0,
+            reads: true,
+            moved: (0, 0),
+            messages: VecDeque::new(),
+            clients: (0..2 * cores).map(|client| client % cores).collect(),
+            following: Following::new(cores),
         };
         for client in 0..2 * cores {
             let address: Arc<str> = Arc::from("test:1");
@@ -115,13 +146,23 @@ impl Node {
 
     /// Sends a part of a command, or more, and lets every core take one turn.
     pub fn send_bytes(&mut self, client: u8, bytes: &[u8]) {
+        self.receive(client, bytes);
+        self.step();
+    }
+
+    /// One turn of a client's core, in which these bytes come.
+    pub fn receive(&mut self, client: u8, bytes: &[u8]) {
         // The kernel keeps what comes while no core receives.
         while self.core_of(client) == MOVES {
             self.step();
         }
-        let core = self.core_of(client);
-        self.turn(core, |core| core.handle_received(ConnId(client.into()), bytes));
-        self.step();
+        self.turn(self.core_of(client), |core| core.handle_received(ConnId(client.into()), bytes));
+    }
+
+    /// Returns what a client gets in the turn in which it sends this text.
+    pub fn exchange(&mut self, client: u8, text: &str) -> String {
+        self.receive(client, text.as_bytes());
+        self.text(client)
     }
 
     /// Sends commands of several clients of one core, which it gets in the same turn.
@@ -160,6 +201,57 @@ impl Node {
         busy || !self.messages.is_empty() || self.following.waited_for().is_some()
     }
 
+    /// A turn of a core with the next message for it. Returns whether there was one.
+    pub fn deliver(&mut self, core: u8) -> bool {
+        let Some(at) = self.messages.iter().position(|(_, to, _)| *to == core) else { return false };
+        let (from, _, message) = self.messages.remove(at).expect("just found");
+        self.turn(core, |core| core.handle_message(from, message));
+        true
+    }
+
+    /// Gives the cores their shares and messages until there are none. A core that gets nothing takes no turn.
+    pub fn deliver_all(&mut self) {
+        loop {
+            if let Some(core) = self.following.waited_for() {
+                self.whole_turn(core, |_| ());
+            } else if let Some((from, to, message)) = self.messages.pop_front() {
+                self.whole_turn(to, |core| core.handle_message(from, message));
+            } else {
+                break;
+            }
+        }
+    }
+
+    /// One turn of a core, and everything that follows from it.
+    pub fn play(&mut self, core: u8, input: impl FnOnce(&mut Core)) {
+        self.whole_turn(core, input);
+        self.deliver_all();
+    }
+
+    /// Plays something from the control plane to one core.
+    pub fn control(&mut self, core: u8, message: FromControl) {
+        self.play(core, |core| core.handle_control(message));
+    }
+
+    /// Plays a command, and returns what its client has got.
+    pub fn ask(&mut self, client: u8, words: &[&str]) -> String {
+        let mut request = Vec::new();
+        commands::write_command(&mut request, words);
+        self.play(self.core_of(client), |core| core.handle_received(ConnId(client.into()), &request));
+        self.text(client)
+    }
+
+    /// Plays ticks until nobody waits for anything.
+    pub fn tick_until_settled(&mut self) {
+        for _ in 0..100_000 {
+            if self.cores.iter().all(Core::is_settled) {
+                return;
+            }
+            (0..self.cores.len() as u8).for_each(|core| self.play(core, Core::handle_timer));
+        }
+        panic!("the node does not come to rest");
+    }
+
     /// Lets the cores work until there is nothing to do.
     pub fn settle(&mut self) {
         while self.step() {}
@@ -175,7 +267,7 @@ impl Node {
 
     /// Takes what MIGRATE has handed to the control plane: the core that has the key, and the connection.
     pub fn take_shipment(&mut self) -> (u8, ConnId) {
-        let sent = self.asked.drain(..).find_map(|(core, asked)| match asked {
+        let sent = self.told.drain(..).find_map(|(core, told)| match told {
             ToControl::Admin(ToAdmin::Ship(shipment)) => Some((core, shipment.conn)),
             _ => None,
         });
@@ -191,7 +283,13 @@ impl Node {
 
     /// What a client was answered since the last look.
     pub fn replies(&mut self, client: u8) -> Vec<u8> {
-        std::mem::take(&mut self.replies[usize::from(client)])
+        let sends = self.sends.extract_if(.., |send| send.conn == ConnId(client.into()));
+        sends.map(|send| send.bytes).collect::<Vec<_>>().concat()
+    }
+
+    /// As [`Node::replies`], as text.
+    pub fn text(&mut self, client: u8) -> String {
+        String::from_utf8_lossy(&self.replies(client)).into_owned()
     }
 
     /// Runs one command to its end.
@@ -211,7 +309,31 @@ impl Node {
         self.now_us += ms * 1000;
     }
 
-    fn turn(&mut self, number: u8, input: impl FnOnce(&mut Core)) -> bool {
+    /// What all keys hold, as DUMP writes it, with their expiry.
+    pub fn contents(&self) -> Contents {
+        let mut all = BTreeMap::new();
+        for core in &self.cores {
+            for db in 0..core.keyspace().setup().databases {
+                core.keyspace().scan(db, keyspace::Cursor::START, 0..slot::SLOTS, usize::MAX, |entry| {
+                    let mut payload = Vec::new();
+                    rdb::dump(commands::dump::value::to_write(entry.value()), &mut payload);
+                    all.insert((db, entry.key().to_vec()), (entry.expiry(), payload));
+                });
+            }
+        }
+        all
+    }
+
+    /// A turn in which the core runs all input of its clients, however long that is.
+    fn whole_turn(&mut self, core: u8, input: impl FnOnce(&mut Core)) {
+        self.turn(core, |core| {
+            input(core);
+            while core.run_runnable() {}
+        });
+    }
+
+    /// One turn of a core. Returns whether it has more to do.
+    pub fn turn(&mut self, number: u8, input: impl FnOnce(&mut Core)) -> bool {
         let core = &mut self.cores[usize::from(number)];
         self.now_us += 1;
         core.begin_turn(Now { unix_us: self.now_us });
@@ -225,11 +347,16 @@ impl Node {
         while let Some((to, message)) = core.poll_message() {
             self.messages.push_back((number, to, message));
         }
-        while let Some((conn, segments, _)) = core.poll_send() {
-            let piece: Vec<u8> = segments.iter().flatten().copied().collect();
-            self.replies[conn.0 as usize].extend_from_slice(&piece);
-            self.pieces.push((conn, piece));
-            core.handle_sent(conn, None);
+        self.log.extend(std::iter::from_fn(|| core.poll_sealed()));
+        while let Some((conn, segments, is_awaited)) = core.poll_send() {
+            if self.reads {
+                self.sends.push(Send {
+                    conn,
+                    bytes: segments.iter().collect::<Vec<_>>().concat(),
+                    is_awaited,
+                });
+                core.handle_sent(conn, Some(segments.into_parts().0));
+            }
         }
         while let Some(output) = core.poll_output() {
             match output {
@@ -242,13 +369,17 @@ impl Node {
                     self.clients[conn.0 as usize] = number;
                     core.handle_adopted(conn, newcomer.connection);
                 }
-                _ => continue,
+                Output::AskMoved(conn) => core.handle_moved(conn, self.moved.0, self.moved.1),
+                other => {
+                    self.outputs.push(other);
+                    continue;
+                }
             }
             more = true;
         }
         while let Some(message) = core.poll_control() {
             if !matches!(message, ToControl::Admin(ToAdmin::ChunkNeeded)) {
-                self.asked.push_back((number, message));
+                self.told.push((number, message));
             }
         }
         more
