@@ -17,7 +17,7 @@
 //! 4. Nothing can change `KEYS`: it stands only in `KEYS[1]` and `#KEYS`, and is not assigned to.
 //!
 //! In doubt a script is not confined, which costs time and changes no result. The engine checks each command of a confined script
-//! all the same, and refuses one that breaks rule 3.
+//! all the same, and refuses one that breaks rule 3. The fuzz target `confined` compares the verdict with what Lua does.
 
 mod tokens;
 

@@ -37,6 +37,7 @@ use commands::{
     Command, CommandError, Effects, Exec, Later, Now, Removal, ReplyMode, Run, Session, Table, Transaction,
 };
 use config::Config;
+pub use confined::is_confined;
 use keyspace::{Access, Expired, ExpiredKey, Keyspace, Pin, Place, Touch, View};
 pub use lend::LentCore;
 pub use quanta::Clock;

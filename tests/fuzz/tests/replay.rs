@@ -13,6 +13,8 @@ mod bus_packet;
 mod bus_secret;
 #[path = "../checks/config_file.rs"]
 mod config_file;
+#[path = "../checks/confined.rs"]
+mod confined;
 #[path = "../../../crates/rdb/tests/support/mod.rs"]
 mod dump_payload;
 #[path = "../checks/http_request.rs"]
@@ -96,4 +98,10 @@ fn journal() {
 #[test]
 fn script() {
     replay("script", scripts::check);
+}
+
+#[test]
+fn confined() {
+    replay("confined", |text| _ = confined::check(text));
+    assert_eq!(confined::check(include_bytes!("../seeds/confined/limiter")), Some(2), "it is run");
 }
