@@ -351,7 +351,7 @@ fuzz: compiler ## Run each fuzz target for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_TARGE
 	for target in $(FUZZ_TARGETS); do
 	    echo "==> $$target for $(FUZZ_SECONDS) seconds"
 	    mkdir -p "tests/fuzz/corpus/$$target"
-	    # Without a sanitizer it is four times faster, and there is little unsafe code to watch.
+	    # Without a sanitizer it is four times faster. The targets `script` and `confined` do reach unsafe code, and Lua.
 	    # Link-time optimisation would drop the symbols by which libFuzzer sees the coverage.
 	    RUSTC_BOOTSTRAP=1 CARGO_PROFILE_RELEASE_LTO=off \
 	        cargo fuzz run --fuzz-dir tests/fuzz --features fuzzer -s none "$$target" \
@@ -360,8 +360,8 @@ fuzz: compiler ## Run each fuzz target for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_TARGE
 
 # Miri runs what is pure: the keyspace's tables, records and memory, the rings between cores, and the buffers that the
 # kernel reads and writes, with a test in the kernel's place. It has no io_uring, no sockets and no C code: what is left
-# of `unsafe` are single system calls (crates/runtime: sys.rs, data/ring.rs, data/quiet.rs, doctor.rs, the executors) and the
-# hand-over to mimalloc (memory.rs).
+# of `unsafe` are the calls of Lua (crates/script) and of AWS-LC (crates/tls), the vector loops of crates/datatypes, single
+# system calls (crates/runtime) and the hand-over to mimalloc.
 .PHONY: miri
 miri: compiler ## Look for undefined behaviour in unsafe code; some minutes
 	@if ! cargo +nightly --version >/dev/null 2>&1; then
