@@ -23,7 +23,7 @@ use crate::Engine;
 use commands::error::Way;
 use commands::rights::permit;
 use commands::table::Flags;
-use commands::{Command, CommandError, Run, Session};
+use commands::{Command, CommandError, Row, Run, Session};
 use gates::Gate;
 use resp::Args;
 use slot::Slot;
@@ -153,7 +153,13 @@ impl Engine {
     }
 }
 
-impl Request<'_> {
+impl<'a> Request<'a> {
+    /// Returns the request of a command that is to run for its client.
+    #[inline(always)]
+    pub fn of_client((index, row): Row, args: Args<'a>, slot: Option<Slot>, keys: KeysAre) -> Request<'a> {
+        Request { row, index, args, slot, caller: Caller::Client, keys }
+    }
+
     /// Returns the gates that count for the command, in the order in which they are asked.
     #[rustfmt::skip]
     fn gates(&self, session: &Session) -> &'static [Gate] {

@@ -2,7 +2,7 @@
 //!
 //! All slots that its commands need are here, and so are those of the watched keys.
 
-use super::{after_command, begin_command, Caller, Engine, Found, How, KeysAre, Request, Shut};
+use super::{after_command, begin_command, Engine, Found, How, KeysAre, Request, Shut};
 use commands::{ReplyMode, Session};
 use resp::{Args, Reply};
 
@@ -43,15 +43,8 @@ impl Engine {
                 slot = slot.or(found.slot());
                 // ACL LOG shows the client at EXEC, whichever command has run before.
                 session.last_command = index;
-                let (index, row) = found.row.expect("it was queued");
-                let request = Request {
-                    row,
-                    index,
-                    args,
-                    slot: found.slot(),
-                    caller: Caller::Client,
-                    keys: KeysAre::Here,
-                };
+                let queued = found.row.expect("it was queued");
+                let request = Request::of_client(queued, args, found.slot(), KeysAre::Here);
                 // The client may have lost a right since it queued the command.
                 if let Err(Shut::Refused(error)) = self.admit(session, request) {
                     self.refuse(session, reply, found.row, &error);

@@ -15,12 +15,11 @@ impl Engine {
     /// first key.
     #[inline(always)]
     pub fn serves(&self, row: &Command, args: Args<'_>, slot: Slot) -> bool {
-        self.served.as_ref().is_none_or(|served| {
-            served.contains(slot) && (row.has_always_one_key() || row.is_single_key(args))
-        })
+        self.served.is_none() || self.is_stable(slot) && (row.has_always_one_key() || row.is_single_key(args))
     }
 
     /// Whether a slot is this node's and stays so, as far as is known. Without a cluster, each is.
+    #[inline(always)]
     pub fn is_stable(&self, slot: Slot) -> bool {
         self.served.as_ref().is_none_or(|served| served.contains(slot))
     }

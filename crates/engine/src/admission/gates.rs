@@ -245,9 +245,7 @@ impl Engine {
             Gate::AllQueued if session.transaction.as_ref().is_some_and(|queued| queued.has_failed) => {
                 CommandError::exec_aborted()
             }
-            Gate::InScript | Gate::ReadOnlyScript | Gate::ScriptLog | Gate::ScriptSlot => {
-                return Ok(self.meet_in_script(gate, request)?)
-            }
+            _ if Gate::OF_SCRIPTS.contains(&gate) => return Ok(self.meet_in_script(gate, request)?),
             _ => return Ok(()),
         };
         Err(error.into())

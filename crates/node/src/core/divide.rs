@@ -29,7 +29,7 @@ use crate::wait::{Event, Queue};
 use commands::joined::join;
 use commands::table::Joined;
 use commands::{Command, ReplyMode, Row, Session};
-use engine::{Caller, KeysAre, Request};
+use engine::{KeysAre, Request};
 use order::{Order, Stamp};
 use resp::{Args, Mark, OwnedBatch, Reply};
 use slot::Slot;
@@ -163,14 +163,7 @@ impl Core {
                     || is_single && self.may_divide_script(session, (index, row), args, &mut last_script))
                 && (is_single || row.joined.is_some() && row.has_whole_groups(args))
                 && (self.engine.serves(row, args, slot) || self.may_divide_in_cluster(row, args, slot));
-            let request = Request {
-                row,
-                index,
-                args,
-                slot: Some(slot),
-                caller: Caller::Client,
-                keys: KeysAre::NotSought,
-            };
+            let request = Request::of_client((index, row), args, Some(slot), KeysAre::NotSought);
             let waits_here = || {
                 let plan = self.look_closely(session, args, found);
                 !matches!(plan, Plan::Run | Plan::Detour(Detour::Travel(_) | Detour::Lock))

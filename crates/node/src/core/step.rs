@@ -11,7 +11,7 @@ use crate::message::{Batch, Work};
 use crate::plan::{Detour, Plan, Planner};
 use commands::table::Trait;
 use commands::{Command, CommandError, Later, Run, Session, Transaction};
-use engine::{after_command, begin_command, Caller, Found, How, KeysAre, Request};
+use engine::{after_command, begin_command, Found, How, KeysAre, Request};
 use resp::{Args, Reply};
 use slot::Slot;
 
@@ -50,14 +50,7 @@ impl Core {
                 if is_calm && session.transaction.is_none() && self.runs_here(row, args, found) =>
             {
                 debug_assert!(self.is_calm());
-                let request = Request {
-                    row,
-                    index,
-                    args,
-                    slot: found.slot(),
-                    caller: Caller::Client,
-                    keys: KeysAre::Here,
-                };
+                let request = Request::of_client((index, row), args, found.slot(), KeysAre::Here);
                 Plan::Run.if_admitted(&self.engine, session, request)
             }
             _ => self.plan_slowly(session, args, found),
