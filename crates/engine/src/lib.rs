@@ -556,7 +556,7 @@ impl Engine {
             commands::rights::log_denial(error, session, &self.facts.node, &self.config, self.now);
         }
         let arity = || match error {
-            CommandError::WrongArity(name) => Table::standard().rows().position(|row| row.name == *name),
+            CommandError::WrongArity(name) => Table::standard().find_full_name(name.as_bytes()),
             _ => None,
         };
         // EXEC finds these errors itself in Redis, so they count as calls that have failed.
@@ -566,7 +566,7 @@ impl Engine {
         };
         if let Some((index, _)) = row.filter(has_run) {
             self.count_call(index, false);
-        } else if let Some(index) = row.map(|(index, _)| index).or_else(|| Some(arity()? as u16)) {
+        } else if let Some((index, _)) = row.or_else(arity) {
             self.counters(index).rejected += 1;
         }
         session.spent_ns = 0;

@@ -72,13 +72,9 @@ fn info(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
 
 /// Returns the command of this name, or the subcommand if the name is `container|sub`.
 fn named(cx: &Exec<'_>, name: &[u8]) -> Option<&'static Command> {
-    let mut parts = name.splitn(2, |&byte| byte == b'|');
-    let found = find_as_client(cx.config, parts.next()?)?;
-    let found = match parts.next() {
-        None => Some(found),
-        Some(sub) => Table::standard().find_sub(found, sub),
-    };
-    found.map(|(_, command)| command)
+    let (first, sub) = name.split_at(name.iter().position(|&byte| byte == b'|').unwrap_or(name.len()));
+    let (_, command) = find_as_client(cx.config, first)?;
+    Table::standard().find_full_name(&[command.name.as_bytes(), sub].concat()).map(|(_, command)| command)
 }
 
 /// Returns the command that a client calls by this name.

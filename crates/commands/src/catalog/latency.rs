@@ -127,17 +127,8 @@ fn write_histograms(_: &mut Exec<'_>, args: Args<'_>, gathered: Gathered, reply:
 
 /// Returns the rows of a command and of its subcommands, or that of a subcommand (`client|id`).
 fn rows_named(name: &[u8]) -> Vec<u16> {
-    let table = Table::standard();
-    match name.iter().position(|&byte| byte == b'|') {
-        Some(at) => {
-            let container = table.find_name(&name[..at]);
-            let sub = container.and_then(|container| table.find_sub(container, &name[at + 1..]));
-            sub.into_iter().map(|(row, _)| row).collect()
-        }
-        None => table
-            .find_name(name)
-            .map_or(Vec::new(), |(row, command)| (row..=row + command.subcommands.len() as u16).collect()),
-    }
+    let found = Table::standard().find_full_name(name);
+    found.map_or(Vec::new(), |(row, command)| (row..=row + command.subcommands.len() as u16).collect())
 }
 
 /// Writes how many calls took up to so many microseconds, for limits of which each is twice the one before. Limits that no

@@ -115,6 +115,13 @@ impl Table {
         self.probe(name).map(|(found, command)| (found.index, command))
     }
 
+    /// Returns the command of this name, or the subcommand if the name is `container|sub`.
+    pub fn find_full_name(&self, name: &[u8]) -> Option<Row> {
+        let mut parts = name.splitn(2, |&byte| byte == b'|');
+        let command = self.find_name(parts.next()?)?;
+        parts.next().map_or(Some(command), |sub| self.find_sub(command, sub))
+    }
+
     #[inline]
     fn probe(&self, name: &[u8]) -> Option<(&Name, &'static Command)> {
         let packed = pack(name);
