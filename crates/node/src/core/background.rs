@@ -290,7 +290,7 @@ impl Core {
 
     /// Brings the counters that are computed on demand up to date, for INFO.
     pub(super) fn refresh_totals(&mut self) {
-        self.measure_clients();
+        self.measure_clients(false);
         self.engine.measure_scripts();
         let (used, buffers) = (self.used_memory(), self.client_memory().total as u64);
         let totals = &mut self.engine.facts.totals;

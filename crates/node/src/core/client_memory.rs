@@ -27,8 +27,6 @@ pub(super) struct ClientLimit {
     elsewhere: ClientMemory,
     /// Bytes of the clients here that do not count for `maxmemory`.
     pub excused: i64,
-    /// Whether another core has to close a client.
-    pub needs_others: bool,
     /// Whether there is a `maxmemory`, and replies may wait for the AOF or for sync commit.
     may_be_held: bool,
 }
@@ -71,18 +69,18 @@ impl Core {
     pub(super) fn judge_clients(&mut self) {
         let may_wait = self.engine.config.appendonly() || self.engine.facts.replication.sync.periods.leads();
         self.clients.may_be_held = may_wait && self.has_memory_limit();
-        if self.clients.may_be_held {
-            self.connections.values_mut().for_each(|connection| connection.judge_buffers());
-        }
         if self.has_memory_limit() || self.has_client_limit() {
-            self.measure_clients();
+            self.measure_clients(self.clients.may_be_held);
         }
     }
 
-    /// Adds up what the clients of this core take.
-    pub(super) fn measure_clients(&mut self) {
+    /// Adds up what the clients of this core take. With `judges`, a tick has told whether their replies are held.
+    pub(super) fn measure_clients(&mut self, judges: bool) {
         (self.clients.here, self.clients.excused) = Default::default();
         for connection in self.connections.values_mut() {
+            if judges {
+                connection.judge_buffers();
+            }
             (connection.counted, connection.excused) = (0, 0);
             let buffers = connection.buffers();
             connection.stall.review(buffers, connection.last_us, self.engine.now.unix_us);
@@ -125,6 +123,6 @@ impl Core {
         }
         self.clients.here.greediest = greediest.last().map_or(0, |(bytes, _)| *bytes);
         // Another core has a greedier client.
-        self.clients.needs_others |= excess > 0 && self.clients.elsewhere.greediest > 0;
+        self.fullness.needs_others |= excess > 0 && self.clients.elsewhere.greediest > 0;
     }
 }

@@ -89,8 +89,8 @@ pub(super) struct Fullness {
     is_heard: bool,
     /// Whether eviction goes on in the next turn.
     pub is_evicting: bool,
-    /// Whether other cores have to evict keys, because this one has none that may go.
-    needs_others: bool,
+    /// Whether other cores have to evict keys or clients, because this one has none that may go.
+    pub needs_others: bool,
 }
 
 /// Returns for how many steps eviction may go on in a turn: its time grows with the tenacity as in Redis.
@@ -205,12 +205,7 @@ impl Core {
 
     /// Returns whether the other cores have to be woken, so that they evict keys or clients of theirs.
     pub fn take_need_of_others(&mut self) -> bool {
-        std::mem::take(&mut self.fullness.needs_others) | std::mem::take(&mut self.clients.needs_others)
-    }
-
-    /// Returns what [`Core::take_need_of_others`] would.
-    pub(super) fn needs_others(&self) -> bool {
-        self.fullness.needs_others || self.clients.needs_others
+        std::mem::take(&mut self.fullness.needs_others)
     }
 
     /// Returns for how many bytes the next turn would evict keys at most.

@@ -187,7 +187,7 @@ impl Core {
     pub fn needs_own_turn(&self) -> bool {
         let sends = !self.replying.is_empty() || !self.outputs.is_empty() || self.has_pushes();
         let goes_on = self.is_due_in_order() || !self.runnable.is_empty() || self.helped.has_more;
-        !is_planted(Bug::SleepsOnWork) && (sends || goes_on || self.needs_others())
+        !is_planted(Bug::SleepsOnWork) && (sends || goes_on || self.fullness.needs_others)
             || !is_planted(Bug::SleepsOnSend) && self.helped.has_delivered
     }
 }
