@@ -15,7 +15,7 @@
 //! command makes, if it has a full list of bigger ones.
 
 use crate::cursor::{Cursor, PREFIX_BITS};
-use crate::keyspace::Keyspace;
+use crate::keyspace::{follow_swap, Keyspace};
 use crate::place::{hash, Place};
 use crate::record::Record;
 use crate::value::ValueType;
@@ -88,13 +88,7 @@ impl Biggest {
 
     /// Two databases have exchanged their contents.
     pub fn swap(&mut self, a: u16, b: u16) {
-        for key in &mut self.keys {
-            key.db = match key.db {
-                db if db == a => b,
-                db if db == b => a,
-                db => db,
-            };
-        }
+        self.keys.iter_mut().for_each(|key| follow_swap(&mut key.db, a, b));
         self.keys.sort_unstable_by_key(Listed::order);
     }
 

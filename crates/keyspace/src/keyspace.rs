@@ -1000,6 +1000,15 @@ impl Keyspace {
     }
 }
 
+/// Makes the number of a database follow its contents when the databases `a` and `b` are exchanged.
+pub fn follow_swap(db: &mut u16, a: u16, b: u16) {
+    if *db == a {
+        *db = b;
+    } else if *db == b {
+        *db = a;
+    }
+}
+
 /// Returns the capacity for a growing value: twice its length, but only an eighth more once it is large, because
 /// reserved memory counts as used.
 fn with_room(len: usize) -> usize {

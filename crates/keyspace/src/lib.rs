@@ -44,7 +44,9 @@ pub use edit::{Edit, Stored, WrongType};
 pub use entry::Entry;
 pub use evict::{Demand, Evicted, Victims, Worth};
 pub use expire::{ExpiryPlace, Gone};
-pub use keyspace::{Chunk, ExpiredKey, FreeChain, Keyspace, Mark, MemoryUse, Moves, Setup, Stats, Touched};
+pub use keyspace::{
+    follow_swap, Chunk, ExpiredKey, FreeChain, Keyspace, Mark, MemoryUse, Moves, Setup, Stats, Touched,
+};
 pub use lend::{LentKeys, LentSlot};
 pub use memory::NodeMemory;
 pub use notes::{Note, Noted};

@@ -10,6 +10,7 @@
 //!    passes over the expired fields of a pinned hash.
 //! 2. Only boxed values are pinned. Other values are small and are read at once.
 
+use crate::keyspace::follow_swap;
 use crate::place::Place;
 use crate::record::Record;
 use crate::value::{OwnedValue, ValueRef};
@@ -104,13 +105,7 @@ impl Pins {
 
     /// Follows the exchange of two databases.
     pub fn swap(&mut self, a: u16, b: u16) {
-        for entry in &mut self.entries {
-            entry.db = match entry.db {
-                db if db == a => b,
-                db if db == b => a,
-                db => db,
-            };
-        }
+        self.entries.iter_mut().for_each(|entry| follow_swap(&mut entry.db, a, b));
     }
 
     /// Returns the pins of a slot that goes to another core, and forgets them.

@@ -221,13 +221,8 @@ impl Busy {
 
     /// Two databases are exchanged: held keys go with their values. Nobody may wait.
     pub fn swap(&mut self, a: u16, b: u16) {
-        let exchange = |db: &mut u16| match *db {
-            db_a if db_a == a => *db = b,
-            db_b if db_b == b => *db = a,
-            _ => {}
-        };
-        self.keys.values_mut().flatten().for_each(|(db, _)| exchange(db));
-        self.holds.values_mut().for_each(|(db, _)| exchange(db));
+        self.keys.values_mut().flatten().for_each(|(db, _)| keyspace::follow_swap(db, a, b));
+        self.holds.values_mut().for_each(|(db, _)| keyspace::follow_swap(db, a, b));
     }
 }
 
