@@ -6,7 +6,7 @@
 //!            --its command needs other cores--> trial: the tickets behind it wait until it has been tried
 //! ```
 //!
-//! Not here: the queues of tickets (`waiters.rs`); running the commands (`core/blocked.rs`). Pure: no messages.
+//! Not here: the queues of tickets (`waiters.rs`); running the commands (`core/clients/blocked.rs`). Pure: no messages.
 
 use crate::message::{ConnId, KeyWait};
 use crate::waiters::{WaitId, WaitedKey};

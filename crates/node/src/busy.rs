@@ -10,7 +10,7 @@
 //!
 //! 1. A key may be held several times; its writers wait for the last release.
 //! 2. A hold is on a name, not on a value: the key may expire or be flushed meanwhile, and writers still wait.
-//! 3. A command that waits here holds no lock (`core/lease.rs` sees to it), so that holders never wait for waiters.
+//! 3. A command that waits here holds no lock (`core/cross_core/lease.rs` sees to it), so that holders never wait for waiters.
 //!
 //! Nearly always no key is busy, and then this costs one comparison a write.
 //! Not here: reading (`core/jobs.rs`). Pure: no time, no messages.

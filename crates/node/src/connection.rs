@@ -11,7 +11,7 @@
 //! 2. At most one send is in flight (`in_flight > 0`); replies gather in `out` meanwhile.
 //! 3. While a batch is out, nothing of the connection is executed here: order (rule R8).
 
-use crate::core::relocate::Pull;
+use crate::core::clients::relocate::Pull;
 use crate::message::{Batch, ConnId};
 use crate::pushes::Unsent;
 use crate::stall::Stall;

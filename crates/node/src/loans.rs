@@ -5,7 +5,7 @@
 //!         '---> follows a loan that is under way and has all its slots --> gathered when that loan ends
 //! ```
 //!
-//! Not here: lending and running (`core/lease.rs`). Pure: no time, no messages.
+//! Not here: lending and running (`core/cross_core/lease.rs`). Pure: no time, no messages.
 
 use crate::locks::Delayed;
 use crate::message::{Batch, Lent};

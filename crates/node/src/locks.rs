@@ -11,7 +11,7 @@
 //! 2. Commands that need only free slots of this core pass without a lock: they run to completion.
 //! 3. A lock covers the slot in all databases.
 //!
-//! Not here: what holders do (`core/lease.rs`, `core/tour.rs`). Pure: no time, no messages.
+//! Not here: what holders do (`core/cross_core/lease.rs`, `core/cross_core/tour.rs`). Pure: no time, no messages.
 
 use crate::message::Batch;
 use crate::share::Closing;

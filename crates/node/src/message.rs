@@ -5,10 +5,10 @@
 //! message is a few words.
 
 use crate::control::HeldBy;
-use crate::core::alone::Running;
+use crate::core::clients::relocate::{Newcomer, Trip};
+use crate::core::cross_core::alone::Running;
 use crate::core::migrate::Moving;
-use crate::core::own_keys::OwnKey;
-use crate::core::relocate::{Newcomer, Trip};
+use crate::core::replication::own_keys::OwnKey;
 use crate::share::Commands;
 use crate::waiters::{Ticket, WaitId, WaitedKey};
 use commands::later::{Dumping, Restored, Restoring};

@@ -5,7 +5,7 @@
 //!            --others, too--> waiting --end of the turn--> a post: an entry --^
 //! ```
 //!
-//! Not here: giving them to connections (`core/pushes.rs`). Pure: no time, no messages.
+//! Not here: giving them to connections (`core/clients/pushes.rs`). Pure: no time, no messages.
 
 use crate::connection::Connection;
 use crate::core::Core;

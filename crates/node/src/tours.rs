@@ -4,7 +4,7 @@
 //!     all keys of the node:   not wanted --> asked for --> here, for some batches in a row --> not wanted
 //! ```
 //!
-//! Not here: visits (`core/tour.rs`), and what runs with all keys (`core/alone.rs`). Pure: no messages.
+//! Not here: visits (`core/cross_core/tour.rs`), and what runs with all keys (`core/cross_core/alone.rs`). Pure: no messages.
 
 use crate::message::{Closed, Cut, Tour};
 use engine::{Begun, LentCore, Stopwatch};

@@ -11,7 +11,7 @@
 //!    a core that claims it learns so at the client's own core.
 //! 3. Tickets of a client are found by its connection and the number of its wait, never by place.
 //!
-//! Not here: claiming and serving (`core/blocked.rs`). Pure: no time, no messages.
+//! Not here: claiming and serving (`core/clients/blocked.rs`). Pure: no time, no messages.
 
 use crate::message::ConnId;
 use keyspace::ValueType;

@@ -12,60 +12,38 @@
 //!     seal(number)              rule R1: after this, and not before,
 //!     poll_message, poll_output, poll_control   what leaves
 //!
-//! | files | what they do |
-//! |---|---|
-//! | `input.rs`, `back_pressure.rs`, `half_closed.rs`, `relocate.rs`, `clients.rs`, `access.rs` | connections, from bytes to commands |
-//! | `step.rs`, `wait.rs` | one command, from its plan to the engine; batches that cannot go on |
-//! | `travel.rs`, `divide.rs`, `order.rs` | commands for other cores (R8), and the node's order |
-//! | `helped.rs` | turns that another thread takes while the core sleeps (R15) |
-//! | `lease.rs`, `tour.rs`, `alone.rs` | commands that need slots of several cores (R5), every core (R4) or all keys |
-//! | `blocked.rs`, `pushes.rs`, `hearing.rs` | clients that wait for keys (R7), and Pub/Sub (R14) |
-//! | `jobs.rs`, `migrate.rs`, `huge.rs`, `scripts.rs` | commands that take many turns (R13) |
-//! | `roles.rs`, `write_pause.rs`, `errand.rs`, `loading.rs`, `hand_over.rs`, `own_keys.rs` | what replication asks for |
-//! | `lost_slots.rs` | keys of slots that another node has taken over |
-//! | `inquiry.rs` | what the admin port asks |
-//! | `background.rs`, `missed.rs`, `evict.rs`, `waste.rs`, `client_memory.rs` | expiry, eviction, defragmentation, timeouts |
+//! | folder | files | what they do |
+//! |---|---|---|
+//! | | `step.rs`, `wait.rs` | one command, from its plan to the engine; batches that cannot go on |
+//! | | `jobs.rs`, `migrate.rs`, `huge.rs`, `scripts.rs` | commands that take many turns (R13) |
+//! | `clients` | `input.rs`, `back_pressure.rs`, `half_closed.rs`, `relocate.rs`, `listing.rs`, `access.rs` | connections, from bytes to commands |
+//! | | `blocked.rs`, `pushes.rs`, `hearing.rs` | clients that wait for keys (R7), and Pub/Sub (R14) |
+//! | | `inquiry.rs` | what the admin port asks |
+//! | `cross_core` | `travel.rs`, `divide.rs`, `order.rs` | commands for other cores (R8), and the node's order |
+//! | | `helped.rs` | turns that another thread takes while the core sleeps (R15) |
+//! | | `lease.rs`, `tour.rs`, `alone.rs` | commands that need slots of several cores (R5), every core (R4) or all keys |
+//! | `replication` | `roles.rs`, `write_pause.rs`, `promotion.rs`, `errand.rs`, `loading.rs`, `hand_over.rs`, `own_keys.rs` | what replication asks for |
+//! | | `lost_slots.rs` | keys of slots that another node has taken over |
+//! | `memory` | `background.rs`, `missed.rs`, `evict.rs`, `waste.rs`, `client_memory.rs` | expiry, eviction, defragmentation, timeouts |
 //!
 //! 1. Nothing leaves the core but by the `poll_*` methods, and those give nothing before `seal`.
 //! 2. After a lock is released, everybody it made ready runs before any other command of this core.
 
-mod access;
-pub(crate) mod alone;
-mod back_pressure;
-mod background;
-mod blocked;
-mod client_memory;
-mod clients;
-mod divide;
-mod errand;
-mod evict;
-mod half_closed;
-mod hand_over;
-mod hearing;
-mod helped;
+pub(crate) mod clients;
+pub(crate) mod cross_core;
 mod huge;
-mod input;
-mod inquiry;
 mod jobs;
-mod lease;
-mod loading;
-mod lost_slots;
+mod memory;
 pub(crate) mod migrate;
-mod missed;
-mod order;
-pub(crate) mod own_keys;
-mod promotion;
-mod pushes;
-pub(crate) mod relocate;
-mod roles;
+pub(crate) mod replication;
 mod scripts;
 mod step;
-mod tour;
-mod travel;
 mod wait;
-mod waste;
-mod write_pause;
 
+use self::clients::{back_pressure, hearing, input, inquiry, relocate};
+use self::cross_core::{divide, helped, order};
+use self::memory::{background, client_memory, evict, waste};
+use self::replication::{errand, loading, roles};
 use crate::blocked::Blocked;
 use crate::busy::Busy;
 use crate::connection::Connection;
@@ -80,6 +58,7 @@ use crate::spare::SpareBuffers;
 use crate::tours::Tours;
 use crate::wait::{Event, Parked, Queue};
 use crate::waiters::Waiters;
+use ::replication::log::Sealed;
 pub use background::TICK_MS;
 pub use client_memory::ClientMemory;
 use commands::facts::{CoreFacts, NodeFacts, PrimaryFacts, ReplicationFacts};
@@ -96,7 +75,6 @@ use keyspace::Keyspace;
 pub use loading::{KeysHere, LoadError, LoadFormat, LoadPart, LoadState, Loaded, MAX_STRING};
 pub use migrate::{Shipment, Shipped};
 pub use relocate::Newcomer;
-use replication::log::Sealed;
 use resp::Segments;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;

@@ -13,8 +13,8 @@
 //! 3. A script that calls INFO or the like waits for a tour. That tour locks nothing, so it waits for nobody.
 //! 4. A script that calls CLUSTER INFO or the like waits for the cluster's thread, whose reply waits for no core.
 
-use super::alone::Running;
-use super::errand::Errand;
+use super::cross_core::alone::Running;
+use super::replication::errand::Errand;
 use super::{table, Core};
 use crate::control::ControlRequest;
 use crate::locks::Holder;

@@ -1,0 +1,83 @@
+//! Clients that have closed their sending side and may still read, as `cat commands | nc host port` does.
+//!
+//! ```text
+//!     end of what the client sends --> all that was received runs --> all replies leave --> the connection is closed
+//!         |-- a command waits for a key or for replicas: closed as soon as the replies before it are out
+//!         '-- the client takes no replies for ten seconds (`back_pressure.rs`), or is above a limit: closed
+//! ```
+//!
+//! A client that has gone altogether looks the same until the first reply to it fails. Then `Core::handle_closed` is called.
+
+use crate::connection::{Connection, Whereabouts};
+use crate::core::replication::hand_over::{end_of_wait, is_blocked};
+use crate::core::{Core, LINGERING};
+use crate::message::ConnId;
+use crate::output::Output;
+
+impl Core {
+    /// The client sends nothing more. What was received is executed and answered before the connection is closed.
+    pub fn handle_half_closed(&mut self, conn: ConnId) {
+        let Some(mut connection) = self.connections.remove(&conn) else { return };
+        connection.half_closed = true;
+        // Older facts about the client's reading do not count: its ten seconds begin with the next look.
+        connection.moved = None;
+        if connection.big.take().is_some() {
+            // The rest of this value never comes.
+            connection.input.take();
+        }
+        self.put_back(connection);
+    }
+
+    /// Decides how a half-closed connection goes on whenever something has happened on it.
+    #[cold]
+    pub(crate) fn advance_half_closed(&mut self, connection: &mut Connection) {
+        if connection.gone {
+            return;
+        }
+        let is_blocked = is_blocked(connection);
+        if let (true, Whereabouts::Waiting(batch)) = (is_blocked, &mut connection.whereabouts) {
+            // Replies to the commands before the one that waits.
+            connection.out.append(batch.reply.take_segments());
+            connection.session.shown.add(batch.session.shown);
+            self.note_replies(connection);
+        }
+        self.stay(connection);
+        let is_answered = connection.output_bytes() == 0;
+        if connection.leaves || is_answered && is_blocked {
+            // Redis closes at once, and what stands behind the command that waits is not run.
+            connection.gone = true;
+            self.outputs.push_back(Output::Close(connection.id));
+        } else if !is_answered {
+            self.hold_back(connection);
+        } else if connection.is_ready() && !connection.runnable {
+            // The rest of the input is no whole command.
+            connection.close_after_replies = true;
+        }
+    }
+
+    /// Keeps account of connections whose client is gone, or may be, and that have commands left to run. New clients wait
+    /// while there are too many.
+    #[cold]
+    pub(crate) fn count_lingering(&mut self, connection: &mut Connection) {
+        if connection.gone {
+            self.control.extend(end_of_wait(connection, false));
+        }
+        // A half-closed client with unsent replies may only be a slow reader, and holds nobody up.
+        let lingers = connection.gone || connection.output_bytes() == 0;
+        let lingered = std::mem::replace(&mut connection.lingers, lingers);
+        self.lingering = self.lingering + usize::from(lingers) - usize::from(lingered);
+        if self.lingering > LINGERING && !self.accept_paused {
+            self.accept_paused = true;
+            self.outputs.push_back(Output::PauseAccept);
+        }
+        self.accept_again();
+    }
+
+    /// Takes new connections again once few enough linger.
+    pub(crate) fn accept_again(&mut self) {
+        if self.accept_paused && self.lingering <= LINGERING / 2 {
+            self.accept_paused = false;
+            self.outputs.push_back(Output::ResumeAccept);
+        }
+    }
+}

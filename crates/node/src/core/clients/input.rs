@@ -1,0 +1,432 @@
+//! From received bytes to commands, and the pace at which one connection may go.
+//!
+//! A chunk of commands is parsed, all are looked up, then the places of all keys are prefetched, then
+//! all run: independent misses of the cache overlap.
+//!
+//!     bytes -> parse up to CHUNK -> look up, hash, prefetch tables -> prefetch entries, records, members -> run
+//!                                                              first that cannot run here: the rest departs
+//!
+//! 1. A connection runs at most COMMANDS_A_TURN commands a turn, and none after ARGS_A_TURN; what is left makes it
+//!    runnable. However much of it one turn has received, the others wait for one share.
+//! 2. No command of a connection runs while the replies that it has not taken fill the room for them.
+//! 3. Receiving stops when the commands that may not run fill the room for these. `back_pressure.rs` makes more of both where a
+//!    client would wait for ever.
+
+use crate::connection::{BigValue, Connection, Share, INPUT_KEPT};
+use crate::core::step::Step;
+use crate::core::{table, Core};
+use crate::message::ConnId;
+use crate::output::Output;
+use cluster::LogLevel;
+use engine::{Found, How};
+use keyspace::{are_equal, Key};
+use resp::{ProtocolError, State};
+use std::ops::Range;
+use std::sync::Arc;
+
+/// Commands parsed, prefetched and run together.
+const CHUNK: usize = 32;
+/// Commands parsed together where there are several cores: a whole pipeline is divided at once.
+const DIVIDED: usize = 128;
+/// Commands that one connection runs before others have their turn.
+const COMMANDS_A_TURN: usize = 256;
+/// Words of them, about: what a command that brings many elements costs, each by each. So many take up to two
+/// milliseconds where they go to a huge sorted set, and a client that comes meanwhile may wait for two turns. A pipeline of 16
+/// MSETs of ten keys still has its replies in one piece.
+const ARGS_A_TURN: usize = 512;
+/// Buffers above this size are let go in steps: one of them takes the kernel a millisecond.
+const LARGE_BUFFER: usize = 8 * 1024 * 1024;
+
+/// The line in the log about a client that `client-query-buffer-limit` has closed.
+const QUERY_TOO_LONG: &str = "Closing client that reached max query buffer length";
+
+/// Kept from turn to turn, so that parsing allocates nothing.
+#[derive(Default)]
+pub(crate) struct Scratch {
+    pub batch: resp::Batch,
+    /// Of each command of the batch.
+    pub found: Vec<Found>,
+    /// The commands whose first key is another than that of the command before.
+    pub runs: Vec<usize>,
+}
+
+impl Core {
+    /// Bytes were received.
+    pub fn handle_received(&mut self, conn: ConnId, bytes: &[u8]) {
+        self.engine.facts.totals.net_input += bytes.len() as u64;
+        self.engine.facts.totals.reads += 1;
+        let Some(mut connection) = self.connections.remove(&conn) else {
+            return self.receive_for_leaving(conn, bytes);
+        };
+        connection.last_us = self.engine.now.unix_us;
+        if connection.gone || connection.close_after_replies {
+            self.put_back(connection);
+            return;
+        }
+        let bytes = self.fill_big(&mut connection, bytes);
+        if connection.input.is_empty() && self.may_run(&connection) && connection.big.is_none() {
+            let kept = self.execute_input(&mut connection, bytes);
+            connection.input.push(&bytes[kept]);
+        } else {
+            connection.input.push(bytes);
+            self.advance(&mut connection);
+        }
+        self.put_back(connection);
+        self.run_ready();
+    }
+
+    /// The buffer asked for by [`Output::ReceiveBig`] is full.
+    pub fn handle_big_received(&mut self, conn: ConnId, buffer: Vec<u8>) {
+        let Some(mut connection) = self.connections.remove(&conn) else { return };
+        connection.last_us = self.engine.now.unix_us;
+        if let Some(big) = connection.big.take() {
+            self.engine.facts.totals.net_input += big.whole as u64;
+            connection.partial.big_received(buffer);
+            self.advance(&mut connection);
+        }
+        self.put_back(connection);
+        self.run_ready();
+    }
+
+    /// Runs what the connection's input holds, as far as it may.
+    pub(crate) fn advance(&mut self, connection: &mut Connection) {
+        if !self.may_run(connection) || connection.big.is_some() {
+            return;
+        }
+        let mut input = std::mem::take(&mut connection.input);
+        let kept = self.execute_input(connection, input.as_slice());
+        let done_with = input.keep(kept);
+        connection.input = input;
+        self.let_go(done_with);
+    }
+
+    fn may_run(&self, connection: &Connection) -> bool {
+        connection.is_ready()
+            && !connection.close_after_replies
+            && (connection.gone || connection.output_bytes() < connection.replies_room)
+    }
+
+    /// Runs commands of `bytes`, which begins at a command's start. The part of it to be kept.
+    fn execute_input(&mut self, connection: &mut Connection, bytes: &[u8]) -> Range<usize> {
+        if connection.session.gets_pushes() {
+            // Its commands may show what has changed since.
+            self.push_behind_reply(connection);
+            self.push_unsent(connection);
+        }
+        let mut limits = self.engine.settings.limits.clone();
+        let mut scratch = std::mem::take(&mut self.scratch);
+        if connection.out.is_empty() {
+            connection.out.reuse(self.spare.take(connection.last_sent));
+        }
+        let mut done = 0;
+        let mut end = bytes.len();
+        if connection.share.round != self.round {
+            connection.share = Share { round: self.round, commands: COMMANDS_A_TURN, args: ARGS_A_TURN };
+        }
+        while done < end {
+            if !self.may_run(connection) {
+                break;
+            }
+            let share = connection.share;
+            if share.commands == 0 || share.args == 0 {
+                self.make_runnable(connection);
+                break;
+            }
+            limits.authenticated = connection.session.is_admitted(self.engine.config.users());
+            limits.batch_args = share.args;
+            let rest = &bytes[done..];
+            scratch.batch.clear();
+            let most = if self.cores > 1 { DIVIDED } else { CHUNK }.min(share.commands);
+            let parsed = resp::parse(rest, &mut connection.partial, &limits, most, &mut scratch.batch);
+            let last = scratch.batch.commands().last().map_or(0, |frame| frame.end as usize);
+            connection.share.commands -= scratch.batch.len();
+            self.parsed += scratch.batch.len() as u64;
+            connection.share.args = share.args.saturating_sub(scratch.batch.argument_count());
+            match self.engine.translate((0..scratch.batch.len()).map(|i| scratch.batch.args(rest, i))) {
+                None => self.execute_chunk(connection, rest, &mut scratch),
+                Some(commands) => self.execute_owned(connection, commands),
+            }
+            if connection.close_after_replies {
+                done = end;
+                break;
+            }
+            done += last;
+            match parsed {
+                Ok(progress) => {
+                    done += progress.consumed - last;
+                    match progress.state {
+                        State::Complete => continue,
+                        State::NeedMore => break,
+                        State::Big { len, already } => {
+                            end -= already;
+                            self.receive_big(connection, len, &bytes[end..]);
+                            break;
+                        }
+                    }
+                }
+                // The commands in front of it have departed: it is found again when they are home.
+                Err(_) if !connection.is_ready() => break,
+                Err(error) => {
+                    if error == ProtocolError::QueryTooBig {
+                        self.log(LogLevel::Warning, QUERY_TOO_LONG, connection);
+                    }
+                    error.write(&mut connection.out);
+                    self.engine.count_protocol_error(&error);
+                    connection.close_after_replies = true;
+                    done = end;
+                    break;
+                }
+            }
+        }
+        scratch.batch.clear();
+        self.scratch = scratch;
+        if let Some(buffer) = connection.out.spare_buffer().and_then(|buffer| self.spare.keep(buffer)) {
+            self.let_go(buffer);
+        }
+        self.note_replies(connection);
+        done..end
+    }
+
+    /// Begins a big value. What comes in this turn is copied into the buffer in which the value stays; then the shell is asked
+    /// to receive the rest straight into that buffer.
+    fn receive_big(&mut self, connection: &mut Connection, len: usize, already: &[u8]) {
+        let whole = len + 2;
+        let mut buffer = self.engine.keyspace.reuse_buffer(whole).unwrap_or_default();
+        // A new buffer takes memory only as far as it is filled. If the system refuses it, the turn's end refuses the value.
+        let _ = buffer.try_reserve_exact(whole);
+        buffer.extend_from_slice(already);
+        connection.big = Some(BigValue { buffer, whole, asked: false });
+        self.receiving_big.push(connection.id);
+    }
+
+    /// Puts received bytes into the big value that the connection waits for. What is left of them.
+    fn fill_big<'b>(&mut self, connection: &mut Connection, bytes: &'b [u8]) -> &'b [u8] {
+        let Some(big) = connection.big.as_mut().filter(|big| !big.asked) else { return bytes };
+        let taken = bytes.len().min(big.whole - big.buffer.len());
+        big.buffer.extend_from_slice(&bytes[..taken]);
+        if big.buffer.len() == big.whole {
+            let big = connection.big.take().expect("just seen");
+            connection.partial.big_received(big.buffer);
+            self.advance(connection);
+        }
+        &bytes[taken..]
+    }
+
+    /// At the end of a turn: asks the shell to receive what is missing of big values.
+    pub(crate) fn ask_for_big_values(&mut self) {
+        for conn in std::mem::take(&mut self.receiving_big) {
+            let Some(connection) = self.connections.get_mut(&conn).filter(|c| !c.gone) else { continue };
+            let Some(big) = connection.big.as_mut().filter(|big| !big.asked) else { continue };
+            big.asked = true;
+            let (received, whole) = (std::mem::take(&mut big.buffer), big.whole);
+            if self.engine.settings.maxmemory_clients != 0 {
+                self.clients.count(connection);
+            }
+            match received.capacity() >= whole {
+                true => self.outputs.push_back(Output::ReceiveBig { conn, received, whole }),
+                false => self.refuse_big_value(conn),
+            }
+        }
+    }
+
+    /// Ends a connection whose next value the system has no memory for: what follows is that value, and no command.
+    fn refuse_big_value(&mut self, conn: ConnId) {
+        let Some(mut connection) = self.connections.remove(&conn) else { return };
+        self.log(LogLevel::Warning, "Closing client for want of memory for its next value", &connection);
+        connection.big = None;
+        connection.input.take();
+        ProtocolError::NoMemory.write(&mut connection.out);
+        self.engine.count_protocol_error(&ProtocolError::NoMemory);
+        connection.close_after_replies = true;
+        self.note_replies(&mut connection);
+        self.put_back(connection);
+    }
+
+    /// Does the same as [`Core::execute_chunk`] for commands that have their own bytes.
+    pub(crate) fn execute_owned(&mut self, connection: &mut Connection, commands: resp::OwnedBatch) {
+        let (bytes, batch) = commands.into_parts();
+        self.execute_chunk(connection, &bytes, &mut Scratch { batch, ..Scratch::default() });
+    }
+
+    /// Runs the commands of a batch that was parsed from `bytes`, or gives them to whom they concern.
+    fn execute_chunk(&mut self, connection: &mut Connection, bytes: &[u8], scratch: &mut Scratch) {
+        self.look_up(connection.session.db, bytes, scratch);
+        // The next command from which on it may be of use to divide them.
+        let mut divisible = 0;
+        if self.cores > 1 {
+            self.engine.look_at_audience();
+            // A command that was cut in two came with nothing at first.
+            connection.pull.pieces += u64::from(!scratch.found.is_empty());
+            match self.divide(connection, bytes, scratch, 0) {
+                Some(next) => divisible = next,
+                None => return,
+            }
+        }
+        if scratch.found.len() > 1 {
+            self.prefetch_values(connection.session.db, bytes, scratch);
+        }
+        self.calm = self.is_calm();
+        self.engine.stopwatch.begin();
+        for i in 0..scratch.found.len() {
+            if self.cores > 1 && i == divisible {
+                match self.divide(connection, bytes, scratch, i) {
+                    Some(next) => divisible = next,
+                    None => return,
+                }
+            }
+            let Scratch { batch, found, .. } = &*scratch;
+            let found = &found[i];
+            let args = batch.args(bytes, i);
+            let plan = self.plan(&connection.session, args, found, self.calm);
+            let next = scratch.found.get(i + 1).filter(|_| self.cores == 1 || i + 1 != divisible);
+            let how = How { goes_with_next: self.engine.goes_with(found, next), ..How::default() };
+            match self.carry_out(plan, (&mut connection.session, &mut connection.out), args, found, how) {
+                Step::Answered => self.push_behind_reply(connection),
+                step => {
+                    // Commands before it have run here.
+                    connection.pull.pieces += u64::from(i > 0 && matches!(step, Step::Detour(_)));
+                    let mut rest = self.depart(connection, batch.to_owned(bytes, i));
+                    if matches!(step, Step::Unanswered) {
+                        self.tell_why_not_answered(&mut rest);
+                    }
+                    return self.departures.push_back(rest);
+                }
+            }
+            if connection.session.close {
+                connection.close_after_replies = true;
+                return;
+            }
+        }
+    }
+
+    /// Finds the rows of all commands and the places of their first keys, whose tables it prefetches. What is as in the
+    /// command before is not looked up again: pipelines repeat commands, and keys, more than they mix them.
+    fn look_up(&self, db: u16, bytes: &[u8], scratch: &mut Scratch) {
+        let Scratch { batch, found, runs } = scratch;
+        found.clear();
+        runs.clear();
+        let table = table();
+        let mut last_command = None;
+        let (mut key_before, mut place): (&[u8], _) = (b"", None);
+        for i in 0..batch.len() {
+            let args = batch.args(bytes, i);
+            let name = args.get(0);
+            let row = match last_command {
+                Some((before, words, row)) if words == args.len() && are_equal(before, name) => Some(row),
+                _ => {
+                    let row = table.find(args);
+                    // A subcommand's row has a longer name than is compared.
+                    let whole = row.filter(|(_, row)| row.name.len() == name.len());
+                    last_command = whole.map(|row| (name, args.len(), row));
+                    row
+                }
+            };
+            let mut first = None;
+            if let Some(at) = row.and_then(|(_, row)| row.first_key(args)) {
+                let key = args.get(at);
+                if place.is_none() || !are_equal(key_before, key) {
+                    let new = self.engine.keyspace.locate(key);
+                    if self.cores == 1 {
+                        self.engine.keyspace.prefetch_root(db, new);
+                    }
+                    (key_before, place) = (key, Some(new));
+                    runs.push(i);
+                }
+                first = place.map(|place| (at, place));
+            }
+            found.push(Found { row, first });
+        }
+    }
+
+    /// Prefetches the entries, then the records, and then, where commands in a row have the same key, the members that they
+    /// look up there.
+    fn prefetch_values(&self, db: u16, bytes: &[u8], scratch: &Scratch) {
+        let Scratch { batch, found, runs } = scratch;
+        let places = || runs.iter().filter_map(|&start| found[start].first);
+        places().for_each(|(_, place)| self.engine.keyspace.prefetch_entry(db, place));
+        places().for_each(|(_, place)| self.engine.keyspace.prefetch_record(db, place));
+        if runs.len() == found.len() {
+            return;
+        }
+        for (i, &start) in runs.iter().enumerate() {
+            let end = runs.get(i + 1).map_or(found.len(), |&next| next);
+            let (Some((at, place)), Some((_, row)), 2..) =
+                (found[start].first, found[start].row, end - start)
+            else {
+                continue;
+            };
+            let args = batch.args(bytes, start);
+            if row.first_member(args).is_some() {
+                let members = (start..end).filter_map(|i| found[i].row?.1.first_member(batch.args(bytes, i)));
+                self.engine.keyspace.prefetch_members(db, Key { bytes: args.get(at), place }, members);
+            }
+        }
+    }
+
+    /// Stops or resumes receiving, and ends a client whose unsent replies or waiting commands outgrow its limits.
+    pub(crate) fn balance_receiving(&mut self, connection: &mut Connection) {
+        if connection.gone {
+            return;
+        }
+        let waiting = connection.input.len();
+        let room = if connection.is_ready() { INPUT_KEPT } else { connection.input_room };
+        let pause = waiting > room && (!self.may_run(connection) || connection.runnable);
+        if pause != connection.receive_paused {
+            connection.receive_paused = pause;
+            self.outputs.push_back(match pause {
+                true => Output::PauseReceive(connection.id),
+                false => Output::ResumeReceive(connection.id),
+            });
+        }
+        if waiting > 0 && connection.is_held_back() {
+            self.hold_back(connection);
+            if !connection.is_ready() && waiting > self.engine.settings.limits.max_query {
+                self.log(LogLevel::Warning, QUERY_TOO_LONG, connection);
+                return self.end_connection(connection);
+            }
+        }
+        let limit = self.engine.settings.output_limit_of(&connection.session);
+        let unsent = connection.output_bytes() as u64;
+        let now_ms = self.engine.now.unix_ms();
+        let above_soft = limit.soft_bytes != 0 && unsent >= limit.soft_bytes;
+        let since = *connection.above_soft_since_ms.get_or_insert(now_ms);
+        if !above_soft {
+            connection.above_soft_since_ms = None;
+        }
+        let too_long = above_soft && now_ms.saturating_sub(since) > u64::from(limit.soft_seconds) * 1000;
+        if (limit.hard_bytes != 0 && unsent >= limit.hard_bytes) || too_long {
+            self.log(LogLevel::Warning, "Closing client for overcoming of output buffer limits", connection);
+            self.end_connection(connection);
+        }
+    }
+
+    /// Closes a connection at once: nothing more is read, replies are dropped.
+    pub(crate) fn end_connection(&mut self, connection: &mut Connection) {
+        connection.gone = true;
+        self.drop_buffers(connection);
+        if !std::mem::take(&mut connection.runs_on) {
+            self.outputs.push_back(Output::Close(connection.id));
+        }
+    }
+
+    /// Drops what a connection has sent and what it would be told.
+    pub(crate) fn drop_buffers(&mut self, connection: &mut Connection) {
+        let input = connection.input.take();
+        self.let_go(input);
+        self.drop_replies(connection);
+    }
+
+    /// Drops what a connection would be told.
+    pub(crate) fn drop_replies(&mut self, connection: &mut Connection) {
+        connection.in_flight = 0;
+        let (replies, _) = connection.out.take_segments().into_parts();
+        self.let_go(replies);
+    }
+
+    /// Lets a buffer go, a large one in steps.
+    pub(crate) fn let_go(&mut self, buffer: Vec<u8>) {
+        if buffer.capacity() > LARGE_BUFFER {
+            self.engine.keyspace.discard_buffer(Arc::new(buffer));
+        }
+    }
+}

@@ -1,0 +1,9 @@
+//! Commands that need another core, several, or all.
+
+pub(crate) mod alone;
+pub(crate) mod divide;
+pub(crate) mod helped;
+pub(crate) mod lease;
+pub(crate) mod order;
+pub(crate) mod tour;
+pub(crate) mod travel;

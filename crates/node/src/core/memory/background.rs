@@ -1,0 +1,328 @@
+//! Work that a core does by itself, in bounded steps: expiry, defragmentation, freeing, idle clients.
+//!
+//! The shell calls `handle_timer` each [`TICK_MS`] milliseconds, and `work_some` at the end of each turn. A snapshot
+//! has a call of its own ([`Core::write_snapshot`]): it takes long, and whatever comes goes first.
+//! Every step is bounded by a count, so that no client waits for it; what is not done goes on the next time.
+//!
+//! Nothing here touches a slot that is locked or lent (rule R11).
+
+use super::missed::Missed;
+use crate::connection::Connection;
+use crate::core::replication::hand_over::is_shown_blocked;
+use crate::core::Core;
+use crate::locks::Locks;
+use crate::message::ConnId;
+use crate::output::Output;
+use crate::wait::{Event, Queue};
+use cluster::{LogLevel, RoutingMap};
+use commands::{LatencyEvent, Removal};
+use engine::Engine;
+use keyspace::{ExpiryPlace, Gone};
+use slot::Slot;
+use std::sync::Arc;
+
+/// Milliseconds between two calls of [`Core::handle_timer`].
+pub const TICK_MS: u64 = 100;
+/// Entries that one tick of the expiry cycle looks at, at most: about two milliseconds.
+const EXPIRE_STEPS: usize = 50_000;
+/// Entries looked at between two looks at how many of them had expired.
+const EXPIRE_BATCH: usize = 2_000;
+/// Entries that defragmentation looks at in a tick: about a millisecond, and some seconds for a million keys.
+const DEFRAGMENT_STEPS: usize = 40_000;
+/// Steps of freeing a turn: some thirty microseconds.
+const FREE_STEPS: usize = 1_000;
+/// Idle connections looked at a second: all of ten thousand, within a millisecond.
+const TIMEOUT_EVERY_MS: u64 = 1_000;
+
+/// Bytes that the system must have left for commands that need memory: more than a core uses from tick to tick.
+const SYSTEM_RESERVE: usize = 64 << 20;
+
+/// The memory of a core without any key, about. It counts as used, as in Redis.
+pub(crate) const CORE_BYTES: i64 = 1 << 20;
+
+/// When what was done last.
+#[derive(Debug, Default)]
+pub(crate) struct Upkeep {
+    second_ms: u64,
+    commands_then: u64,
+    /// Bytes received and sent, and turns, at `second_ms`.
+    moved_then: [u64; 3],
+    /// For how long this core's thread ran and did not sleep, microseconds: up to the last tick, and at `second_ms`.
+    ran_us: u64,
+    ran_us_then: u64,
+    awake_us: u64,
+    awake_us_then: u64,
+    timeouts_ms: u64,
+    /// The furthest place that active expiry has reached.
+    expiry_place: ExpiryPlace,
+    pub missed: Missed,
+}
+
+impl Core {
+    /// For how long this core's thread has run so far, and waited for a processor, microseconds. To be told before each
+    /// tick.
+    pub fn set_awake(&mut self, ran_us: u64, waited_us: u64) {
+        let awake_us = ran_us + waited_us;
+        self.engine.facts.totals.awake_us += awake_us.saturating_sub(self.upkeep.awake_us);
+        (self.upkeep.ran_us, self.upkeep.awake_us) = (ran_us, awake_us);
+    }
+
+    /// For which part of the time that this core's thread has run it was in the kernel, microseconds.
+    pub fn set_in_kernel(&mut self, system_us: u64) {
+        let totals = &mut self.engine.facts.totals;
+        (totals.system_us, totals.user_us) = (system_us, self.upkeep.ran_us.saturating_sub(system_us));
+    }
+
+    /// A tick.
+    pub fn handle_timer(&mut self) {
+        self.end_long_rounds();
+        for cut in self.tours.take_cuts() {
+            self.start_cut(cut);
+        }
+        self.wake(Event::Tick);
+        self.look_at_victims();
+        self.engine.keyspace.age_buffers();
+        if self.engine.facts.cron_is_paused {
+            self.engine.facts.node.stalls.note_expiry(self.id);
+            return self.run_ready();
+        }
+        let now_ms = self.engine.now.unix_ms();
+        if self.busy.end_want(now_ms) {
+            self.wake(Event::GateOpened);
+        }
+        self.engine.look_at_audience();
+        self.engine.forget_flushed_scripts();
+        self.fullness.waits_for = None;
+        self.count_operations(now_ms);
+        self.look_at_system();
+        self.judge_clients();
+        if now_ms.saturating_sub(self.upkeep.timeouts_ms) >= TIMEOUT_EVERY_MS {
+            self.upkeep.timeouts_ms = now_ms;
+            self.end_idle_clients();
+            self.end_strangers();
+            self.end_slow_readers();
+        }
+        if self.locks.exclusive() {
+            self.upkeep.missed.note_tick();
+            self.trim_caches();
+        } else {
+            self.look_after_keys();
+        }
+        self.run_ready();
+    }
+
+    /// Does the part of a tick for which the core has to be open.
+    pub(crate) fn look_after_keys(&mut self) {
+        let now_ms = self.engine.now.unix_ms();
+        let mut is_stuck = false;
+        if self.engine.facts.active_expire {
+            match self.engine.facts.replication.is_replica {
+                true => self.expire_own_keys(now_ms),
+                // Every key is this node's own now.
+                false => self.roles.own_keys.clear(),
+            }
+            if self.engine.may_expire() {
+                self.engine.stopwatch.begin();
+                let has_removed = self.expire_cycle(now_ms);
+                self.engine.facts.totals.expire_ns += self.note_event(LatencyEvent::ExpireCycle);
+                let (place, furthest) = (self.engine.keyspace.expiry_place(), self.upkeep.expiry_place);
+                (is_stuck, self.upkeep.expiry_place) =
+                    (!has_removed && place <= furthest, place.max(furthest));
+            }
+        }
+        if !is_stuck {
+            self.engine.facts.node.stalls.note_expiry(self.id);
+        }
+        self.trim_caches();
+        self.engine.keyspace.look_for_big();
+        self.defragment(DEFRAGMENT_STEPS);
+    }
+
+    /// Keeps an event for LATENCY that has lasted since the stopwatch was begun, if it took long. Returns its nanoseconds.
+    pub(crate) fn note_event(&mut self, event: LatencyEvent) -> u64 {
+        let ns = self.engine.stopwatch.lap();
+        self.engine.note_event(event, ns);
+        ns
+    }
+
+    /// At the end of a turn: goes on with a command that takes steps, frees a little of what FLUSHALL and the like
+    /// left, and goes on with a load. Whether there is more, so that the shell does not sleep.
+    pub fn work_some(&mut self) -> bool {
+        let works = self.go_on_with_script() || self.do_some_job();
+        // The next command finds room, and its client has heard of what was evicted.
+        self.look_at_memory();
+        let frees = self.engine.keyspace.background(FREE_STEPS) | self.pay_for_eviction();
+        if !self.engine.unread.is_empty() {
+            self.end_unread();
+        }
+        let loads = self.loading.is_some() && self.load_some();
+        let drops = self.engine.keyspace.has_unnamed() && self.log_some_drops();
+        works || frees || loads || drops || self.fullness.is_evicting
+    }
+
+    /// Keeps the table of tracked keys within its limit, which may have been lowered.
+    pub(crate) fn trim_caches(&mut self) {
+        let Engine { effects, facts, settings, .. } = &mut self.engine;
+        if self.id == 0 {
+            facts.node.audience.caches.trim(settings.tracked_keys, &mut effects.pushes);
+        }
+        self.pass_on(0);
+    }
+
+    fn count_operations(&mut self, now_ms: u64) {
+        let passed = now_ms.saturating_sub(self.upkeep.second_ms);
+        if passed >= 1_000 {
+            let commands = self.engine.facts.totals.commands;
+            let done = commands.saturating_sub(self.upkeep.commands_then);
+            self.engine.facts.totals.ops_per_second = done * 1_000 / passed;
+            self.upkeep.commands_then = commands;
+            let totals = &mut self.engine.facts.totals;
+            let moved = [totals.net_input, totals.net_output, totals.turns];
+            let then = std::mem::replace(&mut self.upkeep.moved_then, moved);
+            let each_second = |at: usize| moved[at].saturating_sub(then[at]) * 1_000 / passed;
+            totals.input_per_second = each_second(0);
+            totals.output_per_second = each_second(1);
+            totals.turns_per_second = each_second(2);
+            let Upkeep { ran_us, ran_us_then, awake_us, awake_us_then, .. } = self.upkeep;
+            let part = |us: u64| (us as f64 / (passed * 1_000) as f64).min(1.0);
+            self.engine.facts.busy = part(awake_us.saturating_sub(awake_us_then));
+            self.engine.facts.on_cpu = part(ran_us.saturating_sub(ran_us_then));
+            (self.upkeep.ran_us_then, self.upkeep.awake_us_then) = (ran_us, awake_us);
+            self.upkeep.second_ms = now_ms;
+        }
+    }
+
+    /// Removes expired keys and fields; goes on only while it finds many. Returns whether it has found any.
+    fn expire_cycle(&mut self, now_ms: u64) -> bool {
+        let (mut steps, scale) = (0, self.engine.facts.node.scale);
+        while steps < scale.of(EXPIRE_STEPS) {
+            let Core { engine: Engine { keyspace, log, facts, config, .. }, locks, .. } = self;
+            let removal = Removal::Expired.command(config);
+            let progress = keyspace.active_expire(
+                now_ms,
+                scale.of(EXPIRE_BATCH),
+                |slot| may_remove(locks, &facts.routing, slot),
+                |db, slot, gone| {
+                    facts.totals.expired += u64::from(matches!(gone, Gone::Key(_)));
+                    log.append_in(Some(slot), db, |bytes| {
+                        write_removal(bytes, removal, gone);
+                        1
+                    });
+                },
+            );
+            if progress.done || progress.changed * 10 < progress.steps {
+                return steps > 0 || progress.changed > 0;
+            }
+            steps += scale.of(EXPIRE_BATCH);
+        }
+        self.engine.facts.totals.expire_limited += 1;
+        true
+    }
+
+    /// `timeout`: closes clients that sent and took nothing for so long.
+    fn end_idle_clients(&mut self) {
+        if self.engine.config.timeout() == 0 {
+            return;
+        }
+        let idle: Vec<ConnId> =
+            self.connections.values().filter(|c| self.is_idle_too_long(c)).map(|c| c.id).collect();
+        for conn in idle {
+            let Some(mut connection) = self.connections.remove(&conn) else { continue };
+            // The shell has the buffer into which a large value is received, or from which it is sent, and alone knows
+            // how far it is.
+            match connection.in_flight > 0 || connection.receives_apart() || connection.receive_paused {
+                true => self.outputs.push_back(Output::AskMoved(conn)),
+                false => self.end_idle(&mut connection),
+            }
+            self.put_back(connection);
+        }
+    }
+
+    /// Whether `timeout` ends a client, as far as the core knows. Clients that wait for a key or for the end of a pause are
+    /// not idle, nor are subscribers, monitors and those that become replicas.
+    pub(crate) fn is_idle_too_long(&self, connection: &Connection) -> bool {
+        let timeout_us = u64::from(self.engine.config.timeout()) * 1_000_000;
+        let idle_us = self.engine.now.unix_us.saturating_sub(connection.last_us);
+        // A connection that is about to move to another core waits for its client alone.
+        let waits_for_client = (connection.is_ready() || connection.moves_to.is_some())
+            && connection.session.subscriptions.is_none()
+            && connection.session.monitor.is_none();
+        timeout_us != 0 && idle_us > timeout_us && waits_for_client && !connection.gone
+    }
+
+    pub(crate) fn end_idle(&mut self, connection: &mut Connection) {
+        self.log(LogLevel::Verbose, "Closing idle client", connection);
+        self.end_connection(connection);
+    }
+
+    /// `client-output-buffer-limit`: looks again at clients with replies above the soft limit, of which
+    /// nothing is heard.
+    fn end_slow_readers(&mut self) {
+        let settings = &self.engine.settings;
+        if settings.output_limits.has_no_soft_limit() {
+            return;
+        }
+        let above = |connection: &Connection| {
+            let soft = settings.output_limit_of(&connection.session).soft_bytes;
+            soft != 0 && connection.output_bytes() as u64 >= soft
+        };
+        let slow: Vec<ConnId> =
+            self.connections.values().filter(|connection| above(connection)).map(|c| c.id).collect();
+        for conn in slow {
+            if let Some(connection) = self.connections.remove(&conn) {
+                self.put_back(connection);
+            }
+        }
+    }
+
+    /// Asks whether the system has memory left. An allocation that it refuses ends the process, so commands that need
+    /// memory are refused before.
+    fn look_at_system(&mut self) {
+        let is_short = !keyspace::has_room(SYSTEM_RESERVE);
+        if is_short != std::mem::replace(&mut self.system_is_short, is_short) {
+            let text = match is_short {
+                true => "The system has no memory left: commands that need some are refused",
+                false => "The system has memory again: commands that need some are served",
+            };
+            self.outputs.push_back(Output::Log(LogLevel::Warning, text.into()));
+        }
+    }
+
+    /// Brings the counters that are computed on demand up to date, for INFO.
+    pub(crate) fn refresh_totals(&mut self) {
+        self.measure_clients(false);
+        self.engine.measure_scripts();
+        let (used, buffers) = (self.used_memory(), self.client_memory().total as u64);
+        let totals = &mut self.engine.facts.totals;
+        totals.clients = self.connections.len() as u64;
+        totals.paused_clients = self.parked.count(Queue::Gate) as u64;
+        totals.own_keys = self.roles.own_keys.len() as u64;
+        let blocked = self.connections.values().filter(|c| is_shown_blocked(c)).count() as u64;
+        totals.blocked_clients = blocked + totals.paused_clients;
+        totals.timed_clients = self.blocked.count_timed() as u64;
+        (totals.blocking_keys, totals.blocking_keys_on_deletion) = self.waiters.count_keys();
+        totals.max_input = self.connections.values().map(|c| c.query_bytes() as u64).max().unwrap_or(0);
+        totals.max_output = self.connections.values().map(|c| c.output_bytes() as u64).max().unwrap_or(0);
+        totals.client_memory = buffers;
+        totals.used_memory = used + self.clients.excused;
+        totals.excused_memory = self.clients.excused;
+        totals.startup_memory = CORE_BYTES;
+    }
+}
+
+/// Returns whether a core may expire or evict keys of a slot. Those of an import change as its source says.
+pub(crate) fn may_remove(locks: &Locks, routing: &Option<Arc<RoutingMap>>, slot: Slot) -> bool {
+    !locks.is_held(slot) && routing.as_ref().is_none_or(|routing| !routing.hidden.contains(slot))
+}
+
+/// Writes the command that tells replicas what expired: for a key `removal`, which is DEL or UNLINK.
+fn write_removal(log: &mut Vec<u8>, removal: &[u8], gone: Gone<'_>) {
+    match gone {
+        Gone::Key(key) => commands::write_command(log, [removal, key]),
+        Gone::Fields { key, fields } => {
+            let mut words: Vec<&[u8]> = vec![b"HDEL", key];
+            words.extend(fields.iter().map(Vec::as_slice));
+            commands::write_command(log, words);
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! `maxmemory-clients`: closes the greediest clients when all clients of the node take too much memory.
+//!
+//! Each core knows how much the clients of the other cores take, and how much the greediest of them does. Above the limit, the
+//! core that has the greediest client closes it, and so on until the node is below the limit.
+//!
+//! 1. With a limit, the sum is brought up to date whenever a connection is [put back](Core::put_back). Without one, it is made
+//!    when INFO or `maxmemory` want it.
+
+use crate::connection::Connection;
+use crate::core::Core;
+use crate::message::ConnId;
+use cluster::LogLevel;
+
+/// What clients take.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ClientMemory {
+    /// Bytes of all of them.
+    pub total: i64,
+    /// Bytes of the greediest client that may be closed, or a little more. 0 if there is none.
+    pub greediest: i64,
+}
+
+/// What `maxmemory-clients` looks at.
+#[derive(Default)]
+pub(crate) struct ClientLimit {
+    here: ClientMemory,
+    elsewhere: ClientMemory,
+    /// Bytes of the clients here that do not count for `maxmemory`.
+    pub excused: i64,
+    /// Whether there is a `maxmemory`, and replies may wait for the AOF or for sync commit.
+    may_be_held: bool,
+}
+
+impl ClientLimit {
+    /// Brings the sum up to date with what a connection takes.
+    pub fn count(&mut self, connection: &mut Connection) {
+        let bytes = connection.memory() as i64;
+        self.here.total += bytes - std::mem::replace(&mut connection.counted, bytes);
+        let excused = connection.excused_memory(self.may_be_held) as i64;
+        self.excused += excused - std::mem::replace(&mut connection.excused, excused);
+        if may_close(connection) {
+            self.here.greediest = self.here.greediest.max(bytes);
+        }
+    }
+}
+
+/// Returns whether `maxmemory-clients` may close a client.
+fn may_close(connection: &Connection) -> bool {
+    !connection.session.no_evict && !connection.gone && !connection.leaves
+}
+
+impl Core {
+    /// Returns whether `maxmemory-clients` is set, so that the cores have to know of each other's clients.
+    pub fn has_client_limit(&self) -> bool {
+        self.engine.settings.maxmemory_clients != 0
+    }
+
+    /// Returns what the clients of this core take.
+    pub fn client_memory(&self) -> ClientMemory {
+        self.clients.here
+    }
+
+    /// Sets what the clients of the other cores take.
+    pub fn set_clients_elsewhere(&mut self, clients: ClientMemory) {
+        self.clients.elsewhere = clients;
+    }
+
+    /// At a tick: notes what the clients take by now, if a limit has to know.
+    pub(crate) fn judge_clients(&mut self) {
+        let may_wait = self.engine.config.appendonly() || self.engine.facts.replication.sync.periods.leads();
+        self.clients.may_be_held = may_wait && self.has_memory_limit();
+        if self.has_memory_limit() || self.has_client_limit() {
+            self.measure_clients(self.clients.may_be_held);
+        }
+    }
+
+    /// Adds up what the clients of this core take. With `judges`, a tick has told whether their replies are held.
+    pub(crate) fn measure_clients(&mut self, judges: bool) {
+        (self.clients.here, self.clients.excused) = Default::default();
+        for connection in self.connections.values_mut() {
+            if judges {
+                connection.judge_buffers();
+            }
+            (connection.counted, connection.excused) = (0, 0);
+            let buffers = connection.buffers();
+            connection.stall.review(buffers, connection.last_us, self.engine.now.unix_us);
+            self.clients.count(connection);
+        }
+    }
+
+    /// Takes a connection that may be about to end out of the sum.
+    #[inline]
+    pub(crate) fn discount_client(&mut self, connection: &mut Connection) {
+        self.clients.here.total -= std::mem::take(&mut connection.counted);
+        self.clients.excused -= std::mem::take(&mut connection.excused);
+    }
+
+    /// Closes the greediest clients if all clients together are above the limit.
+    pub(crate) fn look_at_clients(&mut self) {
+        let limit = self.engine.settings.maxmemory_clients as i64;
+        let excess = self.clients.here.total + self.clients.elsewhere.total - limit;
+        if limit == 0 || excess <= 0 || self.clients.here.greediest == 0 {
+            return;
+        }
+        self.close_greediest(excess);
+    }
+
+    #[cold]
+    fn close_greediest(&mut self, mut excess: i64) {
+        let all = self.connections.values().filter(|connection| may_close(connection));
+        let mut greediest: Vec<(i64, ConnId)> =
+            all.map(|connection| (connection.counted, connection.id)).collect();
+        greediest.sort_unstable();
+        while excess > 0 {
+            let is_greediest = |(bytes, _): &mut (i64, ConnId)| *bytes >= self.clients.elsewhere.greediest;
+            let Some((bytes, conn)) = greediest.pop_if(is_greediest) else { break };
+            let Some(mut connection) = self.connections.remove(&conn) else { continue };
+            self.log(LogLevel::Notice, "Evicting client", &connection);
+            self.end_connection(&mut connection);
+            self.put_back(connection);
+            self.engine.facts.totals.evicted_clients += 1;
+            excess -= bytes;
+        }
+        self.clients.here.greediest = greediest.last().map_or(0, |(bytes, _)| *bytes);
+        // Another core has a greedier client.
+        self.fullness.needs_others |= excess > 0 && self.clients.elsewhere.greediest > 0;
+    }
+}

@@ -1,0 +1,7 @@
+//! What a core does in the background: expiry, eviction, defragmentation and timeouts.
+
+pub(crate) mod background;
+pub(crate) mod client_memory;
+pub(crate) mod evict;
+pub(crate) mod missed;
+pub(crate) mod waste;

@@ -1,0 +1,280 @@
+//! This core's keys of a full synchronisation or of a file, decoded and stored in steps at the end of turns.
+//!
+//! 1. Parts of one load are the bytes of entries, one after the other; an entry may go on in the next part. Parts in the
+//!    native format are whole frames, which may also have keys of other cores.
+//! 2. Keys keep their expiry and stay when it has passed: the primary says when they go.
+//! 3. While a slot is lent or locked nothing is stored: its table may be elsewhere. Clients are shut out before a load
+//!    begins, so this ends.
+//! 4. A step reads [`STEP`] bytes, which takes some 0.5 ms. One element that is longer is stored at once.
+
+use crate::control::ToReplication;
+use crate::core::Core;
+use commands::dump::value;
+use config::MaxmemoryPolicy;
+use engine::Engine;
+use keyspace::{Bulk, Form, NewValue, Place};
+use rdb::file::{Content, Usage};
+pub use rdb::MAX_STRING;
+use rdb::{Corrupt, Limits};
+use std::collections::VecDeque;
+
+/// Bytes of entries that are read in a step, about.
+const STEP: usize = 128 << 10;
+
+/// Entries for a core.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoadPart {
+    /// Of which load. There is one at a time.
+    pub load: u64,
+    /// The format of the bytes. All parts of a load have the same.
+    pub format: LoadFormat,
+    /// Entries of an RDB file, with their databases; the first and the last may be cut. Or whole frames of a native file.
+    pub bytes: Vec<u8>,
+    /// Whether more will follow.
+    pub state: LoadState,
+    /// What happens to keys that are here.
+    pub keys_here: KeysHere,
+}
+
+/// The format of a load.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LoadFormat {
+    /// RDB, of Redis, Valkey or Ringslot.
+    Rdb,
+    /// The native format of Ringslot.
+    Native,
+}
+
+/// What a load does with keys that the core has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum KeysHere {
+    /// There are none.
+    #[default]
+    None,
+    /// They stay, and none of them may be in the load.
+    Stay,
+    /// All are deleted before this part is stored. Nothing of that is logged.
+    Go,
+    /// The load replaces those that it has, too.
+    Yield,
+}
+
+/// How far a load is, as a core sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LoadState {
+    /// More parts will follow.
+    More,
+    /// This part is the last.
+    Complete,
+    /// Nothing more is wanted of it: what waits is dropped.
+    Abandoned,
+}
+
+/// The result of loading a part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Loaded {
+    /// The load that the part belongs to.
+    pub load: u64,
+    /// How long it was.
+    pub bytes: usize,
+    /// How many of its keys had expired when they were stored.
+    pub expired: u64,
+    /// The state that the part had.
+    pub state: LoadState,
+    /// Whether all of it was stored.
+    pub result: Result<(), LoadError>,
+}
+
+/// Why a payload could not be loaded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum LoadError {
+    /// The bytes are damaged.
+    #[error("{0}")]
+    Corrupt(#[from] Corrupt),
+    /// The bytes of a native file are damaged.
+    #[error("{0}")]
+    Native(#[from] archive::Corrupt),
+    /// The data has a database that this node does not have.
+    #[error("there is no database {0} here (see 'databases' and 'cluster-databases')")]
+    Database(u64),
+    /// A key is there twice.
+    #[error("a key is there twice")]
+    Duplicate,
+}
+
+/// A load that is going on.
+pub(crate) struct Loading {
+    reader: Reader,
+    /// Whether all went well so far.
+    result: Result<(), LoadError>,
+    /// The part that is being read, without its bytes.
+    current: Option<Loaded>,
+    parts: VecDeque<LoadPart>,
+    /// Whether keys of the load replace those that are here.
+    replaces: bool,
+}
+
+/// Reads the entries of a load.
+enum Reader {
+    Rdb(rdb::file::EntryReader),
+    Native(Box<archive::EntryReader>),
+}
+
+impl Core {
+    /// More entries.
+    pub(crate) fn load(&mut self, part: LoadPart) {
+        let LoadPart { load, state, .. } = part;
+        if state == LoadState::Abandoned {
+            self.loading = None;
+            return self.tell(ToReplication::Loaded(Loaded {
+                load,
+                bytes: 0,
+                expired: 0,
+                state,
+                result: Ok(()),
+            }));
+        }
+        let keyspace::Setup { core, cores, .. } = self.engine.keyspace.setup();
+        let loading = self.loading.get_or_insert_with(|| {
+            Box::new(Loading {
+                reader: match part.format {
+                    LoadFormat::Rdb => Reader::Rdb(rdb::file::EntryReader::new()),
+                    LoadFormat::Native => Reader::Native(Box::new(archive::EntryReader::new(core, cores))),
+                },
+                result: Ok(()),
+                current: None,
+                parts: VecDeque::new(),
+                replaces: false,
+            })
+        });
+        loading.parts.push_back(part);
+    }
+
+    /// Stores some of what has come. Whether there is more to do now.
+    pub(crate) fn load_some(&mut self) -> bool {
+        if !self.locks.idle() {
+            return false;
+        }
+        let Some(mut loading) = self.loading.take() else { return false };
+        let mut budget = self.engine.facts.node.scale.of(STEP);
+        while budget > 0 {
+            if loading.result.is_ok() {
+                loading.result = self.store_entries(&mut loading, &mut budget);
+                if budget == 0 {
+                    break;
+                }
+            }
+            if let Some(part) = loading.current.take() {
+                if part.state == LoadState::Complete
+                    && loading.result.is_ok()
+                    && !loading.reader.is_between_entries()
+                {
+                    loading.result = Err(LoadError::Corrupt(Corrupt::Truncated));
+                }
+                self.tell(ToReplication::Loaded(Loaded { result: loading.result, ..part }));
+                if part.state == LoadState::Complete {
+                    return false;
+                }
+            }
+            let Some(LoadPart { load, bytes, state, keys_here, .. }) = loading.parts.pop_front() else {
+                self.loading = Some(loading);
+                return false;
+            };
+            loading.current = Some(Loaded { load, bytes: bytes.len(), expired: 0, state, result: Ok(()) });
+            self.engine.break_snapshot();
+            if keys_here == KeysHere::Go {
+                self.engine.keyspace.flush_all();
+                self.engine.facts.hot_keys.reset(self.engine.now.unix_us);
+            }
+            loading.replaces = keys_here == KeysHere::Yield;
+            loading.reader.feed(bytes);
+        }
+        self.loading = Some(loading);
+        true
+    }
+
+    /// Stores entries until the budget is used up, or they are.
+    fn store_entries(&mut self, loading: &mut Loading, budget: &mut usize) -> Result<(), LoadError> {
+        let Engine { keyspace, settings, config, now, .. } = &mut self.engine;
+        let limits = Limits { string_bytes: MAX_STRING, ..value::limits(&settings.types, config) };
+        let keyspace::Setup { hash_seed, databases, .. } = keyspace.setup();
+        let (policy, now_ms) = (config.maxmemory_policy(), now.unix_ms());
+        let mut store = Store { keys: Bulk::new(keyspace), databases, policy, now_ms, expired: 0 };
+        match &mut loading.reader {
+            Reader::Rdb(reader) => {
+                while let Some(entry) = reader.next_borrowed(&limits, budget)? {
+                    let rdb::file::EntryRef { database, key, expiry, usage, value } = entry;
+                    store.put(database, keyspace::locate_in(hash_seed, key), key, value, expiry, usage)?;
+                }
+            }
+            Reader::Native(reader) => {
+                while let Some(entry) = reader.next_borrowed(&limits, budget)? {
+                    let archive::EntryRef { database, slot, key, expiry, usage, value } = entry;
+                    let place = Place { slot, hash: keyspace::hash(hash_seed, key) };
+                    store.put(database, place, key, value, expiry, usage)?;
+                }
+            }
+        }
+        if let Some(part) = &mut loading.current {
+            part.expired += store.expired;
+        }
+        match store.keys.finish() > 0 && !loading.replaces {
+            true => Err(LoadError::Duplicate),
+            false => Ok(()),
+        }
+    }
+}
+
+impl Reader {
+    fn feed(&mut self, bytes: Vec<u8>) {
+        match self {
+            Reader::Rdb(reader) => reader.feed(bytes),
+            Reader::Native(reader) => reader.feed(bytes),
+        }
+    }
+
+    /// Returns whether everything has been read and the last entry is complete.
+    fn is_between_entries(&self) -> bool {
+        match self {
+            Reader::Rdb(reader) => reader.is_between_entries(),
+            Reader::Native(reader) => reader.is_between_entries(),
+        }
+    }
+}
+
+/// Where the entries of a load are stored.
+struct Store<'a> {
+    keys: Bulk<'a>,
+    /// How many databases the node has.
+    databases: u16,
+    policy: MaxmemoryPolicy,
+    now_ms: u64,
+    /// How many of the stored keys have expired.
+    expired: u64,
+}
+
+impl Store<'_> {
+    /// Stores a key. Fails if the node does not have its database.
+    #[inline]
+    fn put(
+        &mut self,
+        database: u64,
+        place: Place,
+        key: &[u8],
+        value: Content<'_>,
+        expiry: Option<u64>,
+        usage: Usage,
+    ) -> Result<(), LoadError> {
+        let db = u16::try_from(database).ok().filter(|&db| db < self.databases);
+        let db = db.ok_or(LoadError::Database(database))?;
+        let clock = value::clock(self.policy, self.now_ms, usage);
+        let mut bytes = Vec::new();
+        let value = match value {
+            Content::String(text) => NewValue::Copy(text, Form::Auto),
+            Content::Value(value) => value::to_store(value).into_new(&mut bytes),
+        };
+        self.expired += u64::from(expiry.is_some_and(|expiry| expiry < self.now_ms));
+        self.keys.insert(db, place, key, value, expiry, clock);
+        Ok(())
+    }
+}

@@ -1,0 +1,248 @@
+//! Requests of replication to a core: to be a replica or a primary, and to take cuts.
+//!
+//! ```text
+//!     Role(replica)  --> no lease is out, no tour inside --> writes refused --> seal --> RoleApplied { highest }
+//!     Cut            --> all cores are closed: log and snapshot begin at one number (R2)
+//! ```
+//!
+//! 1. An answer tells the core's last log number. No client's write of this core has a higher one afterwards, so
+//!    a receiver of all cores' answers, and the log up to the highest of them, has everything (rule R3).
+//!    The role changes while writes are held (`write_pause.rs`), so no write meets two roles.
+//! 2. Facts that change no rule (who is connected, how far replicas are) apply at once.
+
+use super::own_keys::OwnKeys;
+use super::promotion::Promotion;
+use super::write_pause::Holds;
+use crate::connection::Whereabouts;
+use crate::control::{HeldBy, ToCluster, ToReplication};
+use crate::core::Core;
+use crate::message::{Batch, Cut};
+use crate::wait::Event;
+use commands::facts::{FailoverState, ReplicationFacts};
+use commands::CommandError;
+use engine::{Gates, Loading, SyncGate};
+use replication::sync::Stage;
+use slot::{Slot, SlotSet};
+use std::sync::Arc;
+
+/// Bytes of the log that wait to be taken, above which writes are held back.
+const LOG_KEPT: usize = 64 << 20;
+
+/// How long commands wait for a load before they are refused, milliseconds. Looked at when facts come.
+const SHORT_LOAD_MS: u64 = 200;
+
+/// Changes that wait until nothing of this core is locked or lent.
+#[derive(Debug, Default)]
+pub(crate) struct Pending {
+    role: Option<(u64, Arc<ReplicationFacts>)>,
+    /// Holds of writes with the numbers of their demands, and releases, in order.
+    pub holds: Vec<(HeldBy, Option<u64>)>,
+    /// The slots whose writes are to wait, with the numbers of the demands, in order.
+    pub held_slots: Vec<(u64, Arc<SlotSet>)>,
+    /// Questions for the number of keys.
+    counts: Vec<(u64, Option<Slot>)>,
+    /// A new routing map.
+    pub routing: Option<Arc<cluster::RoutingMap>>,
+    /// Slots that another node has taken over.
+    pub drops: Vec<Arc<SlotSet>>,
+}
+
+impl Pending {
+    pub fn is_empty(&self) -> bool {
+        (self.role.is_none() && self.holds.is_empty() && self.counts.is_empty())
+            && (self.routing.is_none() && self.drops.is_empty() && self.held_slots.is_empty())
+    }
+}
+
+/// The part of this core in the node's role.
+#[derive(Debug, Default)]
+pub(crate) struct Roles {
+    pub pending: Pending,
+    /// Versions of the facts that are answered at the end of this turn.
+    applied: Vec<u64>,
+    pub holds: Holds,
+    /// Questions that are answered when the removal of all lost slots is logged.
+    pub awaited_drops: Vec<u64>,
+    /// Writes are held back because the log is not read fast enough: this core's, or that of all cores.
+    log_is_long: bool,
+    log_is_behind: bool,
+    /// This node is a replica that takes writes of its clients.
+    pub takes_own_keys: bool,
+    pub own_keys: OwnKeys,
+    pub promotion: Promotion,
+}
+
+impl Core {
+    /// New facts of replication.
+    pub(crate) fn take_role(&mut self, version: u64, facts: Arc<ReplicationFacts>) {
+        let old = &self.engine.facts.replication;
+        let ends_failover = old.failover == FailoverState::InProgress && facts.failover != old.failover;
+        if facts.is_replica == old.is_replica && !ends_failover && self.roles.pending.role.is_none() {
+            self.engine.facts.replication = facts;
+            self.roles.applied.push(version);
+            return self.set_gates();
+        }
+        self.roles.pending.role = Some((version, facts));
+    }
+
+    /// How many keys are here, once no slot is lent.
+    pub(crate) fn count_keys(&mut self, version: u64, slot: Option<Slot>) {
+        self.roles.pending.counts.push((version, slot));
+    }
+
+    /// Applies what waited for a core of which nothing is locked or lent.
+    pub(crate) fn apply_pending(&mut self) {
+        if let Some((version, facts)) = self.roles.pending.role.take() {
+            let demoted = facts.is_replica && !self.engine.facts.replication.is_replica;
+            let promoted = !facts.is_replica && self.engine.facts.replication.is_replica;
+            self.engine.facts.replication = facts;
+            self.roles.applied.push(version);
+            self.set_gates();
+            // In a cluster, the routing map is the last to show the role.
+            if promoted && self.engine.facts.routing.is_none() {
+                self.end_stranded_clients();
+            }
+            if demoted {
+                self.end_waits_of_a_primary();
+            }
+            if self.engine.gates.redirects {
+                self.redirect_waiters();
+            }
+        }
+        for (by, demand) in std::mem::take(&mut self.roles.pending.holds) {
+            self.set_hold(by, demand);
+        }
+        for (version, slots) in std::mem::take(&mut self.roles.pending.held_slots) {
+            self.hold_slots(version, slots);
+        }
+        for (version, slot) in std::mem::take(&mut self.roles.pending.counts) {
+            let (keyspace, databases) = (&self.engine.keyspace, self.engine.keyspace.databases_with_keys());
+            let keys_in = |slot: Slot| databases.iter().map(|&db| keyspace.slot_len(db, slot)).sum::<usize>();
+            let has_keys = |slot: &Slot| keys_in(*slot) > 0;
+            let (keys, slots) = match slot {
+                Some(slot) => (keys_in(slot), Some(slot).into_iter().filter(has_keys).collect()),
+                None => (self.keys(), Slot::all().filter(has_keys).collect()),
+            };
+            self.tell(ToCluster::KeysCounted { version, keys: keys as u64, slots: Box::new(slots) });
+        }
+    }
+
+    /// At the seal: answers with the number that was drawn, or the last one.
+    pub(crate) fn answer_roles(&mut self) {
+        for version in self.roles.applied.drain(..) {
+            self.control.push_back(ToReplication::RoleApplied { version, highest: self.highest }.into());
+        }
+    }
+
+    pub(crate) fn sync_gate(&self) -> SyncGate {
+        self.engine.sync_gate(self.roles.holds.are_in_force())
+    }
+
+    /// Derives the gates from roles, settings and the length of the log.
+    pub(crate) fn set_gates(&mut self) {
+        let (facts, settings) = (&self.engine.facts.replication, &self.engine.settings);
+        let before = self.engine.gates;
+        let (now_ms, sync) = (self.engine.now.unix_ms(), self.sync_gate());
+        let is_read_only = settings.replica_read_only || sync == SyncGate::Replica;
+        let good_replicas = facts.replicas_within(self.engine.config.min_replicas_max_lag(), now_ms);
+        self.engine.log.keep_slot_numbers(facts.sync.periods.stage() != Stage::Off && !facts.is_replica);
+        self.engine.gates = Gates {
+            sync,
+            disk: facts.persistence.refusal(&self.engine.config).filter(|_| !facts.is_replica),
+            no_replicas: !facts.is_replica && good_replicas < settings.min_replicas,
+            read_only: facts.is_replica && is_read_only,
+            redirects: facts.is_replica && !self.engine.config.cluster_enabled(),
+            stale: facts.is_replica && !facts.link_up && !settings.serve_stale_data,
+            loading: match before.loading {
+                _ if !facts.loading => Loading::No,
+                Loading::No => Loading::Since(now_ms),
+                // A clock that is set back ends the wait as well.
+                Loading::Since(since) if now_ms.checked_sub(since).is_some_and(|ms| ms < SHORT_LOAD_MS) => {
+                    Loading::Since(since)
+                }
+                Loading::Since(_) | Loading::Long => Loading::Long,
+            },
+            writes_held: self.roles.holds.are_in_force()
+                || self.roles.log_is_long
+                || !facts.is_replica && facts.persistence.holds_writes(&self.engine.config),
+            ..before
+        };
+        self.roles.takes_own_keys = facts.is_replica && !is_read_only;
+        let waited_for_load =
+            matches!(before.loading, Loading::Since(_)) && before.loading != self.engine.gates.loading;
+        let waited_for_sync = before.sync.lets_wait() && sync != before.sync;
+        if before.writes_held && !self.engine.gates.writes_held || waited_for_load || waited_for_sync {
+            // Commands that wait for something else, too, come back here.
+            self.wake(Event::GateOpened);
+        }
+    }
+
+    /// Tells whether the log of all cores waits for one of them, and is long. Looked at when the next turn begins.
+    pub fn set_log_behind(&mut self, is_behind: bool) {
+        self.roles.log_is_behind = is_behind;
+    }
+
+    /// Returns whether this core takes its node for a replica.
+    pub fn is_replica(&self) -> bool {
+        self.engine.facts.replication.is_replica
+    }
+
+    /// Returns whether this core refuses clients because data is being loaded.
+    pub fn is_loading(&self) -> bool {
+        self.engine.facts.replication.loading
+    }
+
+    /// Holds writes back while the log waits for too long to be read.
+    pub(crate) fn look_at_log(&mut self) {
+        let (kept, most) = (self.engine.log.kept(), self.engine.facts.node.scale.of(LOG_KEPT));
+        let is_long = self.roles.log_is_behind || kept > if self.roles.log_is_long { most / 2 } else { most };
+        if is_long != self.roles.log_is_long {
+            self.roles.log_is_long = is_long;
+            self.set_gates();
+        }
+    }
+
+    /// This core's part of a cut.
+    pub(crate) fn cut(&mut self, cut: &Cut) {
+        self.want_log(cut.keep_log);
+        if let Some(format) = cut.snapshot {
+            self.engine.begin_snapshot(cut.id, format, cut.exported.as_deref().unwrap_or(&SlotSet::full()));
+            let keys = match &cut.exported {
+                Some(slots) => {
+                    self.engine.add_exported(slots);
+                    let (keyspace, databases) =
+                        (&self.engine.keyspace, self.engine.keyspace.databases_with_keys());
+                    databases
+                        .iter()
+                        .flat_map(|&db| slots.iter().map(move |slot| keyspace.slot_len(db, slot)))
+                        .sum()
+                }
+                None => self.keys(),
+            };
+            let (keys, changes) = (keys as u64, self.engine.facts.totals.dirty);
+            self.tell(ToReplication::SnapshotBegins { id: cut.id, keys, changes });
+        }
+        if self.id == 0 && cut.keep_log {
+            self.engine.log.append_cut(cut.id);
+        }
+    }
+
+    /// A primary that becomes a replica has nobody left who could serve those who wait for keys. Outside of a cluster, a
+    /// client is redirected instead if it has asked for that, and one that has sent READONLY goes on reading.
+    fn end_waits_of_a_primary(&mut self) {
+        let stays = |batch: &Batch| {
+            let reads = || {
+                self.engine.find(batch.commands.args(batch.next)).row.is_some_and(|(_, row)| !row.is_write())
+            };
+            self.engine.gates.redirects
+                && (batch.session.follows_redirects || batch.session.readonly && reads())
+        };
+        let blocked =
+            |whereabouts: &Whereabouts| matches!(whereabouts, Whereabouts::Blocked(batch) if !stays(batch));
+        let waiting: Vec<_> =
+            self.connections.values().filter(|c| blocked(&c.whereabouts)).map(|c| c.id).collect();
+        for conn in waiting {
+            self.end_wait_of(conn, CommandError::no_longer_primary());
+        }
+    }
+}

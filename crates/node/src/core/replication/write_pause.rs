@@ -1,0 +1,133 @@
+//! Writes that the control plane holds back: for a failover, a change of the role, or the last snapshot.
+//!
+//! ```text
+//!     HoldWrites --> no slot is lent --> new writes wait --> this core's entries are answered --WritesDone--> all cores
+//!     WritesDone of all cores --> MIGRATE deletes nothing --> seal --> WritesHeld { highest }
+//! ```
+//!
+//! 1. Writes that stand in the order are never held back: the other half of an MSET may be done. So a core answers only
+//!    when no core has any there.
+//! 2. Such a write may wait for a key that MIGRATE has sent. So MIGRATE goes on deleting keys until then.
+//! 3. The cluster and replication hold writes independently. Writes run when neither does.
+//! 4. An export holds the writes to its slots only. Until this core has said that its entries are answered, commands travel
+//!    to their cores and are not divided: otherwise there might always be an entry.
+
+use crate::control::{HeldBy, ToCluster, ToReplication, WritesHeld};
+use crate::core::Core;
+use crate::message::Message;
+use crate::wait::Event;
+use slot::SlotSet;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// How far the hold of one part of the control plane is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Stage {
+    #[default]
+    Released,
+    /// New writes wait, since the demand with this number.
+    Begun(u64),
+    /// No key of this core changes.
+    Answered,
+}
+
+/// The holds of one core. A demand is named by its holder and its number.
+#[derive(Debug, Default)]
+pub(crate) struct Holds {
+    /// By [`HeldBy`], for the holders of all writes.
+    stages: [Stage; 2],
+    /// The last demand to hold slots, until it is answered.
+    slots: Option<u64>,
+    /// Demands for which this core has not said that its writes are done.
+    begun: Vec<(HeldBy, u64)>,
+    /// How many cores have said so, for each demand that is not answered.
+    done: BTreeMap<(HeldBy, u64), u8>,
+}
+
+impl Holds {
+    /// Whether new writes wait.
+    pub fn are_in_force(&self) -> bool {
+        self.stages != [Stage::Released; 2]
+    }
+
+    /// Whether the control plane waits for the answer to a hold.
+    pub fn are_awaited(&self) -> bool {
+        self.stages.iter().any(|stage| matches!(stage, Stage::Begun(_))) || self.slots.is_some()
+    }
+
+    /// Whether a demand waits for the entries of this core.
+    #[inline]
+    pub fn await_entries(&self) -> bool {
+        !self.begun.is_empty()
+    }
+
+    /// Whether the control plane relies on it that no key changes.
+    pub fn are_answered(&self) -> bool {
+        self.stages.contains(&Stage::Answered)
+    }
+
+    /// A core has no writes in the order, and puts none there while this demand is in force.
+    pub fn count_done(&mut self, by: HeldBy, version: u64) {
+        *self.done.entry((by, version)).or_default() += 1;
+    }
+}
+
+impl Core {
+    /// Begins the hold of the demand with this number. Without a number, ends the hold.
+    pub(crate) fn set_hold(&mut self, by: HeldBy, demand: Option<u64>) {
+        let Holds { stages, begun, .. } = &mut self.roles.holds;
+        match demand {
+            Some(version) => {
+                begun.push((by, version));
+                if stages[by as usize] == Stage::Released {
+                    stages[by as usize] = Stage::Begun(version);
+                }
+            }
+            None => {
+                stages[by as usize] = Stage::Released;
+                // The other holder's demand may wait for a MIGRATE that is among these.
+                self.wake(Event::GateOpened);
+            }
+        }
+        self.set_gates();
+    }
+
+    /// Lets the writes to these slots wait, and those to no others.
+    pub(crate) fn hold_slots(&mut self, version: u64, slots: Arc<SlotSet>) {
+        self.engine.hold_slots(slots);
+        self.roles.holds.begun.push((HeldBy::Export, version));
+        self.roles.holds.slots = Some(version);
+        self.wake(Event::GateOpened);
+    }
+
+    /// At the seal: tells the other cores and the control plane how far the demands are.
+    pub(crate) fn answer_holds(&mut self) {
+        let Holds { begun, done, .. } = &self.roles.holds;
+        if begun.is_empty() && done.is_empty() {
+            return;
+        }
+        let (here, cores) = (self.id, self.cores);
+        let begun =
+            if self.entries.may_write() { Vec::new() } else { std::mem::take(&mut self.roles.holds.begun) };
+        for (by, version) in begun {
+            self.roles.holds.count_done(by, version);
+            (0..cores)
+                .filter(|&to| to != here)
+                .for_each(|to| self.send(to, Message::WritesDone(by, version)));
+        }
+        let Holds { stages, slots, done, .. } = &mut self.roles.holds;
+        for ((by, version), _) in done.extract_if(.., |_, done| *done == cores) {
+            if by == HeldBy::Export {
+                slots.take_if(|last| *last == version);
+            } else if stages[by as usize] == Stage::Begun(version) {
+                stages[by as usize] = Stage::Answered;
+            }
+            let held = WritesHeld { version, highest: self.highest };
+            self.control.push_back(match by {
+                HeldBy::Cluster => ToCluster::WritesHeld(held).into(),
+                HeldBy::Replication => ToReplication::WritesHeld(held).into(),
+                HeldBy::Export => ToReplication::SlotsHeld(held).into(),
+            });
+        }
+    }
+}
