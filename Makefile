@@ -1,5 +1,6 @@
 # Two commands need nothing but a Rust toolchain: `make cluster` and `make test` install what else is
 # missing (with sudo where that is needed) and say what they install. `make help` lists the rest.
+# The longer recipes are in scripts/, and run in this folder.
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
@@ -91,52 +92,6 @@ ifdef ENGINE
 export RINGSLOT_TEST_ENGINE := $(ENGINE)
 endif
 
-# Installs the Debian packages of those commands (command:package ...) that are missing.
-define install_missing
-	packages=""
-	for need in $(1); do
-	    command -v "$${need%%:*}" >/dev/null || packages+=" $${need##*:}"
-	done
-	if [ -n "$$packages" ]; then
-	    if ! command -v apt-get >/dev/null; then
-	        echo "Please install these (there is no apt-get here to do it):$$packages" >&2
-	        exit 1
-	    fi
-	    sudo=""
-	    [ "$$(id -u)" = 0 ] || sudo=sudo
-	    if [ -n "$$sudo" ] && ! command -v sudo >/dev/null; then
-	        echo "Please have an administrator install these (apt-get install):$$packages" >&2
-	        exit 1
-	    fi
-	    echo "==> installing with apt:$$packages"
-	    $$sudo apt-get update -q
-	    DEBIAN_FRONTEND=noninteractive $$sudo apt-get install -q -y --no-install-recommends $$packages
-	fi
-endef
-
-# Makes a Python environment in the directory $(1) with the packages $(2), unless it is there.
-define install_python
-	if [ "$$(cat "$(1)/installed" 2>/dev/null || true)" != "$(2)" ]; then
-	    if ! python3 -c 'import venv, ensurepip' 2>/dev/null; then
-	        $(call install_missing,no-such-command:python3-venv)
-	    fi
-	    echo "==> installing with pip into $(1): $(2)"
-	    python3 -m venv --clear "$(1)"
-	    "$(1)/bin/python" -m pip install -q $(2)
-	    echo "$(2)" >"$(1)/installed"
-	fi
-endef
-
-# Runs the tests that the arguments of cargo $(1) choose, with the arguments $(2) for the tests themselves. cargo-nextest runs
-# those of all packages side by side (.config/nextest.toml), and plain cargo one package after the other.
-define run_tests
-	if cargo nextest --version >/dev/null 2>&1; then
-	    NEXTEST_TEST_THREADS="$${NEXTEST_TEST_THREADS:-$$((3 * $$(nproc)))}" cargo nextest run $(1) -- $(2)
-	else
-	    RUST_TEST_THREADS="$${RUST_TEST_THREADS:-$$((3 * $$(nproc)))}" cargo test --no-fail-fast $(1) -- $(2)
-	fi
-endef
-
 .PHONY: help
 help: ## List the targets
 	@echo "Targets (variables in brackets):"
@@ -158,18 +113,7 @@ example: $(if $(filter $(EXAMPLES),$(NAME)),$(filter python node,$(WITH))) ## Ru
 	if [ -z "$(ADDRESS)" ] && ! (: </dev/tcp/127.0.0.1/$(PORT)) 2>/dev/null; then
 	    echo "==> no cluster runs on port $(PORT): starting a temporary one"
 	    $(MAKE) --no-print-directory build
-	    dir="$$(mktemp -d)"
-	    touch "$$dir/log"
-	    "$(TARGET)/fast/ringslot" cluster --port $(PORT) --admin-port 0 --dir "$$dir" >>"$$dir/log" 2>&1 &
-	    cluster=$$!
-	    trap 'kill $$cluster 2>/dev/null || true; wait; rm -rf "$$dir"' EXIT
-	    until grep -q "The cluster is up" "$$dir/log"; do
-	        if ! kill -0 $$cluster 2>/dev/null; then
-	            cat "$$dir/log" >&2
-	            exit 1
-	        fi
-	        sleep 0.1
-	    done
+	    run=(scripts/with-cluster.sh "$(TARGET)/fast/ringslot" $(PORT) "$${run[@]}")
 	fi
 	RINGSLOT_ADDRESS="$(or $(ADDRESS),127.0.0.1:$(PORT))" "$${run[@]}"
 
@@ -181,23 +125,11 @@ build: compiler ## Build the server with the quick optimised profile
 # was built before.
 .PHONY: install
 install: ## Build the server with link-time optimisation and install it [PREFIX DESTDIR]
-	@binary="$(TARGET)/release/ringslot" directory="$(DESTDIR)$(PREFIX)/bin"
-	if command -v cargo >/dev/null || [ ! -x "$$binary" ]; then
+	@if command -v cargo >/dev/null || [ ! -x "$(TARGET)/release/ringslot" ]; then
 	    $(MAKE) --no-print-directory compiler
 	    cargo build --release --locked --bin ringslot
 	fi
-	existing="$$directory"
-	until [ -e "$$existing" ]; do existing="$$(dirname "$$existing")"; done
-	sudo=""
-	if [ ! -w "$$existing" ]; then
-	    sudo=sudo
-	    if ! command -v sudo >/dev/null; then
-	        echo "You may not write to $$existing. Choose another place: make install PREFIX=~/.local" >&2
-	        exit 1
-	    fi
-	fi
-	$$sudo install -D -m 755 "$$binary" "$$directory/ringslot"
-	echo "==> installed $$directory/ringslot"
+	scripts/install/ringslot.sh "$(TARGET)/release/ringslot" "$(DESTDIR)$(PREFIX)/bin"
 
 .PHONY: dist
 dist: $(if $(BINARY),,pgo) ## Make a tarball and a Debian package [DIST BINARY]
@@ -205,7 +137,7 @@ dist: $(if $(BINARY),,pgo) ## Make a tarball and a Debian package [DIST BINARY]
 
 .PHONY: pgo
 pgo: compiler ## Build the server with profile-guided optimisation: target/pgo/ringslot [LLVM_PROFDATA]
-	@$(call install_missing,python3:python3 redis-benchmark:redis-tools openssl:openssl)
+	@scripts/install/apt.sh python3:python3 redis-benchmark:redis-tools openssl:openssl
 	deploy/pgo.sh
 
 # The server is built together with tests. Alone, it would get other features of some dependencies, and a second build.
@@ -214,7 +146,7 @@ test: $(if $(CRATE),,$(if $(filter console,$(or $(SUITE),console)),browser))
 test: $(if $(CRATE),,$(if $(filter admin_port deploy,$(or $(SUITE),deploy)),prometheus))
 test: compiler redis $(if $(CRATE),,python node namespaces) $(if $(CRATE)$(SUITE)$(ONLY),,model) ## Run every test, or some [CRATE SUITE ONLY ENGINE]
 ifdef CRATE
-	@$(call run_tests,--manifest-path crates/$(CRATE)/Cargo.toml --tests,$(ONLY))
+	@scripts/run-tests.sh --manifest-path crates/$(CRATE)/Cargo.toml --tests -- $(ONLY)
 else
 	@files="$$(ulimit -Hn)"
 	if [ "$$files" != unlimited ] && [ "$$files" -lt $(TEST_FILES) ]; then
@@ -225,7 +157,7 @@ else
 	cargo build $$tests --bin ringslot
 	# What would stop every node is better told once.
 	"$(TARGET)/debug/ringslot" doctor --cores 2
-	$(call run_tests,$$tests,$(if $(SUITE),$(addsuffix ::$(ONLY),$(SUITE)),$(ONLY)))
+	scripts/run-tests.sh $$tests -- $(if $(SUITE),$(addsuffix ::$(ONLY),$(SUITE)),$(ONLY))
 endif
 
 .PHONY: test-epoll
@@ -238,7 +170,7 @@ test-peers: compiler redis peers ## Run the tests with Valkey, newer versions of
 	@cargo build --workspace --tests --bin ringslot
 	export RUST_TEST_THREADS="$${RUST_TEST_THREADS:-$$((4 * $$(nproc)))}"
 	export NEXTEST_TEST_THREADS="$${NEXTEST_TEST_THREADS:-$$RUST_TEST_THREADS}"
-	$(call run_tests,--workspace --tests,--ignored peers::)
+	scripts/run-tests.sh --workspace --tests -- --ignored peers::
 
 .PHONY: test-moments
 test-moments: compiler redis namespaces ## Cross every event of a node with every background job [CELLS ENGINE]
@@ -267,24 +199,13 @@ soak: compiler python node $(if $(BINARY),,build) ## Run real applications besid
 # It needs root, and some minutes, so CI does not run it. All that it starts is in namespaces and cgroups of its own.
 .PHONY: test-packages
 test-packages: $(if $(BINARY),,build) ## Run the Debian package under systemd, and the image under Podman; needs root [BINARY PARTS]
-	@$(call install_missing,python3:python3 debootstrap:debootstrap systemd-nspawn:systemd-container lintian:lintian \
+	@scripts/install/apt.sh python3:python3 debootstrap:debootstrap systemd-nspawn:systemd-container lintian:lintian \
 	    dpkg-shlibdeps:dpkg-dev podman:podman crun:crun /usr/lib/podman/netavark:netavark iptables:iptables \
-	    /usr/lib/podman/aardvark-dns:aardvark-dns catatonit:catatonit ip:iproute2 redis-cli:redis-tools)
+	    /usr/lib/podman/aardvark-dns:aardvark-dns catatonit:catatonit ip:iproute2 redis-cli:redis-tools
 	$(if $(filter compose,$(PARTS)),$(MAKE) --no-print-directory peers PEERS=$(COMPOSE))
-	sudo=""
-	[ "$$(id -u)" = 0 ] || sudo=sudo
-	mkdir -p "$(ROOTS)"
-	for root in image: machine:systemd,systemd-sysv,dbus,redis-tools; do
-	    folder="$(ROOTS)/$${root%%:*}" more="$${root#*:}"
-	    if [ "$$(cat "$$folder.installed" 2>/dev/null || true)" != "$(DEBIAN) $$more" ]; then
-	        echo "==> installing with debootstrap into $$folder: $(DEBIAN) $$more"
-	        $$sudo rm -rf --one-file-system "$$folder"
-	        $$sudo unshare --mount debootstrap --variant=minbase $${more:+--include=$$more} $(DEBIAN) "$$folder" >"$$folder.log" ||
-	            { tail "$$folder.log" >&2; exit 1; }
-	        echo "$(DEBIAN) $$more" >"$$folder.installed"
-	    fi
-	done
-	$$sudo python3 -B tests/deploy/installed.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" "$(ROOTS)" \
+	scripts/install/debian.sh "$(ROOTS)/image" $(DEBIAN)
+	scripts/install/debian.sh "$(ROOTS)/machine" $(DEBIAN) systemd,systemd-sysv,dbus,redis-tools
+	$$([ "$$(id -u)" = 0 ] || echo sudo) python3 -B tests/deploy/installed.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" "$(ROOTS)" \
 	    "$(RINGSLOT_PEERS)/compose/bin/docker-compose" $(PARTS)
 
 .PHONY: test-samples
@@ -294,38 +215,19 @@ test-samples: compiler ## Read the RDB files of redis/librdb, test/dumps [RINGSL
 	    exit 1
 	fi
 	export RINGSLOT_RDB_SAMPLES="$(abspath $(RINGSLOT_RDB_SAMPLES))"
-	$(call run_tests,--workspace --tests,--ignored samples::)
+	scripts/run-tests.sh --workspace --tests -- --ignored samples::
 
 .PHONY: check
 check: lint redis ## What a commit has to pass: format, lints, unit tests
-	@$(call run_tests,--workspace --exclude ringslot-tests --tests)
+	@scripts/run-tests.sh --workspace --exclude ringslot-tests --tests
 
 .PHONY: lint
 lint: compiler linters python ## Check format and lints, of Rust and of Python
-	@for part in fmt clippy; do
-	    if ! cargo $$part --version >/dev/null 2>&1; then
-	        echo "==> installing with rustup: $$part"
-	        rustup component add "$${part/fmt/rustfmt}"
-	    fi
-	done
-	cargo fmt --all --check
-	cargo clippy --workspace --all-targets --features ringslot-fuzz/targets -- -D warnings
-	"$(LINTERS)/bin/ruff" check --no-cache
-	"$(LINTERS)/bin/mypy" --cache-dir="$(LINTERS)/mypy" --strict benches/*.py
-	for program in benches/run benches/failover benches/start; do
-	    MYPYPATH=benches "$(LINTERS)/bin/mypy" --cache-dir="$(LINTERS)/mypy" --check-untyped-defs "$$program"
-	done
-	# The types of redis-py are in the environment that runs the examples.
-	"$(LINTERS)/bin/mypy" --cache-dir="$(LINTERS)/mypy" --python-executable="$(RINGSLOT_PYTHON)" --disallow-untyped-defs \
-	    examples/python tests/deploy
-	# Celery comes without types.
-	"$(LINTERS)/bin/mypy" --cache-dir="$(LINTERS)/mypy" --python-executable="$(RINGSLOT_PYTHON)" --disallow-untyped-defs \
-	    --ignore-missing-imports tests/clients/soak
+	@scripts/lint.sh "$(LINTERS)" "$(RINGSLOT_PYTHON)"
 
 .PHONY: linters
 linters:
-	@$(call install_missing,python3:python3)
-	$(call install_python,$(LINTERS),$(PYTHON_LINTERS))
+	@scripts/install/python.sh "$(LINTERS)" $(PYTHON_LINTERS)
 
 .PHONY: sim
 sim: compiler ## Run the simulator over SEEDS seeds, one, or new ones for hours [SEED SEEDS HOURS]
@@ -335,7 +237,7 @@ sim: compiler ## Run the simulator over SEEDS seeds, one, or new ones for hours 
 # `make test` runs these, too.
 .PHONY: canary
 canary: compiler ## Check that the simulator finds the bugs that this plants
-	@$(call run_tests,--workspace --test seeds,canary::)
+	@scripts/run-tests.sh --workspace --test seeds -- canary::
 
 # This build has a directory of its own, because the flag would make cargo build everything else anew.
 .PHONY: model
@@ -348,15 +250,7 @@ fuzz: compiler ## Run each fuzz target for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_TARGE
 	    echo "==> installing with cargo: $(CARGO_FUZZ)"
 	    cargo install --locked --root "$(TOOLS)" $(CARGO_FUZZ)
 	fi
-	for target in $(FUZZ_TARGETS); do
-	    echo "==> $$target for $(FUZZ_SECONDS) seconds"
-	    mkdir -p "tests/fuzz/corpus/$$target"
-	    # Without a sanitizer it is four times faster. The targets `script` and `confined` do reach unsafe code, and Lua.
-	    # Link-time optimisation would drop the symbols by which libFuzzer sees the coverage.
-	    RUSTC_BOOTSTRAP=1 CARGO_PROFILE_RELEASE_LTO=off \
-	        cargo fuzz run --fuzz-dir tests/fuzz --features fuzzer -s none "$$target" \
-	        "tests/fuzz/corpus/$$target" "tests/fuzz/seeds/$$target" -- -max_total_time=$(FUZZ_SECONDS)
-	done
+	scripts/fuzz.sh $(FUZZ_SECONDS) $(FUZZ_TARGETS)
 
 # Miri runs what is pure: the keyspace's tables, records and memory, the rings between cores, and the buffers that the
 # kernel reads and writes, with a test in the kernel's place. It has no io_uring, no sockets and no C code: what is left
@@ -364,14 +258,7 @@ fuzz: compiler ## Run each fuzz target for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_TARGE
 # system calls (crates/runtime) and the hand-over to mimalloc.
 .PHONY: miri
 miri: compiler ## Look for undefined behaviour in unsafe code; some minutes
-	@if ! cargo +nightly --version >/dev/null 2>&1; then
-	    echo "Miri needs a nightly toolchain: rustup toolchain install nightly --profile minimal" >&2
-	    exit 1
-	fi
-	if ! cargo +nightly miri --version >/dev/null 2>&1; then
-	    echo "==> installing with rustup: miri and rust-src, for the nightly toolchain"
-	    rustup component add --toolchain nightly miri rust-src
-	fi
+	@scripts/install/miri.sh
 	export CARGO_TARGET_DIR="$(TARGET)/miri" MIRIFLAGS="-Zmiri-permissive-provenance"
 	cargo +nightly miri test -p ringslot-keyspace --lib
 	cargo +nightly miri test -p ringslot-runtime --lib -- spsc:: data::buffers:: data::outgoing::
@@ -392,98 +279,36 @@ compiler:
 	    echo "Ringslot is built with Rust: install a toolchain as https://rustup.rs tells, then try again." >&2
 	    exit 1
 	fi
-	$(call install_missing,cc:build-essential c++:build-essential git:git)
+	scripts/install/apt.sh cc:build-essential c++:build-essential git:git
 
-# Debian keeps the server's program in redis-tools, under the name redis-check-rdb: it is what it is
-# called. So tests get their yardstick without the package that would start a service on port 6379 now
-# and at every boot.
 .PHONY: redis
 redis:
-	@$(call install_missing,redis-cli:redis-tools redis-benchmark:redis-tools)
-	if ! command -v redis-server >/dev/null; then
-	    mkdir -p "$(TOOLS)/bin"
-	    ln -sf "$$(command -v redis-check-rdb)" "$(TOOLS)/bin/redis-server"
-	    if ! redis-server -v; then
-	        rm "$(TOOLS)/bin/redis-server"
-	        echo "Please install redis-server 7: this system's redis-tools does not hold it." >&2
-	        exit 1
-	    fi
-	fi
-	# An older server differs in hundreds of replies, which would look like faults of Ringslot.
-	version="$$("$${RINGSLOT_REFERENCE:-redis-server}" -v | sed -nE 's/.* v=([0-9]+)\..*/\1/p')"
-	if [ "$${version:-0}" -lt 7 ]; then
-	    echo "Redis 7 is needed to compare with, and redis-server is version $${version:-unknown}." >&2
-	    echo "Set RINGSLOT_REFERENCE to the program of a newer one." >&2
-	    exit 1
-	fi
+	@scripts/install/redis.sh "$(TOOLS)/bin"
 
-# To install Debian's Prometheus would start a service, too. So its two programs are only taken out of the package.
 .PHONY: prometheus
 prometheus:
-	@if command -v prometheus >/dev/null && command -v promtool >/dev/null; then
-	    exit 0
-	fi
-	if ! command -v apt-get >/dev/null; then
-	    echo "Please install prometheus and promtool (there is no apt-get here to do it)." >&2
-	    exit 1
-	fi
-	if ! apt-get download --print-uris prometheus >/dev/null 2>&1; then
-	    $$([ "$$(id -u)" = 0 ] || echo sudo) apt-get update -q
-	fi
-	echo "==> unpacking with apt into $(TOOLS): prometheus"
-	stage="$$(mktemp -d)"
-	trap 'rm -rf "$$stage"' EXIT
-	cd "$$stage"
-	unpack() { apt-get download -q "$$1" && dpkg-deb --extract "$$1"_*.deb .; }
-	unpack prometheus || { echo "If the list of packages is old, run apt-get update and try again." >&2; exit 1; }
-	# Newer releases of Debian have it in a package of its own.
-	[ -e usr/bin/promtool ] || unpack promtool
-	install -D -t "$(TOOLS)/bin" usr/bin/prometheus usr/bin/promtool
+	@scripts/install/prometheus.sh "$(TOOLS)/bin"
 
 .PHONY: peers
 peers:
-	@for peer in $(PEERS); do
-	    folder="$(RINGSLOT_PEERS)/$${peer%%:*}" package="$${peer#*:}"
-	    if [ "$$(cat "$$folder/installed" 2>/dev/null || true)" = "$$package" ]; then
-	        continue
-	    fi
-	    if ! command -v micromamba >/dev/null; then
-	        echo "These tests need $$package from conda-forge, and micromamba to install it." >&2
-	        echo "Install micromamba, a single program that needs no administrator, into your PATH, then try again:" >&2
-	        echo "    https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html" >&2
-	        echo "All other tests run without it: make test" >&2
-	        exit 1
-	    fi
-	    echo "==> installing with micromamba into $$folder: $$package"
-	    rm -rf "$$folder"
-	    micromamba create --quiet --yes --root-prefix "$(RINGSLOT_PEERS)/cache" --prefix "$$folder" \
-	        --override-channels --channel conda-forge "$$package"
-	    echo "$$package" >"$$folder/installed"
-	done
+	@scripts/install/peers.sh "$(RINGSLOT_PEERS)" $(PEERS)
 
 .PHONY: python
 python:
-	@$(call install_missing,python3:python3)
-	$(call install_python,$(PYTHON),$(PYTHON_PACKAGES))
+	@scripts/install/python.sh "$(PYTHON)" $(PYTHON_PACKAGES)
 
 .PHONY: node
 node:
-	@$(call install_missing,node:nodejs npm:npm)
-	if [ "$$(cat "$(NODE)/installed" 2>/dev/null || true)" != "$(NODE_PACKAGES)" ]; then
-	    echo "==> installing with npm into $(NODE): $(NODE_PACKAGES)"
-	    mkdir -p "$(NODE)"
-	    npm install --silent --no-save --no-audit --no-fund --prefix "$(NODE)" $(NODE_PACKAGES)
-	    echo "$(NODE_PACKAGES)" >"$(NODE)/installed"
-	fi
+	@scripts/install/node.sh "$(NODE)" $(NODE_PACKAGES)
 
 # The tests that make network namespaces need no administrator, but a system that allows user namespaces.
 .PHONY: namespaces
 namespaces:
-	@$(call install_missing,ip:iproute2 unshare:util-linux nsenter:util-linux)
+	@scripts/install/apt.sh ip:iproute2 unshare:util-linux nsenter:util-linux
 
 .PHONY: browser
 browser:
-	@$(call install_missing,chromium:chromium)
+	@scripts/install/apt.sh chromium:chromium
 
 .PHONY: clean
 clean: ## Remove all that was built and installed here; not the local cluster's data

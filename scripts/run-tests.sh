@@ -1,0 +1,12 @@
+#!/usr/bin/env bash
+# Runs the tests that the arguments of cargo choose.
+#
+#     scripts/run-tests.sh CARGO_ARGUMENT ... [-- TEST_ARGUMENT ...]
+#
+# cargo-nextest runs those of all packages side by side (.config/nextest.toml), and plain cargo one package after the other.
+set -euo pipefail
+threads=$((3 * $(nproc)))
+if cargo nextest --version >/dev/null 2>&1; then
+    NEXTEST_TEST_THREADS="${NEXTEST_TEST_THREADS:-$threads}" exec cargo nextest run "$@"
+fi
+RUST_TEST_THREADS="${RUST_TEST_THREADS:-$threads}" exec cargo test --no-fail-fast "$@"
