@@ -10,14 +10,11 @@
 //! alone in CPU time, `stalls` a server from outside.
 
 mod alone;
-mod huge;
+mod clients;
 mod measurements;
 mod memory;
-mod mixed;
 mod numbers;
-mod open_loop;
 mod options;
-mod prober;
 
 use clap::Parser;
 use measurements::Measurement;

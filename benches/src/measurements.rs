@@ -1,19 +1,34 @@
 //! The subcommands. Each file answers one question, and has its options and a function `run`.
 
-mod command_cost;
-mod core_ports;
-mod fixed_rate;
-mod fsyncs;
-mod hits;
-mod huge_move;
-mod overfull;
-mod publish;
-mod rebalance;
-mod saves;
-mod stalls;
-mod sync;
-mod turns;
+mod cluster {
+    pub mod huge_move;
+    pub mod rebalance;
+    pub mod sync;
+}
+mod cost {
+    pub mod command_cost;
+    pub mod core_ports;
+    pub mod publish;
+}
+mod latency {
+    pub mod fixed_rate;
+    pub mod stalls;
+    pub mod turns;
+}
+mod memory {
+    pub mod hits;
+    pub mod overfull;
+}
+mod persistence {
+    pub mod fsyncs;
+    pub mod saves;
+}
 
+use cluster::{huge_move, rebalance, sync};
+use cost::{command_cost, core_ports, publish};
+use latency::{fixed_rate, stalls, turns};
+use memory::{hits, overfull};
+use persistence::{fsyncs, saves};
 use std::process::ExitCode;
 
 /// Measurements of Ringslot beside Redis. `make bench` builds the server that they start.

@@ -8,9 +8,9 @@
 //! more than the bound. `prober.rs` says what an own wait is. `--reference` measures the distribution's redis-server in
 //! the same way.
 
-use crate::huge::{adding, ending, ENDS, KEY, TYPES};
+use crate::clients::huge::{adding, ending, ENDS, KEY, TYPES};
 use crate::options::{one_of, positive, program};
-use crate::prober::{Prober, Waits};
+use crate::clients::prober::{Prober, Waits};
 use ringslot_tests::client::Client;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;

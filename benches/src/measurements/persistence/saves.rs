@@ -9,9 +9,9 @@
 //! median of the rounds.
 
 use crate::memory::with_child;
-use crate::mixed::Mixed;
+use crate::clients::mixed::Mixed;
 use crate::numbers::median;
-use crate::open_loop::{capacity, percentile, waits, CAPACITY};
+use crate::clients::open_loop::{capacity, percentile, waits, CAPACITY};
 use crate::options::positive;
 use ringslot_tests::program::{Kind, Program};
 use ringslot_tests::replicas::{count, server};

@@ -3,8 +3,8 @@
 //! This is the load generator of `benches/latency.py`, which starts the servers and reads the line of JSON that this prints.
 //! Without `--rate`, the program sets the keys and measures the server's capacity. With it, the keys have to be there.
 
-use crate::mixed::Mixed;
-use crate::open_loop::{capacity, percentile, waits};
+use crate::clients::mixed::Mixed;
+use crate::clients::open_loop::{capacity, percentile, waits};
 use crate::options::positive;
 use ringslot_tests::client::Client;
 use std::process::ExitCode;

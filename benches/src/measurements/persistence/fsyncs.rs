@@ -3,7 +3,7 @@
 //! The files lie in the temporary directory, so `TMPDIR` chooses the disk.
 
 use crate::numbers::median;
-use crate::open_loop::{capacity, Requests, CAPACITY};
+use crate::clients::open_loop::{capacity, Requests, CAPACITY};
 use crate::options::positive;
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;

@@ -1,6 +1,6 @@
 //! A load of GET and SET in turn, on random keys that all exist.
 
-use crate::open_loop::Requests;
+use crate::clients::open_loop::Requests;
 use ringslot_tests::client::Client;
 use ringslot_tests::random::Random;
 

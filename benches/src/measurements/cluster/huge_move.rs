@@ -8,7 +8,7 @@
 //! bound. `prober.rs` says what an own wait is.
 
 use crate::options::{positive, program};
-use crate::prober::{Prober, Waits};
+use crate::clients::prober::{Prober, Waits};
 use ringslot_tests::client::Client;
 use ringslot_tests::nodes::{create, my_id, redis_cli_ok, slots};
 use ringslot_tests::server::{Server, Setup};

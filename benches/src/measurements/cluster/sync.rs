@@ -10,7 +10,7 @@
 
 use crate::memory::with_child;
 use crate::options::{one_of, positive};
-use crate::prober::{Prober, Waits};
+use crate::clients::prober::{Prober, Waits};
 use ringslot_tests::client::Client;
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;

@@ -3,7 +3,7 @@
 //! The program measures CPU time on a core without a network (`alone.rs`). `stalls` measures the same from outside.
 
 use crate::alone::{Alone, Turns};
-use crate::huge::{adding, ending, ENDS, KEY, TYPES};
+use crate::clients::huge::{adding, ending, ENDS, KEY, TYPES};
 use crate::options::{one_of, positive};
 use ringslot_tests::reply::encode;
 use std::process::ExitCode;

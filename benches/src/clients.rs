@@ -1,0 +1,6 @@
+//! The clients that put load on a server, or measure how long it takes to answer.
+
+pub mod huge;
+pub mod mixed;
+pub mod open_loop;
+pub mod prober;
