@@ -71,7 +71,7 @@ TOGETHER ?= no
 MINUTES ?= 10
 MEGABYTES ?= 300
 EVENTS ?=
-# The arguments of benches/run for `make bench`, in place of --compare. For `make bench-cores`, more arguments.
+# The arguments of benches/run for `make bench`, in place of `compare`. For `make bench-cores`, more arguments.
 BENCH_ARGS ?=
 
 TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
@@ -137,7 +137,7 @@ dist: $(if $(BINARY),,pgo) ## Make a tarball and a Debian package [DIST BINARY]
 
 .PHONY: pgo
 pgo: compiler ## Build the server with profile-guided optimisation: target/pgo/ringslot [LLVM_PROFDATA]
-	@scripts/install/apt.sh python3:python3 redis-benchmark:redis-tools openssl:openssl
+	@scripts/install/apt.sh redis-benchmark:redis-tools
 	deploy/pgo.sh
 
 # The server is built together with tests. Alone, it would get other features of some dependencies, and a second build.
@@ -266,11 +266,11 @@ miri: compiler ## Look for undefined behaviour in unsafe code; some minutes
 .PHONY: bench
 bench: compiler redis ## Compare with every Redis and Valkey that is installed; `make peers` adds the newest [BENCH_ARGS]
 	cargo build --release --bin ringslot
-	RINGSLOT_BIN="$(TARGET)/release/ringslot" benches/run $(or $(BENCH_ARGS),--compare)
+	RINGSLOT_BIN="$(TARGET)/release/ringslot" benches/run $(or $(BENCH_ARGS),compare)
 
 .PHONY: bench-cores
 bench-cores: ## Measure throughput and latency by the number of cores; for a large machine [BENCH_ARGS]
-	@$(MAKE) --no-print-directory bench BENCH_ARGS="--scaling $(BENCH_ARGS)"
+	@$(MAKE) --no-print-directory bench BENCH_ARGS="scaling $(BENCH_ARGS)"
 
 # glommio's build script calls a C compiler and git; the fuzzer's runtime is C++.
 .PHONY: compiler

@@ -6,7 +6,7 @@
 # Without arguments, it takes all steps in this order:
 #
 #     instrument   builds a server that counts how often each branch is taken: target/pgo/instrumented
-#     train        runs that server through the loads of benches/train.py: target/pgo/counts/
+#     train        runs that server through the loads of benches/src/train.rs: target/pgo/counts/
 #     merge        makes one profile of the counts: target/pgo/ringslot.profdata
 #     optimise     builds the server with that profile: target/pgo/ringslot
 #
@@ -59,8 +59,8 @@ instrument() {
 train() {
     [ -x "$work/instrumented" ] || fail "There is no $work/instrumented: take the step instrument first."
     rm -rf "$work/counts"
-    # With %m, all processes add their counts to one file.
-    LLVM_PROFILE_FILE="$work/counts/%m.profraw" benches/train.py "$work/instrumented"
+    # With %m, all processes add their counts to one file. The trainer need not be fast, so it gets the quickest build.
+    LLVM_PROFILE_FILE="$work/counts/%m.profraw" cargo run --locked --bin ringslot-benches -- train "$work/instrumented"
 }
 
 merge() {

@@ -13,7 +13,10 @@ use std::time::Duration;
 const RECEIVED: usize = 16 << 10;
 /// How many receives one turn may find of a client that never stops sending.
 const READY: usize = 64;
-const CLIENT: ConnId = ConnId(1);
+/// The only client.
+pub const CLIENT: ConnId = ConnId(1);
+/// The time at which a core starts.
+pub const START_US: u64 = 1_700_000_000_000_000;
 
 /// The CPU time of turns.
 #[derive(Clone, Copy, Debug, Default)]
@@ -51,31 +54,28 @@ pub struct Alone {
     turns: Turns,
 }
 
-fn processor_time() -> Duration {
+/// Returns the CPU time of this thread.
+pub fn processor_time() -> Duration {
     let time = clock_gettime(ClockId::ThreadCPUTime);
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-impl Default for Alone {
-    fn default() -> Alone {
-        Alone::new()
-    }
+/// Makes a core with the server's settings, to which [`CLIENT`] is connected.
+pub fn core() -> Core {
+    let node = Arc::new(commands::facts::NodeFacts { cores: 1, ..Default::default() });
+    let config = Arc::new(config::Config::default());
+    let setup = Setup { core: 0, cores: 1, seed: 1, hash_seed: 7, config, node, routing: None, loads: false };
+    let mut core = Core::new(setup, Now { unix_us: START_US });
+    let address: Arc<str> = Arc::from("bench:1");
+    core.handle_accepted(CLIENT, Arc::clone(&address), address, true, None);
+    core
 }
 
 impl Alone {
-    /// Makes a core with the server's settings.
     pub fn new() -> Alone {
-        let node = Arc::new(commands::facts::NodeFacts { cores: 1, ..Default::default() });
-        let config = Arc::new(config::Config::default());
-        let unix_us = 1_700_000_000_000_000;
-        let setup =
-            Setup { core: 0, cores: 1, seed: 1, hash_seed: 7, config, node, routing: None, loads: false };
-        let mut core = Core::new(setup, Now { unix_us });
-        let address: Arc<str> = Arc::from("bench:1");
-        core.handle_accepted(CLIENT, Arc::clone(&address), address, true, None);
         Alone {
-            core,
-            unix_us,
+            core: core(),
+            unix_us: START_US,
             drawn: 0,
             sent: VecDeque::new(),
             paused: false,

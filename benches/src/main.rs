@@ -1,22 +1,24 @@
-//! Measurements: what Ringslot costs, beside what Redis costs.
+//! The benchmark program: what Ringslot costs, beside what Redis and Valkey cost.
 //!
-//! `benches/run` is the entry: it measures CPU time per operation and resident bytes per key, of both servers in
-//! the same run, and starts the subcommands of this program. Its rules stand at its top. `docs/manual/performance.md` holds
-//! the current figures. Micro benches of a crate's inner loops live beside the crate that they measure.
-//!
-//! `fixed-rate` is only a load generator, for `benches/latency.py`.
-//!
-//! Two subcommands ask whether one client waits while another builds and deletes huge values: `turns` measures a core
-//! alone in CPU time, `stalls` a server from outside.
+//! `benches/run` builds and starts this program, and `docs/manual/performance.md` holds the current figures. Each subcommand
+//! is a file in `measurements`. Servers and simple clients are those of the black-box suites (`ringslot_tests`), so a server
+//! that fails ends the program with a panic that shows its log. Micro benches of inner loops live beside their crates.
 
 mod alone;
+mod chart;
 mod clients;
+mod interrupt;
+mod machine;
 mod measurements;
 mod memory;
-mod numbers;
 mod options;
+mod programs;
+mod rounds;
+mod servers;
+mod table;
+mod train;
 
-use clap::Parser;
+use clap::{Parser, Subcommand};
 use measurements::Measurement;
 use std::process::ExitCode;
 
@@ -24,6 +26,23 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: runtime::memory::Allocator = runtime::memory::Allocator;
 
+/// How a subcommand ends. An error tells which program is missing, or which bound Ringslot exceeds.
+type Outcome = Result<(), String>;
+
+/// Fails with this text unless a bound holds.
+fn demand(holds: bool, otherwise: &str) -> Outcome {
+    holds.then_some(()).ok_or(otherwise.into())
+}
+
 fn main() -> ExitCode {
-    Measurement::parse().run()
+    let mut words: Vec<String> = std::env::args().collect();
+    // A subcommand may be written like an option: `--compare`.
+    let name = words.get(1).and_then(|first| first.strip_prefix("--"));
+    if let Some(name) = name.filter(|name| Measurement::has_subcommand(name)) {
+        words[1] = name.to_owned();
+    }
+    let measurement = Measurement::parse_from(words);
+    let _files = interrupt::clean_up_at_signals();
+    let outcome = measurement.run().inspect_err(|why| eprintln!("{why}"));
+    ExitCode::from(u8::from(outcome.is_err()))
 }

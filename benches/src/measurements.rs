@@ -1,71 +1,103 @@
-//! The subcommands. Each file answers one question, and has its options and a function `run`.
+//! The subcommands. Each file answers one question, and has a function `run` and its options, whose comment is its `--help`.
 
 mod cluster {
+    pub mod failovers;
     pub mod huge_move;
+    pub mod moves;
     pub mod rebalance;
     pub mod sync;
+    pub mod sync_commit;
 }
 mod cost {
     pub mod command_cost;
+    pub mod compare;
     pub mod core_ports;
     pub mod publish;
+    pub mod scaling;
+    pub mod types;
 }
 mod latency {
-    pub mod fixed_rate;
+    pub mod fixed_rates;
     pub mod stalls;
     pub mod turns;
 }
 mod memory {
+    pub mod bgsave;
     pub mod hits;
+    pub mod key_memory;
     pub mod overfull;
 }
 mod persistence {
     pub mod fsyncs;
     pub mod saves;
+    pub mod starts;
 }
 
-use cluster::{huge_move, rebalance, sync};
-use cost::{command_cost, core_ports, publish};
-use latency::{fixed_rate, stalls, turns};
-use memory::{hits, overfull};
-use persistence::{fsyncs, saves};
-use std::process::ExitCode;
+use crate::{chart, train, Outcome};
 
-/// Measurements of Ringslot beside Redis. `make bench` builds the server that they start.
+/// Measurements of Ringslot beside Redis and Valkey
+///
+/// They print Markdown tables, and some exit with 1 if Ringslot exceeds a bound. Ringslot is the program that RINGSLOT_BIN
+/// names, or else the one that `make bench` builds. A subcommand with the option --peers compares it with every server that is
+/// installed, by `make peers` or on the PATH. The others have only redis-server. For both kinds, RINGSLOT_REFERENCE may name
+/// a single server. The files of all servers are in TMPDIR.
 #[derive(clap::Parser)]
+#[command(bin_name = "benches/run")]
 pub enum Measurement {
-    CommandCost(command_cost::Options),
-    CorePorts(core_ports::Options),
-    FixedRate(fixed_rate::Options),
-    Fsyncs(fsyncs::Options),
-    Hits(hits::Options),
-    HugeMove(huge_move::Options),
-    Overfull(overfull::Options),
-    Publish(publish::Options),
-    Rebalance(rebalance::Options),
-    Saves(saves::Options),
-    Stalls(stalls::Options),
-    Sync(sync::Options),
-    Turns(turns::Options),
+    Compare(cost::compare::Options),
+    Scaling(cost::scaling::Options),
+    Types(cost::types::Options),
+    CommandCost(cost::command_cost::Options),
+    CorePorts(cost::core_ports::Options),
+    Publish(cost::publish::Options),
+    Latency(latency::fixed_rates::Options),
+    Stalls(latency::stalls::Options),
+    Turns(latency::turns::Options),
+    KeyMemory(memory::key_memory::Options),
+    Bgsave(memory::bgsave::Options),
+    Hits(memory::hits::Options),
+    Overfull(memory::overfull::Options),
+    Fsyncs(persistence::fsyncs::Options),
+    Saves(persistence::saves::Options),
+    Starts(persistence::starts::Options),
+    Failovers(cluster::failovers::Options),
+    Moves(cluster::moves::Options),
+    HugeMove(cluster::huge_move::Options),
+    Rebalance(cluster::rebalance::Options),
+    Sync(cluster::sync::Options),
+    SyncCommit(cluster::sync_commit::Options),
+    Chart(chart::Options),
+    Train(train::Options),
 }
 
 impl Measurement {
-    /// Measures and prints the results. Returns a failure if they exceed the bounds of the measurement.
-    pub fn run(self) -> ExitCode {
+    /// Measures and prints the results.
+    pub fn run(self) -> Outcome {
         match self {
-            Measurement::CommandCost(options) => command_cost::run(options),
-            Measurement::CorePorts(options) => core_ports::run(options),
-            Measurement::FixedRate(options) => fixed_rate::run(options),
-            Measurement::Fsyncs(options) => fsyncs::run(options),
-            Measurement::Hits(options) => hits::run(options),
-            Measurement::HugeMove(options) => huge_move::run(options),
-            Measurement::Overfull(options) => overfull::run(options),
-            Measurement::Publish(options) => publish::run(options),
-            Measurement::Rebalance(options) => rebalance::run(options),
-            Measurement::Saves(options) => saves::run(options),
-            Measurement::Stalls(options) => stalls::run(options),
-            Measurement::Sync(options) => sync::run(options),
-            Measurement::Turns(options) => turns::run(options),
+            Measurement::Compare(options) => cost::compare::run(options),
+            Measurement::Scaling(options) => cost::scaling::run(options),
+            Measurement::Types(options) => cost::types::run(options),
+            Measurement::CommandCost(options) => cost::command_cost::run(options),
+            Measurement::CorePorts(options) => cost::core_ports::run(options),
+            Measurement::Publish(options) => cost::publish::run(options),
+            Measurement::Latency(options) => latency::fixed_rates::run(options),
+            Measurement::Stalls(options) => latency::stalls::run(options),
+            Measurement::Turns(options) => latency::turns::run(options),
+            Measurement::KeyMemory(options) => memory::key_memory::run(options),
+            Measurement::Bgsave(options) => memory::bgsave::run(options),
+            Measurement::Hits(options) => memory::hits::run(options),
+            Measurement::Overfull(options) => memory::overfull::run(options),
+            Measurement::Fsyncs(options) => persistence::fsyncs::run(options),
+            Measurement::Saves(options) => persistence::saves::run(options),
+            Measurement::Starts(options) => persistence::starts::run(options),
+            Measurement::Failovers(options) => cluster::failovers::run(options),
+            Measurement::Moves(options) => cluster::moves::run(options),
+            Measurement::HugeMove(options) => cluster::huge_move::run(options),
+            Measurement::Rebalance(options) => cluster::rebalance::run(options),
+            Measurement::Sync(options) => cluster::sync::run(options),
+            Measurement::SyncCommit(options) => cluster::sync_commit::run(options),
+            Measurement::Chart(options) => chart::run(options),
+            Measurement::Train(options) => train::run(options),
         }
     }
 }

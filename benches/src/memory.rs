@@ -1,10 +1,11 @@
-//! The memory that a server takes while it writes a snapshot.
+//! The memory that a server takes.
 
 use ringslot_tests::client::Client;
 use ringslot_tests::process::resident_bytes;
 use ringslot_tests::program::Kind;
 use ringslot_tests::replicas::count;
 use ringslot_tests::server::Server;
+use std::time::Duration;
 
 /// Returns the server's resident bytes, with the changed pages of a child that it forked.
 pub fn with_child(server: &Server, client: &mut Client) -> u64 {
@@ -13,4 +14,33 @@ pub fn with_child(server: &Server, client: &mut Client) -> u64 {
         _ => 0,
     };
     resident_bytes(server.pid()) + copied
+}
+
+/// Returns the kernel's figure for the bytes of a server and its children together (PSS). A shared page counts once.
+pub fn proportional(server: &Server) -> u64 {
+    let kilobytes = |pid: u32| {
+        let sums = std::fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).ok()?;
+        sums.lines()
+            .find_map(|line| line.strip_prefix("Pss:"))?
+            .trim()
+            .strip_suffix(" kB")?
+            .parse::<u64>()
+            .ok()
+    };
+    // In this order, a child that begins or ends meanwhile makes the sum too low, and never too high.
+    let children = crate::machine::children(server.pid());
+    [server.pid()].into_iter().chain(children).filter_map(kilobytes).sum::<u64>() * 1024
+}
+
+/// Returns the server's resident bytes when they no longer change, or after five seconds.
+pub fn settled(server: &Server) -> u64 {
+    let mut now = resident_bytes(server.pid());
+    for _ in 0..25 {
+        std::thread::sleep(Duration::from_millis(200));
+        let last = std::mem::replace(&mut now, resident_bytes(server.pid()));
+        if now.abs_diff(last) < 64 << 10 {
+            break;
+        }
+    }
+    now
 }

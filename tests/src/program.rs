@@ -74,7 +74,8 @@ impl Program {
         (self.version.0, self.version.1, self.patch)
     }
 
-    fn at(path: &Path) -> Program {
+    /// Returns the server at this path. Panics if it tells no version.
+    pub fn at(path: &Path) -> Program {
         let output =
             Command::new(path).arg("-v").output().unwrap_or_else(|e| panic!("{} -v: {e}", path.display()));
         let text = String::from_utf8_lossy(&output.stdout).into_owned();

@@ -1,16 +1,31 @@
 //! Values of millions of elements: the commands that build them, and those that delete them.
 
+use crate::options::{one_of, positive};
 use ringslot_tests::reply::encode;
 
 /// The types, as the option `--types` names them.
-pub const TYPES: &str = "list,set,hash,zset,stream";
+const TYPES: &str = "list,set,hash,zset,stream";
 /// The ways to delete a value, as the option `--ends` names them.
-pub const ENDS: &str = "del,unlink,set,rename,expire,flushall,trim";
+const ENDS: &str = "del,unlink,set,rename,expire,flushall,trim";
 /// The key of the value.
 pub const KEY: &str = "huge";
 
 /// How many elements one command adds.
 const COMMAND: usize = 100;
+
+// The options that choose the values.
+#[derive(clap::Args)]
+pub struct Values {
+    /// Elements of each value
+    #[arg(long, default_value_t = 5_000_000, value_parser = positive)]
+    pub elements: usize,
+    /// Types of the values
+    #[arg(long, value_delimiter = ',', default_value = TYPES, value_parser = one_of(TYPES))]
+    pub types: Vec<String>,
+    /// Ways to delete a value
+    #[arg(long, value_delimiter = ',', default_value = ENDS, value_parser = one_of(ENDS))]
+    pub ends: Vec<String>,
+}
 
 /// A pipeline that adds the elements `from..to`, and the number of its replies.
 pub fn adding(kind: &str, from: usize, to: usize) -> (Vec<u8>, usize) {

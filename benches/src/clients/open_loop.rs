@@ -10,70 +10,77 @@
 //!
 //! One thread has all clients. With a thread for each, they would mostly measure how long they wait for a processor.
 
+use crate::servers::PATIENCE;
+use ringslot_tests::reply::quoted;
 use rustix::event::{poll, PollFd, PollFlags, Timespec};
 use std::collections::VecDeque;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
-/// How many clients send requests.
+/// How many clients send requests, unless the user chooses.
 const CLIENTS: usize = 50;
 /// How long a server's capacity is measured, unless the user chooses.
 pub const CAPACITY: Duration = Duration::from_secs(4);
 
 /// The requests of a load.
 pub trait Requests {
-    /// Returns the request with this number, and how many bytes its reply has.
-    fn request(&self, number: u64) -> (Vec<u8>, usize);
+    /// Returns the request with this number, and the reply that it has to get.
+    fn request(&self, number: u64) -> (Vec<u8>, &[u8]);
 }
 
 /// Clients, and how long they have waited for their replies.
 struct Load<'a, R> {
     requests: &'a R,
     streams: Vec<TcpStream>,
-    /// The open requests of each client: when they were due, and how many bytes of the reply are missing.
-    open: Vec<VecDeque<(Instant, usize)>>,
+    /// The open requests of each client: when they were due, and the bytes of the reply that are missing.
+    open: Vec<VecDeque<(Instant, &'a [u8])>>,
     sent: usize,
     waits: Vec<Duration>,
     buffer: Vec<u8>,
 }
 
 impl<'a, R: Requests> Load<'a, R> {
-    fn connect(port: u16, requests: &'a R) -> Self {
+    fn connect(port: u16, clients: usize, requests: &'a R) -> Self {
         let connect = |_| {
             let stream = TcpStream::connect(("127.0.0.1", port)).expect("the server accepts");
             stream.set_nodelay(true).expect("a TCP socket");
             stream
         };
-        let (streams, open) = ((0..CLIENTS).map(connect).collect(), vec![VecDeque::new(); CLIENTS]);
+        let (streams, open) = ((0..clients).map(connect).collect(), vec![VecDeque::new(); clients]);
         Load { requests, streams, open, sent: 0, waits: Vec::new(), buffer: vec![0; 64 << 10] }
     }
 
     fn send(&mut self, client: usize, due: Instant) {
-        let (request, length) = self.requests.request(self.sent as u64);
+        let (request, reply) = self.requests.request(self.sent as u64);
         self.streams[client].write_all(&request).expect("the server reads");
-        self.open[client].push_back((due, length));
+        self.open[client].push_back((due, reply));
         self.sent += 1;
     }
 
     /// Reads the replies that have come, or waits for the first one until a deadline.
     fn receive(&mut self, deadline: Option<Instant>) {
-        let waiting: Vec<usize> = (0..CLIENTS).filter(|&client| !self.open[client].is_empty()).collect();
+        let waiting: Vec<usize> =
+            (0..self.open.len()).filter(|&client| !self.open[client].is_empty()).collect();
         let mut polled: Vec<_> =
             waiting.iter().map(|&client| PollFd::new(&self.streams[client], PollFlags::IN)).collect();
-        let patience = deadline.map(|at| at.saturating_duration_since(Instant::now()));
-        let patience = patience.map(|patience| Timespec::try_from(patience).expect("a short time"));
-        rustix::io::retry_on_intr(|| poll(&mut polled, patience.as_ref())).expect("open sockets");
+        let patience = deadline.map_or(PATIENCE, |at| at.saturating_duration_since(Instant::now()));
+        let patience = Timespec::try_from(patience).expect("a short time");
+        let ready = rustix::io::retry_on_intr(|| poll(&mut polled, Some(&patience))).expect("open sockets");
+        assert!(ready > 0 || deadline.is_some(), "the server answers no client");
         for (&client, _) in waiting.iter().zip(&polled).filter(|(_, polled)| !polled.revents().is_empty()) {
-            let mut bytes = (&self.streams[client]).read(&mut self.buffer).expect("a reply");
-            assert!(bytes > 0, "the server has closed a connection");
-            while let Some((due, missing)) = self.open[client].pop_front_if(|(_, missing)| *missing <= bytes)
-            {
-                bytes -= missing;
-                self.waits.push(due.elapsed());
-            }
-            if bytes > 0 {
-                self.open[client].front_mut().expect("no reply is longer than expected").1 -= bytes;
+            let length = (&self.streams[client]).read(&mut self.buffer).expect("a reply");
+            assert!(length > 0, "the server has closed a connection");
+            let mut bytes = &self.buffer[..length];
+            while !bytes.is_empty() {
+                let (due, missing) = self.open[client].front_mut().expect("each reply has a request");
+                let length = bytes.len().min(missing.len());
+                assert!(bytes[..length] == missing[..length], "a wrong reply: {}", quoted(bytes, 200));
+                (bytes, *missing) = (&bytes[length..], &missing[length..]);
+                if missing.is_empty() {
+                    self.waits.push(due.elapsed());
+                    self.open[client].pop_front();
+                }
             }
         }
     }
@@ -88,10 +95,16 @@ impl<'a, R: Requests> Load<'a, R> {
 }
 
 /// Returns how many requests a second the server answers if each client sends the next one as soon as it has its reply.
-pub fn capacity(port: u16, requests: &impl Requests, time: Duration) -> f64 {
-    let (mut load, start) = (Load::connect(port, requests), Instant::now());
-    while start.elapsed() < time {
-        for client in 0..CLIENTS {
+/// `is_over` gets the time and the number of replies so far.
+pub fn closed_loop(
+    port: u16,
+    clients: usize,
+    requests: &impl Requests,
+    is_over: impl Fn(Duration, usize) -> bool,
+) -> f64 {
+    let (mut load, start) = (Load::connect(port, clients, requests), Instant::now());
+    while !is_over(start.elapsed(), load.waits.len()) {
+        for client in 0..clients {
             if load.open[client].is_empty() {
                 load.send(client, Instant::now());
             }
@@ -101,9 +114,14 @@ pub fn capacity(port: u16, requests: &impl Requests, time: Duration) -> f64 {
     load.waits.len() as f64 / start.elapsed().as_secs_f64()
 }
 
+/// Returns the rate of a [`closed_loop`] that lasts so long.
+pub fn capacity(port: u16, requests: &impl Requests, time: Duration) -> f64 {
+    closed_loop(port, CLIENTS, requests, |elapsed, _| elapsed >= time)
+}
+
 /// Sends so many requests a second until `is_over`. Returns all waits, in the order of the replies.
 pub fn waits(port: u16, requests: &impl Requests, rate: f64, is_over: impl Fn() -> bool) -> Vec<Duration> {
-    let (mut load, interval) = (Load::connect(port, requests), Duration::from_secs_f64(1.0 / rate));
+    let (mut load, interval) = (Load::connect(port, CLIENTS, requests), Duration::from_secs_f64(1.0 / rate));
     let mut due = Instant::now();
     while !is_over() {
         let now = Instant::now();

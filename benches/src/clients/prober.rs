@@ -10,56 +10,38 @@
 //! hypervisor. The kernel counts the time that a thread waited for a processor, up to the moment at which it ran (the
 //! second field of `/proc/<pid>/task/<tid>/schedstat`).
 
-use ringslot_tests::client::Client;
+use crate::clients::open_loop::percentile;
+use crate::table::ms;
 use ringslot_tests::server::Server;
 use std::fs::File;
 use std::os::unix::fs::FileExt;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::mpsc::{channel, Receiver};
 use std::time::{Duration, Instant};
 
 /// The name of the thread that serves clients on a server of one core.
 const SERVING_THREAD: &str = "core-0";
 
 /// The waits between two calls of [`Prober::take`].
-#[derive(Clone, Debug, Default)]
 pub struct Waits {
-    /// The number of requests.
-    pub count: usize,
-    /// The longest wait.
-    pub longest: Duration,
-    /// The longest own wait.
-    pub longest_own: Duration,
-    /// The number of own waits above a millisecond.
-    pub above_a_ms: usize,
-    /// The own and the whole time of each wait.
-    all: Vec<(Duration, Duration)>,
+    pub own: Vec<Duration>,
+    pub whole: Vec<Duration>,
 }
 
 impl Waits {
-    /// The 99th percentiles of own and of whole waits.
-    pub fn p99(&self) -> (Duration, Duration) {
-        let of = |wait: fn(&(Duration, Duration)) -> Duration| {
-            let mut waits: Vec<Duration> = self.all.iter().map(wait).collect();
-            waits.sort_unstable();
-            waits.get(waits.len() * 99 / 100).copied().unwrap_or_default()
-        };
-        (of(|wait| wait.0), of(|wait| wait.1))
+    /// The longest own wait.
+    pub fn longest_own(&self) -> Duration {
+        percentile(&self.own, 1.0)
+    }
+
+    /// A percentile of the own waits in milliseconds, and that of the whole waits in parentheses.
+    pub fn shown(&self, part: f64, digits: usize) -> String {
+        let [own, whole] = [&self.own, &self.whole].map(|waits| ms(percentile(waits, part)));
+        format!("{own:.digits$} ({whole:.digits$})")
     }
 }
 
-/// A client that sends one small request after the other.
-#[derive(Debug)]
-pub struct Prober {
-    shared: Arc<Shared>,
-    thread: Option<std::thread::JoinHandle<()>>,
-}
-
-#[derive(Debug, Default)]
-struct Shared {
-    waits: Mutex<Waits>,
-    stop: AtomicBool,
-}
+/// A client that sends one small request after the other, and reports the own and the whole time of each.
+pub struct Prober(Receiver<(Duration, Duration)>);
 
 /// How long a thread has waited for a processor.
 struct Queueing(File);
@@ -81,48 +63,28 @@ impl Queueing {
 impl Prober {
     /// Begins to send requests. The key that they read must exist.
     pub fn start(server: &Server, key: &str) -> Prober {
-        let shared = Arc::new(Shared::default());
-        let (mut client, task) = (server.client(), serving_task(server.pid()));
-        let thread = {
-            let (shared, key) = (shared.clone(), key.to_owned());
-            std::thread::spawn(move || {
-                let queues = [Queueing::of(&task), Queueing::of("thread-self")];
-                let queued = || queues.iter().map(Queueing::so_far).sum::<Duration>();
-                while !shared.stop.load(Ordering::Relaxed) {
-                    for words in [&["PING"][..], &["GET", &key]] {
-                        ask(&mut client, words, &queued, &shared);
-                    }
+        let (mut client, task, key) = (server.client(), serving_task(server.pid()), key.to_owned());
+        let (report, waits) = channel();
+        std::thread::spawn(move || {
+            let queues = [Queueing::of(&task), Queueing::of("thread-self")];
+            let queued = || queues.iter().map(Queueing::so_far).sum::<Duration>();
+            for words in [&["PING"][..], &["GET", &key]].into_iter().cycle() {
+                let (before, start) = (queued(), Instant::now());
+                let reply = client.try_call(words);
+                let wait = start.elapsed();
+                if report.send((wait.saturating_sub(queued().saturating_sub(before)), wait)).is_err() {
+                    break;
                 }
-            })
-        };
-        Prober { shared, thread: Some(thread) }
+                reply.expect("the server answers the prober");
+            }
+        });
+        Prober(waits)
     }
 
     /// The waits since the last call.
     pub fn take(&self) -> Waits {
-        std::mem::take(&mut self.shared.waits.lock().expect("the prober does not panic with it"))
-    }
-}
-
-fn ask(client: &mut Client, words: &[&str], queued: &dyn Fn() -> Duration, shared: &Shared) {
-    let (before, start) = (queued(), Instant::now());
-    client.call(words);
-    let wait = start.elapsed();
-    let own = wait.saturating_sub(queued() - before);
-    let mut waits = shared.waits.lock().expect("nobody panics with it");
-    waits.count += 1;
-    waits.longest = waits.longest.max(wait);
-    waits.longest_own = waits.longest_own.max(own);
-    waits.above_a_ms += usize::from(own > Duration::from_millis(1));
-    waits.all.push((own, wait));
-}
-
-impl Drop for Prober {
-    fn drop(&mut self) {
-        self.shared.stop.store(true, Ordering::Relaxed);
-        if let Some(thread) = self.thread.take() {
-            let _ = thread.join();
-        }
+        let (own, whole) = self.0.try_iter().unzip();
+        Waits { own, whole }
     }
 }
 

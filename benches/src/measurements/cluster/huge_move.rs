@@ -3,16 +3,15 @@
 //! ```text
 //!     idle | redis-cli --cluster reshard: one slot        beside it, on both nodes: PING and GET, one after the other
 //! ```
-//!
-//! Prints the longest waits, and exits with 1 if one of them exceeds the longest wait of idle servers by more than the
-//! bound. `prober.rs` says what an own wait is.
 
-use crate::options::{positive, program};
 use crate::clients::prober::{Prober, Waits};
+use crate::options::positive;
+use crate::servers::{connect, send_all, setup};
+use crate::table::cells;
+use crate::{demand, programs, Outcome};
 use ringslot_tests::client::Client;
 use ringslot_tests::nodes::{create, my_id, redis_cli_ok, slots};
-use ringslot_tests::server::{Server, Setup};
-use std::process::ExitCode;
+use ringslot_tests::server::Server;
 use std::time::{Duration, Instant};
 
 /// The bytes of a field's value, the fields of a command, and the commands of a pipeline.
@@ -20,9 +19,11 @@ const VALUE: usize = 100;
 const FIELDS: usize = 100;
 const PIPELINE: usize = 100;
 const IDLE: Duration = Duration::from_secs(10);
-const PATIENCE: Duration = Duration::from_secs(300);
 
 /// Latency while a slot with one huge hash moves
+///
+/// The program prints the longest waits, and exits with 1 if one of them exceeds the longest wait of idle servers by more than
+/// the bound. An own wait leaves out the time in which a thread waited for a processor.
 #[derive(clap::Args)]
 pub struct Options {
     /// Size of the hash
@@ -45,21 +46,18 @@ fn key_in(client: &mut Client, slot: i64) -> String {
 
 fn fill(client: &mut Client, key: &str, bytes: usize) -> i64 {
     let (fields, value) = (bytes / VALUE, "v".repeat(VALUE));
-    for from in (0..fields).step_by(FIELDS * PIPELINE) {
-        let command = |at: usize| {
-            let pairs = (at..at + FIELDS).flat_map(|field| [format!("{field:010}"), value.clone()]);
-            ["HSET".to_owned(), key.to_owned()].into_iter().chain(pairs).collect()
-        };
-        let commands: Vec<Vec<String>> = (0..PIPELINE).map(|n| command(from + n * FIELDS)).collect();
-        assert!(client.pipeline(&commands).iter().all(|reply| !reply.is_error()));
-    }
+    let command = |at: usize| {
+        let pairs = (at..at + FIELDS).flat_map(|field| [format!("{field:010}"), value.clone()]);
+        ["HSET".to_owned(), key.to_owned()].into_iter().chain(pairs).collect()
+    };
+    send_all(client, PIPELINE, (0..fields.next_multiple_of(FIELDS * PIPELINE)).step_by(FIELDS).map(command));
     client.call(&["HLEN", key]).integer()
 }
 
 /// The longest own wait at a server.
 fn measure(servers: &[Server], options: &Options) -> [Duration; 2] {
     let (source, target) = (&servers[0], &servers[1]);
-    let [mut here, mut there] = [source, target].map(|server| server.client().with_deadline(PATIENCE));
+    let [mut here, mut there] = [source, target].map(connect);
     let ids = [&mut here, &mut there].map(my_id);
     let owned = slots(&mut here).expect("the cluster is there");
     let last_of = |id: &String| owned.iter().find(|range| &range.3 == id).expect("it has slots").1;
@@ -72,8 +70,9 @@ fn measure(servers: &[Server], options: &Options) -> [Duration; 2] {
     let probers = [Prober::start(source, &small[0]), Prober::start(target, &small[1])];
     let row = |what: &str| {
         let waits = probers.each_ref().map(Prober::take);
-        println!("| {what} | {} | {} |", cell(&waits[0]), cell(&waits[1]));
-        waits.iter().map(|waits| waits.longest_own).max().expect("there are two")
+        let cell = |waits: &Waits| format!("{} of {}", waits.shown(1.0, 1), waits.own.len());
+        println!("| {what} | {} |", cells(&waits, cell));
+        waits[0].longest_own().max(waits[1].longest_own())
     };
     println!("| longest own wait, ms (as seen) | source | target |\n|---|---|---|");
     std::thread::sleep(IDLE);
@@ -90,22 +89,12 @@ fn measure(servers: &[Server], options: &Options) -> [Duration; 2] {
     [idle, moving]
 }
 
-fn cell(waits: &Waits) -> String {
-    let ms = |duration: Duration| duration.as_secs_f64() * 1000.0;
-    format!("{:.1} ({:.1}) of {}", ms(waits.longest_own), ms(waits.longest), waits.count)
-}
-
-pub fn run(options: Options) -> ExitCode {
-    let program = program(options.reference);
+pub fn run(options: Options) -> Outcome {
+    let program = programs::chosen(options.reference)?;
     println!("{program}, one core a node\n");
-    let servers: Vec<Server> = (0..3).map(|_| Setup::of(&program).cluster().start()).collect();
+    let servers: Vec<Server> = (0..3).map(|_| setup(&program, 1).cluster().start()).collect();
     create(&servers.iter().collect::<Vec<_>>());
     let [idle, moving] = measure(&servers, &options);
-    match moving <= idle + Duration::from_millis(options.bound) {
-        true => ExitCode::SUCCESS,
-        false => {
-            println!("\nThat is more than {} ms apart.", options.bound);
-            ExitCode::FAILURE
-        }
-    }
+    let bound = Duration::from_millis(options.bound);
+    demand(moving <= idle + bound, &format!("That is more than {bound:?} apart."))
 }

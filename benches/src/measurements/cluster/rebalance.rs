@@ -3,16 +3,14 @@
 //! ```text
 //!     writes alone | rebalance: a quarter of all slots | reshard: half of them back | every key once more
 //! ```
-//!
-//! A few clients send `--writes` INCRs a second. An error, a lost write and a write done twice end the program
-//! (`ringslot_tests::counters`). The program prints the number of writes, and how long the slowest pipeline took.
 
-use crate::options::{positive, program};
+use crate::options::positive;
+use crate::servers::setup;
+use crate::{programs, Outcome};
 use ringslot_tests::counters::Counters;
 use ringslot_tests::nodes::{agree, create, my_id, redis_cli_ok, AGREE};
-use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::server::Server;
 use ringslot_tests::wait;
-use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
@@ -22,6 +20,9 @@ const PIPELINE: usize = 100;
 const ALONE: Duration = Duration::from_secs(10);
 
 /// Throughput and errors while a quarter of a cluster's slots moves
+///
+/// A few clients send `--writes` INCRs a second. An error, a lost write and a write done twice end the program. The program
+/// prints the number of writes, and how long the slowest pipeline took.
 #[derive(clap::Args)]
 pub struct Options {
     /// Writes in a second
@@ -98,11 +99,11 @@ fn measure(servers: &[Server], options: &Options) {
     println!("\nNo error, and no write lost or done twice.");
 }
 
-pub fn run(options: Options) -> ExitCode {
-    let program = program(options.reference);
+pub fn run(options: Options) -> Outcome {
+    let program = programs::chosen(options.reference)?;
     println!("{program}, one core a node; {} keys, {} writes/s wanted\n", options.keys, options.writes);
-    let servers: Vec<Server> = (0..4).map(|_| Setup::of(&program).cluster().start()).collect();
+    let servers: Vec<Server> = (0..4).map(|_| setup(&program, 1).cluster().start()).collect();
     create(&servers[..3].iter().collect::<Vec<_>>());
     measure(&servers, &options);
-    ExitCode::SUCCESS
+    Ok(())
 }

@@ -1,16 +1,14 @@
 //! What does a command of a cluster client cost on a node with the ports of its cores, beside a node with one core?
-//!
-//! redis-py and ioredis each read and write key after key, and wait for each reply. The program exits with 1 if a command
-//! costs more than 1.05 times the CPU time of one core in the median of the rounds, or if 1 % of them cross cores.
 
-use crate::numbers::median;
 use crate::options::positive;
+use crate::rounds::median;
+use crate::servers::{cpu_us_of, setup};
+use crate::{demand, programs, Outcome};
 use ringslot_tests::launcher::free_row;
 use ringslot_tests::nodes::{commands_of_cores, own_all_slots};
-use ringslot_tests::process;
+use ringslot_tests::program::Program;
 use ringslot_tests::scripts::{tell_all, Load};
-use ringslot_tests::server::{Server, Setup};
-use std::process::ExitCode;
+use ringslot_tests::server::Server;
 use std::time::Duration;
 
 const KEYS: usize = 10_000;
@@ -21,8 +19,8 @@ const MOST_TIMES: f64 = 1.05;
 const MOST_CROSSED: f64 = 0.01;
 
 /// Starts the only node of a cluster, and both clients with their keys.
-fn start(cores: usize) -> (Server, [Load; 2]) {
-    let setup = Setup::subject(cores).cluster().with("cluster-announce-ip", "127.0.0.1");
+fn start(program: &Program, cores: usize) -> (Server, [Load; 2]) {
+    let setup = setup(program, cores).cluster().with("cluster-announce-ip", "127.0.0.1");
     let base = free_row(cores as u16).to_string();
     let server = setup.with("cluster-core-ports", "yes").with("cluster-core-base-port", &base).start();
     own_all_slots(&server);
@@ -43,18 +41,21 @@ struct Cost {
 fn measure(server: &Server, load: &mut Load, time: Duration) -> Cost {
     let mut client = server.client();
     client.call(&["CONFIG", "RESETSTAT"]).ok();
-    let before = process::cpu_time(server.pid());
     let loads = std::slice::from_mut(load);
-    tell_all(loads, "run", PATIENCE);
-    std::thread::sleep(time);
-    let tally = tell_all(loads, "rest", PATIENCE).remove(0);
+    let (us, tally) = cpu_us_of(server, || {
+        tell_all(loads, "run", PATIENCE);
+        std::thread::sleep(time);
+        tell_all(loads, "rest", PATIENCE).remove(0)
+    });
     assert_eq!((tally.errors, tally.lost), (0, 0), "{tally:?}");
-    let us = (process::cpu_time(server.pid()) - before).as_secs_f64() * 1e6;
     let (all, crossed) = commands_of_cores(&mut client);
     Cost { client: tally.client, us: us / all as f64, crossed: crossed as f64 / all as f64 }
 }
 
 /// CPU time of a command at the ports of cores, beside that of one core
+///
+/// redis-py and ioredis each read and write key after key, and wait for each reply. The program exits with 1 if a command costs
+/// more than 1.05 times the CPU time of one core in the median of the rounds, or if 1 % of them cross cores.
 #[derive(clap::Args)]
 pub struct Options {
     /// Data cores of Ringslot
@@ -68,9 +69,10 @@ pub struct Options {
     seconds: usize,
 }
 
-pub fn run(options: Options) -> ExitCode {
+pub fn run(options: Options) -> Outcome {
     let Options { cores, rounds, seconds } = options;
-    let (mut nodes, time) = ([start(1), start(cores)], Duration::from_secs(seconds as u64));
+    let (program, time) = (programs::ringslot()?, Duration::from_secs(seconds as u64));
+    let mut nodes = [start(&program, 1), start(&program, cores)];
     println!("| client | 1 core, us | {cores} cores, us | ratio | commands that cross cores |\n|---|---:|---:|---:|---:|");
     let mut is_within_bounds = true;
     for client in 0..2 {
@@ -87,8 +89,5 @@ pub fn run(options: Options) -> ExitCode {
         );
         is_within_bounds &= times <= MOST_TIMES && crossed < MOST_CROSSED;
     }
-    match is_within_bounds {
-        true => ExitCode::SUCCESS,
-        false => ExitCode::FAILURE,
-    }
+    demand(is_within_bounds, "That costs too much, or too many commands cross cores.")
 }

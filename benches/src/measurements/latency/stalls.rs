@@ -3,39 +3,30 @@
 //! ```text
 //!     idle | build | end | its memory goes | idle ..        beside it: PING and GET, one after the other
 //! ```
-//!
-//! Prints the longest waits of each phase, and exits with 1 if one of them exceeds the longest wait of an idle server by
-//! more than the bound. `prober.rs` says what an own wait is. `--reference` measures the distribution's redis-server in
-//! the same way.
 
-use crate::clients::huge::{adding, ending, ENDS, KEY, TYPES};
-use crate::options::{one_of, positive, program};
+use crate::clients::huge::{adding, ending, Values, KEY};
 use crate::clients::prober::{Prober, Waits};
+use crate::servers::{connect, setup, PATIENCE};
+use crate::{demand, programs, Outcome};
 use ringslot_tests::client::Client;
-use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::replicas::count;
 use ringslot_tests::wait;
-use std::process::ExitCode;
 use std::time::Duration;
 
 /// How many elements one pipeline adds.
 const PIPELINE: usize = 2000;
 /// The key that the prober reads.
 const SMALL: &str = "small";
-const PATIENCE: Duration = Duration::from_secs(300);
 const IDLE: Duration = Duration::from_secs(3);
 
-/// Latency while another client builds and deletes huge values
+/// Latency while another client builds and deletes huge values; takes half an hour
+///
+/// The program prints the longest waits of each phase, and exits with 1 if one of them exceeds the longest wait of an idle
+/// server by more than the bound. An own wait leaves out the time in which a thread waited for a processor.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Elements of each value
-    #[arg(long, default_value_t = 5_000_000, value_parser = positive)]
-    elements: usize,
-    /// Types of the values
-    #[arg(long, value_delimiter = ',', default_value = TYPES, value_parser = one_of(TYPES))]
-    types: Vec<String>,
-    /// Ways to delete a value
-    #[arg(long, value_delimiter = ',', default_value = ENDS, value_parser = one_of(ENDS))]
-    ends: Vec<String>,
+    #[command(flatten)]
+    values: Values,
     /// How many milliseconds longer than on an idle server a client may wait
     #[arg(long, default_value_t = 5)]
     bound: u64,
@@ -78,29 +69,30 @@ fn end(client: &mut Client, kind: &str, how: &str) {
 }
 
 fn used_memory(client: &mut Client) -> u64 {
-    let text = client.call(&["INFO", "memory"]).text();
-    let line = text.lines().find_map(|line| line.strip_prefix("used_memory:"));
-    line.and_then(|bytes| bytes.trim().parse().ok()).expect("INFO tells it")
+    count(client, "memory", "used_memory")
 }
 
-fn measure(server: &Server, options: &Options) -> bool {
-    let mut client = server.client().with_deadline(PATIENCE);
+pub fn run(options: Options) -> Outcome {
+    let program = programs::chosen(options.reference)?;
+    println!("{program}, one core; values of {} elements", options.values.elements);
+    let server = setup(&program, 1).start();
+    let mut client = connect(&server);
     client.call(&["SET", SMALL, "v"]).ok();
-    let prober = Prober::start(server, SMALL);
+    let prober = Prober::start(&server, SMALL);
     let idle = |prober: &Prober| {
         prober.take();
         std::thread::sleep(IDLE);
         prober.take()
     };
-    let mut noise = idle(&prober).longest_own;
+    let mut noise = idle(&prober).longest_own();
     let mut worst = Duration::ZERO;
     println!("longest waits in ms: own, and as seen | requests with an own wait above 1 ms\n");
     println!("| type | end | idle | build | end, and its memory goes |\n|---|---|---|---|---|");
-    for kind in &options.types {
-        for how in &options.ends {
+    for kind in &options.values.types {
+        for how in &options.values.ends {
             let before = used_memory(&mut client);
             prober.take();
-            build(&mut client, kind, options.elements);
+            build(&mut client, kind, options.values.elements);
             let building = prober.take();
             end(&mut client, kind, how);
             client.call(&["DEL", KEY]);
@@ -111,28 +103,16 @@ fn measure(server: &Server, options: &Options) -> bool {
             let ending = prober.take();
             let resting = idle(&prober);
             println!("| {kind} | {how} | {} | {} | {} |", cell(&resting), cell(&building), cell(&ending));
-            noise = noise.max(resting.longest_own);
-            worst = worst.max(building.longest_own).max(ending.longest_own);
+            noise = noise.max(resting.longest_own());
+            worst = worst.max(building.longest_own()).max(ending.longest_own());
         }
     }
     println!("\nlongest own wait: {worst:.1?}; on the idle server: {noise:.1?}");
-    worst <= noise + Duration::from_millis(options.bound)
+    let bound = Duration::from_millis(options.bound);
+    demand(worst <= noise + bound, &format!("That is more than {bound:?} apart."))
 }
 
 fn cell(waits: &Waits) -> String {
-    let ms = |duration: Duration| duration.as_secs_f64() * 1000.0;
-    format!("{:.1} ({:.1}) {}/{}", ms(waits.longest_own), ms(waits.longest), waits.above_a_ms, waits.count)
-}
-
-pub fn run(options: Options) -> ExitCode {
-    let program = program(options.reference);
-    println!("{program}, one core; values of {} elements", options.elements);
-    let server = Setup::of(&program).start();
-    match measure(&server, &options) {
-        true => ExitCode::SUCCESS,
-        false => {
-            println!("That is more than {} ms apart.", options.bound);
-            ExitCode::FAILURE
-        }
-    }
+    let above_a_ms = waits.own.iter().filter(|&&wait| wait > Duration::from_millis(1)).count();
+    format!("{} {above_a_ms}/{}", waits.shown(1.0, 1), waits.own.len())
 }

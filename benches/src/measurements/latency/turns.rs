@@ -3,52 +3,44 @@
 //! The program measures CPU time on a core without a network (`alone.rs`). `stalls` measures the same from outside.
 
 use crate::alone::{Alone, Turns};
-use crate::clients::huge::{adding, ending, ENDS, KEY, TYPES};
-use crate::options::{one_of, positive};
+use crate::clients::huge::{adding, ending, Values, KEY};
+use crate::options::positive;
+use crate::table::ms;
+use crate::Outcome;
 use ringslot_tests::reply::encode;
-use std::process::ExitCode;
 
 const PIPELINE: usize = 10_000;
 
 /// The longest turn of a core while huge values are built and deleted
 #[derive(clap::Args)]
 pub struct Options {
-    /// Elements of each value
-    #[arg(long, default_value_t = 5_000_000, value_parser = positive)]
-    elements: usize,
-    /// Types of the values
-    #[arg(long, value_delimiter = ',', default_value = TYPES, value_parser = one_of(TYPES))]
-    types: Vec<String>,
-    /// Ways to delete a value
-    #[arg(long, value_delimiter = ',', default_value = ENDS, value_parser = one_of(ENDS))]
-    ends: Vec<String>,
+    #[command(flatten)]
+    values: Values,
     /// How often to measure
     #[arg(long, default_value_t = 3, value_parser = positive)]
     rounds: usize,
 }
 
-pub fn run(options: Options) -> ExitCode {
+pub fn run(options: Options) -> Outcome {
     // As in the server.
     runtime::memory::give_back_aside(Vec::new()).expect("a thread can be started");
     println!(
         "{} elements; the longest turn in ms of CPU time (turns above 1 ms / all), each the",
-        options.elements
+        options.values.elements
     );
     println!("least of {} rounds\n", options.rounds);
     println!("| type | end | build | end, and its memory goes |\n|---|---|---|---|");
     let mut core = Alone::new();
-    let cell = |turns: Turns| {
-        format!("{:.2} ({}/{})", turns.longest.as_secs_f64() * 1000.0, turns.above_a_ms, turns.count)
-    };
-    for kind in &options.types {
-        for how in &options.ends {
-            let rounds = (0..options.rounds).map(|_| round(&mut core, kind, how, options.elements));
+    let cell = |turns: Turns| format!("{:.2} ({}/{})", ms(turns.longest), turns.above_a_ms, turns.count);
+    for kind in &options.values.types {
+        for how in &options.values.ends {
+            let rounds = (0..options.rounds).map(|_| round(&mut core, kind, how, options.values.elements));
             let least = rounds.reduce(|a, b| (a.0.quieter(b.0), a.1.quieter(b.1)));
             let (building, ended) = least.unwrap_or_default();
             println!("| {kind} | {how} | {} | {} |", cell(building), cell(ended));
         }
     }
-    ExitCode::SUCCESS
+    Ok(())
 }
 
 /// Builds a value and deletes it, and returns the turns of both.

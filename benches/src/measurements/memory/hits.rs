@@ -1,16 +1,13 @@
 //! How good is eviction? A cache with a full memory is asked for keys, and gets those that it lacks.
-//!
-//! The program prints the hit rates of Redis and Ringslot with the same `maxmemory`, for keys that are drawn by Zipf's law
-//! and for a scan that crosses a hot set. Then it prints the CPU time of a SET of a new key, which evicts another.
 
 use crate::options::positive;
+use crate::servers::{cpu_us_of, send_all, setup};
+use crate::{programs, Outcome};
 use ringslot_tests::client::Client;
-use ringslot_tests::process;
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
-use ringslot_tests::server::{Server, Setup};
-use std::process::ExitCode;
+use ringslot_tests::server::Server;
 
 const POLICIES: &str =
     "allkeys-lru,allkeys-lfu,allkeys-random,volatile-lru,volatile-lfu,volatile-random,volatile-ttl";
@@ -23,6 +20,9 @@ const TRACES: [Trace; 4] =
     [Trace::Zipf(0.7), Trace::Zipf(0.99), Trace::Zipf(1.2), Trace::Scan { hot: 0.99, one_in: 3 }];
 
 /// Hit rate of a full cache, by maxmemory-policy
+///
+/// The program prints the hit rates of Redis and Ringslot with the same `maxmemory`, for keys that are drawn by Zipf's law and
+/// for a scan that crosses a hot set. Then it prints the CPU time of a SET of a new key, which evicts another.
 #[derive(clap::Args)]
 pub struct Options {
     /// How many different keys are asked for
@@ -83,7 +83,7 @@ impl Keys {
 
 fn start(program: &Program, options: &Options, policy: &str) -> Server {
     let limit = format!("{}mb", options.megabytes);
-    Setup::of(program).cores(1).with("maxmemory", &limit).with("maxmemory-policy", policy).start()
+    setup(program, 1).with("maxmemory", &limit).with("maxmemory-policy", policy).start()
 }
 
 fn set(key: String, random: &mut Random) -> Vec<String> {
@@ -112,20 +112,14 @@ fn hit_rate(client: &mut Client, mut keys: Keys, requests: usize) -> f64 {
 fn cost(server: &Server, requests: usize) -> f64 {
     let (mut client, mut random) = (server.client(), Random::new(3));
     let mut store = |numbers: std::ops::Range<usize>| {
-        for first in numbers.step_by(PIPELINE) {
-            let sets: Vec<Vec<String>> =
-                (first..first + PIPELINE).map(|number| set(format!("new:{number}"), &mut random)).collect();
-            client.pipeline(&sets).iter().for_each(Value::ok);
-        }
+        send_all(&mut client, PIPELINE, numbers.map(|number| set(format!("new:{number}"), &mut random)));
     };
     store(0..requests / 4);
-    let before = process::cpu_time(server.pid());
-    store(requests / 4..requests / 2);
-    (process::cpu_time(server.pid()) - before).as_secs_f64() * 1e6 / (requests / 4) as f64
+    cpu_us_of(server, || store(requests / 4..requests / 2)).0 / (requests / 4) as f64
 }
 
-pub fn run(options: Options) -> ExitCode {
-    let (ours, theirs) = (Program::subject(), Program::reference());
+pub fn run(options: Options) -> Outcome {
+    let (ours, theirs) = (programs::ringslot()?, programs::reference()?);
     println!(
         "{ours} beside {theirs}: {} keys, values of {VALUE} bytes, maxmemory {}mb\n",
         options.keys, options.megabytes
@@ -146,5 +140,5 @@ pub fn run(options: Options) -> ExitCode {
         let (theirs, ours) = both(&|server| cost(server, options.requests));
         println!("| {policy} | {} | {theirs:.2} / **{ours:.2}** |", rates.join(" | "));
     }
-    ExitCode::SUCCESS
+    Ok(())
 }

@@ -1,19 +1,15 @@
 //! Does a cache stay within its memory while clients write much more than fits?
-//!
-//! One client writes values of all types, up to `--rate` megabytes a second. Every other minute they are strings of one size,
-//! so that the blocks that eviction frees do not fit the new values. Other clients ask for a value and never read; they come
-//! back when `maxmemory-clients` has closed them. The program exits with 1 if the process has ever taken more than
-//! docs/manual/compatibility.md promises.
 
 use crate::options::positive;
+use crate::servers::setup;
+use crate::{demand, programs, Outcome};
 use ringslot_tests::client::Client;
 use ringslot_tests::process::{peak_resident_bytes, resident_bytes};
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::count;
 use ringslot_tests::reply::encode;
-use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::server::Server;
 use ringslot_tests::values::{args, make, Args};
-use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 /// The promise: so many times `maxmemory`, and so many megabytes.
@@ -57,7 +53,12 @@ fn ask_without_reading(server: &Server, clients: &mut [Client]) {
     }
 }
 
-/// Memory of a cache while clients write much more than fits
+/// Memory of a cache while clients write much more than fits; takes an hour
+///
+/// One client writes values of all types, up to `--rate` megabytes a second. Every other minute they are strings of one size,
+/// so that the blocks that eviction frees do not fit the new values. Other clients ask for a value and never read; they come
+/// back when `maxmemory-clients` has closed them. The program exits with 1 if the process has ever taken more than
+/// docs/manual/compatibility.md promises.
 #[derive(clap::Args)]
 pub struct Options {
     /// How long the clients write
@@ -74,9 +75,9 @@ pub struct Options {
     rate: usize,
 }
 
-pub fn run(options: Options) -> ExitCode {
+pub fn run(options: Options) -> Outcome {
     let Options { minutes, megabytes, cores, rate } = options;
-    let cache = Setup::subject(cores).with("maxmemory", &format!("{megabytes}mb"));
+    let cache = setup(&programs::ringslot()?, cores).with("maxmemory", &format!("{megabytes}mb"));
     let server = cache.with("maxmemory-policy", "allkeys-lru").with("maxmemory-clients", "25%").start();
     let (mut writer, mut unread) = (server.client(), [(); UNREAD].map(|()| server.client()));
     let (mut random, mut written, start) = (Random::new(1), 0.0, Instant::now());
@@ -98,5 +99,5 @@ pub fn run(options: Options) -> ExitCode {
     }
     let most = megabytes as f64 * MOST_TIMES + MOST_MORE;
     println!("\nThe peak was {:.0} MB, and {most:.0} MB are allowed.", peak());
-    ExitCode::from(u8::from(peak() > most))
+    demand(peak() <= most, "That is too much.")
 }

@@ -1,15 +1,13 @@
 //! How many writes a second do 50 clients get that wait for each reply, with each fsync policy of the AOF?
-//!
-//! The files lie in the temporary directory, so `TMPDIR` chooses the disk.
 
-use crate::numbers::median;
 use crate::clients::open_loop::{capacity, Requests, CAPACITY};
 use crate::options::positive;
-use ringslot_tests::program::Program;
+use crate::rounds::median;
+use crate::servers::{setup, with_aof};
+use crate::{programs, Outcome};
 use ringslot_tests::random::Random;
-use ringslot_tests::replicas::server;
 use ringslot_tests::reply::encode;
-use std::process::ExitCode;
+use ringslot_tests::server::Setup;
 
 const KEYS: usize = 100_000;
 const VALUE: &[u8] = &[b'x'; 64];
@@ -17,13 +15,15 @@ const VALUE: &[u8] = &[b'x'; 64];
 struct Writes;
 
 impl Requests for Writes {
-    fn request(&self, number: u64) -> (Vec<u8>, usize) {
+    fn request(&self, number: u64) -> (Vec<u8>, &[u8]) {
         let key = format!("key:{}", Random::new(number).below(KEYS));
-        (encode(&[b"SET", key.as_bytes(), VALUE]), b"+OK\r\n".len())
+        (encode(&[b"SET", key.as_bytes(), VALUE]), b"+OK\r\n")
     }
 }
 
 /// Writes a second with each fsync policy of the AOF
+///
+/// The files lie in the temporary directory, so `TMPDIR` chooses the disk.
 #[derive(clap::Args)]
 pub struct Options {
     /// How often to measure
@@ -34,23 +34,19 @@ pub struct Options {
     cores: usize,
 }
 
-pub fn run(options: Options) -> ExitCode {
+pub fn run(options: Options) -> Outcome {
     let Options { rounds, cores } = options;
+    let programs = [programs::ringslot()?, programs::reference()?];
     println!("| appendfsync | Ringslot, writes/s | Redis, writes/s | ratio |\n|---|---:|---:|---:|");
     for (policy, replies_wait) in
         [(None, true), (Some("everysec"), true), (Some("everysec"), false), (Some("always"), true)]
     {
-        let directives =
-            policy.map_or(Vec::new(), |policy| vec![("appendonly", "yes"), ("appendfsync", policy)]);
-        let mut ours = directives.clone();
-        ours.extend((!replies_wait).then_some(("aof-write-before-reply", "no")));
-        let measure = |(program, directives)| {
-            let server = server(program, cores, directives);
-            capacity(server.port(), &Writes, CAPACITY)
-        };
-        let rates: Vec<_> = (0..rounds)
-            .map(|_| [(Program::subject(), &ours[..]), (Program::reference(), &directives)].map(measure))
-            .collect();
+        let mut setups = programs.each_ref().map(|program| with_aof(setup(program, cores), policy));
+        if !replies_wait {
+            setups[0] = setups[0].clone().with("aof-write-before-reply", "no");
+        }
+        let measure = |setup: Setup| capacity(setup.start().port(), &Writes, CAPACITY);
+        let rates: Vec<_> = (0..rounds).map(|_| setups.clone().map(measure)).collect();
         println!(
             "| {}{} | {:.0} | {:.0} | **{:.2}** |",
             policy.unwrap_or("none"),
@@ -60,5 +56,5 @@ pub fn run(options: Options) -> ExitCode {
             median(rates.iter().map(|[ours, theirs]| ours / theirs)),
         );
     }
-    ExitCode::SUCCESS
+    Ok(())
 }

@@ -3,20 +3,17 @@
 //! ```text
 //!     fill | capacity | half of it | half of it, and BGSAVE
 //! ```
-//!
-//! Half of the requests read, the other half write, at a steady rate (`open_loop.rs`). The program exits with 1 if BGSAVE
-//! of Ringslot lengthens the 99.9th percentile of the waits by more than a half, or takes more than 5 % more memory: in the
-//! median of the rounds.
 
-use crate::memory::with_child;
 use crate::clients::mixed::Mixed;
-use crate::numbers::median;
 use crate::clients::open_loop::{capacity, percentile, waits, CAPACITY};
+use crate::memory::with_child;
 use crate::options::positive;
-use ringslot_tests::program::{Kind, Program};
-use ringslot_tests::replicas::{count, server};
+use crate::rounds::median;
+use crate::servers::{connect, setup};
+use crate::table::{cells, ms};
+use crate::{demand, programs, Outcome};
+use ringslot_tests::replicas::count;
 use ringslot_tests::server::Server;
-use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -24,54 +21,26 @@ use std::time::{Duration, Instant};
 const VALUE: usize = 1000;
 /// How long the waits without BGSAVE are measured.
 const ALONE: Duration = Duration::from_secs(20);
-const PATIENCE: Duration = Duration::from_secs(600);
 const P999: f64 = 0.999;
 
-/// The bounds: by which factor the percentile may grow, and how much more memory may be taken, as a part of the data.
+/// The bounds: by which factor the percentile may grow, and how much more memory may be taken, in percent of the data.
 const MOST_TIMES: f64 = 1.5;
-const MOST_MEMORY: f64 = 0.05;
+const MOST_MEMORY: f64 = 5.0;
 
-/// The 99.9th percentile of waits, in milliseconds.
-struct Tail {
-    whole: f64,
-    /// The median of the percentiles of single seconds. The pauses of a virtual machine decide `whole`, and not this one.
-    usual: f64,
+/// Returns the 99.9th percentile of waits in milliseconds, and the median of those of single seconds. The pauses of a virtual
+/// machine decide the first, and not the second.
+fn tails(waits: &[Duration], rate: f64) -> (f64, f64) {
+    let tail = |waits: &[Duration]| ms(percentile(waits, P999));
+    (tail(waits), median(waits.chunks(rate as usize).map(tail)))
 }
 
-impl Tail {
-    fn of(waits: &[Duration], rate: f64) -> Tail {
-        let ms = |waits: &[Duration]| percentile(waits, P999).as_secs_f64() * 1000.0;
-        Tail { whole: ms(waits), usual: median(waits.chunks(rate as usize).map(ms)) }
-    }
-}
-
-impl std::fmt::Display for Tail {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{:.1} ({:.1})", self.whole, self.usual)
-    }
-}
-
-/// The measurements of one BGSAVE.
-struct Cost {
-    rate: f64,
-    took: Duration,
-    alone: Tail,
-    during: Tail,
-    more_memory: f64,
-}
-
-impl Cost {
-    fn times(&self) -> f64 {
-        self.during.whole / self.alone.whole
-    }
-}
-
-fn measure(server: &Server, keys: usize) -> Cost {
-    let (mut client, mixed) = (server.client().with_deadline(PATIENCE), Mixed::new(keys, VALUE));
-    mixed.fill(&mut client);
+/// Prints the row of one BGSAVE. Returns by which factor the percentile has grown, and the percent of more memory.
+fn measure(server: &Server, keys: usize) -> (f64, f64) {
+    let (mut client, mixed) = (connect(server), Mixed::new(keys, VALUE));
+    mixed.fill(server);
     let rate = capacity(server.port(), &mixed, CAPACITY) / 2.0;
     let start = Instant::now();
-    let alone = Tail::of(&waits(server.port(), &mixed, rate, || start.elapsed() > ALONE), rate);
+    let alone = tails(&waits(server.port(), &mixed, rate, || start.elapsed() > ALONE), rate);
 
     let (before, start, is_over) = (with_child(server, &mut client), Instant::now(), AtomicBool::new(false));
     client.call(&["BGSAVE"]);
@@ -85,14 +54,21 @@ fn measure(server: &Server, keys: usize) -> Cost {
             is_over.store(true, Ordering::Relaxed);
             (most, start.elapsed())
         });
-        let during = Tail::of(&waits(server.port(), &mixed, rate, || is_over.load(Ordering::Relaxed)), rate);
+        let during = tails(&waits(server.port(), &mixed, rate, || is_over.load(Ordering::Relaxed)), rate);
         let (most, took) = watcher.join().expect("it does not panic");
-        let more_memory = (most - before) as f64 / (keys * VALUE) as f64;
-        Cost { rate, took, alone, during, more_memory }
+        let (times, more_memory) =
+            (during.0 / alone.0, (most - before) as f64 * 100.0 / (keys * VALUE) as f64);
+        let tails = cells([alone, during], |(whole, usual)| format!("{whole:.1} ({usual:.1})"));
+        let (kind, seconds) = (server.program().kind, took.as_secs_f64());
+        println!("| {kind:?} | {rate:.0} | {tails} | {times:.2} | {seconds:.1} | {more_memory:.1} % |");
+        (times, more_memory)
     })
 }
 
 /// Tail latency and memory during BGSAVE
+///
+/// Half of the requests read, the other half write, at a steady rate. The program exits with 1 if BGSAVE of Ringslot lengthens
+/// the 99.9th percentile of the waits by more than a half, or takes more than 5 % more memory: in the median of the rounds.
 #[derive(clap::Args)]
 pub struct Options {
     /// Size of the data
@@ -106,41 +82,15 @@ pub struct Options {
     cores: usize,
 }
 
-pub fn run(options: Options) -> ExitCode {
+pub fn run(options: Options) -> Outcome {
     let Options { megabytes, rounds, cores } = options;
     let keys = (megabytes << 20) / VALUE;
     println!("{keys} values of {VALUE} bytes. Waits in ms, {cores} cores. In parentheses: those of the median second.\n");
     println!("| server | requests a second | p99.9 before | p99.9 during | times | seconds | more memory |");
     println!("|---|---:|---:|---:|---:|---:|---:|");
-    let mut ours = Vec::new();
-    for _ in 0..rounds {
-        for program in [Program::subject(), Program::reference()] {
-            let (kind, server) = (program.kind, server(program, cores, &[]));
-            let cost = measure(&server, keys);
-            println!(
-                "| {kind:?} | {:.0} | {} | {} | {:.2} | {:.1} | {:.1} % |",
-                cost.rate,
-                cost.alone,
-                cost.during,
-                cost.times(),
-                cost.took.as_secs_f64(),
-                cost.more_memory * 100.0
-            );
-            if kind != Kind::Redis {
-                ours.push(cost);
-            }
-        }
-    }
-    let times = median(ours.iter().map(Cost::times));
-    let more_memory = median(ours.iter().map(|cost| cost.more_memory));
-    match times <= MOST_TIMES && more_memory <= MOST_MEMORY {
-        true => ExitCode::SUCCESS,
-        false => {
-            println!(
-                "\nOurs costs more than {MOST_TIMES} times, or {:.0} % of the data.",
-                MOST_MEMORY * 100.0
-            );
-            ExitCode::FAILURE
-        }
-    }
+    let programs = [programs::ringslot()?, programs::reference()?];
+    let round = |_| programs.each_ref().map(|program| measure(&setup(program, cores).start(), keys));
+    let (times, more_memory): (Vec<f64>, Vec<f64>) = (0..rounds).map(round).map(|[ours, _]| ours).unzip();
+    let is_borne = median(times) <= MOST_TIMES && median(more_memory) <= MOST_MEMORY;
+    demand(is_borne, &format!("Ours costs more than {MOST_TIMES} times, or {MOST_MEMORY} % of the data."))
 }
