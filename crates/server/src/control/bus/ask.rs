@@ -9,7 +9,7 @@
 use super::Driver;
 use crate::control::dial::{Dialer, Exchange};
 use crate::messages::ToBus;
-use peer_client::{login_of_node, Client, Failure, Patience, Polled, Purpose};
+use peer_client::{login_of_node, Client, Patience, Polled, Purpose};
 use resp::{Login, Response};
 use runtime::control::Ctx;
 use runtime::mailbox::Sender;
@@ -94,17 +94,9 @@ impl Asker {
         let mut exchange = Exchange::new(&self.cx, &mut stream, Patience::ForReplies(TIMEOUT), MOST_BYTES);
         if let Some(login) = &self.login {
             exchange.client.log_in(login);
-            exchange.call(Client::poll_status).await.map_err(reason)?.map_err(io::Error::other)?;
+            exchange.call(Client::poll_status).await?.map_err(io::Error::other)?;
         }
         exchange.client.request(command);
-        exchange.call(poll).await.map_err(reason)
-    }
-}
-
-/// Returns the reason that the log and clients are told. A node that closes the connection has given none.
-fn reason(failure: Failure) -> io::Error {
-    match failure {
-        Failure::Closed => io::Error::other(""),
-        other => other.into(),
+        Ok(exchange.call(poll).await?)
     }
 }
