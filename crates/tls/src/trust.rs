@@ -2,7 +2,7 @@
 //!
 //! AWS-LC builds and verifies the chain (`aws_lc.rs`): signatures, dates, purposes, key usage, critical extensions, path
 //! lengths and name constraints. What OpenSSL checks beyond that is in [`Trust::check_beyond_verifier`], and what it reads
-//! differently in `member.rs`. `tests/tests/tls/chains.rs` compares the verdicts with those of Valkey.
+//! differently in `member.rs`. `tests/tests/access/tls/chains.rs` compares the verdicts with those of Valkey.
 //!
 //! 1. A chain ends at a self-signed certificate in the files of CAs. That may be the peer's own.
 //! 2. Unlike in OpenSSL, it may also end at an intermediate CA in these files, if they lack that CA's issuer.

@@ -1,5 +1,5 @@
 //! Runs the commands of `tests/cases/events.txt`, and compares what they count and notify of with the file. The file
-//! holds what a real server does (`tests/tests/events.rs` compares it with one).
+//! holds what a real server does (`tests/tests/commands/events.rs` compares it with one).
 
 use crate::testing::TestNode;
 use std::fmt::Write;

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::sync_commit::{await_info, served, setup, NEVER};
+use crate::replicating::sync_commit::{await_info, served, setup, NEVER};
 use ringslot_tests::nodes::{join_halves, my_id, AGREE};
 use ringslot_tests::server::Server;
 use ringslot_tests::wait;

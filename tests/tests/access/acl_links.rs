@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use crate::acl::{assert_closed, client_of, raw_reply, say};
+use crate::access::acl::{assert_closed, client_of, raw_reply, say};
 use ringslot_tests::client::Client;
 use ringslot_tests::nodes::{self, add_replica, await_synchronization, join_halves, my_id};
 use ringslot_tests::server::Setup;
 use ringslot_tests::wait;
 
 const PATIENCE: Duration = Duration::from_secs(60);
-const USERS_PAGE: &str = include_str!("../../docs/manual/users.md");
-const SECURITY_PAGE: &str = include_str!("../../docs/manual/security.md");
+const USERS_PAGE: &str = include_str!("../../../docs/manual/users.md");
+const SECURITY_PAGE: &str = include_str!("../../../docs/manual/security.md");
 
 #[track_caller]
 fn await_reply(client: &mut Client, line: &str, holds: impl Fn(&str) -> bool) {

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::sync_commit::{await_info, await_members, served, setup, shard, NEVER};
+use crate::replicating::sync_commit::{await_info, await_members, served, setup, shard, NEVER};
 use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::replicas::count;
 use ringslot_tests::server::{Server, Setup, Stopped, TempDir};

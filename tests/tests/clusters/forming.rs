@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use crate::acl::say;
+use crate::access::acl::say;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::{nodes, wait};
 

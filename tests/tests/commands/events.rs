@@ -50,7 +50,7 @@ fn the_reference_notifies_as_listed() {
     client.call(&["DEBUG", "SET-ACTIVE-EXPIRE", "0"]).ok();
     subscriber.call(&["PSUBSCRIBE", "__keyevent@*"]);
     let (mut compared, mut wrong) = (0, String::new());
-    for line in include_str!("../../crates/commands/tests/cases/events.txt").lines() {
+    for line in include_str!("../../../crates/commands/tests/cases/events.txt").lines() {
         if let Some(ms) = line.strip_prefix("sleep ") {
             std::thread::sleep(Duration::from_millis(ms.parse().expect("milliseconds")));
         }

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, SystemTime};
 
-use crate::acl::{client_of, raw_reply, say};
-use crate::acl_cluster::{join, node};
+use crate::access::acl::{client_of, raw_reply, say};
+use crate::access::acl_cluster::{join, node};
 use ringslot_tests::nodes::{self, join_halves};
 use ringslot_tests::program::Program;
 use ringslot_tests::server::{free_port, refusal, Server, Setup, TempDir};

@@ -50,7 +50,7 @@ fn each_write_of_theirs_has_a_sample(theirs: &Program) {
 fn assert_have_samples(names: impl Iterator<Item = String>, samples: &[Sample]) {
     let (covered, missing): (Vec<_>, Vec<_>) =
         names.partition(|name| samples.iter().any(|one| one.is_of(name)));
-    assert!(missing.is_empty(), "add these to tests/tests/propagation/samples.txt: {missing:?}");
+    assert!(missing.is_empty(), "add these to tests/tests/replicating/propagation/samples.txt: {missing:?}");
     assert!(covered.len() > 100, "{covered:?}");
 }
 

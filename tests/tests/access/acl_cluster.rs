@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use crate::acl::{assert_closed, client_of, say};
+use crate::access::acl::{assert_closed, client_of, say};
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::program::Program;
 use ringslot_tests::server::{Server, Setup};

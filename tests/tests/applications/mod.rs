@@ -1,0 +1,10 @@
+//! Real client libraries, and programs as users write them.
+
+mod announcing;
+mod clients;
+mod core_ports;
+mod examples;
+mod messages;
+mod programs;
+mod promotion;
+mod under_load;

@@ -1,0 +1,14 @@
+//! Clusters: how they form, route, fail over and stop.
+
+mod cluster;
+mod cluster_commands;
+mod cluster_databases;
+mod cluster_scan;
+mod failover;
+mod forming;
+mod local_cluster;
+mod restart;
+mod safe_shutdown;
+mod stopping;
+mod whole_stops;
+mod zones;

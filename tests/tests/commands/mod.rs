@@ -1,0 +1,20 @@
+//! What commands answer and do, mostly beside a real server.
+
+mod access_clocks;
+mod cores;
+mod differential;
+mod events;
+mod fields;
+mod keyspace;
+mod newer_commands;
+mod newer_streams;
+mod not_built;
+mod other_families;
+mod payloads;
+mod pubsub;
+mod pushes;
+mod queues;
+mod script_writes;
+mod scripting;
+mod transactions;
+mod watch;

@@ -1,0 +1,12 @@
+//! Connections, and the limits of clients and of memory.
+
+mod client_filters;
+mod client_reports;
+mod eviction;
+mod fairness;
+mod half_closed;
+mod listening;
+mod no_memory;
+mod relocation;
+mod resources;
+mod write_first;

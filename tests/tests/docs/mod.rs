@@ -1,0 +1,5 @@
+//! The documentation, compared with the code and the server.
+
+mod architecture;
+mod compatibility;
+mod manual;

@@ -1,0 +1,11 @@
+//! What operators set and see.
+
+mod admin_port;
+mod changes_under_load;
+mod command_logs;
+mod configuration;
+mod console;
+mod health;
+mod hot_and_big;
+mod operators;
+mod slow;

@@ -1,0 +1,8 @@
+//! Kernels, containers and service managers.
+
+mod deploy;
+mod io_engine;
+mod large_pages;
+mod old_kernel;
+mod panics;
+mod supervised;

@@ -1,0 +1,17 @@
+//! Replication and sync commit.
+
+mod acknowledgements;
+mod mixed_writes;
+mod propagation;
+mod replay;
+mod replicas;
+mod replication;
+mod resync;
+mod roles;
+mod sentinel;
+mod standalone_redirects;
+pub mod sync_commit;
+mod sync_failovers;
+mod sync_old_files;
+mod sync_operations;
+mod sync_stray_keys;

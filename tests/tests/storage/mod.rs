@@ -1,0 +1,11 @@
+//! Snapshots, the AOF and backups.
+
+mod backup;
+mod beside_scripts;
+mod check;
+mod disks;
+mod expiring_sources;
+mod moments;
+mod persistence;
+mod restore;
+mod slow_receivers;
