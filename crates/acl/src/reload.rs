@@ -9,7 +9,6 @@
 
 use crate::file::line_of;
 use crate::{Problem, User, Users, DEFAULT};
-use std::collections::HashSet;
 
 /// The users of an ACL file.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -33,15 +32,18 @@ impl Filed {
         self.users.iter().filter(|user| self.find(user.name()).is_some()).flat_map(line_of).collect()
     }
 
-    /// Forgets the lines of these users unless an `earlier` [text](Filed::text) has them. ACL LOAD then takes them as edited.
-    pub fn forget_edited<'a>(&mut self, names: impl Iterator<Item = &'a [u8]>, earlier: &[u8]) {
-        let earlier: HashSet<&[u8]> = earlier.split_inclusive(|&byte| byte == b'\n').collect();
-        for name in names {
-            match self.find(name).map(line_of) {
-                Some(line) if earlier.contains(&line[..]) => {}
-                _ if name == DEFAULT => self.has_default = false,
-                _ => _ = self.users.remove(name),
-            }
+    /// Puts back what the file said `earlier` of this user, so that ACL LOAD finds what has been edited since. An unknown line
+    /// counts as edited, unless it is in force.
+    pub fn go_back(&mut self, name: &[u8], earlier: &Filed, in_force: &Users) {
+        let known = earlier.find(name).or_else(|| Some(in_force.find(name)?.1));
+        if self.find(name).map(line_of) == known.map(line_of) {
+            return;
+        }
+        let is_back = earlier.find(name).is_some_and(|user| self.users.put(user.clone()).is_ok());
+        if name == DEFAULT {
+            self.has_default = is_back;
+        } else if !is_back {
+            self.users.remove(name);
         }
     }
 

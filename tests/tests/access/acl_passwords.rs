@@ -32,6 +32,12 @@ impl File {
         fs::write(&self.path, text).expect("written");
     }
 
+    /// Makes the file newer than all changes of a test.
+    fn touch(&self) {
+        let file = fs::File::options().write(true).open(&self.path).expect("it is there");
+        file.set_modified(SystemTime::now() + 10 * PATIENCE).expect("a later time");
+    }
+
     fn name(&self) -> &str {
         self.path.to_str().expect("UTF-8")
     }
@@ -132,19 +138,36 @@ fn acl_load_on_another_node_undoes_no_shared_revocation() {
 
 #[test]
 fn acl_load_after_a_restart_takes_only_the_lines_that_were_edited() {
-    let file = File::with("user app on >old +get\nuser edited on >old\n");
+    let file = File::with("user app on >old +get\nuser edited on >old\nuser gone on >old\n");
     let server = node().with("aclfile", file.name()).start();
     nodes::own_all_slots(&server);
     for user in ["app", "edited"] {
         server.client().call(&["ACL", "SETUSER", user, "resetpass", ">pw"]).ok();
     }
+    assert_eq!(say(&mut server.client(), "ACL DELUSER gone").integer(), 1);
     let server = server.crash();
-    file.write("user app on >old +get\nuser edited on >newest\n");
-    let written = fs::File::options().write(true).open(&file.path).expect("it is there");
-    written.set_modified(SystemTime::now() + PATIENCE).expect("a later time");
+    file.write("user app on >old +get +ping\nuser edited on >newest\nuser gone on >old\n");
+    file.touch();
     let server = server.start_again().crash().start_again();
     say(&mut server.client(), "ACL LOAD").ok();
     assert!(has_new_password(&server, "app") && admits(&server, "edited", "newest"));
+    assert!(!admits(&server, "gone", "old"));
+    assert_eq!(say(&mut client_of(&server, "app"), "PING").text(), "PONG");
+}
+
+#[test]
+fn a_node_that_lacks_its_copy_of_the_acl_file_keeps_later_revocations() {
+    let file = File::with("user app on >old\n");
+    let server = node().with("aclfile", file.name()).start();
+    nodes::own_all_slots(&server);
+    server.client().call(&["ACL", "SETUSER", "app"]).ok();
+    let server = server.crash();
+    fs::remove_file(server.dir().join("nodes.conf.aclfile")).expect("it is there");
+    file.touch();
+    let server = server.start_again();
+    say(&mut server.client(), "ACL SETUSER app resetpass >pw").ok();
+    say(&mut server.client(), "ACL LOAD").ok();
+    assert!(has_new_password(&server, "app"));
 }
 
 #[test]

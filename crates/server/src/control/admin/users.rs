@@ -40,9 +40,11 @@ pub struct StoredUsers {
 pub struct SharedUsers {
     sharing: Sharing<NodeId>,
     file: PathBuf,
-    /// With an `aclfile`: where the node keeps the lines that it last knew of it, and their text.
-    known_lines: Option<(PathBuf, Arc<[u8]>)>,
-    /// Whether the files lack something of the ledger, or of those lines.
+    /// Where the node keeps the lines that it last knew of its `aclfile`.
+    lines_file: PathBuf,
+    /// Those lines, until they are written there.
+    unsaved_lines: Option<Vec<u8>>,
+    /// Whether the file lacks something of the ledger.
     is_unsaved: bool,
     /// Seconds until the next problem is logged.
     quiet_s: u32,
@@ -102,23 +104,40 @@ fn load_ledger(config: &mut Config, filed: &mut Filed) -> Result<SharedUsers, St
             user.name().escape_ascii()
         );
     }
-    let known_lines = config.aclfile().map(|aclfile| {
+    let lines_file = beside_nodes_conf(config, b".aclfile");
+    let unsaved_lines = config.aclfile().map(|aclfile| {
         // A line that was edited after a change is not outdated by it. The time alone does not tell: a mounted file has a new
         // one at each start.
-        let (edited_ms, known) =
-            (modified_ms(path(aclfile)).unwrap_or(0), beside_nodes_conf(config, b".aclfile"));
-        let older = ledger.entries().filter(|entry| entry.made_ms() < edited_ms);
-        filed.forget_edited(older.map(|entry| entry.name()), &read_file(&known).unwrap_or_default());
-        (known, filed.text().into())
+        let (edited_ms, earlier) =
+            (modified_ms(path(aclfile)).unwrap_or(0), read_known_lines(&lines_file, config));
+        for entry in ledger.entries().filter(|entry| entry.made_ms() < edited_ms) {
+            filed.go_back(entry.name(), &earlier, config.users());
+        }
+        filed.text()
     });
-    let is_unsaved = known_lines.is_some();
+    let sharing = Sharing::new(ledger);
     Ok(SharedUsers {
-        sharing: Sharing::new(ledger),
+        sharing,
         file,
-        known_lines,
-        is_unsaved,
+        lines_file,
+        unsaved_lines,
+        is_unsaved: false,
         quiet_s: 0,
         is_alone: false,
+    })
+}
+
+fn read_known_lines(file: &std::path::Path, config: &Config) -> Filed {
+    let (name, context) = (file.display().to_string(), config.acl_context(acl_catalog()));
+    let text = unless_missing(read_file(file)).map_err(|error| reason(&error));
+    let read = |text: Option<Vec<u8>>| {
+        acl::read_file(&name, &text.unwrap_or_default(), context).map_err(|errors| errors.to_string())
+    };
+    text.and_then(read).unwrap_or_else(|why| {
+        tracing::warn!(
+            "{name} cannot be read, so ACL LOAD may bring old passwords back. Send ACL SAVE first: {why}"
+        );
+        Filed::default()
     })
 }
 
@@ -160,15 +179,22 @@ fn apply<'a>(
 
 impl SharedUsers {
     async fn save(&mut self, cx: &Ctx) -> io::Result<()> {
+        self.save_lines(cx).await;
         let (file, ledger) = (self.file.clone(), self.sharing.ledger().clone());
-        let known_lines = self.known_lines.clone();
-        let write = move || {
-            replace_secret_file(&file, &ledger.to_text())?;
-            known_lines.map_or(Ok(()), |(file, text)| replace_secret_file(&file, &text))
-        };
-        let result = cx.spawn_io(write).await;
+        let result = cx.spawn_io(move || replace_secret_file(&file, &ledger.to_text())).await;
         self.is_unsaved = result.is_err();
         result
+    }
+
+    async fn save_lines(&mut self, cx: &Ctx) {
+        let Some(text) = self.unsaved_lines.take() else { return };
+        let file = self.lines_file.clone();
+        if let Err(error) = cx.spawn_io(move || replace_secret_file(&file, &text)).await {
+            let name = self.lines_file.display();
+            tracing::warn!(
+                "{name} cannot be written, so after a restart ACL LOAD may bring old passwords back: {error}"
+            );
+        }
     }
 
     fn complain(&mut self, text: std::fmt::Arguments<'_>) {
@@ -225,8 +251,8 @@ impl Admin {
         if contradicts(&self.config, &filed, self.shared_users.as_ref()) {
             tracing::warn!("{TWO_PASSWORDS}. The node may not start with both: remove 'requirepass', as CONFIG REWRITE does");
         }
-        if let Some(SharedUsers { known_lines: Some((_, text)), is_unsaved, .. }) = &mut self.shared_users {
-            (*text, *is_unsaved) = (filed.text().into(), true);
+        if let Some(shared) = &mut self.shared_users {
+            shared.unsaved_lines = Some(filed.text());
         }
         self.filed_users = filed;
     }
@@ -300,9 +326,13 @@ impl Admin {
         self.send_users().await;
     }
 
-    /// Writes the ledger's file if it lacks something.
+    /// Writes the files of `acl-cluster` if they lack something.
     pub(super) async fn store_users(&mut self, cx: &Ctx) {
-        let Some(shared) = self.shared_users.as_mut().filter(|shared| shared.is_unsaved) else { return };
+        let Some(shared) = &mut self.shared_users else { return };
+        shared.save_lines(cx).await;
+        if !shared.is_unsaved {
+            return;
+        }
         if let Err(error) = shared.save(cx).await {
             shared.complain(format_args!(
                 "The cluster's users cannot be stored, which is tried each second: {error}"
