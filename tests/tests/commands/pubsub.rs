@@ -254,6 +254,8 @@ fn a_client_need_not_wait_for_the_confirmation() {
     let server = Setup::subject(2).start();
     let mut subscribers: Vec<Client> = (0..8).map(|_| server.client()).collect();
     let mut publishers: Vec<Client> = (0..4).map(|_| server.client()).collect();
+    // `connect` returns before a core has accepted the connection, and no core can read it until then.
+    subscribers.iter_mut().for_each(|subscriber| assert_eq!(subscriber.call(&["PING"]).text(), "PONG"));
     for round in 0..10_000 {
         let (subscriber, channel) = (&mut subscribers[round % 8], format!("job:{round}"));
         subscriber.send(&["SUBSCRIBE", &channel]).expect("the server listens");
