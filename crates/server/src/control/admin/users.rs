@@ -9,7 +9,7 @@
 //! Not here: what is sent when, and which change wins (`acl::sharing`); what ACL LOAD keeps (`acl::Filed`).
 
 use super::Admin;
-use crate::control::storage::places::path;
+use crate::control::storage::places::{beside_nodes_conf, path};
 use crate::messages::{Membership, ToBus};
 use acl::sharing::{self, Change, Ledger, Sharing};
 use acl::Filed;
@@ -42,7 +42,7 @@ pub struct SharedUsers {
     file: PathBuf,
     /// Where the node keeps the lines that it last knew of its `aclfile`.
     lines_file: PathBuf,
-    /// Those lines, until they are written there.
+    /// The lines of the `aclfile` that `lines_file` does not have yet.
     unsaved_lines: Option<Vec<u8>>,
     /// Whether the file lacks something of the ledger.
     is_unsaved: bool,
@@ -139,10 +139,6 @@ fn read_known_lines(file: &std::path::Path, config: &Config) -> Filed {
         );
         Filed::default()
     })
-}
-
-fn beside_nodes_conf(config: &Config, suffix: &[u8]) -> PathBuf {
-    path(&[config.cluster_config_file().unwrap_or(b"nodes.conf"), suffix].concat()).to_owned()
 }
 
 fn modified_ms(file: &std::path::Path) -> Option<u64> {

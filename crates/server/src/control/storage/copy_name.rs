@@ -9,7 +9,7 @@
 //! 2. A new name is told when its file is there, if it can have one. Otherwise a crash just then would end the only member.
 //! 3. A stored name ends if the AOF turns out to lack something: it was repaired, or it ends before its [`Watermark`].
 
-use super::places::path;
+use super::places::beside_nodes_conf;
 use super::watermark::WatermarkFile;
 use super::{Storage, Stored};
 use crate::control::hub::signal::Signal;
@@ -159,7 +159,7 @@ impl Storage {
         if self.naming.state.borrow().promise.is_none() {
             return Ok(());
         }
-        let file = self.beside_nodes_conf(WATERMARK);
+        let file = beside_nodes_conf(&self.env.config(), WATERMARK);
         let text = self.env.cx.spawn_io(move || unless_missing(read_file(&file))).await?;
         let mark = text.as_deref().and_then(Watermark::parse).filter(|_| !is_planted(Bug::WatermarkIgnored));
         let why = match mark.filter(|mark| mark.is_missed(offset, &runtime::machine_id())) {
@@ -182,7 +182,9 @@ impl Storage {
     pub(super) fn watermark(&self, open: Option<WatermarkFile>) -> Option<WatermarkFile> {
         let state = self.naming.state.borrow();
         let boot = state.record.and(state.boot.as_ref())?;
-        open.or_else(|| Some(WatermarkFile::new(self.beside_nodes_conf(WATERMARK), boot.clone())))
+        open.or_else(|| {
+            Some(WatermarkFile::new(beside_nodes_conf(&self.env.config(), WATERMARK), boot.clone()))
+        })
     }
 
     /// Notes in the file that data of this length could not be loaded, so that a repair ends the name.
@@ -340,10 +342,6 @@ impl Storage {
     }
 
     fn name_file(&self) -> PathBuf {
-        self.beside_nodes_conf(b".copy")
-    }
-
-    fn beside_nodes_conf(&self, ending: &[u8]) -> PathBuf {
-        path(&[self.env.config().cluster_config_file().unwrap_or(b"nodes.conf"), ending].concat()).to_owned()
+        beside_nodes_conf(&self.env.config(), b".copy")
     }
 }

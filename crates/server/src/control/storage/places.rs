@@ -11,6 +11,11 @@ pub fn path(name: &[u8]) -> &Path {
     Path::new(OsStr::from_bytes(name))
 }
 
+/// Returns the path of the file whose name is that of nodes.conf with this ending.
+pub fn beside_nodes_conf(config: &Config, ending: &[u8]) -> PathBuf {
+    path(&[config.cluster_config_file().unwrap_or(b"nodes.conf"), ending].concat()).to_owned()
+}
+
 /// Returns the path of a file in `dir`: if that is the working directory, just the name.
 pub fn in_directory(config: &Config, name: &Path) -> PathBuf {
     let directory = path(config.dir());
