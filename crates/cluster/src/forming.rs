@@ -86,7 +86,7 @@ impl Forming {
 
     /// Returns what this node waits for before it has a part in a cluster, or all slots of that part, in words.
     pub fn waits_for(&self, cx: &View<'_>) -> Option<&str> {
-        let waits = self.is_waiting(cx) || self.growth.phase == Phase::Growing;
+        let waits = self.is_waiting(cx) || self.is_growing();
         self.waits_for.as_ref().filter(|_| waits).map(|(what, _)| what.as_str())
     }
 

@@ -43,6 +43,8 @@ pub(crate) enum Action {
         message: ModuleMessage,
         waits: bool,
     },
+    /// Send a message to all other nodes. Its header tells only what is on disk.
+    Broadcast(ModuleMessage),
     /// Remove a node that is replaced.
     Forget(NodeKey),
     /// Become a replica of this node.

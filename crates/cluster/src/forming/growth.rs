@@ -109,13 +109,12 @@ impl Forming {
     pub fn growth_progress(&self, cx: &View<'_>) -> Option<(usize, usize)> {
         let has = cx.nodes[cx.primary_or_myself()].slots.len();
         let part = SLOT_COUNT / usize::from(cx.settings.shards).max(1);
-        (self.growth.phase == Phase::Growing).then_some((has, part.max(has)))
+        self.is_growing().then_some((has, part.max(has)))
     }
 
     /// Returns whether messages about growth may be coming several times a second.
     pub(super) fn hears_of_growth(&self, cx: &View<'_>) -> bool {
-        let growth = &self.growth;
-        growth.phase == Phase::Growing || growth.was_asked.is_some_and(|tick| self.is_recent(cx, tick))
+        self.is_growing() || self.growth.was_asked.is_some_and(|tick| self.is_recent(cx, tick))
     }
 
     /// Rule 1.
@@ -152,7 +151,7 @@ impl Forming {
 
     /// Goes on with the growth of a shard that has slots. Called at each tick. Returns what this node waits for.
     pub(super) fn grow(&mut self, cx: &mut Step<'_>) -> Option<String> {
-        if self.growth.phase != Phase::Growing {
+        if !self.is_growing() {
             return None;
         }
         if cx.is_replica() {
@@ -168,7 +167,7 @@ impl Forming {
         if cx.ticks.is_multiple_of(PACE) {
             self.tell_replicas_of_growth(cx, &Message::Growing);
         }
-        let replicas = cx.nodes.replicas_of(cx.myself).count();
+        let replicas = cx.replicas().count();
         let is_joining =
             |key| self.status_if_waiting(cx, key).is_some_and(|status| status.stage == Stage::Joining);
         if replicas < usize::from(cx.settings.replicas)
@@ -223,7 +222,7 @@ impl Forming {
             Message::Answer(answer) => self.growth.answer = Some((id, answer, cx.ticks)),
             Message::Growing if is_from_primary => self.enter_phase(cx, Phase::Growing),
             Message::Grown if is_from_primary => self.enter_phase(cx, Phase::Settled),
-            Message::StillGrowing if !cx.is_replica() && self.growth.phase != Phase::Growing => {
+            Message::StillGrowing if !cx.is_replica() && !self.is_growing() => {
                 self.tell_growth(cx, sender, &Message::Grown)
             }
             _ => {}

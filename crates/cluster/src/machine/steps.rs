@@ -89,6 +89,10 @@ impl Cluster {
                     self.send_module([link], message, waits);
                 }
             }
+            Action::Broadcast(message) => {
+                let links: Vec<_> = self.others().filter_map(|(_, node)| node.outbound).collect();
+                self.send_module(links, message, false);
+            }
             Action::Forget(key) => self.delete_node(key),
             Action::Replicate(primary) => self.become_replica_of(primary),
             Action::FollowSuccessor(successor) => self.follow_successor(successor),

@@ -288,6 +288,6 @@ impl Imports {
         if canary::is_planted(canary::Bug::TargetIgnoresReplicas) {
             return 0;
         }
-        cx.nodes.replicas_of(cx.myself).filter(|(_, node)| !node.has_failed()).count()
+        cx.replicas().filter(|(_, node)| !node.has_failed()).count()
     }
 }

@@ -16,7 +16,7 @@
 use crate::moves::exports::Exports;
 use crate::output::Output;
 use crate::ownership::routing::{RoutingMap, RoutingNode, UNASSIGNED};
-use crate::step::Step;
+use crate::step::{Action, Step};
 use crate::wire::protocols::ModuleMessage;
 use crate::NodeId;
 use slot::{Slot, SlotRange, SlotSet};
@@ -239,7 +239,7 @@ impl Notices {
         let second = (now_ms / 1_000).max(self.last_second + 1);
         self.last_second = second;
         message.number = second << TAG_BITS | tag;
-        cx.others().for_each(|(key, _)| cx.send(key, ModuleMessage::Notice(message.clone()), false));
+        cx.act(Action::Broadcast(ModuleMessage::Notice(message.clone())));
         self.tell_clients(cx, message);
     }
 

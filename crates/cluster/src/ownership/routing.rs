@@ -171,7 +171,6 @@ const MAX_PENDING: usize = 64;
 #[derive(Debug)]
 pub(crate) struct RoutingState {
     last: Option<Arc<RoutingMap>>,
-    last_version: u64,
     applied_version: u64,
     /// The slots that the applied version has and that no later version has taken away.
     claimable: SlotSet,
@@ -185,18 +184,11 @@ impl RoutingState {
     pub fn new() -> RoutingState {
         RoutingState {
             last: None,
-            last_version: 0,
             applied_version: 0,
             claimable: SlotSet::new(),
             pending: VecDeque::new(),
             is_loading: false,
         }
-    }
-
-    /// Returns the state in which the cores have applied all versions.
-    #[cfg(test)]
-    pub fn running() -> RoutingState {
-        RoutingState { applied_version: 1, last_version: 1, ..RoutingState::new() }
     }
 
     /// Returns whether any version has been applied, and the data is loaded. Until then this node has no links.
@@ -209,7 +201,7 @@ impl RoutingState {
     }
 
     pub fn last_version(&self) -> u64 {
-        self.last_version
+        self.last.as_ref().map_or(0, |map| map.version)
     }
 
     pub fn claimable(&self) -> &SlotSet {
@@ -231,7 +223,7 @@ impl RoutingState {
             self.pending.pop_front();
         }
         self.pending.push_back((map.version, map.mine.clone()));
-        (self.last_version, self.last) = (map.version, Some(map));
+        self.last = Some(map);
     }
 
     pub fn applied(&mut self, version: u64) {

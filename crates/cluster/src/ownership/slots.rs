@@ -291,10 +291,9 @@ impl Cluster {
     pub(crate) fn learn_missed_slots(&mut self, primary: NodeKey, slots: &SlotSet) {
         let is_missed =
             |slot: &Slot| self.slots.is_unclaimed(*slot) && self.slots.owner(*slot) != Some(primary);
-        let missed: Vec<Slot> = slots.iter().filter(is_missed).collect();
-        for slot in missed {
-            self.release_slot(slot);
-            self.bind_slot(slot, primary);
+        let missed: SlotSet = slots.iter().filter(is_missed).collect();
+        if !missed.is_empty() {
+            self.assign_slots(&missed, Some(primary));
             self.todo.membership();
         }
     }

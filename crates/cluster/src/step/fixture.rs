@@ -11,8 +11,9 @@ use crate::rng::Rng;
 use crate::storage::disk::Saves;
 use crate::view::{Facts, View};
 use crate::wire::protocols::ModuleMessage;
-use crate::{ClusterState, NodeId, Settings, ShardId};
-use slot::{SlotRange, SlotSet};
+use crate::{ClusterState, NodeId, RoutingMap, Settings, ShardId, UNASSIGNED};
+use slot::{SlotRange, SlotSet, SLOT_COUNT};
+use std::sync::Arc;
 
 /// A cluster that is up, as one of its primaries sees it. Actions are not carried out.
 pub(crate) struct Fixture {
@@ -41,6 +42,31 @@ pub(crate) fn slots(range: &str) -> SlotSet {
 fn primary(letter: char) -> Node {
     let shard = ShardId::parse(id(letter).as_bytes()).expect("a letter");
     Node { role: Role::Primary, ..Node::new(id(letter), shard, 0) }
+}
+
+/// Returns the routing of a node whose cores have applied its only map. The sub-machines read only the versions.
+fn applied_routing() -> RoutingState {
+    let mut routing = RoutingState::new();
+    routing.publish(Arc::new(RoutingMap {
+        version: 1,
+        state: ClusterState::Ok,
+        require_full_coverage: true,
+        allow_reads_when_down: false,
+        allow_pubsubshard_when_down: true,
+        mine: SlotSet::new(),
+        owners: Box::new([UNASSIGNED; SLOT_COUNT]),
+        migrating: Default::default(),
+        importing: Default::default(),
+        given_lately: SlotSet::new(),
+        in_doubt: SlotSet::new(),
+        hidden: SlotSet::new(),
+        is_replica: false,
+        primary: None,
+        nodes: Vec::new(),
+        sync: Default::default(),
+    }));
+    routing.applied(1);
+    routing
 }
 
 impl Fixture {
@@ -85,7 +111,7 @@ impl Fixture {
             nodes: &self.nodes,
             slots: &SlotTable::new(),
             links: &self.links,
-            routing: &RoutingState::running(),
+            routing: &applied_routing(),
             saves: &self.saves,
             candidates: &Candidates::default(),
             slots_in_question: &SlotSet::new(),

@@ -82,9 +82,8 @@ impl SyncCommit {
             import.stage = Stage::Asked(Request { source, since: cx.ticks, given_at, is_lost: false });
             // The change that takes the slots saves the mark.
             self.marks.note(job, offset);
-            let replicas: Vec<_> = cx.nodes.replicas_of(cx.myself).map(|(_, node)| node.id).collect();
             let mark = crate::sync::message::Message::Imported { job, offset };
-            replicas.into_iter().for_each(|id| self.send_sync(cx, id, &mark));
+            cx.replicas().for_each(|(_, node)| self.send_sync(cx, node.id, &mark));
         }
     }
 
