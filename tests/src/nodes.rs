@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 use std::time::Duration;
 
 use crate::client::{Client, ClientError};
-use crate::program::installed;
+use crate::program::{installed, Kind};
 use crate::reply::Value;
 use crate::server::Server;
 use crate::wait;
@@ -50,6 +50,10 @@ pub fn own_all_slots(server: &Server) {
             other => Err(format!("{other:?}")),
         }
     });
+    if server.program().kind == Kind::Ringslot {
+        // CLUSTER INFO can be ahead of the cores. This changes nothing on a primary, and is answered when all have the routing.
+        client.call(&["CLUSTER", "REPLICATE", "NO", "ONE"]).ok();
+    }
 }
 
 /// Returns how many commands the cores of a node have run, and how many of these came from other cores.

@@ -121,6 +121,8 @@ fn an_empty_primary_is_replaced_and_only_an_operator_accepts_the_loss_of_all_cop
     let [first, second] = stopped.map(|stopped| stopped.start_again());
     await_fields(&first, &["waits_for:No copy of the in-sync set is up"]);
     assert_refused(&first, "GET k", "CLUSTERDOWN");
+    // The second node may have been killed before it had saved its role, and then starts as a primary.
+    wait::until(PATIENCE, || info(&second).contains("role:slave").then_some(())).expect("it is a replica");
     assert_refused(&second, "CLUSTER FAILOVER FORCE", "not in the in-sync set");
     await_reply(&first, "CLUSTER SYNC ACCEPT-LOSS", "OK");
     await_reply(&first, "SET k w", "OK");
