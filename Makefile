@@ -146,7 +146,7 @@ test: $(if $(CRATE),,$(if $(filter console,$(or $(SUITE),console)),browser))
 test: $(if $(CRATE),,$(if $(filter admin_port deploy,$(or $(SUITE),deploy)),prometheus))
 test: compiler redis $(if $(CRATE),,python node namespaces) $(if $(CRATE)$(SUITE)$(ONLY),,model) ## Run every test, or some [CRATE SUITE ONLY ENGINE]
 ifdef CRATE
-	@scripts/run-tests.sh --manifest-path crates/$(CRATE)/Cargo.toml --tests -- $(ONLY)
+	@scripts/run-tests.sh --manifest-path $(firstword $(wildcard crates/testing/$(CRATE)) crates/$(CRATE))/Cargo.toml --tests -- $(ONLY)
 else
 	@files="$$(ulimit -Hn)"
 	if [ "$$files" != unlimited ] && [ "$$files" -lt $(TEST_FILES) ]; then
@@ -242,7 +242,7 @@ canary: compiler ## Check that the simulator finds the bugs that this plants
 # This build has a directory of its own, because the flag would make cargo build everything else anew.
 .PHONY: model
 model: compiler ## Check the order between cores, and their sleep, with a model checker of memory orders
-	RUSTFLAGS="--cfg loom" CARGO_TARGET_DIR="$(TARGET)/loom" cargo test -p ringslot-order -p ringslot-baton --test model
+	RUSTFLAGS="--cfg loom" CARGO_TARGET_DIR="$(TARGET)/loom" cargo test -p ringslot-cross-core --test model
 
 .PHONY: fuzz
 fuzz: compiler ## Run each fuzz target for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_TARGETS]

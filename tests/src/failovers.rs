@@ -18,9 +18,9 @@ mod network;
 
 use crate::random::Random;
 use crate::{process, wait};
-use audit::Verdict;
 use clerk::{Account, Clerk, TAGS};
 use cluster::{call, shows, state_of_move, Cluster, Shard, BOTH_IN_SYNC, NODES};
+use history_check::Verdict;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 

@@ -20,7 +20,7 @@
 //! 6. A snapshot may be of some slots only. The others count as written, and the walk leaves them out.
 //!
 //! The parts of all cores together are the entries of one file: in any order, but for a part that ends within an entry
-//! (`transfer::joiner`).
+//! (`apply::joiner`).
 
 mod changed;
 mod databases;

@@ -13,7 +13,7 @@ use crate::message::ConnId;
 use crate::share::{Share, Task};
 use commands::subscribers::Push;
 use commands::Published;
-use order::{Order, Stamp};
+use cross_core::order::{Order, Stamp};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 

@@ -10,7 +10,7 @@ fn may_be_helped(node: &mut Node, commands: &str) -> bool {
     let [sender, sleeper]: &mut [Core; 2] = (&mut node.cores[..]).try_into().expect("two cores");
     sender.handle_accepted(CLIENT, "test".into(), "test".into(), true, None);
     sender.handle_received(CLIENT, commands.replace(';', "\r\n").as_bytes());
-    let (mut sent, order) = (0, order::Order::new(1 << 20));
+    let (mut sent, order) = (0, cross_core::order::Order::new(1 << 20));
     while let Some((_, share)) = sender.poll_share() {
         sleeper.handle_share(share);
         sent += 1;

@@ -4,7 +4,7 @@
 //! a step is over. Between two steps the core does other work.
 //!
 //! ```text
-//!     Walk --elements--> Sink: `encode.rs` for RDB, and the crate `archive` for native snapshots
+//!     Walk --elements--> Sink: `encode.rs` for RDB, and the crate `native-snapshot` for native snapshots
 //! ```
 //!
 //! 1. A walk remembers its place as a number, rank, cursor, name or id, and not as a reference. The value must be the same at each

@@ -13,12 +13,12 @@
 //! Counting places a peer was tried and dropped: a batch that travels a > b > c is answered by c, and a
 //! lease is given back by who never was asked, so no pair of cores can count for itself.
 //!
-//! Pushed messages become visible at `publish`, once a batch. The crate `baton` has the flags by which no core sleeps on a
+//! Pushed messages become visible at `publish`, once a batch. `cross_core::baton` has the flags by which no core sleeps on a
 //! message (rule R6).
 //!
 //! Not here: how a sleeper is woken (`data::Io::peer_wake`), and what the messages mean (`node`).
 
-use baton::{Flags, Line, Published};
+use cross_core::baton::{Flags, Line, Published};
 use std::cell::UnsafeCell;
 use std::collections::VecDeque;
 use std::mem::MaybeUninit;

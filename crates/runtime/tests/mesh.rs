@@ -1,7 +1,7 @@
 //! Two data cores that talk by the mesh, sleep, wake each other, and hear mailboxes.
 
 use crate::support::ENGINES;
-use baton::{cores_in, Flags};
+use cross_core::baton::{cores_in, Flags};
 use runtime::clock::Now;
 use runtime::data::*;
 use runtime::mailbox::{mailbox, Notify, Receiver, Sender};

@@ -9,7 +9,7 @@
 //! ```
 //!
 //! The tools are clients, also of Redis and Valkey nodes. They use blocking sockets and threads, because they have no core to
-//! keep free. Formats belong to `rdb`, `archive` and `aof`, and the protocol of snapshots to `replication`.
+//! keep free. Formats belong to `rdb`, `native-snapshot` and `aof`, and the protocol of snapshots to `replication`.
 //!
 //! Files get their names when they are whole: whatever ends a tool leaves nothing that looks complete and is not.
 

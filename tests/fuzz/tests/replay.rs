@@ -21,7 +21,7 @@ mod dump_payload;
 mod http_request;
 #[path = "../../../crates/aof/tests/support/mod.rs"]
 mod journal;
-#[path = "../../../crates/archive/tests/support/mod.rs"]
+#[path = "../../../crates/native-snapshot/tests/support/mod.rs"]
 mod native_snapshot;
 #[path = "../../../crates/resp/tests/support/mod.rs"]
 mod resp_request;

@@ -4,7 +4,7 @@ use super::cluster::{connect, node_at, NODES};
 use crate::client::Client;
 use crate::random::Random;
 use crate::reply::{encode, Value};
-use audit::{Event, Token, Told};
+use history_check::{Event, Token, Told};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use std::sync::Mutex;

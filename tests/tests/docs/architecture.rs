@@ -1,6 +1,6 @@
 //! Checks that the documentation describes the code as it is.
 //!
-//!     docs/internals/architecture.md   the table of crates equals crates/*/Cargo.toml; it has no cycles, and no row needs a later one
+//!     docs/internals/architecture.md   the table of crates equals their manifests; it has no cycles, and no row needs a later one
 //!                            the table of third-party crates equals all manifests
 //!     all pages              links lead to files, headings and names (`plan.rs::plan`) that exist
 //!                            no dates, and no words that tell history
@@ -32,14 +32,19 @@ fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// Returns the names of the directories in crates/.
-fn crate_names() -> BTreeSet<String> {
-    let entries = fs::read_dir(root().join("crates")).expect("the workspace has crates");
-    entries
-        .map(|entry| entry.expect("a directory can be read").path())
-        .filter(|path| path.join("Cargo.toml").is_file())
-        .map(|path| path.file_name().expect("it has a name").to_string_lossy().into_owned())
+/// Returns the path of each crate's Cargo.toml, by the name of its folder.
+fn crates() -> BTreeMap<String, PathBuf> {
+    ["crates", "crates/testing"]
+        .iter()
+        .flat_map(|folder| fs::read_dir(root().join(folder)).expect("the workspace has crates"))
+        .map(|entry| entry.expect("a directory can be read"))
+        .map(|entry| (entry.file_name().to_string_lossy().into_owned(), entry.path().join("Cargo.toml")))
+        .filter(|(_, manifest)| manifest.is_file())
         .collect()
+}
+
+fn crate_names() -> BTreeSet<String> {
+    crates().into_keys().collect()
 }
 
 /// Returns the sections of a manifest, each with its name and lines.
@@ -78,7 +83,7 @@ fn dependencies(text: &str) -> Vec<(String, bool)> {
 
 fn manifest(name: &str, ours: &BTreeSet<String>) -> Manifest {
     let mut manifest = Manifest::default();
-    for (dependency, for_tests) in dependencies(&read(&root().join("crates").join(name).join("Cargo.toml"))) {
+    for (dependency, for_tests) in dependencies(&read(&crates()[name])) {
         if for_tests {
             manifest.for_tests.insert(dependency);
         } else if ours.contains(&dependency) {
@@ -128,8 +133,7 @@ fn rows() -> Vec<(String, Manifest)> {
 
 /// Returns the paths of all Cargo.toml files of the project.
 fn all_manifests() -> Vec<PathBuf> {
-    let mut all: Vec<PathBuf> =
-        crate_names().iter().map(|name| root().join("crates").join(name).join("Cargo.toml")).collect();
+    let mut all: Vec<PathBuf> = crates().into_values().collect();
     all.extend(["tests/Cargo.toml", "tests/fuzz/Cargo.toml", "benches/Cargo.toml"].map(|at| root().join(at)));
     all
 }
@@ -198,7 +202,10 @@ fn the_pure_crates_stand_apart_from_the_runtime() {
     let leaning: Vec<&String> =
         ours.iter().filter(|name| manifest(name, &ours).ours.contains("runtime")).collect();
     assert_eq!(leaning, ["server", "sim"], "only the program and who simulates it may lean on the runtime");
-    assert!(manifest("runtime", &ours).ours.iter().eq(["baton"]), "the runtime leans on no other of ours");
+    assert!(
+        manifest("runtime", &ours).ours.iter().eq(["cross-core"]),
+        "the runtime leans on no other of ours"
+    );
 }
 
 #[test]

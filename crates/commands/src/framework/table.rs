@@ -1,6 +1,6 @@
 //! The shape of a command's row in the command table.
 //!
-//! A row carries everything that COMMAND INFO answers and that `engine`, `node` and `transfer` ask. The texts
+//! A row carries everything that COMMAND INFO answers and that `engine`, `node` and `apply` ask. The texts
 //! for people (summary, complexity, arguments) are in `spec/docs.rs`, so that the rows stay small. Flags and traits are in
 //! `spec/flags.rs`, key specifications in `spec/keys.rs`, costs in `spec/cost.rs`, and the look-up by name is in `lookup.rs`.
 //!

@@ -18,7 +18,7 @@ pub enum SnapshotFormat {
 /// Writes the entries of a core.
 pub(super) enum EntryWriter {
     Rdb(rdb::file::EntryWriter),
-    Native(archive::EntryWriter),
+    Native(native_snapshot::EntryWriter),
     Commands(CommandWriter),
 }
 
@@ -27,7 +27,7 @@ impl EntryWriter {
     pub fn new(format: SnapshotFormat, number: u32) -> EntryWriter {
         match format {
             SnapshotFormat::Rdb(version) => EntryWriter::Rdb(rdb::file::EntryWriter::new(version)),
-            SnapshotFormat::Native => EntryWriter::Native(archive::EntryWriter::new(number)),
+            SnapshotFormat::Native => EntryWriter::Native(native_snapshot::EntryWriter::new(number)),
             SnapshotFormat::Commands => EntryWriter::Commands(CommandWriter::default()),
         }
     }

@@ -1,7 +1,7 @@
 //! The order that the cores of a test's node follow, and the rings with their shares of it.
 
+use cross_core::order::Order;
 use node::{Core, Share};
-use order::Order;
 use std::collections::VecDeque;
 
 /// What the shells of several cores share.

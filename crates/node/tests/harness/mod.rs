@@ -1,4 +1,4 @@
-//! A node without threads, for the tests of `node` and `transfer`.
+//! A node without threads, for the tests of `node` and `apply`.
 //!
 //! A test goes at its own pace: [`Node::turn`] and [`Node::deliver`] are one turn of one core, [`Node::step`] is one of each
 //! core, and [`Node::play`] is a turn with all that follows from it. Each turn takes a microsecond. What leaves the cores is

@@ -336,7 +336,7 @@ pub trait CoreApp {
     fn end_of_turn(&mut self, io: &mut dyn Io) -> Turn;
 
     /// Asked before sleeping (R6): raise the sleep flag and look at the inbound rings once more; false where
-    /// something waits. `baton::Batons::put_down` does both.
+    /// something waits. `cross_core::baton::Batons::put_down` does both.
     fn may_sleep(&mut self) -> bool {
         true
     }

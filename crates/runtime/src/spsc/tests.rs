@@ -124,7 +124,7 @@ fn no_wake_up_is_lost() {
                     {
                         asked += 1;
                     }
-                    for peer in baton::cores_in(flags.take(ends.publish().all())) {
+                    for peer in cross_core::baton::cores_in(flags.take(ends.publish().all())) {
                         let _ = senders[peer].send(());
                     }
                     if (answered < rounds || served < rounds) && flags.raise(core, || ends.has_work()) {

@@ -2,7 +2,7 @@
 //! while it sleeps.
 
 use super::App;
-use baton::Batons;
+use cross_core::baton::Batons;
 use runtime::clock::Now;
 use runtime::control::Socket;
 use runtime::data::{CloseReason, ConnId, CoreApp, Io, Peer, Sent, Turn};

@@ -22,7 +22,7 @@ use crate::message::ConnId;
 use crate::pushes::Post;
 use cluster::{ClientKind, SlotNotice};
 use commands::subscribers::{Kind, Notice, Push, Receivers};
-use order::Place;
+use cross_core::order::Place;
 use replication::sync::Shown;
 use resp::{Mark, Protocol, Reply};
 use std::sync::Arc;

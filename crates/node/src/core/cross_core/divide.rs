@@ -29,8 +29,8 @@ use crate::wait::{Event, Queue};
 use commands::joined::join;
 use commands::table::Joined;
 use commands::{Command, ReplyMode, Row, Session};
+use cross_core::order::{Order, Stamp};
 use engine::{KeysAre, Request};
-use order::{Order, Stamp};
 use resp::{Args, Mark, OwnedBatch, Reply};
 use slot::Slot;
 use smallvec::SmallVec;
@@ -467,7 +467,7 @@ impl Core {
 
     /// Seals nothing under a number that was drawn in vain: readers of the log wait for each number.
     pub(crate) fn give_up_number(&mut self, lost: u64) {
-        let stamp = Arc::new(Stamp::at(order::Place::of(lost)));
+        let stamp = Arc::new(Stamp::at(cross_core::order::Place::of(lost)));
         self.handle_share(Share { stamp, task: Task::Seal(1) });
     }
 

@@ -18,7 +18,7 @@ use crate::share::{Commands, Task};
 use canary::{is_planted, Bug};
 use commands::table::Cost;
 use commands::{Now, Row};
-use order::Order;
+use cross_core::order::Order;
 use resp::Args;
 
 /// What one helped turn may cost, as bytes of arguments and values. That is some tens of microseconds.

@@ -22,8 +22,8 @@ use crate::share::{Commands, Piece, Share, Task};
 use crate::wait::Wait;
 use commands::joined::join;
 use commands::Session;
+use cross_core::order::Place;
 use engine::{Caller, How, KeysAre, Request};
-use order::Place;
 use resp::{Args, Mark, OwnedBatch, Reply};
 use std::collections::{HashMap, VecDeque};
 

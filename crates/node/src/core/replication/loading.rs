@@ -93,7 +93,7 @@ pub enum LoadError {
     Corrupt(#[from] Corrupt),
     /// The bytes of a native file are damaged.
     #[error("{0}")]
-    Native(#[from] archive::Corrupt),
+    Native(#[from] native_snapshot::Corrupt),
     /// The data has a database that this node does not have.
     #[error("there is no database {0} here (see 'databases' and 'cluster-databases')")]
     Database(u64),
@@ -117,7 +117,7 @@ pub(crate) struct Loading {
 /// Reads the entries of a load.
 enum Reader {
     Rdb(rdb::file::EntryReader),
-    Native(Box<archive::EntryReader>),
+    Native(Box<native_snapshot::EntryReader>),
 }
 
 impl Core {
@@ -139,7 +139,9 @@ impl Core {
             Box::new(Loading {
                 reader: match part.format {
                     LoadFormat::Rdb => Reader::Rdb(rdb::file::EntryReader::new()),
-                    LoadFormat::Native => Reader::Native(Box::new(archive::EntryReader::new(core, cores))),
+                    LoadFormat::Native => {
+                        Reader::Native(Box::new(native_snapshot::EntryReader::new(core, cores)))
+                    }
                 },
                 result: Ok(()),
                 current: None,
@@ -209,7 +211,7 @@ impl Core {
             }
             Reader::Native(reader) => {
                 while let Some(entry) = reader.next_borrowed(&limits, budget)? {
-                    let archive::EntryRef { database, slot, key, expiry, usage, value } = entry;
+                    let native_snapshot::EntryRef { database, slot, key, expiry, usage, value } = entry;
                     let place = Place { slot, hash: keyspace::hash(hash_seed, key) };
                     store.put(database, place, key, value, expiry, usage)?;
                 }

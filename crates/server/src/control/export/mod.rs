@@ -20,6 +20,7 @@ use super::log::Log;
 use super::replication::Replication;
 use super::snapshot::{Item, Plan, Purpose, Snapshots, Way};
 use crate::messages::{ForExports, ToBus};
+use apply::slot_reader::{SlotReader, Unreadable};
 use cluster::{Handover, RoutingMap};
 use commands::exec::ExportOrder;
 use config::Id;
@@ -35,7 +36,6 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
-use transfer::slot_reader::{SlotReader, Unreadable};
 
 /// How long writes wait at most before the target asks for the slots: twice the time of a manual failover, as in Valkey.
 const LONGEST_PAUSE_MS: u64 = 10_000;

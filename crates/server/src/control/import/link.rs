@@ -12,6 +12,7 @@
 use super::{Imports, Open, LINK_LOST};
 use crate::control::stream::{ReadHalf, WriteHalf};
 use crate::messages::FromImport;
+use apply::applier::{Applier, Rules, Step};
 use cluster::ImportError;
 use config::{AppendFsync, Id};
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
@@ -24,7 +25,6 @@ use slot::SlotSet;
 use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::Arc;
-use transfer::apply::{Applier, Rules, Step};
 
 /// Bytes read from the link at once.
 const READ: usize = 256 << 10;

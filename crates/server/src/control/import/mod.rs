@@ -25,6 +25,7 @@ use super::replication::{Replication, REVOKED};
 use super::storage::Storage;
 use super::stream::Stream;
 use crate::messages::{FromImport, ToBus};
+use apply::applier::Applier;
 use cluster::{ImportError, Takeover};
 use commands::facts::LinkClient;
 use commands::{CommandError, Session};
@@ -37,7 +38,6 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
-use transfer::apply::Applier;
 
 /// The tickets of an import's errands are this number, and the import's number times [`TICKETS_EACH`], and more.
 const FIRST_TICKET: u64 = 1 << 61;

@@ -1,12 +1,12 @@
 //! Keeps the imports of slots that the stream has begun and not ended, and lists those of a primary among the node's jobs.
 
 use super::Log;
+use apply::imports::OpenImports;
 use config::Id;
 use migration::{Job, Operation, SlotRanges, State, Step};
 use replication::Hold;
 use runtime::clock::unix_ms;
 use std::cell::Ref;
-use transfer::imports::OpenImports;
 
 impl Log {
     /// Returns the open imports.

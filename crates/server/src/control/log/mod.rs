@@ -26,6 +26,7 @@ use super::replication::Replication;
 use super::snapshot::Snapshots;
 use super::storage::Storage;
 use crate::messages::ToBus;
+use apply::imports::OpenImports;
 use config::AppendFsync;
 use node::Cut;
 use replication::log::Sealed;
@@ -39,7 +40,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
-use transfer::imports::OpenImports;
 
 /// After a merge of so many batches the mailbox may have been full, so the next one follows without a pause.
 const MANY_BATCHES: usize = 256;

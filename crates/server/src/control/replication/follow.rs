@@ -17,6 +17,7 @@ use super::Replication;
 use crate::control::dial::{address_of, Dialer};
 use crate::control::stream::WriteHalf;
 use crate::messages::ToBus;
+use apply::applier::{Applier, Step};
 use commands::facts::LinkState;
 use config::{Config, Id};
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
@@ -27,7 +28,6 @@ use runtime::mailbox::{mailbox, Notify, Receiver};
 use std::future::Future;
 use std::rc::Rc;
 use std::time::Duration;
-use transfer::apply::{Applier, Step};
 
 /// How long one try to connect may take. Without this limit, the kernel would repeat its tries less and less often
 /// while a network is cut. A replica that comes late may find that a primary without data has taken new writes.

@@ -8,6 +8,7 @@ use super::{Downstream, Replication};
 use crate::control::log::new_id;
 use crate::control::snapshot::spool::{unnamed_file, write_items};
 use crate::control::snapshot::{Item, Plan, Purpose, Way};
+use apply::FileWriter;
 use commands::facts::LinkState;
 use config::Id;
 use node::SnapshotFormat;
@@ -16,7 +17,6 @@ use replication::ReplicaStage;
 use runtime::mailbox::{mailbox, Notify, Receiver};
 use std::rc::Rc;
 use std::sync::Arc;
-use transfer::FileWriter;
 
 impl Downstream {
     /// Returns the replicas that wait for a snapshot, and not for a round trip after the `confirmed` one.

@@ -11,8 +11,8 @@
 
 use super::{Primary, Replication};
 use crate::messages::ToBus;
+use apply::applier::Applier;
 use std::rc::Rc;
-use transfer::apply::Applier;
 
 impl Replication {
     /// Has the applier of the stream follow a new configuration.

@@ -3,11 +3,11 @@
 use super::sync_commit::SyncLink;
 use super::Replication;
 use crate::control::stream::Stream;
+use apply::applier::Applier;
 use commands::facts::{LinkClient, LinkState, PrimaryFacts};
 use runtime::control::Task;
 use runtime::mailbox::Sender;
 use std::cell::Cell;
-use transfer::apply::Applier;
 
 /// The primary that this node follows.
 #[derive(Default)]

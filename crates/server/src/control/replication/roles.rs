@@ -13,11 +13,11 @@ use super::standing::{OwnHistory, Standing};
 use super::Replication;
 use crate::control::hub::holds::HeldFor;
 use crate::messages::{ToAdmin, ToBus};
+use apply::load::Facts;
 use commands::CommandError;
 use replication::ReplicationId;
 use runtime::clock::unix_ms;
 use std::rc::Rc;
-use transfer::load::Facts;
 
 impl Replication {
     /// Makes this node a replica of this primary.

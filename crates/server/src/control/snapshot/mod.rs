@@ -31,6 +31,8 @@ use super::hub::watchdog::Sighting;
 use super::log::Log;
 use super::replication::Replication;
 use super::storage::{Loading, Storage};
+use apply::joiner::Joiner;
+use apply::FileWriter;
 use commands::facts::REDIS_VERSION;
 use commands::statistics::JobKind;
 use migration::export::Export;
@@ -42,8 +44,6 @@ use slot::SlotSet;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
-use transfer::joiner::Joiner;
-use transfer::FileWriter;
 
 /// What a snapshot is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,6 +11,9 @@
 use crate::control::hub::cores::Cores;
 use crate::control::hub::env::Env;
 use crate::control::snapshot::spool::BLOCK;
+use apply::applier::{Applier, Rules};
+use apply::imports::OpenImports;
+use apply::load::{Facts, Loader};
 use canary::{is_planted, Bug};
 use commands::facts::LoadFacts;
 use config::Id;
@@ -24,9 +27,6 @@ use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
-use transfer::apply::{Applier, Rules};
-use transfer::imports::OpenImports;
-use transfer::load::{Facts, Loader};
 
 /// With `key-load-delay`: the bytes that are read at a time, and the time between two looks at the directive.
 const DELAYED_BLOCK: usize = 16 << 10;

@@ -35,6 +35,7 @@ use super::log::Log;
 use super::replication::Replication;
 use super::snapshot::{Plan, Purpose, Snapshots, Way};
 use ::rdb::file::PRODUCERS;
+use apply::FileWriter;
 use commands::facts::{DiskFault, PersistenceFacts, WriteFacts};
 use node::SnapshotFormat;
 use runtime::clock::unix_ms;
@@ -43,7 +44,6 @@ use runtime::mailbox::{mailbox, Notify};
 use std::cell::{Cell, RefCell};
 use std::future::Future;
 use std::rc::Rc;
-use transfer::FileWriter;
 
 /// The format in the head of RDB snapshots on disk: that of Redis 7.2 and Valkey 8. The cores write the entries of hashes whose
 /// fields expire in the form of Redis 7.4, and streams with producers in that of Redis 8.6. Servers that do not have such

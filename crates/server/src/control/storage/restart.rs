@@ -14,6 +14,7 @@ use super::rdb::dump_path;
 use super::Storage;
 use crate::control::log::new_id;
 use aof::{Appender, Manifest};
+use apply::load::Facts;
 use commands::debug::{Loads, Reload};
 use config::Config;
 use node::KeysHere;
@@ -24,7 +25,6 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
-use transfer::load::Facts;
 
 /// How many bytes at the beginning of a snapshot are read at once to learn its replication offset.
 const HEAD: usize = 4096;

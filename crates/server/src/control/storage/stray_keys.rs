@@ -6,6 +6,7 @@ use super::places::in_directory;
 use super::{temporary, Storage, SAVED};
 use crate::control::snapshot::{Plan, Purpose, Way};
 use ::rdb::file::PRODUCERS;
+use apply::FileWriter;
 use futures_lite::future::zip;
 use node::SnapshotFormat;
 use runtime::clock::unix_ms;
@@ -13,7 +14,6 @@ use runtime::mailbox::{mailbox, Notify};
 use slot::SlotSet;
 use std::path::Path;
 use std::sync::Arc;
-use transfer::FileWriter;
 
 impl Storage {
     /// Returns whether no other snapshot, and no load, is under way.

@@ -2,8 +2,8 @@
 
 use super::{commands_now, App, REQUESTS_A_TURN};
 use crate::core::help_pace::HelpPace;
-use baton::{cores_in, HelpedTurn, Published, Sleeper};
 use canary::{is_planted, Bug};
+use cross_core::baton::{cores_in, HelpedTurn, Published, Sleeper};
 use runtime::clock::mono_us;
 use runtime::data::Io;
 use std::collections::VecDeque;

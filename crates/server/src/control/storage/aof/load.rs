@@ -10,14 +10,14 @@
 use super::files::aof_directory;
 use crate::control::storage::{places::path, Loading};
 use aof::{Manifest, Piece, Reader, Survey, TornTail};
+use apply::applier::{Applier, Problem, Step};
+use apply::load::{Facts, Loader};
 use config::Id;
 use node::{FromControl, KeysHere, Ran};
 use runtime::control::DataFile;
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
-use transfer::apply::{Applier, Problem, Step};
-use transfer::load::{Facts, Loader};
 
 /// Bytes of commands that may wait to be applied. While there are more, the file is not read.
 const BEHIND: usize = 16 << 20;

@@ -1,0 +1,6 @@
+//! The checks with a model checker. `make model` runs them; without `--cfg loom` this program is empty.
+
+#![cfg(loom)]
+
+mod baton;
+mod order;

@@ -1,0 +1,637 @@
+//! Interleaves the turns of a node's cores: one step gives one core one turn.
+//!
+//! 1. A ring between two cores delivers in order. The seed chooses the next ring, and how many of its messages come.
+//! 2. A ring has room for a few messages. Further messages wait at their sender, in order (rule R6).
+//! 3. As in production, messages and replies leave a core only after its seal (rule R1).
+//!
+//! `workload` makes the commands of the clients. `hold` holds their writes for a while. `replay` compares the log with
+//! the keys in the end. `help` has the turns that one core takes for another.
+
+mod help;
+mod hold;
+mod inquiries;
+pub(crate) mod replay;
+mod workload;
+
+use crate::client::{encode_op, Client};
+use crate::cut::{self, CUT};
+use crate::history::linearize;
+use crate::model::{Key, Op};
+use crate::queues;
+use commands::facts::NodeFacts;
+use commands::Now;
+use cross_core::order::Order;
+use hold::Hold;
+use node::{
+    ConnId, Core, FromControl, Message, Newcomer, Output, Random, Sealed, Setup, Share, Shipment, ToAdmin,
+    ToControl, ToReplication,
+};
+use std::collections::{BTreeMap, VecDeque};
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+
+/// A run that needs more steps than this is stuck.
+const STEPS: u64 = 20_000;
+
+/// The keys of the workload. They are on different cores, with any number of cores.
+pub const KEYS: [Key; 6] = ["a", "b", "e", "e{a}", "i", "m"];
+
+/// A failure that a checker has found.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    /// The seed of the run. The same seed gives the same failure.
+    pub seed: u64,
+    /// The description of the failure, with the history of the run.
+    pub what: String,
+}
+
+/// A node with its cores and clients.
+pub(crate) struct World {
+    pub(crate) random: Random,
+    step: u64,
+    pub(crate) cores: Vec<Core>,
+    /// The order that all cores follow.
+    order: Order,
+    /// The cores' shares of the order that are under way, as `[from][to]`.
+    shares: Vec<Vec<VecDeque<Share>>>,
+    /// About how many shares fit into a ring.
+    pub(crate) shares_room: usize,
+    /// A core that gets no turn, as if one command kept it busy.
+    pub(crate) busy: Option<usize>,
+    /// How many turns are under way. The turn of one core may begin in the middle of another core's turn.
+    depth: usize,
+    in_turn: Vec<bool>,
+    /// Requests and answers under way, and requests that wait for room, as `[from][to]`.
+    requests: Vec<Vec<VecDeque<Message>>>,
+    answers: Vec<Vec<VecDeque<Message>>>,
+    waiting: Vec<Vec<VecDeque<Message>>>,
+    room: usize,
+    pub(crate) clients: Vec<Client>,
+    /// The last element that was pushed to a queue.
+    pub(crate) next_element: u64,
+    log: BTreeMap<u64, Vec<Sealed>>,
+    /// The step at which the cut begins, if there is one.
+    cut_at: Option<u64>,
+    snapshot: cut::Snapshot,
+    hold: Hold,
+    inquiries: inquiries::Inquiries,
+    /// Whether a turn takes everything that has come for the core, as under load. Otherwise it takes one thing.
+    has_full_turns: bool,
+    /// Whether most messages are delivered in helped turns.
+    pub(crate) helps: bool,
+    /// Whether a client sends its next pipeline only when it has all answers.
+    awaits_answers: bool,
+    /// Keys on their way to another server.
+    shipments: VecDeque<Shipment>,
+    /// Keys with their values that have arrived at another server, and how many times.
+    pub(crate) away: BTreeMap<(String, String), usize>,
+}
+
+/// Ticks that a node may need to end the work of clients that are gone.
+const TICKS: usize = 200;
+
+/// Runs a seed, and fails if a checker finds something wrong.
+pub fn run(seed: u64) -> Result<(), Failure> {
+    run_workload(seed, false)
+}
+
+/// Does the same as [`run`], and lets the cores take each other's turns.
+pub fn run_with_help(seed: u64) -> Result<(), Failure> {
+    run_workload(seed, true)
+}
+
+fn run_workload(seed: u64, helps: bool) -> Result<(), Failure> {
+    catch_panic(|| interleave(seed, helps)).unwrap_or_else(|what| Err(Failure { seed, what }))
+}
+
+/// Calls a function. If it panics, returns the message of the panic as an error.
+pub(crate) fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, String> {
+    std::panic::catch_unwind(AssertUnwindSafe(run)).map_err(|panic| {
+        let text = panic.downcast_ref::<String>().cloned();
+        text.unwrap_or_else(|| panic.downcast_ref::<&str>().copied().unwrap_or_default().to_owned())
+    })
+}
+
+/// Runs the workload that belongs to a seed, and checks the answers, the keys and the log.
+fn interleave(seed: u64, helps: bool) -> Result<(), Failure> {
+    if seed % 4 == 3 {
+        return queues::run(seed, helps);
+    }
+    let mut world = match seed % 4 {
+        1 => World::new(seed, World::leaving_op),
+        2 if helps => World::with_cheap_commands(seed),
+        _ => World::new(seed, World::op),
+    };
+    world.helps = helps;
+    world.inquiries.planned = if seed % 7 == 5 { 4 } else { 0 };
+    world.use_scripts_sometimes(seed);
+    let checked = world.run_to_rest().and_then(|()| check_history(&world)).and_then(|()| world.check_log());
+    checked.map_err(|what| Failure { seed, what: format!("{what}\n{}", world.described()) })
+}
+
+/// Fails unless one order of all commands explains the answers and the node's keys.
+fn check_history(world: &World) -> Result<(), String> {
+    let history = world.clients.iter().map(|client| client.events.clone()).collect();
+    let ends = linearize(&history).ok_or("no order explains the answers")?;
+    let held = world.final_state();
+    match ends.contains(&held) {
+        true => Ok(()),
+        false => Err(format!("the node holds {held:?}, which no order leaves behind")),
+    }
+}
+
+fn describe(number: usize, client: &Client) -> String {
+    let lines = client.events.iter().map(|event| {
+        let answer =
+            event.answered.as_ref().map_or("(none)".to_owned(), |(at, answer)| format!("{at} {answer:?}"));
+        format!("  {} {} -> {answer}\n", event.sent, event.op.arguments().join(" "))
+    });
+    format!("client {number} on core {}\n{}", client.core, lines.collect::<String>())
+}
+
+/// Makes a core that keeps a log.
+pub(crate) fn new_core(core: u8, cores: u8, seed: u64, config: &Arc<config::Config>) -> Core {
+    new_core_of(&Arc::new(NodeFacts { cores, ..NodeFacts::default() }), core, seed, config)
+}
+
+/// Does the same as [`new_core`] for a node whose cores share its facts.
+pub(crate) fn new_core_of(node: &Arc<NodeFacts>, core: u8, seed: u64, config: &Arc<config::Config>) -> Core {
+    let (cores, node) = (node.cores, Arc::clone(node));
+    let setup = Setup {
+        core,
+        cores,
+        seed,
+        hash_seed: 7,
+        config: Arc::clone(config),
+        node,
+        routing: None,
+        loads: false,
+    };
+    let mut core = Core::new(setup, Now { unix_us: 1 });
+    core.want_log(true);
+    // One batch is enough for a client to move: pipelines are few.
+    core.set_steady(1, 0);
+    core
+}
+
+impl World {
+    /// Makes a world with a random number of cores and clients. `op` makes the commands of the clients.
+    pub(crate) fn new(seed: u64, op: fn(&mut World) -> Op) -> World {
+        let mut random = Random::new(seed);
+        let count = 1 + random.below(4) as usize;
+        let mut world = World::of(count, random);
+        world.cut_at = (world.random.below(2) == 0).then(|| 1 + world.random.below(100));
+        let clients = 2 + world.random.below(2) as usize;
+        world.has_full_turns = seed % 16 >= 8;
+        (0..clients).for_each(|_| world.connect_anywhere(op));
+        // Half of the runs of each workload have a hold.
+        if seed % 8 < 4 {
+            world.hold = Hold::Planned(world.random.below(100));
+        }
+        world
+    }
+
+    /// Makes a world with `count` cores and without clients.
+    pub(crate) fn of(count: usize, mut random: Random) -> World {
+        let config = Arc::new(config::Config::default());
+        let memory = keyspace::NodeMemory::default();
+        let node =
+            || Arc::new(NodeFacts { cores: count as u8, memory: memory.clone(), ..NodeFacts::default() });
+        let cores = (0..count).map(|core| new_core_of(&node(), core as u8, random.bits(), &config)).collect();
+        let rings =
+            || (0..count).map(|_| (0..count).map(|_| VecDeque::new()).collect()).collect::<Vec<Vec<_>>>();
+        World {
+            room: 1 + random.below(3) as usize,
+            step: 0,
+            cores,
+            order: Order::new(0),
+            shares: (0..count).map(|_| (0..count).map(|_| VecDeque::new()).collect()).collect(),
+            shares_room: 1 + random.below(4) as usize,
+            busy: None,
+            depth: 0,
+            in_turn: vec![false; count],
+            requests: rings(),
+            answers: rings(),
+            waiting: rings(),
+            clients: Vec::new(),
+            next_element: 0,
+            log: BTreeMap::new(),
+            cut_at: None,
+            snapshot: cut::Snapshot::default(),
+            hold: Hold::Over,
+            inquiries: Default::default(),
+            has_full_turns: false,
+            helps: false,
+            awaits_answers: false,
+            shipments: VecDeque::new(),
+            away: BTreeMap::new(),
+            random,
+        }
+    }
+
+    /// Connects a client whose commands `op` makes to a random core.
+    pub(crate) fn connect_anywhere(&mut self, op: fn(&mut World) -> Op) {
+        let mut core = self.random.below(self.cores.len() as u64) as usize;
+        if self.has_full_turns && self.random.below(2) == 0 {
+            core = self.clients.first().map_or(core, |first| first.core);
+        }
+        let plan = self.plan(op);
+        self.connect(core, plan);
+    }
+
+    /// Connects a client to a core. The client is going to send the pipelines in `plan`.
+    pub(crate) fn connect(&mut self, core: usize, plan: VecDeque<Vec<Op>>) {
+        let number = self.clients.len();
+        self.clients.push(Client { core, plan, ..Client::default() });
+        self.turn(core, |core| {
+            let peer: Arc<str> = Arc::from(format!("sim:{number}"));
+            core.handle_accepted(conn(number), Arc::clone(&peer), peer, true, None);
+        });
+    }
+
+    /// Plans a cut and a hold for a long run, and lets turns take everything that has come.
+    pub(crate) fn disturb_under_load(&mut self) {
+        self.cut_at = Some(1 + self.random.below(1_000));
+        self.hold = Hold::Planned(self.random.below(1_000));
+        self.has_full_turns = true;
+    }
+
+    /// Runs until all commands are answered and the snapshot is written. Fails if some work does not end.
+    pub(crate) fn run_to_rest(&mut self) -> Result<(), String> {
+        self.settle()?;
+        while self.log_has_cut() && self.snapshot.ended() < self.cores.len() {
+            self.count_step()?;
+            self.run_all_cores();
+        }
+        // These turns may have begun other work.
+        self.settle()?;
+        if !self.inquiries.open.is_empty() {
+            return Err(format!("the inquiries {:?} have no answer", self.inquiries.open));
+        }
+        let left: Vec<_> = self.cores.iter().map(Core::under_way).collect();
+        match left.iter().all(Vec::is_empty) {
+            true => Ok(()),
+            false => Err(format!("the cores are left with {left:?}")),
+        }
+    }
+
+    fn settle(&mut self) -> Result<(), String> {
+        while !self.is_at_rest() {
+            self.count_step()?;
+            self.one_step();
+        }
+        for _ in 0..TICKS {
+            // A cut, and work of clients that are gone, may wait for the next tick.
+            if !self.cores.iter().all(Core::is_settled) {
+                self.tick_all_cores();
+            }
+        }
+        Ok(())
+    }
+
+    fn is_at_rest(&self) -> bool {
+        self.clients.iter().all(Client::has_all_answers) && self.is_quiet()
+    }
+
+    /// Returns whether all commands are sent and read, and all messages are delivered.
+    pub(crate) fn is_quiet(&self) -> bool {
+        let empty = |rings: &Vec<Vec<VecDeque<Message>>>| rings.iter().flatten().all(VecDeque::is_empty);
+        self.clients.iter().all(|client| client.plan.is_empty() && client.outbox.is_empty())
+            && empty(&self.requests)
+            && empty(&self.answers)
+            && empty(&self.waiting)
+            && self.shares.iter().flatten().all(VecDeque::is_empty)
+            && !self.cores.iter().any(Core::is_due_in_order)
+            && self.shipments.is_empty()
+            && self.inquiries.at_hub.is_empty()
+            && !self.hold.is_under_way()
+            && !self.clients.iter().any(|client| client.moves)
+    }
+
+    /// One more step, unless it has been too many.
+    pub(crate) fn count_step(&mut self) -> Result<(), String> {
+        self.step += 1;
+        match self.step > STEPS {
+            true => {
+                let left: Vec<_> = self.cores.iter().map(Core::under_way).collect();
+                Err(format!("the world does not come to rest: {left:?}"))
+            }
+            false => Ok(()),
+        }
+    }
+
+    /// Returns all commands of all clients with their answers, as text.
+    pub(crate) fn described(&self) -> String {
+        self.clients.iter().enumerate().map(|(number, client)| describe(number, client)).collect()
+    }
+
+    /// Lets all cores look at the time, and delivers everything.
+    fn tick_all_cores(&mut self) {
+        for core in 0..self.cores.len() {
+            self.turn(core, |core| {
+                core.handle_timer();
+            });
+        }
+        let mut steps = 0;
+        while !self.is_quiet() && steps < STEPS {
+            self.one_step();
+            steps += 1;
+        }
+    }
+
+    /// Does one random step.
+    pub(crate) fn one_step(&mut self) {
+        let count = self.cores.len();
+        if self.cut_at == Some(self.step) {
+            let core = self.random.below(count as u64) as usize;
+            return self.turn(core, |core| core.handle_control(FromControl::Cut(CUT)));
+        }
+        self.advance_hold();
+        if self.advance_inquiries() {
+            return;
+        }
+        if !self.shipments.is_empty() && self.random.below(10) == 0 {
+            let shipment = self.shipments.pop_front().expect("just seen");
+            return self.ship(shipment);
+        }
+        match self.random.below(10) {
+            0..=2 => self.client_sends(),
+            3..=4 => self.core_reads(),
+            5 if self.random.below(30) == 0 => self.client_hangs_up(),
+            5 => {
+                let core = self.random.below(count as u64) as usize;
+                if self.busy != Some(core) {
+                    self.turn(core, |core| {
+                        core.handle_timer();
+                    });
+                }
+            }
+            _ => {
+                let to = self.random.below(count as u64) as usize;
+                let from = self.random.below(count as u64) as usize;
+                self.deliver(from, to);
+            }
+        }
+    }
+
+    fn pick_client(&mut self) -> usize {
+        self.random.below(self.clients.len() as u64) as usize
+    }
+
+    fn client_sends(&mut self) {
+        let number = self.pick_client();
+        let (step, client) = (self.step, &mut self.clients[number]);
+        if client.gone || self.awaits_answers && client.answered < client.events.len() {
+            return;
+        }
+        for op in client.plan.pop_front().unwrap_or_default() {
+            client.outbox.extend(encode_op(&op));
+            client.events.push(crate::history::Event { op, sent: step, answered: None });
+        }
+    }
+
+    /// Lets a core read a client's bytes, or a part of them.
+    fn core_reads(&mut self) {
+        let number = self.pick_client();
+        let written = self.clients[number].outbox.len();
+        if written == 0 || self.clients[number].moves {
+            return;
+        }
+        if self.has_full_turns {
+            return self.full_turn(self.clients[number].core);
+        }
+        let len = match self.random.below(3) {
+            0 => 1 + self.random.below(written as u64) as usize,
+            _ => written,
+        };
+        let bytes: Vec<u8> = self.clients[number].outbox.drain(..len).collect();
+        self.turn(self.clients[number].core, |core| core.handle_received(conn(number), &bytes));
+    }
+
+    /// Gives a core the bytes of all its clients and all its messages in one turn, so that clients share entries and loans.
+    fn full_turn(&mut self, to: usize) {
+        let clients = self.clients.iter_mut().enumerate();
+        let received: Vec<(ConnId, Vec<u8>)> = clients
+            .filter(|(_, client)| client.core == to && !client.moves && !client.outbox.is_empty())
+            .map(|(number, client)| (conn(number), client.outbox.drain(..).collect()))
+            .collect();
+        let messages = self.take_messages(to);
+        self.turn(to, |core| {
+            received.iter().for_each(|(conn, bytes)| core.handle_received(*conn, bytes));
+            messages.into_iter().for_each(|(from, message)| core.handle_message(from, message));
+        });
+        (0..self.cores.len()).for_each(|from| self.fill_rings(from));
+    }
+
+    /// Takes all messages for a core out of its rings, answers first.
+    fn take_messages(&mut self, to: usize) -> Vec<(u8, Message)> {
+        let mut messages = Vec::new();
+        for lane in [&mut self.answers, &mut self.requests] {
+            for (from, rings) in lane.iter_mut().enumerate() {
+                messages.extend(rings[to].drain(..).map(|message| (from as u8, message)));
+            }
+        }
+        messages
+    }
+
+    /// Lets a client disconnect, even if it has commands under way.
+    fn client_hangs_up(&mut self) {
+        let number = self.pick_client();
+        self.hang_up(number);
+    }
+
+    /// Gives a core one or two messages of another core, with a turn for each.
+    fn deliver(&mut self, from: usize, to: usize) {
+        if self.busy == Some(to) {
+            return;
+        }
+        if self.helps && self.random.below(4) > 0 {
+            return self.help(to);
+        }
+        if self.has_full_turns && self.random.below(4) == 0 {
+            return self.full_turn(to);
+        }
+        let many = 1 + self.random.below(2);
+        for _ in 0..many {
+            // Receivers drain answers first (rule R6).
+            let message = self.answers[from][to].pop_front().or_else(|| self.requests[from][to].pop_front());
+            let Some(message) = message else {
+                if !self.shares[from][to].is_empty() {
+                    self.turn(to, |_| ());
+                }
+                break;
+            };
+            self.turn(to, |core| core.handle_message(from as u8, message));
+            self.fill_rings(from);
+        }
+    }
+
+    /// Moves messages that wait at their sender into rings that have room again.
+    fn fill_rings(&mut self, from: usize) {
+        for to in 0..self.cores.len() {
+            while self.requests[from][to].len() < self.room {
+                let Some(message) = self.waiting[from][to].pop_front() else { break };
+                self.requests[from][to].push_back(message);
+            }
+        }
+    }
+
+    /// Gives a core one turn. The core does its shares of the order, handles the input, runs what is runnable, makes
+    /// new entries, and seals. Then its messages and replies leave.
+    pub(crate) fn turn(&mut self, number: usize, input: impl FnOnce(&mut Core)) {
+        self.depth += 1;
+        self.in_turn[number] = true;
+        self.begin_turn(number);
+        let now = self.order.now();
+        self.follow(number, now);
+        let core = &mut self.cores[number];
+        input(core);
+        if self.random.below(2) == 0 {
+            core.set_unread(self.random.below(1 << self.shares.len()));
+            core.run_runnable();
+        }
+        while let Some((to, share)) = self.cores[number].poll_share() {
+            self.shares[number][usize::from(to)].push_back(share);
+        }
+        self.run_another_core(number);
+        if let Some(now) = self.cores[number].enter(&self.order) {
+            self.follow(number, now);
+        }
+        self.cores[number].work_some();
+        if self.snapshot.poll_step() {
+            self.cores[number].write_snapshot();
+        }
+        let last = self.cores[number].needs_number().then(|| self.order.draw());
+        if let Some(last) = last {
+            self.follow(number, last);
+        }
+        self.cores[number].seal_as(last);
+        self.hand_out(number);
+        self.collect_outputs(number);
+        self.depth -= 1;
+        self.in_turn[number] = false;
+    }
+
+    fn now(&self) -> Now {
+        Now { unix_us: 1_700_000_000_000_000 + self.step }
+    }
+
+    fn begin_turn(&mut self, number: usize) {
+        let now = self.now();
+        self.cores[number].begin_turn(now);
+        let is_full =
+            |(to, ring): (usize, &VecDeque<Share>)| (ring.len() >= self.shares_room).then_some(1 << to);
+        let crowded = self.shares[number].iter().enumerate().filter_map(is_full).sum();
+        self.cores[number].set_crowded(crowded);
+    }
+
+    /// Takes the pushes, changes and messages of a turn that is sealed.
+    fn hand_out(&mut self, number: usize) {
+        if let Some(post) = self.cores[number].take_post() {
+            for (to, share) in post.shares() {
+                match usize::from(to) == number {
+                    true => self.cores[number].handle_share(share),
+                    false => self.shares[number][usize::from(to)].push_back(share),
+                }
+            }
+            post.enter(&self.order, &mut self.cores[number]);
+        }
+        while let Some(sealed) = self.cores[number].poll_sealed() {
+            self.log.entry(sealed.number).or_default().push(sealed);
+        }
+        while let Some((to, message)) = self.cores[number].poll_message() {
+            match message.is_answer() {
+                true => self.answers[number][usize::from(to)].push_back(message),
+                false => self.waiting[number][usize::from(to)].push_back(message),
+            }
+        }
+        self.fill_rings(number);
+    }
+
+    /// Lets a core do its shares of all entries up to the number `now`.
+    fn follow(&mut self, number: usize, now: u64) {
+        self.run_another_core(number);
+        take_shares(&mut self.shares, &mut self.cores[number]);
+        self.cores[number].catch_up(now);
+    }
+
+    /// Sometimes gives another core a turn, in the middle of this core's turn.
+    fn run_another_core(&mut self, number: usize) {
+        if self.depth > 3 || self.random.below(4) > 0 {
+            return;
+        }
+        let other = self.random.below(self.cores.len() as u64) as usize;
+        if other != number && !self.in_turn[other] {
+            let from = self.random.below(self.cores.len() as u64) as usize;
+            self.deliver(from, other);
+        }
+    }
+
+    /// Delivers a core's replies to the clients, and does what the core asks of its shell.
+    fn collect_outputs(&mut self, number: usize) {
+        let mut sent = Vec::new();
+        while let Some((conn, segments, _)) = self.cores[number].poll_send() {
+            let bytes: Vec<u8> = segments.iter().flatten().copied().collect();
+            self.clients[client(conn)].receive(&bytes, self.step);
+            sent.push(conn);
+        }
+        for conn in sent {
+            self.cores[number].handle_sent(conn, None);
+        }
+        while let Some(output) = self.cores[number].poll_output() {
+            match output {
+                Output::ReceiveBig { .. } => panic!("the workload has no big values"),
+                Output::Detach(conn) => {
+                    self.clients[client(conn)].moves = true;
+                    self.cores[number].handle_detached(conn, Box::new(()), &[]);
+                }
+                Output::Adopt(newcomer) => self.arrive(number, *newcomer),
+                Output::Answer(ticket, answer) => self.inquiry_is_answered(ticket, *answer),
+                _ => {}
+            }
+        }
+        while let Some(request) = self.cores[number].poll_control() {
+            match request {
+                ToControl::Admin(ToAdmin::ChunkNeeded)
+                | ToControl::Replication(
+                    ToReplication::CutTaken(_)
+                    | ToReplication::EndWait { .. }
+                    | ToReplication::Flushed { .. }
+                    | ToReplication::SnapshotBegins { .. },
+                ) => {}
+                ToControl::Replication(ToReplication::Snapshot(part)) => self.snapshot.push(part),
+                ToControl::Replication(ToReplication::WritesHeld(held)) => self.writes_are_held(held),
+                ToControl::Replication(ToReplication::Request(request)) => {
+                    self.inquiries.at_hub.push_back((number, request.conn))
+                }
+                ToControl::Admin(ToAdmin::Ship(shipment)) => self.shipments.push_back(*shipment),
+                _ => panic!("the workload asks nothing else of the control plane: {request:?}"),
+            }
+        }
+    }
+
+    /// A client has moved from another core to this one.
+    fn arrive(&mut self, number: usize, newcomer: Newcomer) {
+        let conn = newcomer.connection.id;
+        self.cores[number].handle_adopted(conn, newcomer.connection);
+        let client = &mut self.clients[client(conn)];
+        (client.core, client.moves) = (number, false);
+        if client.gone {
+            self.cores[number].handle_closed(conn);
+        }
+    }
+}
+
+/// Gives a core all shares that are in its rings.
+fn take_shares(shares: &mut [Vec<VecDeque<Share>>], core: &mut Core) {
+    let to = usize::from(core.id());
+    shares.iter_mut().flat_map(|rings| rings[to].drain(..)).for_each(|share| core.handle_share(share));
+}
+
+pub(crate) fn conn(client: usize) -> ConnId {
+    ConnId(client as u64)
+}
+
+fn client(conn: ConnId) -> usize {
+    conn.0 as usize
+}
