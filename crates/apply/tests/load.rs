@@ -148,7 +148,7 @@ fn contents(node: &Node) -> harness::Contents {
 
 #[test]
 fn a_node_loads_what_another_wrote() {
-    for seed in 0..8 {
+    for seed in 0..12 {
         let mut random = Random::new(seed);
         let mut cores = || [1, 2, 3, 13][random.below(4) as usize];
         let (mut from, mut to) = (Node::new(cores()), Node::new(cores()));

@@ -116,7 +116,7 @@ fn random_filters_choose_the_same_clients(theirs: &Program) {
             server.client().call(&["ACL", "SETUSER", "joe", "on", "nopass", "+@all", "~*"]).ok();
         }
         let mut random = Random::new(cores as u64 * 10 + u64::from(protocol == "3"));
-        for _ in 0..10 {
+        for _ in 0..20 {
             let mut crowds = servers.each_ref().map(|server| Crowd::connect(server, protocol));
             for subcommand in ["LIST"; 50].into_iter().chain(["KILL"]) {
                 let filters = draw_filters(&mut random);

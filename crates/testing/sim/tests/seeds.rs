@@ -34,6 +34,8 @@ in_chunks!(
     |seeds| run_all(seeds, sim::run),
     from_0: 0..750,
     from_750: 750..1_500,
+    from_1500: 1_500..2_250,
+    from_2250: 2_250..3_000,
     /// Among them are a read that overtakes the end of a MIGRATE, half of an MSET in borrowed slots, and SORT without keys
     /// that another core has.
     known_seeds: [12_697, 151_530, 905_892, 2_124_157],
@@ -87,7 +89,10 @@ in_chunks!(
     clusters_survive_what_happens_to_them,
     |seeds| assert_is_eventful(&run_all(seeds, |seed| fleet::run(seed, CLUSTER_S))),
     from_40: 40..48,
-    from_72: (72..78).chain([0, 357]),
+    from_48: 48..56,
+    from_56: 56..64,
+    from_64: 64..72,
+    from_72: (72..80).chain([0, 357]),
 );
 
 in_chunks!(
@@ -95,6 +100,8 @@ in_chunks!(
     |seeds| assert_is_eventful(&run_all(seeds, |seed| fleet::run_disk(seed, DISK_S))),
     from_0: 0..16,
     from_16: 16..32,
+    from_32: 32..48,
+    from_48: 48..64,
 );
 
 #[test]
@@ -116,7 +123,7 @@ fn a_cluster_with_shrunk_limits_survives_faults() {
 
 #[test]
 fn a_replica_that_cannot_apply_a_command_neither_acknowledges_nor_takes_over() {
-    run_all(0..6, fleet::run_impossible_command);
+    run_all(0..12, fleet::run_impossible_command);
 }
 
 #[test]
@@ -135,7 +142,7 @@ fn known_seeds_of_atomic_moves_pass() {
 
 #[test]
 fn no_key_of_an_import_that_fails_is_seen_or_stays() {
-    run_all(0..8, fleet::run_failed_import);
+    run_all(0..12, fleet::run_failed_import);
 }
 
 #[test]
@@ -188,7 +195,7 @@ fn a_replica_leads_with_its_old_data_when_it_cannot_read_the_new() {
 
 #[test]
 fn a_primary_whose_address_answers_under_another_name_is_replaced() {
-    run_all(0..5, fleet::run_lost_disk);
+    run_all(0..10, fleet::run_lost_disk);
 }
 
 #[test]
