@@ -34,13 +34,22 @@ const SCAN_CALLS: usize = 10_000;
 /// Arguments with more bytes than this are not printed in full.
 const PRINTED_ARG: usize = 400;
 
+/// When a run ends.
+#[derive(Clone, Copy, Debug)]
+pub enum Length {
+    /// After this number of sequences. Tests end so, because the speed of the machine must not choose what they try.
+    Sequences(u64),
+    /// With the first sequence that ends after this time.
+    Time(Duration),
+}
+
 /// The options of a run.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// The seed of the first sequence.
     pub seed: u64,
-    /// How long to run. The first sequence runs in any case.
-    pub duration: Duration,
+    /// When the run ends.
+    pub length: Length,
     /// How many data cores the subject has.
     pub cores: usize,
     /// The version of RESP: 2 or 3.
@@ -61,7 +70,7 @@ impl Default for Options {
     fn default() -> Options {
         Options {
             seed: 1,
-            duration: Duration::from_secs(60),
+            length: Length::Time(Duration::from_secs(60)),
             cores: 1,
             protocol: 2,
             cluster: false,
@@ -81,7 +90,7 @@ struct Tally {
     excused: BTreeMap<&'static str, usize>,
 }
 
-/// Runs sequences until the time is over. The report has each failure as a small case file.
+/// Runs sequences until the run ends. The report has each failure as a small case file.
 pub fn run(options: &Options) -> Report {
     let script = Script { cluster: options.cluster, ..Script::default() };
     let mut pair = Pair::beside(&options.reference, &script, options.cores);
@@ -89,9 +98,11 @@ pub fn run(options: &Options) -> Report {
     let mut tally = Tally::default();
     let start = Instant::now();
     let mut seed = options.seed;
-    while (seed == options.seed || start.elapsed() < options.duration)
-        && report.failures.len() < options.failures
-    {
+    let goes_on = |done: u64| match options.length {
+        Length::Sequences(count) => done < count,
+        Length::Time(time) => done == 0 || start.elapsed() < time,
+    };
+    while goes_on(seed - options.seed) && report.failures.len() < options.failures {
         let mut sequence = Generator::new(seed, options.cluster, &options.groups).sequence(options.steps);
         if let Err((at, why)) = run_sequence(&pair, options.protocol, &sequence, &mut tally) {
             sequence.truncate(at + 1);

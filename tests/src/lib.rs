@@ -52,6 +52,7 @@ pub mod script;
 pub mod scripts;
 pub mod server;
 pub mod shrink;
+pub mod together;
 pub mod tools;
 pub mod values;
 pub mod wait;

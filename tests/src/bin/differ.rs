@@ -8,7 +8,7 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use ringslot_tests::duel::{run, Options};
+use ringslot_tests::duel::{run, Length, Options};
 use ringslot_tests::generator::Group;
 use ringslot_tests::options::from_command_line;
 
@@ -37,8 +37,8 @@ fn parse(mut args: impl Iterator<Item = String>) -> Result<Options, String> {
         };
         match arg.as_str() {
             "--seed" => options.seed = number()?,
-            "--minutes" => options.duration = Duration::from_secs(60 * number()?),
-            "--seconds" => options.duration = Duration::from_secs(number()?),
+            "--minutes" => options.length = Length::Time(Duration::from_secs(60 * number()?)),
+            "--seconds" => options.length = Length::Time(Duration::from_secs(number()?)),
             "--cores" => options.cores = number()? as usize,
             "--failures" => options.failures = number()? as usize,
             "--steps" => options.steps = number()? as usize,

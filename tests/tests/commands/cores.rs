@@ -10,9 +10,9 @@
 //! 4. Under random commands with many keys, no command hangs, even if clients disconnect before the replies come.
 //!    Afterwards the numbers of clients and file descriptors and the memory are the same as before.
 //!
-//! `RINGSLOT_SOAK_SECONDS=600` sets the length of the random load. A release needs a long one.
+//! `RINGSLOT_TIMES=100` makes the loads that much longer. A release needs such a run.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use ringslot_tests::client::{Client, ClientError};
@@ -20,10 +20,11 @@ use ringslot_tests::process;
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::{encode, Value};
 use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::together::{together, Worker};
 use ringslot_tests::wait;
 
-/// The length of each short test.
-const RUN: Duration = Duration::from_secs(4);
+/// How many rounds each client does at least, where a round is a command or two.
+const ROUNDS: u64 = 2_000;
 /// A command without a reply after this time hangs. The slowest one here takes milliseconds.
 const HANG: Duration = Duration::from_secs(30);
 
@@ -55,25 +56,6 @@ fn core_of(key: &str) -> u16 {
     (crc & 0x3fff) / 128 % 2
 }
 
-/// The work of one client, until the flag is set.
-type Worker<'a> = Box<dyn FnOnce(&AtomicBool) + Send + 'a>;
-
-/// Runs the workers until the time is over or one of them fails. Then the flag tells all of them to stop.
-fn together(duration: Duration, workers: Vec<Worker<'_>>) {
-    let stop = AtomicBool::new(false);
-    let start = Instant::now();
-    std::thread::scope(|scope| {
-        let handles: Vec<_> = workers.into_iter().map(|work| scope.spawn(|| work(&stop))).collect();
-        while start.elapsed() < duration
-            && !stop.load(Ordering::Relaxed)
-            && handles.iter().all(|h| !h.is_finished())
-        {
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        stop.store(true, Ordering::Relaxed);
-    });
-}
-
 #[test]
 fn mset_over_both_cores_is_seen_whole() {
     let server = two_cores();
@@ -83,10 +65,10 @@ fn mset_over_both_cores_is_seen_whole() {
     let mut workers: Vec<Worker<'_>> = Vec::new();
     for writer in 0..6 {
         let (keys, server) = (&keys, &server);
-        workers.push(Box::new(move |stop| {
+        workers.push(Box::new(move |rounds| {
             let mut client = client(server);
             for round in 0.. {
-                if stop.load(Ordering::Relaxed) {
+                if !rounds.goes_on() {
                     break;
                 }
                 let value = format!("{writer}-{round}");
@@ -100,11 +82,11 @@ fn mset_over_both_cores_is_seen_whole() {
     }
     for _ in 0..6 {
         let (keys, server, looks) = (&keys, &server, &looks);
-        workers.push(Box::new(move |stop| {
+        workers.push(Box::new(move |rounds| {
             let mut client = client(server);
             let mut command = vec!["MGET".to_string()];
             command.extend(keys.iter().cloned());
-            while !stop.load(Ordering::Relaxed) {
+            while rounds.goes_on() {
                 let reply = client.call(&command);
                 let values = reply.items();
                 assert!(values.iter().all(|v| *v == values[0]), "a part of an MSET was seen: {values:?}");
@@ -112,7 +94,7 @@ fn mset_over_both_cores_is_seen_whole() {
             }
         }));
     }
-    together(RUN, workers);
+    together(ROUNDS, workers);
     assert!(looks.load(Ordering::Relaxed) > 100, "too few looks to mean anything");
 }
 
@@ -123,18 +105,18 @@ fn an_mset_that_meets_a_change_of_the_role_is_done_whole_or_refused_whole() {
     let port = silent_primary.local_addr().expect("it is bound").port().to_string();
     let (low, high) = keys_of_both_cores(8);
     let (done, refused) = (&AtomicU64::new(0), &AtomicU64::new(0));
-    let mut workers: Vec<Worker<'_>> = vec![Box::new(|stop| {
+    let mut workers: Vec<Worker<'_>> = vec![Box::new(|rounds| {
         let mut operator = client(server);
-        while !stop.load(Ordering::Relaxed) {
+        while rounds.goes_on() {
             operator.call(&["REPLICAOF", "127.0.0.1", &port]).ok();
             operator.call(&["REPLICAOF", "NO", "ONE"]).ok();
         }
     })];
     for (a, b) in low.iter().zip(&high) {
         client(server).call(&["MSET", a, "0", b, "0"]).ok();
-        workers.push(Box::new(move |stop| {
+        workers.push(Box::new(move |rounds| {
             let (mut client, mut written) = (client(server), "0".to_owned());
-            for round in (1..).take_while(|_| !stop.load(Ordering::Relaxed)) {
+            for round in (1..).take_while(|_| rounds.goes_on()) {
                 let value = round.to_string();
                 let replies = client.pipeline(&[vec!["MSET", a, &value, b, &value], vec!["MGET", a, b]]);
                 if replies[0].is_error() {
@@ -148,7 +130,7 @@ fn an_mset_that_meets_a_change_of_the_role_is_done_whole_or_refused_whole() {
             }
         }));
     }
-    together(RUN, workers);
+    together(ROUNDS / 10, workers);
     assert!(done.load(Ordering::Relaxed) > 0 && refused.load(Ordering::Relaxed) > 0, "both roles were met");
 }
 
@@ -156,24 +138,24 @@ fn an_mset_that_meets_a_change_of_the_role_is_done_whole_or_refused_whole() {
 fn commands_for_all_cores_that_never_cease_let_other_clients_in() {
     let server = &two_cores();
     let tours = &AtomicU64::new(0);
-    let mut workers: Vec<Worker<'_>> = vec![Box::new(|stop| {
+    let mut workers: Vec<Worker<'_>> = vec![Box::new(|rounds| {
         let mut client = client(server);
-        while tours.load(Ordering::Relaxed) < 100 && !stop.load(Ordering::Relaxed) {
+        while tours.load(Ordering::Relaxed) < 100 && rounds.goes_on() {
             std::thread::yield_now();
         }
         (0..100).for_each(|number| client.call(&["SET", &format!("key:{number}"), "v"]).ok());
-        assert!(!stop.load(Ordering::Relaxed), "the writes were answered only when the tours had ceased");
     })];
     for _ in 0..8 {
-        workers.push(Box::new(|stop| {
+        workers.push(Box::new(|rounds| {
             let mut client = client(server);
-            while !stop.load(Ordering::Relaxed) {
+            while rounds.goes_on() {
                 client.pipeline(&vec![vec!["KEYS", "none"]; 10]);
                 tours.fetch_add(10, Ordering::Relaxed);
             }
         }));
     }
-    together(2 * HANG, workers);
+    // The tours cease only when the writes are answered, or when one of these has waited in vain.
+    together(u64::MAX, workers);
 }
 
 #[test]
@@ -185,10 +167,10 @@ fn sort_finds_the_keys_of_its_patterns_on_all_cores_at_one_moment() {
     let mut workers: Vec<Worker<'_>> = Vec::new();
     for writer in 0..3 {
         let (keys, server) = (&keys, &server);
-        workers.push(Box::new(move |stop| {
+        workers.push(Box::new(move |rounds| {
             let mut client = client(server);
             let mut round = 0;
-            while !stop.load(Ordering::Relaxed) {
+            while rounds.goes_on() {
                 round += 1;
                 let value = format!("{writer}-{round}");
                 let mut command = vec!["MSET".to_string()];
@@ -203,9 +185,9 @@ fn sort_finds_the_keys_of_its_patterns_on_all_cores_at_one_moment() {
     }
     for _ in 0..3 {
         let (server, looks) = (&server, &looks);
-        workers.push(Box::new(move |stop| {
+        workers.push(Box::new(move |rounds| {
             let mut client = client(server);
-            while !stop.load(Ordering::Relaxed) {
+            while rounds.goes_on() {
                 let reply = client.call(&["SORT", "names", "BY", "nosort", "GET", "*"]);
                 let values = reply.items();
                 assert!(values.iter().all(|v| *v == values[0]), "a part of an MSET was seen: {values:?}");
@@ -213,7 +195,7 @@ fn sort_finds_the_keys_of_its_patterns_on_all_cores_at_one_moment() {
             }
         }));
     }
-    together(RUN, workers);
+    together(ROUNDS, workers);
     assert!(looks.load(Ordering::Relaxed) > 100, "too few looks to mean anything");
 }
 
@@ -226,18 +208,18 @@ fn rename_between_cores_never_shows_both_or_neither() {
     let looks = AtomicU64::new(0);
     let mut workers: Vec<Worker<'_>> = Vec::new();
     let mover = &server;
-    workers.push(Box::new(move |stop| {
+    workers.push(Box::new(move |rounds| {
         let mut client = client(mover);
-        while !stop.load(Ordering::Relaxed) {
+        while rounds.goes_on() {
             client.call(&["RENAME", a, b]).ok();
             client.call(&["RENAME", b, a]).ok();
         }
     }));
     for _ in 0..6 {
         let (server, looks) = (&server, &looks);
-        workers.push(Box::new(move |stop| {
+        workers.push(Box::new(move |rounds| {
             let mut client = client(server);
-            while !stop.load(Ordering::Relaxed) {
+            while rounds.goes_on() {
                 assert_eq!(client.call(&["EXISTS", a, b]), Value::Integer(1));
                 let reply = client.call(&["MGET", a, b]);
                 let there = reply.items().iter().filter(|v| **v != Value::Null).count();
@@ -246,7 +228,7 @@ fn rename_between_cores_never_shows_both_or_neither() {
             }
         }));
     }
-    together(RUN, workers);
+    together(ROUNDS, workers);
     assert!(looks.load(Ordering::Relaxed) > 100, "too few looks to mean anything");
 }
 
@@ -256,14 +238,14 @@ fn msetnx_over_both_cores_has_one_winner_a_round() {
     let (low, high) = keys_of_both_cores(2);
     let keys = [low[0].as_str(), high[0].as_str(), low[1].as_str(), high[1].as_str()];
     let wins = AtomicU64::new(0);
-    let rounds = AtomicU64::new(0);
+    let tries = AtomicU64::new(0);
     let mut workers: Vec<Worker<'_>> = Vec::new();
     for id in 0..8usize {
-        let (server, wins, rounds) = (&server, &wins, &rounds);
-        workers.push(Box::new(move |stop| {
+        let (server, wins, tries) = (&server, &wins, &tries);
+        workers.push(Box::new(move |rounds| {
             let mut client = client(server);
             let name = id.to_string();
-            while !stop.load(Ordering::Relaxed) {
+            while rounds.goes_on() {
                 // Each client has the keys in another order.
                 let mut order = keys;
                 order.rotate_left(id % keys.len());
@@ -283,12 +265,12 @@ fn msetnx_over_both_cores_has_one_winner_a_round() {
                     assert_eq!(client.call(&delete), Value::Integer(keys.len() as i64));
                     wins.fetch_add(1, Ordering::Relaxed);
                 }
-                rounds.fetch_add(1, Ordering::Relaxed);
+                tries.fetch_add(1, Ordering::Relaxed);
             }
         }));
     }
-    together(RUN, workers);
-    assert!(wins.load(Ordering::Relaxed) > 10, "of {rounds:?} tries");
+    together(ROUNDS, workers);
+    assert!(wins.load(Ordering::Relaxed) > 10, "of {tries:?} tries");
 }
 
 #[test]
@@ -303,10 +285,10 @@ fn who_sees_the_later_write_sees_the_earlier_one() {
         let looks = AtomicU64::new(0);
         let mut workers: Vec<Worker<'_>> = Vec::new();
         let target = &server;
-        workers.push(Box::new(move |stop| {
+        workers.push(Box::new(move |rounds| {
             let mut client = client(target);
             for round in 1.. {
-                if stop.load(Ordering::Relaxed) {
+                if !rounds.goes_on() {
                     break;
                 }
                 let value = round.to_string();
@@ -319,9 +301,9 @@ fn who_sees_the_later_write_sees_the_earlier_one() {
         }));
         for together in [false, true] {
             let (server, looks) = (&server, &looks);
-            workers.push(Box::new(move |stop| {
+            workers.push(Box::new(move |rounds| {
                 let mut client = client(server);
-                while !stop.load(Ordering::Relaxed) {
+                while rounds.goes_on() {
                     // The key that was written last is read first. All others must have the same value or a later one.
                     let keys: Vec<&str> = chain.iter().rev().copied().collect();
                     let replies = if together {
@@ -340,7 +322,7 @@ fn who_sees_the_later_write_sees_the_earlier_one() {
                 }
             }));
         }
-        together(RUN / 2, workers);
+        together(ROUNDS / 2, workers);
         assert!(looks.load(Ordering::Relaxed) > 100, "too few looks to mean anything");
     }
 }
@@ -351,11 +333,11 @@ fn replies_come_in_the_order_of_the_commands() {
     let mut workers: Vec<Worker<'_>> = Vec::new();
     for id in 0..6u64 {
         let server = &server;
-        workers.push(Box::new(move |stop| {
+        workers.push(Box::new(move |rounds| {
             let mut client = client(server);
             let mut random = Random::new(id);
             let mut model = std::collections::HashMap::new();
-            while !stop.load(Ordering::Relaxed) {
+            while rounds.goes_on() {
                 let mut bytes = Vec::new();
                 let mut expected = Vec::new();
                 for _ in 0..1 + random.below(500) {
@@ -403,7 +385,7 @@ fn replies_come_in_the_order_of_the_commands() {
             }
         }));
     }
-    together(RUN, workers);
+    together(100, workers);
 }
 
 #[test]
@@ -589,16 +571,15 @@ fn multi_key_command(random: &mut Random, keys: &[String]) -> Vec<String> {
 
 #[test]
 fn random_multi_key_load_neither_hangs_nor_leaks() {
-    let seconds = std::env::var("RINGSLOT_SOAK_SECONDS").ok().and_then(|s| s.parse().ok()).unwrap_or(10);
     let server = two_cores();
     let (low, high) = keys_of_both_cores(20);
     let keys: Vec<String> = low.into_iter().chain(high).collect();
 
     // The first run allocates buffers and tables that stay, so the numbers are taken after it.
-    load(&server, &keys, Duration::from_secs(3), 1);
+    load(&server, &keys, 100, 1);
     let all_gone = || Some(settled(&server)).filter(|level| level.clients == 1);
     let before = wait::until(Duration::from_secs(60), all_gone).expect("clients that are gone are forgotten");
-    load(&server, &keys, Duration::from_secs(seconds), 2);
+    load(&server, &keys, 300, 2);
 
     let after = wait::until(Duration::from_secs(60), || {
         let now = settled(&server);
@@ -652,16 +633,16 @@ fn diagnosis(server: &Server, keys: &[String]) -> String {
 }
 
 /// Runs clients with random commands. Half of them disconnect in the middle of a pipeline, again and again.
-fn load(server: &Server, keys: &[String], duration: Duration, seed: u64) {
+fn load(server: &Server, keys: &[String], pipelines: u64, seed: u64) {
     let (sent, answered, slowest) = (AtomicU64::new(0), AtomicU64::new(0), AtomicU64::new(0));
     let mut workers: Vec<Worker<'_>> = Vec::new();
     for id in 0..24u64 {
         let (sent, answered, slowest) = (&sent, &answered, &slowest);
-        workers.push(Box::new(move |stop| {
+        workers.push(Box::new(move |rounds| {
             let mut random = Random::new(seed * 1000 + id);
             let dies = id % 2 == 1;
             let mut client = client(server);
-            while !stop.load(Ordering::Relaxed) {
+            while rounds.goes_on() {
                 let count = 1 + random.below(40);
                 let commands: Vec<Vec<String>> =
                     (0..count).map(|_| multi_key_command(&mut random, keys)).collect();
@@ -689,7 +670,7 @@ fn load(server: &Server, keys: &[String], duration: Duration, seed: u64) {
                         let reply = client.try_read().or_else(|e| {
                             // The reason may be a deadlock, an unfair server, or a busy machine. The load ends now: a
                             // server that still works answers then, and one that is stuck does not.
-                            if !stop.swap(true, Ordering::Relaxed) {
+                            if rounds.end_all() {
                                 eprintln!("{}\n{}", late(&e), diagnosis(server, keys));
                             }
                             let others = answered.load(Ordering::Relaxed) - before;
@@ -717,7 +698,7 @@ fn load(server: &Server, keys: &[String], duration: Duration, seed: u64) {
             }
         }));
     }
-    together(duration, workers);
+    together(pipelines, workers);
     println!("{sent:?} commands sent, {answered:?} replies read, the slowest after {slowest:?} ms");
 }
 

@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use ringslot_tests::duel;
 use ringslot_tests::generator::{Generator, Group, Step};
@@ -15,8 +14,8 @@ use ringslot_tests::reply::Value;
 use ringslot_tests::script::Script;
 use ringslot_tests::server::Setup;
 
-/// The time of one run with random commands. All runs together take about twenty seconds.
-const RANDOM_RUN: Duration = Duration::from_secs(5);
+/// The sequences of one run with random commands.
+const SEQUENCES: u64 = 8;
 
 fn cases() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("cases")
@@ -104,7 +103,7 @@ fn every_option_of_every_command_comes_up_in_random_sequences() {
 fn random(seed: u64, cores: usize, protocol: u8, cluster: bool) {
     let options = duel::Options {
         seed,
-        duration: RANDOM_RUN,
+        length: duel::Length::Sequences(SEQUENCES),
         cores,
         protocol,
         cluster,

@@ -2,14 +2,12 @@
 //!
 //! The case files for a peer are in the folder of `tests/cases` that has its name.
 
-use std::path::Path;
-use std::time::Duration;
-
 use ringslot_tests::duel;
 use ringslot_tests::generator::Family;
 use ringslot_tests::pair::check_case_files;
 use ringslot_tests::program::Program;
 use ringslot_tests::with_peers;
+use std::path::Path;
 
 with_peers!(case_files: valkey, redis_8);
 fn case_files(theirs: &Program) {
@@ -31,8 +29,7 @@ fn random_sequences(theirs: &Program) {
     ] {
         let options = duel::Options {
             seed,
-            // One sequence, so that the speed of the machine does not choose them.
-            duration: Duration::ZERO,
+            length: duel::Length::Sequences(1),
             cores,
             protocol,
             cluster,

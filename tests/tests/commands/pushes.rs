@@ -4,16 +4,14 @@
 //! events in the same order, and invalidated the same keys for two clients: one that has read the keys, and one that tracks
 //! all keys.
 
-use std::time::{Duration, Instant};
-
 use ringslot_tests::exceptions;
 use ringslot_tests::generator::{Generator, Group, Step};
 use ringslot_tests::pair::{show_args, Both, Pair};
 use ringslot_tests::reply::Value;
 use ringslot_tests::script::Script;
 
-/// The time of one run.
-const RUN: Duration = Duration::from_secs(5);
+/// Sequences of one run.
+const SEQUENCES: u64 = 30;
 /// Commands of one sequence.
 const STEPS: usize = 200;
 /// The channel on which the end of a command's events is published.
@@ -148,10 +146,10 @@ fn compare(cores: usize) {
     for both in [&pair.subject, &pair.reference] {
         both.client().call(&["DEBUG", "SET-ACTIVE-EXPIRE", "0"]).ok();
     }
-    let (start, mut compared, mut failures) = (Instant::now(), 0, Vec::new());
+    let (mut compared, mut failures) = (0, Vec::new());
     let first = std::env::var("RINGSLOT_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1);
-    for seed in first.. {
-        if start.elapsed() > RUN || failures.len() > 20 {
+    for seed in first..first + SEQUENCES {
+        if failures.len() > 20 {
             break;
         }
         failures.extend(run(&pair, seed, &mut compared).err());

@@ -3,13 +3,15 @@
 //! The case file `scripting.txt` compares single commands with a real Redis, and the tests of the crate `script` the scripts
 //! themselves.
 
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use ringslot_tests::client::Client;
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{count, info};
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::together;
 use ringslot_tests::wait;
 
 /// What a machine under load may need for anything that takes a moment.
@@ -171,53 +173,44 @@ fn nobody_sees_a_part_of_a_script() {
     for account in 0..ACCOUNTS {
         setup.call(&["SET".to_string(), format!("account:{account}"), "100".to_string()]).ok();
     }
-    let start = Instant::now();
-    let seconds = std::env::var("RINGSLOT_SOAK_SECONDS").ok().and_then(|text| text.parse().ok());
-    let time = Duration::from_secs(seconds.unwrap_or(4));
-    let counts: Vec<u64> = std::thread::scope(|scope| {
-        let work = |thread: usize| {
-            let mut client = client(&server);
-            let (mut moves, mut at) = (0, thread);
-            while start.elapsed() < time {
-                at = at * 5 + 3;
-                let (from, to) = (at / 7 % ACCOUNTS, at / 3 % ACCOUNTS);
-                at %= 1_000_003;
-                let account = |number: usize| format!("account:{number}");
-                let reply = match thread % 5 {
-                    0 => client.call(&["EVAL", MOVE, "2", &account(from), &account(to), "5"]),
-                    1 => client.call(&["EVAL", MOVE_UNNAMED, "0", &from.to_string(), &to.to_string()]),
-                    2 => {
-                        let commands: Vec<Vec<String>> = [
-                            vec!["MULTI".to_string()],
-                            vec!["DECRBY".to_string(), account(from), "2".to_string()],
-                            vec!["INCRBY".to_string(), account(to), "2".to_string()],
-                            vec!["INCR".to_string(), "moves".to_string()],
-                            vec!["EXEC".to_string()],
-                        ]
-                        .into();
-                        client.pipeline(&commands)[4].items()[2].clone()
-                    }
-                    _ => {
-                        let mut command = vec!["MGET".to_string()];
-                        command.extend((0..ACCOUNTS).map(account));
-                        let reply = client.call(&command);
-                        let sum: i64 =
-                            reply.items().iter().map(|one| one.text().parse::<i64>().unwrap()).sum();
-                        assert_eq!(sum, 100 * ACCOUNTS as i64, "a part of a transfer was seen: {reply:?}");
-                        continue;
-                    }
-                };
-                assert!(reply.integer() > 0, "{reply:?}");
-                moves += 1;
-            }
-            moves
-        };
-        let threads: Vec<_> = (0..10).map(|thread| scope.spawn(move || work(thread))).collect();
-        threads.into_iter().map(|thread| thread.join().expect("no check has failed")).collect()
+    let moves = AtomicU64::new(0);
+    together::numbered(10, 1_000, |thread, rounds| {
+        let mut client = client(&server);
+        let mut at = thread;
+        while rounds.goes_on() {
+            at = at * 5 + 3;
+            let (from, to) = (at / 7 % ACCOUNTS, at / 3 % ACCOUNTS);
+            at %= 1_000_003;
+            let account = |number: usize| format!("account:{number}");
+            let reply = match thread % 5 {
+                0 => client.call(&["EVAL", MOVE, "2", &account(from), &account(to), "5"]),
+                1 => client.call(&["EVAL", MOVE_UNNAMED, "0", &from.to_string(), &to.to_string()]),
+                2 => {
+                    let commands: Vec<Vec<String>> = [
+                        vec!["MULTI".to_string()],
+                        vec!["DECRBY".to_string(), account(from), "2".to_string()],
+                        vec!["INCRBY".to_string(), account(to), "2".to_string()],
+                        vec!["INCR".to_string(), "moves".to_string()],
+                        vec!["EXEC".to_string()],
+                    ]
+                    .into();
+                    client.pipeline(&commands)[4].items()[2].clone()
+                }
+                _ => {
+                    let mut command = vec!["MGET".to_string()];
+                    command.extend((0..ACCOUNTS).map(account));
+                    let reply = client.call(&command);
+                    let sum: i64 = reply.items().iter().map(|one| one.text().parse::<i64>().unwrap()).sum();
+                    assert_eq!(sum, 100 * ACCOUNTS as i64, "a part of a transfer was seen: {reply:?}");
+                    continue;
+                }
+            };
+            assert!(reply.integer() > 0, "{reply:?}");
+            moves.fetch_add(1, Ordering::Relaxed);
+        }
     });
-    let moves: u64 = setup.call(&["GET", "moves"]).text().parse().expect("a number");
-    println!("{counts:?} transfers by thread");
-    assert_eq!(moves, counts.iter().sum::<u64>(), "each transfer has taken effect once");
+    let counted: u64 = setup.call(&["GET", "moves"]).text().parse().expect("a number");
+    assert_eq!(counted, moves.into_inner(), "each transfer has taken effect once");
 }
 
 /// Replicas get what a script has changed, and the libraries of functions, whoever of both is a real Redis.

@@ -2,20 +2,14 @@
 //!
 //! The case file `transactions.txt` has the replies of single commands.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use ringslot_tests::pair::Pair;
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::{encode, quoted, Value};
 use ringslot_tests::script::Script;
 use ringslot_tests::server::{Server, Setup};
-
-/// The length of each test with many clients. `RINGSLOT_SOAK_SECONDS` sets a longer one.
-fn run_time() -> Duration {
-    let seconds = std::env::var("RINGSLOT_SOAK_SECONDS").ok().and_then(|text| text.parse().ok());
-    Duration::from_secs(seconds.unwrap_or(4))
-}
+use ringslot_tests::together;
 
 /// Returns a random command whose reply and effect depend on the data alone.
 fn command(random: &mut Random) -> Vec<String> {
@@ -132,24 +126,6 @@ fn random_transactions_answer_as_in_redis_on_two_cores() {
     random_transactions(3_000, 2, 3);
 }
 
-/// Calls `work` again and again on several threads, each with its number, until the time is over or one has failed.
-fn in_parallel(threads: usize, work: impl Fn(usize, &AtomicBool) + Sync) {
-    let stop = AtomicBool::new(false);
-    std::thread::scope(|scope| {
-        let handles: Vec<_> = (0..threads)
-            .map(|thread| {
-                let (work, stop) = (&work, &stop);
-                scope.spawn(move || work(thread, stop))
-            })
-            .collect();
-        let start = std::time::Instant::now();
-        while start.elapsed() < run_time() && handles.iter().all(|handle| !handle.is_finished()) {
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        stop.store(true, Ordering::Relaxed);
-    });
-}
-
 fn words(line: &str) -> Vec<String> {
     line.split(' ').map(str::to_string).collect()
 }
@@ -165,10 +141,10 @@ fn accounts_add_up(server: &Server) {
     }
     let (moves, looks) = (AtomicU64::new(0), AtomicU64::new(0));
     let all: String = (0..ACCOUNTS).map(|account| format!(" account:{account}")).collect();
-    in_parallel(8, |thread, stop| {
+    together::numbered(8, 1_000, |thread, rounds| {
         let mut client = server.client();
         let mut random = Random::new(thread as u64);
-        while !stop.load(Ordering::Relaxed) {
+        while rounds.goes_on() {
             let (from, to) = (random.below(ACCOUNTS), random.below(ACCOUNTS));
             match thread % 4 {
                 // Unconditional, in one piece.
@@ -220,7 +196,7 @@ fn accounts_add_up(server: &Server) {
                         words("INCR moves"),
                         words("EXEC"),
                     ]);
-                    assert_eq!(replies[5].items()[1], replies[5].items()[1], "{replies:?}");
+                    assert!(replies[5].items()[1].integer() >= ACCOUNTS as i64, "{replies:?}");
                     assert_eq!(replies[5].items().len(), 4, "{replies:?}");
                     moves.fetch_add(1, Ordering::Relaxed);
                 }

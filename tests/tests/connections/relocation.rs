@@ -133,8 +133,8 @@ fn clients_with_keys_everywhere_stay() {
     let server = Setup::subject(2).start();
     let mut random = Random::new(1);
     let mut clients: Vec<Client> = (0..4).map(|_| server.client()).collect();
-    let until = Instant::now() + Duration::from_secs(6);
-    while Instant::now() < until {
+    // With its pauses this takes several seconds, in which clients with keys on one core would have moved.
+    for _ in 0..4_000 {
         for client in &mut clients {
             let key = format!("key:{}", random.below(1000));
             client.call(&["SET", &key, "v"]).ok();
