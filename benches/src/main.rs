@@ -7,19 +7,19 @@
 mod alone;
 mod chart;
 mod clients;
+mod flags;
 mod interrupt;
 mod machine;
 mod measurements;
 mod memory;
 mod options;
 mod programs;
+mod record;
 mod rounds;
 mod servers;
 mod table;
 mod train;
 
-use clap::{Parser, Subcommand};
-use measurements::Measurement;
 use std::process::ExitCode;
 
 /// The allocator of the server, because `command-cost` and `turns` run a core in this process.
@@ -35,14 +35,23 @@ fn demand(holds: bool, otherwise: &str) -> Outcome {
 }
 
 fn main() -> ExitCode {
-    let mut words: Vec<String> = std::env::args().collect();
-    // A subcommand may be written like an option: `--compare`.
-    let name = words.get(1).and_then(|first| first.strip_prefix("--"));
-    if let Some(name) = name.filter(|name| Measurement::has_subcommand(name)) {
-        words[1] = name.to_owned();
-    }
-    let measurement = Measurement::parse_from(words);
+    let words: Vec<String> = std::env::args().skip(1).collect();
+    let flags::Plan { measurements, out } = flags::plan(&words).unwrap_or_else(|why| why.exit());
     let _files = interrupt::clean_up_at_signals();
-    let outcome = measurement.run().inspect_err(|why| eprintln!("{why}"));
-    ExitCode::from(u8::from(outcome.is_err()))
+    let run_all = || {
+        let mut errors = Vec::new();
+        for (at, measurement) in measurements.into_iter().enumerate() {
+            if at > 0 {
+                println!();
+            }
+            errors.extend(measurement.run().err());
+        }
+        errors
+    };
+    let errors = match out {
+        Some((dir, ending)) => record::record(&dir, ending, &words, run_all).unwrap_or_else(|why| vec![why]),
+        None => run_all(),
+    };
+    errors.iter().for_each(|why| eprintln!("{why}"));
+    ExitCode::from(u8::from(!errors.is_empty()))
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The top folder of the source.
-const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+pub const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// The folders in which `make peers` installs servers. The first two have the newest ones.
 const PEERS: [&str; 3] = ["valkey", "redis_8", "redis_7"];
 

@@ -12,12 +12,13 @@ use std::time::Duration;
 
 /// About so many bytes are sent at once while strings are set.
 const BATCH_BYTES: usize = 256 << 10;
-/// How long one run of redis-benchmark may take.
-const TIMEOUT: Duration = Duration::from_secs(1800);
+/// How long one run of redis-benchmark may take by default.
+pub const TIMEOUT: Duration = Duration::from_secs(1800);
 
 /// A server, and what redis-benchmark needs to put load on it.
 pub struct Target {
     pub server: Server,
+    pub timeout: Duration,
     /// The processors of redis-benchmark, and the options with which it connects.
     processors: Vec<usize>,
     way_in: Vec<String>,
@@ -38,7 +39,7 @@ impl Target {
         }
         let server = pinned(&placement.server, || setup.start_at(port));
         let processors = placement.generators.clone();
-        Target { server, processors, way_in, _authority: authority, _replica: None }
+        Target { server, timeout: TIMEOUT, processors, way_in, _authority: authority, _replica: None }
     }
 
     /// Starts a server with the AOF, the data and the replica of a load. The replica shares the processors of redis-benchmark.
@@ -73,7 +74,7 @@ impl Target {
 
     /// Sends a load. Returns the server's microseconds for one operation, the operations a second, and their p99 in ms.
     pub fn run(&self, load: &Load) -> [f64; 3] {
-        let (cpu_us, csv) = cpu_us_of(&self.server, || self.spawn(load).output(TIMEOUT));
+        let (cpu_us, csv) = cpu_us_of(&self.server, || self.spawn(load).output(self.timeout));
         let csv = csv.expect("redis-benchmark ends in time");
         // The first column is the command, which may have commas. So the columns are counted from the end.
         let column =

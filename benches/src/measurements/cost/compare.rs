@@ -8,6 +8,7 @@ use crate::programs::{setting, Choice, Side};
 use crate::rounds::{geometric_mean, medians};
 use crate::table::{cells, figure, head, thousands};
 use crate::{demand, servers, Outcome};
+use ringslot_tests::nodes::own_all_slots;
 use ringslot_tests::program::Kind;
 use ringslot_tests::server::Setup;
 
@@ -55,6 +56,29 @@ impl Transport {
     pub fn setup(&self, side: &Side) -> Setup {
         let engine = self.io_engine.iter().filter(|_| side.program.kind == Kind::Ringslot);
         engine.fold(servers::setup(&side.program, 1), |setup, engine| setup.with("io-engine", engine))
+    }
+}
+
+// The options for a server that has no replica.
+#[derive(clap::Args)]
+pub struct Single {
+    #[command(flatten)]
+    pub transport: Transport,
+    /// The servers are cluster nodes with all slots
+    #[arg(long)]
+    cluster: bool,
+}
+
+impl Single {
+    /// Starts an empty server with one core.
+    pub fn start(&self, side: &Side, placement: &Placement) -> Target {
+        let setup = self.transport.setup(side);
+        let setup = if self.cluster { setup.cluster() } else { setup };
+        let target = Target::start(setup, placement, self.transport.tls);
+        if self.cluster {
+            own_all_slots(&target.server);
+        }
+        target
     }
 }
 

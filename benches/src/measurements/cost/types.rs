@@ -1,11 +1,11 @@
 //! How much CPU time do the commands of the data types take, and transactions and scripts, beside the other servers?
 
-use super::compare::Transport;
+use super::compare::Single;
 use crate::clients::loads::Load;
 use crate::clients::open_loop::percentile;
-use crate::clients::redis_benchmark::Target;
+use crate::clients::redis_benchmark::{Target, TIMEOUT};
 use crate::machine::Placement;
-use crate::options::positive;
+use crate::options::{bound, positive, within, Bound};
 use crate::programs::{setting, Choice, Side};
 use crate::rounds::{in_turns, median};
 use crate::servers::{ask, connect, cpu_us_of, send_all};
@@ -16,12 +16,13 @@ use ringslot_tests::server::Server;
 use ringslot_tests::values::args;
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-const TYPES: &str = "lpush,rpush,lpop,sadd,hset,spop,zadd,zpopmin,lrange_100,mset";
+/// The tests of redis-benchmark for the data types.
+pub const TYPES: &str = "lpush,rpush,lpop,sadd,hset,spop,zadd,zpopmin,lrange_100,mset";
 const ELEMENTS: usize = 1_000_000;
 /// The tests on large collections: the name, what adds an element, and the command that is measured. `%` stands for a number,
-/// `#` for one of twelve digits, and `$` for a value.
+/// `#` for one of twelve digits, and `$` for a value of 64 bytes.
 const LARGE: [(&str, &str, &str); 6] = [
     ("zrank", "ZADD bigzset % member:#", "ZRANK bigzset member:#"),
     ("zrange", "ZADD bigzset % member:#", "ZRANGE bigzset 700000 700009"),
@@ -42,18 +43,18 @@ pub struct Options {
     #[command(flatten)]
     servers: Choice,
     #[command(flatten)]
-    transport: Transport,
+    single: Single,
     /// Tests of redis-benchmark. Or zrank, zrange, hget, sismember, xadd and xreadgroup, on a million elements. Or multi, a
-    /// transaction of five SETs, and eval, a script that gets one key
-    #[arg(long, value_name = "TESTS", value_delimiter = ',', default_value = TYPES)]
-    only: Vec<String>,
+    /// transaction of five SETs, and eval, a script that gets one key. `get@c400p1` has its own clients and pipeline
+    #[arg(long, value_name = "TESTS", value_delimiter = ',', default_value = TYPES, value_parser = test)]
+    only: Vec<Test>,
     /// Number of clients
     #[arg(long, default_value_t = 50, value_parser = positive)]
     clients: usize,
     /// Depths of the pipelines
     #[arg(long, value_delimiter = ',', default_value = "16", value_parser = positive)]
     pipelines: Vec<usize>,
-    /// Bytes of a value
+    /// Bytes of a value, except in the large collections
     #[arg(long, default_value_t = 64, value_parser = positive)]
     size: usize,
     /// Send a tenth of the operations
@@ -62,6 +63,34 @@ pub struct Options {
     /// How often to measure
     #[arg(long, default_value_t = 3, value_parser = positive)]
     rounds: usize,
+    /// Number of random keys
+    #[arg(long, default_value_t = 1_000_000)]
+    key_range: usize,
+    /// How long one run of redis-benchmark may take
+    #[arg(long, value_name = "SECONDS", default_value_t = TIMEOUT.as_secs())]
+    timeout: u64,
+    /// Exit with 1 if a test, written as in --only, is above this ratio
+    #[arg(long, value_name = "TEST=RATIO", value_parser = bound)]
+    max: Vec<Bound>,
+}
+
+/// An item of `--only`.
+#[derive(Clone)]
+struct Test {
+    written: String,
+    name: String,
+    clients_and_pipeline: Option<(usize, usize)>,
+}
+
+fn test(text: &str) -> Result<Test, &'static str> {
+    let (name, clients_and_pipeline) = match text.split_once("@c") {
+        None => (text, None),
+        Some((name, load)) => {
+            let (clients, pipeline) = load.split_once('p').ok_or("a load is written like c50p16")?;
+            (name, Some((positive(clients)?, positive(pipeline)?)))
+        }
+    };
+    Ok(Test { written: text.into(), name: name.into(), clients_and_pipeline })
 }
 
 /// Adds the elements to a collection, unless it has them.
@@ -103,7 +132,7 @@ fn send_transactions(server: &Server, load: &Load) -> [f64; 3] {
 }
 
 /// Returns the figures of [`Target::run`].
-fn measure(target: &Target, test: &str, pipeline: usize, options: &Options) -> [f64; 3] {
+fn measure(target: &Target, test: &str, (clients, pipeline): (usize, usize), options: &Options) -> [f64; 3] {
     let for_some_seconds = match pipeline {
         1 => 200_000,
         16 => 1_500_000,
@@ -112,7 +141,7 @@ fn measure(target: &Target, test: &str, pipeline: usize, options: &Options) -> [
     };
     let operations = for_some_seconds / if options.quick { 10 } else { 1 };
     let load = |operations, command| {
-        Load::new(operations, pipeline, ELEMENTS, options.size, command).clients(options.clients)
+        Load::new(operations, pipeline, options.key_range, options.size, command).clients(clients)
     };
     match (test, LARGE.iter().find(|large| large.0 == test)) {
         ("multi", _) => send_transactions(&target.server, &load(operations / SETS, "")),
@@ -120,9 +149,10 @@ fn measure(target: &Target, test: &str, pipeline: usize, options: &Options) -> [
             target.run(&load(operations / SETS, "{t}1").script("return redis.call('get', KEYS[1])"))
         }
         (_, Some((_, adding, command))) => {
-            let value = "x".repeat(options.size);
+            let value = "x".repeat(64);
             fill(&target.server, &adding.replace('$', &value));
-            target.run(&load(operations.min(ELEMENTS), command.replace('$', &value).leak()))
+            let load = load(operations.min(ELEMENTS), command.replace('$', &value).leak());
+            target.run(&Load { keys: ELEMENTS, ..load })
         }
         _ => target.run(&load(operations, format!("-t {test}").leak())),
     }
@@ -130,19 +160,31 @@ fn measure(target: &Target, test: &str, pipeline: usize, options: &Options) -> [
 
 pub fn run(options: Options) -> Outcome {
     let (sides, placement, by_tls) =
-        (options.servers.sides()?, Placement::one_each()?, options.transport.tls);
-    demand(!by_tls || !options.only.contains(&"multi".into()), "Transactions are not sent by TLS.")?;
-    let rows = options.only.iter().flat_map(|test| options.pipelines.iter().map(move |&depth| (test, depth)));
+        (options.servers.sides()?, Placement::one_each()?, options.single.transport.tls);
+    demand(
+        !by_tls || options.only.iter().all(|test| test.name != "multi"),
+        "Transactions are not sent by TLS.",
+    )?;
+    let mut rows = Vec::new();
+    for test in &options.only {
+        match test.clients_and_pipeline {
+            Some(own) => rows.push((test, own)),
+            None => rows.extend(options.pipelines.iter().map(|&depth| (test, (options.clients, depth)))),
+        }
+    }
     let round = |side: &Side| {
-        let target = Target::start(options.transport.setup(side), &placement, by_tls);
-        rows.clone().map(|(test, pipeline)| measure(&target, test, pipeline, &options)).collect()
+        let mut target = options.single.start(side, &placement);
+        target.timeout = Duration::from_secs(options.timeout);
+        rows.iter().map(|(test, load)| measure(&target, &test.name, *load, &options)).collect()
     };
     let titles = |unit| cells(&sides, |side| format!("{} {unit}", side.name));
-    let columns = format!("pipeline | {} | ratio | {} | {}", titles("µs"), titles("op/s"), titles("p99 ms"));
+    let columns =
+        format!("clients | pipeline | {} | ratio | {} | {}", titles("µs"), titles("op/s"), titles("p99 ms"));
     println!("{}\n\n{}", setting(&sides), head("test", &columns));
     // The figures by side, round and row.
     let results: Vec<Vec<Vec<[f64; 3]>>> = in_turns(&sides, options.rounds, round);
-    for (row, (test, pipeline)) in rows.enumerate() {
+    let mut ratios = Vec::new();
+    for (row, (Test { written, name, .. }, (clients, pipeline))) in rows.iter().enumerate() {
         let medians = |figure: usize| {
             results.iter().map(move |side| median(side.iter().map(|round| round[row][figure])))
         };
@@ -151,7 +193,8 @@ pub fn run(options: Options) -> Outcome {
         let least =
             |round: usize| results[1..].iter().map(|side| side[round][row][0]).fold(f64::MAX, f64::min);
         let ratio = median((0..options.rounds).map(|round| results[0][round][row][0] / least(round)));
-        println!("| {test} | {pipeline} | {costs} | **{ratio:.2}** | {rates} | {tails} |");
+        println!("| {name} | {clients} | {pipeline} | {costs} | **{ratio:.2}** | {rates} | {tails} |");
+        ratios.push((written.as_str(), ratio));
     }
-    Ok(())
+    within(&options.max, &ratios)
 }

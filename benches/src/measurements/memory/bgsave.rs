@@ -1,10 +1,12 @@
 //! How much memory does a snapshot take while a client writes? `saves` measures the latency meanwhile.
 
+use crate::machine::Placement;
+use crate::measurements::cost::compare::Single;
 use crate::memory::{proportional, settled};
 use crate::options::positive;
 use crate::programs::{setting, Choice, Side};
 use crate::rounds::{in_turns, median, spread};
-use crate::servers::{connect, send_all, set, setup};
+use crate::servers::{connect, send_all, set};
 use crate::table::{head, thousands};
 use crate::Outcome;
 use ringslot_tests::random::Random;
@@ -24,6 +26,8 @@ const LOOK: Duration = Duration::from_millis(250);
 pub struct Options {
     #[command(flatten)]
     servers: Choice,
+    #[command(flatten)]
+    single: Single,
     /// Number of values, of 1,000 bytes each
     #[arg(long, default_value_t = 1_000_000, value_parser = positive)]
     keys: usize,
@@ -37,15 +41,16 @@ pub struct Options {
 
 /// Returns the peak of extra memory in percent of the values, the seconds of BGSAVE, and the writes a second.
 fn measure(side: &Side, options: &Options) -> [f64; 3] {
-    let server = setup(&side.program, 1).start();
-    let (mut client, mut random) = (connect(&server), Random::new(1));
+    let target = options.single.start(side, &Placement::default());
+    let server = &target.server;
+    let (mut client, mut random) = (connect(server), Random::new(1));
     // Half of the value does not compress.
     let digits = (0..VALUE).map(|at| if at % 40 < 20 { random.below(16) } else { 0 });
     let value: String = digits.map(|digit| format!("{digit:x}")).collect();
     let write = |number: usize| set(format!("key:{number:012}"), &value);
     send_all(&mut client, PIPELINE, (0..options.keys).map(write));
-    settled(&server);
-    let before = proportional(&server);
+    settled(server);
+    let before = proportional(server);
     let (start, mut most, mut written) = (Instant::now(), before, 0.0);
     assert!(!client.call(&["BGSAVE"]).is_error());
     while count(&mut client, "persistence", "rdb_bgsave_in_progress") == 1 {
@@ -56,7 +61,7 @@ fn measure(side: &Side, options: &Options) -> [f64; 3] {
             send_all(&mut client, PIPELINE, (0..PIPELINE).map(|_| write(random.below(options.keys))));
             written += PIPELINE as f64;
         }
-        most = most.max(proportional(&server));
+        most = most.max(proportional(server));
     }
     let seconds = start.elapsed().as_secs_f64();
     assert_eq!(info(&mut client, "persistence", "rdb_last_bgsave_status"), "ok");

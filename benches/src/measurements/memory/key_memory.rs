@@ -1,18 +1,20 @@
 //! How many resident bytes does a small key take, and how many come back when keys are deleted?
 
+use crate::machine::Placement;
+use crate::measurements::cost::compare::Single;
 use crate::memory::settled;
-use crate::options::positive;
+use crate::options::{bound, one_of, positive, within, Bound};
 use crate::programs::{setting, Choice};
-use crate::servers::{connect, send_all, setup};
+use crate::servers::{connect, send_all};
 use crate::table::{cells, head};
 use crate::Outcome;
-use ringslot_tests::nodes::own_all_slots;
 use ringslot_tests::process::resident_bytes;
 use ringslot_tests::server::Server;
 use ringslot_tests::values::args;
 use std::time::Duration;
 
 const PIPELINE: usize = 500;
+const SHAPES: &str = "string,ttl";
 
 /// Resident bytes per key
 ///
@@ -22,9 +24,14 @@ const PIPELINE: usize = 500;
 pub struct Options {
     #[command(flatten)]
     servers: Choice,
-    /// The servers are cluster nodes with all slots
-    #[arg(long)]
-    cluster: bool,
+    #[command(flatten)]
+    single: Single,
+    /// Strings without a TTL, and with one
+    #[arg(long, value_delimiter = ',', default_value = SHAPES, value_parser = one_of(SHAPES))]
+    shapes: Vec<String>,
+    /// Exit with 1 if Ringslot's overhead is above this
+    #[arg(long, value_name = "SHAPE=BYTES", value_parser = bound)]
+    max_bytes: Vec<Bound>,
     /// Number of keys
     #[arg(long, default_value_t = 1_000_000, value_parser = positive)]
     keys: usize,
@@ -53,18 +60,17 @@ pub fn run(options: Options) -> Outcome {
     let (sides, wait) = (options.servers.sides()?, options.wait);
     let columns = format!("overhead, bytes/key | full, MiB | after the delete, MiB | {wait} s later, MiB");
     println!("{}\n\n{}", setting(&sides), head("keys | server", &columns));
-    for (title, expiry) in [("strings", ""), ("strings with a TTL", " EX 100000")] {
-        for side in &sides {
-            let setup = setup(&side.program, 1);
-            let server = if options.cluster { setup.cluster() } else { setup }.start();
-            if options.cluster {
-                own_all_slots(&server);
-            }
-            let gains = gains(&server, expiry, &options);
+    let mut ours = Vec::new();
+    for shape in &options.shapes {
+        let (title, expiry) =
+            if shape == "ttl" { ("strings with a TTL", " EX 100000") } else { ("strings", "") };
+        for (at, side) in sides.iter().enumerate() {
+            let gains = gains(&options.single.start(side, &Placement::default()).server, expiry, &options);
             let overhead = gains[0] / options.keys as f64 - 32.0;
+            ours.extend((at == 0).then_some((shape.as_str(), overhead)));
             let sizes = cells(gains, |bytes| format!("{:.1}", bytes / f64::from(1 << 20)));
             println!("| {title} | {} | **{overhead:.1}** | {sizes} |", side.name);
         }
     }
-    Ok(())
+    within(&options.max_bytes, &ours)
 }
