@@ -12,7 +12,7 @@
 //!
 //! `RINGSLOT_TIMES=100` makes the loads that much longer. A release needs such a run.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use ringslot_tests::client::{Client, ClientError};

@@ -113,7 +113,7 @@ pub struct Core {
     locks: Locks,
     parked: Parked,
     /// This core's part in the node's order, and what it has given to it.
-    order: ::cross_core::order::Order,
+    order: order::Order,
     entries: divide::Entries,
     loans: Loans,
     tours: Tours,
@@ -216,7 +216,7 @@ impl Core {
             homes: slot::Homes::new(setup.cores),
             locks: Locks::default(),
             parked: Parked::default(),
-            order: ::cross_core::order::Order::default(),
+            order: order::Order::default(),
             entries: divide::Entries::default(),
             loans: Loans::default(),
             tours: Tours::default(),
