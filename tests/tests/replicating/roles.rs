@@ -8,7 +8,6 @@ use std::time::Duration;
 use ringslot_tests::client::Client;
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{count, differences, follow, info, server, wait_in_sync};
-use ringslot_tests::reply::Value;
 use ringslot_tests::server::Server;
 use ringslot_tests::with_reference_and_peers;
 use ringslot_tests::{process, wait};
@@ -98,22 +97,6 @@ fn a_failover_exchanges_two_nodes_without_a_full_synchronisation(peer: &Program)
         assert_eq!(count(&mut new, "stats", "sync_full"), 0);
         assert!(old.call(&["SET", "a", "1"]).is_error(), "it is a replica");
     }
-}
-
-#[test]
-fn a_replica_follows_a_primary_whose_next_full_sync_has_no_keys() {
-    let (one, other) = (server(Program::subject(), 2, &[]), server(Program::subject(), 2, &[]));
-    let (mut primary, mut replica) = (one.client(), other.client());
-    write(&mut primary, "old", 10);
-    follow(&mut replica, one.port());
-    assert_same(&mut primary, &mut replica);
-
-    let again = one.crash().start_again();
-    let mut primary = again.client();
-    wait::until(DEADLINE, || (replica.call(&["DBSIZE"]) == Value::Integer(0)).then_some(()))
-        .expect("a full sync");
-    write(&mut primary, "new", 10);
-    assert_same(&mut primary, &mut replica);
 }
 
 #[test]

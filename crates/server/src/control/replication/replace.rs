@@ -5,7 +5,7 @@
 //! ```
 //!
 //! 1. The old keys are deleted only when all of the new data is here and this version can read it. If the new data has
-//!    no keys, a node of a cluster has to be allowed that, too.
+//!    no keys, that has to be allowed, too.
 //! 2. When the old keys are deleted, the load runs to its end, even if the link is lost or the role is to change. It
 //!    needs nothing but the file, and the file may be the last copy of the data.
 //! 3. With `repl-diskless-load`, the file is in memory.
@@ -71,8 +71,7 @@ impl Replication {
         let accepts_empty = self.with_primary(|primary| {
             std::mem::take(&mut primary.accepts_empty) || primary.sync.term.is_some()
         });
-        // Outside of a cluster nobody would take over, so the replica would only stay behind.
-        if !accepts_empty && keys == 0 && self.env.bus.is_some() {
+        if !accepts_empty && keys == 0 {
             self.env.tell_bus(ToBus::PrimaryIsEmpty);
             return Err(End::Link("it has no keys, and we have some".to_string()));
         }
