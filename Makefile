@@ -1,10 +1,11 @@
-# Two commands need nothing but a Rust toolchain: `make cluster` and `make test` install what else is
-# missing (with sudo where that is needed) and say what they install. `make help` lists the rest.
+# `make cluster` and `make test` need what the build needs, and nothing else. The other targets install what they lack, below
+# target/ where that is possible, and ask before they use sudo for that. `make help` lists them.
 # The longer recipes are in scripts/, and run in this folder.
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .ONESHELL:
+.NOTPARALLEL:
 .DEFAULT_GOAL := help
 
 # The one place for versions of what is installed from outside of Cargo.lock.
@@ -12,7 +13,10 @@ PYTHON_PACKAGES := redis==7.4.1 rq==3.1.0 celery[redis]==5.7.0
 NODE_PACKAGES := ioredis@5.11.1 bullmq@6.7.12 redlock@4.2.0 socket.io@4.8.4 socket.io-client@4.8.4 \
     @socket.io/redis-adapter@8.3.0 playwright-core@1.64.1
 PYTHON_LINTERS := ruff==0.17.7 mypy==2.4.1
-# The programs of `make test-peers`: the name by which the tests know one, and its package in conda-forge.
+# Programs from conda-forge: the name by which the tests know one, and its package.
+PINNED_PYTHON := python:python=3.11
+PINNED_NODE := node:nodejs=22
+REFERENCE := reference:redis-server=7.0.12
 PEERS := valkey:valkey-server=9.1 redis_8:redis-server=8.8 redis_7:redis-server=7.2 helm:kubernetes-helm=4.2
 # For `make test-packages`: the release of Debian in its machines and its image, and the package of conda-forge with Compose.
 DEBIAN := bookworm
@@ -41,7 +45,7 @@ DIST ?= target/dist
 BINARY ?=
 # The parts of `make test-packages`.
 PARTS ?= lintian service cluster image compose
-# A part of `make test`: the tests of a folder in crates/, or of files in tests/tests/. ONLY keeps the tests of the crate
+# A part of `make test` or `make test-all`: the tests of a crate, or of files in tests/tests/. ONLY keeps the tests of the crate
 # that have this text in their names, or those of the suite whose names begin with it.
 CRATE ?=
 SUITE ?=
@@ -50,8 +54,10 @@ ONLY ?=
 ENGINE ?=
 # The suites that `make test-epoll` runs that way: those of clients, clusters and resources.
 EPOLL_SUITES := clients half_closed listening cluster resources
-# Open files that the largest test needs.
-TEST_FILES := 10500
+# With SUDO=yes, nothing asks before it uses sudo.
+SUDO ?=
+# A copy of the folder test/dumps of https://github.com/redis/librdb, for `make test-samples`.
+RINGSLOT_RDB_SAMPLES ?=
 # How long each fuzz target runs.
 FUZZ_SECONDS ?= 60
 # Which runs of the simulator: one seed, or how many, or for how many hours.
@@ -82,6 +88,16 @@ NODE := $(abspath target/node)
 ROOTS := $(abspath target/packages)
 FUZZ_TARGETS := $(notdir $(basename $(wildcard tests/fuzz/fuzz_targets/*.rs)))
 EXAMPLES := $(filter-out connection,$(sort $(notdir $(basename $(wildcard examples/python/*.py)))))
+
+# The arguments of cargo for the tests that CRATE and SUITE choose, and the filters of their names.
+FORMER_NAMES := archive=native-snapshot audit=history-check baton=cross-core order=cross-core transfer=apply
+FOLDER := $(or $(patsubst $(CRATE)=%,%,$(filter $(CRATE)=%,$(FORMER_NAMES))),$(CRATE))
+MANIFEST := $(firstword $(wildcard crates/testing/$(FOLDER)/Cargo.toml) crates/$(FOLDER)/Cargo.toml)
+TESTS := $(if $(CRATE),--manifest-path $(MANIFEST) --tests,--workspace $(if $(SUITE),--test suites,--tests))
+FILTERS := $(if $(SUITE),$(addsuffix ::$(ONLY),$(SUITE)),$(ONLY))
+IS_PART := $(CRATE)$(SUITE)$(ONLY)
+# Ignored tests that have a target or a command of their own.
+ELSEWHERE := --skip moments::every_cell --skip samples:: --skip speed_compared_with_redis
 
 # Tools that this file installs are found first.
 export PATH := $(TOOLS)/bin:$(PATH)
@@ -140,54 +156,57 @@ pgo: compiler ## Build the server with profile-guided optimisation: target/pgo/r
 	@scripts/install/apt.sh redis-benchmark:redis-tools
 	deploy/pgo.sh
 
+# These targets test the server that `test-build` has built, unless RINGSLOT_BIN names another.
+test test-programs test-epoll test-peers test-moments test-stops test-failovers: export RINGSLOT_BIN ?= $(TARGET)/debug/ringslot
+
 # The server is built together with tests. Alone, it would get other features of some dependencies, and a second build.
-.PHONY: test
-test: $(if $(CRATE),,$(if $(filter console,$(or $(SUITE),console)),browser))
-test: $(if $(CRATE),,$(if $(filter admin_port deploy,$(or $(SUITE),deploy)),prometheus))
-test: compiler redis $(if $(CRATE),,python node namespaces) $(if $(CRATE)$(SUITE)$(ONLY),,model) ## Run every test, or some [CRATE SUITE ONLY ENGINE]
-ifdef CRATE
-	@scripts/run-tests.sh --manifest-path $(firstword $(wildcard crates/testing/$(CRATE)) crates/$(CRATE))/Cargo.toml --tests -- $(ONLY)
-else
-	@files="$$(ulimit -Hn)"
-	if [ "$$files" != unlimited ] && [ "$$files" -lt $(TEST_FILES) ]; then
-	    echo "The tests open $(TEST_FILES) files, and $$files are allowed: raise the hard limit (ulimit -Hn)." >&2
-	    exit 1
-	fi
-	tests="--workspace $(if $(SUITE),--test suites,--tests)"
-	cargo build $$tests --bin ringslot
+.PHONY: test-build
+test-build: compiler
+ifndef CRATE
+	@cargo build $(TESTS) --bin ringslot
 	# What would stop every node is better told once.
 	"$(TARGET)/debug/ringslot" doctor --cores 2
-	scripts/run-tests.sh $$tests -- $(if $(SUITE),$(addsuffix ::$(ONLY),$(SUITE)),$(ONLY))
 endif
 
-.PHONY: test-epoll
-test-epoll: ## Run the suites of clients, clusters and resources with epoll, where io_uring is refused
-	@$(MAKE) --no-print-directory test ENGINE=epoll SUITE="$(EPOLL_SUITES)"
+.PHONY: test
+test: test-build $(if $(IS_PART),,model) ## Run the tests that need nothing but the build [CRATE SUITE ONLY ENGINE]
+	@RINGSLOT_BUILD_ONLY=yes scripts/run-tests.sh $(TESTS) -- $(FILTERS)
+	scripts/not-run.sh $(TESTS) -- $(FILTERS)
 
-# These tests mostly wait for elections and reconnections, so plain cargo runs many at a time, too.
+.PHONY: test-all
+test-all: test test-programs $(if $(IS_PART),,test-epoll $(if $(RINGSLOT_RDB_SAMPLES),test-samples))
+test-all: ## Add the tests that need other programs, namespaces or many open files [CRATE SUITE ONLY ENGINE SUDO]
+ifeq ($(IS_PART),)
+	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )test-moments, test-packages and soak (see make help)"
+endif
+
+.PHONY: test-programs
+test-programs: reference peers $(if $(CRATE),,python node prometheus) namespaces
+test-programs: $(if $(CRATE),,$(if $(filter console operations,$(or $(SUITE),console)),browser)) test-build
+	@scripts/run-tests.sh $(TESTS) -- --ignored $(ELSEWHERE) $(FILTERS)
+
+.PHONY: test-epoll
+test-epoll: reference python node namespaces test-build ## Run the suites of clients, clusters and resources with epoll, where io_uring is refused
+	@export RINGSLOT_TEST_ENGINE=epoll
+	scripts/run-tests.sh --workspace --test suites -- --include-ignored --skip peers:: $(addsuffix ::,$(EPOLL_SUITES))
+
 .PHONY: test-peers
-test-peers: compiler redis peers ## Run the tests with Valkey, newer versions of Redis, and helm; needs micromamba
-	@cargo build --workspace --tests --bin ringslot
-	export RUST_TEST_THREADS="$${RUST_TEST_THREADS:-$$((4 * $$(nproc)))}"
-	export NEXTEST_TEST_THREADS="$${NEXTEST_TEST_THREADS:-$$RUST_TEST_THREADS}"
-	scripts/run-tests.sh --workspace --tests -- --ignored peers::
+test-peers: reference peers python node browser namespaces test-build ## Run only the tests with Valkey, newer versions of Redis, and helm
+	@scripts/run-tests.sh --workspace --tests -- --ignored peers::
 
 .PHONY: test-moments
-test-moments: compiler redis namespaces ## Cross every event of a node with every background job [CELLS ENGINE]
-	@cargo build --workspace --test suites --bin ringslot
-	RINGSLOT_CELLS="$(CELLS)" cargo test --workspace --test suites -- --nocapture --ignored moments::
+test-moments: reference namespaces test-build ## Cross every event of a node with every background job [CELLS ENGINE]
+	@RINGSLOT_CELLS="$(CELLS)" cargo test --workspace --test suites -- --nocapture --ignored moments::every_cell
 
 .PHONY: test-stops
-test-stops: compiler redis ## Stop six nodes under writes in random orders, with snapshots and with an AOF [STOPS SEED ENGINE]
-	@cargo build --workspace --test suites --bin ringslot
-	export RINGSLOT_STOPS="$(STOPS)" RINGSLOT_SEED="$(or $(SEED),1)"
-	cargo test --workspace --test suites -- --nocapture whole_stops::
+test-stops: reference test-build ## Stop six nodes under writes in random orders, with snapshots and with an AOF [STOPS SEED ENGINE]
+	@export RINGSLOT_STOPS="$(STOPS)" RINGSLOT_SEED="$(or $(SEED),1)"
+	cargo test --workspace --test suites -- --nocapture --include-ignored whole_stops::
 
 .PHONY: test-failovers
-test-failovers: compiler redis namespaces ## Count lost writes in many failovers, with sync commit and without [FAILOVERS SEED]
-	@cargo build --workspace --test suites --bin ringslot
-	export RINGSLOT_FAILOVERS="$(FAILOVERS)" RINGSLOT_SEED="$(or $(SEED),1)"
-	cargo test --workspace --test suites -- --nocapture sync_failovers::
+test-failovers: reference namespaces test-build ## Count lost writes in many failovers, with sync commit and without [FAILOVERS SEED]
+	@export RINGSLOT_FAILOVERS="$(FAILOVERS)" RINGSLOT_SEED="$(or $(SEED),1)"
+	cargo test --workspace --test suites -- --nocapture --include-ignored sync_failovers::
 
 .PHONY: soak
 soak: compiler python node $(if $(BINARY),,build) ## Run real applications beside snapshots, moves and crashes [SETTING TOGETHER MINUTES MEGABYTES SEED EVENTS BINARY ENGINE]
@@ -205,7 +224,7 @@ test-packages: $(if $(BINARY),,build) ## Run the Debian package under systemd, a
 	$(if $(filter compose,$(PARTS)),$(MAKE) --no-print-directory peers PEERS=$(COMPOSE))
 	scripts/install/debian.sh "$(ROOTS)/image" $(DEBIAN)
 	scripts/install/debian.sh "$(ROOTS)/machine" $(DEBIAN) systemd,systemd-sysv,dbus,redis-tools
-	$$([ "$$(id -u)" = 0 ] || echo sudo) python3 -B tests/deploy/installed.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" "$(ROOTS)" \
+	scripts/as-root.sh python3 -B tests/deploy/installed.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" "$(ROOTS)" \
 	    "$(RINGSLOT_PEERS)/compose/bin/docker-compose" $(PARTS)
 
 .PHONY: test-samples
@@ -218,16 +237,12 @@ test-samples: compiler ## Read the RDB files of redis/librdb, test/dumps [RINGSL
 	scripts/run-tests.sh --workspace --tests -- --ignored samples::
 
 .PHONY: check
-check: lint redis ## What a commit has to pass: format, lints, unit tests
-	@scripts/run-tests.sh --workspace --exclude ringslot-tests --tests
+check: lint ## What a commit has to pass: format, lints, unit tests
+	@RINGSLOT_BUILD_ONLY=yes scripts/run-tests.sh --workspace --exclude ringslot-tests --tests
 
 .PHONY: lint
-lint: compiler linters python ## Check format and lints, of Rust and of Python
+lint: compiler c++ linters python ## Check format and lints, of Rust and of Python
 	@scripts/lint.sh "$(LINTERS)" "$(RINGSLOT_PYTHON)"
-
-.PHONY: linters
-linters:
-	@scripts/install/python.sh "$(LINTERS)" $(PYTHON_LINTERS)
 
 .PHONY: sim
 sim: compiler ## Run the simulator over SEEDS seeds, one, or new ones for hours [SEED SEEDS HOURS]
@@ -245,7 +260,7 @@ model: compiler ## Check the order between cores, and their sleep, with a model 
 	RUSTFLAGS="--cfg loom" CARGO_TARGET_DIR="$(TARGET)/loom" cargo test -p ringslot-cross-core --test model
 
 .PHONY: fuzz
-fuzz: compiler ## Run each fuzz target for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_TARGETS]
+fuzz: compiler c++ ## Run each fuzz target for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_TARGETS]
 	@if ! cargo fuzz --version >/dev/null 2>&1; then
 	    echo "==> installing with cargo: $(CARGO_FUZZ)"
 	    cargo install --locked --root "$(TOOLS)" $(CARGO_FUZZ)
@@ -272,15 +287,27 @@ bench: compiler redis ## Compare with every Redis and Valkey that is installed; 
 bench-cores: ## Measure throughput and latency by the number of cores; for a large machine [BENCH_ARGS]
 	@$(MAKE) --no-print-directory bench BENCH_ARGS="scaling $(BENCH_ARGS)"
 
-# glommio's build script calls a C compiler and git; the fuzzer's runtime is C++.
+# glommio's build script calls a C compiler and git.
 .PHONY: compiler
 compiler:
 	@if ! command -v cargo >/dev/null; then
 	    echo "Ringslot is built with Rust: install a toolchain as https://rustup.rs tells, then try again." >&2
 	    exit 1
 	fi
-	scripts/install/apt.sh cc:build-essential c++:build-essential git:git
+	scripts/install/apt.sh cc:build-essential git:git
 
+# The fuzzer's runtime needs it.
+.PHONY: c++
+c++:
+	@scripts/install/apt.sh c++:build-essential
+
+.PHONY: reference
+reference:
+ifndef RINGSLOT_REFERENCE
+	@scripts/install/peers.sh "$(RINGSLOT_PEERS)" $(REFERENCE)
+endif
+
+# What the benchmarks need of Redis.
 .PHONY: redis
 redis:
 	@scripts/install/redis.sh "$(TOOLS)/bin"
@@ -293,13 +320,19 @@ prometheus:
 peers:
 	@scripts/install/peers.sh "$(RINGSLOT_PEERS)" $(PEERS)
 
-.PHONY: python
-python:
-	@scripts/install/python.sh "$(PYTHON)" $(PYTHON_PACKAGES)
+.PHONY: python linters
+python: ENVIRONMENT := "$(PYTHON)" $(PYTHON_PACKAGES)
+linters: ENVIRONMENT := "$(LINTERS)" $(PYTHON_LINTERS)
+python linters:
+	@folder="$$(scripts/install/interpreter.sh "$(RINGSLOT_PEERS)" $(PINNED_PYTHON) python3:python3)"
+	scripts/install/python.sh "$$folder/python3" $(ENVIRONMENT)
 
 .PHONY: node
 node:
-	@scripts/install/node.sh "$(NODE)" $(NODE_PACKAGES)
+	@folder="$$(scripts/install/interpreter.sh "$(RINGSLOT_PEERS)" $(PINNED_NODE) node:nodejs npm:npm)"
+	mkdir -p "$(TOOLS)/bin"
+	[ "$$folder/node" -ef "$(TOOLS)/bin/node" ] || ln -sf "$$folder/node" "$(TOOLS)/bin"
+	PATH="$$folder:$$PATH" scripts/install/node.sh "$(NODE)" $(NODE_PACKAGES)
 
 # The tests that make network namespaces need no administrator, but a system that allows user namespaces.
 .PHONY: namespaces
@@ -313,7 +346,7 @@ browser:
 .PHONY: clean
 clean: ## Remove all that was built and installed here; not the local cluster's data
 	@if [ -d "$(ROOTS)" ]; then
-	    $$([ "$$(id -u)" = 0 ] || echo sudo) rm -rf --one-file-system "$(ROOTS)"
+	    scripts/as-root.sh rm -rf --one-file-system "$(ROOTS)"
 	fi
 	cargo clean
 	rm -rf target

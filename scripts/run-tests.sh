@@ -7,6 +7,6 @@
 set -euo pipefail
 threads=$((3 * $(nproc)))
 if cargo nextest --version >/dev/null 2>&1; then
-    NEXTEST_TEST_THREADS="${NEXTEST_TEST_THREADS:-$threads}" exec cargo nextest run "$@"
+    NEXTEST_TEST_THREADS="${NEXTEST_TEST_THREADS:-$threads}" exec cargo nextest run --no-tests=warn "$@"
 fi
 RUST_TEST_THREADS="${RUST_TEST_THREADS:-$threads}" exec cargo test --no-fail-fast "$@"

@@ -13,12 +13,6 @@ if ! command -v apt-get >/dev/null; then
     echo "Please install these (there is no apt-get here to do it): ${packages[*]}" >&2
     exit 1
 fi
-sudo=""
-[ "$(id -u)" = 0 ] || sudo=sudo
-if [ -n "$sudo" ] && ! command -v sudo >/dev/null; then
-    echo "Please have an administrator install these (apt-get install): ${packages[*]}" >&2
-    exit 1
-fi
 echo "==> installing with apt: ${packages[*]}"
-$sudo apt-get update -q
-DEBIAN_FRONTEND=noninteractive $sudo apt-get install -q -y --no-install-recommends "${packages[@]}"
+"$(dirname "$0")/../as-root.sh" sh -c \
+    "apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends ${packages[*]}"

@@ -5,7 +5,6 @@
 set -euo pipefail
 folder="$1"
 shift
-"$(dirname "$0")/apt.sh" node:nodejs npm:npm
 [ "$(cat "$folder/installed" 2>/dev/null)" != "$*" ] || exit 0
 
 echo "==> installing with npm into $folder: $*"

@@ -12,7 +12,7 @@ for peer; do
         echo "These tests need $package from conda-forge, and micromamba to install it." >&2
         echo "Install micromamba, a single program that needs no administrator, into your PATH, then try again:" >&2
         echo "    https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html" >&2
-        echo "All other tests run without it: make test" >&2
+        echo "Most tests run without it: make test" >&2
         exit 1
     fi
     echo "==> installing with micromamba into $folder: $package"

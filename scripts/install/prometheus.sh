@@ -14,7 +14,7 @@ if ! command -v apt-get >/dev/null; then
     exit 1
 fi
 if ! apt-get download --print-uris prometheus >/dev/null 2>&1; then
-    $([ "$(id -u)" = 0 ] || echo sudo) apt-get update -q
+    "$(dirname "$0")/../as-root.sh" apt-get update -q
 fi
 
 echo "==> unpacking with apt into $folder: prometheus"

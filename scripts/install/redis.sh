@@ -3,8 +3,8 @@
 #
 #     scripts/install/redis.sh FOLDER
 #
-# Debian keeps the server's program in redis-tools, under the name redis-check-rdb: it is what it is called. So tests get their
-# yardstick without the package that would start a service on port 6379 now and at every boot.
+# Debian keeps the server's program in redis-tools, under the name redis-check-rdb: it is what it is called. So benchmarks get
+# their yardstick without the package that would start a service on port 6379 now and at every boot.
 set -euo pipefail
 folder="$1"
 "$(dirname "$0")/apt.sh" redis-cli:redis-tools redis-benchmark:redis-tools
@@ -16,12 +16,4 @@ if ! command -v redis-server >/dev/null; then
         echo "Please install redis-server 7: this system's redis-tools does not hold it." >&2
         exit 1
     fi
-fi
-
-# An older server differs in hundreds of replies, which would look like faults of Ringslot.
-version="$("${RINGSLOT_REFERENCE:-redis-server}" -v | sed -nE 's/.* v=([0-9]+)\..*/\1/p')"
-if [ "${version:-0}" -lt 7 ]; then
-    echo "Redis 7 is needed to compare with, and redis-server is version ${version:-unknown}." >&2
-    echo "Set RINGSLOT_REFERENCE to the program of a newer one." >&2
-    exit 1
 fi

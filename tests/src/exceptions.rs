@@ -1,6 +1,6 @@
 //! Lists all allowed differences between the two servers in random sequences, each with its reason.
 //!
-//! The subject answers as Redis 7.2, without bugs that later releases of Redis have fixed. The installed reference may
+//! The subject answers as Redis 7.2, without bugs that later releases of Redis have fixed. The reference may
 //! be older. Each difference names the release that ended it. With a reference of that release, only the differences in
 //! docs/manual/compatibility.md are left, and everything else has to be equal. With an older reference, a difference is
 //! handled in one of these ways:

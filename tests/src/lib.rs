@@ -1,7 +1,7 @@
 //! Shared parts of the black-box suites: servers, clients that send raw bytes, and the comparison of replies.
 //!
 //! Nothing here uses a crate of the server. A suite sees what any client sees: a binary with a command line, and
-//! sockets. Replies are compared with those of the distribution's `redis-server`, the *reference*. They have to be
+//! sockets. Replies are compared with those of a `redis-server` 7.0, the *reference*. They have to be
 //! equal byte for byte.
 //!
 //! ```text
@@ -17,7 +17,7 @@
 //!
 //! Rules for all suites:
 //! 1. If a program is missing, the test fails and says how to install it. No test is skipped in silence: one that
-//!    `make test` cannot run is ignored, with a reason that names the command which runs it.
+//!    `make test` cannot run is ignored, with a reason that names the command which runs it ([`needs`]).
 //! 2. No test sleeps for a fixed time: [`wait::until`] looks again and again until a deadline. No test asserts that
 //!    something was quick: it asserts on order or counts.
 //! 3. Each process is ended by its pid when the value that started it is dropped, also after a panic.
@@ -38,6 +38,7 @@ pub mod http;
 pub mod launcher;
 pub mod moments;
 pub mod namespaces;
+pub mod needs;
 pub mod nodes;
 pub mod options;
 pub mod pair;
@@ -52,6 +53,7 @@ pub mod script;
 pub mod scripts;
 pub mod server;
 pub mod shrink;
+mod subject;
 pub mod together;
 pub mod tools;
 pub mod values;

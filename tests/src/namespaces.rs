@@ -7,6 +7,8 @@
 use std::env;
 use std::process::Command;
 
+use crate::needs;
+
 /// The variable that tells the test program that it runs in the namespaces.
 const INSIDE: &str = "RINGSLOT_TEST_NAMESPACES";
 
@@ -27,14 +29,23 @@ pub fn with_own_name_server(test: impl FnOnce()) {
     run("-mn", prepare, test);
 }
 
+/// Returns a command that runs its arguments as the administrator of a new user namespace.
+#[track_caller]
+pub fn unshare() -> Command {
+    needs::beyond_the_build("namespaces");
+    let mut command = Command::new(needs::installed("unshare"));
+    command.args(["--user", "--map-root-user"]);
+    command
+}
+
 fn run(namespace: &str, prepare: &str, test: impl FnOnce()) {
     if env::var_os(INSIDE).is_some() {
         return test();
     }
     let thread = std::thread::current();
     let name = thread.name().expect("the thread of a test has the test's name");
-    let output = Command::new("unshare")
-        .args(["--user", "--map-root-user", namespace, "sh", "-c"])
+    let output = unshare()
+        .args([namespace, "sh", "-c"])
         .arg(format!("{prepare} && exec \"$0\" --exact \"$1\" --include-ignored --nocapture"))
         .arg(env::current_exe().expect("a running program has a path"))
         .arg(name)

@@ -5,7 +5,8 @@ use std::process::{Command, Output};
 use std::time::Duration;
 
 use crate::client::{Client, ClientError};
-use crate::program::{installed, Kind};
+use crate::needs::redis_tool;
+use crate::program::Kind;
 use crate::reply::Value;
 use crate::server::Server;
 use crate::wait;
@@ -127,7 +128,7 @@ pub fn my_id(client: &mut Client) -> String {
 /// Runs redis-cli, and waits for its end.
 #[track_caller]
 pub fn redis_cli(args: &[&str]) -> Output {
-    let program = installed("redis-cli", "redis-tools");
+    let program = redis_tool("redis-cli");
     Command::new(program).args(args).output().unwrap_or_else(|e| panic!("redis-cli: {e}"))
 }
 

@@ -1,21 +1,22 @@
 //! Runs a test with each *peer*: the releases of Valkey and Redis that people run today, and that Linux distributions do
-//! not have. `make test-peers` installs them and runs these tests. The Makefile has their versions.
+//! not have. `make test-all` installs them, and `make test-peers` runs only these tests. The Makefile has their versions.
 //!
 //! A test for peers is a function that takes the other server's program. A macro makes the tests from it:
 //!
 //! ```text
-//!     with_reference_and_peers!(we_follow);       we_follow::reference          make test
-//!     fn we_follow(theirs: &Program) { .. }       we_follow::peers::valkey      make test-peers
-//!                                                 we_follow::peers::redis_8     make test-peers
-//!                                                 we_follow::peers::redis_7     make test-peers
+//!     with_reference_and_peers!(we_follow);       we_follow::reference
+//!     fn we_follow(theirs: &Program) { .. }       we_follow::peers::valkey
+//!                                                 we_follow::peers::redis_8
+//!                                                 we_follow::peers::redis_7
 //! ```
 
-/// Makes a test of a function for the reference, and an ignored one for each peer.
+/// Makes an ignored test of a function for the reference, and one for each peer.
 #[macro_export]
 macro_rules! with_reference_and_peers {
     ($test:ident) => {
         mod $test {
             #[test]
+            #[ignore = "needs Redis: make test-all"]
             fn reference() {
                 super::$test(&$crate::program::Program::reference());
             }
@@ -40,7 +41,7 @@ macro_rules! with_peers {
         mod peers {
             $(
                 #[test]
-                #[ignore = "needs Valkey or a newer Redis: make test-peers"]
+                #[ignore = "needs Valkey or a newer Redis: make test-all"]
                 fn $peer() {
                     super::super::$test(&$crate::program::Program::peer(stringify!($peer)));
                 }
@@ -56,6 +57,7 @@ macro_rules! with_sync_commit {
         mod with_sync_commit {
             $(
                 #[test]
+                #[ignore = "needs Redis: make test-all"]
                 fn $test() {
                     super::$test(&$crate::program::Program::subject());
                 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::process::{Child, ExitStatus};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
 use rustix::event::{poll, PollFd, PollFlags, Timespec};
@@ -120,6 +120,20 @@ fn signal(pid: u32, signal: Signal) {
     let _ = kill_process(pid, signal);
 }
 
+/// Raises this process's limit of open files to 8,192, or as near to that as is allowed. Under plain `cargo test`, one process
+/// has the sockets of all tests.
+pub(crate) fn allow_files_of_all_tests() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        let now = getrlimit(Resource::Nofile);
+        let limit = now.maximum.unwrap_or(u64::MAX).min(8192);
+        if now.current.is_some_and(|current| current < limit) {
+            setrlimit(Resource::Nofile, Rlimit { current: Some(limit), ..now })
+                .expect("it is within the hard limit");
+        }
+    });
+}
+
 /// Raises this process's limit of open files to at least `wanted`. Children inherit it. Fails if the hard limit is
 /// lower.
 ///
@@ -127,6 +141,8 @@ fn signal(pid: u32, signal: Signal) {
 /// leaves as many files again to the other tests, where the hard limit allows that.
 pub fn raise_open_files(wanted: u64) -> Result<MutexGuard<'static, ()>, String> {
     static MANY_FILES: Mutex<()> = Mutex::new(());
+    crate::needs::beyond_the_build("thousands of open files");
+    allow_files_of_all_tests();
     let guard = MANY_FILES.lock().unwrap_or_else(PoisonError::into_inner);
     let now = getrlimit(Resource::Nofile);
     if now.maximum.is_some_and(|hard| hard < wanted) {

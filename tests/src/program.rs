@@ -1,17 +1,18 @@
 //! Finds the server programs, and asks them for their version.
 //!
-//! The subject is the server under test. `RINGSLOT_BIN` sets its path. By default the subject is `ringslot` in the
-//! target directory of this test, of the test's own profile if it is there. If `RINGSLOT_BIN` is a `redis-server`, Redis is
-//! compared with itself, which tests the suites. `RINGSLOT_REFERENCE` sets the path of the reference. By default that is the
-//! distribution's `redis-server`.
+//! The subject is the server under test. If `RINGSLOT_BIN` names a `redis-server` as the subject, Redis is compared with itself,
+//! which tests the suites.
 //!
-//! The [peers](crate::peers) are newer servers. `RINGSLOT_PEERS` sets the folder in which `make test-peers` has installed
-//! them. By default that is `target/peers`.
+//! The reference is Redis 7.0, and the [peers](crate::peers) are newer servers. `make test-all` installs them in the folder
+//! `RINGSLOT_PEERS`, which is `target/peers` by default. `RINGSLOT_REFERENCE` names another reference. The PATH never does,
+//! because replies differ by version.
 
 use std::env;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+use crate::{needs, subject};
 
 /// The kind of a server. Each kind has other directives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,8 +42,9 @@ pub type Release = (u32, u32, u32);
 impl Program {
     /// Returns the server under test. If it is missing, panics and says what to do.
     pub fn subject() -> Program {
+        let path = existing(subject::path(), "it is named as the server under test");
         crate::containers::follow_the_run();
-        Program::at(&subject_path())
+        Program::at(&path)
     }
 
     /// Returns the reference. If it is missing, panics and says what to do.
@@ -52,11 +54,7 @@ impl Program {
 
     /// Returns the peer that is installed under this name. If it is missing, panics and says what to do.
     pub fn peer(name: &str) -> Program {
-        let default = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/peers");
-        let folder = env::var_os("RINGSLOT_PEERS").map_or_else(default, PathBuf::from);
-        // Valkey has this name, too.
-        let path = folder.join(name).join("bin/redis-server");
-        Program::at(&existing(path, "this test needs that peer: run `make test-peers`, which installs it"))
+        Program::at(&peer_path(name))
     }
 
     /// Returns whether the program is Valkey 9 or later. Redis has no such version.
@@ -100,41 +98,22 @@ fn version_in(text: &str) -> Option<Release> {
     Some((part()?, part()?, part()?))
 }
 
-fn subject_path() -> PathBuf {
-    if let Some(path) = env::var_os("RINGSLOT_BIN") {
-        return existing(PathBuf::from(path), "RINGSLOT_BIN names it");
-    }
-    // This test is target/<profile>/deps/<test> or target/<profile>/<program>.
-    let own = env::current_exe().expect("a running program has a path");
-    let mut profile = own.parent().expect("a file is in a directory");
-    if profile.ends_with("deps") {
-        profile = profile.parent().expect("deps is in a profile's directory");
-    }
-    let target = profile.parent().expect("a profile is in the target directory");
-    let candidates =
-        [profile.join("ringslot"), target.join("fast/ringslot"), target.join("release/ringslot")];
-    match candidates.iter().find(|path| path.is_file()) {
-        Some(path) => path.clone(),
-        None => panic!(
-            "no ringslot binary at {}: run `make test`, which builds it first, or `cargo build`, or set RINGSLOT_BIN",
-            candidates.map(|c| c.display().to_string()).join(", ")
-        ),
-    }
-}
-
-fn reference_path() -> PathBuf {
+/// Returns the path of the reference.
+pub(crate) fn reference_path() -> PathBuf {
+    needs::beyond_the_build("Redis");
     match env::var_os("RINGSLOT_REFERENCE") {
         Some(path) => existing(PathBuf::from(path), "RINGSLOT_REFERENCE names it"),
-        None => installed("redis-server", "redis-server"),
+        None => peer_path("reference"),
     }
 }
 
-/// Returns the path of an installed program. If it is missing, panics and names its package.
-pub fn installed(name: &str, package: &str) -> PathBuf {
-    let path = env::var_os("PATH").unwrap_or_default();
-    env::split_paths(&path).map(|dir| dir.join(name)).find(|file| file.is_file()).unwrap_or_else(|| {
-        panic!("{name} is not installed: run `make test`, which installs it, or `apt-get install {package}`")
-    })
+fn peer_path(name: &str) -> PathBuf {
+    needs::beyond_the_build(name);
+    let default = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/peers");
+    let folder = env::var_os("RINGSLOT_PEERS").map_or_else(default, PathBuf::from);
+    // Valkey has this name, too.
+    let path = folder.join(name).join("bin/redis-server");
+    existing(path, "this test needs it: run `make test-all`, which installs it")
 }
 
 fn existing(path: PathBuf, why: &str) -> PathBuf {

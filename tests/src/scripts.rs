@@ -11,7 +11,7 @@ use std::sync::mpsc::{channel, Receiver};
 use std::time::Duration;
 
 use crate::certificates::Credentials;
-use crate::program::installed;
+use crate::needs::{beyond_the_build, installed};
 
 fn manifest_dir() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -24,16 +24,23 @@ fn environment(variable: &str, fallback: &str) -> PathBuf {
     };
     assert!(
         path.exists(),
-        "{} is not there: run `make test`, which makes it, or set {variable}",
+        "{} is not there: run `make test-all`, which makes it, or set {variable}",
         path.display()
     );
     path
 }
 
+/// Returns the path of the Python that has the clients.
+#[track_caller]
+pub fn python() -> PathBuf {
+    beyond_the_build("Python");
+    environment("RINGSLOT_PYTHON", "target/python/bin/python")
+}
+
 /// Returns the command for a script that uses redis-py.
 #[track_caller]
 pub fn redis_py(script: &str) -> Command {
-    let mut command = Command::new(environment("RINGSLOT_PYTHON", "target/python/bin/python"));
+    let mut command = Command::new(python());
     command.arg(manifest_dir().join("clients").join(script));
     command
 }
@@ -41,7 +48,7 @@ pub fn redis_py(script: &str) -> Command {
 /// Returns the command for a script that uses ioredis, or a package for ioredis.
 #[track_caller]
 pub fn ioredis(script: &str) -> Command {
-    let mut command = Command::new(installed("node", "nodejs"));
+    let mut command = Command::new(installed("node"));
     command
         .arg(manifest_dir().join("clients").join(script))
         .env("RINGSLOT_NODE_MODULES", environment("RINGSLOT_NODE_MODULES", "target/node/node_modules"));

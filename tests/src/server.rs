@@ -477,6 +477,7 @@ pub fn free_port() -> u16 {
 pub(crate) fn reserve(port: u16) -> bool {
     // Servers do not use UDP. So an open UDP port with the same number tells other tests that the TCP port is taken.
     static OURS: Mutex<Vec<UdpSocket>> = Mutex::new(Vec::new());
+    process::allow_files_of_all_tests();
     let take = |port: u16| UdpSocket::bind(("127.0.0.1", port)).ok();
     let (Some(own), Some(bus)) = (take(port), take(port + 10_000)) else { return false };
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();

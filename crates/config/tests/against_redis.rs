@@ -17,6 +17,7 @@ fn get(redis: &mut Client, name: &str) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn set_and_get_answer_as_the_reference_does() {
     set_and_get_answer_as_redis_does(&Program::reference());
 }

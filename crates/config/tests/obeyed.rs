@@ -7,9 +7,8 @@ use config::{Effect, Id};
 use std::path::Path;
 
 /// Files and folders below crates/ whose reading of a directive does not change what a node does.
-const NO_EFFECT: [&str; 7] = [
+const NO_EFFECT: [&str; 6] = [
     "config",
-    "sim",
     "commands/src/catalog/info.rs",
     "commands/src/catalog/info",
     "commands/src/catalog/latency/doctor.rs",
@@ -34,7 +33,10 @@ fn directives_are_marked_as_obeyed_if_and_only_if_the_server_acts_on_them() {
     }
     let mut code = String::new();
     for entry in crates.read_dir().expect("crates") {
-        gather(&entry.expect("an entry").path().join("src"), crates, &mut code);
+        let folder = entry.expect("an entry").path();
+        if !folder.ends_with("testing") {
+            gather(&folder.join("src"), crates, &mut code);
+        }
     }
     // This crate itself follows some directives.
     code.push_str("config.enable_protected_configs() config.new_users_have_all_channels()");

@@ -128,6 +128,7 @@ fn a_foreign_socket_is_taken_over() {
 
 /// A new network has the address ::1 even where that of the machine has no IPv6.
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn ipv6_listens_and_a_refused_connection_is_an_error() {
     ringslot_tests::namespaces::in_own_network(|| {
         for engine in ENGINES {

@@ -5,7 +5,11 @@ mod support;
 
 use runtime::Engine;
 use std::io::{Read, Write};
+use std::sync::Mutex;
 use support::{pattern, Event, Options, Server, ENGINES};
+
+/// Each test holds this while it runs.
+static ALONE: Mutex<()> = Mutex::new(());
 
 fn descriptors() -> usize {
     std::fs::read_dir("/proc/self/fd").unwrap().count()
@@ -13,9 +17,9 @@ fn descriptors() -> usize {
 
 #[test]
 fn nothing_stays_behind() {
+    let _alone = ALONE.lock();
     for engine in ENGINES {
         ended_connections_leave_nothing(engine);
-        idle_connections_are_cheap(engine);
         clients_wait_while_descriptors_are_used_up(engine);
     }
 }
@@ -81,10 +85,17 @@ fn clients_wait_while_descriptors_are_used_up(engine: Engine) {
     late.read_exact(&mut [0]).unwrap();
 }
 
+#[test]
+#[ignore = "needs thousands of open files: make test-all"]
+fn idle_connections_are_cheap() {
+    let _alone = ALONE.lock();
+    ENGINES.into_iter().for_each(measure_idle_connections);
+}
+
 /// Memory of this process, not the kernel's: which holds the sockets.
-fn idle_connections_are_cheap(engine: Engine) {
+fn measure_idle_connections(engine: Engine) {
     const IDLE: usize = 4000;
-    runtime::thread::raise_nofile(3 * IDLE as u64).unwrap();
+    let _files = ringslot_tests::process::raise_open_files(2 * IDLE as u64 + 500).unwrap();
     let server = Server::start(Options { max_connections: IDLE as u32, ..Options::of(engine) });
     let before = runtime::thread::usage().rss_bytes;
     let mut streams: Vec<_> = (0..IDLE).map(|_| server.connect()).collect();

@@ -15,6 +15,7 @@ const KEYS: [&[u8]; 2] = [b"a", b"b"];
 const ARGS: [&[u8]; 3] = [b"x", b"10", b""];
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn replies_are_equal() {
     let scripts = include_str!("data/scripts.txt").lines();
     let scripts = scripts.filter(|line| !line.is_empty() && !line.starts_with('#'));
@@ -22,6 +23,7 @@ fn replies_are_equal() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn replies_of_every_type_are_equal() {
     let reference = support::redis();
     // By default, scripts may not call DEBUG PROTOCOL, which has replies of every type.
@@ -30,6 +32,7 @@ fn replies_of_every_type_are_equal() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn scripts_of_random_bytes_are_equal() {
     let mut random = Random::new(support::seed());
     let pieces: [&[u8]; 16] = [
@@ -85,6 +88,7 @@ fn fill(client: &mut Client) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn functions_are_equal() {
     let (reference, behind) = (support::redis(), support::redis());
     let mut host = support::Host::new(&behind);
@@ -119,6 +123,7 @@ fn functions_are_equal() {
 
 /// Random programs. A seed that fails is printed with its script.
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn replies_to_random_scripts_are_equal() {
     let mut random = Random::new(support::seed());
     let scripts: Vec<String> = (0..2000).map(|_| generator::script(&mut random)).collect();

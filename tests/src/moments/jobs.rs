@@ -9,7 +9,7 @@ use super::data::{self, ask, Data, BULK, BYTES, KEYS};
 use super::pace::{HOLD, LOADING, SAVING};
 use super::stage::{program, text, Info, Stage};
 use super::PATIENCE;
-use crate::program::installed;
+use crate::needs::redis_tool;
 use crate::{tools, wait};
 
 /// All jobs. One without a result of its own is checked by what the nodes and the AOF have afterwards.
@@ -263,7 +263,7 @@ fn export(stage: &mut Stage) {
 /// This tool writes straight into its file, so only its exit code tells of a failure.
 fn fetch_by_cli(stage: &mut Stage) {
     let (port, to) = (stage.port().to_string(), stage.path(FETCHED));
-    start_tool(stage, &installed("redis-cli", "redis-tools"), &["-p", &port, "--rdb", text(&to)]);
+    start_tool(stage, &redis_tool("redis-cli"), &["-p", &port, "--rdb", text(&to)]);
 }
 
 fn look_at_tool(stage: &mut Stage) -> State {

@@ -288,6 +288,7 @@ fn renamed_commands_have_only_their_new_names_and_reach_replicas_under_the_old()
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_replica_follows_a_redis_with_the_same_renames() {
     let (primary, replica) =
         (with_renames(Setup::of(&Program::reference())), with_renames(Setup::subject(2)));

@@ -40,6 +40,7 @@ fn await_member(teller: &Server, member: &Server) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn nodes_without_the_secret_stay_outside_and_both_sides_log_why() {
     let (member, without, other) = (setup(OLD).start(), setup("").start(), setup(NEW).start());
     let redis = Setup::of(&Program::reference()).cluster().start();
@@ -92,6 +93,7 @@ fn a_recorded_connection_shows_nothing_and_cannot_be_replayed() {
 }
 
 #[test]
+#[ignore = "needs thousands of open files: make test-all"]
 fn silent_connections_are_bounded_and_keep_no_node_out() {
     let _files = process::raise_open_files(4096).expect("the hard limit allows it");
     let (member, joining) = (setup(OLD).start(), setup(OLD).start());
@@ -129,6 +131,7 @@ fn await_messages(servers: &[&Server]) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn the_secret_is_turned_on_and_changed_under_load_and_no_node_is_suspected() {
     let start = |_| setup("").with("cluster-node-timeout", "5000").with("loglevel", "debug").start();
     let servers: Vec<Server> = (0..3).map(start).collect();

@@ -131,6 +131,7 @@ fn six_nodes_survive(programs: [&Program; 6], crashes: usize) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn six_nodes_survive_a_resharding_new_certificates_and_a_failover() {
     six_nodes_survive([&Program::subject(); 6], 1);
 }
@@ -287,6 +288,7 @@ fn a_replica_refuses_a_primary_with_an_unknown_certificate() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn the_tools_back_up_a_local_cluster_and_restore_and_export_it_by_tls() {
     let (ca, dir) = (Authority::new("ca"), TempDir::new("tls-tools"));
     let (credentials, path) = (client_of(&ca), |name: &str| dir.path().join(name).display().to_string());

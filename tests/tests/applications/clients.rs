@@ -15,11 +15,13 @@ fn run(cores: usize, least: u64, mut script: Command) {
 }
 
 #[test]
+#[ignore = "needs Python: make test-all"]
 fn redis_py_writes_reads_and_expires_ten_thousand_keys() {
     run(1, 30_000, redis_py("redis_py_cluster.py"));
 }
 
 #[test]
+#[ignore = "needs Node.js: make test-all"]
 fn ioredis_writes_reads_and_expires_ten_thousand_keys() {
     run(2, 30_000, ioredis("ioredis_cluster.mjs"));
 }

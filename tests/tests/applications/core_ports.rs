@@ -84,11 +84,13 @@ fn reaches_each_key_at_its_core(prefix: &str, mut script: Command) {
 }
 
 #[test]
+#[ignore = "needs Python: make test-all"]
 fn redis_py_reaches_each_key_at_its_core() {
     reaches_each_key_at_its_core("redis-py:", redis_py("redis_py_cluster.py"));
 }
 
 #[test]
+#[ignore = "needs Node.js: make test-all"]
 fn ioredis_reaches_each_key_at_its_core() {
     reaches_each_key_at_its_core("ioredis:", ioredis("ioredis_cluster.mjs"));
 }
@@ -134,6 +136,7 @@ fn await_ports(servers: &[&Server], slot: i64, wanted: &[u16]) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn redis_py_reaches_the_right_core_on_every_node() {
     let bases = [(); 3].map(|()| free_row(2));
     let servers = bases.map(|base| setup(base).start());

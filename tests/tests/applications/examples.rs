@@ -125,21 +125,25 @@ fn examples_survive_a_killed_primary(language: Language) {
 }
 
 #[test]
+#[ignore = "needs Python: make test-all"]
 fn all_examples_work_in_python() {
     all_examples_work(Language::Python);
 }
 
 #[test]
+#[ignore = "needs Node.js: make test-all"]
 fn all_examples_work_in_node() {
     all_examples_work(Language::Node);
 }
 
 #[test]
+#[ignore = "needs Python: make test-all"]
 fn sessions_jobs_and_chat_survive_a_killed_primary_in_python() {
     examples_survive_a_killed_primary(Language::Python);
 }
 
 #[test]
+#[ignore = "needs Node.js: make test-all"]
 fn sessions_jobs_and_chat_survive_a_killed_primary_in_node() {
     examples_survive_a_killed_primary(Language::Node);
 }

@@ -26,31 +26,39 @@ fn on_a_cluster(least: u64, mut program: Command) {
 }
 
 #[test]
+#[ignore = "needs Python: make test-all"]
 fn a_worker_of_rq_runs_jobs_and_obeys_commands() {
     on_a_node(45, redis_py("rq_worker.py"));
 }
 
 #[test]
+#[ignore = "needs Python: make test-all"]
 fn a_worker_of_celery_runs_chords_and_sends_events() {
     on_a_node(90, redis_py("celery_chord.py"));
 }
 
 #[test]
+#[ignore = "needs Node.js: make test-all"]
 fn servers_of_socket_io_share_rooms_on_a_node() {
     on_a_node(34, ioredis("socketio_adapter.mjs"));
 }
 
 #[test]
+#[ignore = "needs Node.js: make test-all"]
 fn servers_of_socket_io_share_rooms_on_a_cluster() {
     on_a_cluster(34, ioredis("socketio_adapter.mjs"));
 }
 
 #[test]
+#[ignore = "needs Python: make test-all"]
 fn redis_py_is_told_of_slots_that_move_before_it_is_redirected() {
-    on_a_cluster(500, redis_py("redis_py_moves.py"));
+    let mut script = redis_py("redis_py_moves.py");
+    script.env("PATH", ringslot_tests::needs::path_with_redis_tools());
+    on_a_cluster(500, script);
 }
 
 #[test]
+#[ignore = "needs Python: make test-all"]
 fn a_cache_of_redis_py_never_returns_old_values() {
     on_a_node(400, redis_py("redis_py_cache.py"));
 }

@@ -26,11 +26,13 @@ fn on_cluster(least: u64, mut program: Command) {
 }
 
 #[test]
+#[ignore = "needs Node.js: make test-all"]
 fn bullmq_runs_each_job_once_or_retries_it_on_a_node() {
     on_nodes(1, 290, ioredis("bullmq_queue.mjs"));
 }
 
 #[test]
+#[ignore = "needs Node.js: make test-all"]
 fn bullmq_runs_each_job_once_or_retries_it_with_keys_on_both_cores() {
     let mut program = ioredis("bullmq_queue.mjs");
     // Without a hash tag, the scripts of BullMQ use keys of both cores, and name only some of them.
@@ -39,41 +41,49 @@ fn bullmq_runs_each_job_once_or_retries_it_with_keys_on_both_cores() {
 }
 
 #[test]
+#[ignore = "needs Node.js: make test-all"]
 fn bullmq_runs_each_job_once_or_retries_it_on_a_cluster() {
     on_cluster(290, ioredis("bullmq_queue.mjs"));
 }
 
 #[test]
+#[ignore = "needs Node.js: make test-all"]
 fn redlock_lets_one_client_count_at_a_time_on_a_node() {
     on_nodes(1, 120, ioredis("redlock_counter.mjs"));
 }
 
 #[test]
+#[ignore = "needs Node.js: make test-all"]
 fn redlock_lets_one_client_count_at_a_time_by_the_majority_of_three_nodes() {
     on_nodes(3, 120, ioredis("redlock_counter.mjs"));
 }
 
 #[test]
+#[ignore = "needs Node.js: make test-all"]
 fn redlock_lets_one_client_count_at_a_time_on_a_cluster() {
     on_cluster(120, ioredis("redlock_counter.mjs"));
 }
 
 #[test]
+#[ignore = "needs Python: make test-all"]
 fn a_rate_limiter_in_lua_allows_no_call_too_many_on_a_node() {
     on_nodes(1, 200, redis_py("redis_py_limiter.py"));
 }
 
 #[test]
+#[ignore = "needs Python: make test-all"]
 fn a_rate_limiter_in_lua_allows_no_call_too_many_on_a_cluster() {
     on_cluster(200, redis_py("redis_py_limiter.py"));
 }
 
 #[test]
+#[ignore = "needs Python: make test-all"]
 fn transactions_of_redis_py_lose_no_money_on_a_node() {
     on_nodes(1, 900, redis_py("redis_py_transfers.py"));
 }
 
 #[test]
+#[ignore = "needs Python: make test-all"]
 fn transactions_of_redis_py_lose_no_money_on_a_cluster() {
     on_cluster(900, redis_py("redis_py_transfers.py"));
 }

@@ -74,6 +74,7 @@ fn write_values(primaries: &[Server]) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn each_primary_of_a_mixed_cluster_crashes_and_its_replica_of_the_other_kind_takes_over() {
     let (ours, theirs) = (Program::subject(), Program::reference());
     let mut servers = [&theirs, &ours, &theirs].map(node).into_iter().collect::<Vec<_>>();
@@ -159,6 +160,7 @@ fn replace(servers: &mut [Server], number: usize, new: Server, await_clients: im
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn redis_nodes_are_replaced_one_by_one_and_back_while_clients_see_no_error() {
     let keys = std::env::var("RINGSLOT_REPLACED_KEYS").map_or(30_000, |text| text.parse().expect("a number"));
     let (ours, theirs) = (Program::subject(), Program::reference());

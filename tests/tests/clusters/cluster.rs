@@ -7,9 +7,10 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use ringslot_tests::client::Client;
+use ringslot_tests::needs::redis_tool;
 use ringslot_tests::nodes::{self, agree, create, redis_cli_ok, AGREE};
 use ringslot_tests::process;
-use ringslot_tests::program::{installed, Program};
+use ringslot_tests::program::Program;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
@@ -40,6 +41,7 @@ fn check(servers: &[&Server]) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn redis_cli_makes_a_cluster_of_three_empty_nodes() {
     let servers = three_of_ours();
     check(&servers.each_ref());
@@ -60,6 +62,7 @@ fn redis_cli_makes_a_cluster_of_three_empty_nodes() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn redis_cli_follows_redirections() {
     let servers = three_of_ours();
     let port = servers[0].port().to_string();
@@ -95,9 +98,10 @@ fn redis_cli_follows_redirections() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn redis_benchmark_runs_on_the_cluster() {
     let servers = three_of_ours();
-    let output = Command::new(installed("redis-benchmark", "redis-tools"))
+    let output = Command::new(redis_tool("redis-benchmark"))
         .args(["--cluster", "-p", &servers[0].port().to_string()])
         .args(["-t", "set,get,incr,mset", "-P", "16", "-n", "100000", "-r", "100000", "-q"])
         .output()
@@ -157,12 +161,14 @@ fn kill_and_take_back(mut servers: Vec<Server>, victim: usize) -> Vec<Server> {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_killed_node_is_failed_and_taken_back() {
     let servers = three_of_ours();
     kill_and_take_back(servers.into(), 1);
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_mixed_cluster_agrees_and_survives_each_of_its_nodes() {
     let (ours, theirs) = (Program::subject(), Program::reference());
     let mut servers = vec![node(&theirs), node(&theirs), node(&ours)];
@@ -216,6 +222,7 @@ fn slots_given_to_a_mixed_cluster_by_hand_are_known_everywhere(peer: &Program) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_clean_restart_keeps_nodes_conf() {
     let servers = Vec::from(three_of_ours());
     let views: Vec<_> =
@@ -239,6 +246,7 @@ fn a_clean_restart_keeps_nodes_conf() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_forgotten_node_stays_forgotten_though_others_gossip_of_it() {
     let program = Program::subject();
     let mut servers = Vec::from(three_of_ours());
@@ -270,6 +278,7 @@ fn a_forgotten_node_stays_forgotten_though_others_gossip_of_it() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn the_local_launcher_starts_a_cluster_and_starts_again_on_its_directory() {
     let dir = ringslot_tests::server::TempDir::new("launcher");
     let mut cluster = ringslot_tests::launcher::Launcher::start(dir.path(), 3, 1);

@@ -48,6 +48,7 @@ fn a_transaction_resets_a_primary_and_a_replica_as_the_cluster_tests_of_redis_do
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn subcommands_in_a_transaction_see_the_keys_as_they_do_in_redis() {
     let [ours, theirs] = [Program::subject(), Program::reference()].map(|program| {
         let [server, other] = [(); 2].map(|()| node(&program));
@@ -109,6 +110,7 @@ fn a_script_gets_the_replies_that_show_the_cluster() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_script_outside_of_a_cluster_is_told_so() {
     let [ours, theirs] = [Program::subject(), Program::reference()].map(|program| {
         Setup::of(&program).start().client().call(&["EVAL", "return redis.pcall('CLUSTER', 'INFO')", "0"])

@@ -173,6 +173,8 @@ fn deleted_and_lost_slots_reach_a_replica(program: &Program) {
     fill(&primary, "b");
     add_replica(&replica, &primary);
     await_synchronization(&replica);
+    // The replica serves no key before gossip has told it of the other primary.
+    wait::until_ok("the replica knows all slots", AGREE, || agree(&[&primary, &other, &replica]));
     ["06S", "Qi"].into_iter().for_each(|tag| fill(&primary, tag));
     assert_eq!(say(&primary, "SELECT 2; MULTI; CLUSTER FLUSHSLOT 0; SET {b}after 1; EXEC"), "OK OK");
     assert_eq!(sizes(&primary), "0 2 5 6");

@@ -84,6 +84,7 @@ fn our_primaries_vote_for_a_redis_replica_and_follow_what_it_did(peer: &Program)
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_primary_of_ours_that_comes_back_empty_leaves_the_data_to_its_replica() {
     an_empty_primary_leaves_the_data_to(&Program::reference());
 }
@@ -215,6 +216,7 @@ fn our_replica_replaces_a_crashed_redis_primary_which_then_follows_it(peer: &Pro
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_busy_primary_of_ours_is_left_alone_and_one_that_does_nothing_any_more_replaced() {
     only_a_stuck_primary_is_replaced_by(&Program::reference());
 }

@@ -50,6 +50,7 @@ fn a_replica_with_a_strict_journal_answers_before_its_primary_is_back() {
 
 /// A primary lets a replica take over before it ends, but not if that replica ends as well.
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_cluster_that_is_told_to_stop_does_not_wait_for_itself() {
     // The test would fail if any node waited that long.
     let node = || Setup::of(&Program::subject()).cluster().with("shutdown-timeout", "600").start();

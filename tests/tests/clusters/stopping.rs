@@ -190,6 +190,7 @@ fn a_stop_leaves_no_unfinished_file() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn nothing_waits_for_a_name_server() {
     with_own_name_server(|| {
         let silent = UdpSocket::bind("127.0.0.1:53").expect("this network is ours");

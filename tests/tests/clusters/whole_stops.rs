@@ -29,11 +29,13 @@ fn number(variable: &str, default: usize) -> usize {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn with_snapshots_alone_no_acknowledged_write_is_lost() {
     stop_and_start("no", 0);
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn with_an_aof_no_acknowledged_write_is_lost() {
     stop_and_start("yes", 1 << 32);
 }

@@ -1,6 +1,6 @@
 //! Runs the case files and random commands on the subject and the reference, and compares the replies byte for byte.
 //!
-//! Ringslot answers as Redis 7.2. If the installed server is older and answers in another way, the case is a unit test
+//! Ringslot answers as Redis 7.2. If the reference is older and answers in another way, the case is a unit test
 //! of `commands`.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,11 +33,13 @@ fn there_are_cases_enough() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn case_files_on_one_core() {
     check_case_files(&cases(), &Program::reference(), 1);
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn case_files_on_two_cores() {
     check_case_files(&cases(), &Program::reference(), 2);
 }
@@ -56,6 +58,7 @@ fn documented(arguments: &[Value], into: &mut Vec<String>) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn every_option_of_every_command_comes_up_in_random_sequences() {
     /// Commands that are steps of their own, or that cannot be sent to one server alone.
     const ELSEWHERE: &[&str] =
@@ -115,21 +118,25 @@ fn random(seed: u64, cores: usize, protocol: u8, cluster: bool) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn random_sequences_on_one_core() {
     random(1_000, 1, 2, false);
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn random_sequences_on_two_cores_in_resp3() {
     random(2_000, 2, 3, false);
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn random_sequences_on_two_cores() {
     random(3_000, 2, 2, false);
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn random_sequences_in_cluster_mode() {
     random(4_000, 2, 2, true);
 }

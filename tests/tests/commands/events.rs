@@ -44,6 +44,7 @@ fn run(client: &mut Client, subscriber: &mut Client, command: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn the_reference_notifies_as_listed() {
     let server = Setup::of(&Program::reference()).with("notify-keyspace-events", "AEmn").start();
     let (mut client, mut subscriber) = (server.client(), server.client());

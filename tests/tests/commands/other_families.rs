@@ -247,6 +247,7 @@ fn migrate_takes_expiring_fields_there_and_back(peer: &Program) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn migrate_keeps_a_hash_that_the_target_takes_in_no_form() {
     let (ours, old) = (ours(&[]), theirs(&Program::reference()));
     fill(&mut ours.client());

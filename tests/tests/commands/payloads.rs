@@ -122,21 +122,25 @@ fn there_and_back(peer: &Program, cores: usize, seeds: Range<usize>) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn values_go_there_and_back_on_one_core() {
     there_and_back(&Program::reference(), 1, 0..VALUES / 4);
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn more_values_go_there_and_back_on_one_core() {
     there_and_back(&Program::reference(), 1, VALUES / 4..VALUES / 2);
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn values_go_there_and_back_on_two_cores() {
     there_and_back(&Program::reference(), 2, 0..VALUES / 4);
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn more_values_go_there_and_back_on_two_cores() {
     there_and_back(&Program::reference(), 2, VALUES / 4..VALUES / 2);
 }
@@ -178,6 +182,7 @@ fn mutated(random: &mut Random, payload: &[u8]) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn wrong_bytes_are_refused_or_harmless() {
     let (ours, theirs) = (server(&Program::subject(), 1), server(&Program::reference(), 1));
     let (mut ours, mut theirs) = (ours.client(), theirs.client());

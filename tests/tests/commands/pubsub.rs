@@ -98,6 +98,7 @@ fn each_message_reaches_each_node_of_a_mixed_cluster_once_and_in_order(peer: &Pr
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn only_messages_that_were_sent_while_a_link_was_cut_are_lost() {
     const MESSAGES: usize = 3000;
     let near = Setup::subject(2).cluster().start();
@@ -151,6 +152,7 @@ fn only_messages_that_were_sent_while_a_link_was_cut_are_lost() {
 
 /// Outside of a cluster, a message goes down a chain of replicas, whichever of them are Redis.
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_message_reaches_the_replicas_below() {
     for kinds in [[true, true, true], [false, true, false]] {
         let chain = kinds.map(|is_ours| {
@@ -321,6 +323,7 @@ fn nothing_comes_after_unsubscribing() {
 }
 
 #[test]
+#[ignore = "needs thousands of open files: make test-all"]
 fn a_message_for_clients_that_do_not_read_is_in_memory_once() {
     const SUBSCRIBERS: usize = 10_000;
     const TEXT: usize = 1_000;

@@ -159,11 +159,13 @@ fn compare(cores: usize) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn random_commands_have_the_events_of_the_reference_on_one_core() {
     compare(1);
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn random_commands_have_the_events_of_the_reference_on_two_cores() {
     compare(2);
 }

@@ -215,6 +215,7 @@ fn nobody_sees_a_part_of_a_script() {
 
 /// Replicas get what a script has changed, and the libraries of functions, whoever of both is a real Redis.
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn replicas_get_scripts_and_functions() {
     const LIBRARY: &str = "#!lua name=lib\nredis.register_function{function_name='answer', \
                            callback=function() return 42 end, flags={'no-writes'}}";

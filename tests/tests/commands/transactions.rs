@@ -116,11 +116,13 @@ fn random_transactions(seed: u64, cores: usize, protocol: u8) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn random_transactions_answer_as_in_redis_on_one_core() {
     random_transactions(1_000, 1, 2);
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn random_transactions_answer_as_in_redis_on_two_cores() {
     random_transactions(2_000, 2, 2);
     random_transactions(3_000, 2, 3);

@@ -65,6 +65,7 @@ fn a_hundred_thousand_commands_are_executed_and_answered() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn the_answer_is_that_of_redis() {
     let reference = Setup::of(&Program::reference()).start();
     for cores in [1, 2] {

@@ -57,6 +57,7 @@ fn config_set_bind_closes_the_old_address_before_it_answers() {
 
 /// In its own network, no other machine can reach the servers of this test, which listen on all addresses.
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn a_node_goes_from_one_address_to_all_and_back() {
     in_own_network(|| {
         let server = Setup::subject(2).start();

@@ -60,6 +60,7 @@ fn an_idle_core_costs_less_than_five_mib() {
 }
 
 #[test]
+#[ignore = "needs thousands of open files: make test-all"]
 fn ten_thousand_idle_connections_cost_less_than_four_kib_each() {
     const CONNECTIONS: usize = 10_000;
     let _files = process::raise_open_files(CONNECTIONS as u64 + 500).unwrap_or_else(|why| panic!("{why}"));

@@ -57,6 +57,7 @@ struct Cluster {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn the_commands_of_the_pages_work() {
     let pages = ["first-cluster", "scaling", "backup", "upgrading"].map(Page::read);
     let [first, scaling, backup, upgrading] = &pages;

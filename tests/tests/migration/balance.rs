@@ -59,6 +59,7 @@ fn refusal(args: &[&str]) -> String {
 with_peers!(slots_are_balanced_and_drained: valkey);
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn slots_are_balanced_and_drained_among_our_nodes() {
     slots_are_balanced_and_drained(&Program::subject());
 }
@@ -113,6 +114,7 @@ fn memory_is_balanced_and_no_target_is_overfilled() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn nothing_moves_where_a_node_lacks_atomic_migration() {
     let [ours, theirs] = halves(node(&Program::subject()), node(&Program::reference()));
     let text = refusal(&["drain", &address(&ours)]);
@@ -149,6 +151,7 @@ fn an_interrupted_drain_goes_on_when_it_is_started_again() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_drain_survives_the_death_of_its_source() {
     let start = || node(&Program::subject()).with("cluster-node-timeout", "3000").start();
     let [source, second, third, replica] = [(); 4].map(|()| start());
@@ -184,6 +187,7 @@ fn await_shards(servers: &[Server], shards: usize) {
 }
 
 #[test]
+#[ignore = "needs Python: make test-all"]
 fn a_cluster_grows_to_five_shards_and_shrinks_to_three_while_clients_see_no_error() {
     let with_shards = |shards| node(&Program::subject()).with("cluster-shards", shards);
     let mut servers = vec![with_shards("3").start()];

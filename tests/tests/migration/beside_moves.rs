@@ -206,6 +206,7 @@ fn a_large_stream_moves_whose_counter_was_lowered() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_new_shard_of_ours_gets_the_functions() {
     a_new_shard_gets_the_functions(&Program::subject());
 }

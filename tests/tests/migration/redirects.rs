@@ -75,6 +75,7 @@ fn request(random: &mut Random) -> Vec<Vec<&'static str>> {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn transactions_and_scripts_are_redirected_as_by_redis() {
     let mut theirs = Cluster::start(&Program::reference(), 1);
     for cores in [1, 2] {

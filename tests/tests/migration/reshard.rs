@@ -115,6 +115,7 @@ fn migrate_moves_keys_to_redis_and_back(peer: &Program) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn redis_cli_adds_fills_and_removes_a_node() {
     let program = Program::subject();
     let servers = [node(&program), node(&program), node(&program)];
@@ -146,6 +147,7 @@ fn redis_cli_adds_fills_and_removes_a_node() {
 /// This repairs an interrupted `reshard`, which is the most common problem, and tests the commands of redis-cli that
 /// copy whole data sets.
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn redis_cli_imports_saves_and_mends_a_slot_left_half_moved() {
     let program = Program::subject();
     let servers = [node(&program), node(&program), node(&program)];

@@ -251,6 +251,7 @@ fn a_target_that_has_forgotten_its_import_keeps_the_keys_at_a_start() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_source_keeps_its_keys_when_the_target_claims_the_slot_too_early() {
     let [source, target] = pair(with_aof(), setup(&Program::subject()));
     begin_move(&source, &target, 30);
@@ -368,6 +369,7 @@ fn a_primary_deletes_the_keys_of_a_moved_slot_that_an_old_snapshot_has() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_node_without_its_nodes_conf_keeps_its_keys_whoever_claims_their_slot() {
     let [first, second] = pair(with_aof(), setup(&Program::subject()));
     let old_id = id(&first);

@@ -10,7 +10,7 @@ use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::Client;
 use ringslot_tests::http::{get, login, start, Connection};
 use ringslot_tests::namespaces::in_own_network;
-use ringslot_tests::program::installed;
+use ringslot_tests::needs::installed;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{free_port, refusal, Setup, TempDir};
 use ringslot_tests::{nodes, process, replicas, wait};
@@ -44,11 +44,10 @@ fn the_port_has_a_thread_only_if_it_is_set_and_must_be_free() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn other_machines_need_admin_bind_and_a_password() {
     in_own_network(|| {
-        let added = Command::new(installed("ip", "iproute2"))
-            .args("address add 192.0.2.1/32 dev lo".split(' '))
-            .status();
+        let added = Command::new(installed("ip")).args("address add 192.0.2.1/32 dev lo".split(' ')).status();
         assert!(added.expect("it runs").success());
         let (_local, port) = start(Setup::subject(1));
         assert!(Connection::to("192.0.2.1", port).is_err());
@@ -273,6 +272,7 @@ fn a_node_whose_cores_hang_says_so_to_all_who_ask() {
 }
 
 #[test]
+#[ignore = "needs Prometheus: make test-all"]
 fn names_that_clients_choose_stay_inside_their_labels() {
     let (server, port) = start(Setup::subject(2).with("repl-diskless-sync-delay", "0"));
     let mut client = server.client();
@@ -305,7 +305,7 @@ fn names_that_clients_choose_stay_inside_their_labels() {
     series.sort_unstable();
     assert_eq!(series.windows(2).find(|pair| pair[0] == pair[1]), None);
 
-    let mut promtool = Command::new(installed("promtool", "prometheus"));
+    let mut promtool = Command::new(installed("promtool"));
     let mut promtool = promtool.args(["check", "metrics"]).stdin(Stdio::piped()).spawn().expect("it runs");
     promtool.stdin.take().expect("a pipe").write_all(metrics.as_bytes()).expect("it reads");
     assert!(promtool.wait().expect("it ends").success(), "{metrics}");

@@ -7,8 +7,9 @@ use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::Client;
 use ringslot_tests::http::{get, login, start};
 use ringslot_tests::launcher::{free_row, Launcher};
+use ringslot_tests::needs::installed;
 use ringslot_tests::nodes::{self, agree, AGREE};
-use ringslot_tests::program::{installed, Program};
+use ringslot_tests::program::Program;
 use ringslot_tests::scripts::{ioredis, run_checks};
 use ringslot_tests::server::{Server, Setup, TempDir};
 use ringslot_tests::{replicas, wait, with_reference_and_peers};
@@ -43,16 +44,14 @@ fn join(first: &Server, second: &Server) {
 }
 
 #[test]
+#[ignore = "needs Chromium: make test-all"]
 fn a_browser_shows_a_resharding_and_a_failover_and_names_stay_text() {
     let (dir, console) = (TempDir::new("console"), free_row(6).to_string());
     let cluster = Launcher::with_options(dir.path(), 6, &["--replicas", "1", "--admin-port", &console]);
     let address = format!("http://127.0.0.1:{console}/");
     cluster.wait_for(&format!("The console is at {address}"), 1);
     let mut script = ioredis("console.mjs");
-    script
-        .env("CONSOLE", address)
-        .env("CHROMIUM", installed("chromium", "chromium"))
-        .env("DEADLINE_S", "240");
+    script.env("CONSOLE", address).env("CHROMIUM", installed("chromium")).env("DEADLINE_S", "240");
     run_checks(34, script.arg("node").args(cluster.ports().iter().map(u16::to_string)));
 }
 

@@ -7,7 +7,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use ringslot_tests::program::{installed, Program};
+use ringslot_tests::namespaces::unshare;
+use ringslot_tests::needs::{installed, path_with_redis_tools};
+use ringslot_tests::program::Program;
+use ringslot_tests::scripts::python;
 use ringslot_tests::server::TempDir;
 
 fn source(file: &str) -> PathBuf {
@@ -68,10 +71,10 @@ fn the_image_finds_the_lines_that_it_changes() {
 
 /// Runs a program of tests/deploy as the first process of new namespaces, so that all its processes end with it.
 fn run_isolated(program: &str, arguments: &[&str]) {
-    let python = std::env::var_os("RINGSLOT_PYTHON").expect("`make test` sets RINGSLOT_PYTHON");
-    let output = Command::new("unshare")
-        .args(["--user", "--map-root-user", "--net", "--mount", "--pid", "--kill-child", "--mount-proc"])
-        .arg(python)
+    let output = unshare()
+        .env("PATH", path_with_redis_tools())
+        .args(["--net", "--mount", "--pid", "--kill-child", "--mount-proc"])
+        .arg(python())
         .arg(source("tests/deploy").join(program))
         .arg(Program::subject().path)
         .args(arguments)
@@ -82,19 +85,22 @@ fn run_isolated(program: &str, arguments: &[&str]) {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn the_tarball_and_the_debian_package_each_run_a_cluster() {
     run_isolated("packages.py", &[]);
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn a_service_starts_with_its_data_or_says_why_not() {
     run_isolated("service.py", &[]);
 }
 
 #[test]
+#[ignore = "needs Prometheus: make test-all"]
 fn prometheus_scrapes_a_cluster_and_our_dashboard_and_rules_have_data() {
     for program in ["prometheus", "promtool"] {
-        installed(program, "prometheus");
+        installed(program);
     }
     run_isolated("monitoring.py", &[]);
 }
@@ -104,25 +110,25 @@ mod peers {
     use super::run_isolated;
 
     #[test]
-    #[ignore = "make test-peers"]
+    #[ignore = "needs helm: make test-all"]
     fn the_compose_file_forms_a_cluster_under_our_seccomp_profile() {
         run_isolated("compose.py", &[]);
     }
 
     #[test]
-    #[ignore = "make test-peers"]
+    #[ignore = "needs helm: make test-all"]
     fn the_chart_passes_lint_and_refuses_wrong_values() {
         run_isolated("chart_values.py", &[]);
     }
 
     #[test]
-    #[ignore = "make test-peers"]
+    #[ignore = "needs helm: make test-all"]
     fn the_pods_of_the_chart_keep_their_keys_without_an_operator() {
         run_isolated("chart_life.py", &[]);
     }
 
     #[test]
-    #[ignore = "make test-peers"]
+    #[ignore = "needs helm: make test-all"]
     fn the_pods_of_the_chart_do_so_with_tls_and_users() {
         run_isolated("chart_life.py", &["--tls"]);
     }

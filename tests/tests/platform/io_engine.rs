@@ -87,17 +87,12 @@ fn epoll_makes_no_call_of_io_uring() {
 /// In a user namespace even root has no right to lock more than its limit. One limit is too low for any ring, one for an
 /// executor, and one for the rings of all cores.
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn with_little_locked_memory_auto_takes_epoll() {
     let subject = ringslot_tests::program::Program::subject();
     for limit_kib in ["0", "256", "600"] {
-        let output = std::process::Command::new("unshare")
-            .args([
-                "--user",
-                "--map-root-user",
-                "sh",
-                "-c",
-                r#"ulimit -l "$1" && exec "$0" doctor --cores 2"#,
-            ])
+        let output = ringslot_tests::namespaces::unshare()
+            .args(["sh", "-c", r#"ulimit -l "$1" && exec "$0" doctor --cores 2"#])
             .arg(&subject.path)
             .arg(limit_kib)
             .output()

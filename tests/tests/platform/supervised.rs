@@ -12,6 +12,7 @@ use ringslot_tests::process;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{free_port, Setup, TempDir};
 use ringslot_tests::wait;
+use rustix::process::{kill_process, Pid, Signal};
 
 const DEADLINE: Duration = Duration::from_secs(20);
 
@@ -153,8 +154,7 @@ fn upstart_finds_the_process_stopped_and_continues_it() {
             _ => Err(text),
         }
     });
-    let status = Command::new("kill").args(["-CONT", &node.child.id().to_string()]).status();
-    assert!(status.expect("kill is there").success());
+    kill_process(Pid::from_child(&node.child), Signal::CONT).expect("our own child");
     assert_eq!(node.client().call(&["PING"]), Value::Simple("PONG".into()));
 }
 

@@ -219,14 +219,14 @@ fn during_full_syncs(ends: Ends<'_>) {
         own_all_slots(&primary);
     }
     let mut client = primary.client();
+    // A replica refuses a later full sync without keys. Valkey begins one after a flush.
+    let stay_filled = || call(&primary, "SET {z}stays 1").ok();
     // In a cluster, a replica would take over from a primary that has a new history and no keys.
     let jobs = ends.jobs().filter(|(samples, _)| !(ends.is_cluster && samples[0].is("flushes")));
     for (number, job) in jobs.enumerate() {
         let syncs = count(&mut client, "stats", "sync_full");
         ends.run(&primary, &job, true, || {
-            if ends.is_cluster {
-                call(&primary, "SET {z}stays 1").ok();
-            }
+            stay_filled();
             let begun = || replica.log().matches("Full resync from").count();
             let before = begun();
             match number {
@@ -238,6 +238,7 @@ fn during_full_syncs(ends: Ends<'_>) {
             }
             await_that("the synchronisation begins", || begun() > before);
         });
+        stay_filled();
         go_on(&primary);
         wait_in_sync(&mut client, &mut replica.client());
         assert_same(&contents(&primary), &contents(&replica));

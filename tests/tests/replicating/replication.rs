@@ -176,6 +176,7 @@ const BACKLOG: (&str, &str) = ("repl-backlog-size", "256mb");
 const SMALL_BACKLOG: (&str, &str) = ("repl-backlog-size", "16kb");
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_redis_server_follows_one_core_of_ours() {
     let primary = server(Program::subject(), 1, &[BACKLOG]);
     run(&primary, &server(Program::reference(), 1, &[]), seed() + 1);
@@ -195,6 +196,7 @@ fn a_redis_server_gets_all_of_ours_again(peer: &Program) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn one_core_of_ours_follows_a_redis_server() {
     let primary = server(Program::reference(), 1, &[BACKLOG]);
     run(&primary, &server(Program::subject(), 1, &[]), seed() + 1);
@@ -254,6 +256,7 @@ fn a_replica_is_pinged_only_when_the_period_is_over() {
 
 /// The memory that a primary keeps for missing or slow replicas has a limit.
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_replica_that_takes_too_little_is_dropped_and_comes_again() {
     let limits = [SMALL_BACKLOG, ("client-output-buffer-limit", "replica 1mb 0 0")];
     for program in [Program::subject(), Program::reference()] {
@@ -281,6 +284,7 @@ fn a_replica_that_takes_too_little_is_dropped_and_comes_again() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_snapshot_gets_more_time_before_the_writes_behind_it_reach_the_limit() {
     let slow = ("rdb-key-save-delay", "100000000");
     let limits = [SMALL_BACKLOG, ("client-output-buffer-limit", "replica 4mb 0 0"), slow];
@@ -298,6 +302,7 @@ fn a_snapshot_gets_more_time_before_the_writes_behind_it_reach_the_limit() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn the_backlog_is_given_up_when_nobody_has_followed_for_its_time() {
     let one = server(Program::subject(), 2, &[("repl-backlog-ttl", "1")]);
     let other = server(Program::reference(), 1, &[]);

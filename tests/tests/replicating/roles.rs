@@ -99,6 +99,24 @@ fn a_failover_exchanges_two_nodes_without_a_full_synchronisation(peer: &Program)
     }
 }
 
+/// That leaves time for SENTINEL FAILOVER.
+#[test]
+fn a_replica_keeps_its_keys_while_a_restarted_primary_has_none() {
+    let (one, other) = (server(Program::subject(), 2, &[]), server(Program::subject(), 2, &[]));
+    let (mut primary, mut replica) = (one.client(), other.client());
+    primary.call(&["SET", "old", "1"]).ok();
+    follow(&mut replica, one.port());
+    assert_same(&mut primary, &mut replica);
+
+    let again = one.crash().start_again();
+    wait::until(DEADLINE, || other.log().contains("it has no keys, and we have some").then_some(()))
+        .expect("a refused full sync");
+    assert_eq!(replica.call(&["GET", "old"]).text(), "1");
+    let mut primary = again.client();
+    write(&mut primary, "new", 10);
+    assert_same(&mut primary, &mut replica);
+}
+
 #[test]
 fn a_failover_that_no_replica_can_take_is_over_in_time() {
     let (one, other) = (server(Program::subject(), 1, &[]), server(Program::subject(), 1, &[]));
@@ -117,6 +135,7 @@ fn a_failover_that_no_replica_can_take_is_over_in_time() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn clients_wait_for_replicas_and_writes_need_some() {
     let (one, other) = (server(Program::subject(), 2, &[]), server(Program::reference(), 1, &[]));
     let (mut primary, mut replica) = (one.client(), other.client());

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use ringslot_tests::client::{Address, Client};
 use ringslot_tests::launcher::free_row;
-use ringslot_tests::program::installed;
+use ringslot_tests::needs::redis_tool;
 use ringslot_tests::replicas::{differences, follow, wait_in_sync};
 use ringslot_tests::scripts::{redis_py, run_checks};
 use ringslot_tests::server::{Server, Setup, TempDir};
@@ -51,7 +51,7 @@ impl Sentinels {
             );
             fs::write(&config, text).expect("a file in our own directory");
             let log = File::create(config.with_extension("log")).expect("a file in our own directory");
-            let mut sentinel = Command::new(installed("redis-server", "redis-server"));
+            let mut sentinel = Command::new(redis_tool("redis-server"));
             sentinel.arg(config).arg("--sentinel").stdout(log).spawn().expect("a sentinel starts")
         };
         let sentinels = Sentinels { children: ports.iter().map(start).collect(), ports, dir };
@@ -133,6 +133,7 @@ fn wait_writes(server: &Server, counter: &str) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn sentinels_replace_a_primary_and_bring_it_back() {
     let (first, second) = (start(), start());
     follow(&mut second.client(), first.port());

@@ -322,6 +322,7 @@ fn the_only_member_leads_again_if_its_files_have_all_that_it_has_acknowledged() 
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_primary_that_wakes_after_its_successor_has_written_shows_no_old_value() {
     let (primaries, replica) = cluster(&setup(SOON));
     let old = &primaries[0];
@@ -339,6 +340,7 @@ fn a_primary_that_wakes_after_its_successor_has_written_shows_no_old_value() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_manual_failover_answers_every_command_and_keeps_every_write() {
     let (primaries, replica) = cluster(&setup(NEVER));
     let (old, written) = (&primaries[0], AtomicU64::new(0));

@@ -9,6 +9,7 @@ fn number(variable: &str, default: usize) -> usize {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn with_sync_commit_no_acknowledged_write_is_lost_and_no_read_is_stale() {
     in_own_network(|| {
         run(true, number("RINGSLOT_FAILOVERS", 5), number("RINGSLOT_SEED", 1) as u64, |verdict| {
@@ -19,6 +20,7 @@ fn with_sync_commit_no_acknowledged_write_is_lost_and_no_read_is_stale() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn without_sync_commit_the_same_run_loses_writes() {
     in_own_network(|| {
         run(false, number("RINGSLOT_FAILOVERS", 3), number("RINGSLOT_SEED", 1) as u64, |verdict| {

@@ -78,11 +78,13 @@ fn present(servers: &[Server], keys: usize) -> Vec<bool> {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_mixed_cluster_under_load_is_restored_into_more_and_fewer_primaries() {
     back_up_under_load(Program::reference(), false);
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn with_sync_commit_a_cluster_under_load_is_restored_into_more_and_fewer_primaries() {
     back_up_under_load(Program::subject(), true);
 }
@@ -139,6 +141,7 @@ fn back_up_under_load(theirs: Program, has_sync_commit: bool) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn slots_that_move_are_in_the_backup() {
     const KEYS: usize = 20_000;
     let servers = cluster(&vec![Program::subject(); 3], false);
@@ -259,6 +262,7 @@ fn redis_loads_an_exported_file(peer: &Program) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn fields_keep_their_expiry_where_the_version_allows_it() {
     let from = alone(&Program::subject());
     from.client().call(&["HSET", "h", "a", "1", "b", "2"]);

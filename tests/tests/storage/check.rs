@@ -37,6 +37,7 @@ fn cut(path: &Path, bytes: u64) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_snapshot_is_described_and_its_whole_keys_are_rescued() {
     let server = redis(&[]);
     server.client().call(&["SAVE"]).ok();
@@ -144,6 +145,7 @@ fn journal(server: &Server) -> (PathBuf, PathBuf) {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn append_only_files_are_checked_and_repaired() {
     let server = redis(&[("appendonly", "yes"), ("appendfsync", "always")]);
     let (manifest, increment) = journal(&server);

@@ -102,6 +102,7 @@ fn assert_has(server: &Server, count: usize) {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn a_full_disk_stops_the_journal_until_there_is_space() {
     with_own_mounts(|| {
         for appendfsync in ["always", "everysec", "no"] {
@@ -134,6 +135,7 @@ fn a_full_disk_stops_the_journal_until_there_is_space() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn what_was_accepted_before_the_disk_was_full_survives_a_crash() {
     with_own_mounts(|| {
         let disk = Disk::mount(8);
@@ -148,6 +150,7 @@ fn what_was_accepted_before_the_disk_was_full_survives_a_crash() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn a_rewrite_that_finds_no_space_leaves_the_journal_as_it_is() {
     with_own_mounts(|| {
         let disk = Disk::mount(8);
@@ -167,6 +170,7 @@ fn a_rewrite_that_finds_no_space_leaves_the_journal_as_it_is() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn a_full_disk_stops_snapshots_until_there_is_space() {
     with_own_mounts(|| {
         let disk = Disk::mount(8);
@@ -203,6 +207,7 @@ fn a_full_disk_stops_snapshots_until_there_is_space() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn a_directory_that_may_only_be_read_stops_snapshots() {
     with_own_mounts(|| {
         let disk = Disk::mount(8);
@@ -226,6 +231,7 @@ fn a_directory_that_may_only_be_read_stops_snapshots() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn a_node_starts_on_a_full_disk_and_writes_when_there_is_space() {
     with_own_mounts(|| {
         let disk = Disk::mount(8);
@@ -248,6 +254,7 @@ fn a_node_starts_on_a_full_disk_and_writes_when_there_is_space() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn a_journal_begins_although_there_is_no_room_for_a_copy_of_the_snapshot() {
     with_own_mounts(|| {
         let (disk, count) = (Disk::mount(8), 3 * MIB / VALUE);
@@ -263,6 +270,7 @@ fn a_journal_begins_although_there_is_no_room_for_a_copy_of_the_snapshot() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn a_snapshot_behind_a_symbolic_link_is_the_base_if_there_is_no_room_for_a_copy() {
     with_own_mounts(|| {
         let (disk, count) = (Disk::mount(8), 3 * MIB / VALUE);
@@ -308,6 +316,7 @@ fn the_torn_end_of_a_single_old_file_is_cut_before_it_becomes_the_base() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn the_journal_may_be_on_another_file_system() {
     with_own_mounts(|| {
         for is_old_file in [false, true] {
@@ -338,6 +347,7 @@ fn the_journal_may_be_on_another_file_system() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn a_promoted_replica_acknowledges_nothing_before_its_journal_has_a_base() {
     with_own_mounts(|| {
         let primary = Setup::subject(1).with("repl-diskless-sync-delay", "0").start();
@@ -363,6 +373,7 @@ fn a_promoted_replica_acknowledges_nothing_before_its_journal_has_a_base() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn a_rewrite_that_fails_without_appendonly_leaves_nothing_behind() {
     with_own_mounts(|| {
         let (disk, other) = (Disk::mount(8), Disk::mount(8));
@@ -382,6 +393,7 @@ fn a_rewrite_that_fails_without_appendonly_leaves_nothing_behind() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn a_replica_with_diskless_load_needs_no_disk() {
     with_own_mounts(|| {
         let primary = Setup::subject(1).with("repl-diskless-sync-delay", "0").start();

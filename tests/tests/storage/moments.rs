@@ -1,4 +1,4 @@
-//! Runs the table of events and jobs: a part of it in `make test`, and all of it in `make test-moments`.
+//! Runs the table of events and jobs: a part of it in `make test-all`, and all of it in `make test-moments`.
 
 use std::collections::BTreeMap;
 
@@ -34,6 +34,7 @@ fn assert_pass(cells: &[Cell]) {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn each_event_and_each_job_in_some_cells() {
     with_own_mounts(|| {
         let all = possible();

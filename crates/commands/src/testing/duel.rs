@@ -202,6 +202,7 @@ fn ask(reference: &mut Client, line: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn random_lines_are_answered_as_by_the_reference_server() {
     let seed: u64 = std::env::var("SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1);
     let lines: usize = std::env::var("LINES").ok().and_then(|lines| lines.parse().ok()).unwrap_or(20_000);

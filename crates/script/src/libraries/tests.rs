@@ -104,6 +104,7 @@ fn difference(expected: &[u8], found: &[u8]) -> String {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn the_corpus_gives_the_same_results_as_in_redis() {
     let mut pair = Pair::start();
     let mut differences = String::new();
@@ -120,6 +121,7 @@ fn the_corpus_gives_the_same_results_as_in_redis() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn random_values_are_encoded_as_in_redis() {
     let mut pair = Pair::start();
     for seed in 0..20 {
@@ -142,6 +144,7 @@ fn random_values_are_encoded_as_in_redis() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn random_texts_are_decoded_as_in_redis() {
     let mut pair = Pair::start();
     for seed in 0..30 {
@@ -164,6 +167,7 @@ fn random_texts_are_decoded_as_in_redis() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn random_bytes_are_unpacked_as_in_redis() {
     let mut pair = Pair::start();
     for seed in 0..30 {
@@ -195,6 +199,7 @@ fn random_bytes_are_unpacked_as_in_redis() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn random_numbers_are_treated_as_in_redis() {
     let mut pair = Pair::start();
     for seed in 0..20 {
@@ -228,6 +233,7 @@ fn random_numbers_are_treated_as_in_redis() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn random_formats_are_treated_as_in_redis() {
     let mut pair = Pair::start();
     for seed in 0..30 {
@@ -405,7 +411,7 @@ fn no_bytes_make_the_readers_panic() {
 
 /// Prints how long calls take on both. `cargo test --release -p ringslot-script -- --ignored --nocapture speed`
 #[test]
-#[ignore = "a measurement, for a release build"]
+#[ignore = "is a measurement, for a release build"]
 fn speed_compared_with_redis() {
     let mut pair = Pair::start();
     let code = include_str!("tests/speed.lua");

@@ -64,6 +64,7 @@ fn config_set_opens_swaps_and_closes_the_ports() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn each_client_is_told_the_ports_that_fit_its_connection() {
     let ca = Authority::new("ca");
     let credentials = ca.trusted_by(Some(&ca.issue("client")));

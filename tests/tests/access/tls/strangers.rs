@@ -5,8 +5,8 @@ use rcgen::{date_time_ymd, ExtendedKeyUsagePurpose};
 use ringslot_tests::certificates::{Authority, Certificate};
 use ringslot_tests::client::Client;
 use ringslot_tests::namespaces::in_own_network;
+use ringslot_tests::needs::installed;
 use ringslot_tests::nodes::{redis_cli, redis_cli_ok};
-use ringslot_tests::program::installed;
 use ringslot_tests::replicas::count;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::{process, wait};
@@ -96,6 +96,7 @@ fn plain_text_runs_no_command_and_does_not_fill_the_log() {
 }
 
 #[test]
+#[ignore = "needs thousands of open files: make test-all"]
 fn a_thousand_half_open_handshakes_end_and_keep_nobody_out() {
     const WHY: &str = "it was not done within 10 seconds";
     let _files = process::raise_open_files(2500).unwrap_or_else(|why| panic!("{why}"));
@@ -142,11 +143,10 @@ fn handshakes_far_beyond_maxclients_make_room_for_new_ones() {
 }
 
 #[test]
+#[ignore = "needs namespaces: make test-all"]
 fn protected_mode_refuses_a_client_of_another_address_by_tls() {
     in_own_network(|| {
-        let added = Command::new(installed("ip", "iproute2"))
-            .args("address add 192.0.2.1/32 dev lo".split(' '))
-            .status();
+        let added = Command::new(installed("ip")).args("address add 192.0.2.1/32 dev lo".split(' ')).status();
         assert!(added.expect("it runs").success());
         let ca = Authority::new("ca");
         let credentials = ca.trusted_by(Some(&ca.issue("client")));

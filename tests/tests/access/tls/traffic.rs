@@ -27,6 +27,7 @@ fn pattern(length: usize) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn pipelines_and_pushes_work_with_both_versions() {
     let ca = Authority::new("ca");
     let credentials = ca.trusted_by(Some(&ca.issue("client")));

@@ -77,6 +77,7 @@ fn cluster_nodes_has_the_addresses_of_cluster_slots_for_clients_that_join_them()
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn tools_that_are_given_the_port_of_a_core_find_all_slots() {
     let (server, ports) = node();
     KEYS.iter().for_each(|key| server.client().call(&["SET", key, "1"]).ok());

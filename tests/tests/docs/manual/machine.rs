@@ -93,6 +93,7 @@ impl Machine {
         }
 
         let mut shell = Command::new("bash")
+            .env("PATH", ringslot_tests::needs::path_with_redis_tools())
             .current_dir(source)
             .process_group(0)
             .stdin(Stdio::piped())
