@@ -111,7 +111,7 @@ fn a_replica_keeps_its_keys_while_a_restarted_primary_has_none() {
     let again = one.crash().start_again();
     wait::until(DEADLINE, || other.log().contains("it has no keys, and we have some").then_some(()))
         .expect("a refused full sync");
-    assert_eq!(replica.call(&["GET", "old"]).text(), "1");
+    assert_eq!(other.client().call(&["GET", "old"]).text(), "1");
     let mut primary = again.client();
     write(&mut primary, "new", 10);
     assert_same(&mut primary, &mut replica);
