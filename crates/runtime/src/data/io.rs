@@ -6,7 +6,7 @@
 //!
 //!     Idle --arm--> Armed --cancel--> Cancelling --last completion--> Idle     (`update_operations` decides)
 //!
-//!     Open --close--> Closing: cancel all, count operations down to 0 --> Leaving: close the file --> free
+//!     Open --close--> Closing: cancel each operation, count down to 0 --> Leaving: close the file --> free
 //!          --hand over--^                                                                '--> on_handed_over
 //!
 //! 1. `inflight` counts the operations of a connection whose completion (or, for quiet sends, whose silence)
@@ -59,8 +59,8 @@ enum Kind {
     Direct,
     /// Of the multishot receive.
     Cancel,
-    /// Of everything, for closing.
-    CancelAll,
+    /// Of any operation, for closing.
+    CancelForClose,
     Shutdown,
     Close,
     Bell,
@@ -112,11 +112,10 @@ struct Conn {
     quiet: bool,
     /// The stream ends with the next send, or the one under way.
     ends_with_send: bool,
-    /// The cancel of everything, for closing, is under way.
-    cancelling_all: bool,
-    /// Operations under way, and the cancels among them.
+    /// A cancel for closing is under way.
+    cancels_for_close: bool,
+    /// Operations under way.
     inflight: u8,
-    cancels: u8,
     last_pipeline: LastPipeline,
     /// The client came by a unix socket.
     unix: bool,
@@ -464,7 +463,6 @@ impl RingIo {
             (Receive::Armed, _) if !multishot => {
                 state.receive = Receive::Cancelling;
                 state.inflight += 1;
-                state.cancels += 1;
                 let entry = opcode::AsyncCancel::new(user_data(Kind::Receive, conn)).build();
                 self.push(entry.user_data(user_data(Kind::Cancel, conn)));
             }
@@ -511,17 +509,13 @@ impl RingIo {
                 None => opcode::Nop::new().build(),
             };
             self.push(entry.user_data(user_data(Kind::Close, conn)));
-        } else if !state.cancelling_all && state.inflight > state.cancels + u8::from(state.quiet) {
-            // Close(Fixed) alone would leave an armed receive, and with it the socket, alive.
-            state.cancelling_all = true;
+        } else if let Some(kind) = state.waiting_operation().filter(|_| !state.cancels_for_close) {
+            // Close(Fixed) alone would leave an armed receive, and with it the socket, alive. To cancel by the socket, the kernel
+            // would look at the operations of all connections.
+            state.cancels_for_close = true;
             state.inflight += 1;
-            state.cancels += 1;
-            let builder = match state.target.place() {
-                Some(place) => types::CancelBuilder::fd(types::Fixed(place)),
-                None => types::CancelBuilder::fd(state.target.fd()),
-            };
-            let entry = opcode::AsyncCancel2::new(builder.all()).build();
-            self.push(entry.user_data(user_data(Kind::CancelAll, conn)));
+            let entry = opcode::AsyncCancel::new(user_data(kind, conn)).build();
+            self.push(entry.user_data(user_data(Kind::CancelForClose, conn)));
         }
     }
 
@@ -622,6 +616,15 @@ impl Accepting {
 }
 
 impl Conn {
+    /// Returns an operation under way that may wait for the peer.
+    fn waiting_operation(&self) -> Option<Kind> {
+        match () {
+            () if matches!(self.receive, Receive::Armed | Receive::Cancelling) => Some(Kind::Receive),
+            () if self.outgoing.is_some() && !self.quiet => Some(Kind::Send),
+            () => self.incoming.as_ref().filter(|incoming| incoming.is_armed()).map(|_| Kind::Direct),
+        }
+    }
+
     /// The message flags of operations that the kernel finishes by itself, however long that takes. Of a unix socket
     /// only such an operation's end tells how far it has come, so there each ends with what there is.
     fn patience(&self) -> i32 {
@@ -643,9 +646,8 @@ impl Conn {
             told: None,
             quiet: false,
             ends_with_send: false,
-            cancelling_all: false,
+            cancels_for_close: false,
             inflight: 0,
-            cancels: 0,
             last_pipeline: LastPipeline::default(),
             unix: false,
             target: Target::descriptor(-1),

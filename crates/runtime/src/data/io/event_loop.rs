@@ -16,7 +16,7 @@ const KINDS: [Kind; 14] = [
     Kind::Send,
     Kind::Direct,
     Kind::Cancel,
-    Kind::CancelAll,
+    Kind::CancelForClose,
     Kind::Shutdown,
     Kind::Close,
     Kind::Bell,
@@ -228,7 +228,7 @@ impl<A: CoreApp> Loop<A> {
             Kind::QuietSend => self.quiet_send_spoke(conn, result),
             Kind::Send => self.send_ended(conn, result),
             Kind::Direct => self.direct_ended(conn, result),
-            Kind::Cancel | Kind::CancelAll => self.cancel_ended(conn, kind, result),
+            Kind::Cancel | Kind::CancelForClose => self.cancel_ended(conn, kind, result),
             Kind::Shutdown => self.operation_ended(conn),
             Kind::Close => self.closed(conn),
             Kind::Accept => self.accepted(conn.slot(), result, cqueue::more(flags)),
@@ -421,8 +421,7 @@ impl<A: CoreApp> Loop<A> {
     fn cancel_ended(&mut self, conn: ConnId, kind: Kind, result: i32) {
         let state = &mut self.io.conns[conn.slot()];
         state.inflight -= 1;
-        state.cancels -= 1;
-        state.cancelling_all &= kind != Kind::CancelAll;
+        state.cancels_for_close &= kind != Kind::CancelForClose;
         // Not found: its last completion may be on its way, then this asks once too often and no harm done.
         if result < 0 && state.receive == Receive::Cancelling {
             state.receive = Receive::Armed;
