@@ -19,6 +19,7 @@ use indexmap::IndexMap;
 use slot::SlotSet;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Included, Unbounded};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
@@ -146,6 +147,24 @@ impl Trackers {
     }
 }
 
+/// Returns the entries whose names are prefixes of a key, the longest first.
+fn prefixes_of<'a, V>(
+    key: &'a [u8],
+    all: &'a BTreeMap<Vec<u8>, V>,
+) -> impl Iterator<Item = (&'a [u8], &'a V)> {
+    // All prefixes that are still to be found are prefixes of this.
+    let mut rest = Some(key);
+    std::iter::from_fn(move || loop {
+        let (name, value) = all.range::<[u8], _>((Unbounded, Included(rest?))).next_back()?;
+        let common = name.iter().zip(rest?).take_while(|(one, other)| one == other).count();
+        if common == name.len() {
+            rest = common.checked_sub(1).map(|shorter| &key[..shorter]);
+            return Some((&name[..], value));
+        }
+        rest = Some(&key[..common]);
+    })
+}
+
 /// The clients that have read a key.
 type Readers = SmallVec<[Weak<Tracker>; 2]>;
 type Keys = IndexMap<Box<[u8]>, Readers>;
@@ -169,7 +188,7 @@ pub struct Caches {
 #[derive(Debug, Default)]
 pub(crate) struct Prefixes {
     version: usize,
-    all: Vec<Vec<u8>>,
+    all: BTreeMap<Vec<u8>, ()>,
 }
 
 #[derive(Debug)]
@@ -220,9 +239,10 @@ impl Caches {
     pub(crate) fn may_concern(&self, key: &[u8], prefixes: &mut Prefixes) -> bool {
         let version = self.prefix_version.load(Ordering::Acquire);
         if prefixes.version != version {
-            *prefixes = Prefixes { version, all: lock(&self.trackers).prefixes.keys().cloned().collect() };
+            let all = lock(&self.trackers).prefixes.keys().map(|prefix| (prefix.clone(), ())).collect();
+            *prefixes = Prefixes { version, all };
         }
-        self.filter.may_have(key) || prefixes.all.iter().any(|prefix| key.starts_with(prefix))
+        self.filter.may_have(key) || prefixes_of(key, &prefixes.all).next().is_some()
     }
 
     /// Remembers that a client has read a key. If there are more than `most` keys, others make room; 0 is no limit.
@@ -277,18 +297,19 @@ impl Caches {
         // The last change of a key decides whose it is.
         let changed: BTreeMap<&[u8], u64> =
             changed.iter().map(|Changed { key, by }| (&key[..], *by)).collect();
-        let is_matched = |prefix: &[u8]| changed.keys().any(|key| key.starts_with(prefix));
         // A client that ends locks the list, so none may end before the list is free again.
-        let concerned: Vec<(Vec<u8>, Vec<Arc<Tracker>>)> = lock(&self.trackers)
-            .prefixes
-            .iter()
-            .filter(|(prefix, _)| is_matched(prefix))
-            .map(|(prefix, clients)| {
-                (prefix.clone(), clients.iter().filter_map(|(_, tracker)| tracker.upgrade()).collect())
-            })
-            .collect();
+        let mut concerned = BTreeMap::<&[u8], Vec<Arc<Tracker>>>::new();
+        let trackers = lock(&self.trackers);
+        for key in changed.keys() {
+            for (prefix, clients) in prefixes_of(key, &trackers.prefixes) {
+                let alive = || clients.iter().filter_map(|(_, tracker)| tracker.upgrade()).collect();
+                concerned.entry(&key[..prefix.len()]).or_insert_with(alive);
+            }
+        }
+        drop(trackers);
         for (prefix, clients) in concerned {
-            let matching: Vec<_> = changed.iter().filter(|(key, _)| key.starts_with(&prefix)).collect();
+            let matching: Vec<_> =
+                changed.range(prefix..).take_while(|(key, _)| key.starts_with(prefix)).collect();
             let mut told = Told::new(current);
             for tracker in clients {
                 let keeps = |by: u64| !(tracker.options().no_loop && by == tracker.id);
@@ -509,6 +530,18 @@ mod tests {
         audience.caches.flush(0, &mut pushes);
         assert_eq!(audience.caches.counts()[0], 0);
         assert_eq!(told(pushes).last().expect("the flush"), &(vec![1], "all".to_string()));
+    }
+
+    #[test]
+    fn each_prefix_of_a_key_is_found_among_others() {
+        let word = |number: u32| format!("{number:b}").as_bytes()[1..].to_vec();
+        for step in 1..7 {
+            let all: BTreeMap<Vec<u8>, ()> = (1..32).step_by(step).map(|number| (word(number), ())).collect();
+            for key in (1..64).map(word) {
+                let expected = all.keys().rev().filter(|prefix| key.starts_with(prefix));
+                assert!(prefixes_of(&key, &all).map(|(prefix, ())| prefix).eq(expected), "{key:?}");
+            }
+        }
     }
 
     #[test]
