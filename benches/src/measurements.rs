@@ -12,6 +12,7 @@ mod cost {
     pub mod command_cost;
     pub mod compare;
     pub mod core_ports;
+    pub mod growth;
     pub mod publish;
     pub mod scaling;
     pub mod types;
@@ -52,6 +53,7 @@ pub enum Measurement {
     Types(cost::types::Options),
     CommandCost(cost::command_cost::Options),
     CorePorts(cost::core_ports::Options),
+    Growth(cost::growth::Options),
     Publish(cost::publish::Options),
     Latency(latency::fixed_rates::Options),
     Stalls(latency::stalls::Options),
@@ -82,6 +84,7 @@ impl Measurement {
             Measurement::Types(options) => cost::types::run(options),
             Measurement::CommandCost(options) => cost::command_cost::run(options),
             Measurement::CorePorts(options) => cost::core_ports::run(options),
+            Measurement::Growth(options) => cost::growth::run(options),
             Measurement::Publish(options) => cost::publish::run(options),
             Measurement::Latency(options) => latency::fixed_rates::run(options),
             Measurement::Stalls(options) => latency::stalls::run(options),
