@@ -43,7 +43,7 @@ pub use admin::cluster::only_shows_cluster;
 pub use admin::slot_export::begin_export;
 pub use admin::{debug, monitor};
 pub use application::scripting;
-pub use catalog::info::{needs_hub, needs_no_counters, report, whole_report};
+pub use catalog::info::{needs_hub, needs_no_counters, report, shows_clients, whole_report};
 pub use catalog::{acl_catalog, problems, TABLE};
 pub use data::migrate;
 pub use error::{reason, CommandError};

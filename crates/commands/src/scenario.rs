@@ -70,6 +70,10 @@ impl Clients for Rows {
         self.rows.iter().for_each(f);
     }
 
+    fn one(&self, id: u64) -> Option<ClientRow> {
+        self.rows.iter().find(|row| row.session.id == id).cloned()
+    }
+
     fn kill(&mut self, id: u64, caller: bool) {
         self.rows.retain(|row| row.session.id != id || caller);
     }
@@ -218,6 +222,7 @@ impl MiniNode {
                         effects: &mut Effects::default(),
                         session: &self.session,
                         may_use_slot: &|slot| core_of(slot) == at,
+                        has_locked_slots: false,
                         owns_slot: &|slot| core_of(slot) == at,
                         next_core: Slot::all().find(|slot| core_of(*slot) == at + 1),
                         access: Access::default(),

@@ -234,6 +234,7 @@ impl TestNode {
             effects: &mut self.effects,
             session: &self.session,
             may_use_slot: &self.may_use_slot,
+            has_locked_slots: !slot::Slot::all().all(self.may_use_slot),
             owns_slot: &|_| true,
             next_core: None,
             access: Access::default(),

@@ -42,6 +42,7 @@ impl Engine {
             owns_slot: &|_| true,
             next_core: None,
             may_use_slot: &|_| true,
+            has_locked_slots: false,
             logs: true,
             access,
             random: &mut || random.bits(),

@@ -13,9 +13,9 @@
 //! 3. Records above [`MAX_SLAB`] lie in pages of the general allocator. When it wastes much, a round moves them, too
 //!    ([`Defragmenter::gather`]).
 
+use crate::database::Database;
 use crate::keyspace::Moves;
 use crate::memory::{Memory, MAX_SLAB};
-use crate::table::Table;
 use crate::value::Progress;
 use datatypes::gather::IsSparse;
 use slot::{Slot, SLOT_COUNT};
@@ -108,7 +108,7 @@ enum NextStep {
 }
 
 /// The tables of all databases; `None` for a database that never had a key.
-type Tables<'a, 'b> = &'a mut [Option<&'b mut [Table]>];
+type Tables<'a> = &'a mut [Option<Box<Database>>];
 
 impl Defragmenter {
     /// Returns whether a round has begun and not ended.
@@ -134,7 +134,7 @@ impl Defragmenter {
     pub fn step(
         &mut self,
         memory: &mut Memory,
-        tables: Tables<'_, '_>,
+        tables: Tables<'_>,
         budget: usize,
         home: impl Fn(Slot) -> bool,
     ) -> Progress {
@@ -148,7 +148,7 @@ impl Defragmenter {
     fn go_on(
         &mut self,
         memory: &mut Memory,
-        tables: Tables<'_, '_>,
+        tables: Tables<'_>,
         budget: usize,
         home: impl Fn(Slot) -> bool,
         progress: &mut Progress,
@@ -284,7 +284,7 @@ impl Defragmenter {
     fn move_blocks(
         &mut self,
         memory: &mut Memory,
-        tables: Tables<'_, '_>,
+        tables: Tables<'_>,
         (mut db, mut slot, mut at): (usize, usize, u64),
         budget: usize,
         home: impl Fn(Slot) -> bool,
@@ -299,9 +299,8 @@ impl Defragmenter {
                 (db, slot, at) = (db + 1, 0, 0);
                 continue;
             };
-            let table = &mut database[slot];
             let number = Slot::new(slot as u16).expect("the walk stays below the number of slots");
-            if table.keys > 0 && home(number) {
+            if let Some(table) = database.slots.get_mut(slot).filter(|table| table.keys > 0 && home(number)) {
                 let before = self.moves.moved;
                 let (next, looked_at) = table.relocate(memory, at, &mut self.moves);
                 progress.steps += looked_at;

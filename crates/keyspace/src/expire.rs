@@ -1,7 +1,7 @@
 //! Active expiry: a walk over the slots removes keys that have expired and that no command has met.
 //!
 //! Each table knows a time before which none of its keys expires, nor a field of a hash in it. The walk skips tables
-//! whose time has not come. While it goes through a table it learns that table's next time:
+//! whose time has not come, and whole groups of them. While it goes through a table it learns that table's next time:
 //!
 //!     next_expiry: old --walk begins--> never --insertions lower it--> ... --walk ends--> the earliest seen
 //!
@@ -14,6 +14,7 @@
 //!    expired fields are left, the walk stays at that hash prefix and goes on with them the next time.
 //! 5. The same holds for the messages that a stream remembers of its producers. Nobody is told when they are removed.
 
+use crate::database::GROUP;
 use crate::edit::Stored;
 use crate::keyspace::Keyspace;
 use crate::notes::Noted;
@@ -85,7 +86,11 @@ impl Keyspace {
     /// Has the walk visit the tables again that it has begun, because they may be in other databases now (rule 2).
     pub(crate) fn revisit_begun_tables(&mut self) {
         for &(_, slot) in self.expiry_walk.begun.keys() {
-            self.databases.iter_mut().flatten().for_each(|db| db.slots[usize::from(slot)].next_expiry = 0);
+            let slot = Slot::new(slot).expect("the walk stays below the number of slots");
+            let databases = self.databases.iter_mut().flatten();
+            databases
+                .filter(|db| db.slots[slot.index()].volatile > 0)
+                .for_each(|db| db.expect_expiry(slot, 0));
         }
     }
 }
@@ -116,7 +121,12 @@ impl ExpiryWalk {
                 continue;
             }
             let slot = Slot::new(self.slot).expect("the walk stays below the number of slots");
-            if home(slot) && self.is_due(keys, slot, now_ms) {
+            if slot.index() % GROUP == 0 && !self.may_be_due(keys, slot.index() / GROUP, now_ms) {
+                visited += GROUP;
+                self.advance(GROUP as u16, databases);
+                continue;
+            }
+            if self.is_due(keys, slot, now_ms) && home(slot) {
                 if progress.steps >= budget {
                     return progress;
                 }
@@ -124,16 +134,26 @@ impl ExpiryWalk {
                     return progress;
                 }
             }
+            if slot.index() % GROUP == GROUP - 1 {
+                keys.database(self.db).review_expiry(slot.index() / GROUP);
+            }
             visited += 1;
-            self.next_slot(databases);
+            self.advance(1, databases);
         }
         progress.done = true;
         progress
     }
 
-    fn is_due(&self, keys: &mut Keyspace, slot: Slot, now_ms: u64) -> bool {
+    /// Returns whether a group of the walk's database may have a table that is due.
+    fn may_be_due(&self, keys: &Keyspace, group: usize, now_ms: u64) -> bool {
+        let [first, end] = [group, group + 1].map(|group| (self.db, (group * GROUP) as u16));
+        keys.databases[usize::from(self.db)].as_ref().is_some_and(|db| db.may_be_due(group, now_ms))
+            || !self.begun.is_empty() && self.begun.range(first..end).next().is_some()
+    }
+
+    fn is_due(&self, keys: &Keyspace, slot: Slot, now_ms: u64) -> bool {
         let is_begun = || self.begun.contains_key(&(self.db, self.slot));
-        keys.table_mut(self.db, slot)
+        keys.table(self.db, slot)
             .is_some_and(|table| table.volatile > 0 && (table.next_expiry < now_ms || is_begun()))
     }
 
@@ -160,7 +180,7 @@ impl ExpiryWalk {
             match record.due() {
                 Some(expiry) if expiry < now_ms => due.push((hash, record)),
                 Some(expiry) => earliest = earliest.min(expiry),
-                None => {}
+                None => progress.lasting += 1,
             }
         });
         let mut left_over = false;
@@ -202,14 +222,12 @@ impl ExpiryWalk {
             self.begun.insert((self.db, self.slot), Begun { prefix, earliest });
             return false;
         }
-        if let Some(table) = keys.table_mut(self.db, slot) {
-            table.next_expiry = table.next_expiry.min(earliest);
-        }
+        keys.database(self.db).expect_expiry(slot, earliest);
         true
     }
 
-    fn next_slot(&mut self, databases: u16) {
-        self.slot += 1;
+    fn advance(&mut self, slots: u16, databases: u16) {
+        self.slot += slots;
         if self.slot == SLOTS {
             self.next_database(databases);
         }

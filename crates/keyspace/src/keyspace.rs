@@ -1,7 +1,7 @@
 //! One core's share of the keys.
 //!
 //! ```text
-//!     database -> slot -> Table (24 bytes) -> segments -> records
+//!     database -> group of slots -> Table (24 bytes) -> segments -> records
 //! ```
 //!
 //! 1. What is dropped at once (by FLUSHALL, with a slot, or as a huge value) is put aside as garbage (`garbage.rs`),
@@ -11,6 +11,7 @@
 
 use crate::biggest::Biggest;
 use crate::cursor::Cursor;
+use crate::database::{Database, GROUP};
 use crate::defragment::Defragmenter;
 use crate::entry::Entry;
 use crate::evict::Sample;
@@ -30,7 +31,7 @@ use datatypes::gather::IsSparse;
 use datatypes::hash::HashRef;
 use datatypes::set::SetRef;
 use datatypes::sorted_set::SortedSetRef;
-use slot::{Slot, SLOT_COUNT};
+use slot::Slot;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -133,43 +134,6 @@ pub struct ExpiredKey {
     pub key: Vec<u8>,
 }
 
-/// The tables of one database.
-pub(crate) struct Database {
-    pub slots: Box<[Table]>,
-    /// How many keys each group of [`GROUP`] slots has, so that the slot of the nth key is found quickly.
-    pub groups: [usize; SLOT_COUNT / GROUP],
-    /// The same for the keys that will expire, whole or in part.
-    pub volatile_groups: [usize; SLOT_COUNT / GROUP],
-    pub keys: usize,
-    pub volatile: usize,
-}
-
-pub(crate) const GROUP: usize = 128;
-
-impl Database {
-    pub fn new() -> Database {
-        Database {
-            slots: vec![Table::EMPTY; SLOT_COUNT].into_boxed_slice(),
-            groups: [0; SLOT_COUNT / GROUP],
-            volatile_groups: [0; SLOT_COUNT / GROUP],
-            keys: 0,
-            volatile: 0,
-        }
-    }
-
-    /// Puts a table in the place of a slot's table, which it returns.
-    pub fn exchange(&mut self, slot: Slot, table: Table) -> Table {
-        let old = std::mem::replace(&mut self.slots[slot.index()], table);
-        self.keys = self.keys + table.keys as usize - old.keys as usize;
-        let group = &mut self.groups[slot.index() / GROUP];
-        *group = *group + table.keys as usize - old.keys as usize;
-        self.volatile = self.volatile + table.volatile as usize - old.volatile as usize;
-        let group = &mut self.volatile_groups[slot.index() / GROUP];
-        *group = *group + table.volatile as usize - old.volatile as usize;
-        old
-    }
-}
-
 /// One core's share of the keys of all databases.
 pub struct Keyspace {
     setup: Setup,
@@ -177,8 +141,7 @@ pub struct Keyspace {
     pub(crate) databases: Vec<Option<Box<Database>>>,
     pub(crate) garbage: Garbage,
     pub(crate) expiry_walk: ExpiryWalk,
-    /// How often databases were exchanged here.
-    pub(crate) exchanges: u64,
+    pub(crate) replacements: u64,
     pub(crate) eviction_sample: Sample,
     defragmenter: Defragmenter,
     pub(crate) stats: Stats,
@@ -208,7 +171,7 @@ impl Keyspace {
             databases: (0..setup.databases).map(|_| None).collect(),
             garbage: Garbage::default(),
             expiry_walk: ExpiryWalk::default(),
-            exchanges: 0,
+            replacements: 0,
             eviction_sample: Sample::default(),
             defragmenter: Defragmenter::default(),
             stats: Stats::default(),
@@ -334,7 +297,7 @@ impl Keyspace {
     }
 
     pub(crate) fn database(&mut self, db: u16) -> &mut Database {
-        self.databases[usize::from(db)].get_or_insert_with(|| Box::new(Database::new()))
+        self.databases[usize::from(db)].get_or_insert_with(Database::new)
     }
 
     /// Inserts a key that is not there.
@@ -348,7 +311,7 @@ impl Keyspace {
     fn link(&mut self, db: u16, at: Place, new: Unlinked) -> Record {
         let (seed, record) = (self.setup.hash_seed, new.record());
         let Keyspace { memory, databases, .. } = self;
-        let database = databases[usize::from(db)].get_or_insert_with(|| Box::new(Database::new()));
+        let database = databases[usize::from(db)].get_or_insert_with(Database::new);
         database.slots[at.slot.index()].insert(memory, &|key| hash(seed, key), at.hash, new);
         database.groups[at.slot.index() / GROUP] += 1;
         database.keys += 1;
@@ -385,11 +348,11 @@ impl Keyspace {
         }
     }
 
-    /// Sets a client's mark once this key changes.
-    pub fn watch_key(&mut self, db: u16, key: &Key<'_>, now_ms: u64, mark: &Mark) {
+    /// Sets a client's mark once this key changes. Returns `false` if the client watches the key already.
+    pub fn watch_key(&mut self, db: u16, key: &Key<'_>, now_ms: u64, mark: &Mark) -> bool {
         let entry = self.find(db, key.place, key.bytes);
         let is_stale = entry.and_then(|entry| entry.expiry()).is_some_and(|expiry| expiry < now_ms);
-        self.watch.add(db, key.place.slot, key.bytes, is_stale, mark);
+        self.watch.add(db, key.place.slot, key.bytes, is_stale, mark)
     }
 
     /// Keeps changes of a key from its watchers until [`Keyspace::settle_watchers`], because they may be undone.
@@ -460,11 +423,11 @@ impl Keyspace {
     /// Keeps count of the keys that will expire, whole or in part, and of the earliest time.
     fn note_expiry(&mut self, db: u16, slot: Slot, before: bool, after: Option<u64>) {
         let database = self.database(db);
-        let table = &mut database.slots[slot.index()];
         if let Some(at) = after {
-            table.next_expiry = if table.volatile == 0 { at } else { table.next_expiry.min(at) };
+            database.expect_expiry(slot, at);
         }
         if before != after.is_some() {
+            let table = &mut database.slots[slot.index()];
             let change = if after.is_some() { 1 } else { -1 };
             table.volatile = table.volatile.wrapping_add_signed(change);
             database.volatile = database.volatile.wrapping_add_signed(change as isize);
@@ -647,6 +610,11 @@ impl Keyspace {
         self.table(db, slot).map_or(0, |table| table.keys as usize)
     }
 
+    /// Returns the first slot with keys in a database whose number is at least `from`.
+    pub fn next_slot_with_keys(&self, db: u16, from: u16) -> Option<Slot> {
+        self.databases[usize::from(db)].as_ref()?.next_with_keys(from)
+    }
+
     /// Goes on with an iteration over the keys of `slots`: shows at least `budget` of them, if there are as many, and
     /// all keys of one hash prefix together. Returns the cursor at which to go on. At the end of `slots` this is the
     /// start of the slot after them, and [`Cursor::START`] after the last slot of all.
@@ -664,9 +632,13 @@ impl Keyspace {
         };
         let seed = self.setup.hash_seed;
         let (mut seen, mut prefix) = (0, cursor.prefix());
-        for number in first.get().max(slots.start)..slots.end {
-            let Some(slot) = Slot::new(number) else { break };
-            if number != first.get() {
+        let mut from = first.get().max(slots.start);
+        while from < slots.end {
+            let Some(slot) = database.next_with_keys(from).filter(|slot| slot.get() < slots.end) else {
+                break;
+            };
+            from = slot.get() + 1;
+            if slot != first {
                 prefix = 0;
             }
             if seen >= budget {
@@ -695,7 +667,7 @@ impl Keyspace {
             }
             None => true,
         })?;
-        for table in &database.slots[group * GROUP..(group + 1) * GROUP] {
+        for table in database.slots.of_group(group) {
             match nth.checked_sub(table.keys as usize) {
                 Some(rest) => nth = rest,
                 None => return table.random(random).map(|record| self.entry(record)),
@@ -729,6 +701,7 @@ impl Keyspace {
     pub(crate) fn take_slot(&mut self, slot: Slot) -> Vec<(u16, Table)> {
         self.keep_all_pinned(|_, of| of == slot);
         self.watch.lose(slot);
+        self.replacements += 1;
         let LentSlot { parts, pins, .. } = self.detach(slot);
         self.pins.join(pins);
         parts
@@ -738,21 +711,18 @@ impl Keyspace {
     pub fn flush_db(&mut self, db: u16) {
         self.keep_all_pinned(|of, _| of == db);
         self.tell_watchers(db, None, 0);
-        // The database itself stays: with a new one, the next command would pay for the page faults of its tables.
+        self.replacements += 1;
         let Some(database) = &mut self.databases[usize::from(db)] else { return };
-        for (slot, table) in Slot::all().zip(&mut database.slots) {
-            if database.keys == 0 {
-                break;
-            }
-            if table.keys > 0 {
-                database.keys -= table.keys as usize;
-                let table = std::mem::replace(table, Table::EMPTY);
-                self.garbage.discard_table(self.memory.id(), db, slot, table);
-            }
+        let mut from = 0;
+        while let Some(slot) = database.next_with_keys(from) {
+            self.garbage.discard_table(self.memory.id(), db, slot, database.exchange(slot, Table::EMPTY));
+            from = slot.get() + 1;
         }
-        database.groups.fill(0);
-        database.volatile_groups.fill(0);
-        database.volatile = 0;
+    }
+
+    /// Counts how often a database or a slot has got other keys at once, or none. [`Keyspace::take_touched`] does not list those.
+    pub fn replacements(&self) -> u64 {
+        self.replacements
     }
 
     /// Empties all databases.
@@ -786,7 +756,7 @@ impl Keyspace {
         self.tell_watchers(a, Some(b), now_ms);
         self.tell_watchers(b, Some(a), now_ms);
         self.revisit_begun_tables();
-        self.exchanges += 1;
+        self.replacements += 1;
         self.databases.swap(usize::from(a), usize::from(b));
         self.biggest.swap(a, b);
         self.pins.swap(a, b);
@@ -810,7 +780,7 @@ impl Keyspace {
 
     pub(crate) fn table_mut(&mut self, db: u16, slot: Slot) -> Option<&mut Table> {
         let database = self.databases.get_mut(usize::from(db))?.as_mut()?;
-        Some(&mut database.slots[slot.index()])
+        database.slots.get_mut(slot.index())
     }
 
     /// Moves records and tables out of sparse pages and out of pages of other cores, in at most about `budget` steps (a
@@ -818,8 +788,7 @@ impl Keyspace {
     /// touched.
     pub fn defragment(&mut self, budget: usize, home: impl Fn(Slot) -> bool) -> Progress {
         let Keyspace { memory, databases, defragmenter, .. } = self;
-        let tables = databases.iter_mut().map(|db| db.as_mut().map(|db| &mut *db.slots));
-        defragmenter.step(memory, &mut tables.collect::<Vec<_>>(), budget, home)
+        defragmenter.step(memory, databases, budget, home)
     }
 
     /// Lets [`Keyspace::defragment`] give all free pages back to the system, also if they are few (MEMORY PURGE).

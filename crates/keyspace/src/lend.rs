@@ -9,13 +9,14 @@
 //! waits for keys, or watches them, goes with them. A keyspace panics if it is given keys of another node.
 
 use crate::biggest::Listed;
-use crate::keyspace::{Database, Keyspace, GROUP};
+use crate::database::{Database, GROUP};
+use crate::keyspace::Keyspace;
 use crate::memory::MemoryId;
 use crate::pin;
 use crate::table::Table;
-use crate::watch::Interest;
+use crate::watch::{Interest, Watch};
 use canary::{is_planted, Bug};
-use slot::{Slot, SLOT_COUNT};
+use slot::{Slot, SlotSet};
 
 /// The keys of one slot in all databases, on their way to another core. They must arrive at one: a `LentSlot` that is
 /// dropped leaks its memory.
@@ -43,11 +44,12 @@ pub struct LentKeys {
     /// The core whose keys they are.
     home: u8,
     databases: Vec<Option<Box<Database>>>,
-    interests: Vec<(Slot, Interest)>,
+    /// Who waits for the keys or watches them, if anybody does.
+    watch: Option<Box<Watch>>,
     big: Vec<Listed>,
-    /// How often the borrower had exchanged databases when the keys came, and whether it has done so since.
-    exchanges: u64,
-    are_exchanged: bool,
+    /// The borrower's [`Keyspace::replacements`] when the keys came, and whether there have been more since.
+    replacements: u64,
+    are_replaced: bool,
 }
 
 impl LentKeys {
@@ -95,15 +97,14 @@ impl Keyspace {
         if is_planted(Bug::LoanRestartsExpiry) {
             self.expiry_walk.begin_anew();
         }
-        let slots = self.watch.interesting().into_iter();
         LentKeys {
             node: self.memory.id(),
             home: self.setup().core,
-            interests: slots.map(|slot| (slot, self.watch.leave(slot))).collect(),
+            watch: self.watch.split_off(SlotSet::full),
             databases: self.databases.iter_mut().map(Option::take).collect(),
             big: self.biggest.leave(|_| true),
-            exchanges: 0,
-            are_exchanged: false,
+            replacements: 0,
+            are_replaced: false,
         }
     }
 
@@ -111,11 +112,9 @@ impl Keyspace {
     /// be given to that function.
     pub fn borrow_all(&mut self, mut lent: LentKeys) -> LentKeys {
         self.memory.accept(lent.node);
-        for (slot, interest) in lent.interests.drain(..) {
-            self.watch.join(slot, interest);
-        }
+        self.watch.merge(lent.watch.take());
         self.biggest.join(std::mem::take(&mut lent.big));
-        lent.exchanges = self.exchanges;
+        lent.replacements = self.replacements;
         self.exchange_rows(&mut lent);
         lent
     }
@@ -125,10 +124,9 @@ impl Keyspace {
         self.memory.accept(lent.node);
         let (home, cores) = (lent.home, self.setup().cores);
         let is_theirs = |slot: Slot| slot::home_of(slot, cores) == home;
-        let slots = self.watch.interesting().into_iter().filter(|slot| is_theirs(*slot));
-        lent.interests = slots.map(|slot| (slot, self.watch.leave(slot))).collect();
+        lent.watch = self.watch.split_off(|| SlotSet::of_home(home, cores));
         lent.big = self.biggest.leave(is_theirs);
-        lent.are_exchanged = lent.exchanges != self.exchanges;
+        lent.are_replaced = lent.replacements != self.replacements;
         self.exchange_rows(&mut lent);
         lent
     }
@@ -138,13 +136,12 @@ impl Keyspace {
         self.memory.accept(lent.node);
         debug_assert!(lent.home == self.setup().core, "they belong to core {}", lent.home);
         self.databases = lent.databases;
-        if lent.are_exchanged {
+        if lent.are_replaced {
+            self.replacements += 1;
             self.revisit_begun_tables();
         }
         self.biggest.join(lent.big);
-        for (slot, interest) in lent.interests {
-            self.watch.join(slot, interest);
-        }
+        self.watch.merge(lent.watch);
     }
 
     /// Exchanges the tables of all groups of slots that are at home on the core of `lent`.
@@ -155,30 +152,11 @@ impl Keyspace {
             if !has_keys(mine) && !has_keys(theirs) {
                 continue;
             }
-            let mine = mine.get_or_insert_with(|| Box::new(Database::new()));
-            let theirs = theirs.get_or_insert_with(|| Box::new(Database::new()));
-            for group in 0..SLOT_COUNT / GROUP {
-                let first = Slot::new((group * GROUP) as u16).expect("below the number of slots");
-                // All slots of a group have the same home.
-                if slot::home_of(first, cores) == lent.home
-                    && (mine.groups[group], theirs.groups[group]) != (0, 0)
-                {
-                    exchange_group(mine, theirs, group);
-                }
+            let (mine, theirs) =
+                (mine.get_or_insert_with(Database::new), theirs.get_or_insert_with(Database::new));
+            for first in slot::rows_of(lent.home, cores) {
+                mine.exchange_group(theirs, first.index() / GROUP);
             }
         }
     }
-}
-
-fn exchange_group(a: &mut Database, b: &mut Database, group: usize) {
-    let range = group * GROUP..(group + 1) * GROUP;
-    let keys = (a.groups[group], b.groups[group]);
-    let volatile = (a.volatile_groups[group], b.volatile_groups[group]);
-    a.slots[range.clone()].swap_with_slice(&mut b.slots[range]);
-    std::mem::swap(&mut a.groups[group], &mut b.groups[group]);
-    std::mem::swap(&mut a.volatile_groups[group], &mut b.volatile_groups[group]);
-    a.keys = a.keys + keys.1 - keys.0;
-    b.keys = b.keys + keys.0 - keys.1;
-    a.volatile = a.volatile + volatile.1 - volatile.0;
-    b.volatile = b.volatile + volatile.0 - volatile.1;
 }

@@ -7,6 +7,7 @@ mod biggest;
 mod bulk;
 mod chunk;
 mod cursor;
+mod database;
 mod defragment;
 mod dropped;
 mod edit;

@@ -284,6 +284,8 @@ pub enum Replaced {
 pub struct Progress {
     /// Steps that were used.
     pub steps: usize,
+    /// How many of these steps of active expiry have met a key of which nothing expires.
+    pub lasting: usize,
     /// Keys removed or records moved.
     pub changed: usize,
     /// Whether there is nothing more to do for the moment. Otherwise the caller should call again.

@@ -9,12 +9,13 @@
 //! change.
 //!
 //! 1. A client that watches no longer drops its [`Mark`]. Nobody tells the keyspace: watchers without a client are looked
-//!    for whenever there are twice as many watchers as after the last look.
+//!    for whenever there are twice as many watchers as after the last look, and whenever their key changes or is watched.
+//! 2. A watcher whose mark is set has done its work, and is removed in the same way.
 
 use slot::{Slot, SlotSet};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 /// A key that was made, changed or removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,22 +42,50 @@ impl Mark {
     pub fn set(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
-
-    fn has_client(&self) -> bool {
-        Arc::strong_count(&self.0) > 1
-    }
 }
 
 /// A client that watches a key.
 #[derive(Clone, Debug)]
 pub(crate) struct Watcher {
     db: u16,
-    key: Box<[u8]>,
     /// The key had expired when it was watched, but is still stored. Its removal changes nothing.
     is_stale: bool,
-    mark: Mark,
+    mark: Weak<AtomicBool>,
     /// Set while changes of the key may be undone.
     deferred: Option<Deferred>,
+}
+
+impl Watcher {
+    fn set_mark(&self) {
+        self.mark.upgrade().map(Mark).iter().for_each(Mark::set);
+    }
+
+    fn is_of(&self, db: u16, mark: &Mark) -> bool {
+        self.db == db && self.mark.as_ptr() == Arc::as_ptr(&mark.0)
+    }
+
+    /// Whether a client still has to hear of a change (rules 1 and 2).
+    fn is_needed(&self) -> bool {
+        self.mark.upgrade().is_some_and(|mark| !Mark(mark).is_set())
+    }
+}
+
+/// The watchers of one slot.
+#[derive(Debug, Default)]
+struct Watchers {
+    by_key: HashMap<Box<[u8]>, Vec<Watcher>>,
+    count: usize,
+}
+
+impl Watchers {
+    fn append(&mut self, other: Watchers) {
+        if self.count == 0 {
+            *self = other;
+            return;
+        }
+        self.count += other.count;
+        other.by_key.into_iter().for_each(|(key, more)| self.by_key.entry(key).or_default().extend(more));
+    }
 }
 
 /// What a watcher keeps while changes of its key may be undone.
@@ -80,12 +109,12 @@ pub(crate) struct Watch {
     count: usize,
     waited: SlotSet,
     touched: Vec<Touched>,
-    watchers: HashMap<Slot, Vec<Watcher>>,
+    watchers: HashMap<Slot, Watchers>,
     /// How many watchers there are, and with how many of them the next look for old ones is due.
     watching: usize,
     look_at: usize,
-    /// The slots that have watchers whose marks are deferred.
-    deferred: Vec<Slot>,
+    /// The keys that have watchers whose marks are deferred.
+    deferred: Vec<(Slot, Box<[u8]>)>,
 }
 
 /// What [`Watch::leave`] returns: the interest in one slot.
@@ -93,12 +122,12 @@ pub(crate) struct Watch {
 pub(crate) struct Interest {
     is_waited: bool,
     touched: Vec<Touched>,
-    watchers: Vec<Watcher>,
+    watchers: Option<Watchers>,
 }
 
 impl Interest {
     pub fn is_none(&self) -> bool {
-        !self.is_waited && self.touched.is_empty() && self.watchers.is_empty()
+        !self.is_waited && self.touched.is_empty() && self.watchers.is_none()
     }
 }
 
@@ -131,16 +160,21 @@ impl Watch {
     /// A key of a slot that [`Watch::is_on`] was made, changed or removed.
     #[cold]
     pub fn note(&mut self, db: u16, slot: Slot, key: &[u8], is_removed: bool) {
-        if let Some(watchers) = self.watchers.get_mut(&slot) {
-            for watcher in watchers.iter_mut().filter(|watcher| watcher.db == db && *watcher.key == *key) {
+        if let Some(watchers) = self.of_key(slot, key) {
+            for watcher in watchers.iter_mut().filter(|watcher| watcher.db == db) {
                 match (std::mem::take(&mut watcher.is_stale) && is_removed, &mut watcher.deferred) {
                     (true, _) => {}
                     (false, Some(deferred)) => deferred.has_changed = true,
-                    (false, None) => watcher.mark.set(),
+                    (false, None) => watcher.set_mark(),
                 }
             }
+            self.forget_old_of(slot, key);
         }
         self.note_for_waiters(db, slot, key);
+    }
+
+    fn of_key(&mut self, slot: Slot, key: &[u8]) -> Option<&mut Vec<Watcher>> {
+        self.watchers.get_mut(&slot)?.by_key.get_mut(key)
     }
 
     /// Lists a key as touched if a client waits for a key of its slot. Its watchers are not told.
@@ -153,60 +187,87 @@ impl Watch {
 
     /// Sets no mark for changes of this key before [`Watch::settle`]. The slot has to stay here until then.
     pub fn defer(&mut self, db: u16, slot: Slot, key: &[u8]) {
-        let of_slot = self.watchers.get_mut(&slot).into_iter().flatten();
-        for watcher in of_slot.filter(|watcher| watcher.db == db && *watcher.key == *key) {
+        let Some(watchers) = self.of_key(slot, key) else { return };
+        for watcher in watchers.iter_mut().filter(|watcher| watcher.db == db) {
             watcher.deferred.get_or_insert(Deferred { was_stale: watcher.is_stale, has_changed: false });
-            if self.deferred.last() != Some(&slot) {
-                self.deferred.push(slot);
-            }
         }
+        self.deferred.push((slot, key.into()));
     }
 
     /// Sets the deferred marks, unless the changes `are_undone`.
     pub fn settle(&mut self, are_undone: bool) {
-        for slot in self.deferred.drain(..) {
-            for watcher in self.watchers.get_mut(&slot).into_iter().flatten() {
+        while let Some((slot, key)) = self.deferred.pop() {
+            for watcher in self.of_key(slot, &key).into_iter().flatten() {
                 match watcher.deferred.take() {
                     Some(Deferred { was_stale, .. }) if are_undone => watcher.is_stale = was_stale,
-                    Some(Deferred { has_changed: true, .. }) => watcher.mark.set(),
+                    Some(Deferred { has_changed: true, .. }) => watcher.set_mark(),
                     _ => {}
                 }
             }
         }
     }
 
-    /// Adds a watcher of a key. `is_stale`: the key is stored, but has expired.
-    pub fn add(&mut self, db: u16, slot: Slot, key: &[u8], is_stale: bool, mark: &Mark) {
+    /// Adds a watcher of a key, and returns whether it is a new one. `is_stale`: the key is stored, but has expired.
+    pub fn add(&mut self, db: u16, slot: Slot, key: &[u8], is_stale: bool, mark: &Mark) -> bool {
         if self.watching >= self.look_at {
             self.forget_old();
         }
-        let watcher = Watcher { db, key: key.into(), is_stale, mark: mark.clone(), deferred: None };
-        self.watchers.entry(slot).or_default().push(watcher);
+        self.forget_old_of(slot, key);
+        let of_slot = self.watchers.entry(slot).or_default();
+        let watchers = of_slot.by_key.entry(key.into()).or_default();
+        if watchers.iter().any(|watcher| watcher.is_of(db, mark)) {
+            return false;
+        }
+        watchers.push(Watcher { db, is_stale, mark: Arc::downgrade(&mark.0), deferred: None });
+        of_slot.count += 1;
         self.watching += 1;
         self.note_slot(slot);
+        true
     }
 
     /// Whether a client's key had expired already when the client began to watch it.
     pub fn is_stale(&self, db: u16, slot: Slot, key: &[u8], mark: &Mark) -> bool {
-        let is_it = |watcher: &&Watcher| {
-            Arc::ptr_eq(&watcher.mark.0, &mark.0) && watcher.db == db && *watcher.key == *key
-        };
-        self.watchers.get(&slot).into_iter().flatten().find(is_it).is_some_and(|watcher| watcher.is_stale)
+        let watchers = self.watchers.get(&slot).and_then(|of_slot| of_slot.by_key.get(key));
+        watchers.into_iter().flatten().any(|watcher| watcher.is_of(db, mark) && watcher.is_stale)
     }
 
-    /// Forgets watchers whose client has stopped watching.
+    /// Forgets the watchers that are not needed.
     fn forget_old(&mut self) {
-        self.watchers.values_mut().for_each(|of_slot| of_slot.retain(|watcher| watcher.mark.has_client()));
+        for of_slot in self.watchers.values_mut() {
+            of_slot.by_key.retain(|_, watchers| {
+                watchers.retain(Watcher::is_needed);
+                !watchers.is_empty()
+            });
+            of_slot.by_key.shrink_to(2 * of_slot.by_key.len());
+            of_slot.count = of_slot.by_key.values().map(Vec::len).sum();
+        }
         let empty: Vec<Slot> =
-            self.watchers.extract_if(|_, of_slot| of_slot.is_empty()).map(|(slot, _)| slot).collect();
+            self.watchers.extract_if(|_, of_slot| of_slot.count == 0).map(|(slot, _)| slot).collect();
         empty.into_iter().for_each(|slot| self.note_slot(slot));
-        self.watching = self.watchers.values().map(Vec::len).sum();
+        self.watching = self.watchers.values().map(|of_slot| of_slot.count).sum();
         self.look_at = FEW.max(2 * self.watching);
+    }
+
+    /// Does the same for one key.
+    fn forget_old_of(&mut self, slot: Slot, key: &[u8]) {
+        let Some(of_slot) = self.watchers.get_mut(&slot) else { return };
+        let Some(watchers) = of_slot.by_key.get_mut(key) else { return };
+        let gone = watchers.extract_if(.., |watcher| !watcher.is_needed()).count();
+        if watchers.is_empty() {
+            of_slot.by_key.remove(key);
+        }
+        of_slot.count -= gone;
+        self.watching -= gone;
+        if of_slot.count == 0 {
+            self.watchers.remove(&slot);
+            self.note_slot(slot);
+        }
     }
 
     /// All keys of a slot are gone, and nobody here will hear of them again.
     pub fn lose(&mut self, slot: Slot) {
-        self.watchers.get(&slot).into_iter().flatten().for_each(|watcher| watcher.mark.set());
+        let of_slot = self.watchers.get(&slot).into_iter().flat_map(|of_slot| of_slot.by_key.values());
+        of_slot.flatten().for_each(Watcher::set_mark);
     }
 
     /// A database gets other contents. `before` and `after` tell of a key whether it is stored there, and whether it has
@@ -218,12 +279,14 @@ impl Watch {
         after: impl Fn(Slot, &[u8]) -> Option<bool>,
     ) {
         for (slot, of_slot) in &mut self.watchers {
-            for watcher in of_slot.iter_mut().filter(|watcher| watcher.db == db) {
-                let was_there = before(*slot, &watcher.key).is_some() && !watcher.is_stale;
-                let new = after(*slot, &watcher.key);
-                watcher.is_stale = new == Some(true);
-                if was_there || new == Some(false) {
-                    watcher.mark.set();
+            for (key, watchers) in &mut of_slot.by_key {
+                for watcher in watchers.iter_mut().filter(|watcher| watcher.db == db) {
+                    let was_there = before(*slot, key).is_some() && !watcher.is_stale;
+                    let new = after(*slot, key);
+                    watcher.is_stale = new == Some(true);
+                    if was_there || new == Some(false) {
+                        watcher.set_mark();
+                    }
                 }
             }
         }
@@ -248,13 +311,13 @@ impl Watch {
         if !self.is_on(slot) && self.touched.is_empty() {
             return Interest::default();
         }
-        debug_assert!(!self.deferred.contains(&slot), "a script keeps its slots");
+        debug_assert!(self.deferred.iter().all(|(of, _)| *of != slot), "a script keeps its slots");
         let interest = Interest {
             is_waited: self.waited.remove(slot),
             touched: self.touched.extract_if(.., |touched| touched.slot == slot).collect(),
-            watchers: self.watchers.remove(&slot).unwrap_or_default(),
+            watchers: self.watchers.remove(&slot),
         };
-        self.watching -= interest.watchers.len();
+        self.watching -= interest.watchers.as_ref().map_or(0, |watchers| watchers.count);
         self.note_slot(slot);
         interest
     }
@@ -268,24 +331,94 @@ impl Watch {
             self.waited.insert(slot);
         }
         self.touched.append(&mut interest.touched);
-        if !interest.watchers.is_empty() {
-            self.watching += interest.watchers.len();
-            self.watchers.entry(slot).or_default().append(&mut interest.watchers);
+        if let Some(watchers) = interest.watchers {
+            self.watching += watchers.count;
+            self.watchers.entry(slot).or_default().append(watchers);
         }
         self.note_slot(slot);
     }
 
-    /// The slots in which anybody is interested.
-    pub fn interesting(&self) -> Vec<Slot> {
-        match self.count == 0 && self.touched.is_empty() {
-            true => Vec::new(),
-            false => {
-                let touched = self.touched.iter().map(|touched| touched.slot);
-                let mut slots: Vec<Slot> = self.slots.iter().chain(touched).collect();
-                slots.sort_unstable();
-                slots.dedup();
-                slots
+    /// Does what [`Watch::leave`] does, for many slots at once. `slots` is not called if nobody is interested in any key.
+    pub fn split_off(&mut self, slots: impl FnOnce() -> SlotSet) -> Option<Box<Watch>> {
+        if self.count == 0 && self.touched.is_empty() {
+            return None;
+        }
+        debug_assert!(self.deferred.is_empty(), "a script keeps its slots");
+        let (slots, mut part) = (slots(), Box::<Watch>::default());
+        for (here, there) in [(&mut self.slots, &mut part.slots), (&mut self.waited, &mut part.waited)] {
+            there.clone_from(here);
+            there.intersect_with(&slots);
+            here.difference_with(&slots);
+        }
+        self.count = self.slots.len();
+        part.touched = self.take(|slot| slots.contains(slot));
+        part.watchers = self.watchers.extract_if(|slot, _| slots.contains(*slot)).collect();
+        part.watching = part.watchers.values().map(|of_slot| of_slot.count).sum();
+        self.watching -= part.watching;
+        Some(part)
+    }
+
+    /// Takes over what [`Watch::split_off`] returned.
+    pub fn merge(&mut self, part: Option<Box<Watch>>) {
+        let Some(mut part) = part else { return };
+        self.slots.union_with(&part.slots);
+        self.waited.union_with(&part.waited);
+        self.count = self.slots.len();
+        self.touched.append(&mut part.touched);
+        self.watching += part.watching;
+        part.watchers
+            .drain()
+            .for_each(|(slot, watchers)| self.watchers.entry(slot).or_default().append(watchers));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SLOT: Slot = Slot::MIN;
+
+    #[test]
+    fn the_watchers_of_clients_that_have_watched_several_keys_are_forgotten() {
+        let mut watch = Watch::default();
+        for client in 0..10_000 {
+            let mark = Mark::default();
+            for key in ["a", "b"] {
+                assert!(watch.add(0, SLOT, format!("{key}{client}").as_bytes(), false, &mark));
             }
         }
+        assert!(watch.watching <= FEW, "{}", watch.watching);
+    }
+
+    #[test]
+    fn a_key_has_one_watcher_for_each_client_and_database_until_it_changes() {
+        let (mut watch, marks) = (Watch::default(), [(); 2].map(|()| Mark::default()));
+        let added =
+            [(0, 0), (0, 0), (1, 0), (1, 1)].map(|(db, at)| watch.add(db, SLOT, b"k", false, &marks[at]));
+        assert_eq!(added, [true, false, true, true]);
+        watch.note(0, SLOT, b"k", false);
+        assert_eq!((marks.each_ref().map(Mark::is_set), watch.watching), ([true, false], 1));
+        watch.note(1, SLOT, b"k", false);
+        assert!(marks[1].is_set() && !watch.is_on(SLOT));
+    }
+
+    #[test]
+    fn the_interest_in_slots_that_are_split_off_goes_with_them() {
+        let (mut here, mut there, mark) = (Watch::default(), Watch::default(), Mark::default());
+        here.add(0, Slot::MAX, b"watched", false, &mark);
+        for slot in [Slot::MIN, Slot::MAX] {
+            here.set(slot, true);
+            here.note(0, slot, slot.to_string().as_bytes(), false);
+        }
+        there.merge(here.split_off(|| SlotSet::of_home(1, 2)));
+        for (watch, own, other) in [(&mut here, Slot::MIN, Slot::MAX), (&mut there, Slot::MAX, Slot::MIN)] {
+            assert!(watch.is_on(own) && !watch.is_on(other));
+            assert_eq!(
+                watch.take(|_| true),
+                [Touched { db: 0, slot: own, key: own.to_string().into_bytes() }]
+            );
+        }
+        there.note(0, Slot::MAX, b"watched", false);
+        assert!(mark.is_set());
     }
 }

@@ -16,7 +16,8 @@
 use crate::message::ConnId;
 use keyspace::ValueType;
 use slot::Slot;
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::sync::Arc;
 
 /// One client's wait, unique in the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -28,7 +29,7 @@ pub struct WaitId {
 }
 
 /// A client's place in the queue of a key.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Ticket {
     /// Whose.
     pub wait: WaitId,
@@ -38,6 +39,8 @@ pub struct Ticket {
     pub wants: ValueType,
     /// The client also wants to know when the key is deleted.
     pub on_deletion: bool,
+    /// See [`commands::Wait::group`].
+    pub group: Option<Arc<[u8]>>,
 }
 
 /// A key of a database.
@@ -63,7 +66,11 @@ struct Queue {
 pub struct Waiters {
     slots: HashMap<Slot, HashMap<WaitedKey, Queue>>,
     ready: VecDeque<(Slot, WaitedKey)>,
+    /// The keys of `ready`.
+    are_ready: HashSet<WaitedKey>,
     next_place: u64,
+    /// The keyspace's count of replacements, when all keys were last touched.
+    replacements: u64,
 }
 
 impl Waiters {
@@ -110,7 +117,7 @@ impl Waiters {
     /// Notes that a key was touched, if somebody waits for it.
     pub fn touch(&mut self, slot: Slot, key: WaitedKey) {
         let waited = self.slots.get(&slot).is_some_and(|keys| keys.contains_key(&key));
-        if waited && !self.ready.iter().any(|(_, ready)| *ready == key) {
+        if waited && self.are_ready.insert(key.clone()) {
             self.ready.push_back((slot, key));
         }
     }
@@ -118,7 +125,9 @@ impl Waiters {
     /// The key that was touched first and is not served yet, of those that `passes` allows.
     pub fn next_ready(&mut self, passes: impl Fn(Slot, &WaitedKey) -> bool) -> Option<(Slot, WaitedKey)> {
         let at = self.ready.iter().position(|(slot, key)| passes(*slot, key))?;
-        self.ready.remove(at)
+        let (slot, key) = self.ready.remove(at)?;
+        self.are_ready.remove(&key);
+        Some((slot, key))
     }
 
     /// Whether a key with waiters was touched.
@@ -130,7 +139,7 @@ impl Waiters {
     pub fn after(&self, slot: Slot, key: &WaitedKey, place: Option<u64>) -> Option<(u64, Ticket)> {
         let queue = self.slots.get(&slot)?.get(key)?;
         let from = place.map_or(0, |place| place + 1);
-        queue.tickets.range(from..).next().map(|(place, ticket)| (*place, *ticket))
+        queue.tickets.range(from..).next().map(|(place, ticket)| (*place, ticket.clone()))
     }
 
     /// Whether somebody wants to know when this key is gone.
@@ -149,8 +158,11 @@ impl Waiters {
         queues.fold((0, 0), |(all, some), queue| (all + 1, some + u64::from(queue.on_deletion > 0)))
     }
 
-    /// Notes that any key may have changed, as after FLUSHALL and SWAPDB: oldest waiters first.
-    pub fn touch_all(&mut self) {
+    /// Touches all keys, those of the oldest waiters first, if FLUSHALL, SWAPDB or the like have raised the keyspace's count.
+    pub fn follow_replacements(&mut self, replacements: u64) {
+        if std::mem::replace(&mut self.replacements, replacements) == replacements {
+            return;
+        }
         let mut all: Vec<(u64, Slot, WaitedKey)> = Vec::new();
         for (slot, keys) in &self.slots {
             let oldest = |queue: &Queue| queue.tickets.keys().next().copied().unwrap_or(0);
@@ -167,7 +179,7 @@ mod tests {
 
     fn ticket(conn: u64) -> Ticket {
         let wait = WaitId { conn: ConnId(conn), number: 1 };
-        Ticket { wait, origin: 0, wants: ValueType::List, on_deletion: false }
+        Ticket { wait, origin: 0, wants: ValueType::List, on_deletion: false, group: None }
     }
 
     fn key(name: &str) -> WaitedKey {

@@ -6,6 +6,7 @@ mod admission;
 mod awake;
 mod borrowing;
 mod busy_script;
+mod bystanders;
 mod clients;
 mod divide;
 mod field_expiries;

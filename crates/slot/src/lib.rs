@@ -126,12 +126,18 @@ pub fn slot_of(key: &[u8]) -> Slot {
 /// How many neighbouring slots have the same home core. The number is small enough that the cores of a cluster node,
 /// which has only a part of the slots, get about as many slots each. And it is large enough to keep the reply to
 /// CLUSTER SLOTS short when it lists cores.
-const SLOTS_IN_A_ROW: usize = 128;
+pub const SLOTS_IN_A_ROW: usize = 128;
 
 /// Returns the core that holds a slot when the slot is not lent to another. `cores` is the number of cores of the node.
 #[inline]
 pub fn home_of(slot: Slot, cores: u8) -> u8 {
     (slot.index() / SLOTS_IN_A_ROW % usize::from(cores)) as u8
+}
+
+/// Returns the first slot of each row of slots whose home is `core`. There is none if the node has no such core.
+pub fn rows_of(core: u8, cores: u8) -> impl Iterator<Item = Slot> {
+    let end = if core < cores { SLOT_COUNT / SLOTS_IN_A_ROW } else { 0 };
+    (usize::from(core)..end).step_by(usize::from(cores)).map(|row| Slot((row * SLOTS_IN_A_ROW) as u16))
 }
 
 /// The results of [`home_of`] for one number of cores. A look-up needs no division, and the table has two cache lines.
@@ -196,6 +202,14 @@ fn tag_after(key: &[u8], open: usize) -> &[u8] {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    #[test]
+    fn the_rows_of_a_core_have_the_slots_whose_home_it_is() {
+        for (core, cores) in [(0, 1), (1, 2), (2, 3), (3, 3), (63, 64)] {
+            let at_home: SlotSet = Slot::all().filter(|&slot| home_of(slot, cores) == core).collect();
+            assert_eq!(SlotSet::of_home(core, cores), at_home);
+        }
+    }
 
     #[test]
     fn known_keys_have_their_published_slots() {

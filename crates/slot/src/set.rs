@@ -3,7 +3,7 @@
 //! The `n`-th 64-bit word has the slots `64n..64n + 64`, the lowest slot in the lowest bit. Written in little endian,
 //! the words are the bus's bitmap (slot `s` is bit `s % 8` of byte `s / 8`).
 
-use crate::{Slot, SlotRange, SLOT_COUNT};
+use crate::{rows_of, Slot, SlotRange, SLOTS_IN_A_ROW, SLOT_COUNT};
 use std::fmt;
 
 const WORDS: usize = SLOT_COUNT / 64;
@@ -24,6 +24,15 @@ impl SlotSet {
     /// Returns the set of all slots.
     pub const fn full() -> SlotSet {
         SlotSet { words: [u64::MAX; WORDS] }
+    }
+
+    /// Returns the set of the slots whose home is `core`, in a node with this number of cores.
+    pub fn of_home(core: u8, cores: u8) -> SlotSet {
+        let mut set = SlotSet::new();
+        for first in rows_of(core, cores) {
+            set.words[first.index() / 64..][..SLOTS_IN_A_ROW / 64].fill(u64::MAX);
+        }
+        set
     }
 
     /// Adds a slot. Returns whether it is new.

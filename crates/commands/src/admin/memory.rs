@@ -37,6 +37,7 @@ pub const TABLE: &[Command] = &[Command::container(
     &[
         Command::running("memory|doctor", on_figures(doctor))
             .arity(2)
+            .with_trait(Trait::ShowsMemory)
             .with_trait(Trait::LooksAtAllKeys)
             .tips(TIPS),
         Command::running("memory|help", Run::Here(memory_help))
@@ -48,6 +49,7 @@ pub const TABLE: &[Command] = &[Command::container(
             .tips(&["request_policy:all_shards", "response_policy:all_succeeded"]),
         Command::running("memory|stats", on_figures(stats))
             .arity(2)
+            .with_trait(Trait::ShowsMemory)
             .with_trait(Trait::LooksAtAllKeys)
             .tips(TIPS),
         Command::new("memory|usage", usage)

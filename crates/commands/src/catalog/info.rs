@@ -116,6 +116,12 @@ pub fn needs_hub(row: &Command, args: Args<'_>) -> bool {
     }
 }
 
+/// Whether this command shows figures for which each core has to look at all its clients.
+pub fn shows_clients(row: &Command, args: Args<'_>) -> bool {
+    let shows_them = |wanted: Wanted| wanted.has("clients") || wanted.has("memory");
+    row.has(Trait::ShowsMemory) || row.name == "info" && shows_them(Wanted::parse(args))
+}
+
 /// Whether any core can answer this command alone. It is an INFO whose sections have no counters of cores.
 pub fn needs_no_counters(row: &Command, args: Args<'_>) -> bool {
     let is_plain = |name: &[u8]| {

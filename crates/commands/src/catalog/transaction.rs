@@ -144,10 +144,8 @@ fn watch(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let mut watched = cx.session.watched.take().unwrap_or_default();
     for at in 1..args.len() {
         let key = cx.key(args, at);
-        let is_it = |old: &WatchedKey| old.db == db && *old.key == *key.bytes;
         // A client that will hear of a change anyway needs to hear of no other.
-        if !watched.mark.is_set() && !watched.keys.iter().any(is_it) {
-            cx.keys.keyspace().watch_key(db, &key, cx.now.unix_ms(), &watched.mark);
+        if !watched.mark.is_set() && cx.keys.keyspace().watch_key(db, &key, cx.now.unix_ms(), &watched.mark) {
             watched.keys.push(WatchedKey { db, key: key.bytes.into(), place: key.place });
         }
     }

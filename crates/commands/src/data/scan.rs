@@ -1,7 +1,7 @@
 //! SCAN and KEYS: all keys of a database.
 //!
-//! SCAN's cursor is a `keyspace::Cursor`, which begins with a slot. A step visits the cores in order. Cores have
-//! ascending ranges of slots, and each core continues where the one before it stopped:
+//! SCAN's cursor is a `keyspace::Cursor`, which begins with a slot. A step visits the cores in order. Each core goes
+//! through its own slots in ascending order, and continues where the one before it stopped:
 //!
 //! ```text
 //!     cursor's slot -> COUNT keys seen?  the cursor stands behind them, the other cores do nothing
@@ -12,6 +12,7 @@
 //! 1. If the slot of the cursor is lent at the moment, the step finds nothing and returns the same cursor. At the
 //!    start of slot 0 the cursor would be 0, which ends the iteration, so [`START_AGAIN`] stands for it.
 //! 2. Expired keys are not shown, and are removed, as by any command that finds them.
+//! 3. If only the keys of one slot can match the pattern, no other slot is looked at.
 //!
 //! KEYS visits all cores while they are locked, so its reply shows one moment. CLUSTERSCAN is in `scan/cluster.rs`.
 
@@ -74,8 +75,10 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
     if !visit.wants_this_core() {
         return;
     }
+    // A cursor in another slot is from an iteration with another pattern, and goes on as that would (rule 3).
+    let only = filter.only_slot().filter(|&only| start == Cursor::START || start.slot() == Some(only));
     let step = gathered.scan.get_or_insert(ScanStep {
-        cursor: start,
+        cursor: only.map_or(start, |only| start.max(Cursor::at_slot(only.get()))),
         left: filter.count,
         over: false,
         ended: false,
@@ -88,17 +91,15 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
     // The cores come in order, and on each core its slots. A client at the port of one core sees only the keys of
     // that core.
     let one_core = visit.only_core().is_some();
-    let next_core = visit.next_core.filter(|_| !one_core);
-    let from = |slot: u16| {
-        let next = (slot..SLOTS).filter_map(Slot::new).find(|slot| owns_slot(*slot));
-        next.or(next_core).map_or(Cursor::START, |slot| Cursor::at_slot(slot.get()))
+    let from = |visit: &Visit, slot: u16| {
+        let next = only.is_none().then(|| next_slot(visit, slot).or(visit.next_core.filter(|_| !one_core)));
+        next.flatten().map_or(Cursor::START, |slot| Cursor::at_slot(slot.get()))
     };
     let mut found = Found::new();
     let routing = visit.facts.hiding().cloned();
-    let mut keys = visit.keys();
     let (mut over, mut ended) = (false, false);
     if one_core && cursor.slot().is_some_and(|slot| !owns_slot(slot)) {
-        cursor = from(cursor.slot().map_or(SLOTS, Slot::get));
+        cursor = from(visit, cursor.slot().map_or(SLOTS, Slot::get));
         ended = cursor == Cursor::START;
         over = ended;
     }
@@ -109,8 +110,8 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
         }
         let is_hidden = routing.as_ref().is_some_and(|routing| routing.hides(slot));
         let within =
-            if is_hidden { None } else { filter.scan_slot(&mut keys, cursor, &mut left, &mut found) };
-        cursor = within.unwrap_or_else(|| from(slot.get() + 1));
+            if is_hidden { None } else { filter.scan_slot(&mut visit.keys(), cursor, &mut left, &mut found) };
+        cursor = within.unwrap_or_else(|| from(visit, slot.get() + 1));
         ended = cursor == Cursor::START;
         over = ended || left == 0;
     }
@@ -119,6 +120,22 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
     ended |= cursor.slot().is_none();
     gathered.scan = Some(ScanStep { cursor, left, over, ended });
     found.add_to(gathered);
+}
+
+/// Returns the first slot of this core, from a number on, that has keys or may have lent them.
+fn next_slot(visit: &Visit, mut from: u16) -> Option<Slot> {
+    let db = visit.session.db;
+    loop {
+        let slot = if visit.has_locked_slots {
+            Slot::new(from)
+        } else {
+            visit.keyspace.next_slot_with_keys(db, from)
+        }?;
+        if (visit.owns_slot)(slot) && (visit.keyspace.slot_len(db, slot) > 0 || !(visit.may_use_slot)(slot)) {
+            return Some(slot);
+        }
+        from = slot.get() + 1;
+    }
 }
 
 fn scan_reply(_: &mut Exec, args: Args, gathered: Gathered, reply: &mut Reply) -> Outcome {
@@ -212,6 +229,14 @@ impl<'a> Filter<'a> {
         Ok(())
     }
 
+    /// Returns the slot of all keys that match, if the pattern has no wildcard, or a hash tag in front of the first.
+    fn only_slot(&self) -> Option<Slot> {
+        let pattern = self.pattern?;
+        let fixed = pattern.split(|byte| b"*?[\\".contains(byte)).next()?;
+        (fixed.len() == pattern.len() || slot::hashed_part(fixed).len() < fixed.len())
+            .then(|| slot::slot_of(fixed))
+    }
+
     /// Goes on in the slot of the cursor until about `left` keys are seen, and takes these off `left`. Returns where the
     /// iteration continues, or `None` at the end of the slot.
     fn scan_slot(
@@ -282,7 +307,8 @@ fn keys_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
         visit.access.expired = keyspace::Expired::Hide;
     }
     let is_hidden = |key: &[u8]| hiding.as_ref().is_some_and(|routing| routing.hides(slot::slot_of(key)));
-    filter.scan(&mut visit.keys(), Cursor::START, 0..SLOTS, usize::MAX, |candidate| match candidate {
+    let slots = filter.only_slot().map_or(0..SLOTS, |only| only.get()..only.get() + 1);
+    filter.scan(&mut visit.keys(), Cursor::START, slots, usize::MAX, |candidate| match candidate {
         Candidate::Matching(key) if !is_hidden(key) => found.push(key),
         _ => {}
     });

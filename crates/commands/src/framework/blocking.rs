@@ -12,8 +12,9 @@ use crate::error::CommandError;
 use crate::framework::Exec;
 use datatypes::sorted_set::parse_score;
 use datatypes::LongDouble;
-use keyspace::ValueType;
+use keyspace::{Entry, ValueRef, ValueType};
 use resp::parse_integer;
+use std::sync::Arc;
 
 /// How long a command waits, and for what.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,12 +26,20 @@ pub struct Wait {
     /// Whether the command also runs again when a key is deleted or gets another type (XREADGROUP: the group
     /// is gone).
     pub on_deletion: bool,
+    /// The group of streams for whose new entries the command waits. It need not run again while the group [has read all](has_read_all).
+    pub group: Option<Arc<[u8]>>,
     /// When the command stops waiting, in unix milliseconds; `None` if it waits without end.
     pub until_ms: Option<u64>,
     /// When the command runs again although no key has changed, in unix milliseconds (XREADGROUP with CLAIM).
     pub retry_ms: Option<u64>,
     /// Arguments to replace before the command runs again: the place and the new value of each.
     pub replaced: Vec<(usize, Vec<u8>)>,
+}
+
+/// Returns whether a key is a stream that has this group, and no entry that is new for it.
+pub fn has_read_all(entry: Entry<'_>, group: &[u8]) -> bool {
+    let ValueRef::Stream(stream) = entry.value() else { return false };
+    stream.get().group(group).is_some_and(|group| !stream.get().has_after(group.last_id()))
 }
 
 impl Exec<'_> {

@@ -34,6 +34,8 @@ pub struct ClientRow {
 pub trait Clients {
     /// Calls `f` for each client, in the order of their ids.
     fn each(&self, f: &mut dyn FnMut(&ClientRow));
+    /// Returns the client with this id, if `each` would show it.
+    fn one(&self, id: u64) -> Option<ClientRow>;
     /// Closes a client's connection: at once, or after its reply if the client is the `caller`.
     fn kill(&mut self, id: u64, caller: bool);
     /// Postpones commands until a time in unix milliseconds (CLIENT PAUSE). With `writes_only` reads go on.
@@ -66,6 +68,8 @@ pub struct Visit<'a> {
     pub session: &'a Session,
     /// Whether a slot belongs to this core and is not locked, so that the visit may look at its keys.
     pub may_use_slot: &'a dyn Fn(Slot) -> bool,
+    /// Whether `may_use_slot` may be false for a slot of this core.
+    pub has_locked_slots: bool,
     /// Whether a slot belongs to this core.
     pub owns_slot: &'a dyn Fn(Slot) -> bool,
     /// The first slot of the next core, if there is one.
@@ -119,6 +123,9 @@ pub struct NoClients;
 
 impl Clients for NoClients {
     fn each(&self, _: &mut dyn FnMut(&ClientRow)) {}
+    fn one(&self, _: u64) -> Option<ClientRow> {
+        None
+    }
     fn kill(&mut self, _: u64, _: bool) {}
     fn pause(&mut self, _: u64, _: bool) {}
     fn unpause(&mut self) {}

@@ -192,6 +192,8 @@ pub enum Trait {
     ListsNodes,
     /// The command changes the state of a slot, on replicas too.
     SetsSlot,
+    /// The command shows how much memory the node uses, with that of its clients.
+    ShowsMemory,
 }
 
 /// A set of traits.

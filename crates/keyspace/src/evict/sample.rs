@@ -15,7 +15,8 @@
 
 use super::search::Search;
 use super::{Victims, Worth};
-use crate::keyspace::{Database, Keyspace, GROUP};
+use crate::database::{Database, GROUP};
+use crate::keyspace::Keyspace;
 use crate::record::Record;
 use crate::table::Table;
 use slot::Slot;

@@ -9,7 +9,8 @@
 
 use super::sample::{count_in, counts_of, sift, Candidate, KEYS, MOST_STEPS};
 use super::Victims;
-use crate::keyspace::{Keyspace, GROUP};
+use crate::database::GROUP;
+use crate::keyspace::Keyspace;
 use slot::Slot;
 use std::ops::Range;
 

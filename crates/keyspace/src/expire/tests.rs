@@ -261,3 +261,55 @@ fn the_walk_ends_a_large_table_whatever_comes_between_its_steps() {
         assert_eq!(keys.len(0) + keys.len(1), 0, "{between}");
     }
 }
+
+/// The walk passes groups of tables by their times, which have to follow the tables wherever these go.
+#[test]
+fn no_key_outlives_a_round_whatever_has_happened_to_its_table() {
+    for mut state in 0..30 {
+        let (mut keys, mut other) = two_cores(keyspace().setup());
+        let tags: Vec<String> = (0..)
+            .map(|tag| format!("{{{tag}}}"))
+            .filter(|tag| slot::slot_of(tag.as_bytes()).get() < 128)
+            .take(3)
+            .collect();
+        let (mut now_ms, mut expiries) = (0, Vec::new());
+        for number in 0..400 {
+            let key = format!("{}{number}", tags[random(&mut state, 3) as usize]);
+            let (place, db) = (keys.locate(key.as_bytes()), random(&mut state, 2) as u16);
+            let expiry = now_ms + random(&mut state, 100);
+            keys.insert(
+                db,
+                place,
+                key.as_bytes(),
+                NewValue::Copy(b"v", Form::Auto),
+                Some(expiry),
+                crate::AccessClock::new(1),
+            );
+            expiries.push(expiry);
+            now_ms += 1;
+            let step = |keys: &mut Keyspace, is_locked: bool| {
+                keys.active_expire(now_ms, 5, |slot| !is_locked || slot != place.slot, |_, _, _| {});
+            };
+            match random(&mut state, 8) {
+                0 => keys.swap_db(0, 1, now_ms),
+                1 => {
+                    other.attach(keys.detach(place.slot));
+                    step(&mut keys, true);
+                    keys.attach(other.detach(place.slot));
+                }
+                2 => {
+                    let hull = other.borrow_all(keys.lend_all());
+                    other.swap_db(0, db, now_ms);
+                    keys.take_back_all(other.return_all(hull));
+                }
+                3 => {
+                    // The first call may begin in the middle of a table.
+                    (0..2).for_each(|_| drop(walk(&mut keys, now_ms, usize::MAX / 4)));
+                    expiries.retain(|expiry| *expiry >= now_ms);
+                    assert_eq!(keys.len(0) + keys.len(1), expiries.len());
+                }
+                choice => step(&mut keys, choice == 4),
+            }
+        }
+    }
+}

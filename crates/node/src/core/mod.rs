@@ -40,7 +40,7 @@ mod scripts;
 mod step;
 mod wait;
 
-use self::clients::{back_pressure, hearing, input, inquiry, relocate};
+use self::clients::{back_pressure, hearing, input, inquiry, listing, relocate};
 use self::cross_core::{divide, helped, order};
 use self::memory::{background, client_memory, evict, waste};
 use self::replication::{errand, loading, roles};
@@ -123,6 +123,7 @@ pub struct Core {
     /// Batches that go on once whoever made them ready is done.
     departures: VecDeque<Box<Batch>>,
     connections: HashMap<ConnId, Box<Connection>, BuildIdHasher>,
+    client_ids: listing::ClientIds,
     /// Connections that are gone and have commands left to run; and whether new ones wait for that.
     lingering: usize,
     accept_paused: bool,
@@ -224,6 +225,7 @@ impl Core {
             names: 0,
             departures: VecDeque::new(),
             connections: HashMap::default(),
+            client_ids: listing::ClientIds::default(),
             lingering: 0,
             accept_paused: false,
             runnable: VecDeque::new(),
@@ -428,6 +430,7 @@ impl Core {
             connection.close_after_replies = true;
             self.note_replies(&mut connection);
         }
+        self.client_ids.add(&connection, &self.connections);
         self.connections.insert(conn, connection);
     }
 

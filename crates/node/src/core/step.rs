@@ -203,7 +203,7 @@ impl Core {
         let has_changed_databases =
             is_script && std::mem::take(&mut self.engine.scripts.has_changed_databases);
         if has_changed_databases {
-            self.waiters.touch_all();
+            self.waiters.follow_replacements(self.engine.keyspace.replacements());
         }
         if has_changed_databases || self.engine.keyspace.has_touched() {
             self.wake_waiters();

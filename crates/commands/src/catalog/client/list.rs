@@ -168,11 +168,9 @@ pub(super) fn session_of<'a>(visit: &'a Visit<'_>, row: &'a ClientRow) -> &'a Se
 
 /// CLIENT INFO
 pub(super) fn info_visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
-    visit.clients.each(&mut |row| {
-        if row.session.id == visit.session.id {
-            gathered.rows.push(line(row, visit.session, visit.config.users(), args.sent_len()));
-        }
-    });
+    if let Some(row) = visit.clients.one(visit.session.id) {
+        gathered.rows.push(line(&row, visit.session, visit.config.users(), args.sent_len()));
+    }
 }
 
 pub(super) fn info_finish(_: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply) -> Result {
@@ -206,21 +204,28 @@ pub(super) fn check(cx: &Exec<'_>, args: Args<'_>) -> Result {
 
 pub(super) fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
     // The user of a filter may have been deleted since the check.
-    let Ok(selection) = selection(args, visit.config) else { return };
+    let Ok(mut selection) = selection(args, visit.config) else { return };
+    if let Selection::Ids(ids) = &mut selection {
+        ids.sort_unstable();
+        ids.dedup();
+    }
     let mut add = |row: &ClientRow| {
         let session = session_of(visit, row);
         let wanted = match &selection {
             Selection::Filtered(filter) => {
                 visit.wants_this_core() && filter.matches(row, session, visit.session.id)
             }
-            Selection::Ids(ids) => ids.contains(&session.id),
+            Selection::Ids(ids) => ids.binary_search(&session.id).is_ok(),
         };
         if wanted {
             let running = if session.id == visit.session.id { args.sent_len() } else { 0 };
             gathered.numbered.push((session.id, line(row, session, visit.config.users(), running)));
         }
     };
-    visit.clients.each(&mut add);
+    match &selection {
+        Selection::Filtered(_) => visit.clients.each(&mut add),
+        Selection::Ids(ids) => ids.iter().filter_map(|&id| visit.clients.one(id)).for_each(|row| add(&row)),
+    }
     super::links::rows(visit).iter().for_each(add);
 }
 

@@ -58,7 +58,7 @@ impl<'a> Request<'a> {
         if named.zip(place).is_some_and(|(named, (slot, _))| named != slot) {
             return Err(CommandError::cursor_of_other_slot());
         }
-        let slots = match (named, filter.pattern.and_then(slot_of_pattern)) {
+        let slots = match (named, filter.only_slot()) {
             (Some(named), Some(matching)) if named != matching => return Ok(Request::Skip(None)),
             (Some(only), _) | (_, Some(only)) => SlotRange::one(only),
             (None, None) => SlotRange { first: Slot::MIN, last: Slot::MAX },
@@ -105,12 +105,6 @@ fn read_cursor(text: &[u8], own: &str) -> Option<(Slot, Cursor)> {
 /// Returns the name of this process in cursors.
 fn fingerprint(facts: &CoreFacts) -> &str {
     facts.node.run_id.get(..FINGERPRINT).unwrap_or(&facts.node.run_id)
-}
-
-/// Returns the slot of all keys that match a pattern, if the pattern has no wildcard, or a hash tag in front of the first.
-fn slot_of_pattern(pattern: &[u8]) -> Option<Slot> {
-    let fixed = pattern.split(|byte| b"*?[\\".contains(byte)).next()?;
-    (fixed.len() == pattern.len() || slot::hashed_part(fixed).len() < fixed.len()).then(|| slot_of(fixed))
 }
 
 fn check(cx: &Exec<'_>, args: Args<'_>) -> Outcome {

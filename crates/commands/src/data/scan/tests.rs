@@ -108,6 +108,26 @@ fn a_step_ends_with_the_slots_of_the_core() {
     node.check(&format!("SCAN {}", 8192u64 << 38), &format!("*2 $16 {} *0", 8192u64 << 38));
 }
 
+#[test]
+fn a_pattern_with_a_hash_tag_looks_at_one_slot() {
+    let mut node = TestNode::new();
+    for i in 0..1000 {
+        node.run(&format!("SET key:{i} v"));
+    }
+    // The first tag is that of slot 0.
+    for key in ["{06S}k", "{tag}k", "{*ag}k"] {
+        node.run(&format!("SET {key} v"));
+    }
+    node.check("SCAN 0 MATCH {06S}*", "*2 $1 0 *1 $6 {06S}k");
+    node.check("SCAN 0 MATCH {tag}*", "*2 $1 0 *1 $6 {tag}k");
+    node.check("SCAN 0 MATCH key:7", "*2 $1 0 *1 $5 key:7");
+    node.check("KEYS {tag}*", "*1 $6 {tag}k");
+    assert!(node.run("KEYS {*ag}*").starts_with("*2 "));
+    assert!(node.run("SCAN 0 MATCH {?ag}* COUNT 2000").starts_with("*2 $1 0 *2 "));
+    node.may_use_slot = |slot| slot != Slot::MIN;
+    node.check("SCAN 0 MATCH {06S}*", "*2 $16 4503599627370496 *0");
+}
+
 /// Slot 0 begins at cursor 0, which must not be returned before the end.
 #[test]
 fn an_iteration_that_cannot_start_does_not_end() {

@@ -117,6 +117,7 @@ fn wait(cx: &mut Exec, args: Args, keys: Range<usize>, until_ms: Option<u64>) {
         keys: keys.map(|at| args.get(at).to_vec()).collect(),
         wants: ValueType::SortedSet,
         on_deletion: false,
+        group: None,
         until_ms,
         retry_ms: None,
         replaced: Vec::new(),

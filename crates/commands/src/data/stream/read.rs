@@ -119,6 +119,7 @@ impl<'a> Request<'a> {
             keys: (self.first..self.first + self.streams).map(|at| args.get(at).to_vec()).collect(),
             wants: ValueType::Stream,
             on_deletion: self.group.is_some(),
+            group: self.group.filter(|_| self.min_idle.is_none()).map(|(group, _)| group.into()),
             until_ms,
             retry_ms: None,
             replaced: Vec::new(),

@@ -161,7 +161,15 @@ fn maps_are_maps_in_resp3() {
 
 fn wait(keys: &[&str], on_deletion: bool, until_ms: Option<u64>) -> Wait {
     let keys = keys.iter().map(|key| key.as_bytes().to_vec()).collect();
-    Wait { keys, wants: ValueType::Stream, on_deletion, until_ms, retry_ms: None, replaced: Vec::new() }
+    Wait {
+        keys,
+        wants: ValueType::Stream,
+        on_deletion,
+        group: None,
+        until_ms,
+        retry_ms: None,
+        replaced: Vec::new(),
+    }
 }
 
 #[test]
@@ -185,7 +193,7 @@ fn xreadgroup_logs_only_its_new_consumer_while_it_waits() {
     let mut node = grouped();
     node.run("XGROUP SETID s g $");
     node.check_log("XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "XGROUP CREATECONSUMER s g c");
-    assert_eq!(node.take_wait(), Some(wait(&["s"], true, None)));
+    assert_eq!(node.take_wait(), Some(Wait { group: Some(b"g"[..].into()), ..wait(&["s"], true, None) }));
     // The consumer exists already.
     node.check("XGROUP CREATECONSUMER s g c", ":0");
     // Reading pending entries never waits.

@@ -30,9 +30,11 @@ use crate::message::{Batch, Claim, ClaimOutcome, Claimed, ConnId, KeyWait, Messa
 use crate::plan::Plan;
 use crate::wait::Wait;
 use crate::waiters::{Ticket, WaitId, WaitedKey};
+use commands::blocking::has_read_all;
 use commands::CommandError;
 use resp::OwnedBatch;
 use slot::Slot;
+use std::collections::HashSet;
 
 /// How a wait ends without a key.
 pub(crate) enum Ending {
@@ -66,21 +68,20 @@ impl Core {
         }
         let number = self.next_name();
         let id = WaitId { conn: batch.conn, number };
-        let ticket =
-            Ticket { wait: id, origin: batch.origin, wants: wait.wants, on_deletion: wait.on_deletion };
-        let mut keys: Vec<(Slot, WaitedKey)> = Vec::with_capacity(wait.keys.len());
-        for key in wait.keys {
-            let place = (slot::slot_of(&key), WaitedKey { db: batch.session.db, key });
-            if !keys.contains(&place) {
-                keys.push(place);
-            }
+        let commands::Wait { keys: mut names, wants, on_deletion, group, .. } = wait;
+        let ticket = Ticket { wait: id, origin: batch.origin, wants, on_deletion, group };
+        if names.len() > 1 {
+            let mut seen = HashSet::new();
+            names.retain(|name| seen.insert(name.clone()));
         }
+        let place = |key: Vec<u8>| (slot::slot_of(&key), WaitedKey { db: batch.session.db, key });
+        let keys: Vec<(Slot, WaitedKey)> = names.into_iter().map(place).collect();
         for (slot, key) in &keys {
             // A borrowed slot may serve other clients here before its home has the ticket.
             self.engine.keyspace.watch_slot(*slot, true);
             match self.homes.of(*slot) {
-                home if home == self.id => self.register(*slot, key.clone(), ticket),
-                home => self.send(home, Message::Register(Box::new((*slot, key.clone(), ticket)))),
+                home if home == self.id => self.register(*slot, key.clone(), ticket.clone()),
+                home => self.send(home, Message::Register(Box::new((*slot, key.clone(), ticket.clone())))),
             }
         }
         batch.wait = Some(Box::new(KeyWait {
@@ -304,11 +305,15 @@ impl Core {
         self.blocked.set_served_slot(Some(slot));
         while let Some((at, ticket)) = self.waiters.after(slot, key, place) {
             place = Some(at);
-            let there = self.type_of(key);
+            let entry = self.entry_of(key);
+            let there = entry.map(|entry| entry.value_type());
             if there.is_none() && !self.waiters.wants_deletion(slot, key) {
                 break;
             }
             if there != Some(ticket.wants) && !ticket.on_deletion {
+                continue;
+            }
+            if entry.zip(ticket.group.as_deref()).is_some_and(|(entry, group)| has_read_all(entry, group)) {
                 continue;
             }
             if ticket.origin != self.id {
@@ -362,18 +367,18 @@ impl Core {
     pub fn unserved(&self) -> Vec<Vec<u8>> {
         let wanted = |slot: Slot, key: &WaitedKey| {
             let (_, ticket) = self.waiters.after(slot, key, None)?;
-            (self.type_of(key) == Some(ticket.wants)).then(|| key.key.clone())
+            (self.entry_of(key)?.value_type() == ticket.wants).then(|| key.key.clone())
         };
         self.waiters.keys().filter_map(|(slot, key)| wanted(slot, key)).collect()
     }
 
-    /// Returns the type of a key's value on this core. A key whose time has come wakes nobody and stays: the next
+    /// Returns a key's entry on this core. A key whose time has come wakes nobody and stays: the next
     /// command that names it removes it and tells replicas, as in Redis.
-    fn type_of(&self, key: &WaitedKey) -> Option<keyspace::ValueType> {
+    fn entry_of(&self, key: &WaitedKey) -> Option<keyspace::Entry<'_>> {
         let place = self.engine.keyspace.locate(&key.key);
         let entry = self.engine.keyspace.find(key.db, place, &key.key)?;
         let is_live = entry.expiry().is_none_or(|expiry| expiry >= self.engine.now.unix_ms());
-        is_live.then(|| entry.value_type())
+        is_live.then_some(entry)
     }
 
     /// The answer to a claim of this core.

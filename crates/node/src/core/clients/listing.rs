@@ -13,9 +13,27 @@ use std::collections::HashMap;
 /// Bytes that a socket takes at once.
 const IN_SOCKET: usize = 16 * 1024;
 
+type Connections = HashMap<ConnId, Box<Connection>, BuildIdHasher>;
+
+/// The connections of a core by the ids of their clients. Nobody tells it of those that end or leave: they are looked for when
+/// they are half of all.
+#[derive(Default)]
+pub(crate) struct ClientIds(HashMap<u64, ConnId, BuildIdHasher>);
+
+impl ClientIds {
+    /// Adds a connection that joins these others.
+    pub fn add(&mut self, connection: &Connection, others: &Connections) {
+        if self.0.len() > 2 * others.len() + 64 {
+            self.0.retain(|&id, conn| others.get(conn).is_some_and(|other| other.session.id == id));
+        }
+        self.0.insert(connection.session.id, connection.id);
+    }
+}
+
 /// A core's connections while a tour visits it.
 pub(crate) struct ClientsHere<'a> {
-    pub connections: &'a mut HashMap<ConnId, Box<Connection>, BuildIdHasher>,
+    pub connections: &'a mut Connections,
+    pub ids: &'a ClientIds,
     pub pause: &'a mut Pause,
     /// The id of the client whose command visits this core.
     pub caller: u64,
@@ -31,6 +49,14 @@ pub(crate) struct ClientsHere<'a> {
 }
 
 impl ClientsHere<'_> {
+    fn find(&self, id: u64) -> Option<&Connection> {
+        self.connections.get(self.ids.0.get(&id)?).map(|c| &**c).filter(|c| c.session.id == id)
+    }
+
+    fn find_mut(&mut self, id: u64) -> Option<&mut Connection> {
+        self.connections.get_mut(self.ids.0.get(&id)?).map(|c| &mut **c).filter(|c| c.session.id == id)
+    }
+
     fn row(&self, connection: &Connection) -> ClientRow {
         let is_away = matches!(connection.whereabouts, Whereabouts::Away);
         let is_paused = self.pause.until_ms != 0 && is_away && connection.session.id != self.caller;
@@ -65,12 +91,17 @@ impl Clients for ClientsHere<'_> {
         all.into_iter().for_each(|connection| f(&self.row(connection)));
     }
 
+    fn one(&self, id: u64) -> Option<ClientRow> {
+        self.were_listed.set(true);
+        self.find(id).filter(|c| c.is_listed()).map(|connection| self.row(connection))
+    }
+
     fn kill(&mut self, id: u64, caller: bool) {
-        for connection in self.connections.values_mut().filter(|c| c.session.id == id && c.is_listed()) {
-            match caller {
-                true => connection.close_after_replies = true,
-                false => self.ended.push(connection.id),
-            }
+        let Some(connection) = self.find_mut(id).filter(|c| c.is_listed()) else { return };
+        let conn = connection.id;
+        match caller {
+            true => connection.close_after_replies = true,
+            false => self.ended.push(conn),
         }
     }
 
@@ -86,15 +117,13 @@ impl Clients for ClientsHere<'_> {
     }
 
     fn pin(&mut self, id: u64) -> Option<Seat> {
-        let connection = self.connections.values_mut().find(|c| c.session.id == id && !c.gone)?;
+        let connection = self.find_mut(id).filter(|c| !c.gone)?;
         connection.is_pinned = true;
         Some(connection.session.seat)
     }
 
     fn unblock(&mut self, id: u64, with_error: bool) -> bool {
-        let mut connections = self.connections.values();
-        let blocked =
-            connections.find(|c| c.session.id == id && crate::core::replication::hand_over::is_blocked(c));
+        let blocked = self.find(id).filter(|c| crate::core::replication::hand_over::is_blocked(c));
         let found = blocked.map(|connection| connection.id);
         self.unblocked.extend(found.map(|conn| (conn, with_error)));
         found.is_some()

@@ -232,6 +232,7 @@ impl Core {
             pull: Pull { moves, ..Pull::default() },
             ..Connection::new(conn, session, since_us)
         });
+        self.client_ids.add(&connection, &self.connections);
         connection.close_after_replies = self.roles.promotion.strands(&connection);
         if !connection.input.is_empty() {
             self.make_runnable(&mut connection);

@@ -187,8 +187,7 @@ impl Core {
     /// the tour changed has its number.
     pub(crate) fn open_core(&mut self) {
         self.locks.release_core();
-        // Whole databases were emptied or exchanged.
-        self.waiters.touch_all();
+        self.waiters.follow_replacements(self.engine.keyspace.replacements());
         self.make_up_for_closure();
     }
 
@@ -200,10 +199,7 @@ impl Core {
         let Some((_, row)) = table().find(args) else { unreachable!("a tour's command has a row") };
         let Run::EveryCore(EveryCore { visit, .. }) = row.run else { unreachable!("{} tours", row.name) };
         self.engine.stopwatch.begin();
-        // This looks at every client, which SCAN and DBSIZE must not pay for.
-        if !row.categories.has(commands::table::Categories::KEYSPACE) {
-            self.refresh_totals();
-        }
+        self.refresh_totals(commands::shows_clients(row, args));
         self.engine.look_at_audience();
         self.engine.before_removals();
         let access = self.engine.access(session);
@@ -212,6 +208,7 @@ impl Core {
         let (random, mut ended) = (&mut self.engine.random, Vec::new());
         let mut clients = ClientsHere {
             connections: &mut self.connections,
+            ids: &self.client_ids,
             pause: &mut self.engine.gates.pause,
             caller: session.id,
             ended: &mut ended,
@@ -233,9 +230,10 @@ impl Core {
             owns_slot: &owns_slot,
             next_core: match holder {
                 Some(_) => None,
-                None => slot::Slot::all().find(|&slot| homes.of(slot) == here + 1),
+                None => slot::rows_of(here + 1, self.cores).next(),
             },
             may_use_slot: &|slot| owns_slot(slot) && !locks.is_held(slot),
+            has_locked_slots: locks.has_taken_slots(),
             logs: here == holder.unwrap_or(0),
             access,
             random: &mut || random.bits(),

@@ -210,7 +210,8 @@ impl Core {
                     });
                 },
             );
-            if progress.done || progress.changed * 10 < progress.steps {
+            let finds_many = progress.changed * 10 >= (progress.steps - progress.lasting).max(1);
+            if progress.done || !finds_many {
                 return steps > 0 || progress.changed > 0;
             }
             steps += scale.of(EXPIRE_BATCH);
@@ -288,21 +289,27 @@ impl Core {
         }
     }
 
-    /// Brings the counters that are computed on demand up to date, for INFO.
-    pub(crate) fn refresh_totals(&mut self) {
-        self.measure_clients(false);
-        self.engine.measure_scripts();
+    /// Brings the counters that are computed on demand up to date, for INFO. Those that need a look at every client stay as they
+    /// are unless it `shows_clients`.
+    pub(crate) fn refresh_totals(&mut self, shows_clients: bool) {
+        if shows_clients {
+            self.measure_clients(false);
+            self.engine.measure_scripts();
+            let totals = &mut self.engine.facts.totals;
+            totals.paused_clients = self.parked.count(Queue::Gate) as u64;
+            (totals.blocked_clients, totals.max_input, totals.max_output) = (totals.paused_clients, 0, 0);
+            for connection in self.connections.values() {
+                totals.blocked_clients += u64::from(is_shown_blocked(connection));
+                totals.max_input = totals.max_input.max(connection.query_bytes() as u64);
+                totals.max_output = totals.max_output.max(connection.output_bytes() as u64);
+            }
+            (totals.blocking_keys, totals.blocking_keys_on_deletion) = self.waiters.count_keys();
+        }
         let (used, buffers) = (self.used_memory(), self.client_memory().total as u64);
         let totals = &mut self.engine.facts.totals;
         totals.clients = self.connections.len() as u64;
-        totals.paused_clients = self.parked.count(Queue::Gate) as u64;
         totals.own_keys = self.roles.own_keys.len() as u64;
-        let blocked = self.connections.values().filter(|c| is_shown_blocked(c)).count() as u64;
-        totals.blocked_clients = blocked + totals.paused_clients;
         totals.timed_clients = self.blocked.count_timed() as u64;
-        (totals.blocking_keys, totals.blocking_keys_on_deletion) = self.waiters.count_keys();
-        totals.max_input = self.connections.values().map(|c| c.query_bytes() as u64).max().unwrap_or(0);
-        totals.max_output = self.connections.values().map(|c| c.output_bytes() as u64).max().unwrap_or(0);
         totals.client_memory = buffers;
         totals.used_memory = used + self.clients.excused;
         totals.excused_memory = self.clients.excused;
