@@ -17,6 +17,7 @@ pub(crate) mod lookup;
 mod many_keys;
 pub(crate) mod notify;
 mod overwrite;
+pub mod patch;
 pub(crate) mod removal;
 pub mod rights;
 pub mod table;

@@ -47,7 +47,7 @@ pub use catalog::info::{needs_hub, needs_no_counters, report, shows_clients, who
 pub use catalog::{acl_catalog, problems, TABLE};
 pub use data::migrate;
 pub use error::{reason, CommandError};
-pub use framework::{blocking, dump, event, exec, joined, later, rights, table};
+pub use framework::{blocking, dump, event, exec, joined, later, patch, rights, table};
 pub use framework::{
     ClientRow, Clients, ClusterExec, Command, ControlAction, ControlExec, Effects, Event, Exec, Gathered,
     Happened, Later, NoClients, Now, RankedKey, Removal, ReplicationAction, ReplicationExec, Row, Run,

@@ -26,6 +26,7 @@
 
 mod counters;
 mod delivery;
+mod ends;
 mod group;
 mod id;
 mod id_map;
@@ -40,6 +41,7 @@ mod trim;
 
 pub use counters::Counters;
 pub use delivery::{Claim, Claimed, Delivered, Reclaimed};
+pub use ends::Ends;
 pub use group::{Consumer, ConsumerId, Deliveries, Delivery, Group, MOST_DELIVERIES, RELEASED};
 pub use id::{BoundError, NewId, StreamId};
 pub use node::{Entry, Fields};

@@ -1,7 +1,7 @@
 //! Which scripts begin with all keys of the node, on a node with several cores.
 //!
-//! A script that has only its own core must be ready to be undone, so it copies each value before it changes it. For a large
-//! value that takes longer than to get all keys. But with all keys, a long script stops every core. Therefore:
+//! A script that has only its own core must be ready to be undone, and some changes need a copy of the whole value for that
+//! (`undo.rs`). For a large value that takes longer than to get all keys. But with all keys, a long script stops every core. Therefore:
 //!
 //! 1. A script that has used keys of other cores begins with all keys from then on.
 //! 2. A script that has copied large values and was short begins with all keys, until one of its calls is long.
@@ -11,8 +11,8 @@
 
 use std::collections::HashMap;
 
-/// Bytes of large values that one script may copy.
-const MOST: usize = 128 << 20;
+/// Bytes of large values that one script may copy. Its patches have the same limit.
+pub const MOST: usize = 128 << 20;
 /// Bytes that short scripts may copy in each millisecond, on average.
 const PER_MS: usize = 16 << 10;
 

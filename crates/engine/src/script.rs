@@ -577,7 +577,7 @@ impl Engine {
         self.log.set_muted(false);
         let copied = running.undo.as_ref().map_or(0, Undo::copied);
         if let Some(undo) = running.undo.take() {
-            undo.undo(&mut self.keyspace);
+            undo.undo(&mut self.keyspace, &self.settings.types);
         }
         self.effects.take_back(running.told, &mut self.keyspace);
         self.scripts.can_be_undone = false;
@@ -703,7 +703,7 @@ impl Engine {
             _ if running.is_confined => Ok(()),
             _ if !is_here => Err(Why::OtherKeys),
             _ if !row.is_write() || self.has_all_keys() => Ok(()),
-            Some(undo) => undo.keep(&mut self.keyspace, running.session.db, row, args),
+            Some(undo) => undo.keep(&mut self.keyspace, running.session.db, row, args, self.now.unix_ms()),
             None => Err(Why::OtherKeys),
         }
         .map_err(Stop::Elsewhere)?;

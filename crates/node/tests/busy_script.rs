@@ -194,7 +194,9 @@ fn node_with_large_list() -> Node {
 #[test]
 fn a_long_script_on_a_large_value_does_not_stop_other_cores() {
     let mut node = node_with_large_list();
-    let script = b"redis.call('rpush', KEYS[1], 1) for i = 1, tonumber(ARGV[1]) do end";
+    // LINSERT needs a copy of the list.
+    let script =
+        b"redis.call('linsert', KEYS[1], 'before', ('x'):rep(1000), 1) for i = 1, tonumber(ARGV[1]) do end";
     // After a short call, one long call has all keys.
     for (rounds, serves_others) in [("1e7", true), ("1e7", true), ("1", true), ("1e7", false), ("1e7", true)]
     {

@@ -25,4 +25,5 @@ mod shares;
 mod slot_sets;
 mod steps;
 mod tours;
+mod undo;
 mod wakes;

@@ -13,6 +13,7 @@
 //! So such a command removes no key by its time ([`is_over`]). If the key did expire, a DEL follows.
 
 use crate::error::CommandError;
+use crate::framework::patch::Changes;
 use crate::framework::table::{at, Categories, Command, Flags, KeySpec};
 use crate::framework::{Event, Exec, Removal};
 use crate::spec::key_flags::{ACCESS, RO, RW, UPDATE};
@@ -32,16 +33,46 @@ const CHANGES: &[KeySpec] = &[at(1, &[RW, UPDATE])];
 const VARIES: &[&str] = &["nondeterministic_output"];
 
 pub const TABLE: &[Command] = &[
-    Command::cheap("expire", expire).arity(-3).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
-    Command::cheap("expireat", expireat).arity(-3).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
+    Command::cheap("expire", expire)
+        .arity(-3)
+        .changing(Changes::Expiry(|args, _| is_above(args, 0)))
+        .keys(CHANGES)
+        .flags(&[WRITE, FAST])
+        .acl(KEYSPACE),
+    Command::cheap("expireat", expireat)
+        .arity(-3)
+        .changing(Changes::Expiry(|args, now_ms| is_above(args, now_ms / 1000)))
+        .keys(CHANGES)
+        .flags(&[WRITE, FAST])
+        .acl(KEYSPACE),
     Command::cheap("expiretime", expiretime).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE),
-    Command::cheap("persist", persist).arity(2).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
-    Command::cheap("pexpire", pexpire).arity(-3).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
-    Command::cheap("pexpireat", pexpireat).arity(-3).keys(CHANGES).flags(&[WRITE, FAST]).acl(KEYSPACE),
+    Command::cheap("persist", persist)
+        .arity(2)
+        .changing(Changes::Expiry(|_, _| true))
+        .keys(CHANGES)
+        .flags(&[WRITE, FAST])
+        .acl(KEYSPACE),
+    Command::cheap("pexpire", pexpire)
+        .arity(-3)
+        .changing(Changes::Expiry(|args, _| is_above(args, 0)))
+        .keys(CHANGES)
+        .flags(&[WRITE, FAST])
+        .acl(KEYSPACE),
+    Command::cheap("pexpireat", pexpireat)
+        .arity(-3)
+        .changing(Changes::Expiry(is_above))
+        .keys(CHANGES)
+        .flags(&[WRITE, FAST])
+        .acl(KEYSPACE),
     Command::cheap("pexpiretime", pexpiretime).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE),
     Command::cheap("pttl", pttl).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE).tips(VARIES),
     Command::cheap("ttl", ttl).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE).tips(VARIES),
 ];
+
+/// Returns whether the time in a command's arguments is above a number.
+fn is_above(args: Args<'_>, number: u64) -> bool {
+    parse_integer(args.get(2)).is_some_and(|time| time > number as i64)
+}
 
 /// EXPIRE key seconds [NX | XX | GT | LT]
 fn expire(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {

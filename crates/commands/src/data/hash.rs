@@ -24,6 +24,7 @@ mod usual_order;
 
 use crate::data::scan::collection::{self, Options, Page};
 use crate::error::CommandError;
+use crate::framework::patch::Changes;
 use crate::framework::table::{at, Categories, Command, Flags, KeySpec};
 use crate::framework::{Event, Exec};
 use crate::spec::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
@@ -55,6 +56,7 @@ const ANY_OUTPUT: &[&str] = &["nondeterministic_output"];
 pub const TABLE: &[Command] = &[
     Command::linear("hdel", hdel)
         .arity(-3)
+        .changing(Changes::Named)
         .member(2)
         .keys(&[at(1, &[RW, DELETE])])
         .flags(&[WRITE, FAST])
@@ -77,12 +79,14 @@ pub const TABLE: &[Command] = &[
         .acl(HASH),
     Command::linear("hincrby", hincrby)
         .arity(4)
+        .changing(Changes::NamedInPairs)
         .member(2)
         .keys(RAISED)
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(HASH),
     Command::linear("hincrbyfloat", hincrbyfloat)
         .arity(4)
+        .changing(Changes::NamedInPairs)
         .member(2)
         .keys(RAISED)
         .flags(&[WRITE, DENYOOM, FAST])
@@ -92,6 +96,7 @@ pub const TABLE: &[Command] = &[
     Command::linear("hmget", hmget).arity(-3).member(2).keys(READ).flags(&[READONLY, FAST]).acl(HASH),
     Command::linear("hmset", hmset)
         .arity(-4)
+        .changing(Changes::NamedInPairs)
         .member(2)
         .keys(UPDATED)
         .flags(&[WRITE, DENYOOM, FAST])
@@ -112,10 +117,17 @@ pub const TABLE: &[Command] = &[
         .acl(HASH)
         .tips(ANY_OUTPUT),
     Command::new("hscan", hscan).arity(-3).keys(READ).flags(&[READONLY]).acl(HASH).tips(ANY_OUTPUT),
-    Command::linear("hset", hset).arity(-4).member(2).keys(UPDATED).flags(&[WRITE, DENYOOM, FAST]).acl(HASH),
+    Command::linear("hset", hset)
+        .arity(-4)
+        .changing(Changes::NamedInPairs)
+        .member(2)
+        .keys(UPDATED)
+        .flags(&[WRITE, DENYOOM, FAST])
+        .acl(HASH),
     Command::new("hsetex", combined::hsetex).arity(-6).keys(UPDATED).flags(&[WRITE, DENYOOM, FAST]).acl(HASH),
     Command::linear("hsetnx", hsetnx)
         .arity(4)
+        .changing(Changes::NamedInPairs)
         .member(2)
         .keys(&[at(1, &[RW, INSERT])])
         .flags(&[WRITE, DENYOOM, FAST])

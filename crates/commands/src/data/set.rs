@@ -18,6 +18,7 @@ mod tests;
 
 use crate::data::scan::collection::{self, Options, Page};
 use crate::error::CommandError;
+use crate::framework::patch::Changes;
 use crate::framework::table::{at, through, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec};
 use crate::framework::{Event, Exec};
 use crate::spec::key_flags::{ACCESS, DELETE, INSERT, OW, RO, RW, UPDATE};
@@ -53,6 +54,7 @@ const ANY_OUTPUT: &[&str] = &["nondeterministic_output"];
 pub const TABLE: &[Command] = &[
     Command::cheap("sadd", sadd)
         .arity(-3)
+        .changing(Changes::Named)
         .member(2)
         .keys(&[at(1, &[RW, INSERT])])
         .flags(&[WRITE, DENYOOM, FAST])
@@ -82,6 +84,7 @@ pub const TABLE: &[Command] = &[
     Command::cheap("smismember", smismember).arity(-3).member(2).keys(READ).flags(&[READONLY, FAST]).acl(SET),
     Command::new("smove", smove)
         .arity(4)
+        .changing(Changes::Named)
         .keys(&[at(1, &[RW, ACCESS, DELETE]), at(2, &[RW, INSERT])])
         .flags(&[WRITE, FAST])
         .acl(SET),
@@ -99,6 +102,7 @@ pub const TABLE: &[Command] = &[
         .tips(ANY_OUTPUT),
     Command::cheap("srem", srem)
         .arity(-3)
+        .changing(Changes::Named)
         .member(2)
         .keys(&[at(1, &[RW, DELETE])])
         .flags(&[WRITE, FAST])

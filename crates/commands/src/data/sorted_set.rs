@@ -23,6 +23,7 @@ mod tests;
 
 use crate::data::scan::collection::{self, Options, Page};
 use crate::error::CommandError;
+use crate::framework::patch::Changes;
 use crate::framework::table::{at, through, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec};
 use crate::framework::{Event, Exec, Removal};
 use crate::spec::key_flags::{ACCESS, DELETE, OW, RO, RW, UPDATE};
@@ -81,6 +82,7 @@ pub const TABLE: &[Command] = &[
         .acl(ZSET),
     Command::cheap("zadd", zadd)
         .arity(-4)
+        .changing(Changes::Named)
         .member(3)
         .keys(&[at(1, &[RW, UPDATE])])
         .flags(&[WRITE, DENYOOM, FAST])
@@ -95,6 +97,7 @@ pub const TABLE: &[Command] = &[
         .acl(ZSET),
     Command::cheap("zincrby", zincrby)
         .arity(4)
+        .changing(Changes::Named)
         .member(3)
         .keys(&[at(1, &[RW, ACCESS, UPDATE])])
         .flags(&[WRITE, DENYOOM, FAST])
@@ -113,8 +116,18 @@ pub const TABLE: &[Command] = &[
     Command::new("zlexcount", range::zlexcount).arity(4).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
     Command::new("zmpop", pop::zmpop).arity(-4).keys(TAKES_FROM_COUNTED).flags(&[WRITE]).acl(ZSET),
     Command::cheap("zmscore", zmscore).arity(-3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
-    Command::linear("zpopmax", pop::zpopmax).arity(-2).keys(TAKES).flags(&[WRITE, FAST]).acl(ZSET),
-    Command::linear("zpopmin", pop::zpopmin).arity(-2).keys(TAKES).flags(&[WRITE, FAST]).acl(ZSET),
+    Command::linear("zpopmax", pop::zpopmax)
+        .arity(-2)
+        .changing(pop::HIGHEST)
+        .keys(TAKES)
+        .flags(&[WRITE, FAST])
+        .acl(ZSET),
+    Command::linear("zpopmin", pop::zpopmin)
+        .arity(-2)
+        .changing(pop::LOWEST)
+        .keys(TAKES)
+        .flags(&[WRITE, FAST])
+        .acl(ZSET),
     Command::new("zrandmember", random::zrandmember)
         .arity(-2)
         .keys(READS)
@@ -130,15 +143,28 @@ pub const TABLE: &[Command] = &[
         .flags(&[WRITE, DENYOOM])
         .acl(ZSET),
     Command::cheap("zrank", zrank).arity(-3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
-    Command::cheap("zrem", zrem).arity(-3).member(2).keys(DELETES).flags(&[WRITE, FAST]).acl(ZSET),
-    Command::new("zremrangebylex", range::zremrangebylex).arity(4).keys(DELETES).flags(&[WRITE]).acl(ZSET),
+    Command::cheap("zrem", zrem)
+        .arity(-3)
+        .changing(Changes::Named)
+        .member(2)
+        .keys(DELETES)
+        .flags(&[WRITE, FAST])
+        .acl(ZSET),
+    Command::new("zremrangebylex", range::zremrangebylex)
+        .arity(4)
+        .changing(range::IN_LEX_RANGE)
+        .keys(DELETES)
+        .flags(&[WRITE])
+        .acl(ZSET),
     Command::linear("zremrangebyrank", range::zremrangebyrank)
         .arity(4)
+        .changing(range::IN_RANKS)
         .keys(DELETES)
         .flags(&[WRITE])
         .acl(ZSET),
     Command::linear("zremrangebyscore", range::zremrangebyscore)
         .arity(4)
+        .changing(range::IN_SCORES)
         .keys(DELETES)
         .flags(&[WRITE])
         .acl(ZSET),

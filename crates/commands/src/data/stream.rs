@@ -75,6 +75,7 @@ pub const TABLE: &[Command] = &[
         .acl(STREAM),
     Command::linear("xadd", add::xadd)
         .arity(-5)
+        .changing(add::ADDS)
         .keys(UPDATED)
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(STREAM)
@@ -124,7 +125,13 @@ pub const TABLE: &[Command] = &[
         .acl(STREAM),
     Command::linear("xrevrange", xrevrange).arity(-4).keys(READ).flags(&[READONLY]).acl(STREAM),
     Command::new("xsetid", xsetid).arity(-3).keys(UPDATED).flags(&[WRITE, DENYOOM, FAST]).acl(STREAM),
-    Command::new("xtrim", add::xtrim).arity(-4).keys(SHORTENED).flags(&[WRITE]).acl(STREAM).tips(ANY_OUTPUT),
+    Command::new("xtrim", add::xtrim)
+        .arity(-4)
+        .changing(add::TRIMS)
+        .keys(SHORTENED)
+        .flags(&[WRITE])
+        .acl(STREAM)
+        .tips(ANY_OUTPUT),
 ];
 
 const XGROUP: &[Command] = &[

@@ -20,6 +20,7 @@ pub use crate::spec::flags::{Categories, Flags, KeyFlags, Trait};
 pub use crate::spec::keys::{at, through, Begin, Find, KeyRange, KeySpec, KeysNotFound};
 
 use crate::error::CommandError;
+use crate::framework::patch::Changes;
 use crate::framework::{ClusterExec, ControlExec, Exec, Gathered, ReplicationExec, Visit};
 use crate::spec::flags::Traits;
 use crate::spec::keys::plain_range;
@@ -132,6 +133,8 @@ pub struct Command {
     member: u8,
     /// Finds the slots of keys that the command reads although no argument names them.
     pub reach: Option<Reach>,
+    /// What the command may change of a collection, if that is known to be a part of it.
+    pub changes: Option<Changes>,
     /// Whether every call takes about the same short time, whatever the value. Calls in a row are then measured together.
     pub is_steady: bool,
     /// Whether the command may be done in steps, over many turns of its core.
@@ -181,6 +184,7 @@ impl Command {
             finder: None,
             member: 0,
             reach: None,
+            changes: None,
             is_steady: false,
             steps: false,
             while_subscribed: false,
@@ -244,6 +248,12 @@ impl Command {
     /// Says that the command reads keys that its arguments do not name.
     pub const fn reaching(mut self, reach: Reach) -> Command {
         self.reach = Some(reach);
+        self
+    }
+
+    /// Says which part of a collection the command may change. To undo it then needs no copy of the rest.
+    pub const fn changing(mut self, changes: Changes) -> Command {
+        self.changes = Some(changes);
         self
     }
 

@@ -62,6 +62,12 @@ impl StreamLarge {
         Trimmed { removed, rest }
     }
 
+    /// Returns how many nodes a trim without a limit removes or changes.
+    pub(super) fn nodes_to_trim(&self, to: Trim, approximate: bool) -> usize {
+        let front = self.front(to, approximate, 0);
+        front.nodes + usize::from(front.partly)
+    }
+
     fn front(&self, to: Trim, approximate: bool, limit: u64) -> Front {
         let mut front = Front::default();
         let mut nodes = self.nodes.iter().peekable();

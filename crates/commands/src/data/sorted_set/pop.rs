@@ -14,9 +14,10 @@
 use super::{write_member, write_score, Outcome};
 use crate::error::CommandError;
 use crate::framework::blocking::until_of_seconds;
+use crate::framework::patch::Changes;
 use crate::framework::{Event, Exec, Wait};
 use datatypes::listpack::Item;
-use datatypes::sorted_set::SortedSet;
+use datatypes::sorted_set::{SortedSet, SortedSetRef};
 use keyspace::{Key, ValueType};
 use resp::{format_integer, parse_integer, Args, Reply};
 use std::ops::Range;
@@ -44,6 +45,16 @@ impl End {
             End::Max => b"ZPOPMAX",
         }
     }
+}
+
+/// What ZPOPMIN may change.
+pub(super) const LOWEST: Changes = Changes::Ranks(|set, args| Some(0..popped(set, args)?));
+/// What ZPOPMAX may change.
+pub(super) const HIGHEST: Changes =
+    Changes::Ranks(|set, args| Some(set.len() - popped(set, args)?..set.len()));
+
+fn popped(set: SortedSetRef<'_>, args: Args<'_>) -> Option<usize> {
+    args.try_get(2).map_or(Some(1), |count| not_below(0, count)).map(|count| count.min(set.len()))
 }
 
 /// ZPOPMIN key [count]

@@ -12,6 +12,7 @@
 
 use super::{begin, gather, store_result, write_element, Outcome};
 use crate::error::CommandError;
+use crate::framework::patch::Changes;
 use crate::framework::{Event, Exec};
 use datatypes::sorted_set::{ranks_between, LexRange, ScoreRange, SortedSet, SortedSetRef};
 use resp::{parse_integer, Args, Reply};
@@ -219,6 +220,15 @@ fn count(cx: &mut Exec, args: Args, reply: &mut Reply, by: By) -> Outcome {
     let set = cx.keys.read::<SortedSetRef>(&key)?;
     reply.integer(set.map_or(0, |set| range.ranks(set, false).len()) as i64);
     Ok(())
+}
+
+/// What ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX may change.
+pub(super) const IN_RANKS: Changes = Changes::Ranks(|set, args| to_remove(set, args, By::Rank));
+pub(super) const IN_SCORES: Changes = Changes::Ranks(|set, args| to_remove(set, args, By::Score));
+pub(super) const IN_LEX_RANGE: Changes = Changes::Ranks(|set, args| to_remove(set, args, By::Lex));
+
+fn to_remove(set: SortedSetRef<'_>, args: Args<'_>, by: By) -> Option<std::ops::Range<usize>> {
+    Some(Range::parse(by, args.get(2), args.get(3)).ok()?.ranks(set, false))
 }
 
 /// ZREMRANGEBYRANK key start stop. The reply is the number of removed members.

@@ -16,6 +16,7 @@ use super::producers::{self, Sender};
 use super::trim::Trimming;
 use super::{free_later, id_of, id_text, write_id, Outcome};
 use crate::error::CommandError;
+use crate::framework::patch::{Changes, StreamTrim};
 use crate::framework::{Event, Exec};
 use datatypes::stream::{AddError, Counters, NewId, Stream, StreamId, Trim, Trimmed};
 use resp::{parse_integer, Args, Reply};
@@ -36,6 +37,16 @@ impl<'a> Options<'a> {
     }
 
     fn read(cx: &Exec, args: Args<'a>, is_add: bool) -> Result<Options<'a>, CommandError> {
+        Options::parse(args, is_add, cx.session.stream.is_some(), cx.limits.stream.trim_limit())
+    }
+
+    /// `is_copy` says that the command comes from a primary or the AOF. `usual_limit` is that of an approximate trim without LIMIT.
+    fn parse(
+        args: Args<'a>,
+        is_add: bool,
+        is_copy: bool,
+        usual_limit: u64,
+    ) -> Result<Options<'a>, CommandError> {
         let mut options =
             Options { trim: None, references: None, sender: None, no_mkstream: false, end: args.len() };
         let mut limit: Option<u64> = None;
@@ -75,7 +86,7 @@ impl<'a> Options<'a> {
             } else if is_add {
                 options.end = i;
                 NewId::parse(option).ok_or_else(CommandError::invalid_stream_id)?;
-                if options.sender.is_some() && cx.session.stream.is_none() {
+                if options.sender.is_some() && !is_copy {
                     return Err(CommandError::idmp_with_id());
                 }
                 break;
@@ -87,7 +98,7 @@ impl<'a> Options<'a> {
         match (&mut options.trim, limit) {
             // In the primary's stream, LIMIT may stand beside an exact threshold: Redis logs an approximate trim
             // in that way.
-            (Some(_), _) if cx.session.stream.is_some() => {}
+            (Some(_), _) if is_copy => {}
             (None, Some(1..)) => return Err(CommandError::limit_without_trimming()),
             (None, _) if !is_add => return Err(CommandError::trim_without_strategy()),
             // LIMIT 0 without a threshold is refused only here, as in Redis.
@@ -97,11 +108,23 @@ impl<'a> Options<'a> {
                 return Err(CommandError::limit_without_approximation());
             }
             (Some(trim), Some(limit)) => trim.limit = limit,
-            (Some(trim), None) if trim.approximate => trim.limit = cx.limits.stream.trim_limit(),
+            (Some(trim), None) if trim.approximate => trim.limit = usual_limit,
             (Some(_), None) => {}
         }
         Ok(options)
     }
+}
+
+/// What XADD may change.
+pub(super) const ADDS: Changes = Changes::StreamEnds(|args| plain_trim(args, true));
+/// What XTRIM may change.
+pub(super) const TRIMS: Changes = Changes::StreamEnds(|args| plain_trim(args, false));
+
+/// Returns the trim of a command that changes neither groups nor producers.
+fn plain_trim(args: Args<'_>, is_add: bool) -> Option<StreamTrim> {
+    let options = Options::parse(args, is_add, false, 0).ok()?;
+    let trim = options.trim.map(|trim| (trim.to, trim.approximate));
+    (options.keeps_references() && options.sender.is_none()).then_some(trim)
 }
 
 fn not_negative(argument: &[u8], refusal: fn() -> CommandError) -> Result<u64, CommandError> {
