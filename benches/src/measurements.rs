@@ -13,8 +13,10 @@ mod cost {
     pub mod compare;
     pub mod core_ports;
     pub mod growth;
+    pub mod jobs;
     pub mod publish;
     pub mod scaling;
+    pub mod shipped;
     pub mod types;
 }
 mod latency {
@@ -49,6 +51,8 @@ pub use cost::types::TYPES;
 #[command(bin_name = "benches/run", infer_long_args = true, args_override_self = true)]
 pub enum Measurement {
     Compare(cost::compare::Options),
+    Shipped(cost::shipped::Options),
+    Jobs(cost::jobs::Options),
     Scaling(cost::scaling::Options),
     Types(cost::types::Options),
     CommandCost(cost::command_cost::Options),
@@ -80,6 +84,8 @@ impl Measurement {
     pub fn run(self) -> Outcome {
         match self {
             Measurement::Compare(options) => cost::compare::run(options),
+            Measurement::Shipped(options) => cost::shipped::run(options),
+            Measurement::Jobs(options) => cost::jobs::run(options),
             Measurement::Scaling(options) => cost::scaling::run(options),
             Measurement::Types(options) => cost::types::run(options),
             Measurement::CommandCost(options) => cost::command_cost::run(options),

@@ -1,7 +1,8 @@
 //! Finds the programs of a measurement: Ringslot, and the servers beside which it is measured.
 
-use crate::demand;
-use ringslot_tests::program::Program;
+use crate::{demand, servers};
+use ringslot_tests::program::{Kind, Program};
+use ringslot_tests::server::Setup;
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -16,6 +17,38 @@ pub struct Side {
     /// The name in tables, such as `Valkey 9.1`.
     pub name: String,
     pub program: Program,
+}
+
+/// A server with the directives that only Ringslot has.
+pub struct WithCores<'a> {
+    /// The name in tables, such as `Ringslot, 4 cores`.
+    pub name: String,
+    program: &'a Program,
+    cores: usize,
+    io_engine: Option<&'a str>,
+}
+
+impl WithCores<'_> {
+    /// Sets up such a server.
+    pub fn setup(&self) -> Setup {
+        let setup = servers::setup(self.program, self.cores);
+        self.io_engine.iter().fold(setup, |setup, engine| setup.with("io-engine", engine))
+    }
+}
+
+/// Returns Ringslot once for each number of cores, and each other server once.
+pub fn with_cores<'a>(sides: &'a [Side], cores: &[usize], io_engine: &'a str) -> Vec<WithCores<'a>> {
+    let mut all = Vec::new();
+    for Side { name, program } in sides {
+        match program.kind {
+            Kind::Ringslot => all.extend(cores.iter().map(|&cores| {
+                let name = format!("{name}, {cores} {}", if cores == 1 { "core" } else { "cores" });
+                WithCores { name, program, cores, io_engine: Some(io_engine) }
+            })),
+            _ => all.push(WithCores { name: name.clone(), program, cores: 1, io_engine: None }),
+        }
+    }
+    all
 }
 
 // The options that choose the servers.

@@ -11,6 +11,7 @@
 //! One thread has all clients. With a thread for each, they would mostly measure how long they wait for a processor.
 
 use crate::servers::PATIENCE;
+use ringslot_tests::random::Random;
 use ringslot_tests::reply::quoted;
 use rustix::event::{poll, PollFd, PollFlags, Timespec};
 use std::collections::VecDeque;
@@ -121,13 +122,49 @@ pub fn capacity(port: u16, requests: &impl Requests, time: Duration) -> f64 {
 
 /// Sends so many requests a second until `is_over`. Returns all waits, in the order of the replies.
 pub fn waits(port: u16, requests: &impl Requests, rate: f64, is_over: impl Fn() -> bool) -> Vec<Duration> {
-    let (mut load, interval) = (Load::connect(port, CLIENTS, requests), Duration::from_secs_f64(1.0 / rate));
-    let mut due = Instant::now();
+    waits_with_gaps(port, requests, || 1.0 / rate, is_over)
+}
+
+/// Does the same as [`waits`] for a time, with requests that come independently of each other.
+pub fn waits_at_random(port: u16, requests: &impl Requests, rate: f64, time: Duration) -> Vec<Duration> {
+    let mut random = Random::new(1);
+    let gap = || -((random.next_u64() as f64 + 1.0) / u64::MAX as f64).ln() / rate;
+    waits_with_gaps(port, requests, gap, is_past(time))
+}
+
+/// Returns a function that tells whether so much time has passed since its first call, when the clients have connected.
+pub fn is_past(time: Duration) -> impl Fn() -> bool {
+    let start = std::cell::OnceCell::new();
+    move || start.get_or_init(Instant::now).elapsed() > time
+}
+
+/// Runs `work` with exact sleeps. By default the kernel ends one up to 50 microseconds late, which would count as the server's
+/// latency. A server that `work` starts would inherit the setting.
+pub fn end_sleeps_on_time<T>(work: impl FnOnce() -> T) -> T {
+    // 0 stands for the default.
+    let set_slack = |ns: &str| std::fs::write("/proc/self/timerslack_ns", ns);
+    if let Err(error) = set_slack("1") {
+        eprintln!("Latencies are up to 50 microseconds too high: the timer slack cannot be set: {error}");
+        return work();
+    }
+    let result = work();
+    set_slack("0").expect("it was set before");
+    result
+}
+
+/// `gap` gives the seconds from each request to the next.
+fn waits_with_gaps(
+    port: u16,
+    requests: &impl Requests,
+    mut gap: impl FnMut() -> f64,
+    is_over: impl Fn() -> bool,
+) -> Vec<Duration> {
+    let (mut load, mut due) = (Load::connect(port, CLIENTS, requests), Instant::now());
     while !is_over() {
         let now = Instant::now();
         while due <= now {
             load.send(load.sent % CLIENTS, due);
-            due += interval;
+            due += Duration::from_secs_f64(gap().max(0.0));
         }
         load.receive(Some(due));
     }

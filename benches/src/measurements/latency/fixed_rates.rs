@@ -1,7 +1,7 @@
 //! How long do clients wait when GET and SET come at a fixed rate (`open_loop.rs`)?
 
 use crate::clients::mixed::Mixed;
-use crate::clients::open_loop::{capacity, percentile, waits};
+use crate::clients::open_loop::{capacity, end_sleeps_on_time, is_past, percentile, waits};
 use crate::machine::{pinned, Placement};
 use crate::options::{decimal, positive};
 use crate::programs::{ringslot_at, setting, Choice, Side};
@@ -11,7 +11,7 @@ use crate::table::{cells, figure, head, thousands};
 use crate::Outcome;
 use ringslot_tests::server::Server;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Latency at fixed rates of requests
 ///
@@ -51,10 +51,7 @@ pub struct Options {
 
 /// Returns p50, p99, p99.9 and the server's CPU time for a request, all in microseconds.
 fn latencies(server: &Server, mixed: &Mixed, rate: f64, time: Duration) -> [f64; 4] {
-    // The time begins with the first request, when the clients have connected.
-    let start = std::cell::OnceCell::new();
-    let is_over = || start.get_or_init(Instant::now).elapsed() > time;
-    let (cpu_us, waits) = cpu_us_of(server, || waits(server.port(), mixed, rate, is_over));
+    let (cpu_us, waits) = cpu_us_of(server, || waits(server.port(), mixed, rate, is_past(time)));
     let us = |part| percentile(&waits, part).as_secs_f64() * 1e6;
     [us(0.5), us(0.99), us(0.999), cpu_us / waits.len().max(1) as f64]
 }
@@ -92,11 +89,6 @@ pub fn run(options: Options) -> Outcome {
     println!("{}", setting(&sides));
     let start = |side: &Side| pinned(&placement.server, || setup(&side.program, options.cores).start());
     let servers: Vec<Server> = sides.iter().map(start).collect();
-    // By default the kernel ends a sleep up to 50 microseconds late, and that would count as the server's latency.
-    // A server that started after this line would inherit the setting.
-    if let Err(error) = std::fs::write("/proc/self/timerslack_ns", "1") {
-        eprintln!("Latencies are up to 50 microseconds too high: the timer slack cannot be set: {error}");
-    }
-    pinned(&placement.generators, || measure(&sides, &servers, &options));
+    end_sleeps_on_time(|| pinned(&placement.generators, || measure(&sides, &servers, &options)));
     Ok(())
 }
