@@ -224,7 +224,6 @@ impl MiniNode {
                         may_use_slot: &|slot| core_of(slot) == at,
                         has_locked_slots: false,
                         owns_slot: &|slot| core_of(slot) == at,
-                        next_core: Slot::all().find(|slot| core_of(*slot) == at + 1),
                         access: Access::default(),
                         now: self.now,
                         random: &mut || 0,

@@ -236,7 +236,6 @@ impl TestNode {
             may_use_slot: &self.may_use_slot,
             has_locked_slots: !slot::Slot::all().all(self.may_use_slot),
             owns_slot: &|_| true,
-            next_core: None,
             access: Access::default(),
             now: self.now,
             random: &mut || next(random),

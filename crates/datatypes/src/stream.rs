@@ -47,7 +47,7 @@ pub use id::{BoundError, NewId, StreamId};
 pub use node::{Entry, Fields};
 pub use producers::{Producer, Producers, Window};
 pub use range::Entries;
-pub use trim::{Trim, Trimmed};
+pub use trim::{Trim, Trimmed, Trimming};
 
 use crate::gather::IsSparse;
 use node::{Node, NodeView};

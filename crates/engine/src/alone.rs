@@ -40,7 +40,6 @@ impl Engine {
             session,
             now: self.now,
             owns_slot: &|_| true,
-            next_core: None,
             may_use_slot: &|_| true,
             has_locked_slots: false,
             logs: true,

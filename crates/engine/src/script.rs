@@ -23,6 +23,7 @@ use super::undo::Undo;
 use super::{after_command, begin_command, Engine, Found, How};
 use commands::error::Way;
 use commands::facts::SlowScript;
+use commands::patch::Call;
 use commands::rights::{log_denial, permit};
 use commands::scripting::count_keys;
 use commands::table::{Categories, Flags, ScriptCall, Trait};
@@ -703,7 +704,11 @@ impl Engine {
             _ if running.is_confined => Ok(()),
             _ if !is_here => Err(Why::OtherKeys),
             _ if !row.is_write() || self.has_all_keys() => Ok(()),
-            Some(undo) => undo.keep(&mut self.keyspace, running.session.db, row, args, self.now.unix_ms()),
+            Some(undo) => {
+                let (now_ms, is_copy) = (self.now.unix_ms(), running.session.stream.is_some());
+                let call = Call { args, now_ms, is_copy, limits: &self.settings.types };
+                undo.keep(&mut self.keyspace, running.session.db, row, &call)
+            }
             None => Err(Why::OtherKeys),
         }
         .map_err(Stop::Elsewhere)?;

@@ -9,11 +9,10 @@
 //! hear of its changes when the script has ended.
 
 use super::reaching::{Why, MOST};
-use commands::patch::Patch;
+use commands::patch::{Call, Patch};
 use commands::table::Trait;
 use commands::{Command, TypeLimits};
 use keyspace::{Key, Keyspace, OwnedRecord};
-use resp::Args;
 use std::collections::BTreeMap;
 
 /// Values up to this size may always be copied. Larger ones count against an allowance (`reaching.rs`).
@@ -58,9 +57,9 @@ impl Undo {
         keyspace: &mut Keyspace,
         db: u16,
         row: &Command,
-        args: Args<'_>,
-        now_ms: u64,
+        call: &Call<'_>,
     ) -> Result<(), Why> {
+        let args = call.args;
         if row.has(Trait::ReachesOtherDatabases) {
             return Err(Why::OtherKeys);
         }
@@ -84,10 +83,7 @@ impl Undo {
             let size = entry.map_or(0, |entry| entry.memory());
             // Patches that have outgrown their value are followed by a copy, which ends their growth.
             let changes = row.changes.filter(|_| earlier.patched < size && self.patched < MOST);
-            match changes
-                .zip(entry)
-                .and_then(|(changes, entry)| Patch::before(changes, entry, args, at, now_ms))
-            {
+            match changes.zip(entry).and_then(|(changes, entry)| Patch::before(changes, call, at, entry)) {
                 Some(patch) => {
                     let bytes = patch.memory();
                     (earlier.patched, self.patched) = (earlier.patched + bytes, self.patched + bytes);

@@ -1,7 +1,9 @@
 //! A script that begins again finds its collections as they were, whether patches or copies have undone its changes.
 
 use crate::harness::{key_of, Node};
-use commands::Table;
+use commands::patch::{Call, Patch};
+use commands::{Table, TypeLimits};
+use resp::OwnedBatch;
 
 /// Small collections are large structures with these.
 const DIRECTIVES: &str =
@@ -39,7 +41,7 @@ const READ: &str = "
     for i = 0, 79 do names[i + 1] = 'm' .. i end
     for key in ('STHZLMX'):gmatch('.') do
         key = '{t}' .. key
-        call('pexpiretime', key) call('sort', key, 'alpha') call('lrange', key, 0, -1) call('zrange', key, 0, -1, 'withscores')
+        call('pexpiretime', key) call('object', 'encoding', key) call('sort', key, 'alpha') call('lrange', key, 0, -1) call('zrange', key, 0, -1, 'withscores')
         call('hmget', key, unpack(names)) call('hpexpiretime', key, 'fields', #names, unpack(names))
         call('xinfo', 'stream', key, 'full', 'count', 0)
     end";
@@ -112,6 +114,7 @@ fn a_script_that_changes_some_elements_of_a_large_value_leaves_other_cores_alone
         ("'hset', KEYS[1], i, long", "'hdel', KEYS[1], i"),
         ("'sadd', KEYS[1], long .. i", "'sadd', KEYS[1], i"),
         ("'rpush', KEYS[1], long", "'rpoplpush', KEYS[1], '{' .. KEYS[1] .. '}'"),
+        ("'xadd', KEYS[1], '*', i, long", "'xtrim', KEYS[1], 'maxlen', '~', 1, 'limit', 10"),
         ("'xadd', KEYS[1], '*', i, long", "'xadd', KEYS[1], 'maxlen', 300, '*', i, 1"),
     ] {
         let mut node = Node::new(2);
@@ -129,5 +132,30 @@ fn a_script_that_changes_some_elements_of_a_large_value_leaves_other_cores_alone
             node.receive(1, &request);
             assert_eq!(node.text(1), ":1\r\n", "{change}: no other core has had a turn");
         }
+    }
+}
+
+#[test]
+fn no_patch_takes_much_of_the_memory_of_its_value() {
+    let mut node = Node::new(1);
+    let fill = "for i = 1, 9000 do redis.call('rpush', 'l', i) redis.call('xadd', 'x', '*', i, i) redis.call('hset', 'h', i, i) end \
+        redis.call('hset', 'h', 'long', ('x'):rep(40000))";
+    eval(&mut node, 0, fill, &["0"]);
+    let (keyspace, limits) = (node.cores[0].keyspace(), TypeLimits::of(node.cores[0].config(), 0));
+    for (line, has_patch) in [
+        ("ltrim l 10 -1", true),
+        ("ltrim l 4000 -1", false),
+        ("xtrim x maxlen 8900", true),
+        ("xtrim x maxlen 4000", false),
+        ("hdel h 1 2 3", true),
+        (&format!("hdel h{}", " long".repeat(100)), false),
+    ] {
+        let command = OwnedBatch::of(&line.split(' ').collect::<Vec<_>>());
+        let call = Call { args: command.args(0), now_ms: 1, is_copy: false, limits: &limits };
+        let changes =
+            Table::standard().find(call.args).and_then(|(_, row)| row.changes).expect("its row has them");
+        let entry =
+            keyspace.find(0, keyspace.locate(call.args.get(1)), call.args.get(1)).expect("it was filled");
+        assert_eq!(Patch::before(changes, &call, 1, entry).is_some(), has_patch, "{line}");
     }
 }

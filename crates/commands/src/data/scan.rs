@@ -13,6 +13,7 @@
 //!    start of slot 0 the cursor would be 0, which ends the iteration, so [`START_AGAIN`] stands for it.
 //! 2. Expired keys are not shown, and are removed, as by any command that finds them.
 //! 3. If only the keys of one slot can match the pattern, no other slot is looked at.
+//! 4. A core that has all keys, for a script or a transaction, keeps that order. So a cursor means the same there.
 //!
 //! KEYS visits all cores while they are locked, so its reply shows one moment. CLUSTERSCAN is in `scan/cluster.rs`.
 
@@ -90,16 +91,17 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
     let (may_use_slot, owns_slot) = (visit.may_use_slot, visit.owns_slot);
     // The cores come in order, and on each core its slots. A client at the port of one core sees only the keys of
     // that core.
-    let one_core = visit.only_core().is_some();
-    let from = |visit: &Visit, slot: u16| {
-        let next = only.is_none().then(|| next_slot(visit, slot).or(visit.next_core.filter(|_| !one_core)));
+    let (one_core, cores) = (visit.only_core().is_some(), visit.keyspace.setup().cores);
+    let from = |visit: &Visit, home: u8, slot: u16| {
+        let of_next_core = || slot::rows_of(home + 1, cores).next().filter(|_| !one_core);
+        let next = only.is_none().then(|| next_slot(visit, home, slot).or_else(of_next_core));
         next.flatten().map_or(Cursor::START, |slot| Cursor::at_slot(slot.get()))
     };
     let mut found = Found::new();
     let routing = visit.facts.hiding().cloned();
     let (mut over, mut ended) = (false, false);
-    if one_core && cursor.slot().is_some_and(|slot| !owns_slot(slot)) {
-        cursor = from(visit, cursor.slot().map_or(SLOTS, Slot::get));
+    if one_core && cursor.slot().is_some_and(|slot| slot::home_of(slot, cores) != visit.core) {
+        cursor = from(visit, visit.core, cursor.slot().map_or(SLOTS, Slot::get));
         ended = cursor == Cursor::START;
         over = ended;
     }
@@ -111,7 +113,7 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
         let is_hidden = routing.as_ref().is_some_and(|routing| routing.hides(slot));
         let within =
             if is_hidden { None } else { filter.scan_slot(&mut visit.keys(), cursor, &mut left, &mut found) };
-        cursor = within.unwrap_or_else(|| from(visit, slot.get() + 1));
+        cursor = within.unwrap_or_else(|| from(visit, slot::home_of(slot, cores), slot.get() + 1));
         ended = cursor == Cursor::START;
         over = ended || left == 0;
     }
@@ -122,16 +124,18 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
     found.add_to(gathered);
 }
 
-/// Returns the first slot of this core, from a number on, that has keys or may have lent them.
-fn next_slot(visit: &Visit, mut from: u16) -> Option<Slot> {
-    let db = visit.session.db;
+/// Returns the first slot with this home, from a number on, that has keys or may have lent them.
+fn next_slot(visit: &Visit, home: u8, mut from: u16) -> Option<Slot> {
+    let (db, cores) = (visit.session.db, visit.keyspace.setup().cores);
     loop {
         let slot = if visit.has_locked_slots {
             Slot::new(from)
         } else {
             visit.keyspace.next_slot_with_keys(db, from)
         }?;
-        if (visit.owns_slot)(slot) && (visit.keyspace.slot_len(db, slot) > 0 || !(visit.may_use_slot)(slot)) {
+        if slot::home_of(slot, cores) == home
+            && (visit.keyspace.slot_len(db, slot) > 0 || !(visit.may_use_slot)(slot))
+        {
             return Some(slot);
         }
         from = slot.get() + 1;

@@ -6,15 +6,15 @@
 //!
 //! 1. A patch may hold more than the command changes, and is right also if the command fails.
 //! 2. The patches of one key have to be applied in reverse order.
-//! 3. There is no patch where a copy is as cheap, or where the command may change more than its row says: if the key or a field
-//!    has expired.
+//! 3. There is no patch if it would take more than a quarter of the value's memory, or if the command may empty the collection,
+//!    which would come back in another encoding. Nor is there one if the key or a field has expired, and may be removed.
 
 use crate::framework::TypeLimits;
-use datatypes::hash::{Hash, HashRef, SetExpiry};
+use datatypes::hash::{Hash, SetExpiry};
 use datatypes::list::{End, List, ListRef};
 use datatypes::set::Set;
 use datatypes::sorted_set::{Conditions, SortedSet, SortedSetRef};
-use datatypes::stream::{Ends, Stream, Trim};
+use datatypes::stream::{Ends, Stream, Trimming};
 use keyspace::{Access, AccessClock, Entry, Expired, Key, Keyspace, Touch, ValueRef, View};
 use resp::Args;
 use std::ops::Range;
@@ -31,13 +31,22 @@ pub enum Changes {
     /// The ends of the list whose key is the argument with this index.
     ListEnds(fn(ListRef<'_>, Args<'_>, usize) -> Option<ListChange>),
     /// The ends of a stream: see [`datatypes::stream::StreamLarge::copy_ends`].
-    StreamEnds(fn(Args<'_>) -> Option<StreamTrim>),
+    StreamEnds(fn(&Call<'_>) -> Option<Option<Trimming>>),
     /// Nothing else, if the function says that the key outlives the command at this time.
     Expiry(fn(Args<'_>, u64) -> bool),
 }
 
-/// The trim of a stream, if there is one, and whether it is approximate.
-pub type StreamTrim = Option<(Trim, bool)>;
+/// A command that is about to run.
+pub struct Call<'a> {
+    /// The command.
+    pub args: Args<'a>,
+    /// The time at which it runs.
+    pub now_ms: u64,
+    /// Whether it comes from a primary or the AOF.
+    pub is_copy: bool,
+    /// The limits under which it runs.
+    pub limits: &'a TypeLimits,
+}
 
 /// What a command does to a list unless it fails.
 #[derive(Clone, Debug)]
@@ -71,58 +80,68 @@ pub struct Patch {
     expiry: Option<u64>,
     clock: AccessClock,
     parts: Parts,
+    bytes: usize,
+}
+
+/// The bytes that a patch may still take.
+struct Budget(usize);
+
+impl Budget {
+    /// What an element takes beside its bytes, about.
+    const ELEMENT: usize = 48;
+
+    fn spend(&mut self, bytes: usize) -> Option<()> {
+        self.0 = self.0.checked_sub(bytes)?;
+        Some(())
+    }
+
+    /// Pays for the places of so many elements of a collection that has `len`. Fails if they may be all (rule 3).
+    fn reserve(&mut self, elements: usize, len: usize) -> Option<()> {
+        self.spend(elements * Budget::ELEMENT).filter(|()| elements < len)
+    }
+
+    fn copy(&mut self, bytes: &[u8]) -> Option<Bytes> {
+        self.spend(bytes.len()).map(|()| bytes.to_vec())
+    }
 }
 
 impl Patch {
     /// Keeps what a command may change of the key that is its argument `at`, if rule 3 allows that.
-    pub fn before(
-        changes: Changes,
-        entry: Entry<'_>,
-        args: Args<'_>,
-        at: usize,
-        now_ms: u64,
-    ) -> Option<Patch> {
+    pub fn before(changes: Changes, call: &Call<'_>, at: usize, entry: Entry<'_>) -> Option<Patch> {
+        let Call { args, now_ms, .. } = *call;
         let is_due = |expiry: Option<u64>| expiry.is_some_and(|expiry| expiry <= now_ms);
         if !entry.can_be_pinned() || is_due(entry.expiry()) {
             return None;
         }
-        let names = |step| args.from(2).iter().step_by(step);
+        let most = entry.memory() / 4;
+        let budget = &mut Budget(most);
         let parts = match (changes, entry.value()) {
             (_, ValueRef::Hash(hash)) if is_due(hash.next_expiry()) => return None,
-            (Changes::Named, value) => named(value, names(1))?,
-            (Changes::NamedInPairs, value) => named(value, names(2))?,
+            (Changes::Named, value) => named(value, args.from(2), 1, budget)?,
+            (Changes::NamedInPairs, value) => named(value, args.from(2), 2, budget)?,
             (Changes::Ranks(ranks), ValueRef::SortedSet(set)) => {
-                let ranks = ranks(set, args).filter(|ranks| ranks.len() <= set.len() / 2)?;
-                let kept =
-                    set.range(ranks).map(|(member, score)| (member.to_bytes().into_owned(), Some(score)));
-                Parts::SortedSet(kept.collect())
+                let ranks = ranks(set, args)?;
+                budget.reserve(ranks.len(), set.len())?;
+                let kept = set
+                    .range(ranks)
+                    .map(|(member, score)| Some((budget.copy(&member.to_bytes())?, Some(score))));
+                Parts::SortedSet(kept.collect::<Option<_>>()?)
             }
-            (Changes::ListEnds(change), ValueRef::List(list)) => of_list(list, change(list, args, at)?)?,
+            (Changes::ListEnds(change), ValueRef::List(list)) => {
+                of_list(list, change(list, args, at)?, budget)?
+            }
             (Changes::StreamEnds(trim), ValueRef::Stream(stream)) => {
-                Parts::Stream(stream.copy_ends(trim(args)?))
+                Parts::Stream(stream.copy_ends(trim(call)?, |bytes| budget.spend(bytes))?)
             }
             (Changes::Expiry(outlives), _) if outlives(args, now_ms) => Parts::None,
             _ => return None,
         };
-        Some(Patch { expiry: entry.expiry(), clock: entry.clock(), parts })
+        Some(Patch { expiry: entry.expiry(), clock: entry.clock(), parts, bytes: most - budget.0 })
     }
 
     /// Returns about how many bytes the patch takes.
     pub fn memory(&self) -> usize {
-        fn sum<T>(all: &[T], bytes: impl Fn(&T) -> usize) -> usize {
-            size_of_val(all) + all.iter().map(bytes).sum::<usize>()
-        }
-        size_of::<Patch>()
-            + match &self.parts {
-                Parts::None | Parts::Pushed(..) => 0,
-                Parts::Set(all) => sum(all, |(name, _)| name.len()),
-                Parts::SortedSet(all) => sum(all, |(name, _)| name.len()),
-                Parts::Hash(all) => {
-                    sum(all, |(name, old)| name.len() + old.as_ref().map_or(0, |old| old.0.len()))
-                }
-                Parts::Removed(_, ends) => sum(ends, |end| sum(end, Vec::len)),
-                Parts::Stream(ends) => ends.memory(),
-            }
+        size_of::<Patch>() + self.bytes
     }
 
     /// Undoes the command. The key has to be as that has left it.
@@ -178,35 +197,52 @@ impl Patch {
     }
 }
 
-/// Keeps what a collection has under these names.
-fn named<'a>(value: ValueRef<'_>, names: impl Iterator<Item = &'a [u8]>) -> Option<Parts> {
-    let field = |hash: HashRef<'_>, name| {
-        let expiry = hash.expiry(name, 0)?.map_or(SetExpiry::End, SetExpiry::At);
-        Some((hash.get(name, 0)?.to_bytes().into_owned(), expiry))
-    };
+/// Keeps what a collection has under the first of these names, and under those that follow at a distance of `step`.
+fn named(value: ValueRef<'_>, names: Args<'_>, step: usize, budget: &mut Budget) -> Option<Parts> {
+    let (count, names) = (names.len().div_ceil(step), names.iter().step_by(step));
     Some(match value {
-        ValueRef::Set(set) => Parts::Set(names.map(|name| (name.to_vec(), set.contains(name))).collect()),
-        ValueRef::SortedSet(set) => {
-            Parts::SortedSet(names.map(|name| (name.to_vec(), set.score(name))).collect())
+        ValueRef::Set(set) => {
+            budget.reserve(count, set.len())?;
+            Parts::Set(
+                names.map(|name| Some((budget.copy(name)?, set.contains(name)))).collect::<Option<_>>()?,
+            )
         }
-        ValueRef::Hash(hash) => Parts::Hash(names.map(|name| (name.to_vec(), field(hash, name))).collect()),
+        ValueRef::SortedSet(set) => {
+            budget.reserve(count, set.len())?;
+            Parts::SortedSet(
+                names.map(|name| Some((budget.copy(name)?, set.score(name)))).collect::<Option<_>>()?,
+            )
+        }
+        ValueRef::Hash(hash) => {
+            budget.reserve(count, hash.len())?;
+            let field = |name| {
+                let old = match hash.get(name, 0).zip(hash.expiry(name, 0)) {
+                    Some((value, at)) => {
+                        Some((budget.copy(&value.to_bytes())?, at.map_or(SetExpiry::End, SetExpiry::At)))
+                    }
+                    None => None,
+                };
+                Some((budget.copy(name)?, old))
+            };
+            Parts::Hash(names.map(field).collect::<Option<_>>()?)
+        }
         _ => return None,
     })
 }
 
-fn of_list(list: ListRef<'_>, change: ListChange) -> Option<Parts> {
+fn of_list(list: ListRef<'_>, change: ListChange, budget: &mut Budget) -> Option<Parts> {
     let len = list.len();
-    let outside = |from: Option<usize>, toward| match from.filter(|&from| from < len) {
-        Some(from) => list.iter_from(from, toward).map(|element| element.to_bytes().into_owned()).collect(),
-        None => Vec::new(),
+    let kept = match change {
+        ListChange::Pushes(end) => return Some(Parts::Pushed(len, end)),
+        ListChange::Keeps(kept) => kept,
     };
-    match change {
-        ListChange::Pushes(end) => Some(Parts::Pushed(len, end)),
-        ListChange::Keeps(kept) => (kept.len() > len / 2).then(|| {
-            Parts::Removed(
-                len,
-                [outside(kept.start.checked_sub(1), End::Front), outside(Some(kept.end), End::Back)],
-            )
-        }),
-    }
+    budget.reserve(len - kept.len(), len)?;
+    let mut outside = |from: Option<usize>, toward| match from.filter(|&from| from < len) {
+        Some(from) => list.iter_from(from, toward).map(|element| budget.copy(&element.to_bytes())).collect(),
+        None => Some(Vec::new()),
+    };
+    Some(Parts::Removed(
+        len,
+        [outside(kept.start.checked_sub(1), End::Front)?, outside(Some(kept.end), End::Back)?],
+    ))
 }

@@ -72,8 +72,6 @@ pub struct Visit<'a> {
     pub has_locked_slots: bool,
     /// Whether a slot belongs to this core.
     pub owns_slot: &'a dyn Fn(Slot) -> bool,
-    /// The first slot of the next core, if there is one.
-    pub next_core: Option<Slot>,
     /// Whether reads update access clocks, and what happens to expired keys.
     pub access: keyspace::Access,
     /// The time.

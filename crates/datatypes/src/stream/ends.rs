@@ -3,7 +3,7 @@
 use super::counters::Counters;
 use super::id::StreamId;
 use super::node::Node;
-use super::{StreamLarge, Trim};
+use super::{StreamLarge, Trim, Trimming};
 
 /// The counters of a stream, its last node, and the nodes that a trim may change.
 #[derive(Debug)]
@@ -13,25 +13,27 @@ pub struct Ends {
     nodes: Vec<(StreamId, Node)>,
 }
 
-impl Ends {
-    /// Returns the bytes of heap that the copy takes.
-    pub fn memory(&self) -> usize {
-        self.nodes.iter().map(|(_, node)| node.heap()).sum()
-    }
-}
-
 impl StreamLarge {
-    /// Copies what changes if an entry is added, or none, and the stream is then trimmed. Beside the trim stands whether it is
-    /// approximate.
-    pub fn copy_ends(&self, trim: Option<(Trim, bool)>) -> Ends {
-        let front = trim.map_or(0, |(to, approximate)| match to {
-            Trim::MaxLen(most) => self.nodes_to_trim(Trim::MaxLen(most.saturating_sub(1)), approximate),
-            Trim::MinId(_) => self.nodes_to_trim(to, approximate),
+    /// Copies what changes if an entry is added, or none, and the stream is then trimmed. Gives up if `pay` refuses the bytes of a node.
+    pub fn copy_ends(
+        &self,
+        trim: Option<Trimming>,
+        mut pay: impl FnMut(usize) -> Option<()>,
+    ) -> Option<Ends> {
+        let front = trim.map_or(0, |trim| match trim.to {
+            Trim::MaxLen(most) => {
+                self.nodes_to_trim(Trimming { to: Trim::MaxLen(most.saturating_sub(1)), ..trim })
+            }
+            Trim::MinId(_) => self.nodes_to_trim(trim),
         });
         let mut nodes = self.nodes.iter();
         let last = nodes.next_back();
-        let nodes = nodes.take(front).chain(last).map(|(&master, node)| (master, node.clone())).collect();
-        Ends { counters: self.counters, nodes }
+        let nodes = nodes.take(front).chain(last);
+        nodes.clone().try_for_each(|(_, node)| pay(node.heap()))?;
+        Some(Ends {
+            counters: self.counters,
+            nodes: nodes.map(|(&master, node)| (master, node.clone())).collect(),
+        })
     }
 
     /// Makes the stream what it was when its ends were copied.

@@ -8,6 +8,7 @@
 //! 1. To find the nodes, each is looked up in the tree, but its bytes are not read. Many nodes are cut off
 //!    the tree at once and returned, not freed here.
 
+use super::counters::Counters;
 use super::id::StreamId;
 use super::node::NodeView;
 use super::{Stream, StreamLarge, NODE_OVERHEAD};
@@ -22,6 +23,32 @@ pub enum Trim {
     MaxLen(u64),
     /// The entries that are not below this id are kept.
     MinId(StreamId),
+}
+
+/// The arguments of [`StreamLarge::trim`].
+#[derive(Clone, Copy, Debug)]
+pub struct Trimming {
+    /// The entries that are to be kept.
+    pub to: Trim,
+    /// Whether only whole nodes are removed.
+    pub approximate: bool,
+    /// How many entries are removed at most. 0 means no limit.
+    pub limit: u64,
+}
+
+impl Trimming {
+    /// Returns whether the counters show that there is nothing to trim.
+    pub fn has_no_effect(&self, counters: &Counters) -> bool {
+        match self.to {
+            Trim::MaxLen(most) => counters.len <= most,
+            Trim::MinId(least) => counters.len == 0 || counters.first_id >= least,
+        }
+    }
+
+    /// Trims the stream without regard to its groups.
+    pub fn run(&self, stream: &mut StreamLarge) -> Trimmed {
+        stream.trim(self.to, self.approximate, self.limit)
+    }
 }
 
 /// The result of trimming.
@@ -62,9 +89,9 @@ impl StreamLarge {
         Trimmed { removed, rest }
     }
 
-    /// Returns how many nodes a trim without a limit removes or changes.
-    pub(super) fn nodes_to_trim(&self, to: Trim, approximate: bool) -> usize {
-        let front = self.front(to, approximate, 0);
+    /// Returns how many nodes a trim removes or changes.
+    pub(super) fn nodes_to_trim(&self, Trimming { to, approximate, limit }: Trimming) -> usize {
+        let front = self.front(to, approximate, limit);
         front.nodes + usize::from(front.partly)
     }
 

@@ -13,12 +13,12 @@
 
 use super::delete::References;
 use super::producers::{self, Sender};
-use super::trim::Trimming;
+use super::trim::{exact_arguments, trim_with};
 use super::{free_later, id_of, id_text, write_id, Outcome};
 use crate::error::CommandError;
-use crate::framework::patch::{Changes, StreamTrim};
+use crate::framework::patch::{Call, Changes};
 use crate::framework::{Event, Exec};
-use datatypes::stream::{AddError, Counters, NewId, Stream, StreamId, Trim, Trimmed};
+use datatypes::stream::{AddError, Counters, NewId, Stream, StreamId, Trim, Trimmed, Trimming};
 use resp::{parse_integer, Args, Reply};
 
 /// The options of XADD and XTRIM.
@@ -116,15 +116,14 @@ impl<'a> Options<'a> {
 }
 
 /// What XADD may change.
-pub(super) const ADDS: Changes = Changes::StreamEnds(|args| plain_trim(args, true));
+pub(super) const ADDS: Changes = Changes::StreamEnds(|call| plain_trim(call, true));
 /// What XTRIM may change.
-pub(super) const TRIMS: Changes = Changes::StreamEnds(|args| plain_trim(args, false));
+pub(super) const TRIMS: Changes = Changes::StreamEnds(|call| plain_trim(call, false));
 
 /// Returns the trim of a command that changes neither groups nor producers.
-fn plain_trim(args: Args<'_>, is_add: bool) -> Option<StreamTrim> {
-    let options = Options::parse(args, is_add, false, 0).ok()?;
-    let trim = options.trim.map(|trim| (trim.to, trim.approximate));
-    (options.keeps_references() && options.sender.is_none()).then_some(trim)
+fn plain_trim(call: &Call<'_>, is_add: bool) -> Option<Option<Trimming>> {
+    let options = Options::parse(call.args, is_add, call.is_copy, call.limits.stream.trim_limit()).ok()?;
+    (options.keeps_references() && options.sender.is_none()).then_some(options.trim)
 }
 
 fn not_negative(argument: &[u8], refusal: fn() -> CommandError) -> Result<u64, CommandError> {
@@ -182,7 +181,7 @@ pub(super) fn xadd(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if cx.effects.wanted && is_rewritten {
         let text = id_text(id);
         let trim =
-            options.trim.filter(|_| options.keeps_references()).map(|trim| trim.exact_arguments(&stream));
+            options.trim.filter(|_| options.keeps_references()).map(|trim| exact_arguments(trim, &stream));
         let mut command: Vec<&[u8]> = vec![b"XADD", key.bytes];
         if options.no_mkstream {
             command.push(b"NOMKSTREAM");
@@ -195,7 +194,7 @@ pub(super) fn xadd(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     }
     if let Some((trim, references)) = with_references {
         let is_copy = cx.session.stream.is_some();
-        trimmed = Some(trim.run_with(references, &mut stream, key.bytes, is_copy, cx.effects));
+        trimmed = Some(trim_with(trim, references, &mut stream, key.bytes, is_copy, cx.effects));
     }
     drop(stream);
     cx.changed(key, Event::XADD, 1);
@@ -244,14 +243,14 @@ pub(super) fn xtrim(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
             let trimmed = trim.run(&mut stream);
             if trimmed.removed > 0 && (trim.approximate || options.references.is_some()) && cx.effects.wanted
             {
-                let [strategy, operator, threshold] = trim.exact_arguments(&stream);
+                let [strategy, operator, threshold] = exact_arguments(trim, &stream);
                 cx.effects.log(&[b"XTRIM", key.bytes, &strategy, &operator, &threshold]);
             }
             trimmed
         }
         Some(references) => {
             let is_copy = cx.session.stream.is_some();
-            let trimmed = trim.run_with(references, stream.quietly(), key.bytes, is_copy, cx.effects);
+            let trimmed = trim_with(trim, references, stream.quietly(), key.bytes, is_copy, cx.effects);
             // ACKED often removes nothing, and then the stream is not touched.
             stream.change_if(|_| trimmed.removed > 0);
             trimmed

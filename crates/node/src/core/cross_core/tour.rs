@@ -228,10 +228,6 @@ impl Core {
             session,
             now: self.engine.now,
             owns_slot: &owns_slot,
-            next_core: match holder {
-                Some(_) => None,
-                None => slot::rows_of(here + 1, self.cores).next(),
-            },
             may_use_slot: &|slot| owns_slot(slot) && !locks.is_held(slot),
             has_locked_slots: locks.has_taken_slots(),
             logs: here == holder.unwrap_or(0),
