@@ -121,7 +121,7 @@ impl ExpiryWalk {
                 continue;
             }
             let slot = Slot::new(self.slot).expect("the walk stays below the number of slots");
-            if slot.index() % GROUP == 0 && !self.may_be_due(keys, slot.index() / GROUP, now_ms) {
+            if slot.index().is_multiple_of(GROUP) && !self.may_be_due(keys, slot.index() / GROUP, now_ms) {
                 visited += GROUP;
                 self.advance(GROUP as u16, databases);
                 continue;

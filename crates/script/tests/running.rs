@@ -280,6 +280,18 @@ fn what_a_library_registers_has_the_limit() {
     assert_eq!(error.text(), b"Error registering functions: ERR not enough memory");
 }
 
+/// The replies are those of Debian's Redis 7.0.15. The reference passes the line ends on, which breaks the protocol.
+#[test]
+fn an_error_of_a_script_has_blanks_for_line_ends() {
+    for (body, reply) in [
+        (r"error('a\r\nb')", "-ERR user_script:1: a  b script: 9651526a9f202dabbb853951a21a9aa00e6d7e2e"),
+        (r"error({err='a\r\nb'})", "-a  b script: 395169d0f7980ab3a9b6c9c08f3f3ef78d1f7caf"),
+        (r"error({err='MY a\nb', other=1})", "-MY a b script: 8ef9add56690f8c9276a04b3bd5d1f53b5719a71"),
+    ] {
+        assert_eq!(run(&mut scripting(), body), format!("{reply}, on @user_script:1.\r\n"));
+    }
+}
+
 #[test]
 fn a_reply_that_does_not_fit_is_an_error() {
     let mut scripting = scripting();

@@ -13,9 +13,10 @@ pub fn redis() -> Server {
     Setup::of(&Program::reference()).with("enable-debug-command", "local").start()
 }
 
-/// Returns scripts with the limits of a small server.
-pub fn scripting() -> Scripting {
-    Scripting::new(script::Setup { memory_limit: 64 << 20, server: script::Server::redis([7, 0, 15]) })
+/// Returns scripts with the limits of a small server, which has the version of this program.
+fn scripting(program: &Program) -> Scripting {
+    let version = <[u32; 3]>::from(program.release()).map(|part| part as u8);
+    Scripting::new(script::Setup { memory_limit: 64 << 20, server: script::Server::redis(version) })
 }
 
 /// What a server says of a command.
@@ -41,7 +42,7 @@ impl Host {
         let mut resp3 = server.client();
         resp3.call(&["HELLO", "3"]);
         Host {
-            scripting: scripting(),
+            scripting: scripting(server.program()),
             log: Vec::new(),
             resp2: server.client(),
             resp3,

@@ -58,10 +58,15 @@ fn other_strings_are_refused() {
     }
     node.check("EXISTS d", ":0");
     let corrupted = "-INVALIDOBJ Corrupted HLL object detected";
-    let bad = "\"HYLL\\x01\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\x80\\x7f\\xf0\"";
-    node.check(&format!("SET k {bad}"), "+OK");
-    for line in ["PFCOUNT k", "PFCOUNT none k", "PFMERGE d k", "PFDEBUG GETREG k", "PFDEBUG TODENSE k"] {
-        node.check(line, corrupted);
+    // The first value has a run behind its last register, and the second one lacks registers.
+    for runs in ["\\x7f\\xff\\x84", "\\x7f\\xf0"] {
+        node.check(&format!("SET k \"HYLL\\x01\\0\\0\\0\\0\\0\\0\\0\\0\\0\\0\\x80{runs}\""), "+OK");
+        let before = node.run("GET k");
+        for line in ["PFCOUNT k", "PFCOUNT none k", "PFMERGE d k", "PFDEBUG GETREG k", "PFDEBUG TODENSE k"] {
+            node.check(line, corrupted);
+        }
+        node.check("EXISTS d", ":0");
+        assert_eq!(node.run("GET k"), before);
     }
     // Rule 2: some of these elements belong to registers that the damaged value still has.
     let before = node.run("GET k");
