@@ -18,7 +18,7 @@ use crate::membership::nodes::NodeKey;
 use crate::step::{Action, Step, View};
 use crate::sync::Admission;
 use crate::{LinkId, NodeId, Output};
-use slot::SlotSet;
+use slot::{Slot, SlotSet};
 use std::collections::BTreeMap;
 
 /// For how long the target may take slots after it has asked for them, milliseconds.
@@ -153,6 +153,11 @@ impl Imports {
     /// Returns the numbers of the open imports.
     pub fn numbers(&self) -> impl Iterator<Item = u64> + '_ {
         self.open.keys().copied()
+    }
+
+    /// Returns whether an open import has this slot.
+    pub fn has_slot(&self, slot: Slot) -> bool {
+        self.open.values().any(|import| import.slots.contains(slot))
     }
 
     /// Returns whether an import is open, and has not failed.

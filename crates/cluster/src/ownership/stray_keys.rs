@@ -89,9 +89,7 @@ impl Cluster {
         slots.difference_with(&lost);
         self.settle_open_slots(slots, with_keys);
         let is_foreign = |slot: &Slot| {
-            self.me().is_primary()
-                && !self.me().slots.contains(*slot)
-                && !self.moves.atomic.slots().contains(*slot)
+            self.me().is_primary() && !self.me().slots.contains(*slot) && !self.moves.imports.has_slot(*slot)
         };
         let (full, empty): (SlotSet, SlotSet) =
             lost.iter().filter(is_foreign).partition(|&slot| with_keys.contains(slot));
