@@ -79,6 +79,8 @@ pub(super) struct Growth {
     /// The tick at which another node has last asked this one.
     was_asked: Option<u64>,
     gift: Option<Gift>,
+    /// How many replicas this node had when it last told them of its phase.
+    told: usize,
 }
 
 /// The last step that this node has begun to give.
@@ -144,6 +146,10 @@ impl Forming {
             }
             Phase::Growing if cx.facts.is_exporting || !cx.slots.migrating_to.is_empty() => {
                 self.end_growth(cx, "an operator moves its slots")
+            }
+            // A new replica may have to take over before the next tick.
+            Phase::Growing if !cx.is_replica() && cx.replicas().count() > self.growth.told => {
+                self.tell_replicas_of_growth(cx, &Message::Growing)
             }
             _ => {}
         }
@@ -295,6 +301,7 @@ impl Forming {
     }
 
     fn tell_replicas_of_growth(&mut self, cx: &mut Step<'_>, message: &Message) {
+        self.growth.told = cx.replicas().count();
         cx.replicas().for_each(|(key, _)| self.tell_growth(cx, key, message));
     }
 

@@ -176,6 +176,11 @@ fn a_cluster_grows_among_faults() {
 }
 
 #[test]
+fn a_shard_grows_on_if_its_primary_dies_as_its_first_replica_joins() {
+    run_all([92], fleet::run_growing);
+}
+
+#[test]
 fn a_seed_replays_a_run_exactly() {
     let run = || (run_all(1..3, |seed| fleet::run(seed, 30)), run_all(1..3, |seed| fleet::run_disk(seed, 5)));
     assert_eq!(run(), run());
