@@ -102,6 +102,11 @@ impl TestNode {
         self.session.stream = Some(Box::default());
     }
 
+    /// Makes the node a replica. Its client stays an ordinary one.
+    pub fn become_replica(&mut self) {
+        Arc::make_mut(&mut self.facts.replication).is_replica = true;
+    }
+
     /// Lets the next commands come from the source of an atomic slot migration.
     pub fn follow_a_source(&mut self) {
         self.session.stream.get_or_insert_default().is_import = true;

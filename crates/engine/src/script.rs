@@ -703,7 +703,9 @@ impl Engine {
             _ if commands::only_shows_cluster(row) => return Err(Stop::Gathers),
             _ if running.is_confined => Ok(()),
             _ if !is_here => Err(Why::OtherKeys),
-            _ if !row.is_write() || self.has_all_keys() => Ok(()),
+            _ if self.has_all_keys() => Ok(()),
+            // PFCOUNT may write its count, whose logging is undone with the script.
+            _ if !row.is_write() && !row.categories.has(Categories::HYPERLOGLOG) => Ok(()),
             Some(undo) => {
                 let (now_ms, is_copy) = (self.now.unix_ms(), running.session.stream.is_some());
                 let call = Call { args, now_ms, is_copy, limits: &self.settings.types };

@@ -7,6 +7,7 @@
 //! ```
 //!
 //! 1. PFCOUNT of one key is a read for its client, but it may write a new count into the value. Then it is logged.
+//!    The clients of a replica write none, so that the value stays that of the primary.
 //! 2. A damaged value is not changed. (Redis keeps the elements that it added before it noticed the damage.)
 //! 3. After a command that may write, OBJECT ENCODING shows the value as "raw", even if nothing has changed.
 
@@ -124,6 +125,7 @@ fn pfcount(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
             }
             count
         }
+        None if cx.facts.replication.is_replica && cx.session.stream.is_none() => hll.count()?,
         None => {
             let count = hll.count()?;
             let (at, bytes) = hll::cache_patch(count);

@@ -122,3 +122,16 @@ fn the_limit_of_sparse_values_is_obeyed() {
     // Other tests expect this value from the reference server.
     node.configure("hll-sparse-max-bytes", "3000");
 }
+
+#[test]
+fn a_client_of_a_replica_caches_no_count() {
+    let mut node = TestNode::new();
+    node.run("PFADD k a b");
+    let before = node.run("GET k");
+    node.become_replica();
+    node.check("PFCOUNT k", ":2");
+    assert_eq!(node.run("GET k"), before);
+    node.follow_a_primary();
+    node.check("PFCOUNT k", ":2");
+    assert_ne!(node.run("GET k"), before);
+}
