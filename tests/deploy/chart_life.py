@@ -189,6 +189,8 @@ def test(program: Path) -> None:
         assert all(client.ask(heir, "INFO")["role"] == "master" for heir in heirs), f"{pod.name} has not handed over"
         cluster.start(pod)
         await_ready(f"{pod.name} is ready again", [pod])
+        # A primary hands over only to a replica whose new address it knows.
+        until("all pods see the same six nodes", client.layout_faults)
     settle("after the rolling upgrade")
     print(f"{sum(map(len, client.confirmed.values()))} confirmed keys are there")
 
