@@ -144,6 +144,11 @@ impl Appender {
         self.is_syncing() || !self.buffer.records.is_empty()
     }
 
+    /// Returns whether the files have all that has come, and further frames are all that they need.
+    pub fn is_settled(&self) -> bool {
+        self.is_complete() && self.fault.is_none() && !self.is_urgent() && self.written == self.buffer.passed
+    }
+
     /// Returns how many bytes wait to be written.
     pub fn queued(&self) -> u64 {
         self.buffer.queued

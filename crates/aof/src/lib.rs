@@ -48,6 +48,7 @@ mod rewrites;
 mod search;
 mod survey;
 mod units;
+mod write_pace;
 mod zeros;
 
 pub use appender::{Appender, Batch, Covered};
@@ -58,3 +59,4 @@ pub use manifest::Manifest;
 pub use reader::{Piece, Reader};
 pub use rewrites::Rewrites;
 pub use survey::{Damage, Intact, Refusal, Survey, TornTail};
+pub use write_pace::WritePace;

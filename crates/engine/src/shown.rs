@@ -1,4 +1,4 @@
-//! Notes in a session what its replies show, so that they can wait for sync commit ([`replication::sync`]).
+//! Notes in a session what its replies show, so that they can wait for the AOF and for sync commit ([`replication::sync`]).
 //!
 //! A command on the keys of one slot shows the last change of that slot. Any other command with data shows all changes. A command
 //! that is refused shows nothing, and so does every command on a replica.
@@ -37,6 +37,7 @@ impl Engine {
         let periods = &self.facts.replication.sync.periods;
         match periods.leads() {
             true => Shown::news(periods.current()),
+            false if self.notes_shown() => Shown::news(0),
             false => Shown::default(),
         }
     }
@@ -84,6 +85,8 @@ impl Engine {
 
     #[inline]
     fn note_shown(&self, session: &mut Session, number: u64) {
-        session.shown.add(Shown::data(self.facts.replication.sync.periods.current(), number));
+        let periods = &self.facts.replication.sync.periods;
+        let period = if periods.stage() == Stage::Off { 0 } else { periods.current() };
+        session.shown.add(Shown::data(period, number));
     }
 }

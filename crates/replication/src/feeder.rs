@@ -217,6 +217,11 @@ impl Feeder {
         }
     }
 
+    /// Returns whether the replica has been sent all of the stream, and may be sent more at once.
+    pub fn is_fed(&self, history: &History) -> bool {
+        self.stage == ReplicaStage::Online && !self.awaits_ack && self.needs() == Some(history.offset() + 1)
+    }
+
     /// Notes that this many of those bytes have been sent.
     pub fn sent(&mut self, bytes: usize) {
         self.next += bytes as u64;

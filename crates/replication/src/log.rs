@@ -28,6 +28,11 @@ pub struct Sealed {
 }
 
 impl Sealed {
+    /// Returns whether the batch has nothing but changes: no cut, and nothing that is late.
+    pub fn is_plain(&self) -> bool {
+        self.late == 0 && self.completes == 0 && self.units.iter().all(|unit| unit.cut.is_none())
+    }
+
     /// Returns each unit with its commands, in order.
     pub fn units_with_bytes(&self) -> impl Iterator<Item = (Unit, &[u8])> {
         let mut rest = &self.bytes[..];

@@ -118,6 +118,12 @@ impl Merge {
         self.missing_parts == 0
     }
 
+    /// Returns whether the stream has begun, and has everything that has come.
+    pub fn is_settled(&self) -> bool {
+        let has_rest = !self.early.is_empty() || self.current.is_some() || self.span.is_some();
+        self.begin.is_none() && self.is_whole() && !self.is_stuck && !has_rest
+    }
+
     /// Returns the database of the stream, if all replicas know it.
     pub fn database(&self) -> Option<u16> {
         self.db

@@ -321,6 +321,19 @@ pub(crate) fn receive(socket: &OwnedFd, buffer: &mut [u8]) -> io::Result<usize> 
     })
 }
 
+/// Sends as much as a socket takes without waiting.
+pub(crate) fn send(socket: &OwnedFd, bytes: &[u8]) -> io::Result<usize> {
+    let flags = libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL;
+    // SAFETY: `bytes` outlive the call, which reads their length at most.
+    check_count(unsafe { libc::send(socket.as_raw_fd(), bytes.as_ptr().cast(), bytes.len(), flags) })
+}
+
+/// Returns a second descriptor of a file.
+pub(crate) fn duplicate(fd: &impl AsRawFd) -> io::Result<OwnedFd> {
+    // SAFETY: no pointers; the descriptor is new.
+    unsafe { Ok(OwnedFd::from_raw_fd(check(libc::fcntl(fd.as_raw_fd(), libc::F_DUPFD_CLOEXEC, 0))?)) }
+}
+
 /// Makes a file that is in memory only.
 pub(crate) fn memory_file() -> io::Result<OwnedFd> {
     // SAFETY: the name ends with a zero byte; the descriptor is new.

@@ -1,6 +1,7 @@
 //! Starts the executors and cores of a node, and joins them by mailboxes. The node runs on the caller's machine, which
 //! may be a simulated one.
 
+use crate::control::log::Desk;
 use crate::control::storage::Stored;
 use crate::control::{admin, bus, hub};
 use crate::core::encrypted::Handshakes;
@@ -18,7 +19,7 @@ use cross_core::order::Order;
 use node::{Core, Message, Setup, Share};
 use replication::log::Sealed;
 use runtime::control::Executor;
-use runtime::data::Bell;
+use runtime::data::{Bell, Relief};
 use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
 use runtime::spsc::Mesh;
 use runtime::{random_u64, Engine};
@@ -100,6 +101,8 @@ pub fn assemble(
     let (to_bus, bus_box) = mailbox::<ToBus>(MAILBOX, Notify::Task);
     let (to_hub, hub_box) = mailbox::<ToHub>(MAILBOX, Notify::Task);
     let (log, log_box) = mailbox::<Sealed>(LOG, Notify::Task);
+    let reliefs = bells.iter().cloned().map(Relief::new).collect();
+    let desk = Arc::new(Desk::new(&facts, &lines, core_boxes.clone(), reliefs));
 
     let tls = Arc::new(Tls::new(Arc::clone(&facts.certificates)));
     if encryption::is_wanted(config) {
@@ -136,6 +139,7 @@ pub fn assemble(
         inbox: hub_box,
         sender: to_hub.clone(),
         log: log_box,
+        desk: Arc::clone(&desk),
         lines: Arc::clone(&lines),
         tls: Arc::clone(&tls),
         stored,
@@ -180,7 +184,7 @@ pub fn assemble(
         let (mesh, batons) = (mesh.take(number), Arc::clone(&batons));
         let (admin, order, lines) = (to_admin.clone(), Arc::clone(&order), Arc::clone(&lines));
         let bus = bus.as_ref().map(|_| to_bus.clone());
-        let (hub, log) = (to_hub.clone(), log.clone());
+        let (hub, log, desk) = (to_hub.clone(), log.clone(), Arc::clone(&desk));
         let clock = clock.clone();
         let memory = MemoryWatch::new(Arc::clone(&facts.fullness), config);
         let (tls, plain_ports) = (Arc::clone(&tls), PlainPorts::of(config, &facts.core_ports));
@@ -198,6 +202,7 @@ pub fn assemble(
             admin,
             hub,
             log,
+            desk,
             order,
             lines,
             memory,

@@ -18,7 +18,7 @@ use std::collections::VecDeque;
 /// What the replies of some commands show.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Shown {
-    /// The periods in which the first and the last of the commands ran; 0 if they show nothing.
+    /// The periods in which the first and the last of the commands ran; 0 without sync commit.
     first: u32,
     last: u32,
     /// The log number of the last change.
@@ -45,17 +45,24 @@ impl Shown {
     /// Returns whether the replies may leave at once.
     #[inline]
     pub fn is_nothing(&self) -> bool {
-        self.first == 0
+        !self.needs_sync_commit() && self.number == 0
+    }
+
+    /// Returns whether the replies wait for sync commit, and not only for the AOF.
+    #[inline]
+    pub fn needs_sync_commit(&self) -> bool {
+        self.first != 0
     }
 
     /// Adds what other commands show.
     #[inline]
     pub fn add(&mut self, other: Shown) {
-        if other.is_nothing() {
+        self.number = self.number.max(other.number);
+        if !other.needs_sync_commit() {
             return;
         }
-        self.first = if self.is_nothing() { other.first } else { self.first.min(other.first) };
-        (self.last, self.number) = (self.last.max(other.last), self.number.max(other.number));
+        self.first = if self.needs_sync_commit() { self.first.min(other.first) } else { other.first };
+        self.last = self.last.max(other.last);
         self.has_data |= other.has_data;
     }
 }

@@ -3,6 +3,7 @@
 
 mod portable;
 
+use crate::control::outlet::{Handle as OutletHandle, Outlet};
 use crate::control::{ExecutorError, Interval, ListenOptions, TaskPanic};
 use crate::data::panic_message;
 use crate::simulated::{self, Here};
@@ -17,7 +18,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::os::fd::{FromRawFd, IntoRawFd, OwnedFd};
 use std::panic::AssertUnwindSafe;
-use std::pin::Pin;
+use std::pin::{pin, Pin};
 use std::rc::{Rc, Weak};
 use std::sync::mpsc;
 use std::task::{Context, Poll};
@@ -156,6 +157,15 @@ pub struct Ctx {
     kept: Rc<RefCell<BTreeMap<u64, Task<()>>>>,
     next_kept: Rc<Cell<u64>>,
     backend: Backend,
+    around: Option<Rc<dyn Around>>,
+}
+
+/// What is done whenever one of a group of tasks runs ([`Ctx::around`]).
+pub trait Around {
+    /// A task is about to run.
+    fn before(&self);
+    /// The task waits again, or has ended.
+    fn after(&self);
 }
 
 #[derive(Clone)]
@@ -175,13 +185,24 @@ struct Simulated {
 
 impl Ctx {
     fn new(backend: Backend) -> Ctx {
-        Ctx { kept: Rc::default(), next_kept: Rc::default(), backend }
+        Ctx { kept: Rc::default(), next_kept: Rc::default(), backend, around: None }
+    }
+
+    /// Returns a context whose tasks run between the two calls of `around`. Not for glommio, where a new task runs inside the
+    /// one that starts it.
+    pub fn around(&self, around: Rc<dyn Around>) -> Ctx {
+        assert!(!matches!(self.backend, Backend::Glommio), "the calls would nest");
+        Ctx { around: Some(around), ..self.clone() }
     }
 
     /// Runs a task beside this one. Dropping the handle cancels it.
     pub fn spawn<T: 'static>(&self, task: impl Future<Output = T> + 'static) -> Task<T> {
         // With the box, each backend is compiled once for each type of result, and not for each task.
         let task: Pin<Box<dyn Future<Output = _>>> = Box::pin(caught(task));
+        let task = match self.around.clone() {
+            Some(around) => Box::pin(surrounded(task, around)),
+            None => task,
+        };
         match &self.backend {
             Backend::Glommio => Task(Handle::Glommio(glommio::spawn_local(task))),
             Backend::Portable => Task(Handle::Portable(portable::Task::spawn(task))),
@@ -362,6 +383,17 @@ fn adopt_stream(fd: OwnedFd) -> glommio::net::TcpStream {
     unsafe { glommio::net::TcpStream::from_raw_fd(fd.into_raw_fd()) }
 }
 
+async fn surrounded<T>(task: impl Future<Output = T>, around: Rc<dyn Around>) -> T {
+    let mut task = pin!(task);
+    future::poll_fn(|cx| {
+        around.before();
+        let polled = task.as_mut().poll(cx);
+        around.after();
+        polled
+    })
+    .await
+}
+
 /// Runs a future; a panic becomes its result.
 async fn caught<T>(what: impl Future<Output = T>) -> Result<T, TaskPanic> {
     let result = AssertUnwindSafe(what).catch_unwind().await;
@@ -499,6 +531,15 @@ impl TcpStream {
             Stream::Portable(stream) => sys::keepalive(stream, seconds),
             Stream::Simulated(_) => Ok(()),
         }
+    }
+
+    /// Returns a handle by which other threads can send. Fails if there is no descriptor for it.
+    pub fn outlet(&self) -> io::Result<Outlet> {
+        Ok(Outlet(match &self.stream {
+            Stream::Glommio(stream) => OutletHandle::Real(sys::duplicate(stream)?),
+            Stream::Portable(stream) => OutletHandle::Real(sys::duplicate(stream)?),
+            Stream::Simulated(end) => OutletHandle::Simulated(simulated::Parked(end.twin().park())),
+        }))
     }
 
     /// Halves for two tasks of the same executor.

@@ -20,6 +20,7 @@ mod executor;
 mod file_system;
 mod files;
 mod names;
+mod outlet;
 mod worker;
 
 use crate::clock;
@@ -31,11 +32,12 @@ pub use data_file::{
     rename_file, sync_name, DataFile, Syncer,
 };
 pub use executor::{
-    spawn_executor, Ctx, Executor, ReadHalf, Socket, Task, TcpListener, TcpStream, WriteHalf,
+    spawn_executor, Around, Ctx, Executor, ReadHalf, Socket, Task, TcpListener, TcpStream, WriteHalf,
 };
 pub use file_system::{is_same_file, unless_missing};
 pub use files::{lock_file, read_file, replace_file, replace_secret_file, Durability, FileLock, SYNCED};
 pub use names::{look_up, resolve};
+pub use outlet::Outlet;
 pub use worker::Worker;
 
 /// A task ended by a panic.

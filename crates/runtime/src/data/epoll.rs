@@ -19,7 +19,7 @@
 mod event_loop;
 mod listeners;
 mod nap;
-mod poller;
+pub(super) mod poller;
 
 use crate::clock::Now;
 use crate::control::Socket;
@@ -28,7 +28,7 @@ use crate::data::gather::{Gather, LastPipeline};
 use crate::data::outgoing::{Incoming, Outgoing};
 use crate::data::peers::Peers;
 use crate::data::processor::Processor;
-use crate::data::{listen, CloseReason, ConnId, Io, ListenerChange, Moved, Segment};
+use crate::data::{listen, Call, CloseReason, ConnId, Io, ListenerChange, Moved, Segment};
 use crate::sys;
 use crate::thread::Awake;
 pub(super) use event_loop::Prepared;
@@ -112,6 +112,7 @@ pub struct EpollIo {
     must_not_sleep: bool,
     /// The cores that `flush` wakes, one bit each.
     to_wake: u64,
+    call: Option<Call>,
     deadlines: Deadlines,
     now: Now,
     core: usize,
@@ -246,6 +247,10 @@ impl Io for EpollIo {
 
     fn submit(&mut self) {
         self.flush();
+    }
+
+    fn call(&mut self, call: Call) {
+        self.call = Some(call);
     }
 
     fn note_awake(&mut self, awake: Awake) {
@@ -402,10 +407,10 @@ impl Conn {
 }
 
 /// Returns whether a call has failed only because it would have had to wait.
-fn is_not_ready(error: &io::Error) -> bool {
+pub(super) fn is_not_ready(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted)
 }
 
-fn errno(error: &io::Error) -> i32 {
+pub(super) fn errno(error: &io::Error) -> i32 {
     error.raw_os_error().unwrap_or(libc::EIO)
 }

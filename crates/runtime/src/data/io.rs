@@ -19,6 +19,7 @@
 //! 4. Entries that do not fit into the submission queue wait in `backlog`, in order.
 
 mod event_loop;
+mod stand_in;
 
 use crate::clock::Now;
 use crate::control::Socket;
@@ -34,13 +35,14 @@ use crate::data::ring::{Entered, Ring};
 use crate::data::short_receives::{ShortReceives, SHORT_RECEIVE};
 use crate::data::target::{Target, MOST_REGISTERED};
 use crate::data::{
-    listen, quiet, CloseReason, ConnId, CoreApp, Io, Listener, ListenerChange, LoopConfig, Moved, Peer,
+    listen, quiet, Call, CloseReason, ConnId, CoreApp, Io, Listener, ListenerChange, LoopConfig, Moved, Peer,
     Segment, StartError, Turn,
 };
 use crate::sys;
 use crate::thread::Awake;
 pub(super) use event_loop::Prepared;
 use io_uring::{opcode, squeue, types};
+use stand_in::Orders;
 use std::collections::VecDeque;
 use std::mem::MaybeUninit;
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
@@ -192,6 +194,9 @@ pub struct RingIo {
     gather: Gather,
     processor: Processor,
     stopping: bool,
+    call: Option<Call>,
+    /// While another thread stands in, what it does in place of the ring.
+    orders: Option<Box<Orders>>,
 }
 
 // The verbs of the application.
@@ -304,6 +309,10 @@ impl Io for RingIo {
     fn shutdown_write(&mut self, conn: ConnId) {
         if self.is_open(conn) {
             let state = &mut self.conns[conn.slot()];
+            if self.orders.is_some() {
+                // This fails only if the peer is gone.
+                return drop(state.socket.as_ref().map(sys::stop_sending));
+            }
             state.inflight += 1;
             let target = state.target;
             let entry = opcode::Shutdown::new(target.fd(), libc::SHUT_WR).build().flags(target.flags());
@@ -351,8 +360,8 @@ impl Io for RingIo {
     }
 
     fn peer_wake(&mut self, core: usize) {
-        let ring = self.peers.events_of(core);
-        if !self.msg_ring_works || ring < 0 {
+        let ring = self.peers.ring_of(core);
+        if !self.msg_ring_works || ring < 0 || self.orders.is_some() {
             return self.peers.ring_bell(core);
         }
         let wake = user_data(Kind::Wake, ConnId { slot: 0, generation: 0 });
@@ -362,10 +371,14 @@ impl Io for RingIo {
     }
 
     fn submit(&mut self) {
-        if self.has_unsubmitted() {
+        if self.has_unsubmitted() && self.orders.is_none() {
             // A ring that does not work any more says so again when the turn ends.
             let _ = self.enter(0, None);
         }
+    }
+
+    fn call(&mut self, call: Call) {
+        self.call = Some(call);
     }
 
     fn note_awake(&mut self, awake: Awake) {
@@ -402,7 +415,9 @@ impl RingIo {
         assert!(state.outgoing.is_none(), "one send at a time");
         let outgoing = state.outgoing.insert(outgoing());
         state.inflight += 1;
-        if outgoing.is_done() {
+        if let Some(orders) = &mut self.orders {
+            orders.sends.push(conn);
+        } else if outgoing.is_done() {
             // Nothing to send: it is over at the next look, as if it had been.
             state.quiet = true;
             self.quiet_new.push(conn);
@@ -420,6 +435,9 @@ impl RingIo {
 
     /// A send that waits for room in the socket and tells when it is done.
     fn push_told_send(&mut self, conn: ConnId) {
+        if let Some(orders) = &mut self.orders {
+            return orders.sends.push(conn);
+        }
         let state = &mut self.conns[conn.slot()];
         // The kernel keeps the last packet back until the end of the stream can go with it.
         let more = if state.ends_with_send { libc::MSG_MORE } else { 0 };
@@ -433,6 +451,7 @@ impl RingIo {
     fn give_place(&mut self, fd: OwnedFd, unix: bool) -> ConnId {
         let slot = self.free.pop().unwrap_or(self.conns.len() as u32);
         let is_registered = slot < self.registered
+            && self.orders.is_none()
             && self.ring.submitter().register_files_update(slot, &[fd.as_raw_fd()]).is_ok();
         let target = match is_registered {
             true => Target::registered(slot),
@@ -450,6 +469,9 @@ impl RingIo {
 
     /// Brings what the kernel does for this connection in line with what is wanted.
     fn update_operations(&mut self, conn: ConnId) {
+        if let Some(orders) = &mut self.orders {
+            return orders.changed.push(conn);
+        }
         let state = &mut self.conns[conn.slot()];
         match state.stage {
             ConnStage::Open => {}

@@ -35,6 +35,7 @@ mod peers;
 mod plane;
 mod processor;
 mod quiet;
+mod relief;
 mod ring;
 mod short_receives;
 mod target;
@@ -50,6 +51,7 @@ pub use bell::Bell;
 pub use listen::{check_free, overlap, Listener, ListenerChange, TcpOptions};
 pub(crate) use plane::panic_message;
 pub use plane::{CoreFailure, CoreSpec, DataPlane, LoopConfig, RingSizes};
+pub use relief::{Call, Relief};
 
 /// One connection of one core. Small enough to travel with a batch and come back after the connection has
 /// ended: then every verb ignores it.
@@ -284,6 +286,10 @@ pub trait Io {
     /// for which no reply should wait.
     fn submit(&mut self);
 
+    /// Has this thread make a call that may block, when the turn has ended and all that it has begun has left. Another turn
+    /// follows the call. A turn asks for one call at most.
+    fn call(&mut self, call: Call);
+
     /// Tells how long this core's thread has run and waited so far. To be called some times a second: the loop behaves
     /// differently while it has to share its processor.
     fn note_awake(&mut self, awake: crate::thread::Awake);
@@ -300,7 +306,7 @@ pub trait Io {
     fn with_news(&self, cores: u64) -> u64;
 }
 
-/// The application of a core. All calls come from the core's thread.
+/// The application of a core. All calls come from the core's thread, or from its stand-in ([`Relief`]).
 pub trait CoreApp {
     /// A client connected. Receiving starts by itself.
     fn on_accept(&mut self, io: &mut dyn Io, conn: ConnId, peer: Peer);

@@ -17,6 +17,8 @@ pub(super) struct Peers {
 struct Core {
     /// The descriptor of its ring or its epoll instance, which is readable while events wait. Negative while it has none.
     events: AtomicI32,
+    /// The epoll instance of the thread that stands in for a ring, or a negative number.
+    stand_in: AtomicI32,
     bell: Bell,
     /// Another core has rung the bell, and not only the control plane.
     rung_by_peer: AtomicBool,
@@ -29,6 +31,7 @@ impl Peers {
     pub(super) fn new(bells: impl Iterator<Item = Bell>, cpus: Vec<usize>) -> Peers {
         let core = |bell| Core {
             events: AtomicI32::new(-1),
+            stand_in: AtomicI32::new(-1),
             bell,
             rung_by_peer: false.into(),
             clock: OnceLock::new(),
@@ -47,9 +50,26 @@ impl Peers {
         self.cores[core].events.store(-1, Ordering::Release);
     }
 
-    /// Returns the descriptor of a core's ring or epoll instance, or a negative number if the core does not run.
-    pub(super) fn events_of(&self, core: usize) -> RawFd {
-        self.cores[core].events.load(Ordering::Acquire)
+    /// Notes the epoll instance of the thread that stands in for a core's ring, or that there is none any more.
+    pub(super) fn set_stand_in(&self, core: usize, events: Option<RawFd>) {
+        self.cores[core].stand_in.store(events.unwrap_or(-1), Ordering::SeqCst);
+    }
+
+    /// Returns the descriptor of a core's ring, or a negative number if nobody waits there.
+    pub(super) fn ring_of(&self, core: usize) -> RawFd {
+        let Core { events, stand_in, .. } = &self.cores[core];
+        match stand_in.load(Ordering::SeqCst) {
+            0.. => -1,
+            _ => events.load(Ordering::Acquire),
+        }
+    }
+
+    /// Returns the descriptor on which a core waits, or a negative number if the core does not run.
+    fn events_of(&self, core: usize) -> RawFd {
+        match self.cores[core].stand_in.load(Ordering::SeqCst) {
+            events @ 0.. => events,
+            _ => self.cores[core].events.load(Ordering::Acquire),
+        }
     }
 
     /// Wakes a core by its bell, for another core.

@@ -72,7 +72,7 @@ impl LoopConfig {
             core,
             cpu: None,
             thread_name: format!("core-{core}"),
-            stack_bytes: 8 << 20,
+            stack_bytes: super::relief::STACK_BYTES,
             ring: RingSizes::default(),
             max_connections: u32::MAX,
             registered_files: target::registered_files_close(threads::kernel_version()),
@@ -102,7 +102,7 @@ pub(super) trait EventLoop: Sized {
     fn events(&self) -> RawFd;
 
     /// Runs until the application says stop.
-    fn run(self, app: impl CoreApp) -> io::Result<()>;
+    fn run(self, app: impl CoreApp + Send + 'static) -> io::Result<()>;
 }
 
 /// A core and what makes its application, on the core's own thread.
@@ -144,7 +144,7 @@ impl DataPlane {
     /// Starts all cores, or none.
     pub fn start<A, F>(engine: Engine, cores: Vec<CoreSpec<F>>) -> Result<DataPlane, StartError>
     where
-        A: CoreApp,
+        A: CoreApp + Send + 'static,
         F: FnOnce() -> A + Send + 'static,
     {
         let cpus = cores.iter().filter_map(|core| core.config.cpu).collect();
@@ -226,7 +226,7 @@ impl Drop for Ended {
     }
 }
 
-fn run_core<L: EventLoop, A: CoreApp, F: FnOnce() -> A>(
+fn run_core<L: EventLoop, A: CoreApp + Send + 'static, F: FnOnce() -> A>(
     mut spec: CoreSpec<F>,
     peers: Arc<Peers>,
     report: mpsc::Sender<Result<(), StartError>>,

@@ -7,12 +7,14 @@
 use super::{End, HostId, Listener, Parked, Read, World};
 use crate::clock::Now;
 use crate::control::Socket;
-use crate::data::{Bell, CloseReason, ConnId, CoreApp, Io, ListenerChange, Moved, Peer, Segment, Sent, Turn};
+use crate::data::{Bell, Call, CloseReason, ConnId, CoreApp, Io, ListenerChange, Moved, Peer, Segment, Sent, Turn};
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
 /// Bytes read from a connection at once.
 const READ: usize = 16 << 10;
+/// One call in so many blocks, for this many microseconds at most. The core has its turns meanwhile, as by a stand-in.
+const BLOCKS: (u64, u64) = (16, 3_000);
 
 /// A send that is under way.
 struct Sending {
@@ -56,6 +58,8 @@ pub struct SimulatedIo {
     closed: Vec<ConnId>,
     handed_over: VecDeque<(ConnId, Socket)>,
     woken: Vec<usize>,
+    /// The calls that have not returned, and when each does, in true time.
+    calls: Vec<(u64, Call)>,
 }
 
 impl SimulatedIo {
@@ -193,6 +197,12 @@ impl Io for SimulatedIo {
 
     fn submit(&mut self) {}
 
+    fn call(&mut self, call: Call) {
+        let blocks = self.world.random_below(BLOCKS.0) == 0;
+        let takes_us = if blocks { self.world.random_below(BLOCKS.1) } else { 0 };
+        self.calls.push((self.world.now_us() + takes_us, call));
+    }
+
     fn note_awake(&mut self, _: crate::thread::Awake) {}
 
     fn note_pipeline(&mut self, _: ConnId) {}
@@ -241,6 +251,7 @@ impl<A: CoreApp> SimulatedCore<A> {
             closed: Vec::new(),
             handed_over: VecDeque::new(),
             woken: Vec::new(),
+            calls: Vec::new(),
         };
         SimulatedCore { io, app, bell, is_awake: true, turn_deadline_us: None }
     }
@@ -257,8 +268,9 @@ impl<A: CoreApp> SimulatedCore<A> {
 
     /// When it wants a turn although nothing happens, in true time.
     pub fn deadline_us(&self) -> Option<u64> {
-        let at_us = self.io.deadline_us.into_iter().chain(self.turn_deadline_us).min()?;
-        Some(self.io.world.clock(self.io.host).when_shows(at_us))
+        let at_us = self.io.deadline_us.into_iter().chain(self.turn_deadline_us).min();
+        let at_us = at_us.map(|at_us| self.io.world.clock(self.io.host).when_shows(at_us));
+        self.io.calls.iter().map(|(at_us, _)| *at_us).chain(at_us).min()
     }
 
     /// Lets the next turn read its time now, as if its thread lost the processor right after that. The turn then finds bytes
@@ -296,6 +308,8 @@ impl<A: CoreApp> SimulatedCore<A> {
     pub fn turn(&mut self) -> Option<Vec<usize>> {
         let SimulatedCore { io, app, bell, .. } = self;
         app.woke();
+        let now_us = io.world.now_us();
+        io.calls.extract_if(.., |(at_us, _)| *at_us <= now_us).for_each(|(_, call)| (call.work)());
         accept(io, app);
         for conn in io.conns.keys().copied().collect::<Vec<u64>>() {
             serve(io, app, ConnId::from_u64(conn));

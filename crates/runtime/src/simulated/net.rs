@@ -87,6 +87,8 @@ pub struct End {
     outgoing: Rc<RefCell<Pipe>>,
     local: SocketAddr,
     peer: SocketAddr,
+    /// Whether the connection goes on when this is dropped.
+    is_twin: bool,
 }
 
 impl End {
@@ -209,6 +211,12 @@ impl End {
         }
     }
 
+    /// Returns a second handle of this end.
+    pub(crate) fn twin(&self) -> End {
+        let (incoming, outgoing) = (Rc::clone(&self.incoming), Rc::clone(&self.outgoing));
+        End { world: self.world.clone(), incoming, outgoing, is_twin: true, ..*self }
+    }
+
     /// Puts it where another part of the node can take it, under a name that may leave the thread's types.
     pub fn park(self) -> u64 {
         let world = self.world.clone();
@@ -222,7 +230,9 @@ impl End {
 
 impl Drop for End {
     fn drop(&mut self) {
-        self.close();
+        if !self.is_twin {
+            self.close();
+        }
     }
 }
 
@@ -411,8 +421,9 @@ impl World {
             outgoing: Rc::clone(&forth),
             local,
             peer: to,
+            is_twin: false,
         };
-        let theirs = End { world: self.clone(), incoming: forth, outgoing: back, local: to, peer: local };
+        let theirs = End { world: self.clone(), incoming: forth, outgoing: back, local: to, peer: local, is_twin: false };
         let listening = net.listening.get_mut(&to).expect("just seen");
         listening.arrived.push_back(theirs);
         listening.waker.take().into_iter().for_each(Waker::wake);
@@ -464,6 +475,11 @@ impl Here {
     /// Listens. An unspecified address is this host's.
     pub fn listen(&self, address: SocketAddr) -> io::Result<Listener> {
         self.world.listen(self.host, address.port())
+    }
+
+    /// Returns a second handle of an end that is parked.
+    pub fn twin_of(&self, parked: &Parked) -> Option<End> {
+        self.world.0.net.borrow().parked.get(&parked.0).map(End::twin)
     }
 
     /// Takes an end that was parked.

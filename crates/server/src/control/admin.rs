@@ -152,7 +152,7 @@ async fn run(cx: Ctx, parts: Parts) {
     let Parts { config, config_file, facts, cores, bus, hub, mut inbox, sender, failure, is_loading, .. } =
         parts;
     let lines = Arc::clone(&hub.1.lines);
-    cx.spawn_kept(super::hub::run(cx.clone(), hub.1));
+    super::hub::start(&cx, hub.1);
     let mut admin = Admin {
         config,
         published: parts.published,

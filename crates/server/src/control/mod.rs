@@ -22,7 +22,7 @@ pub mod dial;
 mod export;
 pub mod hub;
 pub mod import;
-mod log;
+pub mod log;
 mod migrate;
 mod replication;
 mod snapshot;

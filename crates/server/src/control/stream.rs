@@ -12,10 +12,13 @@
 //!
 //! Not here: the protocols (`sessions.rs` joins the crates `tls` and `noise`).
 
+mod cipher;
 mod sessions;
 
+pub use cipher::Outlet;
 pub use sessions::{tls_for_admin_port, tls_for_bus, tls_to};
 
+use cipher::{Cipher, SharedCipher};
 use futures_lite::io::{AsyncRead, AsyncWrite};
 use futures_lite::{ready, AsyncReadExt, AsyncWriteExt};
 use runtime::control::TcpStream;
@@ -28,8 +31,6 @@ use tls::Half;
 
 /// Bytes read at once during a handshake.
 const HANDSHAKE_READ: usize = 2048;
-/// The most plain text that one write encrypts.
-const MOST_WRITTEN: usize = 256 << 10;
 
 /// The reading half of a stream.
 pub type ReadHalf = futures_lite::io::ReadHalf<Stream>;
@@ -45,13 +46,9 @@ pub enum Stream {
 /// An established session, and the stream that carries it.
 pub struct Layer {
     below: Stream,
-    session: Box<dyn Session>,
+    cipher: SharedCipher,
     /// Plain text that has arrived, and how much of it has been read.
     received: (Vec<u8>, usize),
-    /// The encrypted bytes of the pending write, and how many of them have been written.
-    unsent: (Vec<u8>, usize),
-    /// How much plain text the pending write has; 0 if there is none.
-    pending: usize,
 }
 
 impl From<TcpStream> for Stream {
@@ -99,7 +96,7 @@ impl Stream {
     pub fn check_trust(&mut self) -> io::Result<()> {
         match self {
             Stream::Plain(_) => Ok(()),
-            Stream::Encrypted(layer) => layer.session.check_trust().and_then(|()| layer.below.check_trust()),
+            Stream::Encrypted(layer) => layer.cipher.lock().session.check_trust().and_then(|()| layer.below.check_trust()),
         }
     }
 
@@ -111,6 +108,16 @@ impl Stream {
     /// Returns the address of the other side.
     pub fn peer_addr(&self) -> SocketAddr {
         self.socket().peer_addr()
+    }
+
+    /// Returns a handle by which other threads can write. There is none under two layers, or without a free descriptor.
+    pub fn outlet(&self) -> Option<Outlet> {
+        let cipher = match self {
+            Stream::Plain(_) => None,
+            Stream::Encrypted(layer) if layer.below.is_encrypted() => return None,
+            Stream::Encrypted(layer) => Some(layer.cipher.clone()),
+        };
+        Some(Outlet::new(self.socket().outlet().ok()?, cipher))
     }
 
     /// Returns halves for two tasks of the same executor.
@@ -126,8 +133,7 @@ impl Stream {
     }
 
     fn under(self, session: Box<dyn Session>, received: Vec<u8>) -> Stream {
-        let (received, unsent) = ((received, 0), (Vec::new(), 0));
-        Stream::Encrypted(Box::new(Layer { below: self, session, received, unsent, pending: 0 }))
+        Stream::Encrypted(Box::new(Layer { below: self, cipher: Cipher::shared(session), received: (received, 0) }))
     }
 
     /// Exchanges bytes until the session is established. Returns the plain text that has come with the last of them.
@@ -166,10 +172,10 @@ impl Layer {
         cx: &mut Context<'_>,
         poll: impl FnOnce(&mut Layer, &mut Context<'_>) -> Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
-        self.session.check_trust()?;
+        self.cipher.lock().session.check_trust()?;
         let polled = poll(self, cx);
         if polled.is_pending() {
-            self.session.wake_at_new_trust(half, cx.waker());
+            self.cipher.lock().session.wake_at_new_trust(half, cx.waker());
         }
         polled
     }
@@ -179,13 +185,13 @@ impl Layer {
         while *read == plain.len() {
             plain.clear();
             *read = 0;
-            if self.session.is_closed() {
+            if self.cipher.lock().session.is_closed() {
                 return Poll::Ready(Ok(0));
             }
             // The caller's buffer holds the encrypted bytes for a moment.
             match ready!(Pin::new(&mut self.below).poll_read(cx, buffer))? {
                 0 => return Poll::Ready(Ok(0)),
-                length => self.session.handle_bytes(&buffer[..length], plain)?,
+                length => self.cipher.lock().session.handle_bytes(&buffer[..length], plain)?,
             }
         }
         let length = buffer.len().min(plain.len() - *read);
@@ -195,19 +201,7 @@ impl Layer {
     }
 
     fn poll_write(&mut self, cx: &mut Context<'_>, plain: &[u8]) -> Poll<io::Result<usize>> {
-        if self.pending == 0 {
-            let plain = &plain[..plain.len().min(MOST_WRITTEN)];
-            (self.unsent, self.pending) = ((self.session.encrypt(plain)?, 0), plain.len());
-        }
-        let (bytes, written) = &mut self.unsent;
-        while *written < bytes.len() {
-            match ready!(Pin::new(&mut self.below).poll_write(cx, &bytes[*written..]))? {
-                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                length => *written += length,
-            }
-        }
-        self.unsent = (Vec::new(), 0);
-        Poll::Ready(Ok(std::mem::take(&mut self.pending)))
+        self.cipher.lock().poll_write(plain, |bytes| Pin::new(&mut self.below).poll_write(cx, bytes))
     }
 }
 

@@ -22,9 +22,11 @@ mod sync_commit;
 use super::encrypted::{Handshakes, Link, Links};
 use super::help_pace::HelpPace;
 use super::lines::Lines;
+use super::load::Load;
 use super::memory_watch::MemoryWatch;
 use super::snapshot_pace::SnapshotPace;
 use crate::admin_port::Asker;
+use crate::control::log::Desk;
 use crate::encryption::Tls;
 use crate::health::Verdict;
 use crate::listening::PlainPorts;
@@ -73,6 +75,8 @@ pub struct App {
     pub hub: Sender<ToHub>,
     /// Takes the core's changes, for replicas and the AOF.
     pub log: Sender<Sealed>,
+    /// Where the core does that by itself, at light load.
+    pub desk: Arc<Desk>,
     /// The order that all cores follow, and its numbers (rule R1).
     pub order: Arc<Order>,
     /// One line a core (rule R11).
@@ -123,6 +127,8 @@ pub struct State {
     snapshot_pace: SnapshotPace,
     /// When this core takes the turns of others.
     help_pace: HelpPace,
+    /// Whether this core has time for the work at the desk.
+    load: Load,
 }
 
 /// What a connection needs on the core to which it moves.
@@ -557,10 +563,14 @@ impl CoreApp for App {
         self.begin();
         // A turn's own deadline (`next_wait`) may have passed, and not that of the tick.
         if now.mono_us >= self.state.tick_at_us {
-            let awake = runtime::thread::awake();
-            io.note_awake(awake);
-            self.core.set_awake(awake.ran_us, awake.waited_us);
-            self.core.set_in_kernel(awake.system_us);
+            // A stand-in would read the times of its own thread.
+            if !self.desk.has_stand_in(io.core()) {
+                let awake = runtime::thread::awake();
+                io.note_awake(awake);
+                self.state.load.note_awake(now.mono_us, awake.ran_us + awake.waited_us);
+                self.core.set_awake(awake.ran_us, awake.waited_us);
+                self.core.set_in_kernel(awake.system_us);
+            }
             self.tell_of_held_replies();
             self.core.handle_timer();
             let used = self.exchange_memory();
@@ -626,6 +636,9 @@ impl CoreApp for App {
             self.exchange_memory();
             let me = io.core();
             (0..self.mesh.cores()).filter(|&peer| peer != me).for_each(|peer| io.peer_wake(peer));
+        }
+        if self.desk.has_work() {
+            self.work_at_desk(io);
         }
         let writes = self.core.may_write_snapshot() && !sleeps && self.write_snapshot(io);
         self.state.turn_begun = false;

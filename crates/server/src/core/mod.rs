@@ -5,6 +5,7 @@ pub(crate) mod encrypted;
 mod help_pace;
 pub(crate) mod lines;
 pub(crate) mod memory_watch;
+mod load;
 mod owner;
 mod snapshot_pace;
 

@@ -34,6 +34,8 @@ pub enum Bug {
     FsyncRetried,
     /// With `appendfsync everysec`, a reply leaves before its write is in the file.
     RepliesBeforeWrite,
+    /// A core that writes the AOF by itself lets the replies leave first.
+    CoreRepliesBeforeWrite,
     /// A replica leaves out the commands of its primary that it cannot apply.
     SkipsCommands,
     /// The target of a move answers before it tells of its new slot, and its successor does not look for the slot.

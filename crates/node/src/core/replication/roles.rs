@@ -134,6 +134,11 @@ impl Core {
         }
     }
 
+    /// Returns whether replies tell which changes they show.
+    pub fn notes_shown(&self) -> bool {
+        self.engine.notes_shown()
+    }
+
     pub(crate) fn sync_gate(&self) -> SyncGate {
         self.engine.sync_gate(self.roles.holds.are_in_force())
     }
@@ -145,7 +150,8 @@ impl Core {
         let (now_ms, sync) = (self.engine.now.unix_ms(), self.sync_gate());
         let is_read_only = settings.replica_read_only || sync == SyncGate::Replica;
         let good_replicas = facts.replicas_within(self.engine.config.min_replicas_max_lag(), now_ms);
-        self.engine.log.keep_slot_numbers(facts.sync.periods.stage() != Stage::Off && !facts.is_replica);
+        let replies_wait = facts.sync.periods.stage() != Stage::Off || self.engine.config.appendonly();
+        self.engine.log.keep_slot_numbers(replies_wait && !facts.is_replica);
         self.engine.gates = Gates {
             sync,
             disk: facts.persistence.refusal(&self.engine.config).filter(|_| !facts.is_replica),

@@ -10,8 +10,10 @@ use super::*;
 use crate::clock;
 use crate::data::gather::Patience;
 use crate::data::plane::EventLoop;
+use crate::data::relief::StandIn;
 use crate::data::{CoreApp, LoopConfig, Peer, StartError, Turn};
 use std::os::fd::RawFd;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// The most bytes of one read.
@@ -44,6 +46,7 @@ impl EventLoop for Prepared {
             ended: Vec::new(),
             must_not_sleep: false,
             to_wake: 0,
+            call: None,
             deadlines: Deadlines::default(),
             now: clock::now(),
             core: config.core,
@@ -61,10 +64,10 @@ impl EventLoop for Prepared {
         self.io.poller.fd()
     }
 
-    fn run(self, app: impl CoreApp) -> io::Result<()> {
+    fn run(self, app: impl CoreApp + Send + 'static) -> io::Result<()> {
         let Prepared { io, turn_bytes } = self;
         let buffer = vec![0; turn_bytes.clamp(1, MOST_READ)];
-        Loop { io, app, buffer, turn_bytes, telling: Vec::new(), nap: Nap::new() }.run()
+        Loop { io, app, buffer, turn_bytes, telling: Vec::new(), nap: Nap::new(), follows_call: false }.run(&false.into())
     }
 }
 
@@ -79,23 +82,41 @@ struct Loop<A> {
     /// Changes places with `EpollIo::ended`, so that callbacks can add to that.
     telling: Vec<ConnId>,
     nap: Nap,
+    /// The loop has not looked for events since its last call.
+    follows_call: bool,
 }
 
-impl<A: CoreApp> Loop<A> {
-    /// Runs until the application says stop.
-    fn run(mut self) -> io::Result<()> {
+impl<A: CoreApp + Send + 'static> StandIn for Loop<A> {
+    fn stand_in(&mut self, is_recalled: &AtomicBool) -> io::Result<()> {
+        self.run(is_recalled)
+    }
+}
+
+impl<A: CoreApp + Send + 'static> Loop<A> {
+    /// Runs until the application says stop, or this thread is recalled.
+    fn run(&mut self, is_recalled: &AtomicBool) -> io::Result<()> {
         loop {
             self.take_turn();
             let turn = self.app.end_of_turn(&mut self.io);
             self.io.flush();
+            self.io.poller.forget();
             self.io.deadlines.of_turn = None;
-            match turn {
-                Turn::Idle { deadline } => {
+            let followed_call = std::mem::take(&mut self.follows_call);
+            match (self.io.call.take(), turn) {
+                (Some(call), _) => {
+                    call.make(self);
+                    self.follows_call = !followed_call;
+                    if followed_call {
+                        self.io.poller.look()?;
+                    }
+                }
+                (None, Turn::Stop) => return Ok(()),
+                (None, _) if is_recalled.load(Ordering::SeqCst) => return Ok(()),
+                (None, Turn::Idle { deadline }) => {
                     self.io.deadlines.of_turn = deadline;
                     self.sleep()?;
                 }
-                Turn::MoreWork => drop(self.io.poller.look()?),
-                Turn::Stop => return Ok(()),
+                (None, Turn::MoreWork) => drop(self.io.poller.look()?),
             }
         }
     }
@@ -104,7 +125,9 @@ impl<A: CoreApp> Loop<A> {
     fn take_turn(&mut self) {
         let now = clock::now();
         self.io.now = now;
-        self.io.gather.begin_turn(now.mono_us);
+        if !self.follows_call {
+            self.io.gather.begin_turn(now.mono_us);
+        }
         self.tell_ends();
         let found = self.io.poller.found();
         let share = (self.turn_bytes / found.max(1)).clamp(1, self.buffer.len());

@@ -17,7 +17,7 @@ const MOST_EVENTS: usize = 512;
 
 /// What an event is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Token {
+pub(in crate::data) enum Token {
     Conn(ConnId),
     Listener(usize),
     Bell,
@@ -52,9 +52,9 @@ impl Token {
 
 /// What a socket is watched for, or what it is ready for.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Interest {
-    pub(super) readable: bool,
-    pub(super) writable: bool,
+pub(in crate::data) struct Interest {
+    pub(in crate::data) readable: bool,
+    pub(in crate::data) writable: bool,
 }
 
 impl Interest {
@@ -63,7 +63,7 @@ impl Interest {
     }
 }
 
-pub(super) struct Poller {
+pub(in crate::data) struct Poller {
     epoll: OwnedFd,
     timer: OwnedFd,
     /// When the timer expires, on the monotonic clock.
@@ -76,7 +76,7 @@ pub(super) struct Poller {
 }
 
 impl Poller {
-    pub(super) fn new(bell: &Bell) -> io::Result<Poller> {
+    pub(in crate::data) fn new(bell: &Bell) -> io::Result<Poller> {
         let (epoll, timer) = (sys::epoll()?, sys::timer()?);
         for (fd, token) in [(bell.fd(), Token::Bell), (timer.as_raw_fd(), Token::Timer)] {
             sys::epoll_control(
@@ -91,13 +91,13 @@ impl Poller {
         Ok(Poller { epoll, timer, timer_at_us: None, events, found: 0, is_rung: false })
     }
 
-    pub(super) fn fd(&self) -> RawFd {
+    pub(in crate::data) fn fd(&self) -> RawFd {
         self.epoll.as_raw_fd()
     }
 
     /// Changes what a socket is `watched` for, with no system call if that is what is `wanted`. Fails if the kernel lacks
     /// memory, or if the user has more watches than `fs.epoll.max_user_watches` allows.
-    pub(super) fn watch(
+    pub(in crate::data) fn watch(
         &self,
         socket: &OwnedFd,
         token: Token,
@@ -116,12 +116,12 @@ impl Poller {
     }
 
     /// Finds what is ready, without sleeping. Returns the number of events.
-    pub(super) fn look(&mut self) -> io::Result<usize> {
+    pub(in crate::data) fn look(&mut self) -> io::Result<usize> {
         self.wait(0)
     }
 
     /// Sleeps until something is ready, at most until a time of the monotonic clock.
-    pub(super) fn sleep(&mut self, until_us: Option<u64>) -> io::Result<usize> {
+    pub(in crate::data) fn sleep(&mut self, until_us: Option<u64>) -> io::Result<usize> {
         if let Some(at_us) = until_us.filter(|&at_us| self.timer_at_us.is_none_or(|set_us| at_us < set_us)) {
             sys::set_timer(&self.timer, at_us)?;
             self.timer_at_us = Some(at_us);
@@ -145,20 +145,25 @@ impl Poller {
         Ok(self.found)
     }
 
+    /// Forgets the events of the last wait.
+    pub(in crate::data) fn forget(&mut self) {
+        self.found = 0;
+    }
+
     /// Returns the number of events of the last wait.
-    pub(super) fn found(&self) -> usize {
+    pub(in crate::data) fn found(&self) -> usize {
         self.found
     }
 
     /// Returns an event of the last wait. A socket that has failed is ready for everything: the next call tells the error.
-    pub(super) fn event(&self, index: usize) -> (Token, Interest) {
+    pub(in crate::data) fn event(&self, index: usize) -> (Token, Interest) {
         let event = self.events[index];
         let has = |bit: i32| event.events as i32 & (bit | libc::EPOLLERR | libc::EPOLLHUP) != 0;
         (Token::from_u64(event.u64), Interest { readable: has(libc::EPOLLIN), writable: has(libc::EPOLLOUT) })
     }
 
     /// Returns whether the bell has rung since this was asked last.
-    pub(super) fn take_rung(&mut self) -> bool {
+    pub(in crate::data) fn take_rung(&mut self) -> bool {
         std::mem::take(&mut self.is_rung)
     }
 }

@@ -78,6 +78,8 @@ impl EventLoop for Prepared {
             gather: Gather::default(),
             processor: Processor::new(config.cpu),
             stopping: false,
+            call: None,
+            orders: None,
         };
         Ok(Prepared { io, buffers, bell: config.bell() })
     }
@@ -86,31 +88,37 @@ impl EventLoop for Prepared {
         self.io.ring.fd()
     }
 
-    fn run(self, app: impl CoreApp) -> std::io::Result<()> {
+    fn run(self, app: impl CoreApp + Send + 'static) -> std::io::Result<()> {
         let Prepared { io, buffers, bell } = self;
-        Loop { io, buffers, bell, app }.run()
+        Loop { io, buffers, bell, app, follows_call: false }.run()
     }
 }
 
 /// The loop of one core.
-struct Loop<A> {
-    io: RingIo,
+pub(super) struct Loop<A> {
+    pub(super) io: RingIo,
     buffers: Buffers,
-    bell: Bell,
-    app: A,
+    pub(super) bell: Bell,
+    pub(super) app: A,
+    /// The turn is the one behind a call.
+    follows_call: bool,
 }
 
-impl<A: CoreApp> Loop<A> {
+impl<A: CoreApp + Send + 'static> Loop<A> {
     /// Runs until the application says stop.
     fn run(mut self) -> std::io::Result<()> {
         self.listen_to_bell();
         self.io.accept_everywhere();
         loop {
             self.take_turn();
-            let turn = self.app.end_of_turn(&mut self.io);
-            self.io.end_rests();
-            self.buffers.publish();
-            self.io.deadlines.of_turn = None;
+            let turn = self.end_turn();
+            self.follows_call = false;
+            if let Some(call) = self.io.call.take() {
+                self.enter_without_waiting()?;
+                call.make(&mut self);
+                self.follows_call = true;
+                continue;
+            }
             match turn {
                 Turn::Idle { deadline } => {
                     self.io.deadlines.of_turn = deadline;
@@ -122,10 +130,20 @@ impl<A: CoreApp> Loop<A> {
         }
     }
 
+    pub(super) fn end_turn(&mut self) -> Turn {
+        let turn = self.app.end_of_turn(&mut self.io);
+        self.io.end_rests();
+        self.buffers.publish();
+        self.io.deadlines.of_turn = None;
+        turn
+    }
+
     /// Everything that happened since the last look.
-    fn take_turn(&mut self) {
+    pub(super) fn take_turn(&mut self) {
         self.io.now = clock::now();
-        self.io.gather.begin_turn(self.io.now.mono_us);
+        if !self.follows_call {
+            self.io.gather.begin_turn(self.io.now.mono_us);
+        }
         self.reap();
         self.end_quiet_sends();
         while let Some(conn) = self.io.complete_already.pop() {
@@ -317,7 +335,7 @@ impl<A: CoreApp> Loop<A> {
         }
     }
 
-    fn end_receiving(&mut self, conn: ConnId, reason: CloseReason) {
+    pub(super) fn end_receiving(&mut self, conn: ConnId, reason: CloseReason) {
         let state = &mut self.io.conns[conn.slot()];
         state.ended = true;
         if state.stage == ConnStage::Open && reason.is_news_after(state.told) {
@@ -358,7 +376,7 @@ impl<A: CoreApp> Loop<A> {
         self.send_ended(conn, if result == -libc::EAGAIN { 0 } else { result });
     }
 
-    fn send_ended(&mut self, conn: ConnId, result: i32) {
+    pub(super) fn send_ended(&mut self, conn: ConnId, result: i32) {
         let state = &mut self.io.conns[conn.slot()];
         let outgoing = state.outgoing.as_mut().expect("it is kept until its send ends");
         outgoing.completed(result.max(0) as usize);
@@ -429,7 +447,7 @@ impl<A: CoreApp> Loop<A> {
         self.io.update_operations(conn);
     }
 
-    fn closed(&mut self, conn: ConnId) {
+    pub(super) fn closed(&mut self, conn: ConnId) {
         let state = &mut self.io.conns[conn.slot()];
         debug_assert!(state.stage == ConnStage::Leaving && state.inflight == 0);
         state.stage = ConnStage::Free;
@@ -449,7 +467,7 @@ impl<A: CoreApp> Loop<A> {
         }
     }
 
-    fn accepted(&mut self, listener: usize, result: i32, more: bool) {
+    pub(super) fn accepted(&mut self, listener: usize, result: i32, more: bool) {
         let place = &mut self.io.listeners[listener];
         place.armed = more;
         if !more && std::mem::take(&mut place.closing) {

@@ -130,6 +130,11 @@ impl Exports {
         }
     }
 
+    /// Returns whether no export is under way.
+    pub fn is_idle(&self) -> bool {
+        self.open.borrow().is_empty()
+    }
+
     /// Takes the next bytes of the stream. The caller has the stream borrowed, and calls [`Exports::advance`] afterwards.
     pub fn append(&self, bytes: &[u8]) {
         for open in self.open.borrow_mut().values_mut().filter(|open| open.export.wants_writes()) {

@@ -17,6 +17,7 @@
 pub mod cores;
 pub mod env;
 pub mod holds;
+mod lender;
 pub mod operations;
 pub mod outbox;
 mod requests;
@@ -29,12 +30,13 @@ pub mod watchdog;
 use self::cores::Cores;
 use self::env::{Env, Peers};
 use self::holds::WriteHolds;
+use self::lender::{Hook, Lender};
 use self::operations::{Operation, Operations};
 use self::outbox::Outbox;
 use self::watchdog::Watchdog;
 use super::export::Exports;
 use super::import::Imports;
-use super::log::Log;
+use super::log::{Desk, Log};
 use super::replication::Replication;
 use super::snapshot::Snapshots;
 use super::storage::{Loading, Storage, Stored};
@@ -73,6 +75,8 @@ pub struct Parts {
     pub sender: Sender<ToHub>,
     /// The log: everything that the cores change.
     pub log: Receiver<Sealed>,
+    /// Where the cores find the stream while the hub sleeps.
+    pub desk: Arc<Desk>,
     /// The lines by which the cores see the commit point, and whether too much of the log waits.
     pub lines: Arc<Lines>,
     /// The certificates in force.
@@ -109,10 +113,16 @@ struct Hub {
     stop: RefCell<Option<Task<()>>>,
 }
 
-/// Runs the hub until the executor ends.
-pub async fn run(cx: Ctx, parts: Parts) {
-    let Parts { node, config, cores, admin, bus, mut inbox, sender, log, lines, tls, stored, first_primary } =
-        parts;
+/// Starts the hub, which runs until the executor ends.
+pub fn start(cx: &Ctx, parts: Parts) {
+    let hook = Rc::new(Hook::default());
+    let cx = cx.around(hook.clone());
+    cx.spawn_kept(run(cx.clone(), parts, hook));
+}
+
+async fn run(cx: Ctx, parts: Parts, hook: Rc<Hook>) {
+    let Parts { node, config, cores, admin, bus, mut inbox, sender, log, desk, lines, tls, .. } = parts;
+    let (stored, first_primary) = (parts.stored, parts.first_primary);
     let follows = first_primary.is_some();
     let ((operations, queued), outbox) = (Operations::new(&cx), Outbox::new(&cx, cores));
     let (config, changed, last_number) = (RefCell::new(config), Default::default(), Default::default());
@@ -129,7 +139,10 @@ pub async fn run(cx: Ctx, parts: Parts) {
         config,
         last_number,
     };
-    let hub = Rc::new(Hub::new(Rc::new(env), log, sender, first_primary));
+    let hub = Rc::new(Hub::new(Rc::new(env), log, desk, sender, first_primary));
+    let lender = Rc::new(hub.lender());
+    hook.0.get_or_init(|| Rc::downgrade(&lender));
+    cx.spawn_kept(lender.answer_calls());
     let merging = Rc::clone(&hub);
     cx.spawn_kept(async move { merging.log.merge().await });
     cx.spawn_kept(Rc::clone(&hub).run_operations(queued));
@@ -158,10 +171,10 @@ pub async fn run(cx: Ctx, parts: Parts) {
 }
 
 impl Hub {
-    fn new(env: Rc<Env>, log: Receiver<Sealed>, events: Sender<ToHub>, primary: Option<PrimaryFacts>) -> Hub {
+    fn new(env: Rc<Env>, log: Receiver<Sealed>, desk: Arc<Desk>, events: Sender<ToHub>, primary: Option<PrimaryFacts>) -> Hub {
         let peers = Peers::default();
         let cores = Rc::new(Cores::new(&env, &peers));
-        let log = Rc::new(Log::new(&env, &cores, &peers, log));
+        let log = Rc::new(Log::new(&env, &cores, &peers, log, desk));
         let holds = Rc::new(WriteHolds::new(&env, &log));
         let loading = Rc::new(Loading::new(&env, &cores));
         let snapshots = peers.snapshots.set(Snapshots::new(&env, &cores, &log, &loading, &peers));
@@ -186,10 +199,22 @@ impl Hub {
         }
     }
 
+    fn lender(&self) -> Lender {
+        Lender {
+            env: Rc::clone(&self.env),
+            log: Rc::clone(&self.log),
+            storage: Rc::clone(&self.storage),
+            replication: Rc::clone(&self.replication),
+            exports: Rc::clone(&self.exports),
+            is_lent: false.into(),
+        }
+    }
+
     async fn tick(self: Rc<Self>) {
         let (mut interval, mut watchdog) = (self.env.cx.interval(TICK), Watchdog::default());
         loop {
             interval.tick(&self.env.cx).await;
+            self.log.desk().relieve_stalled_core();
             self.log.handle_tick();
             self.replication.handle_tick();
             self.storage.handle_tick();

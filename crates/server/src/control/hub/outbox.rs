@@ -58,11 +58,6 @@ impl Outbox {
         self.lanes.len() as u8
     }
 
-    /// Returns the mailboxes of the cores, for messages that need no order.
-    pub fn mailboxes(&self) -> Vec<Sender<Inbound>> {
-        self.lanes.iter().map(|lane| lane.mailbox.clone()).collect()
-    }
-
     /// Queues a message for one core.
     pub fn send(&self, core: u8, message: FromControl) {
         let lane = &self.lanes[usize::from(core)];

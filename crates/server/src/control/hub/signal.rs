@@ -24,6 +24,11 @@ impl Signal {
         }
     }
 
+    /// Returns whether a task has begun to wait since the last signal.
+    pub fn is_awaited(&self) -> bool {
+        !self.waiting.borrow().is_empty()
+    }
+
     /// Waits for the next signal. A task must not wait for anything else between checking its condition and calling
     /// this: it would miss a signal that is given meanwhile.
     pub async fn changed(&self) {

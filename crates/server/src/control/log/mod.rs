@@ -6,14 +6,16 @@
 //!           <--Lines-- InSync <-- the stream, what the copies hold                  (sync_commit.rs)
 //! ```
 //!
-//! Only this folder changes the stream (`history.rs` has its ids), and only `release.rs` lets replies leave. The decisions
-//! are those of [`Stream`], [`Gather`] and [`CommitPoint`].
+//! Only this folder changes the stream (`history.rs` has its ids), and only `release.rs` lets replies leave. At light load the
+//! cores do all this by themselves (`desk.rs`). The decisions are those of [`Stream`], [`Gather`] and [`CommitPoint`].
 
+mod desk;
 mod history;
 mod imports;
 mod release;
 mod sync_commit;
 
+pub use desk::{Desk, Feed, Loan};
 pub use history::new_id;
 pub use release::Promise;
 
@@ -62,6 +64,7 @@ pub struct Log {
     gather: RefCell<Gather>,
     /// The highest log number for which somebody has waited.
     awaited: Cell<u64>,
+    desk: Arc<Desk>,
     release: Arc<Release>,
     /// How often the hub has shown the cores its commit point.
     shown: Cell<u64>,
@@ -78,7 +81,7 @@ pub struct Log {
 }
 
 impl Log {
-    pub fn new(env: &Rc<Env>, cores: &Rc<Cores>, peers: &Peers, sealed: Receiver<Sealed>) -> Log {
+    pub fn new(env: &Rc<Env>, cores: &Rc<Cores>, peers: &Peers, sealed: Receiver<Sealed>, desk: Arc<Desk>) -> Log {
         Log {
             env: Rc::clone(env),
             cores: Rc::clone(cores),
@@ -92,7 +95,8 @@ impl Log {
             gather: RefCell::default(),
             awaited: Cell::new(0),
             shown: Cell::new(0),
-            release: Arc::new(Release::new(Arc::clone(&env.lines), env.outbox.mailboxes())),
+            release: Arc::clone(&desk.release),
+            desk,
             commit_point: RefCell::default(),
             in_sync: RefCell::default(),
             terms_ended: Cell::new(0),
@@ -105,6 +109,22 @@ impl Log {
     /// Returns the stream, to be read.
     pub fn stream(&self) -> Ref<'_, Stream> {
         self.stream.borrow()
+    }
+
+    /// Returns the desk.
+    pub fn desk(&self) -> &Arc<Desk> {
+        &self.desk
+    }
+
+    /// Returns whether the stream only has to take the next changes of the cores.
+    pub fn may_lend(&self) -> bool {
+        let stream = self.stream();
+        stream.merge.as_ref().is_some_and(Merge::is_settled) && stream.hold == Hold::No && self.in_sync.borrow().is_none()
+    }
+
+    /// Exchanges the stream for another one.
+    pub fn swap_stream(&self, other: &mut Stream) {
+        std::mem::swap(&mut *self.stream.borrow_mut(), other);
     }
 
     /// Returns whether the cores keep a log.

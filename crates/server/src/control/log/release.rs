@@ -1,4 +1,4 @@
-//! Shows the cores the commit point, from the hub or from the thread that writes the AOF.
+//! Shows the cores the commit point, from the hub, from the thread that writes the AOF, or from the desk.
 //!
 //! ```text
 //!     hub --a batch and a Promise--> the AOF's thread: write, fsync, keep --> cores: replies leave
@@ -57,6 +57,11 @@ impl Release {
         was_ahead
     }
 
+    /// Shows how far the AOF is written, for whoever has the loan of the desk. Returns the cores that are to be woken.
+    pub fn show_written(&self, number: u64) -> impl Iterator<Item = usize> + '_ {
+        self.lines.set_commit(Commit { number, replies_wait: true, is_given_up: false })
+    }
+
     /// Shows what sync commit has confirmed.
     pub fn show_confirmed(&self, confirmed: Confirmed) {
         self.wake(self.lines.set_confirmed(confirmed));
@@ -79,7 +84,8 @@ impl Release {
         self.wake(waiting);
     }
 
-    fn wake(&self, waiting: impl Iterator<Item = usize>) {
+    /// Wakes cores whose replies wait.
+    pub fn wake(&self, waiting: impl Iterator<Item = usize>) {
         // A core whose mailbox is full wakes anyway.
         waiting.for_each(|core| drop(self.cores[core].try_push(Inbound::Wake)));
     }

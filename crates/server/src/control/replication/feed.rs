@@ -11,8 +11,9 @@
 use super::{Downstream, Replication};
 use crate::control::hub::operations::Operation;
 use crate::control::hub::outbox::{Answer, Client};
+use crate::control::log::Feed;
 use crate::control::snapshot::Item;
-use crate::control::stream::{ReadHalf, Stream, WriteHalf};
+use crate::control::stream::{Outlet, ReadHalf, Stream, WriteHalf};
 use crate::messages::ToHub;
 use commands::facts::{LinkClient, Traffic};
 use commands::{CommandError, Session};
@@ -62,6 +63,8 @@ pub struct Replica {
     /// Whether the history has got a new id that the replica does not know. Such a replica gets nothing more, and has
     /// to connect again.
     pub is_outdated: bool,
+    /// The way by which cores send the stream, at the log's desk.
+    outlet: Option<Arc<Outlet>>,
     /// The tasks that read and write. They end when the replica is dropped.
     tasks: Vec<Task<()>>,
 }
@@ -156,6 +159,34 @@ impl Replication {
         self.to_send.notify();
     }
 
+    /// Returns whether this node is a primary whose replicas have been sent everything, and for which no client waits.
+    pub fn may_lend(&self) -> bool {
+        let (down, history) = (self.downstream.borrow(), self.log.history());
+        let is_fed = |replica: &Replica| {
+            let is_writing = replica.writing_since_ms.is_some() || !replica.queue.is_empty();
+            replica.feeder.is_fed(&history) && replica.outlet.is_some() && !is_writing && !replica.is_outdated
+        };
+        !self.is_replica() && down.waits.is_empty() && down.replicas.values().all(is_fed)
+    }
+
+    /// Adds a feed for each replica, after [`Replication::may_lend`].
+    pub fn lend_feeds(&self, feeds: &mut Vec<Feed>) {
+        feeds.extend(self.downstream.borrow().replicas.iter().filter_map(|(&id, replica)| {
+            Some(Feed { id, next: replica.feeder.needs()?, outlet: replica.outlet.clone()? })
+        }));
+    }
+
+    /// Notes what the cores have sent.
+    pub fn take_feeds(&self, feeds: impl Iterator<Item = Feed>) {
+        let replicas = &mut self.downstream.borrow_mut().replicas;
+        for Feed { id, next, .. } in feeds {
+            let feeder = &mut replicas.get_mut(&id).expect("no task has run during the loan").feeder;
+            let sent = feeder.needs().map_or(0, |before| next - before);
+            feeder.sent(sent as usize);
+            self.env.node.hub_counters.sent.add(sent);
+        }
+    }
+
     /// Returns how many bytes of the stream wait for the replica that is furthest behind.
     pub fn most_unsent(&self) -> u64 {
         let (down, history) = (self.downstream.borrow(), self.log.history());
@@ -223,6 +254,7 @@ impl Replication {
             round,
             awaits_file: false,
             is_outdated: false,
+            outlet: stream.outlet().map(Arc::new),
             tasks: Vec::new(),
         };
         term.into_iter().for_each(|term| replica.queue(Item::text(term.line())));

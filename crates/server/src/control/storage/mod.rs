@@ -18,7 +18,8 @@ mod stray_keys;
 pub mod temporary;
 mod watermark;
 
-pub use self::aof::files::check_directory;
+pub use self::aof::batch::{write_batch, Written};
+pub use self::aof::files::{check_directory, AofFiles};
 pub use loading::{explain, Loading};
 pub use restart::Stored;
 

@@ -10,7 +10,8 @@ impl App {
     /// Hands over what the core changed, as far as there is room; what it keeps it counts.
     pub(super) fn push_log(&mut self) {
         while let Some(sealed) = self.core.poll_sealed() {
-            if let Err(sealed) = push(&self.log, sealed, &self.bell) {
+            let left = if self.state.load.is_busy() { Err(sealed) } else { self.desk.hand_in(sealed) };
+            if let Err(sealed) = left.or_else(|sealed| push(&self.log, sealed, &self.bell)) {
                 self.core.unpoll_sealed(sealed);
                 break;
             }
@@ -21,7 +22,18 @@ impl App {
         }
     }
 
-    /// Sends replies. With an AOF, each waits until everything that it can depend on is in the file, or with `appendfsync
+    /// Writes what the desk has merged, or else sends it to the replicas. So they get it right behind the replies.
+    pub(super) fn work_at_desk(&mut self, io: &mut dyn Io) {
+        match self.desk.begin_write(io.core()) {
+            Some(call) => io.call(call),
+            None => {
+                io.submit();
+                self.desk.feed_replicas();
+            }
+        }
+    }
+
+    /// Sends replies. With an AOF, each waits until everything that it shows is in the file, or with `appendfsync
     /// always` on the disk (rule R9). With sync commit, it first waits for the replicas.
     pub(super) fn send_replies(&mut self, io: &mut dyn Io) {
         if self.state.held_replies.count() > 0 {
@@ -32,8 +44,11 @@ impl App {
         let mut moment = None;
         while let Some(replies) = self.core.poll_replies() {
             match last {
-                _ if !replies.shown.is_nothing() => self.confirm(io, replies, &mut moment),
-                Some(last) if !is_about_stuck_script(&replies.segments) => self.hold_for_aof(last, replies),
+                _ if replies.shown.needs_sync_commit() => self.confirm(io, replies, &mut moment),
+                Some(last) if !is_about_stuck_script(&replies.segments) => {
+                    let number = if self.core.notes_shown() { replies.shown.number.min(last) } else { last };
+                    self.pass_on(io, replies, number)
+                }
                 _ => self.send_now(io, replies),
             }
         }
@@ -46,7 +61,7 @@ impl App {
         }
     }
 
-    /// Sends replies that sync commit has confirmed up to this number. As a rule the AOF has that, too.
+    /// Sends replies that show the changes up to this number, or holds them until the AOF has these.
     pub(super) fn pass_on(&mut self, io: &mut dyn Io, replies: Replies, number: u64) {
         match self.lines.replies_wait() && self.lines.committed(io.core(), number) < number {
             true => self.hold_for_aof(number, replies),

@@ -5,10 +5,11 @@
 //!     rewrite.rs: a cut --> next increment;  the cores' parts --> RDB file --> new base, old files go
 //! ```
 //!
-//! The cores never wait for the disk. Their replies do, for the commit point (rule R9). [`Appender`] has the rules for an
+//! Replies wait for the commit point (rule R9). At light load the cores write by themselves, at the log's desk. [`Appender`] has the rules for an
 //! AOF that begins or fails.
 
 pub mod base;
+pub mod batch;
 pub mod end;
 pub mod files;
 mod fsync;

@@ -4,23 +4,22 @@
 //!     Appender --a batch--> another thread: frames, fsync --> what is written and fsynced --> the commit point, WAITAOF
 //! ```
 //!
-//! As a rule the other thread lets the replies leave by itself, with a [`Promise`] of the log. At light load its result then
-//! waits until this task has something else to do, which saves a wake-up. The fsync of `appendfsync everysec` runs
-//! beside the writes (`fsync.rs`).
+//! As a rule the other thread lets the replies leave by itself, with a [`Promise`] of the log. While this task has nothing to write,
+//! the files lie on the log's desk, where cores write by themselves. If that cannot be, a result at light load waits until this task
+//! has something else to do, which saves a wake-up. The fsync of `appendfsync everysec` runs beside the writes (`fsync.rs`).
 
+use super::batch::{write_batch, Written};
 use super::files::{AofFiles, Failure};
 use super::fsync::Fsyncs;
 use super::{errno, log_fault};
 use crate::control::log::Promise;
 use crate::control::storage::Storage;
 use aof::group_commit::{GroupCommit, Wait};
-use aof::{Batch, Record};
+use aof::Batch;
 use canary::{is_planted, Bug};
-use commands::LatencyEvent;
 use config::{AppendFsync, Id};
 use replication::{AofProgress, Durability};
 use runtime::clock::{mono_us, unix_ms};
-use runtime::control::remove_file;
 use std::cell::Cell;
 use std::future::poll_fn;
 use std::io;
@@ -44,17 +43,6 @@ enum Next {
     End,
 }
 
-/// The result of writing a batch.
-struct Written {
-    /// The batch, with the records that are not written.
-    rest: Batch,
-    /// The result of a rewrite that is over.
-    rewritten: Option<io::Result<()>>,
-    failure: Option<Failure>,
-    /// How long the writes and then the fsync have taken, in microseconds.
-    took_us: (u64, u64),
-}
-
 /// What the other thread hands back.
 struct Done {
     files: AofFiles,
@@ -76,67 +64,23 @@ enum Outcome {
     Changed,
 }
 
-/// Writes records, and fsyncs them if the batch says so.
-fn write_batch(files: &mut AofFiles, mut batch: Batch) -> Written {
-    let (mut rewritten, mut result, mut is_complete) = (None, Ok(()), batch.covered.is_complete);
-    let begun_us = mono_us();
-    let reached = files.watermark.as_mut().and_then(|watermark| watermark.begin(&batch));
-    while let Some(record) = batch.records.front() {
-        result = match record {
-            Record::Body(bytes, offset) => files.append(bytes, *offset),
-            Record::History(id, offset) => files.append_id(*id, *offset),
-            Record::Increment(id, offset) => match files.begin_increment((*id, *offset), is_complete) {
-                // The rewrite is given up, and the AOF goes on in the increment that it has.
-                Err(Failure::Again(error)) if is_complete => {
-                    rewritten = Some(Err(error));
-                    Ok(())
-                }
-                begun => begun,
-            },
-            Record::Base(rdb) if files.awaits_base() => match files.complete_rewrite(rdb) {
-                Err(Failure::Lost(error)) => Err(Failure::Lost(error)),
-                ended => {
-                    is_complete |= ended.is_ok();
-                    rewritten = Some(ended.map_err(io::Error::from));
-                    Ok(())
-                }
-            },
-            Record::Base(file) | Record::Leftover(file) => {
-                // What stays is deleted at the next start.
-                let _ = remove_file(file);
-                Ok(())
-            }
-        };
-        if result.is_err() {
-            break;
-        }
-        batch.records.pop_front();
-    }
-    let written_us = mono_us();
-    let failure = result.and_then(|()| if batch.syncs { files.sync() } else { Ok(()) }).err();
-    if batch.tells_of_sync && failure.is_none() {
-        // Without this frame, the next start only has more to write again.
-        let _ = files.append(&[], batch.covered.end.offset);
-    }
-    if let Some((watermark, offset)) = files.watermark.as_mut().zip(reached).filter(|_| failure.is_none()) {
-        watermark.set(offset);
-    }
-    Written { rest: batch, rewritten, failure, took_us: (written_us - begun_us, mono_us() - written_us) }
-}
-
 impl Storage {
     /// Tells the commit point how far the AOF is. Has to be called when that, the configuration or the role has changed.
     pub fn feed_commit_point(&self) {
+        let durability = self.durability();
+        self.log.commit(self.with_appender(|aof| aof.progress(durability)));
+        self.tell_held();
+    }
+
+    fn durability(&self) -> Durability {
         let config = self.env.config();
-        let durability = match config.appendfsync() {
+        match config.appendfsync() {
             AppendFsync::Always => Durability::Fsynced,
             _ if config.yes(Id::AofWriteBeforeReply) && !is_planted(Bug::RepliesBeforeWrite) => {
                 Durability::Written
             }
             _ => Durability::Memory,
-        };
-        self.log.commit(self.with_appender(|aof| aof.progress(durability)));
-        self.tell_held();
+        }
     }
 
     /// Tells the commit point and this node's primary how far the AOF is.
@@ -178,9 +122,13 @@ impl Storage {
                 is_loaded.set(false);
                 self.log.set_writer_busy(false);
             }
-            let batch = match next {
+            let done = match next {
                 Next::End => return,
-                Next::Write(batch) => batch,
+                Next::Write(batch) => {
+                    group.begin_sync(lines.held_replies());
+                    let Some(done) = self.write(files, batch, &is_loaded, &fsyncs).await else { return };
+                    done
+                }
                 Next::EndFsync => {
                     match self.end_fsync(writer, &mut fsyncs, &mut files).await {
                         true => self.tell_progress(),
@@ -191,16 +139,15 @@ impl Storage {
                 Next::Rest => {
                     self.begin_fsync_if_due(writer, &mut fsyncs, &files);
                     self.feed_commit_point();
-                    match self.until_fsync(&fsyncs, &files) {
-                        Some(left) => self.env.cx.timeout(left, self.to_write.changed()).await.unwrap_or(()),
-                        None => self.to_write.changed().await,
-                    }
-                    self.collect_changes().await;
-                    continue;
+                    let of_core;
+                    (files, of_core) = self.rest(files, &fsyncs).await;
+                    let Some(written) = of_core else {
+                        self.collect_changes().await;
+                        continue;
+                    };
+                    Done { files, written, at_us: 0, held_replies: 0, is_released: false }
                 }
             };
-            group.begin_sync(lines.held_replies());
-            let Some(done) = self.write(files, batch, &is_loaded).await else { return };
             files = done.files;
             let (sync_us, has_synced) = (done.written.took_us.1, done.written.rest.syncs);
             match self.note_written(writer, &files, done.written) {
@@ -225,8 +172,48 @@ impl Storage {
         }
     }
 
+    /// Waits for work or for the next fsync. Returns the files, and the result of a core's write that is left to this task.
+    async fn rest(&self, files: AofFiles, fsyncs: &Fsyncs) -> (AofFiles, Option<Written>) {
+        let (left, desk) = (self.until_fsync(fsyncs, &files), self.log.desk());
+        let kept = if self.leaves_files(fsyncs) { desk.leave_files(files).err() } else { Some(files) };
+        match left {
+            Some(left) => self.env.cx.timeout(left, self.to_write.changed()).await.unwrap_or(()),
+            None => self.to_write.changed().await,
+        }
+        if let Some(files) = kept {
+            return (files, None);
+        }
+        loop {
+            match desk.take_files() {
+                Some(back) => return back,
+                None => self.to_write.changed().await,
+            }
+        }
+    }
+
+    /// Returns whether the files go to the desk when nothing is to be written. A write may have to wait for an fsync that runs.
+    fn leaves_files(&self, fsyncs: &Fsyncs) -> bool {
+        self.durability() == Durability::Written && !fsyncs.is_running() && !self.is_copy()
+    }
+
+    /// Returns whether cores may append to the AOF by themselves, if there is one.
+    pub fn may_lend(&self) -> bool {
+        !self.is_copy()
+            && self.aof.borrow().as_ref().is_none_or(|aof| {
+                aof.appender.is_settled()
+                    && !aof.is_single
+                    && self.env.lines.replies_wait()
+                    && self.durability() == Durability::Written
+            })
+    }
+
+    /// Exchanges the state of the AOF for another one. Returns whether there is an AOF.
+    pub fn swap_appender(&self, other: &mut aof::Appender) -> bool {
+        self.with_appender(|aof| std::mem::swap(aof, other)).is_some()
+    }
+
     /// Has the other thread write a batch. Returns `None` if that has panicked.
-    async fn write(&self, mut files: AofFiles, batch: Batch, is_loaded: &Cell<bool>) -> Option<Done> {
+    async fn write(&self, mut files: AofFiles, batch: Batch, is_loaded: &Cell<bool>, fsyncs: &Fsyncs) -> Option<Done> {
         let (node, lines) = (Arc::clone(&self.env.node), Arc::clone(&self.env.lines));
         let (threshold_ms, always_fsyncs) =
             (self.env.config().latency_monitor_threshold(), self.always_fsyncs());
@@ -236,15 +223,13 @@ impl Storage {
             || self.replication.get().has_waits()
             || self.is_awaited() != (false, false)
             || self.held().is_some();
-        let is_quiet = promise.is_some() && !is_loaded.get() && !is_awaited;
+        let is_quiet = promise.is_some() && !is_loaded.get() && !is_awaited && !self.leaves_files(fsyncs);
+        let desk = batch.is_plain().then(|| Arc::clone(self.log.desk()));
         files.watermark = self.watermark(files.watermark.take());
         let write = move || {
             let written = write_batch(&mut files, batch);
-            let (events, now_s) = (&node.latency_events, unix_ms() / 1000);
-            events.note(LatencyEvent::JournalWrite, now_s, written.took_us.0, threshold_ms);
-            if always_fsyncs {
-                events.note(LatencyEvent::JournalSync, now_s, written.took_us.1, threshold_ms);
-            }
+            written.note_latency(&node, threshold_ms, always_fsyncs);
+            desk.into_iter().for_each(|desk| desk.note_write(written.took_us.0));
             let (at_us, held_replies) = (mono_us(), lines.held_replies());
             let is_released = written.failure.is_none() && promise.is_some_and(Promise::keep);
             Done { files, written, at_us, held_replies, is_released }
