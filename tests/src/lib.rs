@@ -43,6 +43,7 @@ pub mod nodes;
 pub mod options;
 pub mod pair;
 pub mod peers;
+pub mod preload;
 pub mod process;
 pub mod program;
 pub mod proxy;

@@ -164,6 +164,12 @@ impl<T: Sleeper> Batons<T> {
         self.batons[core].0.lock().expect(NOT_POISONED).as_deref().map(look)
     }
 
+    /// Changes the state of a core that sleeps, unless another thread has it. Work that is left there counts as published, so the
+    /// caller has to attend to the core.
+    pub fn try_change<R>(&self, core: usize, change: impl FnOnce(&mut T) -> R) -> Option<R> {
+        self.batons[core].0.try_lock().ok()?.as_deref_mut().map(change)
+    }
+
     /// Sees to all sleepers for which something has been published, and to those to which these send something. `may_help`
     /// is asked before each helped turn. Returns the cores that the caller has to wake.
     pub fn attend(&self, mut left: Published, mut may_help: impl FnMut() -> bool) -> u64 {

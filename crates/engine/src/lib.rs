@@ -248,7 +248,9 @@ impl Engine {
             }
             assert!(matches!(row.run, Run::Transaction(_)), "{} does not run on one core", row.name);
             self.note_shown_by_exec(session);
-            self.run_transaction(session, reply, args, found);
+            if !self.run_transaction(session, reply, args, found) {
+                return false;
+            }
             if self.effects.is_monitored() {
                 self.show(session.db, session, args);
             }

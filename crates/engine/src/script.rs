@@ -15,12 +15,14 @@
 //!    `busy-reply-threshold` TIME alone shows the clock, so that a loop which waits for it ends.
 //! 5. A script with borrowed slots ends in one call. If it takes long, or needs more than its named keys, it is undone, too.
 //! 6. A confined script (`confined.rs`) is never undone. It ends in one call where its caller cannot wait.
+//! 7. In a transaction that is tried (`transaction.rs`), every script adds to the transaction's record of changes, and ends in one call.
 
 use super::admission::{Caller, KeysAre, Request, ScriptRights, Shut};
 use super::confined::is_confined;
 use super::reaching::{Reaching, Why};
 use super::undo::Undo;
 use super::{after_command, begin_command, Engine, Found, How};
+use canary::{is_planted, Bug};
 use commands::error::Way;
 use commands::facts::SlowScript;
 use commands::patch::Call;
@@ -67,6 +69,8 @@ pub struct Scripts {
     /// Whether the script that runs may have to begin again, and the keys that it has found expired.
     can_be_undone: bool,
     expired: Vec<ExpiredKey>,
+    /// The transaction that is being tried.
+    trial: Option<Trial>,
     /// The parts of the last script, for the next one.
     spare: Option<Box<Running>>,
     /// Lines that scripts have written to the log.
@@ -81,6 +85,14 @@ pub struct Scripts {
     pub busy: Vec<BusyKey>,
     /// What TIME answers, while a script runs that is above `busy-reply-threshold`.
     pub clock: Option<Now>,
+}
+
+/// A transaction that may have to begin again.
+struct Trial {
+    /// What it has changed. A script has this while it runs.
+    undo: Option<Undo>,
+    /// What earlier commands had told clients and other nodes.
+    told: Told,
 }
 
 /// A key whose value is being read in steps, or is on its way to another node.
@@ -419,7 +431,7 @@ impl Engine {
         })?;
         let is_read_only = !row.flags.has(Flags::MAY_REPLICATE);
         self.may_run_script(flags, is_read_only, session)?;
-        let is_confined = sha.is_some_and(|sha| {
+        let is_confined = sha.filter(|_| self.scripts.trial.is_none()).is_some_and(|sha| {
             let of_text = || is_confined(&scripting.facts(&sha).expect("just loaded").body);
             *self.scripts.confined.entry(sha).or_insert_with(of_text) && self.settings.renames.is_none()
         });
@@ -447,17 +459,16 @@ impl Engine {
         running.rights = ScriptRights::new(flags, is_read_only, running.slots.first().copied(), *db);
         running.began = self.now;
         running.is_confined = is_confined;
-        running.undo =
-            may_begin_again.then(|| Undo::new(self.scripts.reaching.allowance(self.now.unix_ms())));
+        (running.undo, running.told) = match &mut self.scripts.trial {
+            Some(trial) => (trial.undo.take(), trial.told),
+            None => (self.new_undo(may_begin_again), self.effects.told()),
+        };
         (running.work, running.has_stopped) = (0, false);
-        running.told = self.effects.told();
         let (keys, values) = ((0..keys).map(|at| named.get(at)), named.from(keys).iter());
         match sha {
             Some(sha) => scripting.begin(&sha, keys, values, session.protocol),
             None => scripting.begin_function(args.get(1), keys, values, session.protocol),
         }
-        self.scripts.can_be_undone = running.undo.is_some();
-        self.scripts.expired.clear();
         self.scripts.running = Some(running);
         if !session.in_exec {
             self.log.begin_transaction();
@@ -555,7 +566,7 @@ impl Engine {
                 break Some(ScriptStop::TakesLong);
             }
         };
-        if self.scripts.has_loan && matches!(stop, Some(ScriptStop::TakesLong)) {
+        if self.must_end_in_one_call() && matches!(stop, Some(ScriptStop::TakesLong)) {
             // The homes of the slots could not tell that a script has them: their clients would get no BUSY.
             self.begin_again_with_all_keys(scripting, &mut running, Why::TakesLong);
             stop = Some(ScriptStop::NeedsAllKeys);
@@ -574,23 +585,70 @@ impl Engine {
         end_at_once(scripting);
         // Nobody gets this result.
         scripting.write_result(&mut Reply::new(Protocol::Resp2));
+        let copied = running.undo.as_ref().map_or(0, Undo::copied);
+        self.take_back(running.undo.take(), running.told);
+        if self.scripts.busy.is_empty() {
+            let (reaching, name) = (&mut self.scripts.reaching, name_of(running.sha, &running.name));
+            match why == Why::TakesLong || self.scripts.has_loan && why != Why::LargeValues {
+                true => reaching.remember_for_loans(name, why, copied),
+                false => reaching.remember(name, why, copied),
+            }
+        }
+    }
+
+    fn must_end_in_one_call(&self) -> bool {
+        self.scripts.has_loan || self.scripts.trial.is_some()
+    }
+
+    /// Begins a record of changes, if one `is_needed`.
+    fn new_undo(&mut self, is_needed: bool) -> Option<Undo> {
+        self.scripts.can_be_undone = is_needed;
+        self.scripts.expired.clear();
+        is_needed.then(|| Undo::new(self.scripts.reaching.allowance(self.now.unix_ms())))
+    }
+
+    /// Undoes the changes of the log's transaction, and what they have told since `told`.
+    fn take_back(&mut self, undo: Option<Undo>, told: Told) {
         self.log.drop_transaction();
         self.log.set_muted(false);
-        let copied = running.undo.as_ref().map_or(0, Undo::copied);
-        if let Some(undo) = running.undo.take() {
-            undo.undo(&mut self.keyspace, &self.settings.types);
-        }
-        self.effects.take_back(running.told, &mut self.keyspace);
+        undo.into_iter().for_each(|undo| undo.undo(&mut self.keyspace, &self.settings.types));
+        self.effects.take_back(told, &mut self.keyspace);
         self.scripts.can_be_undone = false;
         for gone in std::mem::take(&mut self.scripts.expired) {
             self.log_removed(&gone);
         }
-        if self.scripts.busy.is_empty() {
-            let (reaching, name) = (&mut self.scripts.reaching, name_of(running.sha, &running.name));
-            match self.scripts.has_loan && why != Why::LargeValues {
-                true => reaching.remember_for_loans(name, why, copied),
-                false => reaching.remember(name, why, copied),
-            }
+    }
+
+    /// Has all changes from here on kept, so that they can be undone.
+    pub(crate) fn begin_trial(&mut self) {
+        self.scripts.trial = Some(Trial { undo: self.new_undo(true), told: self.effects.told() });
+    }
+
+    /// Keeps what a command of a trial may change, unless it is a script. Returns `false` if that is not worth it.
+    pub(crate) fn keep_for_trial(&mut self, session: &Session, row: &Command, args: Args<'_>) -> bool {
+        let undo = self.scripts.trial.as_mut().and_then(|trial| trial.undo.as_mut());
+        let call = Call {
+            args,
+            now_ms: self.now.unix_ms(),
+            is_copy: session.stream.is_some(),
+            limits: &self.settings.types,
+        };
+        undo.filter(|_| {
+            matches!(row.run, Run::Keys(_)) && may_change(row) && !is_planted(Bug::TrialKeepsChanges)
+        })
+        .is_none_or(|undo| undo.keep(&mut self.keyspace, session.db, row, &call).is_ok())
+    }
+
+    /// Lets the changes of a trial last, or undoes them.
+    pub(crate) fn end_trial(&mut self, lasts: bool) {
+        // A script that begins again has undone everything.
+        let Some(Trial { undo: Some(undo), told }) = self.scripts.trial.take() else { return };
+        if !lasts {
+            return self.take_back(Some(undo), told);
+        }
+        self.scripts.can_be_undone = false;
+        if let (copied @ 1.., Some(last)) = (undo.commit(&mut self.keyspace), &self.scripts.spare) {
+            self.scripts.reaching.remember(name_of(last.sha, &last.name), Why::LargeValues, copied);
         }
     }
 
@@ -602,6 +660,9 @@ impl Engine {
             self.log.end_transaction();
         }
         let name = || name_of(running.sha, &running.name);
+        if let Some(trial) = &mut self.scripts.trial {
+            trial.undo = running.undo.take();
+        }
         match running.undo.take().map_or(0, |undo| undo.commit(&mut self.keyspace)) {
             _ if running.work >= SLICE => self.scripts.reaching.note_long(&name()),
             0 if running.has_stopped => {}
@@ -612,7 +673,7 @@ impl Engine {
         if running.reply.capacity() > KEPT_REPLY {
             running.reply = Reply::default();
         }
-        self.scripts.can_be_undone = false;
+        self.scripts.can_be_undone = self.scripts.trial.is_some();
         self.scripts.spare = Some(running);
         let mark = reply.mark();
         let scripting = self.scripts.scripting.as_mut().expect("it has run the script");
@@ -704,8 +765,7 @@ impl Engine {
             _ if running.is_confined => Ok(()),
             _ if !is_here => Err(Why::OtherKeys),
             _ if self.has_all_keys() => Ok(()),
-            // PFCOUNT may write its count, whose logging is undone with the script.
-            _ if !row.is_write() && !row.categories.has(Categories::HYPERLOGLOG) => Ok(()),
+            _ if !may_change(row) => Ok(()),
             Some(undo) => {
                 let (now_ms, is_copy) = (self.now.unix_ms(), running.session.stream.is_some());
                 let call = Call { args, now_ms, is_copy, limits: &self.settings.types };
@@ -766,6 +826,11 @@ impl Engine {
         let is_busy = |busy: &BusyKey| busy.stops(running.session.db, row, args);
         is_here && row.reach.is_none() && !self.scripts.busy.iter().any(is_busy)
     }
+}
+
+/// Whether a command may change its keys. PFCOUNT may write its count, whose logging is undone with the script.
+fn may_change(row: &Command) -> bool {
+    row.is_write() || row.categories.has(Categories::HYPERLOGLOG)
 }
 
 /// Whether all keys of a command are among those that the call of a script names, which are so many.

@@ -1,62 +1,53 @@
 //! EXEC: runs the commands of a transaction in one go.
 //!
 //! All slots that its commands need are here, and so are those of the watched keys.
+//!
+//! A script may find that it needs keys of other cores. So a transaction with scripts is *tried*, if it names one slot and all its
+//! commands can be undone. If the trial fails, EXEC is planned again, and gets all keys of the node.
 
 use super::{after_command, begin_command, Engine, Found, How, KeysAre, Request, Shut};
-use commands::{ReplyMode, Session};
+use commands::{Later, ReplyMode, Run, Session, Transaction};
 use resp::{Args, Reply};
+use slot::Slot;
 
 /// Bytes of MULTI as clients send it.
 const MULTI: usize = 15;
 
 impl Engine {
-    /// Runs the transaction of a session, which has one. Nothing runs if a watched key has changed.
+    /// Runs the transaction of a session, which has one. Nothing runs if a watched key has changed. Returns whether EXEC is answered.
     pub(crate) fn run_transaction(
         &mut self,
         session: &mut Session,
         reply: &mut Reply,
         args: Args<'_>,
         exec: &Found,
-    ) {
+    ) -> bool {
         let (index, row) = exec.row.expect("a planned command has a row");
         let begun = self.stopwatch.begun();
         let (mark, mode) = (reply.mark(), begin_command(session));
         let (transaction, watched) = session.end_transaction();
-        let transaction = transaction.expect("EXEC without MULTI is refused");
+        let mut transaction = transaction.expect("EXEC without MULTI is refused");
         let now_ms = self.now.unix_ms();
         // CLIENT REPLY SKIP holds for EXEC as a whole, not for its first command.
         let is_skipped = session.reply_mode == ReplyMode::Skip;
         if is_skipped {
             session.reply_mode = ReplyMode::Off;
         }
-        let mut slot = None;
-        if watched.is_some_and(|watched| watched.have_changed(&self.keyspace, now_ms)) {
+        let (mut slot, flags) = (None, (session.asking, session.caching));
+        if watched.as_ref().is_some_and(|watched| watched.have_changed(&self.keyspace, now_ms)) {
             reply.null_array();
         } else {
+            let is_trial = self.keyspace.setup().cores > 1 && transaction.may_be_tried(watched.as_deref());
             reply.array(transaction.len());
-            session.in_exec = true;
-            self.samples.in_whole = true;
-            self.log.begin_transaction();
-            for at in 0..transaction.len() {
-                let args = transaction.args(at);
-                let found = self.find(args);
-                slot = slot.or(found.slot());
-                // ACL LOG shows the client at EXEC, whichever command has run before.
-                session.last_command = index;
-                let queued = found.row.expect("it was queued");
-                let request = Request::of_client(queued, args, found.slot(), KeysAre::Here);
-                // The client may have lost a right since it queued the command.
-                if let Err(Shut::Refused(error)) = self.admit(session, request) {
-                    self.refuse(session, reply, found.row, &error);
-                    continue;
-                }
-                let is_answered =
-                    self.run(session, reply, args, &found, How { at_once: true, ..How::default() });
-                debug_assert!(is_answered, "nothing waits in a transaction");
+            let is_hopeless = is_trial && self.has_reaching_script(&transaction, session.db);
+            if is_hopeless || !self.run_queued(session, reply, (&transaction, is_trial), index, &mut slot) {
+                transaction.give_up_trying();
+                reply.truncate(mark);
+                (session.transaction, session.watched) = (Some(transaction), watched);
+                (session.reply_mode, (session.asking, session.caching)) = (mode, flags);
+                self.later = Some(Later::Again);
+                return false;
             }
-            self.log.end_transaction();
-            session.in_exec = false;
-            self.samples.in_whole = false;
         }
         if is_skipped && session.reply_mode == ReplyMode::Off {
             session.reply_mode = ReplyMode::Skip;
@@ -71,5 +62,53 @@ impl Engine {
         }
         after_command(session, reply, mark, mode, row);
         self.last_transaction = Some(transaction);
+        true
+    }
+
+    fn has_reaching_script(&self, transaction: &Transaction, db: u16) -> bool {
+        let mut reaches = false;
+        transaction.for_each(db, |_, row, args| {
+            reaches |= matches!(row.run, Run::Script(call) if self.reaches_further(call, args));
+        });
+        reaches
+    }
+
+    /// Runs the commands of a transaction, and notes the first `slot`. Returns `false` if it was a trial that has been undone.
+    fn run_queued(
+        &mut self,
+        session: &mut Session,
+        reply: &mut Reply,
+        (transaction, is_trial): (&Transaction, bool),
+        exec: u16,
+        slot: &mut Option<Slot>,
+    ) -> bool {
+        (session.in_exec, self.samples.in_whole) = (true, true);
+        self.log.begin_transaction();
+        if is_trial {
+            self.begin_trial();
+        }
+        let lasts = (0..transaction.len()).all(|at| {
+            let args = transaction.args(at);
+            let found = self.find(args);
+            *slot = slot.or(found.slot());
+            // ACL LOG shows the client at EXEC, whichever command has run before.
+            session.last_command = exec;
+            let queued = found.row.expect("it was queued");
+            let request = Request::of_client(queued, args, found.slot(), KeysAre::Here);
+            // The client may have lost a right since it queued the command.
+            if let Err(Shut::Refused(error)) = self.admit(session, request) {
+                self.refuse(session, reply, found.row, &error);
+                return true;
+            }
+            (!is_trial || self.keep_for_trial(session, queued.1, args))
+                && self.run(session, reply, args, &found, How { at_once: true, ..How::default() })
+        });
+        assert!(lasts || is_trial, "nothing waits in a transaction");
+        if is_trial {
+            self.end_trial(lasts);
+        }
+        self.log.end_transaction();
+        (session.in_exec, self.samples.in_whole) = (false, false);
+        lasts
     }
 }

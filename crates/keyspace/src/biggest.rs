@@ -151,6 +151,11 @@ impl Keyspace {
         })
     }
 
+    /// Returns whether [`Keyspace::look_for_big`] is in the middle of a walk.
+    pub fn looks_for_big(&self) -> bool {
+        self.biggest.walk.is_some()
+    }
+
     /// Removes keys from the list that are gone or small, and looks for others if few are left. To be called in each tick.
     /// The walk passes over slots that are lent.
     pub fn look_for_big(&mut self) {

@@ -25,5 +25,6 @@ mod shares;
 mod slot_sets;
 mod steps;
 mod tours;
+mod trials;
 mod undo;
 mod wakes;

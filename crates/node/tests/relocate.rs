@@ -131,6 +131,30 @@ fn clients_stay_spread() {
     assert_eq!(node.core_of(0), 0);
 }
 
+#[test]
+fn a_quiet_core_takes_guests_and_sends_them_back_when_it_is_busy() {
+    let mut node = Node::new(2);
+    for other in 100..104 {
+        node.cores[1].handle_accepted(node::ConnId(other), "test:1".into(), "test:1".into(), true, None);
+    }
+    let key = &keys(1)[0];
+    count(&mut node, 0, key, 290);
+    node.pass_ms(2);
+    count(&mut node, 0, key, 10);
+    let cores = [0, 20_000, 115_000].map(|awake_us| {
+        node.pass_ms(100);
+        node.play(1, |core| {
+            core.set_awake(awake_us, 0);
+            core.handle_timer();
+        });
+        node.settle();
+        node.core_of(0)
+    });
+    assert_eq!(cores, [1, 1, 0]);
+    count(&mut node, 0, key, 300);
+    assert_eq!((node.core_of(0), node.say(0, &[b"INCR", key.as_bytes()]).as_str()), (0, ":601"));
+}
+
 /// At whatever moment of a move they come: CLIENT LIST shows each client once, and CLIENT KILL finds it.
 #[test]
 fn a_client_that_moves_is_listed_once_and_can_be_killed() {

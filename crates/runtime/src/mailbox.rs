@@ -101,6 +101,17 @@ impl<T> Sender<T> {
         self.push_locked(state, message)
     }
 
+    /// Does the same as `try_push`, and leaves the message to the receiver's next look. Later messages wake it as usual.
+    pub fn try_push_quietly(&self, message: T) -> Result<(), Refused<T>> {
+        let mut state = self.0.lock();
+        if state.receiver_gone || state.queue.len() >= state.capacity {
+            return self.push_locked(state, message);
+        }
+        state.queue.push_back(message);
+        state.awaited = state.awaited.max(1);
+        Ok(())
+    }
+
     /// Does the same as `try_push`, for a core. If there is no room, the core's bell rings when there is some.
     pub fn push_from_core(&self, message: T, bell: &Bell) -> Result<(), Refused<T>> {
         let mut state = self.0.lock();
@@ -170,6 +181,11 @@ impl<T> Receiver<T> {
         let message = state.queue.pop_front()?;
         Self::tell_of_room(state);
         Some(message)
+    }
+
+    /// Returns whether no message waits.
+    pub fn is_empty(&self) -> bool {
+        self.0.lock().queue.is_empty()
     }
 
     /// Moves everything that is there to the end of `into`; says how many.

@@ -7,7 +7,7 @@ use crate::control::{admin, bus, hub};
 use crate::core::encrypted::Handshakes;
 use crate::core::lines::Lines;
 use crate::core::memory_watch::MemoryWatch;
-use crate::core::{App, Owner, State};
+use crate::core::{App, Owner, Sleepers, State};
 use crate::encryption::{self, Loaded, Tls};
 use crate::listening::{self, PlainPorts};
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
@@ -130,7 +130,10 @@ pub fn assemble(
             avoid: avoid.to_vec(),
         })?),
     };
+    let mut mesh: Mesh<Message, Share> = Mesh::new(cores, RING);
+    let batons = Arc::new(Batons::new(mesh.flags()));
     let hub = hub::Parts {
+        sleepers: Sleepers(Arc::clone(&batons)),
         node: Arc::clone(&facts),
         config: Arc::clone(config),
         cores: core_boxes.clone(),
@@ -165,8 +168,6 @@ pub fn assemble(
     })?;
 
     let order = Arc::new(Order::new(0));
-    let mut mesh: Mesh<Message, Share> = Mesh::new(cores, RING);
-    let batons = Arc::new(Batons::new(mesh.flags()));
     let hash_seed = random_u64()?;
     let clock = runtime::clock::stopwatch();
     let mut apps: Vec<MakeApp> = Vec::new();

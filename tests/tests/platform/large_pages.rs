@@ -1,9 +1,9 @@
 //! A node on a kernel with pages of 16 or 64 KiB, as arm64 has them. A preloaded library reports that size, and gives
 //! `madvise` the rules of such a kernel.
 
+use ringslot_tests::preload;
 use ringslot_tests::server::{Server, Setup, TempDir};
 use std::fs;
-use std::process::Command;
 
 const LIBRARY: &str = r"
 #define _GNU_SOURCE
@@ -26,10 +26,7 @@ int madvise(void *start, size_t length, int advice) {
 
 fn start(page: usize, setup: Setup) -> Server {
     let dir = TempDir::new("pages");
-    let [source, library] = ["pages.c", "pages.so"].map(|name| dir.path().join(name).display().to_string());
-    fs::write(&source, LIBRARY).expect("a file in our own directory");
-    let options = ["-shared", "-fPIC", &format!("-DPAGE={page}L"), "-o", &library, &source, "-ldl"];
-    assert!(Command::new("cc").args(options).status().expect("the build needs cc, too").success());
+    let library = preload::compile(&format!("#define PAGE {page}L{LIBRARY}"), dir.path());
     setup.with("io-engine", "epoll").env("LD_PRELOAD", &library).start()
 }
 

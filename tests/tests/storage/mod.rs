@@ -9,3 +9,4 @@ mod moments;
 mod persistence;
 mod restore;
 mod slow_receivers;
+mod stalled_disk;

@@ -69,14 +69,24 @@ impl Transaction {
         self.reaches |= row.reach.is_some();
         self.publishes |= row.has(Trait::Publishes);
         self.selected = self.selected_by(row, args).or(self.selected);
+        self.is_final |= match row.run {
+            Run::Keys(_) => {
+                row.flags.has(Flags::NOSCRIPT) || row.reach.is_some() || row.has(Trait::ReachesOtherDatabases)
+            }
+            Run::Script(_) => first.is_none(),
+            _ => true,
+        };
         match row.run {
             Run::Keys(_) if row.is_single_key(args) => first.into_iter().for_each(|slot| self.add_slot(slot)),
             Run::Keys(_) => {
                 let _ = row.for_each_key(args, |at| self.add_slot(slot::slot_of(args.get(at))));
             }
             // Without a key, nothing would keep EXEC from a core on which another script runs.
-            Run::Script(_) if is_confined && first.is_some() => {
+            Run::Script(_) if first.is_some() => {
                 let _ = row.for_each_key(args, |at| self.add_slot(slot::slot_of(args.get(at))));
+                self.open_scripts += usize::from(!is_confined);
+                self.elsewhere += usize::from(!is_confined);
+                self.needs_all_keys |= !is_confined;
             }
             Run::Here(_) | Run::Shard(_) | Run::Origin(_) | Run::Container | Run::Transaction(_) => {}
             Run::Slot(..) | Run::Script(_) | Run::EveryCore(_) | Run::Control(_) | Run::Replication(_) => {

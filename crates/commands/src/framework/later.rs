@@ -25,6 +25,8 @@ pub enum Later {
     Steps(Steps),
     /// The command runs a script, which has stopped.
     Script(ScriptStop),
+    /// The command has changed nothing, and has to be planned again.
+    Again,
 }
 
 /// Why a script has stopped before its end.

@@ -50,6 +50,9 @@ pub struct Transaction {
     /// Whether a command needs all keys of the node, or keys that values name (SORT's patterns).
     pub(crate) needs_all_keys: bool,
     pub(crate) reaches: bool,
+    /// How many commands are scripts that may find that they need all keys, and whether a command could not be undone then.
+    pub(crate) open_scripts: usize,
+    pub(crate) is_final: bool,
     /// How many databases the node has.
     pub(crate) databases: u16,
     /// The database of the last SELECT.
@@ -95,9 +98,21 @@ impl Transaction {
     pub fn runs_at(&self, watched: Option<&Watched>, one_core: bool) -> RunsAt {
         match () {
             () if self.elsewhere == 0 && (one_core || !self.reaches) => RunsAt::Keys,
+            () if !one_core && self.may_be_tried(watched) => RunsAt::Keys,
             () if self.on_cluster == self.len() && watched.is_none() => RunsAt::Cluster,
             () => RunsAt::Several,
         }
+    }
+
+    /// Returns whether the transaction has scripts, and is tried with the one slot that it names. If a script needs more, all of it
+    /// is undone.
+    pub fn may_be_tried(&self, watched: Option<&Watched>) -> bool {
+        self.open_scripts > 0 && !self.is_final && self.only_slot(watched).is_some()
+    }
+
+    /// Has the transaction run with all keys of the node.
+    pub fn give_up_trying(&mut self) {
+        self.is_final = true;
     }
 
     /// Returns the slot of all keys of the transaction and of those that the client watches, if it is one.

@@ -181,7 +181,12 @@ impl Core {
         found: &Found,
         how: How,
     ) -> bool {
-        let is_script = found.row.is_some_and(|(_, row)| matches!(row.run, Run::Script(_)));
+        let is_script = found.row.is_some_and(|(_, row)| match row.run {
+            Run::Transaction(_) => {
+                session.transaction.as_ref().is_some_and(|queued| queued.may_be_tried(None))
+            }
+            run => matches!(run, Run::Script(_)),
+        });
         if is_script && !self.engine.has_script() {
             self.engine.scripts.core_is_free =
                 self.busy.is_empty() && !self.locks.has_taken_slots() && !self.tours.has_lent_keys();
@@ -278,6 +283,7 @@ impl Core {
             Later::Key(wait) => self.take_tickets(batch, wait),
             Later::Steps(steps) => batch.work = Some(Box::new(Work::Begin(steps))),
             Later::Script(why) => self.script_has_stopped(batch, why),
+            Later::Again => {}
         }
     }
 

@@ -249,6 +249,13 @@ impl Ctx {
         }
     }
 
+    /// Does the same as [`Ctx::sleep_until`] with one wake-up. The timers of tokio take two for a tenth of a second.
+    pub(super) async fn sleep_exactly_until(&self, mono_us: u64) {
+        if !matches!(self.backend, Backend::Portable) || portable::sleep_until(mono_us).await.is_err() {
+            self.sleep_until(mono_us).await;
+        }
+    }
+
     /// Waits for a while.
     pub async fn sleep(&self, duration: Duration) {
         match &self.backend {

@@ -79,7 +79,7 @@ impl Interval {
 
     /// Waits for the next tick; returns the time at which it was due, on the monotonic clock.
     pub async fn tick(&mut self, ctx: &Ctx) -> u64 {
-        ctx.sleep_until(self.next_us).await;
+        ctx.sleep_exactly_until(self.next_us).await;
         let (due, now) = (self.next_us, clock::mono_us());
         let behind = now.saturating_sub(due) / self.period_us;
         self.next_us = due + (behind + 1) * self.period_us;

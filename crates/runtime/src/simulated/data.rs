@@ -7,7 +7,9 @@
 use super::{End, HostId, Listener, Parked, Read, World};
 use crate::clock::Now;
 use crate::control::Socket;
-use crate::data::{Bell, Call, CloseReason, ConnId, CoreApp, Io, ListenerChange, Moved, Peer, Segment, Sent, Turn};
+use crate::data::{
+    Bell, Call, CloseReason, ConnId, CoreApp, Io, ListenerChange, Moved, Peer, Segment, Sent, Turn,
+};
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 

@@ -423,7 +423,14 @@ impl World {
             peer: to,
             is_twin: false,
         };
-        let theirs = End { world: self.clone(), incoming: forth, outgoing: back, local: to, peer: local, is_twin: false };
+        let theirs = End {
+            world: self.clone(),
+            incoming: forth,
+            outgoing: back,
+            local: to,
+            peer: local,
+            is_twin: false,
+        };
         let listening = net.listening.get_mut(&to).expect("just seen");
         listening.arrived.push_back(theirs);
         listening.waker.take().into_iter().for_each(Waker::wake);

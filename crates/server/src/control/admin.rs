@@ -655,7 +655,7 @@ impl Admin {
         cx.spawn_io(write).await.map_err(|error| error.to_string())
     }
 
-    /// Tells all cores how much memory and processor time the process has used.
+    /// Tells all cores how much memory and processor time the process has used. That wakes none that dozes.
     async fn tell_process_facts(&self) {
         let usage = runtime::thread::usage();
         let facts = ProcessFacts {
@@ -665,8 +665,12 @@ impl Admin {
             user_us: usage.user_us,
             system_us: usage.system_us,
         };
-        for core in &self.cores {
-            let _ = core.push(Inbound::Node(FromControl::Process(facts))).await;
+        for (number, core) in self.cores.iter().enumerate() {
+            let message = Inbound::Node(FromControl::Process(facts));
+            match self.lines.dozes(number) {
+                true => drop(core.try_push_quietly(message)),
+                false => drop(core.push(message).await),
+            }
         }
     }
 }

@@ -96,7 +96,9 @@ impl Stream {
     pub fn check_trust(&mut self) -> io::Result<()> {
         match self {
             Stream::Plain(_) => Ok(()),
-            Stream::Encrypted(layer) => layer.cipher.lock().session.check_trust().and_then(|()| layer.below.check_trust()),
+            Stream::Encrypted(layer) => {
+                layer.cipher.lock().session.check_trust().and_then(|()| layer.below.check_trust())
+            }
         }
     }
 
@@ -133,7 +135,11 @@ impl Stream {
     }
 
     fn under(self, session: Box<dyn Session>, received: Vec<u8>) -> Stream {
-        Stream::Encrypted(Box::new(Layer { below: self, cipher: Cipher::shared(session), received: (received, 0) }))
+        Stream::Encrypted(Box::new(Layer {
+            below: self,
+            cipher: Cipher::shared(session),
+            received: (received, 0),
+        }))
     }
 
     /// Exchanges bytes until the session is established. Returns the plain text that has come with the last of them.

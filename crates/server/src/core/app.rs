@@ -19,6 +19,8 @@ mod send;
 mod snapshot;
 mod sync_commit;
 
+pub use help::Sleepers;
+
 use super::encrypted::{Handshakes, Link, Links};
 use super::help_pace::HelpPace;
 use super::lines::Lines;
@@ -35,7 +37,7 @@ use cluster::LogLevel;
 use cross_core::baton::Batons;
 use cross_core::order::Order;
 use node::core::TICK_MS;
-use node::{Core, FromControl, Message, Newcomer, Output, Replies, Share, ToCluster, ToControl};
+use node::{Core, Errand, FromControl, Message, Newcomer, Output, Replies, Share, ToCluster, ToControl};
 use replication::log::Sealed;
 use replication::HeldReplies;
 use resp::{Protocol, Reply};
@@ -100,6 +102,8 @@ pub struct App {
 pub struct State {
     turn_begun: bool,
     mail: bool,
+    /// What the hub has left here while the core slept. It stands before all mail.
+    errand: Option<Box<Errand>>,
     waiting: Vec<VecDeque<Message>>,
     /// Messages that were taken from the rings, until the core has done what stands before them in the order.
     taken: Vec<(u8, Message)>,
@@ -121,6 +125,10 @@ pub struct State {
     stopping_since_us: Option<u64>,
     /// When the next tick is due, on the monotonic clock; 0 before the first.
     tick_at_us: u64,
+    /// Whether that tick is a late one, because nothing is due before. Any other turn ends that.
+    dozes: bool,
+    /// Whether this turn has had a tick.
+    has_ticked: bool,
     /// Before the next turn is over (DEBUG SLEEP), microseconds.
     sleep_us: u64,
     /// When this core goes on with a snapshot.
@@ -238,6 +246,10 @@ impl App {
     }
 
     fn read_mail(&mut self, io: &mut dyn Io) {
+        if let Some(errand) = self.state.errand.take() {
+            self.follow();
+            self.core.handle_control(FromControl::Run(errand));
+        }
         if !std::mem::take(&mut self.state.mail) {
             return;
         }
@@ -417,9 +429,21 @@ impl App {
         }
     }
 
-    fn set_tick(&mut self, io: &mut dyn Io) {
-        self.state.tick_at_us = io.now().mono_us + TICK_MS * 1_000;
+    fn set_tick(&mut self, io: &mut dyn Io, in_ms: u64) {
+        self.state.tick_at_us = io.now().mono_us + in_ms * 1_000;
         io.set_deadline(Some(self.state.tick_at_us));
+        if std::mem::replace(&mut self.state.dozes, in_ms > TICK_MS) != self.state.dozes {
+            self.lines.set_dozing(io.core(), self.state.dozes);
+        }
+    }
+
+    /// Leaves out the ticks at which nothing would be due. Core 0 has all of them: the cluster counts them as beats.
+    fn doze(&mut self, io: &mut dyn Io) {
+        let State { held_replies, unconfirmed, links, control, .. } = &self.state;
+        let waits = held_replies.count() > 0 || !unconfirmed.is_empty() || !control.is_empty();
+        if io.core() != 0 && !waits && !links.has_review() && self.handshakes.count() == 0 {
+            self.set_tick(io, self.core.next_tick_ms());
+        }
     }
 
     /// When the core wants a turn at the latest, on the monotonic clock. The node counts whole
@@ -579,17 +603,21 @@ impl CoreApp for App {
             self.handshakes.handle_timer(io);
             self.follow_certificates(now.mono_us);
             self.lines.set_handshakes(io.core(), self.handshakes.count() as u64);
-            self.set_tick(io);
+            // Mail may have come without the bell.
+            self.state.mail |= self.state.dozes;
+            self.set_tick(io, TICK_MS);
+            self.state.has_ticked = true;
         }
     }
 
     fn end_of_turn(&mut self, io: &mut dyn Io) -> Turn {
         self.begin();
         self.sleep();
-        if self.state.tick_at_us == 0 {
-            // The first tick; each sets the next. A deadline of the ring, unlike a turn's own, also holds while
-            // turn follows turn without sleep.
-            self.set_tick(io);
+        if self.state.tick_at_us == 0 || self.state.dozes {
+            // Each tick sets the next. A deadline of the ring, unlike a turn's own, also holds while turn follows turn
+            // without sleep.
+            self.state.mail = true;
+            self.set_tick(io, TICK_MS);
         }
         self.read_mail(io);
         if self.handshakes.has_steps() {
@@ -642,6 +670,9 @@ impl CoreApp for App {
         }
         let writes = self.core.may_write_snapshot() && !sleeps && self.write_snapshot(io);
         self.state.turn_begun = false;
+        if std::mem::take(&mut self.state.has_ticked) && !more {
+            self.doze(io);
+        }
         match self.state.stopping_since_us {
             Some(since_us) => self.stop_turn(io, since_us, runnable),
             None if has_helped || self.core.has_pushes() || self.core.is_due_in_order() => Turn::MoreWork,

@@ -19,6 +19,8 @@ struct Line {
     /// Connections whose TLS handshake is under way. The node does not know them yet.
     handshakes: AtomicU64,
     beats: AtomicU64,
+    /// Whether the core leaves out ticks, because it has nothing to do.
+    dozes: AtomicBool,
     changes: AtomicU64,
     /// How many clients have commands under way; `i64::MAX` while the core has other work.
     unfinished: AtomicI64,
@@ -315,6 +317,16 @@ impl Lines {
     /// Counts a tick of a core.
     pub fn beat(&self, core: usize) {
         self.lines[core].beats.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Sets whether a core leaves out ticks.
+    pub fn set_dozing(&self, core: usize, dozes: bool) {
+        self.lines[core].dozes.store(dozes, Ordering::Relaxed);
+    }
+
+    /// Returns whether a core leaves out ticks. It reads its mail in its next turn, without the bell.
+    pub fn dozes(&self, core: usize) -> bool {
+        self.lines[core].dozes.load(Ordering::Relaxed)
     }
 
     /// Returns how many ticks all cores have had.

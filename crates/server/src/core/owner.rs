@@ -14,14 +14,12 @@ pub struct Owner {
     app: Option<Box<App>>,
     core: usize,
     batons: Arc<Batons<App>>,
-    is_alone: bool,
 }
 
 impl Owner {
     /// Makes the owner of an application.
     pub fn new(app: App) -> Owner {
-        let (core, is_alone) = (app.mesh.core(), app.mesh.cores() == 1);
-        Owner { core, is_alone, batons: Arc::clone(&app.batons), app: Some(Box::new(app)) }
+        Owner { core: app.mesh.core(), batons: Arc::clone(&app.batons), app: Some(Box::new(app)) }
     }
 
     /// Shows the core, whether it sleeps or not.
@@ -81,9 +79,6 @@ impl CoreApp for Owner {
     }
 
     fn may_sleep(&mut self) -> bool {
-        if self.is_alone {
-            return true;
-        }
         self.app = self.app.take().and_then(|app| self.batons.put_down(self.core, app).err());
         self.app.is_none()
     }

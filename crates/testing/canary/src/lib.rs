@@ -26,6 +26,8 @@ pub enum Bug {
     SnapshotLosesRemovedKeys,
     /// SWAPDB makes a snapshot begin anew.
     ExchangeBreaksSnapshot,
+    /// A transaction that begins again keeps what its commands in front of a script have changed.
+    TrialKeepsChanges,
     /// A primary forgets that it has voted in an epoch.
     SecondVote,
     /// The manifest in memory keeps an increment whose file could not be made.

@@ -125,6 +125,7 @@ fn interleave(seed: u64, helps: bool) -> Result<(), Failure> {
     world.helps = helps;
     world.inquiries.planned = if seed % 7 == 5 { 4 } else { 0 };
     world.use_scripts_sometimes(seed);
+    world.use_trials_sometimes(seed);
     let checked = world.run_to_rest().and_then(|()| check_history(&world)).and_then(|()| world.check_log());
     checked.map_err(|what| Failure { seed, what: format!("{what}\n{}", world.described()) })
 }

@@ -289,6 +289,11 @@ mod canary {
     }
 
     #[test]
+    fn a_transaction_that_is_undone_in_part_is_noticed() {
+        assert_found(Bug::TrialKeepsChanges, (1..5_000).step_by(5), sim::run, &[""]);
+    }
+
+    #[test]
     fn a_snapshot_that_lacks_flushed_keys_is_noticed() {
         assert_found(Bug::SnapshotLosesRemovedKeys, 0..2_000, sim::run, &["not the data of its cut"]);
     }
@@ -320,7 +325,7 @@ mod canary {
 
     #[test]
     fn an_expiry_that_loans_stop_is_noticed_and_reported() {
-        assert_found(Bug::LoanRestartsExpiry, 0..24, fleet::run_progress, &["stalled expiry"]);
+        assert_found(Bug::LoanRestartsExpiry, 2..24, fleet::run_progress, &["stalled expiry"]);
     }
 
     #[test]
@@ -336,6 +341,7 @@ mod canary {
     #[test]
     fn a_reply_that_leaves_before_its_write_is_noticed() {
         assert_found(Bug::RepliesBeforeWrite, 0..8, fleet::run_kills, &["the end of the process loses"]);
+        assert_found(Bug::CoreRepliesBeforeWrite, 0..64, fleet::run_kills, &["the end of the process loses"]);
     }
 
     #[test]

@@ -18,10 +18,11 @@
 //! 2. A connection on its way is in no core's list of clients, for some tens of microseconds. A tour that looks at all
 //!    clients (CLIENT LIST, CLIENT KILL) and may have met one twice or not at all begins anew: `Core::repeat_tour`. So each
 //!    client is listed once, and one that is to be closed is closed as soon as it has arrived.
-//! 3. Nothing moves back and forth: after each move a client has to be steady for four times as long as before.
-//! 4. The load stays spread. A core takes clients only while it runs for less than half of the time, and while it has hardly more
-//!    clients than the core from which they come. Otherwise all clients of one busy key would end up on one core in a quiet
-//!    hour, and share it in a busy one.
+//! 3. Nothing moves back and forth. A client's first move is quick, its second takes eight seconds of the same core, and each later
+//!    one four times as long.
+//! 4. The load stays spread. A core takes clients only while it runs for less than half of the time. Those by which it has more
+//!    than the core from which they come are its guests, and go back when it gets busy. Otherwise all clients of one busy key would
+//!    end up on one core in a quiet hour, and share it in a busy one.
 //!
 //! It does not matter by which address a client came. A core's own port (`cluster-core-ports`) is where a connection begins:
 //! what CLUSTER SLOTS or DBSIZE answer there depends on the address, which stays. Clients of the unix socket, which one core
@@ -34,12 +35,18 @@ use crate::output::Output;
 use commands::subscribers::Seat;
 use commands::Gathered;
 use std::any::Any;
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 
 /// Batches in a row that ran on the same other core before a client may move there.
-const STEADY_BATCHES: u32 = 64;
-/// How long they have to go on, microseconds. How busy a core is, is measured once a second: after two of them the
-/// measurement has seen what this client brings.
+const STEADY_BATCHES: u32 = 32;
+/// A guest needs so many times as many.
+const GUEST_TIMES: u32 = 8;
+/// The most guests of a core, and how many go back in a tick.
+const GUESTS: usize = 256;
+const GUESTS_A_TICK: usize = 32;
+/// How long the batches have to go on before a client's first move, microseconds.
+const FIRST_US: u64 = 2_000;
+/// The same before later moves, if it is multiplied by four for each move so far.
 const STEADY_US: u64 = 2_000_000;
 /// A core takes clients while its thread ran for less than this part of the last second ..
 const RAN: f64 = 0.5;
@@ -65,8 +72,13 @@ enum MoveRequest {
     #[default]
     None,
     /// The client's core asks. It has so many clients.
-    Asked(u32),
-    Granted,
+    Asked {
+        clients: u32,
+        may_be_guest: bool,
+    },
+    Granted {
+        as_guest: bool,
+    },
 }
 
 /// How steadily a connection's commands go to one other core.
@@ -83,6 +95,8 @@ pub struct Pull {
     since_us: u64,
     /// How often the connection has moved.
     moves: u8,
+    /// The core to which a guest goes back.
+    guest_from: Option<u8>,
 }
 
 /// Connections that leave this core, or have moved.
@@ -95,11 +109,21 @@ pub(crate) struct Relocation {
     /// All clients that have left and arrived, in one number. Over all cores these numbers cancel out where no client is on its
     /// way.
     pub crossing: u64,
+    /// The clients that have come as guests. Some may have left since.
+    guests: VecDeque<ConnId>,
+    /// The part of the last tick in which the core did not sleep.
+    pub awake: f64,
 }
 
 impl Default for Relocation {
     fn default() -> Relocation {
-        Relocation { steady: (STEADY_BATCHES, STEADY_US), leaving: HashMap::new(), crossing: 0 }
+        Relocation {
+            steady: (STEADY_BATCHES, STEADY_US),
+            leaving: HashMap::new(),
+            crossing: 0,
+            guests: VecDeque::new(),
+            awake: 0.0,
+        }
     }
 }
 
@@ -136,10 +160,13 @@ impl Core {
     pub(crate) fn trip_of(&self, connection: &Connection) -> Trip {
         let (batches, us) = self.relocation.steady;
         let Pull { batches: done, since_us, moves, .. } = connection.pull;
-        let is_steady =
-            done >= batches && self.engine.now.unix_us.saturating_sub(since_us) >= us << (2 * moves.min(16));
-        let request =
-            if is_steady { MoveRequest::Asked(self.connections.len() as u32) } else { MoveRequest::None };
+        let lasted_us = self.engine.now.unix_us.saturating_sub(since_us);
+        let is_quick = moves == 0 && done >= STEADY_BATCHES && lasted_us >= FIRST_US;
+        let (clients, may_be_guest) = (self.connections.len() as u32, done >= batches * GUEST_TIMES);
+        let request = match is_quick || done >= batches && lasted_us >= us << (2 * moves.min(16)) {
+            true => MoveRequest::Asked { clients, may_be_guest },
+            false => MoveRequest::None,
+        };
         Trip { request, ..Trip::default() }
     }
 
@@ -153,10 +180,13 @@ impl Core {
 
     /// A batch goes home from here: says whether its client may come, if it asks.
     pub(crate) fn answer_move_request(&self, trip: &mut Trip) {
-        if let MoveRequest::Asked(clients) = trip.request {
-            let has_room = self.connections.len() < clients as usize + MORE_CLIENTS;
-            let has_time = self.engine.facts.on_cpu < RAN && self.engine.facts.busy < AWAKE;
-            trip.request = if has_room && has_time { MoveRequest::Granted } else { MoveRequest::None };
+        if let MoveRequest::Asked { clients, may_be_guest } = trip.request {
+            let (Relocation { guests, awake, .. }, facts) = (&self.relocation, &self.engine.facts);
+            let as_guest = self.connections.len() >= clients as usize + MORE_CLIENTS;
+            let has_room = !as_guest || may_be_guest && guests.len() < GUESTS && *awake < RAN;
+            let has_time = facts.on_cpu < RAN && facts.busy.max(*awake) < AWAKE;
+            trip.request =
+                if has_room && has_time { MoveRequest::Granted { as_guest } } else { MoveRequest::None };
         }
     }
 
@@ -172,10 +202,25 @@ impl Core {
             return;
         }
         pull.batches = pull.batches.saturating_add(1);
-        if trip.request == MoveRequest::Granted && may_leave(connection) {
-            connection.moves_to = Some(trip.core);
-            connection.leaves = true;
-            connection.whereabouts = Whereabouts::Away;
+        if let (MoveRequest::Granted { as_guest }, true) = (trip.request, may_leave(connection)) {
+            leave(connection, trip.core, as_guest.then_some(self.id));
+        }
+    }
+
+    /// Forgets the guests that are gone. If this core is busy, some of the others go back.
+    pub(crate) fn send_guests_back(&mut self) {
+        let Core { relocation: Relocation { guests, awake, .. }, connections, .. } = self;
+        guests.retain(|conn| connections.contains_key(conn));
+        for _ in 0..if *awake < AWAKE { 0 } else { guests.len().min(GUESTS_A_TICK) } {
+            let Some(conn) = self.relocation.guests.pop_front() else { break };
+            let Some(mut connection) = self.connections.remove(&conn) else { continue };
+            let is_free = connection.is_ready() && !connection.runnable && may_leave(&connection);
+            if let Some(core) = connection.pull.guest_from.filter(|_| is_free) {
+                leave(&mut connection, core, None);
+            } else {
+                self.relocation.guests.push_back(conn);
+            }
+            self.put_back(connection);
         }
     }
 
@@ -221,7 +266,8 @@ impl Core {
     pub fn handle_adopted(&mut self, conn: ConnId, mut connection: Box<Connection>) {
         self.engine.facts.totals.clients_from_cores += 1;
         self.relocation.crossing ^= mark(&connection);
-        let moves = connection.pull.moves.saturating_add(1);
+        let (moves, guest_from) = (connection.pull.moves.saturating_add(1), connection.pull.guest_from);
+        self.relocation.guests.extend(guest_from.map(|_| conn));
         connection.session.seat = Seat { core: self.id, conn: conn.0 };
         let Connection { session, input, partial, highest, since_us, last_us, .. } = *connection;
         connection = Box::new(Connection {
@@ -229,7 +275,7 @@ impl Core {
             partial,
             highest,
             last_us,
-            pull: Pull { moves, ..Pull::default() },
+            pull: Pull { moves, guest_from, ..Pull::default() },
             ..Connection::new(conn, session, since_us)
         });
         self.client_ids.add(&connection, &self.connections);
@@ -251,6 +297,13 @@ impl Core {
         tour.crossing = 0;
         self.send_tour(0, tour);
     }
+}
+
+/// Lets a connection go to another core as soon as its replies are out.
+fn leave(connection: &mut Connection, to: u8, guest_from: Option<u8>) {
+    (connection.moves_to, connection.pull.guest_from) = (Some(to), guest_from);
+    connection.leaves = true;
+    connection.whereabouts = Whereabouts::Away;
 }
 
 /// Whether a connection is in a state that another core can take over.

@@ -11,6 +11,8 @@
 //! 2. The turn has no sockets and sets no timer. If it leaves anything for these, the core is woken.
 //! 3. Otherwise it is a turn as any other: it follows the order first, and is sealed before anything leaves (rule R1).
 
+use crate::control::FromControl;
+use crate::core::replication::errand::Errand;
 use crate::core::{table, Core};
 use crate::locks::Admits;
 use crate::message::{Batch, Message};
@@ -99,6 +101,17 @@ impl Budget<'_> {
         })
     }
 
+    /// An errand that needs keys of other cores would have to make an entry.
+    fn errand(&mut self, errand: &Errand) -> Option<()> {
+        let Core { homes, id, .. } = self.core;
+        (0..errand.commands.len()).map(|at| errand.commands.args(at)).try_for_each(|args| {
+            let (row, mut is_here) = (table().find(args)?, !errand.alone && !errand.is_import);
+            self.command(errand.db, row, args)?;
+            let _ = row.1.for_each_key(args, |at| is_here &= homes.of(slot::slot_of(args.get(at))) == *id);
+            is_here.then_some(())
+        })
+    }
+
     fn batch(&mut self, batch: &Batch) -> Option<()> {
         let is_plain = batch.wait.is_none() && batch.work.is_none() && batch.transaction.is_none();
         if !is_plain || batch.atomic || batch.origin == self.core.id {
@@ -124,13 +137,18 @@ impl Core {
                 .all(|(_, message)| matches!(message, Message::Batch(batch) if budget.batch(batch).is_some()))
     }
 
+    /// Returns whether a turn that [`Core::may_be_helped`] allows may run this errand, too.
+    pub fn may_help_with(&self, errand: &Errand) -> bool {
+        Budget { core: self, left: BUDGET }.errand(errand).is_some()
+    }
+
     /// Says that the turn which begins next is a helped one.
     pub fn begin_help(&mut self) {
         self.helped = Helped { is_under_way: true, ..Helped::default() };
     }
 
     /// Returns whether a turn would run nothing but what has just come.
-    fn is_at_rest(&self, now: Now) -> bool {
+    pub(crate) fn is_at_rest(&self, now: Now) -> bool {
         self.is_calm()
             && self.locks.idle()
             && self.parked.is_empty()
@@ -149,12 +167,13 @@ impl Core {
     }
 
     /// Runs what [`Core::may_be_helped`] has allowed. `last` is the last number from before the shares were taken.
-    pub fn run_helped(&mut self, last: u64, messages: &mut Vec<(u8, Message)>) {
+    pub fn run_helped(&mut self, last: u64, messages: &mut Vec<(u8, Message)>, errand: Option<Box<Errand>>) {
         self.engine.facts.totals.helped_turns += 1;
         if !is_planted(Bug::HelperListensFirst) {
             self.catch_up(last);
         }
         messages.drain(..).for_each(|(from, message)| self.handle_message(from, message));
+        errand.into_iter().for_each(|errand| self.handle_control(FromControl::Run(errand)));
         self.helped.has_more = self.engine.keyspace.waiting_to_be_freed() > 0 || self.work_some();
         self.helped.is_under_way = false;
     }

@@ -23,6 +23,8 @@ use std::sync::Arc;
 
 /// Milliseconds between two calls of [`Core::handle_timer`].
 pub const TICK_MS: u64 = 100;
+/// The same at most for a core that has nothing to do: with clients, whose time limits count seconds, and without.
+const DOZE_MS: (u64, u64) = (1_000, 5_000);
 /// Entries that one tick of the expiry cycle looks at, at most: about two milliseconds.
 const EXPIRE_STEPS: usize = 50_000;
 /// Entries looked at between two looks at how many of them had expired.
@@ -56,6 +58,10 @@ pub(crate) struct Upkeep {
     /// The furthest place that active expiry has reached.
     expiry_place: ExpiryPlace,
     pub missed: Missed,
+    /// Whether the last tick has found no keys to remove or to move.
+    was_idle: bool,
+    /// When the last tick was.
+    tick_ms: u64,
 }
 
 impl Core {
@@ -64,6 +70,10 @@ impl Core {
     pub fn set_awake(&mut self, ran_us: u64, waited_us: u64) {
         let awake_us = ran_us + waited_us;
         self.engine.facts.totals.awake_us += awake_us.saturating_sub(self.upkeep.awake_us);
+        let now_ms = self.engine.now.unix_ms();
+        let passed_ms = now_ms.saturating_sub(std::mem::replace(&mut self.upkeep.tick_ms, now_ms)).max(1);
+        self.relocation.awake =
+            awake_us.saturating_sub(self.upkeep.awake_us) as f64 / (passed_ms * 1_000) as f64;
         (self.upkeep.ran_us, self.upkeep.awake_us) = (ran_us, awake_us);
     }
 
@@ -75,7 +85,9 @@ impl Core {
 
     /// A tick.
     pub fn handle_timer(&mut self) {
+        self.upkeep.was_idle = false;
         self.end_long_rounds();
+        self.send_guests_back();
         for cut in self.tours.take_cuts() {
             self.start_cut(cut);
         }
@@ -111,6 +123,21 @@ impl Core {
         self.run_ready();
     }
 
+    /// Returns after how many milliseconds the next tick is needed, if nothing comes. To be asked in the turn of a tick.
+    pub fn next_tick_ms(&self) -> u64 {
+        let Engine { facts, keyspace, config, now, .. } = &self.engine;
+        let is_quiet = facts.totals.ops_per_second == 0 && facts.totals.commands == self.upkeep.commands_then;
+        let has_chores = !self.upkeep.was_idle || self.is_near_limit() || !self.roles.own_keys.is_empty();
+        if !is_quiet || has_chores || !self.hearing.is_empty() || !self.is_at_rest(*now) {
+            return TICK_MS;
+        }
+        let most = if self.connections.is_empty() { DOZE_MS.1 } else { DOZE_MS.0 };
+        // If core 0 is stuck, the ticks of this one tell the cluster that the node lives.
+        let most = if config.cluster_enabled() { most.min(config.cluster_node_timeout()) } else { most };
+        let expiry = keyspace.next_expiry().filter(|_| !facts.replication.is_replica);
+        expiry.map_or(most, |at| (at + 1).saturating_sub(now.unix_ms()).min(most)).max(TICK_MS)
+    }
+
     /// Does the part of a tick for which the core has to be open.
     pub(crate) fn look_after_keys(&mut self) {
         let now_ms = self.engine.now.unix_ms();
@@ -135,7 +162,7 @@ impl Core {
         }
         self.trim_caches();
         self.engine.keyspace.look_for_big();
-        self.defragment(DEFRAGMENT_STEPS);
+        self.upkeep.was_idle = self.defragment(DEFRAGMENT_STEPS) && !self.engine.keyspace.looks_for_big();
     }
 
     /// Keeps an event for LATENCY that has lasted since the stopwatch was begun, if it took long. Returns its nanoseconds.

@@ -103,16 +103,17 @@ pub(super) async fn yield_now() {
 }
 
 pub(super) async fn sleep(duration: Duration) {
-    if duration >= SHORT_SLEEP || sleep_exactly(duration).await.is_err() {
+    // The clock's reading is rounded down, and a timer is never early.
+    if duration >= SHORT_SLEEP
+        || sleep_until(clock::mono_us() + duration.as_micros() as u64 + 1).await.is_err()
+    {
         // The box keeps the state of all tasks small that may sleep, on any backend.
         Box::pin(tokio::time::sleep(duration)).await;
     }
 }
 
-/// Fails if there is no descriptor for the timer.
-async fn sleep_exactly(duration: Duration) -> io::Result<()> {
-    // The clock's reading is rounded down, and a timer is never early.
-    let until_us = clock::mono_us() + duration.as_micros() as u64 + 1;
+/// Sleeps with a timer of the kernel. Fails if there is no descriptor for that.
+pub(super) async fn sleep_until(until_us: u64) -> io::Result<()> {
     let timer = TIMERS.with_borrow_mut(Vec::pop).map_or_else(new_timer, Ok)?;
     sys::set_timer(timer.get_ref(), until_us)?;
     // A sleep that is cancelled here closes its timer.

@@ -67,7 +67,8 @@ impl EventLoop for Prepared {
     fn run(self, app: impl CoreApp + Send + 'static) -> io::Result<()> {
         let Prepared { io, turn_bytes } = self;
         let buffer = vec![0; turn_bytes.clamp(1, MOST_READ)];
-        Loop { io, app, buffer, turn_bytes, telling: Vec::new(), nap: Nap::new(), follows_call: false }.run(&false.into())
+        Loop { io, app, buffer, turn_bytes, telling: Vec::new(), nap: Nap::new(), follows_call: false }
+            .run(&false.into())
     }
 }
 

@@ -161,7 +161,8 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
         let mut has_ended = false;
         for conn in std::mem::take(&mut self.io.orders().sends) {
             let state = &mut self.io.conns[conn.slot()];
-            let (outgoing, socket) = state.outgoing.as_mut().zip(state.socket.as_ref()).expect("it is being sent");
+            let (outgoing, socket) =
+                state.outgoing.as_mut().zip(state.socket.as_ref()).expect("it is being sent");
             let result = outgoing.send_now(socket, 0).map(|count| state.moved.sent += count as u64);
             has_ended |= outgoing.is_done() || result.as_ref().is_err_and(|error| !is_not_ready(error));
             self.send_ended(conn, result.map_or_else(|error| -errno(&error), |()| 0));

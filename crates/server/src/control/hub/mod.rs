@@ -42,6 +42,7 @@ use super::snapshot::Snapshots;
 use super::storage::{Loading, Storage, Stored};
 use super::stream::Stream;
 use crate::core::lines::Lines;
+use crate::core::Sleepers;
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use commands::facts::{NodeFacts, PrimaryFacts};
 use config::Config;
@@ -65,6 +66,8 @@ pub struct Parts {
     pub config: Arc<Config>,
     /// The mailboxes of the cores.
     pub cores: Vec<Sender<Inbound>>,
+    /// The cores while they sleep.
+    pub sleepers: Sleepers,
     /// The mailbox of the admin executor.
     pub admin: Sender<ToAdmin>,
     /// The mailbox of the cluster's executor, in cluster mode.
@@ -124,7 +127,7 @@ async fn run(cx: Ctx, parts: Parts, hook: Rc<Hook>) {
     let Parts { node, config, cores, admin, bus, mut inbox, sender, log, desk, lines, tls, .. } = parts;
     let (stored, first_primary) = (parts.stored, parts.first_primary);
     let follows = first_primary.is_some();
-    let ((operations, queued), outbox) = (Operations::new(&cx), Outbox::new(&cx, cores));
+    let ((operations, queued), outbox) = (Operations::new(&cx), Outbox::new(&cx, cores, parts.sleepers));
     let (config, changed, last_number) = (RefCell::new(config), Default::default(), Default::default());
     let env = Env {
         cx: cx.clone(),
@@ -171,7 +174,13 @@ async fn run(cx: Ctx, parts: Parts, hook: Rc<Hook>) {
 }
 
 impl Hub {
-    fn new(env: Rc<Env>, log: Receiver<Sealed>, desk: Arc<Desk>, events: Sender<ToHub>, primary: Option<PrimaryFacts>) -> Hub {
+    fn new(
+        env: Rc<Env>,
+        log: Receiver<Sealed>,
+        desk: Arc<Desk>,
+        events: Sender<ToHub>,
+        primary: Option<PrimaryFacts>,
+    ) -> Hub {
         let peers = Peers::default();
         let cores = Rc::new(Cores::new(&env, &peers));
         let log = Rc::new(Log::new(&env, &cores, &peers, log, desk));

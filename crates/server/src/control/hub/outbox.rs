@@ -1,9 +1,10 @@
 //! Sends the hub's messages to the cores in their order. The hub's tasks never wait for room in a mailbox.
 
 use super::signal::Signal;
+use crate::core::Sleepers;
 use crate::messages::Inbound;
 use commands::CommandError;
-use node::{ConnId, FromControl};
+use node::{ConnId, Errand, FromControl};
 use resp::Reply;
 use runtime::control::Ctx;
 use runtime::mailbox::Sender;
@@ -34,6 +35,7 @@ impl Answer {
 /// that is bounded: parts of a snapshot that were sent, windows of a stream, one command of each client.
 pub struct Outbox {
     lanes: Vec<Rc<Lane>>,
+    sleepers: Sleepers,
 }
 
 struct Lane {
@@ -44,13 +46,13 @@ struct Lane {
 
 impl Outbox {
     /// Starts a task for each core, which waits for room in the core's mailbox.
-    pub fn new(cx: &Ctx, cores: Vec<Sender<Inbound>>) -> Outbox {
+    pub fn new(cx: &Ctx, cores: Vec<Sender<Inbound>>, sleepers: Sleepers) -> Outbox {
         let lane = |core| {
             let lane = Rc::new(Lane { mailbox: core, queue: RefCell::default(), filled: Signal::default() });
             cx.spawn_kept(deliver(Rc::clone(&lane)));
             lane
         };
-        Outbox { lanes: cores.into_iter().map(lane).collect() }
+        Outbox { lanes: cores.into_iter().map(lane).collect(), sleepers }
     }
 
     /// Returns how many cores there are.
@@ -63,6 +65,16 @@ impl Outbox {
         let lane = &self.lanes[usize::from(core)];
         lane.queue.borrow_mut().push_back(message);
         lane.filled.notify();
+    }
+
+    /// Does the same as [`Outbox::send`] for an errand. If the core sleeps and the errand is short, this thread runs it.
+    pub fn run(&self, core: u8, errand: Box<Errand>) {
+        let is_first = self.lanes[usize::from(core)].queue.borrow().is_empty();
+        match if is_first { self.sleepers.run(core, errand) } else { Err(errand) } {
+            // A core whose mailbox is full wakes anyway.
+            Ok(to_wake) => to_wake.for_each(|core| drop(self.lanes[core].mailbox.try_push(Inbound::Wake))),
+            Err(errand) => self.send(core, FromControl::Run(errand)),
+        }
     }
 
     /// Sends a client its reply, by its core.

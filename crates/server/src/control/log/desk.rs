@@ -81,17 +81,32 @@ struct State {
 enum Files {
     WithWriter,
     Here(AofFiles),
-    WithCore { core: usize, since_us: u64 },
+    WithCore {
+        core: usize,
+        since_us: u64,
+    },
     /// They are back from a core, with a result for the writer.
     Back(AofFiles, Written),
 }
 
 impl Desk {
     /// Makes the desk of the cores with these mailboxes and seats.
-    pub fn new(node: &Arc<NodeFacts>, lines: &Arc<Lines>, cores: Vec<Sender<Inbound>>, reliefs: Vec<Relief>) -> Desk {
+    pub fn new(
+        node: &Arc<NodeFacts>,
+        lines: &Arc<Lines>,
+        cores: Vec<Sender<Inbound>>,
+        reliefs: Vec<Relief>,
+    ) -> Desk {
         let (stream, appender) = (Stream::new(ReplicationId::NONE), Appender::default());
         let state = State {
-            loan: Loan { stream, appender, has_aof: false, feeds: Vec::new(), threshold_ms: 0, is_used: false },
+            loan: Loan {
+                stream,
+                appender,
+                has_aof: false,
+                feeds: Vec::new(),
+                threshold_ms: 0,
+                is_used: false,
+            },
             is_lent: false,
             is_unwritten: false,
             is_unsent: false,
@@ -196,9 +211,13 @@ impl Desk {
         let Files::WithCore { core, since_us } = self.lock().files else { return };
         if mono_us().saturating_sub(since_us) > STALLED_US {
             match self.reliefs[core].call_stand_in() {
-                Ok(true) => tracing::debug!("A write to the AOF holds up core {core}: another thread takes its turns"),
+                Ok(true) => {
+                    tracing::debug!("A write to the AOF holds up core {core}: another thread takes its turns")
+                }
                 Ok(false) => {}
-                Err(error) => tracing::warn!("Core {core} waits for the disk, and no thread can stand in: {error}"),
+                Err(error) => {
+                    tracing::warn!("Core {core} waits for the disk, and no thread can stand in: {error}")
+                }
             }
         }
     }
@@ -231,7 +250,8 @@ impl Desk {
         });
         assert!(cut.is_none(), "no cut waits when the stream is lent, and none is handed in");
         *is_used = true;
-        let (writes, sends) = (*has_aof && stream.position() != before, stream.position().offset != before.offset);
+        let (writes, sends) =
+            (*has_aof && stream.position() != before, stream.position().offset != before.offset);
         if feeds.is_empty() {
             stream.history.trim(u64::MAX);
         }

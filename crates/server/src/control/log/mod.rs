@@ -81,7 +81,13 @@ pub struct Log {
 }
 
 impl Log {
-    pub fn new(env: &Rc<Env>, cores: &Rc<Cores>, peers: &Peers, sealed: Receiver<Sealed>, desk: Arc<Desk>) -> Log {
+    pub fn new(
+        env: &Rc<Env>,
+        cores: &Rc<Cores>,
+        peers: &Peers,
+        sealed: Receiver<Sealed>,
+        desk: Arc<Desk>,
+    ) -> Log {
         Log {
             env: Rc::clone(env),
             cores: Rc::clone(cores),
@@ -119,7 +125,9 @@ impl Log {
     /// Returns whether the stream only has to take the next changes of the cores.
     pub fn may_lend(&self) -> bool {
         let stream = self.stream();
-        stream.merge.as_ref().is_some_and(Merge::is_settled) && stream.hold == Hold::No && self.in_sync.borrow().is_none()
+        stream.merge.as_ref().is_some_and(Merge::is_settled)
+            && stream.hold == Hold::No
+            && self.in_sync.borrow().is_none()
     }
 
     /// Exchanges the stream for another one.

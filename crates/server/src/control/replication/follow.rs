@@ -21,7 +21,7 @@ use apply::applier::{Applier, Step};
 use commands::facts::LinkState;
 use config::{Config, Id};
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
-use node::{FromControl, Ran};
+use node::Ran;
 use peer_client::{login_of_node, Purpose};
 use replication::{acknowledgement, Event, Greeting, Link, LinkError, ReplicationId};
 use runtime::mailbox::{mailbox, Notify, Receiver};
@@ -289,7 +289,7 @@ impl Replication {
         let mut wants_offset = false;
         while let Some(step) = self.with_primary(|primary| primary.applier.as_mut()?.poll_step()) {
             match step {
-                Step::Run(core, errand) => self.env.outbox.send(core, FromControl::Run(Box::new(errand))),
+                Step::Run(core, errand) => self.env.outbox.run(core, Box::new(errand)),
                 Step::Acknowledge(_) => wants_offset = true,
                 Step::Import(import) => {
                     let is_first = !self.log.imports().are_used;

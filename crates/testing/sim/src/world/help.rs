@@ -42,7 +42,7 @@ impl World {
         if sleeps_on {
             self.cores[number].begin_help();
             self.begin_turn(number);
-            self.cores[number].run_helped(last, &mut messages);
+            self.cores[number].run_helped(last, &mut messages, None);
             self.run_another_core(number);
             sleeps_on =
                 self.cores[number].seal_helped(&self.order, |core| take_shares(&mut self.shares, core));

@@ -89,6 +89,21 @@ impl World {
         Op::Migrate(outcome, keys)
     }
 
+    /// In every fifth seed, makes transactions of INCRs that name one slot and have a script, so that they are tried on its core.
+    pub(super) fn use_trials_sometimes(&mut self, seed: u64) {
+        for client in 0..if seed % 5 == 1 { self.clients.len() } else { 0 } {
+            let mut plan = std::mem::take(&mut self.clients[client].plan);
+            for op in plan.iter_mut().flatten() {
+                let Op::Incr(key) = *op else { continue };
+                let style = [Style::Short, Style::Long, Style::Reaching][self.random.below(3) as usize];
+                let last = if style == Style::Reaching { self.key() } else { key };
+                let script = Op::Named(style, vec![Op::Incr(key), Op::Incr(last)]);
+                *op = Op::Transaction(vec![Op::Incr(key), script, Op::Get(key)]);
+            }
+            self.clients[client].plan = plan;
+        }
+    }
+
     /// In every fifth seed, lets scripts that name their keys call many of the commands that the clients have planned.
     pub(crate) fn use_scripts_sometimes(&mut self, seed: u64) {
         if seed % 5 != 3 {

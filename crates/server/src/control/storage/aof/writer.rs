@@ -29,6 +29,8 @@ use std::time::Duration;
 
 /// How long small changes are collected before they are written together, unless replies wait for them.
 const COLLECTED: Duration = Duration::from_millis(5);
+/// The same on a replica, which gets from its primary what its AOF lacks after a crash.
+const COLLECTED_ON_REPLICA: Duration = Duration::from_millis(20);
 /// The pause after a write that failed.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -145,7 +147,9 @@ impl Storage {
                         self.collect_changes().await;
                         continue;
                     };
-                    Done { files, written, at_us: 0, held_replies: 0, is_released: false }
+                    let held_replies = lines.held_replies();
+                    group.begin_sync(held_replies);
+                    Done { files, written, at_us: mono_us(), held_replies, is_released: false }
                 }
             };
             files = done.files;
@@ -213,7 +217,13 @@ impl Storage {
     }
 
     /// Has the other thread write a batch. Returns `None` if that has panicked.
-    async fn write(&self, mut files: AofFiles, batch: Batch, is_loaded: &Cell<bool>, fsyncs: &Fsyncs) -> Option<Done> {
+    async fn write(
+        &self,
+        mut files: AofFiles,
+        batch: Batch,
+        is_loaded: &Cell<bool>,
+        fsyncs: &Fsyncs,
+    ) -> Option<Done> {
         let (node, lines) = (Arc::clone(&self.env.node), Arc::clone(&self.env.lines));
         let (threshold_ms, always_fsyncs) =
             (self.env.config().latency_monitor_threshold(), self.always_fsyncs());
@@ -258,7 +268,8 @@ impl Storage {
         let is_urgent = self.with_appender(|aof| aof.is_urgent()).unwrap_or(true);
         if !is_urgent && !self.always_fsyncs() && !self.env.lines.replies_wait() && self.held().is_none() {
             self.log.set_writer_busy(true);
-            self.env.cx.sleep(COLLECTED).await;
+            let is_replica = self.replication.get().has_primary();
+            self.env.cx.sleep(if is_replica { COLLECTED_ON_REPLICA } else { COLLECTED }).await;
         }
     }
 

@@ -1,0 +1,144 @@
+//! At light load a core writes the AOF and feeds the replicas by itself. Tests what happens if the disk or a replica stands still then.
+
+use ringslot_tests::certificates::Authority;
+use ringslot_tests::client::Client;
+use ringslot_tests::replicas::{differences, follow, info, wait_in_sync};
+use ringslot_tests::reply::Value;
+use ringslot_tests::server::{Server, Setup, TempDir};
+use ringslot_tests::{preload, process, wait};
+use std::fs;
+use std::time::Duration;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// While the file `stall` is there, a core's write to the AOF waits, and makes the file `stalled`.
+const LIBRARY: &str = r#"
+#define _GNU_SOURCE
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+ssize_t write(int fd, const void *bytes, size_t length) {
+    char link[32], file[4096] = "", thread[17] = "";
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    prctl(PR_GET_NAME, thread);
+    if (!strncmp(thread, "core-", 5) && readlink(link, file, sizeof file - 1) > 0 && strstr(file, ".incr.aof")) {
+        while (access(FOLDER "/stall", F_OK) == 0) {
+            close(open(FOLDER "/stalled", O_CREAT | O_WRONLY, 0600));
+            usleep(1000);
+        }
+    }
+    return syscall(SYS_write, fd, bytes, length);
+}
+"#;
+
+struct Disk(TempDir);
+
+impl Disk {
+    fn start(setup: Setup) -> (Disk, Server) {
+        let dir = TempDir::new("stall");
+        let library = preload::compile(&format!("#define FOLDER {:?}{LIBRARY}", dir.path()), dir.path());
+        let server = setup.with("appendonly", "yes").env("LD_PRELOAD", &library).start();
+        (Disk(dir), server)
+    }
+
+    /// Counts `busy` up until a core's write stalls. Returns the value whose reply is missing.
+    fn stall(&self, server: &Server, writer: &mut Client) -> i64 {
+        fs::write(self.0.path().join("stall"), "").expect("our own directory");
+        let is_stalled = || self.0.path().join("stalled").exists();
+        let mut value = 0;
+        wait::until_ok("a core writes", PATIENCE, || {
+            value += 1;
+            writer.send(&["SET", "busy", &value.to_string()]).expect("it is taken");
+            let is_written = || {
+                fs::read_dir(server.dir().join("appendonlydir")).expect("an AOF").any(|file| {
+                    let bytes = fs::read(file.expect("a file").path()).unwrap_or_default();
+                    String::from_utf8_lossy(&bytes)
+                        .contains(&format!("busy\r\n${}\r\n{value}\r\n", value.to_string().len()))
+                })
+            };
+            wait::until(PATIENCE, || (is_stalled() || is_written()).then_some(())).expect("one of the two");
+            is_stalled().then_some(value).ok_or_else(|| format!("{:?}", writer.try_read()))
+        })
+    }
+
+    fn resume(&self) {
+        ["stall", "stalled"]
+            .iter()
+            .for_each(|name| fs::remove_file(self.0.path().join(name)).expect("it is there"));
+    }
+}
+
+#[test]
+fn what_does_not_depend_on_a_stalled_write_goes_on() {
+    for (cores, engine) in [(1, "auto"), (1, "epoll"), (3, "auto"), (3, "epoll")] {
+        let (disk, server) = Disk::start(Setup::subject(cores).with("io-engine", engine));
+        let (replica, large) = (Setup::subject(1).start(), "x".repeat(8 << 20));
+        let mut clients: Vec<Client> = (0..12).map(|_| server.client()).collect();
+        let (mut writer, mut reader, mut of_replica) = (server.client(), server.client(), replica.client());
+        writer.call(&["MSET", "a", "1", "b", "2", "c", "3", "large", &large]).ok();
+        follow(&mut of_replica, server.port());
+        wait_in_sync(&mut writer, &mut of_replica);
+
+        let value = disk.stall(&server, &mut writer).to_string();
+        reader.send(&["GET", "busy"]).expect("it is taken");
+        clients.extend((0..12).map(|_| server.client()));
+        for client in &mut clients {
+            assert_eq!(client.call(&["PING"]).text(), "PONG");
+            assert_eq!(["a", "b", "c"].map(|key| client.call(&["GET", key]).text()), ["1", "2", "3"]);
+        }
+        assert!(clients[0].call(&["GET", "large"]).text() == large);
+        for mut client in clients.drain(6..18) {
+            client.call(&["QUIT"]).ok();
+            assert_eq!(client.read_to_close().expect("the end"), b"");
+        }
+        wait::until(PATIENCE, || (of_replica.call(&["GET", "busy"]).text() == value).then_some(()))
+            .expect("the replica has it");
+        let (mut writer, mut reader) =
+            (writer.with_deadline(Duration::from_millis(1)), reader.with_deadline(Duration::from_millis(1)));
+        assert!(writer.try_read().is_err() && reader.try_read().is_err(), "the write is not in the file");
+
+        disk.resume();
+        writer.with_deadline(PATIENCE).try_read().expect("a reply").ok();
+        assert_eq!(reader.with_deadline(PATIENCE).try_read().expect("a reply").text(), value);
+        for (count, client) in (1..).zip(&mut clients) {
+            assert_eq!(client.call(&["INCR", "after"]), Value::Integer(count));
+        }
+        let server = server.crash().start_again();
+        let mut client = server.client();
+        assert_eq!(["busy", "after"].map(|key| client.call(&["GET", key]).text()), [value, "12".into()]);
+    }
+}
+
+#[test]
+fn a_replica_that_stands_still_gets_each_byte_once() {
+    let authority = Authority::new("stalls");
+    for has_tls in [false, true] {
+        let setup = || match has_tls {
+            true => Setup::subject(2).tls(&authority).with("tls-replication", "yes"),
+            false => Setup::subject(2),
+        };
+        let (server, replica) = (setup().start(), setup().start());
+        let (mut client, mut of_replica) = (server.client(), replica.client());
+        follow(&mut of_replica, server.port());
+        wait_in_sync(&mut client, &mut of_replica);
+        process::freeze(replica.pid());
+        for number in 0..600 {
+            client
+                .call(&["APPEND", &format!("key:{}", number % 50), &format!("{number:05}").repeat(6_000)])
+                .integer();
+            // A core that is busy leaves the stream to another thread.
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        process::thaw(replica.pid());
+        wait_in_sync(&mut client, &mut of_replica);
+        assert!(differences(&mut client, &mut of_replica).is_empty());
+        assert_eq!(
+            ["sync_full", "sync_partial_ok"].map(|field| info(&mut client, "stats", field)),
+            ["1", "0"]
+        );
+    }
+}
