@@ -91,6 +91,8 @@ pub enum MaxmemoryPolicy {
     NoEviction,
     VolatileLrm,
     AllkeysLrm,
+    VolatileAdaptive,
+    AllkeysAdaptive,
 }
 
 impl MaxmemoryPolicy {
@@ -98,6 +100,16 @@ impl MaxmemoryPolicy {
     pub fn goes_by_time(self) -> bool {
         use MaxmemoryPolicy::*;
         matches!(self, AllkeysLru | VolatileLru | AllkeysLrm | VolatileLrm)
+    }
+
+    /// Returns whether the policy is one of the two adaptive ones.
+    pub fn is_adaptive(self) -> bool {
+        matches!(self, MaxmemoryPolicy::AllkeysAdaptive | MaxmemoryPolicy::VolatileAdaptive)
+    }
+
+    /// Returns whether keys have a counter of their uses, and no time in seconds.
+    pub fn counts_uses(self) -> bool {
+        self.is_adaptive() || matches!(self, MaxmemoryPolicy::AllkeysLfu | MaxmemoryPolicy::VolatileLfu)
     }
 }
 
@@ -658,6 +670,8 @@ impl Config {
             NoEviction,
             VolatileLrm,
             AllkeysLrm,
+            VolatileAdaptive,
+            AllkeysAdaptive,
         ][self.choice(Id::MaxmemoryPolicy) as usize]
     }
 

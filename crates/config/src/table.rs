@@ -152,7 +152,7 @@ table! {
     SyslogFacility => choice("syslog-facility", SYSLOG_FACILITY, "local0").immutable(),
     ReplDisklessLoad => choice("repl-diskless-load", REPL_DISKLESS_LOAD, "disabled").newer(&["flushdb", "flush-before-load"]).deny_loading().used(),
     Loglevel => choice("loglevel", LOGLEVEL, "notice").used(),
-    MaxmemoryPolicy => choice("maxmemory-policy", MAXMEMORY_POLICY, "noeviction").newer(&["volatile-lrm", "allkeys-lrm"]).used(),
+    MaxmemoryPolicy => choice("maxmemory-policy", MAXMEMORY_POLICY, "noeviction").newer(&["volatile-lrm", "allkeys-lrm", "volatile-adaptive", "allkeys-adaptive"]).used(),
     Appendfsync => choice("appendfsync", AOF_FSYNC, "everysec").used(),
     OomScoreAdj => choice("oom-score-adj", OOM_SCORE_ADJ, "no").missing("adjusting the OOM score"),
     AclPubsubDefault => choice("acl-pubsub-default", ACL_PUBSUB_DEFAULT, "resetchannels").used(),
@@ -357,6 +357,8 @@ const MAXMEMORY_POLICY: Names = &[
     ("noeviction", 7),
     ("volatile-lrm", 8),
     ("allkeys-lrm", 9),
+    ("volatile-adaptive", 10),
+    ("allkeys-adaptive", 11),
 ];
 const SYSLOG_FACILITY: Names = &[
     ("user", 0),

@@ -20,6 +20,8 @@ pub struct Figures {
     pub memory: u64,
     /// 0 if there is no limit.
     pub maxmemory: u64,
+    /// The estimated miss ratios with a half, once, twice and four times `maxmemory`, under an adaptive policy.
+    pub miss_ratios: Option<[f32; 4]>,
     /// Only Ringslot tells of its cores.
     pub cores: Vec<Core>,
     #[serde(skip)]
@@ -65,6 +67,7 @@ impl Figures {
             ops_per_s: line.number("ops_per_sec"),
             clients: line.number("clients"),
         };
+        let ratio = |size: &str| info.number::<f32>(&format!("miss_ratio_{size}")).max(0.0).min(1.0);
         let is_replica = info.text("role") == "slave";
         Figures {
             product,
@@ -75,6 +78,8 @@ impl Figures {
             clients: info.number("connected_clients"),
             memory: info.number("used_memory"),
             maxmemory: info.number("maxmemory"),
+            miss_ratios: (!info.text("miss_ratio_now").is_empty())
+                .then(|| ["half", "now", "double", "quadruple"].map(ratio)),
             cores: info.numbered("core").take(MOST_CORES).map(core).collect(),
             signs: Signs {
                 run_id: printable(info.text("run_id").as_bytes()),

@@ -161,6 +161,7 @@ impl Engine {
     pub fn new(config: Arc<Config>, mut keyspace: Keyspace, facts: CoreFacts, seed: u64, now: Now) -> Engine {
         let mut effects = Effects::default();
         effects.attend(config.notify_keyspace_events(), 0, &mut keyspace);
+        settings::follow_policy(&mut keyspace, &config, &config, now.unix_ms());
         Engine {
             now,
             settings: Settings::of(&config, keyspace.setup().hash_seed),
@@ -198,6 +199,7 @@ impl Engine {
         // DEBUG sets this limit; it is not in the configuration.
         self.settings.types.list.plain_from = old.types.list.plain_from;
         self.effects.attend(config.notify_keyspace_events(), self.effects.attention(), &mut self.keyspace);
+        settings::follow_policy(&mut self.keyspace, &self.config, &config, self.now.unix_ms());
         self.config = config;
         self.samples.begin_anew();
     }
@@ -367,7 +369,7 @@ impl Engine {
         if session.no_touch && found.row.is_none_or(|(_, row)| !row.has(Trait::Touches)) {
             access.touch = match access.touch {
                 Touch::Lru => Touch::No,
-                Touch::Lfu { .. } => Touch::NoLfu,
+                Touch::Lfu { .. } | Touch::Adaptive => Touch::NoLfu,
                 other => other,
             };
         }

@@ -2,9 +2,11 @@
 
 use acl::{Renames, UserId};
 use commands::command_log::LogKind;
+use commands::dump::value;
 use commands::{Session, TypeLimits};
 use config::{Config, MaxmemoryPolicy, OutputLimit, OutputLimits};
-use keyspace::{Access, Expired, Touch, Victims, Worth};
+use keyspace::{Access, Expired, Keyspace, Touch, Victims, Worth};
+use rdb::file::Usage;
 use resp::Limits;
 use std::sync::Arc;
 
@@ -60,14 +62,28 @@ fn victims(config: &Config) -> Option<Victims> {
     let worth = match policy {
         AllkeysLru | VolatileLru | AllkeysLrm | VolatileLrm => Worth::Recency,
         AllkeysLfu | VolatileLfu => Worth::Frequency { decay_minutes: config.lfu_decay_time() },
+        AllkeysAdaptive | VolatileAdaptive => Worth::Hits,
         AllkeysRandom | VolatileRandom => Worth::Chance,
         VolatileTtl => Worth::Expiry,
         NoEviction => return None,
     };
     Some(Victims {
         worth,
-        only_volatile: !matches!(policy, AllkeysLru | AllkeysLrm | AllkeysLfu | AllkeysRandom),
+        only_volatile: !matches!(
+            policy,
+            AllkeysLru | AllkeysLrm | AllkeysLfu | AllkeysAdaptive | AllkeysRandom
+        ),
     })
+}
+
+/// Gives the keyspace the policy of a configuration, in place of that of the one `before`.
+pub(crate) fn follow_policy(keyspace: &mut Keyspace, before: &Config, config: &Config, now_ms: u64) {
+    let now = value::clock(before.maxmemory_policy(), keyspace, now_ms, Usage::Unknown);
+    let adaptive = victims(config).filter(|victims| victims.worth == Worth::Hits);
+    keyspace.set_adaptive(adaptive.map(|victims| victims.only_volatile), now);
+    if before.maxmemory() != config.maxmemory() {
+        keyspace.forget_misses();
+    }
 }
 
 impl Settings {
@@ -78,6 +94,7 @@ impl Settings {
                 Touch::Lfu { log_factor: config.lfu_log_factor(), decay_minutes: config.lfu_decay_time() }
             }
             MaxmemoryPolicy::AllkeysLrm | MaxmemoryPolicy::VolatileLrm => Touch::Lrm,
+            policy if policy.is_adaptive() => Touch::Adaptive,
             _ => Touch::Lru,
         };
         Settings {

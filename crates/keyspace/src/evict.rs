@@ -19,7 +19,7 @@ use slot::Slot;
 use std::cmp::Reverse;
 
 /// At most one of so many keys of a sample is removed.
-const SHARE: usize = 8;
+pub(crate) const SHARE: usize = 8;
 /// The bar follows the last of so many best victims of a sample. A single key that is far from all others would let each
 /// sample yield only one victim.
 const LEADING: usize = 4;
@@ -36,6 +36,8 @@ pub enum Worth {
         /// `lfu-decay-time`, minutes.
         decay_minutes: u32,
     },
+    /// The keys that bring the fewest hits for their bytes ([`Keyspace::set_adaptive`]).
+    Hits,
     /// The keys that expire next.
     Expiry,
     /// Any keys.
@@ -78,7 +80,7 @@ pub struct Evicted {
 }
 
 impl Victims {
-    fn merit(self, record: Record, now_ms: u64, random: &mut impl FnMut() -> u64) -> u64 {
+    fn merit(self, record: Record, now_ms: u64, keys: &mut Keyspace) -> u64 {
         match self.worth {
             Worth::Recency => record.clock().idle_seconds(now_ms).into(),
             Worth::Frequency { decay_minutes } => {
@@ -87,7 +89,8 @@ impl Victims {
                 u64::from(rarity) << 32 | u64::from(clock.idle_minutes(now_ms))
             }
             Worth::Expiry => u64::MAX - record.expiry().unwrap_or(u64::MAX),
-            Worth::Chance => random(),
+            Worth::Hits => keys.adaptive.as_mut().map_or(0, |adaptive| adaptive.judge(record)),
+            Worth::Chance => keys.random_number(),
         }
     }
 
@@ -101,6 +104,8 @@ impl Victims {
                 let rarity = best >> 32;
                 (rarity - u64::from(rarity > u64::from(0xFF - LFU_CREDIT))) << 32
             }
+            // Four times as many hits.
+            Worth::Hits => best / 4,
             // Half as much time more to live.
             Worth::Expiry => best.saturating_sub((u64::MAX - best).saturating_sub(now_ms) / 2),
             Worth::Chance => 0,
@@ -159,6 +164,7 @@ impl Keyspace {
                 f(db, record.key());
                 self.note(Noted::Evicted, db, record.key());
                 let place = self.locate(record.key());
+                self.adaptive.iter_mut().for_each(|adaptive| adaptive.note_evicted(db, place, record));
                 self.remove_victim(db, place, record);
                 evicted.keys += 1;
             }

@@ -9,6 +9,7 @@
 //! 2. A slot that is lent or borrowed is a slot as any other. Its tables come and go by pointer (rule R5), and its
 //!    blocks stay in the pages of the core that made them (rule R11).
 
+use crate::adaptive::Adaptive;
 use crate::biggest::Biggest;
 use crate::cursor::Cursor;
 use crate::database::{Database, GROUP};
@@ -154,6 +155,8 @@ pub struct Keyspace {
     pub(crate) notes: Notes,
     pub(crate) pins: Pins,
     pub(crate) biggest: Biggest,
+    /// The adaptive policy of eviction, while it is in force.
+    pub(crate) adaptive: Option<Box<Adaptive>>,
 }
 
 impl Keyspace {
@@ -182,6 +185,7 @@ impl Keyspace {
             notes: Notes::default(),
             pins: Pins::default(),
             biggest: Biggest::default(),
+            adaptive: None,
         }
     }
 
@@ -303,7 +307,11 @@ impl Keyspace {
     /// Inserts a key that is not there.
     pub(crate) fn insert_record(&mut self, db: u16, at: Place, draft: Draft<'_>) -> Record {
         let new = Unlinked::create(&mut self.memory, draft);
-        self.link(db, at, new)
+        let record = self.link(db, at, new);
+        if self.adaptive.is_some() {
+            self.note_inserted(db, at, record);
+        }
+        record
     }
 
     /// Puts a new record into its table, which has no record of this key.
@@ -405,6 +413,7 @@ impl Keyspace {
             self.database(db).slots[at.slot.index()].repoint(at.hash, old, record);
         }
         self.changed(db, at.slot, record, was_volatile);
+        self.note_stored(db, at, Some(record));
     }
 
     /// Counts a record as volatile if something of it expires, and else no longer.
@@ -718,6 +727,9 @@ impl Keyspace {
         self.keep_all_pinned(|of, _| of == db);
         self.tell_watchers(db, None, 0);
         self.replacements += 1;
+        if self.len(db) > 0 {
+            self.note_flushed();
+        }
         let Some(database) = &mut self.databases[usize::from(db)] else { return };
         let mut from = 0;
         while let Some(slot) = database.next_with_keys(from) {
@@ -933,7 +945,11 @@ impl Keyspace {
 
     /// Returns how much memory the keyspace uses, and for what.
     pub fn memory(&self) -> MemoryUse {
-        self.memory.usage()
+        let usage = self.memory.usage();
+        MemoryUse {
+            used: usage.used + self.adaptive.as_ref().map_or(0, |adaptive| adaptive.bytes()),
+            ..usage
+        }
     }
 
     /// Returns whether a control thread should populate a chunk. There is no further request until
@@ -960,6 +976,7 @@ impl Keyspace {
     /// Sets the counters to zero (CONFIG RESETSTAT).
     pub fn reset_stats(&mut self) {
         self.stats = Stats::default();
+        self.forget_misses();
         (self.garbage.freed, self.defragmenter.moves) = (0, Moves::default());
     }
 

@@ -3,6 +3,7 @@
 //! [`Keyspace`] holds a table of records for each database and slot. [`View`] shows a database as a
 //! command sees it at a given time: without the keys that have expired.
 
+mod adaptive;
 mod biggest;
 mod bulk;
 mod chunk;
@@ -37,6 +38,7 @@ mod value;
 mod view;
 mod watch;
 
+pub use adaptive::{Misses, SIZES};
 pub use biggest::BigKey;
 pub use bulk::Bulk;
 pub use chunk::has_room;

@@ -111,6 +111,10 @@ impl Memory {
         }
     }
 
+    pub(crate) fn node(&self) -> &NodeMemory {
+        &self.node
+    }
+
     /// Returns the mark for pointers that leave the keyspace.
     pub(crate) fn id(&self) -> MemoryId {
         self.node.id

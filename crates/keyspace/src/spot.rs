@@ -125,6 +125,7 @@ impl Spot<'_> {
 
     /// Removes the key. Returns whether it was there.
     pub fn remove(self) -> bool {
+        self.keyspace.note_stored(self.db, self.key.place, None);
         if let Some(record) = self.record {
             self.keyspace.remove_record(self.db, self.key.place, record);
         }
@@ -133,6 +134,7 @@ impl Spot<'_> {
 
     /// Removes the key and returns its value, expiry and clock (RENAME, MOVE, GETDEL).
     pub fn take(self) -> Option<OwnedRecord> {
+        self.keyspace.note_stored(self.db, self.key.place, None);
         self.record.map(|record| self.keyspace.take_record(self.db, self.key.place, record))
     }
 }

@@ -20,7 +20,7 @@ use datatypes::collection::Collection;
 pub enum Touch {
     /// The clock stays as it is (CLIENT NO-TOUCH). A new value gets the time.
     No,
-    /// The clock stays as it is under an LFU policy. A new key gets the counter that new keys have.
+    /// The clock stays as it is under a policy that counts uses. A new key gets the counter that new keys have.
     NoLfu,
     /// The clock becomes the time.
     Lru,
@@ -33,6 +33,8 @@ pub enum Touch {
         /// `lfu-decay-time`, minutes.
         decay_minutes: u32,
     },
+    /// The adaptive policy counts a use ([`Keyspace::set_adaptive`]).
+    Adaptive,
 }
 
 /// What happens to a key whose expiry has passed.
@@ -135,10 +137,16 @@ impl<'k> View<'k> {
     fn find_counted(&mut self, key: &Key<'_>) -> Option<Record> {
         let Some(record) = self.live(key) else {
             self.keyspace.stats.misses += 1;
+            if self.access.touch == Touch::Adaptive {
+                self.keyspace.note_read(self.db, key.place, self.now_ms, None);
+            }
             return None;
         };
         self.keyspace.stats.hits += 1;
         self.touch(record);
+        if self.access.touch == Touch::Adaptive {
+            self.keyspace.note_read(self.db, key.place, self.now_ms, Some(record));
+        }
         Some(record)
     }
 
@@ -175,8 +183,8 @@ impl<'k> View<'k> {
         let clock = match (self.access.touch, record) {
             (Touch::Lru | Touch::Lrm | Touch::No, _) => AccessClock::lru(self.now_ms),
             // A key keeps its frequency when its value changes.
-            (Touch::Lfu { .. } | Touch::NoLfu, Some(record)) => record.clock(),
-            (Touch::Lfu { .. } | Touch::NoLfu, None) => AccessClock::lfu(self.now_ms),
+            (_, Some(record)) => record.clock(),
+            (_, None) => self.keyspace.counting_clock(self.now_ms, None),
         };
         Spot { keyspace: self.keyspace, db: self.db, key: *key, record, clock }
     }
@@ -268,6 +276,7 @@ impl<'k> View<'k> {
 
     /// Removes a key and returns its value, expiry and clock (RENAME, MOVE, GETDEL).
     pub fn take(&mut self, key: &Key<'_>) -> Option<OwnedRecord> {
+        self.keyspace.note_stored(self.db, key.place, None);
         let record = self.live(key)?;
         Some(self.keyspace.take_record(self.db, key.place, record))
     }
@@ -307,6 +316,7 @@ impl<'k> View<'k> {
         match self.access.touch {
             Touch::No | Touch::NoLfu | Touch::Lrm => {}
             Touch::Lru => record.set_clock(AccessClock::lru(self.now_ms)),
+            Touch::Adaptive => self.keyspace.note_use(record),
             Touch::Lfu { log_factor, decay_minutes } => {
                 let random = self.keyspace.random_number();
                 let clock = record.clock().lfu_accessed(self.now_ms, log_factor, decay_minutes, random);

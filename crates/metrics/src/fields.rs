@@ -77,6 +77,10 @@ pub const OF_NODE: &[Metric] = &[
 
     // Memory.
     metric("redis_memory_used_bytes", "used_memory", "Memory that counts for maxmemory."),
+    metric("ringslot_miss_ratio_half", "miss_ratio_half", "The estimated part of the reads that would miss with half of maxmemory."),
+    metric("ringslot_miss_ratio_now", "miss_ratio_now", "The estimated part of the reads that miss."),
+    metric("ringslot_miss_ratio_double", "miss_ratio_double", "The estimated part of the reads that would miss with twice maxmemory."),
+    metric("ringslot_miss_ratio_quadruple", "miss_ratio_quadruple", "The estimated part of the reads that would miss with four times maxmemory."),
     metric("redis_memory_max_bytes", "maxmemory", "The limit on memory; 0 if there is none."),
     metric("redis_memory_used_rss_bytes", "used_memory_rss", "Resident memory of the process."),
     metric("redis_memory_used_peak_bytes", "used_memory_peak", "The most memory that was used."),

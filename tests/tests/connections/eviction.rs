@@ -51,7 +51,15 @@ fn number(server: &Server, section: &str, field: &str) -> u64 {
 
 #[test]
 fn a_full_node_makes_room_as_the_policy_says() {
-    let policies = ["allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-ttl"];
+    let policies = [
+        "allkeys-lru",
+        "allkeys-lfu",
+        "allkeys-random",
+        "allkeys-adaptive",
+        "volatile-lru",
+        "volatile-ttl",
+        "volatile-adaptive",
+    ];
     for (cores, policy) in [1, 2].into_iter().flat_map(|cores| policies.map(|policy| (cores, policy))) {
         let server = start(cores, policy).start();
         let mut client = server.client();
@@ -73,7 +81,13 @@ fn a_full_node_makes_room_as_the_policy_says() {
 
 #[test]
 fn nothing_is_stored_when_no_key_may_go() {
-    for (cores, policy) in [(1, "noeviction"), (2, "noeviction"), (1, "volatile-lru"), (2, "volatile-lru")] {
+    for (cores, policy) in [
+        (1, "noeviction"),
+        (2, "noeviction"),
+        (1, "volatile-lru"),
+        (2, "volatile-lru"),
+        (2, "volatile-adaptive"),
+    ] {
         let server = start(cores, policy).start();
         let mut client = server.client();
         let refusal = (0..KEYS).find_map(|number| {
@@ -93,7 +107,11 @@ fn nothing_is_stored_when_no_key_may_go() {
 
 #[test]
 fn replicas_and_the_journal_lose_the_same_keys() {
-    let primary = start(2, "allkeys-lru").with("appendonly", "yes").start();
+    ["allkeys-lru", "allkeys-adaptive"].into_iter().for_each(lose_the_same_keys);
+}
+
+fn lose_the_same_keys(policy: &str) {
+    let primary = start(2, policy).with("appendonly", "yes").start();
     let replica = Setup::subject(2).start();
     follow(&mut replica.client(), primary.port());
     assert_eq!(store(&mut primary.client(), 0..KEYS), None);
@@ -136,15 +154,15 @@ fn the_greediest_clients_of_all_cores_are_closed() {
 
 #[test]
 fn a_lower_limit_takes_no_more_keys_than_it_has_to() {
-    for cores in [1, 2, 3] {
+    for (cores, policy) in
+        [(1, "allkeys-lru"), (2, "allkeys-lru"), (3, "allkeys-lru"), (3, "allkeys-adaptive")]
+    {
         let server = Setup::subject(cores).start();
         let mut client = server.client();
         assert_eq!(store(&mut client, 0..KEYS), None);
         let before = number(&server, "memory", "used_memory");
         let limit = before / 2;
-        client
-            .call(&["CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", &limit.to_string()])
-            .ok();
+        client.call(&["CONFIG", "SET", "maxmemory-policy", policy, "maxmemory", &limit.to_string()]).ok();
         let used = wait::until(PATIENCE, || {
             Some(number(&server, "memory", "used_memory")).filter(|used| *used <= limit + SLACK)
         })
@@ -190,7 +208,7 @@ fn cold_keys_go_first_in_whatever_database_slot_or_core_they_are() {
     const COLD: usize = 4000;
     // The cores, the database of the hot keys, and the tags of hot and cold keys. `{f}` is on core 0, and `{a}` on core 1.
     let layouts = [(1, "2", "", ""), (1, "0", "{f}", ""), (2, "0", "{f}", "{a}"), (2, "2", "{a}", "{f}")];
-    for policy in ["allkeys-lru", "allkeys-lfu", "volatile-ttl"] {
+    for policy in ["allkeys-lru", "allkeys-lfu", "allkeys-adaptive", "volatile-ttl"] {
         for (cores, db, hot_tag, cold_tag) in layouts {
             // At the turn of a minute, decay would make the hot keys as good victims as new ones.
             let setup = Setup::subject(cores).with("lfu-decay-time", "0");
@@ -231,6 +249,32 @@ fn cold_keys_go_first_in_whatever_database_slot_or_core_they_are() {
 }
 
 /// Each key is an hour old before its command. Redis 8.8 counts the same commands as changes.
+#[test]
+fn under_an_adaptive_policy_counters_outlast_a_restart_and_info_estimates_misses() {
+    let server = start(2, "allkeys-adaptive").with("save", "3600 1").start();
+    let mut client = server.client();
+    assert_eq!(store(&mut client, 0..KEYS), None);
+    let payload = client.call(&["DUMP", &format!("key:{}", KEYS - 1)]).bytes().to_vec();
+    for (key, counter, kept) in [("cold", "0", 5), ("warm", "9", 9), ("hot", "200", 13)] {
+        client.call(&[b"RESTORE", key.as_bytes(), b"0", &payload, b"FREQ", counter.as_bytes()]).ok();
+        assert_eq!(client.call(&["OBJECT", "FREQ", key]).integer(), kept);
+    }
+    assert!(matches!(client.call(&["OBJECT", "IDLETIME", "hot"]), Value::Error(_)));
+
+    client.call(&["CONFIG", "RESETSTAT"]).ok();
+    (0..KEYS).for_each(|number| drop(client.call(&["STRLEN", &format!("key:{number}")])));
+    let ratio =
+        |size| info(&mut client, "memory", &format!("miss_ratio_{size}")).parse::<f64>().expect("a number");
+    let [half, now, double, quadruple] = ["half", "now", "double", "quadruple"].map(ratio);
+    assert!(
+        half > now && (0.3..0.8).contains(&now) && double < now / 2.0 && quadruple < 0.05,
+        "{half} {now} {double} {quadruple}"
+    );
+
+    let server = server.stop().start_again();
+    assert_eq!(server.client().call(&["OBJECT", "FREQ", "hot"]).integer(), 13);
+}
+
 #[test]
 fn under_lrm_only_changes_make_a_key_young() {
     let server = Setup::subject(2).with("maxmemory-policy", "volatile-lrm").start();

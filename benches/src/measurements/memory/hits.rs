@@ -1,30 +1,31 @@
 //! How good is eviction? A cache with a full memory is asked for keys, and gets those that it lacks.
 
 use crate::options::positive;
+use crate::programs::{setting, Choice, Side};
 use crate::servers::{cpu_us_of, send_all, setup};
-use crate::{programs, Outcome};
+use crate::table::{cells, figure, head};
+use crate::Outcome;
 use ringslot_tests::client::Client;
-use ringslot_tests::program::Program;
+use ringslot_tests::program::Kind;
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::Server;
+use std::path::PathBuf;
 
-const POLICIES: &str =
-    "allkeys-lru,allkeys-lfu,allkeys-random,volatile-lru,volatile-lfu,volatile-random,volatile-ttl";
 const PIPELINE: usize = 64;
 const VALUE: usize = 100;
 /// The longest expiry of a key, seconds. None expires while the program runs.
 const LONGEST_S: usize = 100_000;
 const SHORTEST_S: usize = 10_000;
-const TRACES: [Trace; 4] =
-    [Trace::Zipf(0.7), Trace::Zipf(0.99), Trace::Zipf(1.2), Trace::Scan { hot: 0.99, one_in: 3 }];
 
-/// Hit rate of a full cache, by maxmemory-policy
+/// Misses of a full cache, by maxmemory-policy
 ///
-/// The program prints the hit rates of Redis and Ringslot with the same `maxmemory`, for keys that are drawn by Zipf's law and
-/// for a scan that crosses a hot set. Then it prints the CPU time of a SET of a new key, which evicts another.
+/// Each key of a trace is read, and written if it was missing. The figures are the misses in percent, in the second half of each trace.
+/// The last two columns have the CPU time of a GET, and of a SET of a new key, which evicts another.
 #[derive(clap::Args)]
 pub struct Options {
+    #[command(flatten)]
+    servers: Choice,
     /// How many different keys are asked for
     #[arg(long, default_value_t = 400_000, value_parser = positive)]
     keys: usize,
@@ -34,111 +35,137 @@ pub struct Options {
     /// The value of maxmemory
     #[arg(long, default_value_t = 16, value_parser = positive)]
     megabytes: usize,
-    /// Values of maxmemory-policy
-    #[arg(long, value_delimiter = ',', default_value = POLICIES)]
+    /// Values of maxmemory-policy. Only Ringslot gets the adaptive ones
+    #[arg(long, value_delimiter = ',', default_value = "allkeys-adaptive,allkeys-lru,allkeys-lfu")]
     policies: Vec<String>,
+    /// Data cores of Ringslot
+    #[arg(long, default_value_t = 1, value_parser = positive)]
+    cores: usize,
+    /// A file with a key in each line, in place of the generated traces
+    #[arg(long, value_name = "FILE")]
+    trace: Option<PathBuf>,
 }
 
-/// Which keys are asked for.
-#[derive(Clone, Copy, Debug)]
-enum Trace {
-    /// The nth key with a probability of 1 / n^s.
-    Zipf(f64),
-    /// The same, but one of so many requests belongs to a scan over keys that nobody else wants.
-    Scan { hot: f64, one_in: usize },
+/// The keys that are asked for, each with the bytes of its value.
+struct Trace {
+    name: String,
+    requests: Vec<(String, usize)>,
 }
 
-/// Draws the keys of a trace.
-struct Keys {
-    /// For each key, the probability of it or one before it.
+/// Draws the nth key with a probability of 1 / n^exponent.
+struct Zipf {
+    /// For each key, the weight of it and of all before it.
     sums: Vec<f64>,
     random: Random,
-    trace: Trace,
-    scanned: usize,
 }
 
-impl Keys {
-    fn new(trace: Trace, count: usize) -> Keys {
-        let (Trace::Zipf(s) | Trace::Scan { hot: s, .. }) = trace;
-        let mut sum = 0.0;
-        let mut add = |rank: usize| {
-            sum += (rank as f64).powf(-s);
-            sum
+impl Zipf {
+    fn new(exponent: f64, keys: usize) -> Zipf {
+        let add = |sum: &mut f64, rank: usize| {
+            *sum += (rank as f64).powf(-exponent);
+            Some(*sum)
         };
-        let sums: Vec<f64> = (1..=count).map(&mut add).collect();
-        Keys { sums: sums.iter().map(|part| part / sum).collect(), random: Random::new(7), trace, scanned: 0 }
+        Zipf { sums: (1..=keys).scan(0.0, add).collect(), random: Random::new(7) }
     }
 
-    fn next(&mut self) -> String {
-        if let Trace::Scan { one_in, .. } = self.trace {
-            if self.random.one_in(one_in) {
-                self.scanned += 1;
-                return format!("scanned:{}", self.scanned);
-            }
+    fn next(&mut self) -> usize {
+        let at = below_one(&mut self.random) * self.sums[self.sums.len() - 1];
+        self.sums.partition_point(|sum| *sum < at)
+    }
+}
+
+fn below_one(random: &mut Random) -> f64 {
+    (random.next_u64() >> 11) as f64 / (1u64 << 53) as f64
+}
+
+fn generated(&Options { keys, requests, .. }: &Options) -> Vec<Trace> {
+    let trace = |name: &str, exponent: f64, request: &dyn Fn(usize, usize) -> (usize, usize)| {
+        let mut zipf = Zipf::new(exponent, keys);
+        let requests = (0..requests).map(|at| request(at, zipf.next()));
+        Trace {
+            name: name.into(),
+            requests: requests.map(|(key, bytes)| (format!("key:{key}"), bytes)).collect(),
         }
-        let at = (self.random.next_u64() >> 11) as f64 / (1u64 << 53) as f64;
-        format!("key:{}", self.sums.partition_point(|sum| *sum < at))
-    }
-}
-
-fn start(program: &Program, options: &Options, policy: &str) -> Server {
-    let limit = format!("{}mb", options.megabytes);
-    setup(program, 1).with("maxmemory", &limit).with("maxmemory-policy", policy).start()
-}
-
-fn set(key: String, random: &mut Random) -> Vec<String> {
-    let seconds = (SHORTEST_S + random.below(LONGEST_S - SHORTEST_S)).to_string();
-    vec!["SET".into(), key, "x".repeat(VALUE), "EX".into(), seconds]
-}
-
-/// Returns the hit rate of the second half of the requests.
-fn hit_rate(client: &mut Client, mut keys: Keys, requests: usize) -> f64 {
-    let (mut random, mut hits, mut asked) = (Random::new(11), 0, 0);
-    for round in 0..requests / PIPELINE {
-        let names: Vec<String> = (0..PIPELINE).map(|_| keys.next()).collect();
-        let gets: Vec<Vec<String>> = names.iter().map(|name| vec!["GET".to_owned(), name.clone()]).collect();
-        let replies = client.pipeline(&gets);
-        let missing = names.into_iter().zip(&replies).filter(|(_, reply)| **reply == Value::Null);
-        let sets: Vec<Vec<String>> = missing.map(|(name, _)| set(name, &mut random)).collect();
-        if round >= requests / PIPELINE / 2 {
-            (hits, asked) = (hits + PIPELINE - sets.len(), asked + PIPELINE);
-        }
-        client.pipeline(&sets).iter().for_each(Value::ok);
-    }
-    hits as f64 / asked as f64
-}
-
-/// Returns the CPU time of a SET that evicts another key, in microseconds.
-fn cost(server: &Server, requests: usize) -> f64 {
-    let (mut client, mut random) = (server.client(), Random::new(3));
-    let mut store = |numbers: std::ops::Range<usize>| {
-        send_all(&mut client, PIPELINE, numbers.map(|number| set(format!("new:{number}"), &mut random)));
     };
-    store(0..requests / 4);
-    cpu_us_of(server, || store(requests / 4..requests / 2)).0 / (requests / 4) as f64
+    let any_size = |key: usize| (100.0 * 1000_f64.powf(below_one(&mut Random::new(key as u64)))) as usize;
+    vec![
+        trace("Zipf 0.7", 0.7, &|_, key| (key, VALUE)),
+        trace("Zipf 0.99", 0.99, &|_, key| (key, VALUE)),
+        trace("Zipf 1.2", 1.2, &|_, key| (key, VALUE)),
+        trace("scan", 0.99, &|at, key| (if at % 3 == 0 { keys + at } else { key }, VALUE)),
+        trace("loop", 1.0, &|at, _| (at % keys.div_ceil(3), VALUE)),
+        trace("moving", 0.99, &|at, key| (at * 8 / requests * keys + key, VALUE)),
+        trace("sizes", 1.2, &|_, key| (key, any_size(key))),
+    ]
+}
+
+fn set(key: &str, bytes: usize, random: &mut Random) -> Vec<String> {
+    let seconds = (SHORTEST_S + random.below(LONGEST_S - SHORTEST_S)).to_string();
+    vec!["SET".into(), key.into(), "x".repeat(bytes), "EX".into(), seconds]
+}
+
+/// Returns the misses of the second half of the requests, in percent.
+fn misses(client: &mut Client, requests: &[(String, usize)]) -> f64 {
+    let (mut random, (first, second)) = (Random::new(11), requests.split_at(requests.len() / 2));
+    let mut ask = |keys: &[(String, usize)]| {
+        let replies = client.pipeline(&keys.iter().map(|(key, _)| vec!["STRLEN", key]).collect::<Vec<_>>());
+        let missing = keys.iter().zip(&replies).filter(|(_, reply)| reply.integer() == 0);
+        let sets: Vec<_> = missing.map(|((key, bytes), _)| set(key, *bytes, &mut random)).collect();
+        client.pipeline(&sets).iter().for_each(Value::ok);
+        sets.len()
+    };
+    let [_, missed] = [first, second].map(|half| half.chunks(PIPELINE).map(&mut ask).sum::<usize>());
+    100.0 * missed as f64 / second.len().max(1) as f64
+}
+
+/// Returns the CPU time of a GET, and of a SET that evicts another key, in microseconds.
+fn costs(server: &Server, requests: usize) -> [f64; 2] {
+    let (mut client, mut random, count) = (server.client(), Random::new(3), requests.div_ceil(4));
+    let mut store = |client: &mut Client, from: usize| {
+        send_all(
+            client,
+            PIPELINE,
+            (from..from + count).map(|number| set(&format!("new:{number}"), VALUE, &mut random)),
+        );
+    };
+    store(&mut client, 0);
+    let of_sets = cpu_us_of(server, || store(&mut client, count)).0;
+    let gets =
+        (0..count).map(|number| vec!["GET".into(), format!("new:{}", 2 * count - 1 - number % 10_000)]);
+    let of_gets = cpu_us_of(server, || send_all(&mut client, PIPELINE, gets)).0;
+    [of_gets, of_sets].map(|us| us / count as f64)
 }
 
 pub fn run(options: Options) -> Outcome {
-    let (ours, theirs) = (programs::ringslot()?, programs::reference()?);
-    println!(
-        "{ours} beside {theirs}: {} keys, values of {VALUE} bytes, maxmemory {}mb\n",
-        options.keys, options.megabytes
-    );
-    println!("| policy | Zipf 0.7 | Zipf 0.99 | Zipf 1.2 | scan | SET, us |\n|---|---:|---:|---:|---:|---:|");
+    let sides = options.servers.sides()?;
+    let traces = match &options.trace {
+        None => generated(&options),
+        Some(file) => {
+            let text =
+                std::fs::read_to_string(file).map_err(|error| format!("{}: {error}", file.display()))?;
+            vec![Trace {
+                name: "misses".into(),
+                requests: text.lines().map(|key| (key.into(), VALUE)).collect(),
+            }]
+        }
+    };
+    println!("{}\n", setting(&sides));
+    let names: Vec<&str> =
+        traces.iter().map(|trace| trace.name.as_str()).chain(["GET µs", "SET µs"]).collect();
+    println!("{}", head("policy | server", &names.join(" | ")));
     for policy in &options.policies {
-        let both = |measure: &dyn Fn(&Server) -> f64| {
-            let [theirs, ours] = [&theirs, &ours].map(|program| measure(&start(program, &options, policy)));
-            (theirs, ours)
-        };
-        let rates = TRACES.map(|trace| {
-            let rate = |server: &Server| {
-                hit_rate(&mut server.client(), Keys::new(trace, options.keys), options.requests)
-            };
-            let (theirs, ours) = both(&rate);
-            format!("{:.1} / **{:.1}**", 100.0 * theirs, 100.0 * ours)
-        });
-        let (theirs, ours) = both(&|server| cost(server, options.requests));
-        println!("| {policy} | {} | {theirs:.2} / **{ours:.2}** |", rates.join(" | "));
+        let has_policy = |side: &&Side| side.program.kind == Kind::Ringslot || !policy.ends_with("adaptive");
+        for Side { name, program } in sides.iter().filter(has_policy) {
+            let setup =
+                || setup(program, options.cores).with("maxmemory", &format!("{}mb", options.megabytes));
+            let start = || setup().with("maxmemory-policy", policy).start();
+            let missed = traces.iter().map(|trace| {
+                let server = start();
+                misses(&mut server.client(), &trace.requests)
+            });
+            let figures: Vec<f64> = missed.chain(costs(&start(), options.requests)).collect();
+            println!("| `{policy}` | {name} | {} |", cells(figures, figure));
+        }
     }
     Ok(())
 }

@@ -9,6 +9,7 @@ pub(crate) fn add_core(visit: &mut Visit<'_>, gathered: &mut Gathered) {
     let stats = visit.keyspace.stats();
     totals.hits = stats.hits;
     totals.misses = stats.misses;
+    totals.expected_misses = visit.keyspace.misses();
     totals.expired = stats.expired;
     totals.lazily_freed = stats.lazily_freed;
     totals.moves = stats.moves;

@@ -317,6 +317,11 @@ fn memory(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("lazyfreed_objects", totals.lazily_freed);
     report.bytes("process_rss_peak", process.rss_peak);
     report.bytes("mapped_memory", bytes(totals.mapped_memory));
+    let ratios = totals.expected_misses.ratios().filter(|_| cx.config.maxmemory() > 0);
+    let names = ["miss_ratio_half", "miss_ratio_now", "miss_ratio_double", "miss_ratio_quadruple"];
+    for (name, ratio) in names.into_iter().zip(ratios.into_iter().flatten()) {
+        report.field(name, Value::Decimal(ratio, 4));
+    }
 }
 
 fn persistence(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {

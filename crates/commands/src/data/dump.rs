@@ -107,7 +107,8 @@ fn restore(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     }
 
     let expiry = expiry.map(|at| u64::try_from(at).unwrap_or(0));
-    let clock = value::clock(cx.config.maxmemory_policy(), cx.now.unix_ms(), options.usage);
+    let clock =
+        value::clock(cx.config.maxmemory_policy(), cx.keys.keyspace(), cx.now.unix_ms(), options.usage);
     let record = OwnedRecord { value: value::to_store(value), expiry, clock };
     let db = cx.keys.db();
     let before = cx.type_for_events(db, key);

@@ -104,6 +104,8 @@ pub struct Totals {
     pub expired: u64,
     /// Keys with an expiry that INFO has looked at, and how many of them had expired and were still there.
     pub stale: (u64, u64),
+    /// The estimate of misses with other amounts of memory.
+    pub expected_misses: keyspace::Misses,
     /// Keys that were evicted.
     pub evicted: u64,
     /// Clients that `maxmemory-clients` has closed.
@@ -223,6 +225,7 @@ impl Totals {
         self.misses += other.misses;
         self.expired += other.expired;
         self.stale = (self.stale.0 + other.stale.0, self.stale.1 + other.stale.1);
+        self.expected_misses.add(&other.expected_misses);
         self.evicted += other.evicted;
         self.evicted_clients += other.evicted_clients;
         self.lazily_freed += other.lazily_freed;

@@ -1,12 +1,15 @@
 // The nodes: the charts of one or of all, and the load of each core.
 
 import { h } from "../dom.js";
-import { bytes, count, duration, plural } from "../format.js";
+import { bytes, count, duration, percent, plural } from "../format.js";
 import { charts } from "../history.js";
 import { hint, loaded, meter, nodeChoice, nodeLink, trouble } from "../parts.js";
 
 /** From this percentage on, a core is busy. */
 const BUSY = 90;
+
+/** The amounts of memory for which a node estimates its misses, as multiples of maxmemory. */
+const SIZES = [0.5, 1, 2, 4];
 
 export const TITLE = "Nodes";
 export const needs = (id) => [id ? `history?node=${encodeURIComponent(id)}` : "history"];
@@ -32,7 +35,7 @@ function nodeCard(node, nodes) {
   );
 }
 
-function figures({ product, version, uptime_s, memory, maxmemory, keys, clients, ops_per_s, cores }) {
+function figures({ product, version, uptime_s, memory, maxmemory, miss_ratios, keys, clients, ops_per_s, cores }) {
   const core = ({ busy, ops_per_s }, number) => [
     h("span.muted", null, `Core ${number}`),
     meter(busy / 100, busy >= BUSY ? "warning" : ""),
@@ -42,6 +45,24 @@ function figures({ product, version, uptime_s, memory, maxmemory, keys, clients,
   const limit = maxmemory > 0 ? ` of ${bytes(maxmemory)}` : "";
   return [
     cores.length > 0 ? h("div.cores.small", null, cores.map(core)) : h("p.small", null, `${count(ops_per_s)} ops/s. ${product} does not tell the load of cores.`),
+    miss_ratios && missCurve(miss_ratios, maxmemory),
     hint(`${bytes(memory)}${limit} · ${count(keys)} keys · ${plural(clients, "client")}`, h("br"), `${product} ${version} · up for ${duration(uptime_s)}`),
   ];
+}
+
+function missCurve(ratios, maxmemory) {
+  const most = Math.max(0.001, ...ratios);
+  const points = ratios.map((ratio, step) => `${step + 0.5},${(100 - (100 * ratio) / most).toFixed(1)}`);
+  const label = (ratio, step) => h("div", null, h("dt", null, bytes(SIZES[step] * maxmemory), SIZES[step] === 1 && " (now)"), h("dd", null, percent(ratio)));
+  return h(
+    "figure.stack.chart.curve",
+    null,
+    h("figcaption.muted.small", null, "Misses by maxmemory, estimated"),
+    h(
+      "div.plot",
+      null,
+      h("svg", { viewBox: "0 0 4 100", preserveAspectRatio: "none", "aria-hidden": "true" }, h("path.grid", { d: "M0 100H4M1.5 0V100" }), h("path.note", { d: `M${points.join(" ")}` })),
+    ),
+    h("dl.legend", null, ratios.map(label)),
+  );
 }

@@ -128,7 +128,7 @@ impl Sample {
             steps += self.search.go_on(keys, victims, (now_ms, all), home, &mut self.candidates);
         }
         for candidate in &mut self.candidates {
-            candidate.merit = victims.merit(candidate.record, now_ms, &mut || keys.random_number());
+            candidate.merit = victims.merit(candidate.record, now_ms, keys);
         }
         Drawn { steps, are_rare, found_none: self.search.found_none }
     }

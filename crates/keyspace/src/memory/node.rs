@@ -7,6 +7,7 @@
 //! 3. Each core joins once, so the number of a core names the owner of a page.
 
 use super::{Heap, Slab};
+use crate::adaptive;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -19,6 +20,7 @@ pub(crate) struct MemoryId(u32);
 pub struct NodeMemory {
     pub(super) id: MemoryId,
     cores: Arc<Mutex<Cores>>,
+    adaptive: Arc<adaptive::Shared>,
 }
 
 #[derive(Default)]
@@ -31,7 +33,7 @@ impl Default for NodeMemory {
     fn default() -> NodeMemory {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         let id = NEXT.fetch_add(1, Ordering::Relaxed).try_into().expect("no process makes so many nodes");
-        NodeMemory { id: MemoryId(id), cores: Arc::default() }
+        NodeMemory { id: MemoryId(id), cores: Arc::default(), adaptive: Arc::default() }
     }
 }
 
@@ -48,6 +50,11 @@ impl NodeMemory {
         assert!(!joined.contains(&core), "core {core} has a keyspace already");
         joined.push(core);
         self.clone()
+    }
+
+    /// Returns what the cores share under the adaptive policy of eviction.
+    pub(crate) fn adaptive(&self) -> &Arc<adaptive::Shared> {
+        &self.adaptive
     }
 
     /// Keeps the pages of a core that ends.

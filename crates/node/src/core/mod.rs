@@ -256,6 +256,7 @@ impl Core {
             loading: None,
         };
         core.set_gates();
+        core.measure_room();
         core
     }
 
@@ -525,6 +526,7 @@ impl Core {
                 self.set_gates();
                 self.trim_caches();
                 self.look_at_victims();
+                self.measure_room();
                 self.tell(ToAdmin::ConfigApplied(number));
             }
             FromControl::Routing(map) => {

@@ -16,6 +16,7 @@
 
 mod adder;
 mod atomic_moves;
+mod cache;
 mod checks;
 mod connection;
 mod disks;
@@ -196,6 +197,13 @@ pub fn run_light_load(seed: u64) -> Result<Summary, Failure> {
     let mut fleet = Fleet::new(seed, false);
     fleet.settings.appendfsync = None;
     fleet.run_scenario(Fleet::serve_light_load)
+}
+
+/// Fills a standalone node that has an adaptive policy of eviction, and checks what stays.
+pub fn run_cache(seed: u64) -> Result<Summary, Failure> {
+    let mut fleet = Fleet::new(seed, false);
+    fleet.settings.appendfsync.get_or_insert("everysec");
+    fleet.run_scenario(Fleet::serve_as_cache)
 }
 
 /// Runs background jobs with shrunk limits beside a load that never rests, and checks that each of them ends.

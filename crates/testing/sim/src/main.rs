@@ -122,6 +122,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
                 1..=20 => sim::crowd::run(seed),
                 21..=30 => sim::listeners::run(seed),
                 31..=35 => fleet::run_light_load(seed).map(drop),
+                36 => fleet::run_cache(seed).map(drop),
                 _ => Ok(()),
             })
         }

@@ -49,6 +49,11 @@ in_chunks!(
 );
 
 #[test]
+fn a_full_cache_keeps_the_keys_in_use() {
+    run_all(0..12, fleet::run_cache);
+}
+
+#[test]
 fn no_core_sleeps_on_a_message_a_reply_or_a_push() {
     assert!(run_all(0..40, fleet::run_light_load).iter().any(|run| run.helped_turns > 20));
 }

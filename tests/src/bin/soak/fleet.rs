@@ -77,7 +77,10 @@ impl Fleet {
             .with("auto-aof-rewrite-min-size", &AOF_BYTES.to_string())
             .with("save", "3600 1")
             .with("maxmemory", &maxmemory.to_string())
-            .with("maxmemory-policy", "volatile-ttl")
+            .with(
+                "maxmemory-policy",
+                if setting == Setting::Cluster { "volatile-adaptive" } else { "volatile-ttl" },
+            )
             .with("repl-backlog-size", &BACKLOG_BYTES.to_string())
             .with("repl-diskless-sync-delay", "0")
             // On a slow machine, too, an orderly stop waits for the replica, and so loses nothing.

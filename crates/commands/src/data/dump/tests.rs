@@ -120,7 +120,8 @@ fn the_access_clock_follows_the_options_and_the_policy() {
 #[test]
 fn the_access_clock_is_restored_from_the_dumped_usage() {
     use super::value::{clock, usage};
-    use keyspace::AccessClock;
+    use keyspace::{AccessClock, Keyspace, Setup};
+    let keyspace = Keyspace::new(Setup { core: 0, cores: 1, databases: 1, hash_seed: 1 });
     for (policy, now) in [("allkeys-lru", NOW_MS), ("volatile-lru", 1_000_000), ("allkeys-lfu", NOW_MS)] {
         let mut config = config::Config::default();
         config.set(&[("maxmemory-policy", policy)], config::SetContext::default()).expect("a policy");
@@ -130,7 +131,7 @@ fn the_access_clock_is_restored_from_the_dumped_usage() {
                 _ => AccessClock::lru(now - past),
             };
             let said = usage(&config, now, before);
-            assert_eq!(clock(config.maxmemory_policy(), now, said), before, "{policy}: {said:?}");
+            assert_eq!(clock(config.maxmemory_policy(), &keyspace, now, said), before, "{policy}: {said:?}");
         }
     }
 }

@@ -6,7 +6,6 @@ use crate::framework::table::{at, Command, Flags, KeySpec, Run, Trait};
 use crate::framework::Exec;
 use crate::spec::help;
 use crate::spec::key_flags::RO;
-use config::MaxmemoryPolicy;
 use keyspace::{Form, Key, ValueRef};
 use resp::{parse_integer, Args, Reply};
 
@@ -91,8 +90,8 @@ fn object_refcount(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
             _ => false,
         };
         // Redis shares no objects when each key needs an access clock of its own.
-        let shares =
-            cx.config.maxmemory() == 0 || !(cx.config.maxmemory_policy().goes_by_time() || is_lfu(cx));
+        let shares = cx.config.maxmemory() == 0
+            || !(cx.config.maxmemory_policy().goes_by_time() || cx.config.maxmemory_policy().counts_uses());
         let shared = small && shares && encoding_name(value) == "int";
         reply.integer(if shared { i32::MAX.into() } else { 1 });
         Ok(())
@@ -102,7 +101,7 @@ fn object_refcount(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 /// OBJECT IDLETIME key. The reply is the number of seconds since the key was last used.
 fn object_idletime(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     reply_if_exists(cx, args, reply, |cx, key, reply| {
-        if is_lfu(cx) {
+        if cx.config.maxmemory_policy().counts_uses() {
             return Err(CommandError::IdleTimeUnderLfu);
         }
         let entry = cx.keys.peek(key).expect("looked at just now");
@@ -115,21 +114,18 @@ fn object_idletime(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 /// then.
 fn object_freq(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     reply_if_exists(cx, args, reply, |cx, key, reply| {
-        if !is_lfu(cx) {
+        if !cx.config.maxmemory_policy().counts_uses() {
             return Err(CommandError::FreqWithoutLfu);
         }
         let clock = cx.keys.peek(key).expect("looked at just now").clock().get();
         let (minutes, counter) = (clock >> 8, clock & 0xFF);
         let now = (cx.now.unix_ms() / 60_000) as u32 & 0xFFFF;
         let passed = now.wrapping_sub(minutes) & 0xFFFF;
-        let lost = passed.checked_div(cx.config.lfu_decay_time()).unwrap_or(0);
+        let decays = !cx.config.maxmemory_policy().is_adaptive();
+        let lost = passed.checked_div(cx.config.lfu_decay_time()).filter(|_| decays).unwrap_or(0);
         reply.integer(counter.saturating_sub(lost).into());
         Ok(())
     })
-}
-
-fn is_lfu(cx: &Exec) -> bool {
-    matches!(cx.config.maxmemory_policy(), MaxmemoryPolicy::AllkeysLfu | MaxmemoryPolicy::VolatileLfu)
 }
 
 /// OBJECT HELP

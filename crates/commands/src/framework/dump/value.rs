@@ -2,7 +2,7 @@
 
 use crate::framework::TypeLimits;
 use config::{Config, MaxmemoryPolicy};
-use keyspace::{AccessClock, Form, OwnedValue, INLINE_MAX};
+use keyspace::{AccessClock, Form, Keyspace, OwnedValue, INLINE_MAX};
 use rdb::file::Usage;
 use rdb::{Limits, Value, ValueRef};
 use std::sync::Arc;
@@ -58,7 +58,8 @@ pub fn limits_for(session: &crate::state::Session, types: &TypeLimits, config: &
 /// does not need it.
 pub fn usage(config: &Config, now_ms: u64, clock: AccessClock) -> Usage {
     match config.maxmemory_policy() {
-        policy if has_frequencies(policy) => {
+        policy if policy.is_adaptive() => Usage::Frequency(clock.get() as u8),
+        policy if policy.counts_uses() => {
             Usage::Frequency(clock.frequency(now_ms, config.lfu_decay_time()) as u8)
         }
         policy if policy.goes_by_time() => {
@@ -71,13 +72,13 @@ pub fn usage(config: &Config, now_ms: u64, clock: AccessClock) -> Usage {
 
 /// Returns the access clock of a value that was used as `usage` says. Usage that the policy does not need is
 /// ignored.
-pub fn clock(policy: MaxmemoryPolicy, now_ms: u64, usage: Usage) -> AccessClock {
+pub fn clock(policy: MaxmemoryPolicy, keyspace: &Keyspace, now_ms: u64, usage: Usage) -> AccessClock {
     /// The greatest number of seconds that an access clock holds.
     const MOST: i64 = 0xFF_FFFF;
-    let (used_now, new) = (AccessClock::lru(now_ms), AccessClock::lfu(now_ms));
-    match (has_frequencies(policy), usage) {
-        (true, Usage::Frequency(counter)) => AccessClock::new(new.get() & !0xFF | u32::from(counter)),
-        (true, _) => new,
+    let used_now = AccessClock::lru(now_ms);
+    match (policy.counts_uses(), usage) {
+        (true, Usage::Frequency(counter)) => keyspace.counting_clock(now_ms, Some(counter)),
+        (true, _) => keyspace.counting_clock(now_ms, None),
         (false, Usage::Idle(seconds)) => {
             // A time before zero wraps around to the greatest value. If it lies more than one round back, its
             // upper bits are lost, as in Redis.
@@ -87,8 +88,4 @@ pub fn clock(policy: MaxmemoryPolicy, now_ms: u64, usage: Usage) -> AccessClock 
         }
         (false, _) => used_now,
     }
-}
-
-fn has_frequencies(policy: MaxmemoryPolicy) -> bool {
-    matches!(policy, MaxmemoryPolicy::AllkeysLfu | MaxmemoryPolicy::VolatileLfu)
 }

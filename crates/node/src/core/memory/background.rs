@@ -93,6 +93,7 @@ impl Core {
         }
         self.wake(Event::Tick);
         self.look_at_victims();
+        self.measure_room();
         self.engine.keyspace.age_buffers();
         if self.engine.facts.cron_is_paused {
             self.engine.facts.node.stalls.note_expiry(self.id);

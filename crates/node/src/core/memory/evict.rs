@@ -203,6 +203,17 @@ impl Core {
         }
     }
 
+    /// Tells the estimate of misses which part of `maxmemory` is this core's. It gets an equal share of what is free.
+    pub(crate) fn measure_room(&mut self) {
+        let (limit, cores) = (self.engine.settings.maxmemory as i64, i64::from(self.cores));
+        let others = self.fullness.elsewhere.used.max((cores - 1) * CORE_BYTES);
+        let free = limit - self.used_memory() - others - self.fullness.unused;
+        let for_keys = (self.engine.keyspace.memory().used + free / cores).max(0);
+        let in_all = i128::from(for_keys) * i128::from(limit)
+            / i128::from((limit - cores * CORE_BYTES).max(for_keys).max(1));
+        self.engine.keyspace.set_room(if limit == 0 { i64::MAX } else { for_keys }, in_all as i64);
+    }
+
     /// Returns whether the other cores have to be woken, so that they evict keys or clients of theirs.
     pub fn take_need_of_others(&mut self) -> bool {
         std::mem::take(&mut self.fullness.needs_others)
@@ -226,6 +237,7 @@ impl Core {
     pub(crate) fn look_at_memory(&mut self) {
         let limit = self.engine.settings.maxmemory;
         self.fullness.is_evicting = false;
+        self.engine.keyspace.follow_time();
         if limit == 0 && !self.engine.gates.out_of_memory && !self.system_is_short {
             return;
         }

@@ -269,7 +269,7 @@ impl Store<'_> {
     ) -> Result<(), LoadError> {
         let db = u16::try_from(database).ok().filter(|&db| db < self.databases);
         let db = db.ok_or(LoadError::Database(database))?;
-        let clock = value::clock(self.policy, self.now_ms, usage);
+        let clock = value::clock(self.policy, self.keys.keyspace(), self.now_ms, usage);
         let mut bytes = Vec::new();
         let value = match value {
             Content::String(text) => NewValue::Copy(text, Form::Auto),

@@ -88,10 +88,12 @@ pub fn eviction(soak: &Soak, random: &mut Random) -> Outcome {
     primary.call(&["CONFIG", "SET", "notify-keyspace-events", ""]).map(drop)
 }
 
-/// RQ gives short TTLs, which no option changes, to the record of a worker that has ended and to its locks for cleaning up.
+/// RQ gives short TTLs, which no option changes, to the record of a worker that has ended and to its locks for cleaning up. So does
+/// BullMQ to the note that it has looked for stalled jobs, which nobody uses meanwhile.
 fn may_be_evicted(key: &[u8]) -> bool {
     let key = String::from_utf8_lossy(key);
     key.starts_with(cache::PREFIX)
+        || key.ends_with(":stalled-check")
         || key.starts_with("rq:worker:")
         || key.starts_with("rq:") && key.contains("clean")
 }

@@ -1,0 +1,269 @@
+//! The adaptive policy of eviction: keys go that bring the fewest hits for their bytes, as far as the past tells.
+//!
+//! ```text
+//!     a hit --> the key's class and tick (uses.rs), and a count of this core --each round--> the node's model (model.rs)
+//!     eviction --> a sample, judged by the core's copy of the model's costs --> traces of the victims (traces.rs)
+//!     a sample of all keys --> the misses with other amounts of memory (curve.rs)
+//! ```
+//!
+//! 1. Time is counted in work: a tick passes when the node has inserted 1/256 as many keys as may be evicted.
+//! 2. The cores share the time and the model, so their merits can be compared. A read touches nothing that is shared.
+
+mod curve;
+mod model;
+#[cfg(test)]
+mod tests;
+mod traces;
+mod uses;
+
+pub use curve::{Misses, SIZES};
+
+use crate::evict::SHARE;
+use crate::keyspace::Keyspace;
+use crate::place::Place;
+use crate::record::Record;
+use crate::value::AccessClock;
+use curve::{Curve, Facts};
+use model::{Costs, Model, Round};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, PoisonError};
+use traces::Traces;
+use uses::Uses;
+
+/// How many ticks pass while as many keys are inserted as there are.
+const TICKS: u16 = 256;
+/// The node's time has so many bits below a tick.
+const FRACTION: u32 = 32;
+/// There are so many traces for each key, but they take at most one of so many parts of the keys' memory.
+const TRACES_A_KEY: usize = 2;
+const TRACES_PART: usize = 64;
+
+/// What the cores of a node share.
+#[derive(Default)]
+pub(crate) struct Shared {
+    /// How many keys may be evicted, as far as the cores have told it.
+    keys: AtomicI64,
+    time: AtomicU64,
+    /// There is a model while a core has the policy.
+    model: Mutex<Option<(Box<Model>, u8)>>,
+}
+
+/// The policy on one core.
+pub(crate) struct Adaptive {
+    shared: Arc<Shared>,
+    only_volatile: bool,
+    tick: u16,
+    /// How many keys this core has told, how many it has inserted since, and after how many it tells again.
+    keys: usize,
+    inserted: u64,
+    tells_after: u64,
+    round: Round,
+    costs: Costs,
+    traces: Traces,
+    has_evicted: bool,
+    curve: Curve,
+}
+
+/// Returns a number for a key that has nothing to do with its place in a table.
+#[inline]
+fn id_of(db: u16, place: Place) -> u64 {
+    let mixed = (place.hash ^ u64::from(db)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    mixed ^ mixed >> 32
+}
+
+fn facts_of(record: Record) -> Facts {
+    Facts { bytes: record.entry().memory(), expiry: record.expiry() }
+}
+
+impl Adaptive {
+    /// If this is the first core with the policy, the node's time begins at `tick`.
+    fn new(shared: &Arc<Shared>, cores: u8, only_volatile: bool, tick: u16) -> Adaptive {
+        let mut of_node = shared.model.lock().unwrap_or_else(PoisonError::into_inner);
+        let (model, users) = of_node.get_or_insert_with(|| {
+            shared.time.store(u64::from(tick) << FRACTION, Relaxed);
+            (Box::new(Model::new(tick)), 0)
+        });
+        *users += 1;
+        let tick = (shared.time.load(Relaxed) >> FRACTION) as u16;
+        Adaptive {
+            shared: Arc::clone(shared),
+            only_volatile,
+            tick,
+            keys: 0,
+            inserted: 0,
+            tells_after: 1,
+            round: Round::new(tick),
+            costs: model.costs.clone(),
+            traces: Traces::default(),
+            has_evicted: false,
+            curve: Curve::new(cores, only_volatile),
+        }
+    }
+
+    /// Returns how good it is that a key of a sample goes.
+    #[inline]
+    pub fn judge(&mut self, record: Record) -> u64 {
+        let uses = Uses::of(record.clock());
+        self.round.note_sampled(uses, self.tick);
+        let bytes = if record.is_boxed() { record.entry().memory() } else { record.size() };
+        self.costs.merit(uses, self.tick, bytes)
+    }
+
+    #[inline]
+    pub fn note_evicted(&mut self, db: u16, place: Place, record: Record) {
+        self.has_evicted = true;
+        self.traces.leave(id_of(db, place), Uses::of(record.clock()).class);
+    }
+
+    /// Returns how many bytes count for `maxmemory`.
+    pub fn bytes(&self) -> i64 {
+        self.traces.bytes() as i64
+    }
+}
+
+impl Drop for Adaptive {
+    fn drop(&mut self) {
+        self.shared.keys.fetch_sub(self.keys as i64, Relaxed);
+        let mut of_node = self.shared.model.lock().unwrap_or_else(PoisonError::into_inner);
+        of_node.take_if(|(_, users)| {
+            *users -= 1;
+            *users == 0
+        });
+    }
+}
+
+impl Keyspace {
+    /// Turns the adaptive policy on, for all keys or `only_volatile` ones, or off. `now` is the clock that a new key has got until now:
+    /// by it, the clocks of the last policy keep their order.
+    pub fn set_adaptive(&mut self, only_volatile: Option<bool>, now: AccessClock) {
+        if self.adaptive.as_ref().map(|adaptive| adaptive.only_volatile) != only_volatile {
+            let (shared, cores, tick) =
+                (self.memory.node().adaptive(), self.setup().cores, Uses::of(now).tick);
+            self.adaptive = only_volatile.map(|only| Box::new(Adaptive::new(shared, cores, only, tick)));
+            self.tell_work();
+        }
+    }
+
+    /// Returns the clock of a new key under a policy that counts uses, with this counter if it brings one.
+    pub fn counting_clock(&self, now_ms: u64, counter: Option<u8>) -> AccessClock {
+        match (&self.adaptive, counter) {
+            (Some(adaptive), _) => Uses::with_counter(counter.unwrap_or(0), adaptive.tick).clock(),
+            (None, Some(counter)) => {
+                AccessClock::new(AccessClock::lfu(now_ms).get() & !0xFF | u32::from(counter))
+            }
+            (None, None) => AccessClock::lfu(now_ms),
+        }
+    }
+
+    /// Takes the node's time. To be called in each turn.
+    #[inline]
+    pub fn follow_time(&mut self) {
+        let is_behind =
+            |adaptive: &Adaptive| (adaptive.shared.time.load(Relaxed) >> FRACTION) as u16 != adaptive.tick;
+        if self.adaptive.as_deref().is_some_and(is_behind) {
+            self.tell_work();
+        }
+    }
+
+    /// Moves the node's time on by this core's insertions, and ends a round if that is due.
+    #[inline(never)]
+    fn tell_work(&mut self) {
+        let (used, cores) = (self.memory.usage().used.max(0) as usize, u64::from(self.setup().cores));
+        let Keyspace { adaptive: Some(adaptive), databases, .. } = self else { return };
+        let Adaptive {
+            shared,
+            only_volatile,
+            tick,
+            keys,
+            inserted,
+            tells_after,
+            round,
+            costs,
+            traces,
+            has_evicted,
+            ..
+        } = &mut **adaptive;
+        let here: usize =
+            databases.iter().flatten().map(|of| if *only_volatile { of.volatile } else { of.keys }).sum();
+        let more = here as i64 - std::mem::replace(keys, here) as i64;
+        let all = (shared.keys.fetch_add(more, Relaxed) + more).max(TICKS.into()) as u64;
+        let passed = (std::mem::take(inserted) << FRACTION) / all * u64::from(TICKS);
+        *tick = (shared.time.fetch_add(passed, Relaxed).wrapping_add(passed) >> FRACTION) as u16;
+        *tells_after = (all / u64::from(TICKS) / cores).clamp(8, 1 << 16);
+        if round.is_over(*tick) {
+            let mut of_node = shared.model.lock().unwrap_or_else(PoisonError::into_inner);
+            let (model, _) = of_node.as_mut().expect("this core has the policy");
+            model.learn(round, here, *tick);
+            costs.clone_from(&model.costs);
+            drop(of_node);
+            if *has_evicted {
+                traces.fit((here * TRACES_A_KEY).min(used / TRACES_PART / size_of::<u16>()));
+            }
+        }
+    }
+
+    /// Counts a use of a key.
+    #[inline]
+    pub(crate) fn note_use(&mut self, record: Record) {
+        let Some(adaptive) = &mut self.adaptive else { return };
+        let (uses, tick) = (Uses::of(record.clock()), adaptive.tick);
+        if !adaptive.only_volatile || record.expiry().is_some() {
+            adaptive.round.note_hit(uses, tick);
+        }
+        record.set_clock(uses.used(tick, || self.random_number()).clock());
+    }
+
+    /// Counts a read of a client, which has found this record or none.
+    #[inline]
+    pub(crate) fn note_read(&mut self, db: u16, place: Place, now_ms: u64, found: Option<Record>) {
+        if let Some(adaptive) = &mut self.adaptive {
+            adaptive.curve.note_read(id_of(db, place), now_ms, || found.map(facts_of));
+        }
+    }
+
+    /// Counts a key that was inserted, and gives it what it had earned if it was evicted before.
+    #[inline(never)]
+    pub(crate) fn note_inserted(&mut self, db: u16, place: Place, record: Record) {
+        let Some(adaptive) = &mut self.adaptive else { return };
+        let is_new = Uses::of(record.clock()).class == 0;
+        if let Some(class) = adaptive.traces.take(id_of(db, place)).filter(|_| is_new) {
+            record.set_clock(Uses::returned(class, adaptive.tick).clock());
+        }
+        adaptive.inserted += 1;
+        if adaptive.inserted >= adaptive.tells_after {
+            self.tell_work();
+        }
+        self.note_stored(db, place, Some(record));
+    }
+
+    /// Notes that a key has this record now, or that a client has deleted it.
+    #[inline]
+    pub(crate) fn note_stored(&mut self, db: u16, place: Place, record: Option<Record>) {
+        let Some(Adaptive { curve, .. }) = self.adaptive.as_deref_mut() else { return };
+        match (id_of(db, place), record) {
+            (id, _) if !curve.has(id) => {}
+            (id, Some(record)) => curve.note_stored(id, facts_of(record)),
+            (id, None) => curve.note_removed(id),
+        }
+    }
+
+    /// Notes that a database was emptied. The estimate of misses forgets the keys of all of them.
+    pub(crate) fn note_flushed(&mut self) {
+        self.adaptive.iter_mut().for_each(|adaptive| adaptive.curve.forget_keys());
+    }
+
+    /// Tells the estimate of misses how many bytes of `maxmemory` are this core's: for its keys, and in all.
+    pub fn set_room(&mut self, for_keys: i64, in_all: i64) {
+        self.adaptive.iter_mut().for_each(|adaptive| adaptive.curve.set_room(for_keys as f64, in_all as f64));
+    }
+
+    /// Returns the estimate of misses, which has no reads under other policies.
+    pub fn misses(&self) -> Misses {
+        self.adaptive.as_ref().map(|adaptive| adaptive.curve.misses()).unwrap_or_default()
+    }
+
+    /// Lets the estimate of misses count anew.
+    pub fn forget_misses(&mut self) {
+        self.adaptive.iter_mut().for_each(|adaptive| adaptive.curve.forget_misses());
+    }
+}

@@ -1,0 +1,60 @@
+//! A full cache with an adaptive policy, on several cores and with an AOF.
+//!
+//! Some keys are read all the time, while a scan writes several times as much as fits. Those in use have to stay, the memory has
+//! to keep its limit, and the AOF has to lose the same keys.
+
+use super::connection::Connection;
+use super::Fleet;
+use crate::model::Answer;
+use runtime::simulated::Crash;
+
+const VALUE: usize = 2_000;
+/// About so many keys fit.
+const ROOM: usize = 1_000;
+const HOT: usize = 100;
+const ROUNDS: usize = 200;
+const SCANNED_A_ROUND: usize = 20;
+
+impl Fleet {
+    /// Runs the load, and checks the node.
+    pub(super) fn serve_as_cache(&mut self) -> Result<(), String> {
+        self.start(0);
+        let limit = self.used_memory()? + ROOM * VALUE;
+        let policy = ["allkeys-adaptive", "volatile-adaptive"][self.random(2) as usize];
+        self.expect_ok(0, &["CONFIG", "SET", "maxmemory-policy", policy, "maxmemory", &limit.to_string()])?;
+        // With a hash tag, all hot keys are on one core.
+        let (tag, value) = (["", "{tag}"][self.random(2) as usize], "x".repeat(VALUE));
+        let mut client =
+            Connection::open(&self.world, None, self.hosts[0].address()).ok_or("no connection")?;
+        let mut misses = 0;
+        for round in 0..ROUNDS {
+            let hot = (0..HOT / 5).map(|number| format!("{tag}hot:{}", round % 5 * HOT / 5 + number));
+            let scanned = (0..SCANNED_A_ROUND).map(|number| format!("scanned:{round}:{number}"));
+            let keys: Vec<String> = hot.chain(scanned).collect();
+            keys.iter().for_each(|key| client.send(&["SET", key, &value, "NX", "EX", "1000"]));
+            for key in &keys {
+                let is_new = self.await_answer(&mut client, 0, &["SET"])? == Answer::Status("OK".into());
+                misses += usize::from(is_new && key.contains("hot"));
+            }
+        }
+        self.pass(1_000_000)?;
+        match self.used_memory()? {
+            used if used > limit + limit / 16 => return Err(format!("it uses {used} bytes of {limit}")),
+            _ if misses > HOT + HOT / 5 => return Err(format!("{HOT} hot keys were missed {misses} times")),
+            _ => {}
+        }
+        let before = self.ask(0, &["DEBUG", "DIGEST"])?;
+        self.end_process(0, Crash::Killed);
+        self.start(0);
+        self.pass(5_000_000)?;
+        let after = self.ask(0, &["DEBUG", "DIGEST"])?;
+        (before == after)
+            .then_some(())
+            .ok_or_else(|| format!("the digest was {before:?}, and is {after:?} after a restart"))
+    }
+
+    fn used_memory(&mut self) -> Result<usize, String> {
+        let info = self.text(0, &["INFO", "memory"])?;
+        info.lines().find_map(|line| line.strip_prefix("used_memory:")?.parse().ok()).ok_or(info)
+    }
+}
