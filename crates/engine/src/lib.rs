@@ -553,6 +553,7 @@ impl Engine {
             false => self.write_error(reply, error),
         }
         session.note_error(error);
+        self.note_shown_by_refusal(session, error);
         if let (CommandError::Denied(_), Some((index, _))) = (error, row) {
             if !session.in_exec {
                 session.last_command = index;

@@ -1,12 +1,12 @@
 //! Notes in a session what its replies show, so that they can wait for the AOF and for sync commit ([`replication::sync`]).
 //!
 //! A command on the keys of one slot shows the last change of that slot. Any other command with data shows all changes. A command
-//! that is refused shows nothing, and so does every command on a replica.
+//! that is refused shows nothing, unless the refusal tells that a key is gone. No command on a replica shows anything.
 
 use crate::{Engine, Found};
 use canary::{is_planted, Bug};
 use commands::table::{Flags, ScriptCall, Trait};
-use commands::{Command, Run, Session};
+use commands::{Command, CommandError, Run, Session};
 use replication::sync::{Shown, Stage};
 use resp::Args;
 
@@ -47,6 +47,13 @@ impl Engine {
     pub fn note_any_shown(&self, session: &mut Session, row: &Command) {
         if self.notes_shown() && has_data(row) {
             self.note_shown(session, Shown::LATEST);
+        }
+    }
+
+    /// Notes what a refusal shows. ASK and TRYAGAIN tell that a key is not here, and its removal may not be in the AOF yet.
+    pub(crate) fn note_shown_by_refusal(&self, session: &mut Session, error: &CommandError) {
+        if self.notes_shown() && matches!(error, CommandError::Ask { .. } | CommandError::TryAgain) {
+            session.shown.add(Shown::news(0));
         }
     }
 

@@ -127,9 +127,10 @@ impl CoreLog {
         (self.in_transaction, self.is_muted) = before;
     }
 
-    /// Begins or ends to keep the number of each slot's last change. Earlier changes count as number 0.
+    /// Begins or ends to keep the number of each slot's last change. Earlier changes count for all slots.
     pub fn keep_slot_numbers(&mut self, keeps: bool) {
-        self.slots = keeps.then(|| self.slots.take().unwrap_or_default());
+        let earlier = if self.changed { Shown::LATEST } else { self.last };
+        self.slots = keeps.then(|| self.slots.take().unwrap_or_else(|| SlotNumbers::after(earlier)));
     }
 
     /// Returns whether the number of each slot's last change is kept.

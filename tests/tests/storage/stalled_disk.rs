@@ -114,6 +114,65 @@ fn what_does_not_depend_on_a_stalled_write_goes_on() {
 }
 
 #[test]
+fn clients_that_would_move_and_a_replica_that_returns_do_not_wait_for_a_stalled_write() {
+    for engine in ["auto", "epoll"] {
+        let (disk, server) = Disk::start(Setup::subject(2).with("io-engine", engine));
+        let replica = Setup::subject(1).start();
+        let mut clients: Vec<Client> = (0..16).map(|_| server.client()).collect();
+        let (mut writer, mut of_replica) = (server.client(), replica.client());
+        follow(&mut of_replica, server.port());
+        wait_in_sync(&mut writer, &mut of_replica);
+
+        disk.stall(&server, &mut writer);
+        for (number, client) in clients.iter_mut().enumerate() {
+            // The two keys belong to different cores.
+            (0..300).for_each(|_| assert_eq!(client.call(&["EXISTS", ["a", "b"][number / 8]]).integer(), 0));
+        }
+        assert_eq!(clients[0].call(&["CLIENT", "LIST", "TYPE", "normal"]).text().lines().count(), 17);
+        for returns in 1..=4 {
+            assert_eq!(of_replica.call(&["CLIENT", "KILL", "TYPE", "master"]), Value::Integer(1));
+            let mut is_back = || {
+                info(&mut clients[0], "stats", "sync_partial_ok") == returns.to_string()
+                    && info(&mut of_replica, "replication", "master_link_status") == "up"
+            };
+            wait::until(PATIENCE, || is_back().then_some(())).expect("the replica is back");
+        }
+        disk.resume();
+        writer.try_read().expect("a reply").ok();
+    }
+}
+
+#[test]
+fn a_redirect_does_not_tell_of_a_deletion_that_is_not_written() {
+    let (disk, source) = Disk::start(Setup::subject(1).cluster());
+    let target = Setup::subject(1).cluster().start();
+    let (mut writer, mut deleter, mut reader) = (source.client(), source.client(), source.client());
+    writer.call(&["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]).ok();
+    writer.call(&["CLUSTER", "MEET", "127.0.0.1", &target.port().to_string()]).ok();
+    let id = target.client().call(&["CLUSTER", "MYID"]).text();
+    let slot = writer.call(&["CLUSTER", "KEYSLOT", "leaves"]).integer().to_string();
+    for command in [&["SET", "leaves", "1"][..], &["CLUSTER", "SETSLOT", &slot, "MIGRATING", &id]] {
+        wait::until(PATIENCE, || (!writer.call(command).is_error()).then_some(()))
+            .expect("the cluster is up");
+    }
+
+    disk.stall(&source, &mut writer);
+    deleter.send(&["DEL", "leaves"]).expect("it is taken");
+    let mut observer = source.client();
+    let calls =
+        |client: &mut Client, name: &str| client.call(&["INFO", "commandstats"]).text().contains(name);
+    wait::until(PATIENCE, || calls(&mut observer, "cmdstat_del:").then_some(())).expect("DEL has run");
+    reader.send(&["GET", "leaves"]).expect("it is taken");
+    wait::until(PATIENCE, || calls(&mut observer, "cmdstat_get:").then_some(())).expect("GET is refused");
+    let mut reader = reader.with_deadline(Duration::from_millis(50));
+    assert!(reader.try_read().is_err(), "the deletion is not in the file");
+
+    disk.resume();
+    let redirect = reader.with_deadline(PATIENCE).try_read().expect("a reply");
+    assert!(matches!(&redirect, Value::Error(text) if text.starts_with("ASK ")), "{redirect:?}");
+}
+
+#[test]
 fn a_replica_that_stands_still_gets_each_byte_once() {
     let authority = Authority::new("stalls");
     for has_tls in [false, true] {

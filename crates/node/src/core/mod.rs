@@ -780,7 +780,7 @@ impl Core {
         }
         if connection.gone {
             self.end_wait_of_gone(&mut connection);
-        } else if connection.leaves && connection.output_bytes() == 0 {
+        } else if connection.leaves && !self.stay_if_held(&mut connection) && connection.output_bytes() == 0 {
             if let Some(core) = connection.moves_to {
                 return self.detach(core, connection);
             }

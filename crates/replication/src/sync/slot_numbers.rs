@@ -14,13 +14,12 @@ pub struct SlotNumbers {
     open: Vec<Slot>,
 }
 
-impl Default for SlotNumbers {
-    fn default() -> SlotNumbers {
-        SlotNumbers { last: vec![0; SLOT_COUNT].into(), of_all: 0, open: Vec::new() }
-    }
-}
-
 impl SlotNumbers {
+    /// Begins after a change with this number, which may concern any slot.
+    pub fn after(of_all: u64) -> SlotNumbers {
+        SlotNumbers { last: vec![0; SLOT_COUNT].into(), of_all, open: Vec::new() }
+    }
+
     /// Returns the number of the last change of a slot.
     #[inline]
     pub fn of(&self, slot: Slot) -> u64 {
@@ -70,6 +69,18 @@ mod tests {
         assert_eq!(log.number_of(b), Shown::LATEST);
         log.seal_part(5, 2);
         assert_eq!((log.number_of(a), log.number_of(b)), (5, 5));
+    }
+
+    #[test]
+    fn a_change_is_not_forgotten_while_no_numbers_are_kept() {
+        let (mut log, a, _) = log();
+        log.append_in(Some(a), 0, |_| 1);
+        for number in [Shown::LATEST, 3] {
+            log.keep_slot_numbers(false);
+            log.keep_slot_numbers(true);
+            assert_eq!(log.number_of(a), number);
+            log.seal(Some(3));
+        }
     }
 
     #[test]

@@ -164,6 +164,8 @@ impl App {
         let is_behind = self.lines.is_log_behind() || self.is_control_behind();
         self.core.set_log_behind(is_behind);
         if self.mesh.cores() > 1 {
+            let has_stand_in = self.desk.has_stand_in(usize::from(self.core.id()));
+            self.core.hold_moves(has_stand_in);
             let crowded = self.mesh.crowded();
             self.core.set_crowded(crowded);
         }

@@ -113,6 +113,8 @@ pub(crate) struct Relocation {
     guests: VecDeque<ConnId>,
     /// The part of the last tick in which the core did not sleep.
     pub awake: f64,
+    /// Whether the shell cannot give sockets away for now.
+    is_held: bool,
 }
 
 impl Default for Relocation {
@@ -123,6 +125,7 @@ impl Default for Relocation {
             crossing: 0,
             guests: VecDeque::new(),
             awake: 0.0,
+            is_held: false,
         }
     }
 }
@@ -153,6 +156,17 @@ impl Core {
     /// tests and the simulator, where little time passes.
     pub fn set_steady(&mut self, batches: u32, us: u64) {
         self.relocation.steady = (batches, us);
+    }
+
+    /// Says whether the shell is unable to do [`Output::Detach`] in this turn. Then clients stay where they are.
+    #[inline]
+    pub fn hold_moves(&mut self, is_held: bool) {
+        self.relocation.is_held = is_held;
+    }
+
+    /// Returns whether the shell has yet to answer an [`Output::Detach`].
+    pub fn awaits_sockets(&self) -> bool {
+        !self.relocation.is_empty()
     }
 
     /// Returns the trip of a new batch of a connection, with the question whether the client may move if it is time to
@@ -236,6 +250,11 @@ impl Core {
             self.make_runnable(connection);
         }
         true
+    }
+
+    /// Keeps a connection here that was about to leave, if moves are held. Returns whether it did.
+    pub(crate) fn stay_if_held(&mut self, connection: &mut Connection) -> bool {
+        self.relocation.is_held && self.stay(connection)
     }
 
     /// All replies of a connection are out that goes to another core.

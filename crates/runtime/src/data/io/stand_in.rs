@@ -5,7 +5,7 @@
 //!
 //! 1. All completions are handled before a socket is read, because they may have earlier bytes.
 //! 2. No entry is made for a connection. What the application asks for is noted in [`Orders`], and the ring catches up at the end.
-//! 3. These wait for the ring: direct receives, hand-overs, and sends that it had begun.
+//! 3. These wait for the ring: direct receives, hand-overs of connections that it knows, and sends that it had begun.
 
 use super::event_loop::Loop;
 use super::*;
@@ -177,13 +177,13 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
                 continue;
             };
             watch.set(socket, Token::Conn(conn), state.may_be_read());
-            if state.stage != ConnStage::Closing || state.handed_over.is_some() {
+            if state.stage != ConnStage::Closing {
                 continue;
             }
             if state.inflight == 0 && state.target.place().is_none() {
                 state.stage = ConnStage::Leaving;
                 self.closed(conn);
-            } else {
+            } else if state.handed_over.is_none() {
                 // The ring keeps the socket open. This fails only if the peer is gone.
                 let _ = sys::stop_sending(socket);
             }
