@@ -111,7 +111,8 @@ impl Settings {
             output_limits: config.client_output_buffer_limit(),
             cross_slot: config.cluster_allow_cross_slot(),
             access: Access { touch, expired: Expired::Remove },
-            maxmemory: config.maxmemory(),
+            // Sums with the limit have to fit an `i64`.
+            maxmemory: config.maxmemory().min(1 << 60),
             maxmemory_clients: config.maxmemory_clients(),
             victims: victims(config).filter(|_| !config.import_mode()),
             types: TypeLimits::of(config, hash_seed),

@@ -37,6 +37,10 @@ const FRACTION: u32 = 32;
 /// There are so many traces for each key, but they take at most one of so many parts of the keys' memory.
 const TRACES_A_KEY: usize = 2;
 const TRACES_PART: usize = 64;
+/// The latest value with at least so many bytes is spared for a moment, if it takes at most one of so many parts of the node's room.
+/// Otherwise it would be the best victim for the room that it needs itself.
+const SPARED_BYTES: usize = 16 << 10;
+const SPARED_PART: usize = 8;
 
 /// What the cores of a node share.
 #[derive(Default)]
@@ -61,6 +65,9 @@ pub(crate) struct Adaptive {
     costs: Costs,
     traces: Traces,
     has_evicted: bool,
+    /// The address of the record that is spared, which may be gone, and the most bytes of one.
+    spared: u64,
+    most_spared: usize,
     curve: Curve,
 }
 
@@ -69,6 +76,20 @@ pub(crate) struct Adaptive {
 fn id_of(db: u16, place: Place) -> u64 {
     let mixed = (place.hash ^ u64::from(db)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     mixed ^ mixed >> 32
+}
+
+#[inline]
+fn bytes_of(record: Record) -> usize {
+    if record.is_boxed() {
+        record.entry().memory()
+    } else {
+        record.size()
+    }
+}
+
+/// Returns how many traces there may be beside keys with so many bytes.
+fn most_traces(bytes: i64) -> usize {
+    bytes.max(0) as usize / TRACES_PART / size_of::<u16>()
 }
 
 fn facts_of(record: Record) -> Facts {
@@ -96,6 +117,8 @@ impl Adaptive {
             costs: model.costs.clone(),
             traces: Traces::default(),
             has_evicted: false,
+            spared: 0,
+            most_spared: 0,
             curve: Curve::new(cores, only_volatile),
         }
     }
@@ -105,8 +128,10 @@ impl Adaptive {
     pub fn judge(&mut self, record: Record) -> u64 {
         let uses = Uses::of(record.clock());
         self.round.note_sampled(uses, self.tick);
-        let bytes = if record.is_boxed() { record.entry().memory() } else { record.size() };
-        self.costs.merit(uses, self.tick, bytes)
+        match record.to_bits() == self.spared && uses.is_fresh(self.tick) {
+            true => 0,
+            false => self.costs.merit(uses, self.tick, bytes_of(record)),
+        }
     }
 
     #[inline]
@@ -129,6 +154,13 @@ impl Drop for Adaptive {
             *users -= 1;
             *users == 0
         });
+    }
+}
+
+impl AccessClock {
+    /// Returns the counter of a key under the adaptive policy. A key with the clock of another policy counts as new.
+    pub fn adaptive_counter(self) -> u8 {
+        Uses::of(self).counter()
     }
 }
 
@@ -168,7 +200,7 @@ impl Keyspace {
     /// Moves the node's time on by this core's insertions, and ends a round if that is due.
     #[inline(never)]
     fn tell_work(&mut self) {
-        let (used, cores) = (self.memory.usage().used.max(0) as usize, u64::from(self.setup().cores));
+        let (used, cores) = (self.memory.usage().used, u64::from(self.setup().cores));
         let Keyspace { adaptive: Some(adaptive), databases, .. } = self else { return };
         let Adaptive {
             shared,
@@ -197,7 +229,7 @@ impl Keyspace {
             costs.clone_from(&model.costs);
             drop(of_node);
             if *has_evicted {
-                traces.fit((here * TRACES_A_KEY).min(used / TRACES_PART / size_of::<u16>()));
+                traces.fit((here * TRACES_A_KEY).min(most_traces(used)));
             }
         }
     }
@@ -239,7 +271,12 @@ impl Keyspace {
     /// Notes that a key has this record now, or that a client has deleted it.
     #[inline]
     pub(crate) fn note_stored(&mut self, db: u16, place: Place, record: Option<Record>) {
-        let Some(Adaptive { curve, .. }) = self.adaptive.as_deref_mut() else { return };
+        let Some(Adaptive { curve, spared, most_spared, .. }) = self.adaptive.as_deref_mut() else { return };
+        if let Some(record) =
+            record.filter(|&record| (SPARED_BYTES..=*most_spared).contains(&bytes_of(record)))
+        {
+            *spared = record.to_bits();
+        }
         match (id_of(db, place), record) {
             (id, _) if !curve.has(id) => {}
             (id, Some(record)) => curve.note_stored(id, facts_of(record)),
@@ -252,9 +289,14 @@ impl Keyspace {
         self.adaptive.iter_mut().for_each(|adaptive| adaptive.curve.forget_keys());
     }
 
-    /// Tells the estimate of misses how many bytes of `maxmemory` are this core's: for its keys, and in all.
+    /// Tells the policy how many bytes of `maxmemory` are this core's: for its keys, and in all. To be called in each tick.
     pub fn set_room(&mut self, for_keys: i64, in_all: i64) {
-        self.adaptive.iter_mut().for_each(|adaptive| adaptive.curve.set_room(for_keys as f64, in_all as f64));
+        let (used, cores) = (self.memory.usage().used, usize::from(self.setup().cores));
+        let Some(adaptive) = &mut self.adaptive else { return };
+        adaptive.curve.set_room(for_keys as f64, in_all as f64);
+        adaptive.most_spared = (for_keys.max(0) as usize / SPARED_PART).saturating_mul(cores);
+        // No round ends while writes are refused.
+        adaptive.traces.shrink(most_traces(used.min(for_keys)));
     }
 
     /// Returns the estimate of misses, which has no reads under other policies.

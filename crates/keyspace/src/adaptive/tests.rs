@@ -71,7 +71,7 @@ impl Cache {
     fn counter(&self, number: u64) -> Option<u8> {
         let name = number.to_string();
         let entry = self.keys.find(0, self.keys.locate(name.as_bytes()), name.as_bytes())?;
-        Some(entry.clock().get() as u8)
+        Some(entry.clock().adaptive_counter())
     }
 }
 
@@ -170,4 +170,35 @@ fn keys_in_use_outlast_a_change_from_lru() {
     (0..KEYS / 4).for_each(|number| cache.set(2 * KEYS + number));
     let left = (0..KEYS / 10).filter(|&number| cache.counter(number).is_some()).count() as u64;
     assert!(left > KEYS / 11, "{left}");
+}
+
+#[test]
+fn a_key_with_the_clock_of_lru_counts_as_new() {
+    let mut cache = Cache::new(LRU, LIMIT);
+    cache.now_ms += 100_000;
+    cache.set(1);
+    cache.switch(ADAPTIVE);
+    assert_eq!(cache.counter(1), Some(5));
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "it takes its many keys, and nothing unsafe")]
+fn the_traces_give_way_to_a_lower_limit() {
+    let mut cache = Cache::new(ADAPTIVE, LIMIT);
+    (0..3 * KEYS).for_each(|number| cache.set(number));
+    let bytes = |cache: &Cache| cache.keys.adaptive.as_ref().expect("the policy").bytes();
+    assert!(bytes(&cache) > KEYS as i64);
+    cache.keys.set_room(6_400, 6_400);
+    assert_eq!(bytes(&cache), 100);
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "it takes its many keys, and nothing unsafe")]
+fn a_large_value_is_not_evicted_to_make_room_for_itself() {
+    let mut cache = Cache::new(ADAPTIVE, LIMIT);
+    cache.size_of = |number| if number % 500 == 499 { 300 * VALUE } else { VALUE };
+    for number in 0..5 * KEYS {
+        cache.set(number);
+        assert!(number % 500 != 499 || cache.counter(number).is_some(), "{number}");
+    }
 }

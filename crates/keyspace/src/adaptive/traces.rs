@@ -14,7 +14,15 @@ impl Traces {
 
     /// Makes room for about so many traces. If that is much more or less than before, all are forgotten.
     pub fn fit(&mut self, wanted: usize) {
-        if wanted > self.0.len() * 2 || wanted < self.0.len() * 2 / 3 {
+        if wanted > self.0.len() * 2 {
+            self.0 = vec![0; wanted];
+        }
+        self.shrink(wanted);
+    }
+
+    /// Does the same as [`Traces::fit`], but never makes more room.
+    pub fn shrink(&mut self, wanted: usize) {
+        if wanted < self.0.len() * 2 / 3 {
             self.0 = vec![0; wanted];
         }
     }

@@ -117,12 +117,15 @@ fn object_freq(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         if !cx.config.maxmemory_policy().counts_uses() {
             return Err(CommandError::FreqWithoutLfu);
         }
-        let clock = cx.keys.peek(key).expect("looked at just now").clock().get();
-        let (minutes, counter) = (clock >> 8, clock & 0xFF);
+        let clock = cx.keys.peek(key).expect("looked at just now").clock();
+        if cx.config.maxmemory_policy().is_adaptive() {
+            reply.integer(clock.adaptive_counter().into());
+            return Ok(());
+        }
+        let (minutes, counter) = (clock.get() >> 8, clock.get() & 0xFF);
         let now = (cx.now.unix_ms() / 60_000) as u32 & 0xFFFF;
         let passed = now.wrapping_sub(minutes) & 0xFFFF;
-        let decays = !cx.config.maxmemory_policy().is_adaptive();
-        let lost = passed.checked_div(cx.config.lfu_decay_time()).filter(|_| decays).unwrap_or(0);
+        let lost = passed.checked_div(cx.config.lfu_decay_time()).unwrap_or(0);
         reply.integer(counter.saturating_sub(lost).into());
         Ok(())
     })

@@ -58,7 +58,7 @@ pub fn limits_for(session: &crate::state::Session, types: &TypeLimits, config: &
 /// does not need it.
 pub fn usage(config: &Config, now_ms: u64, clock: AccessClock) -> Usage {
     match config.maxmemory_policy() {
-        policy if policy.is_adaptive() => Usage::Frequency(clock.get() as u8),
+        policy if policy.is_adaptive() => Usage::Frequency(clock.adaptive_counter()),
         policy if policy.counts_uses() => {
             Usage::Frequency(clock.frequency(now_ms, config.lfu_decay_time()) as u8)
         }
