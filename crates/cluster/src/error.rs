@@ -57,6 +57,9 @@ pub enum ClusterError {
          'valkey-cli --cluster fix' moves them to the owner, and CLUSTER FLUSHSLOT deletes them."
     )]
     OpenSlotHasKeys(u16),
+    /// A witness would get slots, a primary or a replica.
+    #[error("Node {0} is a witness, and holds no data")]
+    Witness(NodeId),
     /// FORGET names this node.
     #[error("I tried hard but I can't forget myself...")]
     ForgetMyself,

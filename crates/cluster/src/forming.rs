@@ -8,6 +8,7 @@
 //! 1. Such a node *waits*. It tells all others its [`Status`] several times a second, and they answer with theirs.
 //! 2. A node that has keys, or imports slots, is left to the operator.
 //! 3. A status tells only what nodes.conf has on disk.
+//! 4. A witness takes no part. It waits until it knows a node that has one.
 //!
 //! Not here: how nodes find each other (`discovery.rs`).
 
@@ -159,6 +160,7 @@ impl Forming {
     fn is_waiting(&self, cx: &View<'_>) -> bool {
         (cx.settings.forms() || self.promise.is_some())
             && !cx.is_placed(cx.myself)
+            && !(cx.settings.is_witness && cx.others().any(|(key, _)| cx.is_placed(key)))
             && !cx.facts.is_being_promoted
             && cx.slots.importing_from.is_empty()
             && cx.slots_in_question.is_empty()
@@ -184,6 +186,9 @@ impl Forming {
             None => return Some("the count of its keys".to_owned()),
             Some(true) => return Some("an operator, because this node has keys and no slots".to_owned()),
             Some(false) => {}
+        }
+        if cx.settings.is_witness {
+            return Some("a cluster at the addresses of cluster-join".to_owned());
         }
         let has_cluster = discovery.has_seen_cluster()
             || self.founded != 0

@@ -34,8 +34,8 @@
 //! - `ownership`: claims to slots, epochs, the data cores' map, and keys in slots of other nodes
 //! - `failover`: replicas, elections, manual failovers and the handover at a stop
 //! - `storage`: nodes.conf; `operator`: the subcommands of CLUSTER; `clients`: addresses, ports, publications and users
-//! - `forming`, `moves` and `sync`: a cluster that forms itself, slots that move, and sync commit. These are sub-machines with
-//!   private state (`step.rs`), and `machine` gives them their events
+//! - `forming`, `moves`, `sync` and `voters`: a cluster that forms itself, slots that move, sync commit, and the voters of a small
+//!   cluster. These are sub-machines with private state (`step.rs`), and `machine` gives them their events
 //!
 //! Section numbers in the comments are those of the table in `docs/internals/cluster-bus.md`.
 //!
@@ -58,6 +58,7 @@ mod step;
 mod storage;
 mod sync;
 mod view;
+mod voters;
 mod wire;
 
 pub use clients::client_address::{ClientAddresses, ClientKind, Family};

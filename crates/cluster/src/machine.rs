@@ -36,6 +36,7 @@ use crate::ownership::stray_keys::StrayKeys;
 use crate::rng::Rng;
 use crate::storage::disk::Saves;
 use crate::sync::SyncCommit;
+use crate::voters::Voters;
 use crate::wire::codec::{kind, kind_of};
 use crate::wire::protocols::ModuleMessage;
 use crate::wire::text;
@@ -76,6 +77,7 @@ pub struct Cluster {
     pub(crate) late_failover: LateFailover,
     pub(crate) succession: Succession,
     pub(crate) sync: SyncCommit,
+    pub(crate) voters: Voters,
     pub(crate) moves: SlotMoves,
     pub(crate) stray_keys: StrayKeys,
     pub(crate) inheritance: Inheritance,
@@ -191,6 +193,7 @@ impl Cluster {
             late_failover: LateFailover::default(),
             succession: Succession::default(),
             sync: SyncCommit::default(),
+            voters: Voters::default(),
             moves: SlotMoves::default(),
             stray_keys: StrayKeys::default(),
             inheritance: Inheritance::default(),
@@ -263,6 +266,7 @@ impl Cluster {
         self.stand_for_election(now_ms);
         self.consider_migration(now_ms);
         self.seek_successor(now_ms);
+        self.step(|parts, cx| parts.voters.tick(cx));
         self.step(|parts, cx| parts.sync.tick(cx));
         self.step(|parts, cx| parts.sync.tick_transfers(cx));
         self.tick_moves(now_ms);
@@ -576,6 +580,7 @@ impl Cluster {
         myself.human_nodename = settings.announce_human_nodename.unwrap_or_default();
         myself.zone = text::zone(settings.zone.as_bytes());
         myself.no_failover = settings.no_failover;
+        myself.is_witness = settings.is_witness;
     }
 
     /// Ends a turn; the top of this file shows the order.

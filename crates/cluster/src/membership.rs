@@ -2,6 +2,7 @@
 
 pub mod answers;
 pub mod blacklist;
+pub mod electorate;
 pub mod failure_detection;
 pub mod gossip;
 pub mod handshake;

@@ -89,6 +89,11 @@ pub struct Settings {
     pub shards: u16,
     /// How many replicas each shard of a new cluster gets.
     pub replicas: u16,
+    /// Whether replicas and witnesses vote while there are fewer than three shards. With `None` they do if the cluster has formed
+    /// itself, or has had `Some(true)`.
+    pub replicas_vote: Option<bool>,
+    /// Whether this node only votes, and holds no data. This does not change at run time.
+    pub is_witness: bool,
     /// `availability-zone`.
     pub zone: String,
     /// A text that the nodes of one machine have in common, also in different containers.
@@ -135,6 +140,8 @@ impl Default for Settings {
             join: Vec::new(),
             shards: 0,
             replicas: 1,
+            replicas_vote: None,
+            is_witness: false,
             zone: String::new(),
             machine: String::new(),
             sync_commit: false,

@@ -12,6 +12,7 @@ pub(crate) mod fixture;
 
 use crate::failover::replication::Promotion;
 use crate::machine::Todo;
+use crate::membership::electorate::Electorate;
 use crate::membership::nodes::NodeKey;
 use crate::rng::Rng;
 use crate::wire::protocols::ModuleMessage;
@@ -81,6 +82,10 @@ pub(crate) enum Action {
     NoteAtomicMove(Box<SlotSet>),
     /// A term of sync commit has begun: look for keys that its record lacks.
     SortOutKeys,
+    /// This node founds a cluster, in which replicas vote by default.
+    LetReplicasVote,
+    /// Count majorities among these nodes.
+    SetElectorate(Electorate),
 }
 
 impl<'a> std::ops::Deref for Step<'a> {

@@ -39,9 +39,12 @@ mod transfers;
 mod votes;
 
 pub(crate) use message::Message;
+pub(crate) use proposer::Proposer;
+pub(crate) use record::{Ballot, Record, Stage, MAX_VOTERS};
 pub use shell::{Member, Progress, SyncOrders, SyncReport, SyncRole, SyncStatus, Term};
 pub(crate) use stored::Stored;
 pub(crate) use transfers::{Admission, Message as TransferMessage};
+pub(crate) use votes::{Vote, Votes};
 
 use crate::membership::nodes::{Health, Node, NodeKey};
 use crate::step::{Action, Step, View};
@@ -50,13 +53,10 @@ use crate::{NodeId, Output};
 use changes::{Candidacy, Successor};
 use leader::{Leader, Primary};
 use message::Standing;
-use proposer::Proposer;
-use record::{Ballot, Record, Stage};
 use requests::Requests;
 use slot::SlotSet;
 use std::collections::{BTreeSet, VecDeque};
 use transfers::{Marks, Transfers};
-use votes::Votes;
 
 /// The ticks after which a question without an answer is repeated.
 const REPEAT: u64 = 2;

@@ -121,8 +121,19 @@ impl<'a> View<'a> {
         self.nodes.iter().filter(|(_, node)| node.owns_slots()).count()
     }
 
+    /// Returns whether the nodes that agree are a majority of the voters.
+    pub fn has_quorum(&self, agrees: impl Fn(NodeKey, &Node) -> bool) -> bool {
+        self.nodes.electorate().is_met(self.nodes, None, agrees)
+    }
+
+    /// Returns whether this node and a majority of the voters are on one side, as far as it knows.
+    pub fn is_with_majority(&self) -> bool {
+        self.has_quorum(|_, node| !node.has_failed() && !node.is_suspected())
+    }
+
+    /// Returns how many votes an election needs at least.
     pub fn quorum(&self) -> usize {
-        self.nodes.iter().filter(|(_, node)| node.is_voter()).count() / 2 + 1
+        self.nodes.electorate().lists.first().map_or(self.size(), |list| list.len()) / 2 + 1
     }
 
     /// Returns how many slots have an owner that has not failed. Each slot is in the set of one node at most.
@@ -143,6 +154,14 @@ impl<'a> View<'a> {
             () if primary == self.myself => Err(ClusterError::ReplicateMyself),
             () if self.nodes[primary].is_replica() => Err(ClusterError::ReplicateReplica),
             () => Ok(primary),
+        }
+    }
+
+    /// Refuses a witness.
+    pub fn may_hold_data(&self, key: NodeKey) -> Result<(), ClusterError> {
+        match &self.nodes[key] {
+            node if node.is_witness => Err(ClusterError::Witness(node.id)),
+            _ => Ok(()),
         }
     }
 

@@ -261,6 +261,8 @@ impl Config {
         cluster_allow_cross_slot = ClusterAllowCrossSlot;
         /// Ringslot only: whether this node, as a primary, turns sync commit on for its shard.
         sync_commit = SyncCommit;
+        /// Ringslot only: whether this node only votes, and holds no data.
+        cluster_witness = ClusterWitness;
         /// Ringslot only: whether changes of users are shared with all nodes of the cluster.
         acl_cluster = AclCluster;
         /// Ringslot only: whether each core has a port of its own, which clients are told for its slots.
@@ -554,6 +556,11 @@ impl Config {
     /// Ringslot only: whether the admin port speaks HTTPS, if the node starts with this configuration.
     pub fn admin_tls(&self) -> bool {
         [self.tls_port() != 0, true, false][self.choice(Id::AdminTls) as usize]
+    }
+
+    /// Ringslot only: whether replicas and witnesses vote in a cluster with fewer than three shards. `None` leaves it to the cluster.
+    pub fn cluster_replicas_vote(&self) -> Option<bool> {
+        [None, Some(true), Some(false)][self.choice(Id::ClusterReplicasVote) as usize]
     }
 
     fn addresses(&self, id: Id) -> &[Vec<u8>] {

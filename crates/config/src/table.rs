@@ -56,6 +56,8 @@ table! {
     ClusterJoin => special("cluster-join", Special::ClusterJoin).used(),
     ClusterShards => integer("cluster-shards", 0, 16384, 0).used(),
     ClusterReplicas => integer("cluster-replicas", 0, 1000, 1).used(),
+    ClusterReplicasVote => choice("cluster-replicas-vote", &[("auto", 0), ("yes", 1), ("no", 2)], "auto").used(),
+    ClusterWitness => yes_no("cluster-witness", false).immutable().used(),
     SyncCommit => yes_no("sync-commit", false).used(),
     SyncCommitLease => integer("sync-commit-lease", -1, 3_600_000, -1).used(),
     MinSyncReplicas => integer("min-sync-replicas", 0, 15, 0).used(),

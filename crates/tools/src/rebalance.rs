@@ -175,6 +175,10 @@ fn await_voters(primaries: &[Primary], shares: &[Share], login: &Login) -> Resul
     for address in &left {
         let began = Instant::now();
         while voters(address) > Some(left.len()) {
+            if left.len() < 3 && cluster_info_has(address, login, "cluster_voters:") {
+                println!("The drained nodes go on voting. To remove them, stop one at a time, and send the others CLUSTER FORGET.");
+                return Ok(());
+            }
             if began.elapsed() > VOTERS_WITHIN {
                 return Err(format!(
                     "A drained node is still a voter of sync commit on {address}. Keep it until sync_commit_voters in INFO is {} there.",
@@ -188,7 +192,17 @@ fn await_voters(primaries: &[Primary], shares: &[Share], login: &Login) -> Resul
     Ok(())
 }
 
-/// Returns what the primaries say about themselves, in the order of their addresses. Fails if they do not agree in time.
+fn cluster_info_has(address: &Address, login: &Login, field: &str) -> bool {
+    let info =
+        Client::connect(address, login).ok().and_then(|mut client| client.text(&["CLUSTER", "INFO"]).ok());
+    info.is_some_and(|info| info.lines().any(|line| line.starts_with(field)))
+}
+
+fn is_witness(address: &Address, login: &Login) -> bool {
+    cluster_info_has(address, login, "cluster_is_witness:")
+}
+
+/// Returns what the primaries but for witnesses say about themselves, in the order of their addresses. Fails if they do not agree in time.
 fn survey(seeds: &[Address], login: &Login) -> Result<Vec<Primary>, Box<dyn Error>> {
     let (mut seed, began) = (connect_any(seeds, login)?, Instant::now());
     members::primaries(&mut seed)?
@@ -196,6 +210,7 @@ fn survey(seeds: &[Address], login: &Login) -> Result<Vec<Primary>, Box<dyn Erro
     loop {
         let why = match ask_all(&mut seed, login).map(Option::unwrap_or_default) {
             Ok(mut all) if all.iter().map(|primary| primary.slots.len()).sum::<usize>() == SLOT_COUNT => {
+                all.retain(|primary| primary.has_or_gets_slots() || !is_witness(&primary.address, login));
                 all.sort_by(|a, b| a.address.cmp(&b.address));
                 return Ok(all);
             }

@@ -9,6 +9,7 @@ mod forming;
 mod local_cluster;
 mod restart;
 mod safe_shutdown;
+mod small;
 mod stopping;
 mod whole_stops;
 mod zones;

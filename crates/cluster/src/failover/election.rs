@@ -27,6 +27,8 @@
 //!    epoch is on disk, and only if the primary will hold its writes for as long again as that took: the role has to be saved, too.
 //! 8. Manual failovers of several shards may begin at the same moment, and so in the same epoch. When a rival has won that
 //!    epoch, we take the next one at once. If the votes are split, rule 4 applies.
+//! 9. In a small cluster, candidates are voters (`voters.rs`). One that votes for a sibling gives up its own attempt, or both could win,
+//!    one epoch after the other. One that learns of another list of voters begins anew, in a later epoch.
 
 use crate::failover::manual_failover::ManualFailover;
 use crate::failover::replication::{Promotion, Replication};
@@ -75,6 +77,17 @@ impl Election {
     pub fn is_idle(&self) -> bool {
         self.request.is_none()
     }
+
+    /// Rule 9: drops the votes so far, because other voters count now.
+    pub fn ask_anew(&mut self) {
+        self.tries -= u32::from(self.request.take().is_some());
+    }
+
+    /// Rule 9: leaves a sibling, which has got this node's vote, the time to win.
+    pub fn give_way(&mut self, now_ms: u64) {
+        (self.request, self.may_begin_early, self.tries) = (None, false, 0);
+        self.start_ms = now_ms + FIXED_DELAY_MS + RANK_DELAY_MS;
+    }
 }
 
 #[derive(Debug)]
@@ -84,7 +97,7 @@ struct Request {
     repeat_ms: u64,
     interval_ms: u64,
     votes: BTreeSet<NodeKey>,
-    /// Whether this is a manual failover, and another node asks for votes in the same epoch (rule 8).
+    /// Whether another node asks for votes in the same epoch, in a manual failover (rule 8) or in a small cluster.
     has_rival: bool,
 }
 
@@ -149,7 +162,7 @@ impl Cluster {
                           'cluster-replica-validity-factor' configuration option.";
             return self.log_obstacle(now_ms, reason);
         }
-        let timeout = self.settings.node_timeout_ms.saturating_mul(2).max(MIN_TIMEOUT_MS);
+        let timeout = self.election_timeout_ms();
         if self.election.start_ms == 0 || now_ms > self.election.start_ms.saturating_add(timeout * 2) {
             self.schedule_election(now_ms, is_manual);
         }
@@ -168,7 +181,7 @@ impl Cluster {
         self.election.primary_is_empty || self.sync.has_primary_resigned(&self.view())
     }
 
-    /// Counts the vote of a primary for this node.
+    /// Counts a vote for this node.
     pub(crate) fn receive_vote(&mut self, now_ms: u64, voter: NodeKey, epoch: u64) {
         let is_voter = self.nodes[voter].is_voter();
         if let Some(request) =
@@ -188,8 +201,9 @@ impl Cluster {
 
     /// Notes that another node asks for votes in this epoch.
     pub(crate) fn note_rival(&mut self, epoch: u64) {
+        let is_listed = self.me().is_listed;
         if let Some(request) = self.election.request.as_mut().filter(|request| request.epoch == epoch) {
-            request.has_rival |= self.manual.is_ready();
+            request.has_rival |= self.manual.is_ready() || is_listed;
         }
     }
 
@@ -213,6 +227,23 @@ impl Cluster {
     /// candidates of several failed primaries hear the same news at the same moment, and their ticks differ.
     pub(crate) fn note_offset_told(&mut self, sender: NodeKey) {
         self.election.silent_siblings.remove(&sender);
+    }
+
+    /// Returns whether this replica has more data than a sibling with this offset, and is going to stand itself. A sibling whose
+    /// primary has been down for an election's time is not held up any longer.
+    pub(crate) fn goes_before(&self, now_ms: u64, primary: NodeKey, offset: u64) -> bool {
+        let Health::Failed { since_ms } = self.nodes[primary].health else { return false };
+        let is_willing = !self.settings.no_failover && !self.is_stopping && !self.stopped_first;
+        self.me().replica_of() == Some(primary)
+            && self.replication.offset > offset
+            && is_willing
+            && self.lacks_data().is_none()
+            && !self.is_data_too_old(now_ms)
+            && now_ms.saturating_sub(since_ms) < self.election_timeout_ms()
+    }
+
+    fn election_timeout_ms(&self) -> u64 {
+        self.settings.node_timeout_ms.saturating_mul(2).max(MIN_TIMEOUT_MS)
     }
 
     /// Returns why this replica must not lead with the data that it has (rule 6), or `None` if it may.
@@ -322,10 +353,13 @@ impl Cluster {
     }
 
     fn await_votes(&mut self, now_ms: u64, timeout: u64) {
-        let (quorum, current_epoch) = (self.view().quorum(), self.current_epoch);
+        let is_won = |request: &Request| {
+            self.view().has_quorum(|key, _| key == self.myself || request.votes.contains(&key))
+        };
+        let (is_won, current_epoch) =
+            (self.election.request.as_ref().is_some_and(is_won), self.current_epoch);
         let Some(request) = &mut self.election.request else { return };
-        let votes = request.votes.len();
-        if votes >= quorum {
+        if is_won {
             let (epoch, took_ms) = (request.epoch, now_ms.saturating_sub(request.sent_ms));
             if self.manual.is_ready() && (!self.is_all_saved() || self.manual.is_too_late(now_ms + took_ms)) {
                 return;
@@ -370,7 +404,8 @@ impl Cluster {
         }
         self.log(LogLevel::Notice, format!("Currently unable to failover: {reason}"));
         if let Some(request) = &self.election.request {
-            let (quorum, votes) = (self.view().quorum(), request.votes.len());
+            let (quorum, votes) =
+                (self.view().quorum(), request.votes.len() + usize::from(self.me().is_listed));
             self.log(
                 LogLevel::Notice,
                 format!("Needed quorum: {quorum}. Number of votes received so far: {votes}"),

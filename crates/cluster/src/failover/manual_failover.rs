@@ -7,7 +7,8 @@
 //! ```
 //!
 //! - FORCE works without the primary: the election begins at once, and writes that were not replicated are lost.
-//! - TAKEOVER works without votes, too: the replica takes a new epoch and asks no node.
+//! - TAKEOVER works without votes, too: the replica takes a new epoch and asks no node. It ends the list of voters of a small
+//!   cluster, also on a primary that has lost their majority.
 //!
 //! 1. PAUSED promises that this offset is final. So we send it only when every core holds its writes and all earlier
 //!    writes are in the replication stream (rule R3).
@@ -79,12 +80,18 @@ impl ManualFailover {
 impl Cluster {
     /// CLUSTER FAILOVER. `Ok` means that the failover has begun, not that it is done.
     pub fn failover(&mut self, now_ms: u64, kind: FailoverKind) -> Result<(), ClusterError> {
-        if self.came_back() && kind == FailoverKind::TakeOver {
-            self.log(
-                LogLevel::Warning,
-                "Serving without the data of the replicas (user request).".to_owned(),
-            );
-            self.end_succession();
+        let lacks_voters = self.leads() && self.voters.is_in_force() && !self.view().is_with_majority();
+        if (self.came_back() || lacks_voters) && kind == FailoverKind::TakeOver {
+            if self.came_back() {
+                self.log(
+                    LogLevel::Warning,
+                    "Serving without the data of the replicas (user request).".to_owned(),
+                );
+                self.end_succession();
+            }
+            if lacks_voters {
+                self.step(|parts, cx| parts.voters.end_by_force(cx));
+            }
             self.finish_turn(now_ms);
             return Ok(());
         }
@@ -109,6 +116,10 @@ impl Cluster {
         }
         if kind == FailoverKind::TakeOver {
             self.sync.await_takeover()?;
+            // With a record, the takeover succeeds only with a majority.
+            if !self.sync.has_record() {
+                self.step(|parts, cx| parts.voters.end_by_force(cx));
+            }
         }
         self.end_manual_failover();
         let is_ready = kind != FailoverKind::Coordinated;

@@ -116,6 +116,7 @@ impl Cluster {
     /// CLUSTER REPLICATE. `has_keys` says whether this node holds any keys.
     pub fn replicate(&mut self, now_ms: u64, id: &[u8], has_keys: bool) -> Result<u64, ClusterError> {
         let primary = self.view().may_replicate(id)?;
+        self.view().may_hold_data(self.myself).and(self.view().may_hold_data(primary))?;
         if self.me().is_primary()
             && (has_keys || !self.me().slots.is_empty() || self.sync.is_bound_by_record())
         {

@@ -222,7 +222,7 @@ impl Cluster {
             .possible_replicas(search.pinged_ms)
             .filter(|_| successor.is_none() && age < FRESH_NEWS)
             .collect();
-        let has_votes = self.reachable_voters(search) >= self.view().quorum();
+        let has_votes = self.reaches_majority(search);
         let is_possible = is_promoted || has_votes && (successor.is_some() || !unsure.is_empty());
         let is_gone = search.asked.is_some_and(|asked| self.listening_replicas().all(|key| key != asked));
         let next = successor.filter(|_| has_votes && (is_gone || ticks >= search.ask_at));
@@ -263,15 +263,13 @@ impl Cluster {
         self.stage(Output::AskFailover { ip, port, force: self.came_back() });
     }
 
-    /// Returns how many voters a replica can count on: this node, and those with a link that answer.
-    fn reachable_voters(&self, search: &Search) -> usize {
+    /// Returns whether a replica can count on enough voters: this node, and those with a link that answer.
+    fn reaches_majority(&self, search: &Search) -> bool {
         let answers = |node: &Node| {
             self.ticks < search.began_at + PATIENCE || node.data_received_ms >= search.pinged_ms
         };
-        let voters = self.nodes.iter().filter(|(_, node)| node.is_voter());
-        voters
-            .filter(|&(key, node)| key == self.myself || self.view().is_linked(key) && answers(node))
-            .count()
+        let view = self.view();
+        view.has_quorum(|key, node| key == self.myself || view.is_linked(key) && answers(node))
     }
 
     /// Returns the replicas with a link that are willing to take over, whatever data they have.
@@ -285,7 +283,11 @@ impl Cluster {
     fn possible_replicas(&self, since_ms: u64) -> impl Iterator<Item = NodeKey> + use<'_> {
         let is_unsure = move |&(key, node): &(NodeKey, &Node)| {
             let is_there = node.in_handshake || self.view().is_linked(key);
-            is_there && !node.owns_slots() && node.replica_of().is_none() && node.data_received_ms <= since_ms
+            is_there
+                && !node.owns_slots()
+                && !node.is_witness
+                && node.replica_of().is_none()
+                && node.data_received_ms <= since_ms
         };
         self.listening_replicas().chain(self.nodes.iter().filter(is_unsure).map(|(key, _)| key))
     }

@@ -1,7 +1,7 @@
 //! Voting: a replica of a failed primary asks for the right to replace it (section 8.4).
 //!
 //! ```text
-//!     AUTH_REQUEST --all six rules hold--> last_vote_epoch, time of the vote --> Save, fsync --> AUTH_ACK
+//!     AUTH_REQUEST --all the rules hold--> last_vote_epoch, time of the vote --> Save, fsync --> AUTH_ACK
 //!                  '--otherwise--> no answer
 //! ```
 //!
@@ -13,6 +13,7 @@ use crate::machine::Cluster;
 use crate::membership::nodes::NodeKey;
 use crate::wire::codec::{Body, Header};
 use crate::{LogLevel, MessageFlags};
+use canary::{is_planted, Bug};
 use std::collections::BTreeMap;
 
 /// For how many ticks after its last request for votes a replica may still win.
@@ -55,14 +56,18 @@ impl Cluster {
                 format!("Failover auth withheld from {label} until it shows that it knows sync commit");
             return self.log(LogLevel::Verbose, text);
         }
-        if !canary::is_planted(canary::Bug::SecondVote) {
+        if !is_planted(Bug::SecondVote) {
             self.last_vote_epoch = self.current_epoch;
         }
         if let Some(primary) = self.nodes.get_mut(primary) {
             primary.voted_ms = now_ms;
             primary.voted_for = Some(candidate);
         }
+        if self.me().replica_of() == Some(primary) && !is_planted(Bug::VoterGoesOnStanding) {
+            self.election.give_way(now_ms);
+        }
         self.todo.save_first();
+        self.step(|parts, cx| parts.voters.brief_candidate(cx, candidate));
         self.tell_missed_slots(candidate, primary, request);
         self.send_to(candidate, Body::AuthAck);
         let epoch = self.current_epoch;
@@ -72,7 +77,7 @@ impl Cluster {
     /// Returns the primary of the candidate if we may vote. Otherwise returns the reason for the log, or no reason if
     /// the refusal need not be logged.
     fn may_vote(&self, now_ms: u64, candidate: NodeKey, request: &Header) -> Result<NodeKey, Option<String>> {
-        // 1. Only primaries with slots are counted, so only they vote.
+        // 1. Only voters are counted.
         if !self.me().is_voter() {
             return Err(None);
         }
@@ -117,6 +122,15 @@ impl Cluster {
                     request.config_epoch
                 )));
             }
+        }
+        // 7. A sibling gets no vote from a replica that has won, or has more data. So a write that a majority has is not lost.
+        if self.me().replica_of() == Some(primary_key) && self.is_being_promoted() {
+            return Err(Some("this node is taking over".to_owned()));
+        }
+        let is_ordered =
+            request.message_flags.has(MessageFlags::FORCEACK) || is_planted(Bug::VotesForLessData);
+        if !is_ordered && self.goes_before(now_ms, primary_key, request.offset) {
+            return Err(Some("this replica has more data".to_owned()));
         }
         Ok(primary_key)
     }

@@ -117,7 +117,7 @@ impl Forming {
                 .status_of(cx, key)
                 .map(|status| (status, status.stage, (status.shards, status.replicas)));
             match status {
-                _ if !cx.answers(key) => {}
+                _ if !cx.answers(key) || node.is_witness => {}
                 None | Some((_, Stage::Settled, _)) => {
                     return Err(format!("node {id} at {ip}, which has neither a cluster nor cluster-join"))
                 }
@@ -158,6 +158,7 @@ impl Forming {
         (self.founded, self.promise, self.offer) = (ballot, None, None);
         self.stage = Stage::Waiting;
         cx.todo.save_first();
+        cx.act(Action::LetReplicasVote);
         match part {
             Part::Primary(range) => {
                 cx.log(

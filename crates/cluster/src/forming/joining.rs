@@ -3,7 +3,8 @@
 //! 1. A node joins when all slots are served, and what it sees of the cluster has not changed for a second. Of several, the one with
 //!    the smallest name is first, so that they do not all choose the same shard.
 //! 2. While there are fewer shards than `cluster-shards` and none lacks a replica, that node founds a shard (`growth.rs`).
-//! 3. Each node forgets a dead one by itself, and tells no other. A node that was forgotten by mistake sends MEET again.
+//! 3. Each node forgets a dead one by itself, and tells no other. A node that was forgotten by mistake sends MEET again. A voter
+//!    is not forgotten: its absence from the table means that an operator has given it up.
 
 use super::status::Stage;
 use super::{Forming, SECOND};
@@ -101,8 +102,9 @@ impl Forming {
         cx.settings.forms() && cx.ticks.is_multiple_of(SECOND)
     }
 
-    /// Forgets dead nodes without slots if the cluster has enough others, or if another node has their address.
-    pub fn forget_replaced(&mut self, cx: &mut Step<'_>, now_ms: u64) {
+    /// Forgets dead nodes without slots if the cluster has enough others, or if another node has their address. `partner` is the other
+    /// one of two voters of sync commit.
+    pub fn forget_replaced(&mut self, cx: &mut Step<'_>, now_ms: u64, partner: Option<NodeId>) {
         if cx.state != ClusterState::Ok {
             return;
         }
@@ -116,6 +118,8 @@ impl Forming {
             // A node that has come back speaks before it is cleared.
             let is_silent = now_ms.saturating_sub(node.data_received_ms) > cx.settings.node_timeout_ms;
             let is_needed = !node.slots.is_empty()
+                || node.is_listed
+                || Some(node.id) == partner
                 || cx.nodes.replicas_of(key).any(|(replica, _)| is_alive(replica))
                 || cx
                     .slots
@@ -149,10 +153,10 @@ impl Forming {
     /// Returns the links for a MEET: to nodes that answer our pings and send none, because they do not know us (rule 3).
     ///
     /// Such a node may as well have been reset, and be in another cluster. So a node that has a part sends MEET only if it is a
-    /// replica that no node knows. Otherwise gossip tells the rest of it.
+    /// replica or a witness that no node knows. Otherwise gossip tells the rest of it.
     pub fn links_to_meet_again(&self, cx: &View<'_>, now_ms: u64) -> Vec<LinkId> {
         let is_known = cx.others().any(|(key, node)| node.inbound.is_some() && cx.answers(key));
-        if !self.is_waiting(cx) && (is_known || !cx.me().is_replica()) {
+        if !self.is_waiting(cx) && (is_known || !cx.me().is_replica() && !cx.settings.is_witness) {
             return Vec::new();
         }
         let is_old = |link: &_| {

@@ -36,7 +36,7 @@ impl Cluster {
 
     pub(super) fn tick_forming(&mut self, now_ms: u64) {
         if self.forming.is_upkeep_due(&self.view()) {
-            self.step(|parts, cx| parts.forming.forget_replaced(cx, now_ms));
+            self.step(|parts, cx| parts.forming.forget_replaced(cx, now_ms, parts.sync.only_other_voter(cx)));
             for link in self.forming.links_to_meet_again(&self.view(), now_ms) {
                 self.heartbeat(now_ms, link, Body::Meet);
             }

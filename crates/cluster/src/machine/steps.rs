@@ -8,6 +8,7 @@ use crate::moves::SlotMoves;
 use crate::step::{Action, Step};
 use crate::sync::SyncCommit;
 use crate::view::{Facts, View};
+use crate::voters::Voters;
 
 /// Borrows the fields of the view one by one, so that the sub-machines can be borrowed beside them.
 macro_rules! view_of {
@@ -36,6 +37,7 @@ pub(crate) struct Parts<'a> {
     pub forming: &'a mut Forming,
     pub moves: &'a mut SlotMoves,
     pub sync: &'a mut SyncCommit,
+    pub voters: &'a mut Voters,
 }
 
 impl Cluster {
@@ -52,6 +54,7 @@ impl Cluster {
             forming: &mut self.forming,
             moves: &mut self.moves,
             sync: &mut self.sync,
+            voters: &mut self.voters,
         };
         let result = run(parts, &mut step);
         for action in step.actions {
@@ -107,6 +110,13 @@ impl Cluster {
             Action::EndOffer { slots, was_granted } => self.end_offer(slots, was_granted),
             Action::EndImport(number) => self.end_import(number),
             Action::NoteAtomicMove(slots) => self.step(|parts, cx| parts.moves.atomic.note_move(cx, &slots)),
+            Action::LetReplicasVote => self.step(|parts, cx| parts.voters.begin(cx)),
+            Action::SetElectorate(electorate) if electorate == *self.nodes.electorate() => {}
+            Action::SetElectorate(electorate) => {
+                self.nodes.set_electorate(electorate);
+                self.election.ask_anew();
+                self.todo.state = true;
+            }
             Action::SortOutKeys => {
                 self.step(|parts, cx| parts.sync.sort_out_keys(cx, parts.moves.atomic.slots()))
             }

@@ -2,15 +2,15 @@
 //!
 //! A peer that leaves a ping unanswered for `node_timeout`, and sends nothing else either, is in state PFAIL: this node
 //! alone suspects it, and tells so by gossip. A node that suspects the peer, too, and has recently heard the same from
-//! a majority of the primaries, declares FAIL and tells every node. The others take over FAIL without counting again.
+//! a majority of the voters, declares FAIL and tells every node. The others take over FAIL without counting again.
 //!
 //! ```text
-//!     online --silent--> PFAIL --majority of primaries--> FAIL --answers us--> online, unless it has slots:
+//!     online --silent--> PFAIL --majority of voters-----> FAIL --answers us--> online, unless it has slots:
 //!        ^                 |                                      then only after 2 * node_timeout, when
 //!        +--answers us-----+                                      evidently nobody took them over (5.4)
 //! ```
 //!
-//! 1. Only primaries with slots count, both as reporters and as the node that declares FAIL. A report is valid for 2 *
+//! 1. Only voters count (`electorate.rs`), both as reporters and as the node that declares FAIL. A report is valid for 2 *
 //!    node_timeout.
 //! 2. A node takes FAIL back only when it has itself heard from the peer.
 //! 3. A suspicion is sent at once to the replicas of the suspected primary. They are the ones that can help, and would
@@ -66,8 +66,8 @@ impl Cluster {
         if !node.is_suspected() {
             return;
         }
-        let reports = node.failure_reports.len() + usize::from(self.me().is_voter());
-        if reports < self.view().quorum() {
+        let reports = &self.nodes[key].failure_reports;
+        if !self.view().has_quorum(|voter, _| voter == self.myself || reports.contains_key(&voter)) {
             return;
         }
         let text = format!("Marking node {} as failing (quorum reached).", self.nodes[key].label());

@@ -11,6 +11,7 @@
 
 use crate::machine::Cluster;
 use crate::{ClusterState, LogLevel};
+use canary::{is_planted, Bug};
 use slot::SLOT_COUNT;
 
 pub(crate) const WRITABLE_DELAY_MS: u64 = 2000;
@@ -56,12 +57,8 @@ impl Cluster {
             // The replica that has our data will serve our slots.
             return;
         }
-        let reachable = self
-            .nodes
-            .iter()
-            .filter(|(_, node)| node.is_voter() && !node.has_failed() && !node.is_suspected())
-            .count();
-        let is_minority = self.is_silent || reachable < self.view().quorum();
+        let ignores_list = is_planted(Bug::MinorityServes) && self.me().is_listed;
+        let is_minority = self.is_silent || !self.view().is_with_majority() && !ignores_list;
         if is_minority {
             self.evaluation.minority_ms = now_ms;
         }

@@ -6,6 +6,7 @@
 //!
 //! Role and health are types here. [`Node::flags`] makes the protocol's 16 flag bits of them.
 
+use crate::membership::electorate::Electorate;
 use crate::membership::links::LinkId;
 use crate::rng::Rng;
 use crate::{ClientAddresses, CorePorts, NodeFlags, NodeId, ShardId};
@@ -58,6 +59,10 @@ pub(crate) struct Node {
     pub knows_sync: bool,
     /// Whether this process has had a heartbeat of the node, which tells its shard.
     pub has_told_shard: bool,
+    /// Whether a list of voters has the node. The table keeps this up to date.
+    pub is_listed: bool,
+    /// Whether the node has told this process that it has `cluster-witness yes`.
+    pub is_witness: bool,
     pub ip: String,
     pub port: u16,
     pub tls_port: u16,
@@ -104,6 +109,8 @@ impl Node {
             reads_light: false,
             knows_sync: false,
             has_told_shard: false,
+            is_listed: false,
+            is_witness: false,
             ip: String::new(),
             port: 0,
             tls_port: 0,
@@ -161,7 +168,7 @@ impl Node {
 
     /// Whether this node counts in majorities: for failures, elections and the records of sync commit.
     pub fn is_voter(&self) -> bool {
-        self.owns_slots()
+        self.owns_slots() || self.is_listed
     }
 
     /// Returns the flags as the protocol has them, except for MYSELF, which the caller adds.
@@ -191,11 +198,13 @@ pub(crate) struct Nodes {
     /// All keys once more, so that a random one can be drawn.
     keys: Vec<NodeKey>,
     created: u32,
+    electorate: Electorate,
 }
 
 impl Nodes {
     /// Adds a node whose name is not in the table.
-    pub fn insert(&mut self, node: Node) -> NodeKey {
+    pub fn insert(&mut self, mut node: Node) -> NodeKey {
+        node.is_listed = self.electorate.lists(&node.id);
         self.created += 1;
         let key = NodeKey(self.created);
         let before = self.by_id.insert(node.id, key);
@@ -216,9 +225,18 @@ impl Nodes {
     pub fn rename(&mut self, key: NodeKey, id: NodeId) {
         let node = self.table.get_mut(&key).expect("a node that is renamed is in the table");
         self.by_id.remove(&node.id);
-        node.id = id;
+        (node.id, node.is_listed) = (id, self.electorate.lists(&id));
         let before = self.by_id.insert(id, key);
         assert!(before.is_none(), "a name stands for one node");
+    }
+
+    pub fn electorate(&self) -> &Electorate {
+        &self.electorate
+    }
+
+    pub fn set_electorate(&mut self, electorate: Electorate) {
+        self.table.values_mut().for_each(|node| node.is_listed = electorate.lists(&node.id));
+        self.electorate = electorate;
     }
 
     pub fn find(&self, id: &NodeId) -> Option<NodeKey> {

@@ -128,6 +128,11 @@ impl Cluster {
                 self.step(|parts, cx| parts.forming.receive_growth(cx, sender, message))
             }
             (ModuleMessage::Sync(message), Some(sender)) => self.receive_sync(sender, message),
+            (ModuleMessage::Voters(message), Some(sender)) => {
+                let Some(node) = self.nodes.get_mut(sender).filter(|node| !node.in_handshake) else { return };
+                node.is_witness = message.is_of_witness().unwrap_or(node.is_witness);
+                self.step(|parts, cx| parts.voters.receive(cx, sender, message))
+            }
             (ModuleMessage::Transfer(message), Some(sender)) => {
                 self.step(|parts, cx| parts.sync.receive_transfer(cx, sender, message))
             }

@@ -355,11 +355,11 @@ impl Offer {
     /// Returns whether a majority of the voters has answered, and would have told us of a newer claim or of a successor. A node
     /// that has given away its last slots counts itself.
     fn hears_majority(&self, cx: &View<'_>, now_ms: u64) -> bool {
-        let is_heard = |(key, node): &(NodeKey, &Node)| {
+        let is_heard = |key, node: &Node| {
             let is_fresh = now_ms.saturating_sub(node.data_received_ms) < FRESH_MS;
-            node.is_voter() && self.answers.of(*key).is_some() && is_fresh
+            key == cx.myself || self.answers.of(key).is_some() && is_fresh
         };
-        1 + cx.others().filter(is_heard).count() >= cx.quorum() && !cx.has_candidate(cx.myself)
+        cx.nodes.electorate().is_met(cx.nodes, Some(cx.myself), is_heard) && !cx.has_candidate(cx.myself)
     }
 
     fn tell_job(&self, cx: &mut Step<'_>, news: Handover) {

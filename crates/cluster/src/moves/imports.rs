@@ -30,6 +30,9 @@ pub enum ImportError {
     /// This node is a replica.
     #[error("Slot migration can only be used on primary nodes.")]
     NotAPrimary,
+    /// This node has `cluster-witness yes`.
+    #[error("Target node is a witness, and holds no data")]
+    Witness,
     /// The source is not in the table.
     #[error("Target node does not know the source node")]
     UnknownSource,
@@ -265,6 +268,7 @@ impl Imports {
         let key = cx.node_of(source);
         Err(match key {
             _ if cx.is_replica() || cx.facts.is_being_promoted => ImportError::NotAPrimary,
+            _ if cx.settings.is_witness => ImportError::Witness,
             _ if !cx.slots.importing_from.is_empty() => ImportError::OpenForImport,
             _ if !cx.slots.migrating_to.is_empty() => ImportError::OpenForMigration,
             None => ImportError::UnknownSource,

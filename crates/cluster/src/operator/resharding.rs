@@ -27,6 +27,7 @@ impl Cluster {
             return Err(ClusterError::NotTheOwner(slot.get()));
         }
         let target = self.other_end(id)?;
+        self.view().may_hold_data(target)?;
         self.slots.migrating_to.insert(slot, target);
         self.moves.atomic.forget(slot);
         Ok(self.slot_changed(now_ms))
@@ -38,6 +39,7 @@ impl Cluster {
             return Err(ClusterError::OwnerAlready(slot.get()));
         }
         let source = self.other_end(id)?;
+        self.view().may_hold_data(self.myself)?;
         self.slots.importing_from.insert(slot, source);
         self.leave_to_operator(slot);
         self.todo.save_first();
@@ -81,6 +83,7 @@ impl Cluster {
         if self.nodes[key].is_replica() {
             return Err(ClusterError::TargetNotAPrimary);
         }
+        self.view().may_hold_data(key)?;
         let was_mine = self.slots.owner(slot) == Some(self.myself);
         if was_mine && key != self.myself && keys > 0 {
             return Err(ClusterError::SlotHasKeys(slot.get()));

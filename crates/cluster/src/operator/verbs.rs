@@ -157,6 +157,7 @@ impl Cluster {
         }
         self.blacklist.clear();
         self.forming.reset();
+        self.step(|parts, cx| parts.voters.reset(cx));
         self.discovery.reset();
         // The old cluster would take this node's gossip about the next one that it joins.
         if hard || !self.settings.join.is_empty() {
@@ -216,6 +217,9 @@ impl Cluster {
         given: impl Iterator<Item = Slot>,
         adding: bool,
     ) -> Result<(), ClusterError> {
+        if adding {
+            self.view().may_hold_data(self.myself)?;
+        }
         for slot in given {
             match (self.slots.owner(slot).is_some(), adding) {
                 (true, true) => return Err(ClusterError::SlotBusy(slot.get())),

@@ -260,6 +260,9 @@ impl Cluster {
             line(&format!("cluster_stats_messages_{direction}"), &counts.iter().sum::<u64>());
         }
         line("total_cluster_links_buffer_limit_exceeded", &self.stats.links_over_limit);
+        for (name, value) in crate::voters::info_fields(&self.view()) {
+            line(&name, &value);
+        }
         if let Some((has, part)) = self.forming.growth_progress(&self.view()) {
             line("cluster_growing_slots", &has);
             line("cluster_growing_slots_wanted", &part);

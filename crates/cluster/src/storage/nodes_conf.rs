@@ -19,6 +19,7 @@ use crate::operator::views::Reader;
 use crate::rng::Rng;
 use crate::settings::BUS_PORT_OFFSET;
 use crate::sync::{Stored, SyncCommit};
+use crate::voters::Voters;
 use crate::wire::text;
 use crate::{Family, LogLevel, NodeFlags, NodeId, Settings, ShardId};
 use slot::{Slot, SlotRange, SlotSet};
@@ -63,6 +64,12 @@ pub enum LoadProblem {
     /// A variable of sync commit is damaged, or of a later version.
     #[error("the variable {0:?} of sync commit cannot be read")]
     Sync(String),
+    /// A variable with the voters of a small cluster is damaged, or of a later version.
+    #[error("the variable {0:?} with the voters cannot be read")]
+    Voters(String),
+    /// This node has `cluster-witness yes`, and slots or a primary.
+    #[error("a node with slots or a primary cannot be a witness: start the witness in an empty directory")]
+    Witness,
     /// An earlier line gives the slot to another node.
     #[error("slot {0} has two owners")]
     SlotTwice(u16),
@@ -107,6 +114,7 @@ impl Cluster {
             forming: forming::Stored::default(),
             stopped_first: false,
             sync: Stored::default(),
+            voters: Voters::default(),
         };
         let mut lines = Vec::new();
         for (index, line) in file.split(|&byte| byte == b'\n').enumerate() {
@@ -144,6 +152,8 @@ impl Cluster {
         let mut cluster = Cluster::assemble(settings, loader.rng, loader.nodes, myself);
         cluster.forming = Forming::from_stored(loader.forming);
         cluster.sync = SyncCommit::from_stored(loader.sync);
+        cluster.nodes.set_electorate(loader.voters.electorate());
+        cluster.voters = loader.voters;
         for line in &lines {
             for slot in line.slots.iter().flat_map(|range| range.slots()) {
                 match cluster.slots.owner(slot) {
@@ -169,6 +179,9 @@ impl Cluster {
             let table =
                 if is_import { &mut cluster.slots.importing_from } else { &mut cluster.slots.migrating_to };
             table.insert(slot, key);
+        }
+        if cluster.settings.is_witness && cluster.view().is_placed(myself) {
+            return Err(LoadError { line: 0, problem: LoadProblem::Witness });
         }
         cluster.stopped_first = stopped_first;
         cluster.last_vote_epoch = last_vote_epoch;
@@ -218,6 +231,7 @@ impl Cluster {
         {
             out.push_str(&format!(" offered1 {target}:{epoch}:{}", text_of(slots)));
         }
+        self.voters.write_variables(&mut out);
         let forming = self.forming.stored();
         if let Some(phase) = forming.phase.word() {
             out.push_str(&format!(" growth1 {phase}"));
@@ -256,6 +270,7 @@ struct Loader {
     forming: forming::Stored,
     stopped_first: bool,
     sync: Stored,
+    voters: Voters,
 }
 
 impl Loader {
@@ -292,6 +307,7 @@ impl Loader {
                 self.forming.phase = Phase::parse(pair[1]);
             } else {
                 self.sync.read(pair[0], pair[1])?;
+                self.voters.read(pair[0], pair[1])?;
             }
             // Other versions write other variables, which we do not need.
         }

@@ -203,7 +203,43 @@ impl SyncCommit {
         let Some((message, voters)) = self.shard.as_ref().and_then(|shard| shard.proposer.question()) else {
             return;
         };
-        voters.into_iter().for_each(|voter| self.send_sync(cx, voter, &message));
+        voters.iter().for_each(|&voter| self.send_sync(cx, voter, &message));
+        let is_given_up = |voter: &NodeId| cx.nodes.find(voter).is_none() && voters.contains(voter);
+        if let Some(voter) =
+            self.only_other_voter(cx).filter(is_given_up).filter(|_| !voters.contains(&cx.my_id()))
+        {
+            self.answer_for(cx, voter, &message);
+        }
+    }
+
+    /// Returns the other voter, if the record has two and this node is one of them.
+    pub fn only_other_voter(&self, cx: &View<'_>) -> Option<NodeId> {
+        let voters = &self.known()?.voters;
+        voters
+            .iter()
+            .copied()
+            .find(|&id| id != cx.my_id())
+            .filter(|_| voters.len() == 2 && voters.contains(&cx.my_id()))
+    }
+
+    /// Counts the other one of two voters, which an operator has forgotten. No change has succeeded without this node's vote, and
+    /// none will.
+    fn answer_for(&mut self, cx: &mut Step<'_>, voter: NodeId, question: &Message) {
+        let Some(Shard { proposer, .. }) = &mut self.shard else { return };
+        let is_in_next_list =
+            |record: &Record| record.next_voters.contains(&voter) && record.next_voters != record.voters;
+        match question {
+            Message::Ask { ballot, .. }
+                if !is_in_next_list(&proposer.known) && proposer.handle_promise(voter, *ballot) =>
+            {
+                self.propose(cx)
+            }
+            Message::Store(record) if !is_in_next_list(record) => proposer
+                .handle_stored(voter, record.ballot)
+                .into_iter()
+                .for_each(|record| self.settle(cx, record)),
+            _ => {}
+        }
     }
 
     /// Takes a record of our shard that another node has told.

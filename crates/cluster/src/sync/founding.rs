@@ -4,7 +4,7 @@
 //!     Hello --all know sync commit--> draft, Offer --all have saved it--> a change makes the primary the only member
 //! ```
 //!
-//! 1. All primaries with slots and all replicas of the shard must agree. A replica that has agreed takes over only by a change
+//! 1. All voters and all replicas of the shard must agree. A replica that has agreed takes over only by a change
 //!    of the record, which ends a draft. A primary that has agreed tells the record to each replica that asks for its vote.
 //! 2. A shard that has served without the mode goes on serving meanwhile. Any other serves nothing until the mode is on.
 //! 3. The first record has the primary's slots. So no draft is made while slots move, and none move by the rules without the mode
@@ -89,7 +89,7 @@ impl SyncCommit {
     pub(super) fn ask_for_consent(&mut self, cx: &mut Step<'_>) {
         let Some(draft) = self.known().filter(|_| self.is_founder(cx)).cloned() else { return };
         let asked: Vec<(NodeId, bool)> =
-            self.objectors(cx).map(|node| (node.id, node.is_replica())).collect();
+            self.objectors(cx).map(|node| (node.id, node.replica_of() == Some(cx.myself))).collect();
         for (id, to_replica) in asked {
             self.send_sync(cx, id, &Message::Offer { draft: draft.clone(), to_replica });
         }
@@ -113,6 +113,9 @@ impl SyncCommit {
         };
         if !agrees {
             return;
+        }
+        if to_replica && cx.me().is_voter() {
+            self.votes.keep(draft.clone());
         }
         if to_replica && self.known().is_none_or(|known| known.name != name) {
             self.adopt_record(cx, draft);

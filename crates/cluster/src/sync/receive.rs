@@ -56,14 +56,16 @@ impl SyncCommit {
                 let own = self.own_tell(cx).filter(|_| own_name == Some(name) && sender != cx.myself);
                 own.into_iter().chain(stored).for_each(|tell| self.send_sync(cx, from, &tell));
             }
-            (Message::Tell(record, standing), _) => self.handle_tell(cx, sender, record, standing),
+            (Message::Tell(record, standing), _) if record.stage != Stage::Voters => {
+                self.handle_tell(cx, sender, record, standing)
+            }
             (Message::Consent { name }, Some(shard)) if own_name == Some(name) => {
                 _ = shard.consents.insert(from)
             }
             (Message::Promise { name, ballot, record }, Some(_)) if own_name == Some(name) => {
                 record
                     .into_iter()
-                    .filter(|record| record.stage != Stage::Ended)
+                    .filter(|record| !matches!(record.stage, Stage::Ended | Stage::Voters))
                     .for_each(|record| self.learn_record(cx, record));
                 if self.shard.as_mut().is_some_and(|shard| shard.proposer.handle_promise(from, ballot)) {
                     self.propose(cx);

@@ -35,10 +35,17 @@ pub(crate) enum Stage {
     Ending,
     /// A majority has stored `Ending`. No node proposes this stage, and no ballot beats it.
     Ended,
+    /// The record is no shard's, and has the voters of a small cluster (`voters.rs`).
+    Voters,
 }
 
-const STAGES: [(Stage, &str); 4] =
-    [(Stage::Draft, "draft"), (Stage::On, "on"), (Stage::Ending, "ending"), (Stage::Ended, "ended")];
+const STAGES: [(Stage, &str); 5] = [
+    (Stage::Draft, "draft"),
+    (Stage::On, "on"),
+    (Stage::Ending, "ending"),
+    (Stage::Ended, "ended"),
+    (Stage::Voters, "voters"),
+];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Record {
@@ -110,7 +117,7 @@ impl Record {
             holdings: Arc::new(Holdings::parse(holdings)?),
         };
         let is_whole = match record.stage {
-            Stage::Draft => record.members.is_empty() && !record.voters.is_empty(),
+            Stage::Draft | Stage::Voters => record.members.is_empty() && !record.voters.is_empty(),
             Stage::On => !record.members.is_empty() && !record.voters.is_empty(),
             Stage::Ending => !record.voters.is_empty(),
             Stage::Ended => true,

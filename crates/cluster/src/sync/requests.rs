@@ -130,7 +130,7 @@ impl SyncCommit {
         let Some(primary) = cx.me().replica_of().filter(|_| is_patient) else { return false };
         let can_drop_us = |key: NodeKey| cx.nodes[key].is_primary() && cx.is_linked(key);
         let mut makers = self.votes.makers_listing(cx.my_id()).filter_map(|id| cx.nodes.find(&id));
-        (self.is_member(cx) && can_drop_us(primary)) || makers.any(can_drop_us)
+        (self.is_member(cx) && can_drop_us(primary)) || !cx.me().is_listed && makers.any(can_drop_us)
     }
 
     /// Notes whether the process is about to end.

@@ -5,7 +5,7 @@
 
 use crate::moves::{atomic_slots, notices, open_slots};
 use crate::wire::codec::Body;
-use crate::{forming, sync, CorePorts};
+use crate::{forming, sync, voters, CorePorts};
 
 /// A protocol between Ringslot nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,13 +28,15 @@ pub enum Protocol {
     Sync,
     /// Hand-overs of slots with sync commit.
     Transfer,
+    /// The voters of a small cluster.
+    Voters,
 }
 
 impl Protocol {
     /// All protocols.
-    pub const ALL: [Protocol; 9] = {
+    pub const ALL: [Protocol; 10] = {
         use Protocol::*;
-        [Notice, OpenSlots, AtomicSlots, CorePorts, Users, Status, Growth, Sync, Transfer]
+        [Notice, OpenSlots, AtomicSlots, CorePorts, Users, Status, Growth, Sync, Transfer, Voters]
     };
 
     /// Returns the name of the module to which the messages are addressed.
@@ -49,6 +51,7 @@ impl Protocol {
             Protocol::Growth => b"RINGGROW",
             Protocol::Sync => b"RINGSYNC",
             Protocol::Transfer => b"RINGDEED",
+            Protocol::Voters => b"RINGVOTE",
         }
     }
 }
@@ -66,6 +69,7 @@ pub(crate) enum ModuleMessage {
     Growth(forming::GrowthMessage),
     Sync(sync::Message),
     Transfer(sync::TransferMessage),
+    Voters(voters::Message),
 }
 
 impl ModuleMessage {
@@ -80,6 +84,7 @@ impl ModuleMessage {
             Protocol::Growth => Self::Growth(forming::GrowthMessage::decode(&payload)?),
             Protocol::Sync => Self::Sync(sync::Message::decode(&payload)?),
             Protocol::Transfer => Self::Transfer(sync::TransferMessage::decode(&payload)?),
+            Protocol::Voters => Self::Voters(voters::Message::decode(&payload)?),
         })
     }
 
@@ -94,6 +99,7 @@ impl ModuleMessage {
             Self::Growth(message) => (Protocol::Growth, message.encode()),
             Self::Sync(message) => (Protocol::Sync, message.encode()),
             Self::Transfer(message) => (Protocol::Transfer, message.encode()),
+            Self::Voters(message) => (Protocol::Voters, message.encode()),
         };
         Body::Module { id: protocol.module(), kind: 0, payload }
     }

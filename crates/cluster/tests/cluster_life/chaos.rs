@@ -32,7 +32,7 @@ pub fn seeds(quick: u64) -> std::ops::Range<u64> {
 }
 
 /// Makes one thing fail, or work again.
-fn disturb(world: &mut World, random: &mut Random) {
+pub fn disturb(world: &mut World, random: &mut Random) {
     let count = world.members.len();
     let (victim, other) = (random.below(count), random.below(count));
     match random.below(16) {

@@ -8,7 +8,7 @@ use cluster::{Seed, Settings};
 use slot::{Slot, SlotSet};
 use std::collections::BTreeSet;
 
-fn joining(shards: u16, replicas: u16) -> Settings {
+pub fn joining(shards: u16, replicas: u16) -> Settings {
     let join = vec![Seed { host: NAME.to_owned(), bus_port: 17000 }];
     Settings { join, shards, replicas, ..Settings::default() }
 }
@@ -41,7 +41,7 @@ fn waits_for(world: &World, index: usize) -> &str {
     world.node(index).waits_for().unwrap_or_default()
 }
 
-fn lose_disk(world: &mut World, index: usize) {
+pub fn lose_disk(world: &mut World, index: usize) {
     world.kill(index);
     (world.members[index].disk, world.members[index].data) = (Disk::default(), Data::default());
 }

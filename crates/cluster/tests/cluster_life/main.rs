@@ -19,6 +19,7 @@ mod replaced_targets;
 mod replicas;
 mod resharding;
 mod shell;
+mod small;
 mod succession;
 mod sync_commit;
 mod sync_shell;

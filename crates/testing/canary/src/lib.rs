@@ -82,6 +82,14 @@ pub enum Bug {
     TakesBackUnasked,
     /// With sync commit, a claim on the bus deletes keys.
     ClaimTakesSlots,
+    /// In a small cluster, a primary serves without a majority of the voters.
+    MinorityServes,
+    /// A new list of voters needs no majority of the old one.
+    ListChangesAtOnce,
+    /// A replica that has voted for a sibling goes on with its own election.
+    VoterGoesOnStanding,
+    /// A replica votes for a sibling that has less data.
+    VotesForLessData,
 }
 
 thread_local! {

@@ -34,12 +34,14 @@ enum Part {
     Progress,
     /// Only clusters with sync commit, whose histories have to be linearizable
     Sync,
+    /// Only clusters with one or two shards, in which replicas and witnesses vote
+    Small,
 }
 
 /// Runs seeds of the simulator until one fails, and prints that failure
 #[derive(Parser)]
 struct Options {
-    /// What each seed runs [default: cores, disks, progress, clusters and sync]
+    /// What each seed runs [default: cores, disks, progress, clusters, sync and small]
     part: Option<Part>,
     /// Run this one seed
     #[arg(long)]
@@ -110,11 +112,10 @@ fn main() -> ExitCode {
 
 fn run(seed: u64, options: &Options) -> Result<(), Failure> {
     let print = |summary: Summary| println!("seed {seed}: {summary:?}");
-    let parts = options
-        .part
-        .map_or(vec![Part::Cores, Part::Disks, Part::Progress, Part::Clusters, Part::Sync], |part| {
-            vec![part]
-        });
+    let parts = options.part.map_or(
+        vec![Part::Cores, Part::Disks, Part::Progress, Part::Clusters, Part::Sync, Part::Small],
+        |part| vec![part],
+    );
     parts.into_iter().try_for_each(|part| match part {
         Part::Cores => {
             sim::run(seed).and_then(|()| sim::run_with_help(seed)).and_then(|()| match seed % 100 {
@@ -129,6 +130,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Crowds => sim::crowd::run(seed),
         Part::Forming => fleet::run_forming(seed).map(print),
         Part::Growing => fleet::run_growing(seed).map(print),
+        Part::Small => fleet::run_small(seed).map(print),
         Part::Progress => fleet::run_progress(seed).map(print),
         Part::Moves => fleet::run_atomic_move(seed).map(print),
         Part::Sync => {

@@ -230,6 +230,13 @@ in_chunks!(
     from_4: 4..8,
 );
 
+in_chunks!(
+    small_clusters_fail_over,
+    |seeds| assert!(run_all(seeds, fleet::run_small).iter().any(|run| run.failovers > 0)),
+    from_0: 0..10,
+    from_10: 10..20,
+);
+
 /// In these, a shutdown outlasts the faults while `min-sync-replicas` needs the node.
 #[test]
 fn known_seeds_of_sync_commit_pass() {
@@ -286,6 +293,11 @@ mod canary {
         println!("seed {seed}: {first}");
         assert!(signs.iter().any(|sign| first.contains(sign)), "seed {seed}: {what}");
         run_all([seed], run);
+    }
+
+    #[test]
+    fn a_primary_that_serves_without_the_voters_is_noticed() {
+        assert_found(Bug::MinorityServes, 0..40, fleet::run_small, &["serves without a majority"]);
     }
 
     #[test]

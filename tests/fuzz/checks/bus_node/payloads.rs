@@ -5,6 +5,8 @@ use cluster::{NodeId, Protocol};
 
 /// A message of each kind of sync commit. The members are a and b, and the voters x, y and z.
 const SYNC: &str = include_str!("../../../../crates/cluster/src/sync/samples/messages-1.txt");
+/// The same of the voters of a small cluster.
+const VOTERS: &str = include_str!("../../../../crates/cluster/src/voters/samples/messages-1.txt");
 
 /// Returns a payload of this protocol. The first of the `names` is that of the tested node.
 pub(super) fn payload(protocol: Protocol, names: &[NodeId], script: &mut Script<'_>) -> Vec<u8> {
@@ -33,7 +35,8 @@ pub(super) fn payload(protocol: Protocol, names: &[NodeId], script: &mut Script<
             name(script),
         ],
         Protocol::Status => return status(names, script).into_bytes(),
-        Protocol::Sync => return sync(names, script).into_bytes(),
+        Protocol::Sync => return sample(SYNC, names, script).into_bytes(),
+        Protocol::Voters => return sample(VOTERS, names, script).into_bytes(),
     };
     [vec![1], parts.concat()].concat()
 }
@@ -60,8 +63,9 @@ fn status(names: &[NodeId], script: &mut Script<'_>) -> String {
     )
 }
 
-fn sync(names: &[NodeId], script: &mut Script<'_>) -> String {
-    let mut line = SYNC.lines().nth(script.pick(SYNC.lines().count())).expect("it is counted").to_owned();
+fn sample(samples: &str, names: &[NodeId], script: &mut Script<'_>) -> String {
+    let mut line =
+        samples.lines().nth(script.pick(samples.lines().count())).expect("it is counted").to_owned();
     for letter in ["b", "s", "x", "y", "z"] {
         line = line.replace(&letter.repeat(NodeId::LEN), names[script.pick(names.len())].as_str());
     }

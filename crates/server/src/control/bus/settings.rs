@@ -53,6 +53,8 @@ pub(super) fn settings(config: &Config, bus_port: u16, core_ports: CorePorts) ->
         join: config.cluster_join().map(seed).collect(),
         shards: config.cluster_shards(),
         replicas: config.cluster_replicas(),
+        replicas_vote: config.cluster_replicas_vote(),
+        is_witness: config.cluster_witness(),
         zone: text(config.availability_zone()).unwrap_or_default(),
         machine: runtime::machine_id(),
         sync_commit: config.sync_commit(),

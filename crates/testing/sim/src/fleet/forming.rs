@@ -61,7 +61,8 @@ impl Fleet {
     pub(super) fn wait_for_shards(&mut self) -> Result<(), String> {
         for _ in 0..10 {
             self.wait_until_healthy()?;
-            if (0..self.hosts.len()).filter(|&host| self.is_primary(host)).count() == self.settings.shards {
+            let primaries = (0..self.hosts.len()).filter(|&host| self.is_primary(host)).count();
+            if primaries == self.settings.shards + usize::from(self.settings.witness.is_some()) {
                 return Ok(());
             }
         }

@@ -64,7 +64,7 @@ impl Fleet {
     }
 
     /// Waits until the numbers of slots of the primaries are as wanted.
-    fn await_growth(&mut self, is_wanted: impl Fn(&[usize]) -> bool) -> Result<(), String> {
+    pub(super) fn await_growth(&mut self, is_wanted: impl Fn(&[usize]) -> bool) -> Result<(), String> {
         let end = self.world.now_us() + GROWTH_SECONDS * SECOND_US;
         loop {
             let sizes = (0..self.hosts.len()).map(|host| self.slots_of_host(host));

@@ -33,10 +33,10 @@ pub(super) struct Settings {
     /// When the nodes bring their AOF to the disk (`appendfsync`); `None` if they have none.
     pub appendfsync: Option<&'static str>,
     pub save: &'static str,
-    snapshot_format: &'static str,
+    pub snapshot_format: &'static str,
     /// `auto-aof-rewrite-min-size`
     pub rewrite_size: &'static str,
-    diskless_sync: &'static str,
+    pub diskless_sync: &'static str,
     /// `cluster-secret` and `cluster-secret-also`; empty if there is none.
     pub secret: String,
     pub secret_also: String,
@@ -44,6 +44,10 @@ pub(super) struct Settings {
     pub shares_users: bool,
     /// `cluster-shards`. Unless it is 0, the nodes have `cluster-join`, too.
     pub shards: usize,
+    /// `cluster-replicas`
+    pub replicas: usize,
+    /// The host with `cluster-witness yes`.
+    pub witness: Option<HostId>,
     /// `cluster-databases`
     pub databases: usize,
     pub sync_commit: Option<SyncCommit>,
@@ -66,6 +70,8 @@ impl Settings {
             secret_also: String::new(),
             shares_users: false,
             shards: 0,
+            replicas: 1,
+            witness: None,
             databases: 1,
             sync_commit: None,
             scale: Scale::default(),
@@ -97,6 +103,8 @@ impl Settings {
             ("acl-cluster", yes(self.shares_users)),
             ("cluster-join", if self.shards > 0 { ALL_HOSTS } else { "" }),
             ("cluster-shards", &self.shards.to_string()),
+            ("cluster-replicas", &self.replicas.to_string()),
+            ("cluster-witness", yes(self.witness == Some(host))),
             ("availability-zone", &(host.0 % PRIMARIES).to_string()),
             ("repl-diskless-sync", self.diskless_sync),
             ("repl-diskless-sync-delay", "0"),

@@ -18,6 +18,7 @@ mod faults;
 mod moves;
 mod old_files;
 mod plots;
+mod small;
 
 use super::host::Host;
 use super::settings::SyncCommit;
@@ -26,6 +27,7 @@ use crate::Failure;
 use canary::Bug;
 use clients::Clients;
 pub use plots::Plot;
+pub use small::run_small;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many plots a run has, unless one is named.
@@ -78,6 +80,8 @@ pub(super) struct SyncState {
     pub shaken: BTreeSet<usize>,
     /// The term in which each host was last seen to lead, and since when, microseconds.
     terms: BTreeMap<usize, (u64, u64)>,
+    /// The host that was seen to lead a shard in a term. A shard is named by its first slot.
+    leaders: BTreeMap<(slot::Slot, u64), usize>,
 }
 
 impl SyncState {

@@ -41,6 +41,12 @@ impl Fleet {
                 continue;
             };
             let (term, now_us) = (routing.sync.term, self.world.now_us());
+            let shard = routing.mine.iter().next().filter(|_| self.moved_slots.is_empty());
+            let first =
+                shard.map_or(leader, |shard| *self.sync.leaders.entry((shard, term)).or_insert(leader));
+            if first != leader {
+                return Err(format!("hosts {first} and {leader} lead in term {term}"));
+            }
             let seen = self.sync.terms.remove(&leader).filter(|(seen, _)| *seen == term);
             let (_, since_us) = *self.sync.terms.entry(leader).or_insert(seen.unwrap_or((term, now_us)));
             let account = &self.sync.clients.account;

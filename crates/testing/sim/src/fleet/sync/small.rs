@@ -1,0 +1,190 @@
+//! Runs a cluster with one or two shards, in which replicas and witnesses vote. Half of the seeds have sync commit.
+//!
+//! 1. All nodes are voters while there are fewer than three shards, also after one has lost its disk. With three, there is no list.
+//! 2. A primary that dies or is cut off is replaced without an operator. The one that is cut off stops serving.
+//! 3. The checks of larger clusters hold: one winner in an epoch, and with sync commit one leader in a term and linearizable histories.
+
+use super::clients::Clients;
+use super::plots::BOTH_WAYS;
+use crate::fleet::host::Host;
+use crate::fleet::settings::SyncCommit;
+use crate::fleet::{Fleet, Summary, RECOVERY_US, SECOND_US};
+use crate::Failure;
+use runtime::simulated::Crash;
+use slot::{SLOTS, SLOT_COUNT};
+
+/// The shards, the replicas of each, and whether there is a witness.
+const LAYOUTS: [(usize, usize, bool); 5] =
+    [(1, 2, false), (1, 1, true), (2, 1, false), (2, 1, true), (1, 4, false)];
+const PLOTS: usize = 3;
+/// How long a failover may take, microseconds. A wall clock that was set back by ten seconds suspects a node so much later.
+const FAILOVER_US: u64 = 18 * SECOND_US;
+
+/// Runs a seed, and returns its numbers.
+pub fn run_small(seed: u64) -> Result<Summary, Failure> {
+    Fleet::cluster(seed).run_scenario(Fleet::live_small)
+}
+
+impl Fleet {
+    fn live_small(&mut self) -> Result<(), String> {
+        let (shards, replicas, has_witness) = LAYOUTS[self.seed as usize % LAYOUTS.len()];
+        self.hosts.truncate(shards * (1 + replicas) + usize::from(has_witness));
+        (self.settings.shards, self.settings.replicas) = (shards, replicas);
+        self.settings.witness = has_witness.then_some(self.hosts[0].id);
+        self.settings.sync_commit = self.one_in(2).then_some(SyncCommit { has_lease: true, min_replicas: 0 });
+        self.log(format!("{:?}", self.settings));
+        self.start_all();
+        self.wait_for_shards()?;
+        match self.has_sync_commit() {
+            true => self.sync.clients = Clients::new(&self.world),
+            false => self.start_writers(80_000),
+        }
+        self.recover()?;
+        for _ in 0..PLOTS {
+            if self.has_sync_commit() {
+                self.sync.clients.begin_era(&self.world);
+            }
+            self.pass(SECOND_US / 2)?;
+            self.summary.faults += 1;
+            match self.random(16) {
+                0..=4 => self.replace_a_primary()?,
+                5..=7 => self.lose_a_disk()?,
+                8 if self.settings.shards == shards && self.hosts.len() < 5 => self.grow_and_shrink()?,
+                _ => self.any_faults(3 + self.random(8))?,
+            }
+            self.recover()?;
+        }
+        self.summary.failovers = self.votes.won();
+        if self.has_sync_commit() {
+            self.replicas_are_equal()
+        } else {
+            self.final_checks()
+        }
+    }
+
+    fn has_sync_commit(&self) -> bool {
+        self.settings.sync_commit.is_some()
+    }
+
+    fn any_faults(&mut self, count: u64) -> Result<(), String> {
+        if self.has_sync_commit() {
+            return self.troubles(count, &[self.any_host(), self.any_host()]);
+        }
+        (0..count).try_for_each(|_| {
+            self.make_or_end_a_fault();
+            self.pass(self.random(3 * SECOND_US))
+        })
+    }
+
+    /// Ends all faults, and waits for rule 1.
+    fn recover(&mut self) -> Result<(), String> {
+        self.end_sync_faults();
+        self.wait_until_whole()?;
+        self.wait_for_shards()?;
+        let end_us = self.world.now_us() + RECOVERY_US;
+        while let Err(why) = self.check_voters() {
+            if self.world.now_us() > end_us {
+                return Err(why);
+            }
+            self.pass(SECOND_US / 2)?;
+            self.start_all();
+        }
+        if self.has_sync_commit() {
+            self.audit()
+        } else {
+            Ok(())
+        }
+    }
+
+    fn check_voters(&mut self) -> Result<(), String> {
+        let (listed, of_sync) = match self.settings.shards {
+            ..3 => (self.hosts.len().min(9), self.hosts.len().min(9)),
+            shards => (0, shards),
+        };
+        for host in 0..self.hosts.len() {
+            let info = self.text(host, &["CLUSTER", "INFO"])?;
+            let sync = self.hosts[host].routing().map(|routing| routing.sync.clone()).unwrap_or_default();
+            let is_right =
+                info.matches(",state=").count() == listed && info.matches(",state=up").count() == listed;
+            if !is_right || sync.leads && sync.voters.len() != of_sync {
+                return Err(format!("host {host} has the wrong voters: {info} {sync:?}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Rule 2.
+    fn replace_a_primary(&mut self) -> Result<(), String> {
+        let has_replica = |host: &usize| self.serves(*host) && !self.replicas_of(*host).is_empty();
+        let primaries: Vec<usize> = (0..self.hosts.len()).filter(has_replica).collect();
+        if primaries.is_empty() {
+            return Err("no primary serves with a replica".to_owned());
+        }
+        let primary = self.any_of(&primaries);
+        let replicas = self.replicas_of(primary);
+        match self.one_in(2) {
+            true => self.strike(primary, self.any_crash()),
+            false => self.isolate(&[primary], BOTH_WAYS),
+        }
+        let is_replaced = |fleet: &Fleet| replicas.iter().any(|&replica| fleet.serves(replica));
+        self.pass_until(FAILOVER_US, is_replaced)?;
+        if !is_replaced(self) {
+            return Err(format!("no replica takes over from host {primary}"));
+        }
+        self.pass_until(FAILOVER_US, |fleet| !fleet.serves(primary))?;
+        match self.serves(primary) {
+            true => Err(format!("host {primary} serves without a majority")),
+            false => Ok(()),
+        }
+    }
+
+    /// Starts any node again with an empty disk, at once or when it counts as failed.
+    fn lose_a_disk(&mut self) -> Result<(), String> {
+        let (secured, lost) = (self.secured_values(), self.any_host());
+        self.strike(lost, Crash::PowerLoss);
+        self.log(format!("host {lost} gets an empty disk"));
+        self.world.replace_disk(self.hosts[lost].id);
+        self.hosts[lost].promises.forget_all(self.world.now_us());
+        self.pass(self.any_of(&[0, 3 * SECOND_US]))?;
+        self.start(lost);
+        self.wait_for_shards()?;
+        self.check_still_held(&secured)
+    }
+
+    /// Adds the nodes for three shards, and drains one of them again. A crash meets each of the two changes of the voters.
+    fn grow_and_shrink(&mut self) -> Result<(), String> {
+        self.moved_slots.extend(0..SLOTS);
+        let more = (3 - self.settings.shards) * (1 + self.settings.replicas);
+        self.hosts.extend((0..more).map(|_| Host::new(self.world.add_host())));
+        self.settings.shards = 3;
+        self.start_all();
+        self.await_growth(|sizes| sizes.len() == 3)?;
+        self.crash_soon()?;
+        self.await_growth(|sizes| {
+            sizes.len() == 3 && sizes.iter().all(|size| size.abs_diff(SLOT_COUNT / 3) <= 2)
+        })?;
+        self.recover()?;
+
+        self.settings.shards = 2;
+        (0..self.hosts.len())
+            .try_for_each(|host| self.expect_ok(host, &["CONFIG", "SET", "cluster-shards", "2"]))?;
+        let primaries: Vec<usize> = (0..self.hosts.len()).filter(|&host| self.serves(host)).collect();
+        let [source, target, _] = primaries[..] else { return Err(format!("hosts {primaries:?} serve")) };
+        let slots = self.hosts[source].routing().expect("it serves").mine.clone();
+        let ranges =
+            slots.ranges().flat_map(|(first, last)| [first, last]).map(|slot| slot.get().to_string());
+        let words = ["CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"].map(str::to_owned).into_iter().chain(ranges);
+        let words: Vec<String> = words.chain(["NODE".to_owned(), self.hosts[target].name.clone()]).collect();
+        self.expect_ok(source, &words.iter().map(String::as_str).collect::<Vec<_>>())?;
+        self.await_growth(|sizes| sizes.len() == 2)?;
+        self.crash_soon()
+    }
+
+    fn crash_soon(&mut self) -> Result<(), String> {
+        self.pass(self.any_time(SECOND_US / 2))?;
+        self.strike(self.any_host(), Crash::Killed);
+        self.pass(self.random(4 * SECOND_US))?;
+        self.start_all();
+        Ok(())
+    }
+}

@@ -1,0 +1,88 @@
+//! Tests clusters with fewer than three shards, in which replicas and witnesses vote.
+
+use crate::access::acl::say;
+use ringslot_tests::reply::Value;
+use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::{nodes, wait};
+use std::time::Duration;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+fn is_primary(server: &Server) -> bool {
+    say(&mut server.client(), "ROLE").items()[0].text() == "master"
+}
+
+/// Waits until one of the nodes runs a command, and returns the reply.
+#[track_caller]
+fn served(servers: &[Server], line: &str) -> Value {
+    wait::until_ok(line, PATIENCE, || {
+        let replies: Vec<Value> = servers.iter().map(|server| say(&mut server.client(), line)).collect();
+        replies.iter().find(|reply| !reply.is_error()).cloned().ok_or(format!("{replies:?}"))
+    })
+}
+
+#[track_caller]
+fn await_field(server: &Server, command: &str, field: &str) {
+    wait::until_ok(field, PATIENCE, || {
+        let text = say(&mut server.client(), command).text();
+        text.contains(field).then_some(()).ok_or(text)
+    });
+}
+
+#[test]
+fn a_primary_a_replica_and_a_witness_fail_over_with_sync_commit() {
+    let node = || {
+        Setup::subject(2)
+            .cluster()
+            .with("cluster-node-timeout", "2000")
+            .with("cluster-shards", "1")
+            .with("sync-commit", "yes")
+    };
+    let mut servers = vec![node().start()];
+    let seed = format!("localhost:{}", servers[0].port());
+    let witness = node().with("cluster-join", &seed).with("cluster-witness", "yes").start();
+    servers.push(node().with("cluster-join", &seed).start());
+    await_field(&witness, "CLUSTER INFO", "cluster_voters:3");
+    await_field(&witness, "CLUSTER INFO", "role=witness,state=up");
+    served(&servers, "SET key 1");
+    await_field(&witness, "CLUSTER INFO", "cluster_state:ok");
+    assert!(nodes::moved_to(&say(&mut witness.client(), "GET key")).is_some());
+    for round in 2..4 {
+        let primary = servers.remove(servers.iter().position(is_primary).expect("one serves"));
+        nodes::await_in_sync_set(&primary, 2);
+        await_field(&primary, "INFO replication", "sync_commit_voters:3");
+        await_field(&servers[0], "INFO replication", "sync_commit_is_member:1");
+        let stopped = primary.crash();
+        assert_eq!(served(&servers, "INCR key").integer(), round);
+        servers.push(stopped.start_again());
+    }
+    let rebalance = std::process::Command::new(&witness.program().path)
+        .args(["rebalance", "--cluster", &format!("127.0.0.1:{}", witness.port())])
+        .output()
+        .expect("it runs");
+    assert!(rebalance.status.success(), "{rebalance:?}");
+    await_field(&witness, "CLUSTER INFO", "cluster_size:1");
+}
+
+#[test]
+fn the_last_of_two_voters_of_sync_commit_goes_on_when_the_other_is_forgotten() {
+    let node = || {
+        Setup::subject(1)
+            .cluster()
+            .with("cluster-node-timeout", "2000")
+            .with("sync-commit", "yes")
+            .with("cluster-require-full-coverage", "no")
+            .start()
+    };
+    let (kept, lost, replica) = (node(), node(), node());
+    nodes::join_halves(&kept, &lost);
+    nodes::add_replica(&replica, &kept);
+    nodes::await_in_sync_set(&kept, 2);
+    await_field(&kept, "INFO replication", "sync_commit_voters:2");
+    let id = nodes::my_id(&mut lost.client());
+    drop((lost.crash(), replica.crash()));
+    await_field(&kept, "INFO replication", "cannot change until more voters answer");
+    kept.client().call(&["CLUSTER", "FORGET", &id]).ok();
+    await_field(&kept, "INFO replication", "sync_commit_voters:1");
+    served(&[kept], "SET b 1").ok();
+}
