@@ -89,7 +89,8 @@ impl Victims {
                 u64::from(rarity) << 32 | u64::from(clock.idle_minutes(now_ms))
             }
             Worth::Expiry => u64::MAX - record.expiry().unwrap_or(u64::MAX),
-            Worth::Hits => keys.adaptive.as_mut().map_or(0, |adaptive| adaptive.judge(record)),
+            // The policy judges a whole sample at a time.
+            Worth::Hits => 0,
             Worth::Chance => keys.random_number(),
         }
     }
@@ -168,6 +169,7 @@ impl Keyspace {
                 self.remove_victim(db, place, record);
                 evicted.keys += 1;
             }
+            self.adaptive.iter_mut().for_each(|adaptive| adaptive.leave_traces());
             if best < demand.bar {
                 break;
             }

@@ -306,6 +306,7 @@ impl Keyspace {
 
     /// Inserts a key that is not there.
     pub(crate) fn insert_record(&mut self, db: u16, at: Place, draft: Draft<'_>) -> Record {
+        self.adaptive.iter_mut().for_each(|adaptive| adaptive.prefetch_trace(db, at));
         let new = Unlinked::create(&mut self.memory, draft);
         let record = self.link(db, at, new);
         if self.adaptive.is_some() {

@@ -64,6 +64,8 @@ pub(crate) struct Adaptive {
     round: Round,
     costs: Costs,
     traces: Traces,
+    /// The id and the class of each victim that has no trace yet.
+    victims: Vec<(u64, u32)>,
     has_evicted: bool,
     /// The address of the record that is spared, which may be gone, and the most bytes of one.
     spared: u64,
@@ -116,6 +118,7 @@ impl Adaptive {
             round: Round::new(tick),
             costs: model.costs.clone(),
             traces: Traces::default(),
+            victims: Vec::new(),
             has_evicted: false,
             spared: 0,
             most_spared: 0,
@@ -124,20 +127,32 @@ impl Adaptive {
     }
 
     /// Returns how good it is that a key of a sample goes.
-    #[inline]
+    #[inline(always)]
     pub fn judge(&mut self, record: Record) -> u64 {
-        let uses = Uses::of(record.clock());
-        self.round.note_sampled(uses, self.tick);
-        match record.to_bits() == self.spared && uses.is_fresh(self.tick) {
+        let (uses, tick) = (Uses::of(record.clock()), self.tick);
+        self.round.note_sampled(uses, tick);
+        match record.to_bits() == self.spared && uses.is_fresh(tick) {
             true => 0,
-            false => self.costs.merit(uses, self.tick, bytes_of(record)),
+            false => self.costs.merit(uses, tick, bytes_of(record)),
         }
     }
 
     #[inline]
     pub fn note_evicted(&mut self, db: u16, place: Place, record: Record) {
-        self.has_evicted = true;
-        self.traces.leave(id_of(db, place), Uses::of(record.clock()).class);
+        self.traces.prefetch(id_of(db, place));
+        self.victims.push((id_of(db, place), Uses::of(record.clock()).class));
+    }
+
+    /// Leaves the traces of a sample's victims. Their places have been fetched meanwhile.
+    pub fn leave_traces(&mut self) {
+        self.has_evicted |= !self.victims.is_empty();
+        self.victims.drain(..).for_each(|(id, class)| self.traces.leave(id, class));
+    }
+
+    /// Prefetches the trace of a key that is about to be inserted.
+    #[inline]
+    pub fn prefetch_trace(&mut self, db: u16, place: Place) {
+        self.traces.prefetch(id_of(db, place));
     }
 
     /// Returns how many bytes count for `maxmemory`.

@@ -33,11 +33,10 @@ type Cells<T> = [[T; AGES]; CLASSES];
 
 #[inline]
 fn cell(uses: Uses, now: u16) -> (usize, usize) {
-    let range = match uses.age(now) {
-        age @ ..4 => age.into(),
-        age => 2 * age.ilog2() as usize + usize::from(age >> (age.ilog2() - 1) & 1),
-    };
-    (uses.class as usize, range)
+    // This has no branch, because ages come in no order.
+    let (age, least) = (u32::from(uses.age(now)), u32::from(uses.age(now)).max(2));
+    let range = (2 * least.ilog2() + (least >> (least.ilog2() - 1) & 1)).min(age);
+    (uses.class as usize, range as usize % AGES)
 }
 
 /// Returns the first age of a range.
@@ -45,9 +44,9 @@ fn start_of(range: usize) -> f32 {
     (if range < 4 { range } else { (2 + range % 2) << (range / 2 - 1) }) as f32
 }
 
-/// For how many ticks a key has to stay for one hit, on average.
+/// For how many 64ths of a tick a key has to stay for one hit, on average.
 #[derive(Clone)]
-pub(super) struct Costs(Cells<f32>);
+pub(super) struct Costs(Cells<u32>);
 
 impl Costs {
     /// Returns how good it is that a key of so many bytes goes.
@@ -55,8 +54,7 @@ impl Costs {
     pub fn merit(&self, uses: Uses, now: u16, bytes: usize) -> u64 {
         let (class, range) = cell(uses, now);
         // Within a range, older keys go first.
-        let ticks = self.0[class][range] + f32::from(uses.age(now)) / 64.0;
-        (ticks * bytes as f32) as i64 as u64
+        (u64::from(self.0[class][range]) + u64::from(uses.age(now))) * (bytes as u64).min(1 << 30)
     }
 }
 
@@ -149,7 +147,7 @@ impl Model {
                     best = (hits, ticks);
                 }
             }
-            *cost = best.1 / best.0;
+            *cost = (64.0 * best.1 / best.0) as u32;
         }
     }
 }

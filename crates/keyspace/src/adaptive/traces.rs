@@ -35,6 +35,11 @@ impl Traces {
     }
 
     #[inline]
+    pub fn prefetch(&mut self, id: u64) {
+        self.place(id).into_iter().for_each(|trace| crate::table::prefetch(std::ptr::from_ref(trace).cast()));
+    }
+
+    #[inline]
     pub fn leave(&mut self, id: u64, class: u32) {
         self.place(id).into_iter().for_each(|trace| *trace = id as u16 & !0xF | (class as u16 + 1));
     }

@@ -127,8 +127,10 @@ impl Sample {
         } else if searches {
             steps += self.search.go_on(keys, victims, (now_ms, all), home, &mut self.candidates);
         }
-        for candidate in &mut self.candidates {
-            candidate.merit = victims.merit(candidate.record, now_ms, keys);
+        let candidates = self.candidates.iter_mut();
+        match keys.adaptive.as_deref_mut().filter(|_| victims.worth == Worth::Hits) {
+            Some(adaptive) => candidates.for_each(|it| it.merit = adaptive.judge(it.record)),
+            None => candidates.for_each(|it| it.merit = victims.merit(it.record, now_ms, keys)),
         }
         Drawn { steps, are_rare, found_none: self.search.found_none }
     }
