@@ -67,7 +67,11 @@ impl Figures {
             ops_per_s: line.number("ops_per_sec"),
             clients: line.number("clients"),
         };
-        let ratio = |size: &str| info.number::<f32>(&format!("miss_ratio_{size}")).max(0.0).min(1.0);
+        let ratio = |size: &str| {
+            Some(info.number::<f32>(&format!("miss_ratio_{size}")))
+                .filter(|ratio| (0.0..=1.0).contains(ratio))
+                .unwrap_or(0.0)
+        };
         let is_replica = info.text("role") == "slave";
         Figures {
             product,

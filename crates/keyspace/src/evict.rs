@@ -19,7 +19,9 @@ use slot::Slot;
 use std::cmp::Reverse;
 
 /// At most one of so many keys of a sample is removed.
-pub(crate) const SHARE: usize = 8;
+const SHARE: usize = 8;
+/// The same for the adaptive policy. It takes longer to judge a key, and makes up for that with fewer samples.
+pub(crate) const ADAPTIVE_SHARE: usize = 6;
 /// The bar follows the last of so many best victims of a sample. A single key that is far from all others would let each
 /// sample yield only one victim.
 const LEADING: usize = 4;
@@ -115,8 +117,9 @@ impl Victims {
 }
 
 /// Keeps the best share of the candidates, the best first. Returns the merit that the bar follows, if there are any.
-fn rank(candidates: &mut Vec<Candidate>) -> Option<u64> {
-    let last = candidates.len().div_ceil(SHARE).checked_sub(1)?;
+fn rank(candidates: &mut Vec<Candidate>, worth: Worth) -> Option<u64> {
+    let share = if worth == Worth::Hits { ADAPTIVE_SHARE } else { SHARE };
+    let last = candidates.len().div_ceil(share).checked_sub(1)?;
     candidates.select_nth_unstable_by_key(last, |candidate| Reverse(candidate.merit));
     candidates.truncate(last + 1);
     candidates.sort_unstable_by_key(|candidate| Reverse(candidate.merit));
@@ -128,7 +131,7 @@ impl Keyspace {
     pub fn merit_of_victims(&mut self, victims: Victims, now_ms: u64, home: impl Fn(Slot) -> bool) -> u64 {
         let mut sample = std::mem::take(&mut self.eviction_sample);
         sample.draw(self, victims, now_ms, &home, false);
-        let merit = rank(&mut sample.candidates);
+        let merit = rank(&mut sample.candidates, victims.worth);
         sample.candidates.clear();
         self.eviction_sample = sample;
         merit.unwrap_or(0)
@@ -152,7 +155,7 @@ impl Keyspace {
             let drawn = sample.draw(self, victims, now_ms, &home, true);
             evicted.steps += drawn.steps;
             evicted.are_rare = drawn.are_rare;
-            let Some(best) = rank(&mut sample.candidates) else {
+            let Some(best) = rank(&mut sample.candidates, victims.worth) else {
                 (evicted.found_none, evicted.merit) = (drawn.found_none, Some(0));
                 break;
             };

@@ -12,7 +12,7 @@
 use super::model::{Model, Round};
 use super::traces::Traces;
 use super::uses::Uses;
-use super::{SHARE, TICKS};
+use super::{ADAPTIVE_SHARE, TICKS};
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
@@ -282,7 +282,7 @@ impl Curve {
             small.traces.fit(2 * small.keys);
             compared.sort_unstable();
             let mut victims = std::mem::take(compared);
-            victims.truncate(victims.len().div_ceil(SHARE).min(1 + small.keys / 32));
+            victims.truncate(victims.len().div_ceil(ADAPTIVE_SHARE).min(1 + small.keys / 32));
             for (_, id) in victims.drain(..) {
                 let uses = self.keys[self.places[&id]].uses[size].expect("it was compared");
                 self.smalls[size].traces.leave(id, uses.class);

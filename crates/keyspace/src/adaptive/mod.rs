@@ -18,7 +18,7 @@ mod uses;
 
 pub use curve::{Misses, SIZES};
 
-use crate::evict::SHARE;
+use crate::evict::ADAPTIVE_SHARE;
 use crate::keyspace::Keyspace;
 use crate::place::Place;
 use crate::record::Record;
