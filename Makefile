@@ -72,7 +72,7 @@ CELLS ?=
 STOPS ?= 20
 # `make soak`: its settings, whether they run at the same time, the minutes of each, the size of the data, and the only
 # events that are to happen.
-SETTING ?= standalone cluster sync
+SETTING ?= standalone cluster sync small
 TOGETHER ?= no
 MINUTES ?= 10
 MEGABYTES ?= 300

@@ -116,6 +116,11 @@ impl Voters {
         self.review(cx);
     }
 
+    /// Returns whether a candidate counts other votes than the list's, and so cannot replace a failed primary.
+    pub fn cannot_win(&self, candidate: &Node) -> bool {
+        self.electorate().omits_primaries && !candidate.is_listed && !self.peers.has_heard(candidate.id)
+    }
+
     /// Rule 2. The vote follows on the same link.
     pub fn brief_candidate(&self, cx: &mut Step<'_>, candidate: NodeKey) {
         if self.proposer.is_some() {
@@ -270,7 +275,8 @@ impl Voters {
                 self.answer(cx, from, record.ballot, Some(record))
             }
             Promise { name, ballot, .. } if name == own_name => {
-                if self.proposer(cx).is_some_and(|proposer| proposer.handle_promise(from, ballot)) {
+                let is_over = self.proposer(cx).is_some_and(|proposer| proposer.handle_promise(from, ballot));
+                if is_over {
                     self.propose(cx);
                 }
             }
@@ -279,7 +285,9 @@ impl Voters {
                 stored.into_iter().for_each(|record| self.settle(cx, &record));
             }
             Refused { name, promised } if name == own_name => {
-                if self.proposer.as_mut().is_some_and(|proposer| proposer.handle_refused(promised)) {
+                let is_lost =
+                    self.proposer.as_mut().is_some_and(|proposer| proposer.handle_refused(promised));
+                if is_lost {
                     self.next_try = cx.ticks + 1 + cx.rng.below(REPEAT as usize) as u64;
                 }
             }

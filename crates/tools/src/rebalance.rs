@@ -168,6 +168,11 @@ fn await_voters(primaries: &[Primary], shares: &[Share], login: &Login) -> Resul
         .filter(|(_, share)| share.weight > 0)
         .map(|(one, _)| &one.address)
         .collect();
+    if left.len() < 3 {
+        println!(
+            "If replicas vote in this cluster (cluster_voters in CLUSTER INFO), remove one node at a time, and send CLUSTER FORGET for it before the next."
+        );
+    }
     let voters = |address: &Address| {
         let info = Client::connect(address, login).ok()?.text(&["INFO", "replication"]).ok()?;
         info.lines().find_map(|line| line.strip_prefix("sync_commit_voters:")?.parse::<usize>().ok())
@@ -176,7 +181,6 @@ fn await_voters(primaries: &[Primary], shares: &[Share], login: &Login) -> Resul
         let began = Instant::now();
         while voters(address) > Some(left.len()) {
             if left.len() < 3 && cluster_info_has(address, login, "cluster_voters:") {
-                println!("The drained nodes go on voting. To remove them, stop one at a time, and send the others CLUSTER FORGET.");
                 return Ok(());
             }
             if began.elapsed() > VOTERS_WITHIN {

@@ -47,6 +47,12 @@ fn a_primary_a_replica_and_a_witness_fail_over_with_sync_commit() {
     served(&servers, "SET key 1");
     await_field(&witness, "CLUSTER INFO", "cluster_state:ok");
     assert!(nodes::moved_to(&say(&mut witness.client(), "GET key")).is_some());
+    let run = |args: &[&str]| {
+        let output =
+            std::process::Command::new(&witness.program().path).args(args).output().expect("it runs");
+        assert!(output.status.success(), "{output:?}");
+    };
+    run(&["health", "--ready", "--port", &witness.port().to_string()]);
     for round in 2..4 {
         let primary = servers.remove(servers.iter().position(is_primary).expect("one serves"));
         nodes::await_in_sync_set(&primary, 2);
@@ -56,11 +62,7 @@ fn a_primary_a_replica_and_a_witness_fail_over_with_sync_commit() {
         assert_eq!(served(&servers, "INCR key").integer(), round);
         servers.push(stopped.start_again());
     }
-    let rebalance = std::process::Command::new(&witness.program().path)
-        .args(["rebalance", "--cluster", &format!("127.0.0.1:{}", witness.port())])
-        .output()
-        .expect("it runs");
-    assert!(rebalance.status.success(), "{rebalance:?}");
+    run(&["rebalance", "--cluster", &format!("127.0.0.1:{}", witness.port())]);
     await_field(&witness, "CLUSTER INFO", "cluster_size:1");
 }
 

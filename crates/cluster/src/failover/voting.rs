@@ -132,6 +132,10 @@ impl Cluster {
         if !is_ordered && self.goes_before(now_ms, primary_key, request.offset) {
             return Err(Some("this replica has more data".to_owned()));
         }
+        // 8. A vote for a replica of another server would only hold up the others.
+        if !request.message_flags.has(MessageFlags::FORCEACK) && self.voters.cannot_win(node) {
+            return Err(Some("it does not know the list of voters".to_owned()));
+        }
         Ok(primary_key)
     }
 }

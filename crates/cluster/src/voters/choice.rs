@@ -57,7 +57,7 @@ impl Choice {
             || has_stranger
         {
             true => None,
-            false => Some(next_list(cx, peers, listed.unwrap_or(&BTreeSet::new()))?)
+            false => Some(next_list(cx, peers, listed.unwrap_or(&BTreeSet::new())))
                 .filter(|list| list.len() >= FEWEST_VOTERS),
         };
         // A change would stop the cluster unless most of the new voters answer.
@@ -76,14 +76,10 @@ impl Choice {
     }
 }
 
-/// Returns the listed nodes that are not forgotten, and newcomers, each in the place of a dead voter if there is one. Returns `None`
-/// while it is open whether a voter is dead.
-fn next_list(cx: &View<'_>, peers: &Peers, listed: &BTreeSet<NodeId>) -> Option<BTreeSet<NodeId>> {
+/// Returns the listed nodes that are not forgotten, and newcomers, each in the place of a silent voter if there is one. That one is a
+/// newcomer if it comes back. To wait until it counts as failed would let a rolling replacement stop the next voter first.
+fn next_list(cx: &View<'_>, peers: &Peers, listed: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
     let known = || listed.iter().filter_map(|id| cx.nodes.find(id)).map(|key| (key, &cx.nodes[key]));
-    let is_dead = |node: &Node| node.has_failed() || node.no_address;
-    if known().any(|(key, node)| key != cx.myself && !cx.answers(key) && !is_dead(node)) {
-        return None;
-    }
     let is_able = |&(key, node): &(NodeKey, &Node)| {
         (cx.is_placed(key) || node.is_witness)
             && (key == cx.myself || cx.answers(key) && peers.has_heard(node.id))
@@ -98,15 +94,16 @@ fn next_list(cx: &View<'_>, peers: &Peers, listed: &BTreeSet<NodeId>) -> Option<
     newcomers.sort_by_key(|node| (!node.owns_slots(), !node.is_witness, node.id));
     let mut list: BTreeSet<NodeId> = known().map(|(_, node)| node.id).collect();
     // The place of a forgotten voter is taken first. One whose address another node has will not come back.
-    let mut dead: Vec<&Node> = known().map(|(_, node)| node).filter(|node| is_dead(node)).collect();
-    dead.sort_by_key(|node| node.no_address);
+    let silent = known().filter(|&(key, _)| key != cx.myself && !cx.answers(key));
+    let mut silent: Vec<&Node> = silent.map(|(_, node)| node).collect();
+    silent.sort_by_key(|node| (node.no_address, node.has_failed(), !node.owns_slots()));
     for newcomer in newcomers {
         if list.len() >= listed.len() {
-            dead.pop().inspect(|dead| _ = list.remove(&dead.id));
+            silent.pop().inspect(|silent| _ = list.remove(&silent.id));
         }
         if list.len() < MAX_VOTERS {
             list.insert(newcomer.id);
         }
     }
-    Some(list)
+    list
 }

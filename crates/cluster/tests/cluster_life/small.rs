@@ -168,19 +168,46 @@ fn a_witness_gets_no_slots_and_no_primary() {
     assert!(results.iter().all(|result| matches!(result, Err(ClusterError::Witness(_)))), "{results:?}");
 }
 
-/// Cuts a primary off from its two replicas while it makes two witnesses voters. Returns whether both sides serve.
+#[test]
+fn replicas_are_replaced_one_after_the_other_without_a_wait() {
+    let mut world = World::with(3, |_| joining(1, 2));
+    await_voters(&mut world, &[0, 1, 2]);
+    let leader = primary(&world);
+    for (old, new) in [((leader + 1) % 3, 3), ((leader + 2) % 3, 4)] {
+        world.kill(old);
+        world.add(joining(1, 2));
+        world.run_until(SOON, "the new node is a replica", |world| world.primary_of(new).is_some());
+        world.run_for(300);
+    }
+    world.run_while(SOON, "the primary serves", |world| serves(world, leader));
+    await_voters(&mut world, &[leader, 3, 4]);
+}
+
+#[test]
+fn a_replica_of_another_server_gets_no_vote() {
+    let mut world = small(0, 1, 2);
+    world.add(voting(None));
+    world.with_node(3, |cluster, _| cluster.ignore_messages(Some(cluster::codec::kind::MODULE)));
+    world.meet(3, 0);
+    world.run_until(SOON, "all agree", |world| world.agree(&[0, 1, 2, 3]));
+    world.replicate(3, 0);
+    world.run_for(NODE_TIMEOUT);
+    [1, 2].into_iter().for_each(|index| world.members[index].data.is_stopped = true);
+    world.run_for(NODE_TIMEOUT);
+    world.kill(0);
+    world.run_until(SOON, "a voter serves", |world| serves(world, 1) || serves(world, 2));
+    assert!(world.members[1].log.contains("it does not know the list of voters"));
+}
+
+/// Cuts a primary off from its two replicas while it gives the vote of one to a witness. Returns whether both sides serve.
 fn splits_during_a_change() -> bool {
     let mut world = small(0, 1, 2);
-    // The change waits for this replica, until both witnesses are there.
     world.kill(2);
-    for witness in [3, 4] {
-        world.add(Settings { is_witness: true, ..Settings::default() });
-        world.meet(witness, 0);
-    }
-    world.run_for(NODE_TIMEOUT / 2);
+    world.add(Settings { is_witness: true, ..Settings::default() });
+    world.meet(3, 0);
+    await_moment(&mut world, "the change is proposed", |world| voters(world, 0).contains(&3));
+    world.cut(&[0, 3], &[1, 2]);
     world.start(2);
-    await_moment(&mut world, "the change is proposed", |world| voters(world, 0).len() == 5);
-    world.cut(&[0, 3, 4], &[1, 2]);
     world.run_for(SOON);
     assert!(serves(&world, 1) || serves(&world, 2), "{}", world.describe());
     serves(&world, 0)

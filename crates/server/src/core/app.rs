@@ -268,7 +268,9 @@ impl App {
                 }
                 Inbound::Wake => {}
                 Inbound::Health(reply_to) => {
-                    reply_to.try_push(Verdict::of(self.core.facts())).unwrap_or_default()
+                    let judge =
+                        if self.core.config().cluster_witness() { Verdict::of_witness } else { Verdict::of };
+                    reply_to.try_push(judge(self.core.facts())).unwrap_or_default()
                 }
                 Inbound::Inquiry(ticket, inquiry, asker) => {
                     self.state.askers.insert(ticket, asker);

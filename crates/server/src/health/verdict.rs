@@ -18,6 +18,8 @@ pub enum Verdict {
     ServesSlots,
     /// A replica that follows its primary's stream.
     Follows,
+    /// A witness, in a cluster that is up.
+    Witness,
     /// The node was told to stop.
     Stopping,
     /// The node loads its own files, or the data of its primary.
@@ -60,6 +62,14 @@ impl Verdict {
         }
     }
 
+    /// Returns the state of a node that has `cluster-witness yes`, and so needs no slots.
+    pub fn of_witness(facts: &CoreFacts) -> Verdict {
+        match Verdict::of(facts) {
+            Verdict::NoSlots => Verdict::Witness,
+            verdict => verdict,
+        }
+    }
+
     /// Returns the state of a node from those that its cores know. The node is ready only if all of them say so.
     pub fn of_all(cores: impl IntoIterator<Item = Verdict>) -> Option<Verdict> {
         cores.into_iter().min_by_key(|verdict| verdict.is_ready())
@@ -67,7 +77,7 @@ impl Verdict {
 
     /// Returns whether clients should be sent to the node.
     pub fn is_ready(self) -> bool {
-        matches!(self, Verdict::Serves | Verdict::ServesSlots | Verdict::Follows)
+        matches!(self, Verdict::Serves | Verdict::ServesSlots | Verdict::Follows | Verdict::Witness)
     }
 
     /// Returns the reason, for people.
@@ -76,6 +86,7 @@ impl Verdict {
             Verdict::Serves => "the node is a primary",
             Verdict::ServesSlots => "the node serves its slots",
             Verdict::Follows => "the replica has its primary's data",
+            Verdict::Witness => "the node is a witness",
             Verdict::Stopping => "the node is shutting down",
             Verdict::Loading => "the node is loading its data",
             Verdict::Busy => "a script keeps the node busy",

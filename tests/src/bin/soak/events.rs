@@ -13,7 +13,7 @@ use std::time::Instant;
 
 use ringslot_tests::random::Random;
 
-use crate::options::{Setting, CLUSTERS, EVERYWHERE};
+use crate::options::{Setting, EVERYWHERE, SEVERAL_SHARDS};
 use crate::soak::{Outcome, Soak};
 use Company::{Alone, Shared};
 
@@ -22,7 +22,7 @@ pub const EVENTS: &[Event] = &[
     event("rewrite", EVERYWHERE, Shared, jobs::rewrite),
     event("full-sync", EVERYWHERE, Shared, jobs::full_sync),
     event("backup", EVERYWHERE, Shared, backup::back_up_and_restore),
-    event("move", CLUSTERS, Shared, jobs::move_slots),
+    event("move", SEVERAL_SHARDS, Shared, jobs::move_slots),
     event("expiry", EVERYWHERE, Shared, keys::expiry),
     event("eviction", EVERYWHERE, Alone, keys::eviction),
     event("failover", EVERYWHERE, Alone, roles::failover),

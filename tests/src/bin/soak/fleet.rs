@@ -12,7 +12,6 @@ use crate::options::{Options, Setting};
 use crate::soak::{Look, Outcome, Soak};
 
 const CORES: usize = 4;
-const SHARDS: usize = 3;
 /// What a node may use beyond its share of the data: for its cores and its clients.
 const SPARE_BYTES: usize = 12 << 20;
 pub const BACKLOG_BYTES: usize = 16 << 20;
@@ -67,8 +66,8 @@ impl Fleet {
     /// Describes the nodes, and starts none.
     pub fn new(options: &Options, setting: Setting, dir: &Path) -> Fleet {
         let is_cluster = setting.is_cluster();
-        let (shards, count) = if is_cluster { (SHARDS, 2 * SHARDS) } else { (1, 3) };
-        let ports: Vec<u16> = (0..count).map(|_| free_port()).collect();
+        let (shards, size) = setting.layout();
+        let ports: Vec<u16> = (0..shards * size).map(|_| free_port()).collect();
         let maxmemory = (options.megabytes << 20) / shards + SPARE_BYTES;
         let authority = Authority::new("soak");
         let credentials = is_cluster.then(|| authority.trusted_by(Some(&authority.issue("client"))));
@@ -96,12 +95,13 @@ impl Fleet {
                 .with("masteruser", "node")
                 .with("masterauth", "password-of-the-nodes")
                 .with("cluster-join", &places.join(" "))
-                .with("cluster-shards", &SHARDS.to_string())
+                .with("cluster-shards", &shards.to_string())
+                .with("cluster-replicas", &(size - 1).to_string())
                 .with("cluster-databases", "16")
                 // A busy machine must not cause a failover, which could lose writes.
                 .with("cluster-node-timeout", "10000")
                 .with("cluster-replica-validity-factor", "0")
-                .with("sync-commit", if setting == Setting::Sync { "yes" } else { "no" });
+                .with("sync-commit", if setting.has_sync_commit() { "yes" } else { "no" });
         }
         let node = |&port: &u16| {
             let address = credentials.clone().map_or(Address::Port(port), |tls| Address::Tls(port, tls));
@@ -174,7 +174,7 @@ impl Fleet {
 
     fn health(&self) -> Outcome {
         let shards = self.shards()?;
-        let size = if self.setting.is_cluster() { 2 } else { self.nodes.len() };
+        let (_, size) = self.setting.layout();
         for shard in &shards {
             if shard.nodes().len() != size {
                 return Err(format!("{} has {} replicas", shard.primary, shard.replicas.len()));
@@ -186,10 +186,11 @@ impl Fleet {
             has(shard.primary, "role", "master")?;
             shard.nodes().iter().try_for_each(|node| has(node, "loading", "0"))?;
             shard.replicas.iter().try_for_each(|node| has(node, "master_link_status", "up"))?;
-            if self.setting == Setting::Sync {
+            if self.setting.has_sync_commit() {
                 has(shard.primary, "sync_commit_waits_for", "")?;
                 has(shard.primary, "sync_commit_leads", "1")?;
-                has(shard.primary, "sync_commit_members", "2")?;
+                has(shard.primary, "sync_commit_members", &size.to_string())?;
+                has(shard.primary, "sync_commit_voters", "3")?;
                 shard.replicas.iter().try_for_each(|node| has(node, "sync_commit_is_member", "1"))?;
             }
         }

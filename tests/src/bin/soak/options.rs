@@ -1,9 +1,10 @@
-//! The command line, and the three settings.
+//! The command line, and the settings.
 
 use std::fmt;
 use std::time::Duration;
 
-pub const USAGE: &str = "soak [--settings standalone,cluster,sync] [--side-by-side yes|no] [--minutes N] \
+pub const USAGE: &str =
+    "soak [--settings standalone,cluster,sync,small] [--side-by-side yes|no] [--minutes N] \
                          [--megabytes N] [--seed N] [--events NAME,...] [--patience SECONDS]";
 /// With less, the buffers of clients could take all the room of the cache.
 const LEAST_MEGABYTES: usize = 30;
@@ -17,15 +18,30 @@ pub enum Setting {
     Cluster,
     /// The same cluster with sync commit.
     Sync,
+    /// One shard with two replicas, which vote, and sync commit.
+    Small,
 }
 
-pub const EVERYWHERE: &[Setting] = &[Setting::Standalone, Setting::Cluster, Setting::Sync];
+pub const EVERYWHERE: &[Setting] = &[Setting::Standalone, Setting::Cluster, Setting::Sync, Setting::Small];
 pub const STANDALONE: &[Setting] = &[Setting::Standalone];
-pub const CLUSTERS: &[Setting] = &[Setting::Cluster, Setting::Sync];
+pub const SEVERAL_SHARDS: &[Setting] = &[Setting::Cluster, Setting::Sync];
 
 impl Setting {
     pub fn is_cluster(self) -> bool {
         self != Setting::Standalone
+    }
+
+    pub fn has_sync_commit(self) -> bool {
+        matches!(self, Setting::Sync | Setting::Small)
+    }
+
+    /// Returns the number of shards, and of the nodes of each.
+    pub fn layout(self) -> (usize, usize) {
+        if SEVERAL_SHARDS.contains(&self) {
+            (3, 2)
+        } else {
+            (1, 3)
+        }
     }
 }
 
@@ -35,6 +51,7 @@ impl fmt::Display for Setting {
             Setting::Standalone => "standalone",
             Setting::Cluster => "cluster",
             Setting::Sync => "sync",
+            Setting::Small => "small",
         })
     }
 }

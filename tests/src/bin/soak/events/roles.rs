@@ -80,11 +80,14 @@ pub fn crash_replica(soak: &Soak, random: &mut Random) -> Outcome {
 pub fn replace_primary(soak: &Soak, random: &mut Random) -> Outcome {
     let shard = any_shard(soak, random)?;
     let successor = *random.pick(&shard.replicas);
-    let harm = if soak.setting == Setting::Sync { Harm::Outage } else { Harm::Loss };
+    let harm = if soak.setting.has_sync_commit() { Harm::Outage } else { Harm::Loss };
     soak.upset(harm, || {
         crash(soak, &shard, shard.primary, random)?;
         if soak.setting.is_cluster() {
-            await_promotion(soak, successor, || ())?;
+            let leads = |node: &&Node| node.info().is_ok_and(|info| info.text("role") == "master");
+            soak.await_that("an election", || {
+                shard.replicas.iter().any(leads).then_some(()).ok_or("no replica leads".to_owned())
+            })?;
         } else {
             successor.call(&["REPLICAOF", "NO", "ONE"])?;
             lead_to(soak, &shard, successor)?;
