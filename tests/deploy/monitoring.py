@@ -28,7 +28,7 @@ PORTS = [7000, 7001, 7002, 7003]
 PASSWORD = "secret"
 # The values that Grafana gives its variables.
 VARIABLES = {"$job": "ringslot", "$instance": ".*", "$__rate_interval": "1m", "$__range": "1h"}
-# No node of this test has these at its end: they need TLS, sync commit, or a load or a failure at that moment.
+# No node of this test has these at its end: they need TLS, sync commit, an adaptive policy, or a load or a failure at that moment.
 ABSENT = {
     "ringslot_stalled_job_seconds",
     "ringslot_tls_certificate_remaining_seconds",
@@ -36,6 +36,7 @@ ABSENT = {
     "ringslot_replication_link_down_seconds",
     *(f"ringslot_sync_commit_{name}" for name in ["enabled", "leads", "term", "members", "member_info", "waiting"]),
     "ringslot_sync_commit_unknown_outcomes_total",
+    *(f"ringslot_miss_ratio_{size}" for size in ["half", "now", "double", "quadruple"]),
 }
 
 # The metrics without labels, after `redis_`, with their fields in INFO or CLUSTER INFO.

@@ -168,10 +168,14 @@ fn await_voters(primaries: &[Primary], shares: &[Share], login: &Login) -> Resul
         .filter(|(_, share)| share.weight > 0)
         .map(|(one, _)| &one.address)
         .collect();
-    if left.len() < 3 {
-        println!(
-            "If replicas vote in this cluster (cluster_voters in CLUSTER INFO), remove one node at a time, and send CLUSTER FORGET for it before the next."
-        );
+    // A cluster that has become small makes its list of voters within moments.
+    let lists_voters = |_| {
+        std::thread::sleep(PAUSE);
+        left.iter().any(|address| cluster_info_has(address, login, "cluster_voters:"))
+    };
+    if left.len() < 3 && (0..10).any(lists_voters) {
+        println!("The drained nodes are voters. Remove one at a time, and send CLUSTER FORGET for it before the next.");
+        return Ok(());
     }
     let voters = |address: &Address| {
         let info = Client::connect(address, login).ok()?.text(&["INFO", "replication"]).ok()?;
@@ -180,9 +184,6 @@ fn await_voters(primaries: &[Primary], shares: &[Share], login: &Login) -> Resul
     for address in &left {
         let began = Instant::now();
         while voters(address) > Some(left.len()) {
-            if left.len() < 3 && cluster_info_has(address, login, "cluster_voters:") {
-                return Ok(());
-            }
             if began.elapsed() > VOTERS_WITHIN {
                 return Err(format!(
                     "A drained node is still a voter of sync commit on {address}. Keep it until sync_commit_voters in INFO is {} there.",
