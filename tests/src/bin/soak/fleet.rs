@@ -78,7 +78,7 @@ impl Fleet {
             .with("maxmemory", &maxmemory.to_string())
             .with(
                 "maxmemory-policy",
-                if setting == Setting::Cluster { "volatile-adaptive" } else { "volatile-ttl" },
+                if setting.is_adaptive() { "volatile-adaptive" } else { "volatile-ttl" },
             )
             .with("repl-backlog-size", &BACKLOG_BYTES.to_string())
             .with("repl-diskless-sync-delay", "0")

@@ -33,23 +33,26 @@ use soak::{Outcome, Soak};
 
 fn main() -> ExitCode {
     let options = &from_command_line(Options::parse, options::USAGE);
-    let passed: Vec<bool> = match options.side_by_side {
+    let outcomes: Vec<Outcome> = match options.side_by_side {
         false => options.settings.iter().map(|&setting| run(options, setting)).collect(),
         true => thread::scope(|scope| {
             let start = |&setting| scope.spawn(move || run(options, setting));
             let runs: Vec<_> = options.settings.iter().map(start).collect();
-            runs.into_iter().map(|run| run.join().unwrap_or(false)).collect()
+            runs.into_iter().map(|run| run.join().unwrap_or(Err("a panic".into()))).collect()
         }),
     };
-    if passed.contains(&false) {
-        ExitCode::FAILURE
-    } else {
-        ExitCode::SUCCESS
+    let mut code = ExitCode::SUCCESS;
+    for (setting, outcome) in options.settings.iter().zip(outcomes) {
+        if let Err(failure) = outcome {
+            println!("The setting {setting} has failed in {failure}");
+            code = ExitCode::FAILURE;
+        }
     }
+    code
 }
 
-/// Runs one setting, and returns whether it has passed.
-fn run(options: &Options, setting: Setting) -> bool {
+/// Runs one setting.
+fn run(options: &Options, setting: Setting) -> Outcome {
     let dir = TempDir::new(&format!("soak-{setting}"));
     let soak = &Soak::new(options, setting, dir.path());
     soak.say(&format!("seed {}, {} MB, in {}", options.seed, options.megabytes, dir.path().display()));
@@ -67,7 +70,7 @@ fn run(options: &Options, setting: Setting) -> bool {
     });
     let Some(failure) = soak.failure() else {
         soak.say(&format!("passed. {}", soak.summary()));
-        return true;
+        return Ok(());
     };
     soak.say(&format!(
         "FAILED in {failure}\n    The logs, the files and the last INFO of each node are in {}.\n    \
@@ -77,7 +80,7 @@ fn run(options: &Options, setting: Setting) -> bool {
         options.megabytes
     ));
     std::mem::forget(dir);
-    false
+    Err(failure)
 }
 
 fn prepare(soak: &Soak) -> Outcome {

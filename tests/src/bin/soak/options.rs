@@ -31,6 +31,11 @@ impl Setting {
         self != Setting::Standalone
     }
 
+    /// Returns whether the nodes have `volatile-adaptive`, and not `volatile-ttl`.
+    pub fn is_adaptive(self) -> bool {
+        self == Setting::Cluster
+    }
+
     pub fn has_sync_commit(self) -> bool {
         matches!(self, Setting::Sync | Setting::Small)
     }

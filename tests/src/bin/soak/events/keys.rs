@@ -4,7 +4,7 @@ use ringslot_tests::random::Random;
 use ringslot_tests::reply::{quoted, Value};
 
 use super::any_shard;
-use crate::loads::{cache, BUSY_KEYS, EXPIRY_DB};
+use crate::loads::{cache, BUSY_KEYS, EXPIRY_DB, MIX_DBS};
 use crate::node::Node;
 use crate::router::{command, Request, Router};
 use crate::soak::{Look, Outcome, Soak};
@@ -65,8 +65,8 @@ pub fn eviction(soak: &Soak, random: &mut Random) -> Outcome {
         cache::flood(soak, &mut router, random)?;
         // The reply to PING comes behind the notifications so far.
         let mut message = primary.ask(&mut listener, &["PING"])?;
-        while let [_, _, _, Value::Bulk(key)] = message.items() {
-            if !may_be_evicted(key) {
+        while let [_, _, channel, Value::Bulk(key)] = message.items() {
+            if !may_be_evicted(key) && !(soak.setting.is_adaptive() && is_unused(&channel.text(), key)) {
                 return Err(format!(
                     "{primary} has evicted {}, which is no key of the cache",
                     quoted(key, 80)
@@ -96,4 +96,9 @@ fn may_be_evicted(key: &[u8]) -> bool {
         || key.ends_with(":stalled-check")
         || key.starts_with("rq:worker:")
         || key.starts_with("rq:") && key.contains("clean")
+}
+
+/// Returns whether a key may have a long TTL and no reader: one of the mix, or the lock of a job. Only `volatile-ttl` spares these.
+fn is_unused(channel: &str, key: &[u8]) -> bool {
+    key.ends_with(b":lock") || MIX_DBS.iter().any(|db| channel.starts_with(&format!("__keyevent@{db}__")))
 }
