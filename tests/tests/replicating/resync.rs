@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ringslot_tests::client::Client;
 use ringslot_tests::program::Program;
-use ringslot_tests::replicas::{follow, info, server, wait_in_sync};
+use ringslot_tests::replicas::{count, follow, info, server, wait_in_sync};
 use ringslot_tests::server::Server;
 use ringslot_tests::{process, wait};
 
@@ -200,4 +200,37 @@ fn snapshots_that_wait_for_debug_reload_are_all_made() {
     client.call(&["DEBUG", "RELOAD"]).ok();
     wait_in_sync(&mut client, &mut replica.client());
     await_no_snapshot(&mut client);
+}
+
+#[test]
+fn a_replica_that_restarts_after_a_rewrite_goes_on_in_the_database_of_the_stream() {
+    for format in ["native", "rdb"] {
+        let primary = server(Program::subject(), 2, &[]);
+        let source = format!("127.0.0.1 {}", primary.port());
+        let directives = [("appendonly", "yes"), ("snapshot-format", format), ("replicaof", &source)];
+        let (replica, mut writer) = (server(Program::subject(), 2, &directives), primary.client());
+        let mut reader = replica.client();
+        let await_rewrite = |reader: &mut Client| {
+            wait::until_ok("no rewrite runs", DEADLINE, || {
+                let states = ["aof_rewrite_in_progress", "aof_rewrite_scheduled"];
+                let states = states.map(|field| count(reader, "persistence", field));
+                (states == [0, 0]).then_some(()).ok_or(format!("{states:?}"))
+            })
+        };
+        wait_in_sync(&mut writer, &mut reader);
+        await_rewrite(&mut reader);
+        writer.call(&["SELECT", "5"]).ok();
+        writer.call(&["SET", "before", "1"]).ok();
+        wait_in_sync(&mut writer, &mut reader);
+        assert!(!reader.call(&["BGREWRITEAOF"]).is_error());
+        await_rewrite(&mut reader);
+        let stopped = replica.stop();
+        writer.call(&["SET", "after", "1"]).ok();
+        let replica = stopped.start_again();
+        let mut reader = replica.client();
+        wait_in_sync(&mut writer, &mut reader);
+        assert_eq!(count(&mut writer, "stats", "sync_partial_ok"), 1);
+        reader.call(&["SELECT", "5"]).ok();
+        assert_eq!(reader.call(&["EXISTS", "before", "after"]).integer(), 2, "{format}");
+    }
 }

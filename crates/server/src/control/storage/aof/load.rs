@@ -168,8 +168,9 @@ impl Loading {
             facts.imports = std::mem::take(&mut load.imports);
             load.applier.take()
         });
-        // A replica goes on in this database.
-        facts.stream_db = applier.as_ref().map_or(0, Applier::db);
+        // A replica goes on in this database. After a file without commands, that is the one of the file before.
+        facts.stream_db =
+            applier.as_ref().filter(|_| positions.given > 0).map_or(facts.stream_db, Applier::db);
         if let Some((problems, first)) = applier.as_ref().map(Applier::problems).zip(first_skipped) {
             self.has_skipped.set(true);
             tracing::warn!(
