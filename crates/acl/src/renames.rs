@@ -72,6 +72,12 @@ impl Renames {
         }
     }
 
+    /// Returns the name under which clients send the command with this original name.
+    pub fn new_name<'a>(&'a self, name: &'a [u8]) -> &'a [u8] {
+        let renamed = self.commands.iter().find(|(original, _)| original.as_bytes() == name);
+        renamed.and_then(|(_, new)| new.as_deref()).unwrap_or(name)
+    }
+
     /// Whether the command with this original name is turned off.
     pub fn is_off(&self, name: &str) -> bool {
         self.commands.iter().any(|(original, new)| *original == name && new.is_none())

@@ -524,6 +524,7 @@ impl Applier {
         };
         let place = match &self.imported {
             Some(slots) => self.place_in_import(slots, row, args),
+            None if row.name == "echo" && commands::hand_over::is_note(args.get(1)) => Some(Place::After),
             None => Some(self.place_of(row, args)),
         };
         let Some(place) = place else {

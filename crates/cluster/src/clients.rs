@@ -2,6 +2,7 @@
 
 pub mod client_address;
 pub mod core_ports;
+pub mod plain;
 pub mod ports;
 pub mod publish;
 pub mod users;

@@ -60,6 +60,9 @@ pub enum ClusterError {
     /// A witness would get slots, a primary or a replica.
     #[error("Node {0} is a witness, and holds no data")]
     Witness(NodeId),
+    /// Slots would leave a node that has a plain port.
+    #[error("plain-port needs a cluster of one shard. Start all nodes without it before slots move")]
+    HasPlainPort,
     /// FORGET names this node.
     #[error("I tried hard but I can't forget myself...")]
     ForgetMyself,

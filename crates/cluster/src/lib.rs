@@ -63,6 +63,7 @@ mod wire;
 
 pub use clients::client_address::{ClientAddresses, ClientKind, Family};
 pub use clients::core_ports::CorePorts;
+pub use clients::plain::PlainRoute;
 pub use error::ClusterError;
 pub use failover::manual_failover::FailoverKind;
 pub use failover::replication::Replication;

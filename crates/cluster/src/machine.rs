@@ -24,6 +24,7 @@ use crate::failover::succession::Succession;
 use crate::failover::voting::Candidates;
 use crate::forming::discovery::Discovery;
 use crate::forming::Forming;
+use crate::membership::crashes::Crashes;
 use crate::membership::health::Evaluation;
 use crate::membership::links::{Link, Links, MAX_STRANGER_MESSAGE};
 use crate::membership::nodes::{Node, NodeKey, Nodes, Role};
@@ -62,6 +63,7 @@ pub struct Cluster {
     /// The last epoch in which voters elected us. It is stored for as long as it is our config epoch.
     pub(crate) elected_epoch: u64,
     pub(crate) evaluation: Evaluation,
+    pub(crate) crashes: Crashes,
     /// Forgotten nodes, each with the unix second until which gossip may not bring it back.
     pub(crate) blacklist: BTreeMap<NodeId, u64>,
     pub(crate) links: Links,
@@ -181,6 +183,7 @@ impl Cluster {
             last_vote_epoch: 0,
             elected_epoch: 0,
             evaluation: Evaluation::default(),
+            crashes: Crashes::default(),
             blacklist: BTreeMap::new(),
             links: Links::default(),
             routing: RoutingState::new(),
@@ -241,6 +244,7 @@ impl Cluster {
             // From now on our address is the one that our sockets show.
             self.me_mut().ip.clear();
         }
+        self.todo.announce |= self.settings.notices_crashes != settings.notices_crashes;
         self.settings = settings;
         self.todo.membership();
         self.announce_settings();
@@ -302,9 +306,23 @@ impl Cluster {
         self.finish_turn(now_ms);
     }
 
-    /// Notes that a link is gone. If we had made it, the next tick makes a new one.
+    /// Does the same as [`Cluster::handle_connect_failed`] if the host has answered that nobody listens.
+    pub fn handle_connect_refused(&mut self, now_ms: u64, link: LinkId) {
+        if let Some(key) = self.links.get(link).and_then(|link| link.node) {
+            self.crashes.note_refused(key);
+            self.suspect_if_crashed(now_ms, key);
+        }
+        self.handle_connect_failed(now_ms, link);
+    }
+
+    /// Notes that a link is gone. If we had made it, the next tick makes a new one at the latest.
     pub fn handle_link_closed(&mut self, now_ms: u64, link: LinkId) {
-        self.forget_link(link);
+        if let Some(key) = self.forget_link(link) {
+            if link.is_outbound() && self.step(|parts, cx| parts.crashes.note_closed(cx, key)) {
+                self.connect(now_ms, key);
+            }
+            self.suspect_if_crashed(now_ms, key);
+        }
         self.finish_turn(now_ms);
     }
 
@@ -359,6 +377,11 @@ impl Cluster {
                     self.close_link(link);
                 }
             }
+        }
+        // Where there is one shard, no other candidate hears the same news at the same moment.
+        let has_crashed = |primary| self.crashes.has_crashed(primary) && self.view().size() == 1;
+        if self.me().replica_of().is_some_and(has_crashed) {
+            self.stand_for_election(now_ms);
         }
         self.finish_turn(now_ms);
     }
@@ -595,6 +618,7 @@ impl Cluster {
         if std::mem::take(&mut self.todo.state) && self.routing.started() {
             self.evaluate_state(now_ms);
         }
+        self.todo.routing |= self.step(|parts, cx| parts.crashes.review(cx));
         if std::mem::take(&mut self.todo.save) {
             self.save();
         }

@@ -2,6 +2,7 @@
 
 pub mod answers;
 pub mod blacklist;
+pub mod crashes;
 pub mod electorate;
 pub mod failure_detection;
 pub mod gossip;

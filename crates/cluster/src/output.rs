@@ -85,7 +85,7 @@ pub enum Output {
     Sync(crate::SyncOrders),
     /// Find the addresses of a host name. Answer with `handle_resolved`, also if it has none.
     Resolve(String),
-    /// Connect to a node's bus port. Answer with `handle_connected` or `handle_connect_failed`.
+    /// Connect to a node's bus port. Answer with `handle_connected`, `handle_connect_refused` or `handle_connect_failed`.
     Connect {
         /// The name that the new link will have.
         link: LinkId,

@@ -94,6 +94,10 @@ pub struct Settings {
     pub replicas_vote: Option<bool>,
     /// Whether this node only votes, and holds no data. This does not change at run time.
     pub is_witness: bool,
+    /// Whether a crash of a primary is noticed before the node timeout (`cluster-fast-failover`).
+    pub notices_crashes: bool,
+    /// Whether this node has a plain port. This does not change at run time.
+    pub has_plain_port: bool,
     /// `availability-zone`.
     pub zone: String,
     /// A text that the nodes of one machine have in common, also in different containers.
@@ -142,6 +146,8 @@ impl Default for Settings {
             replicas: 1,
             replicas_vote: None,
             is_witness: false,
+            notices_crashes: false,
+            has_plain_port: false,
             zone: String::new(),
             machine: String::new(),
             sync_commit: false,

@@ -331,7 +331,10 @@ fn primaries(cx: &View<'_>) -> BTreeSet<NodeId> {
 
 /// Returns the fields of CLUSTER INFO about voters and witnesses.
 pub(crate) fn info_fields(cx: &View<'_>) -> Vec<(String, String)> {
-    let listed: BTreeSet<&NodeId> = cx.nodes.electorate().lists.iter().flatten().collect();
+    let lists = &cx.nodes.electorate().lists;
+    // While the first list has the primaries alone, none of them can be outvoted.
+    let has_begun = lists.first().is_some_and(|list| list.len() >= choice::SHARDS);
+    let listed: BTreeSet<&NodeId> = lists.iter().flatten().filter(|_| has_begun).collect();
     let describe = |id: &NodeId| {
         let (role, state) = match cx.nodes.find(id).map(|key| &cx.nodes[key]) {
             None => ("unknown", "forgotten"),

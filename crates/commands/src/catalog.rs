@@ -4,6 +4,7 @@
 //! finds the rows of what is queued. The rules of ACL name rows. These families stand here so that no other folder needs the assembled table.
 
 mod acl_cmd;
+pub mod carried;
 pub(crate) mod client;
 pub(crate) mod command;
 pub(crate) mod info;
@@ -59,6 +60,7 @@ const FAMILIES: &[&[Command]] = &[
     admin::cluster::TABLE,
     admin::slot_removal::TABLE,
     transaction::TABLE,
+    carried::TABLE,
 ];
 
 /// The table of all commands that this server has.

@@ -20,6 +20,7 @@ mod geo;
 mod hash;
 mod list;
 mod persistence;
+mod plain;
 mod replication;
 mod scan;
 mod server;

@@ -8,6 +8,7 @@ pub mod core_ports;
 pub(crate) mod event_topics;
 pub mod facts;
 pub mod functions;
+pub mod hand_over;
 mod key_filter;
 pub mod repeats;
 pub(crate) mod scripts;

@@ -60,8 +60,15 @@ const LATER: &[&str] = &[
 
 /// Commands that no published server has: clients send CLIENT MAINT_NOTIFICATIONS to services, and the others
 /// are Ringslot's own.
-const OURS: &[&str] =
-    &["BIGKEYS", "BIGKEYS GET", "BIGKEYS HELP", "CLIENT MAINT_NOTIFICATIONS", "CLUSTER SYNC", "STATSHISTORY"];
+const OURS: &[&str] = &[
+    "BIGKEYS",
+    "BIGKEYS GET",
+    "BIGKEYS HELP",
+    "CLIENT MAINT_NOTIFICATIONS",
+    "CLUSTER SYNC",
+    "RELAY",
+    "STATSHISTORY",
+];
 
 /// Groups of which every command is built, except for those in [`NOT_BUILT`].
 const WHOLE: &[&str] = &[

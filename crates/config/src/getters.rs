@@ -263,6 +263,8 @@ impl Config {
         sync_commit = SyncCommit;
         /// Ringslot only: whether this node only votes, and holds no data.
         cluster_witness = ClusterWitness;
+        /// Ringslot only: whether a primary counts as crashed as soon as its links are closed and new ones refused.
+        cluster_fast_failover = ClusterFastFailover;
         /// Ringslot only: whether changes of users are shared with all nodes of the cluster.
         acl_cluster = AclCluster;
         /// Ringslot only: whether each core has a port of its own, which clients are told for its slots.
@@ -372,6 +374,10 @@ impl Config {
         cluster_ping_interval: u64 = ClusterPingInterval;
         /// Ringslot only: the port for metrics, health and the console; 0 means none.
         admin_port: u16 = AdminPort;
+        /// Ringslot only: the port at which a node of a cluster looks like a standalone primary; 0 means none.
+        plain_port: u16 = PlainPort;
+        /// Ringslot only: the same with TLS.
+        tls_plain_port: u16 = TlsPlainPort;
         /// The port of the cluster bus; 0 means `port` + 10000.
         cluster_port: u16 = ClusterPort;
         /// Ringslot only: the port that belongs to the first core alone; 0 means `port` + 11000.
@@ -725,6 +731,16 @@ impl Config {
     /// Ringslot only: whether commands of a primary or of the journal are left out if they cannot be applied.
     pub fn skips_replay_errors(&self) -> bool {
         self.choice(Id::ReplayErrors) == 1
+    }
+
+    /// Ringslot only: whether the node has `plain-port` or `tls-plain-port`.
+    pub fn has_plain_port(&self) -> bool {
+        self.plain_port() != 0 || self.tls_plain_port() != 0
+    }
+
+    /// Ringslot only: how long a client of a plain port waits for a primary, milliseconds.
+    pub fn plain_patience_ms(&self) -> u64 {
+        self.cluster_node_timeout().saturating_mul(2).clamp(5_000, 3_600_000)
     }
 
     /// How many databases the node has. For a node of a cluster that is `cluster-databases`, whatever `databases` says.

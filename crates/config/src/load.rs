@@ -287,7 +287,18 @@ impl Loader {
         }
         self.declare_users(&mut notes)?;
         let databases = self.config.databases();
-        if self.config.cluster_enabled() && databases > 1 {
+        if self.config.has_plain_port() {
+            // Files that were copied from ringslot.conf name the default.
+            let named = if self.config.number(Id::ClusterDatabases) > 1 {
+                Id::ClusterDatabases
+            } else {
+                Id::Databases
+            };
+            let number = self.config.number(named);
+            for id in [Id::Databases, Id::ClusterDatabases] {
+                self.config.values[id as usize] = Value::Number(number);
+            }
+        } else if self.config.cluster_enabled() && databases > 1 {
             if databases != 16 && self.config.usable_databases() == 1 {
                 notes.push(format!(
                     "WARNING: Changing databases number from {databases} to 1 since we are in cluster mode"

@@ -180,7 +180,26 @@ impl Config {
             _ if !self.cluster_enabled() && self.sync_commit() => {
                 Some("sync-commit needs cluster-enabled yes")
             }
+            _ if self.has_plain_port() => self.contradiction_of_plain_port(),
             _ => None,
+        }
+    }
+
+    fn contradiction_of_plain_port(&self) -> Option<&'static str> {
+        let ports = [self.port(), self.tls_port(), self.plain_port(), self.tls_plain_port()];
+        let is_twice = |port: &u16| *port != 0 && ports.iter().filter(|other| *other == port).count() > 1;
+        match () {
+            () if !self.cluster_enabled() => Some("plain-port needs cluster-enabled yes"),
+            () if self.cluster_shards() > 1 => {
+                Some("plain-port needs a cluster of one shard, because its clients use any keys together")
+            }
+            () if self.tls_plain_port() != 0 && !self.tls_replication() => {
+                Some("tls-plain-port needs tls-replication yes, because other nodes relay its clients")
+            }
+            () if ports[2..].iter().any(is_twice) => {
+                Some("plain-port and tls-plain-port need numbers of their own")
+            }
+            () => None,
         }
     }
 

@@ -22,6 +22,7 @@ use std::collections::HashMap;
 const MOST_ASKED: usize = 300;
 
 const CLUSTER_NODES: Command = &["CLUSTER", "NODES"];
+const CLUSTER_INFO: Command = &["CLUSTER", "INFO"];
 const INFO: Command = &["INFO", "default", "cores"];
 
 /// A node.
@@ -50,6 +51,10 @@ pub struct Node {
     pub(crate) lag: Option<u64>,
     /// What the node tells of sync commit, if the mode is on or about to be.
     pub(crate) sync_commit: Option<SyncCommit>,
+    /// Whether the node is among the voters of a small cluster.
+    pub(crate) votes: bool,
+    /// Whether it is a voter without data.
+    pub(crate) is_witness: bool,
     pub(crate) figures: Option<Figures>,
     /// Why a node that should have figures has none.
     pub(crate) silence: Option<String>,
@@ -232,6 +237,7 @@ impl Node {
     pub fn questions(&self, is_cluster: bool) -> Vec<Command> {
         match self.way {
             Way::None => Vec::new(),
+            Way::Here if is_cluster => vec![INFO, CLUSTER_NODES, CLUSTER_INFO],
             _ if is_cluster && self.primary.is_none() => vec![INFO, CLUSTER_NODES],
             _ => vec![INFO],
         }
@@ -280,6 +286,13 @@ pub fn handle_answers(nodes: &mut [Node], answers: &[Answer]) {
     for (node, answer) in nodes.iter_mut().zip(answers).filter(|(node, _)| node.way != Way::None) {
         node.handle_answer(answer);
     }
+    let own = nodes.iter().zip(answers).find(|(node, _)| node.way == Way::Here);
+    let cluster = Info::parse(own.and_then(|(_, answer)| text_reply(answer, 2).ok()).unwrap_or_default());
+    for voter in cluster.numbered("cluster_voter") {
+        for node in nodes.iter_mut().filter(|node| node.id == voter.text("id")) {
+            (node.votes, node.is_witness) = (true, voter.text("role") == "witness");
+        }
+    }
     let offset = |node: &Node| Some((node.id.clone(), node.figures.as_ref()?.signs.offset));
     let offsets: HashMap<String, u64> = nodes.iter().filter_map(offset).collect();
     for node in nodes.iter_mut().filter(|node| node.link == Some(Link::Up)) {
@@ -322,11 +335,14 @@ mod tests {
                  core1:busy_perc=2.50\r\ncore0:busy_perc=90.00\r\ncores:2\r\n\
                  slot_migration0:name=j,source=a,target=x,slots=2,state=snapshotting,keys_done=1,keys_expected=3\r\n",
                 "a h:1@1 myself,master - 0 0 0 connected 0-9 [4->-x]\n",
+                "cluster_voters:2\r\ncluster_voter0:id=a,role=primary\r\ncluster_voter1:id=c,role=witness\r\n",
             ]),
             texts(&["redis_version:7.2.4\nvalkey_version:9.1.0\nrole:slave\nmaster_link_status:up\nslave_repl_offset:420"]),
             Err("it does not answer".into()),
         ];
         handle_answers(&mut nodes, &answers);
+        let voters: Vec<_> = nodes.iter().map(|node| (node.votes, node.is_witness)).collect();
+        assert_eq!(voters, [(true, false), (false, false), (true, true)]);
         let [own, other] = [0, 1].map(|index| nodes[index].figures.clone().expect("figures"));
         assert_eq!((own.product, own.keys, &nodes[0].open_slots[..]), ("Ringslot", 7, &[4][..]));
         let [job] = &nodes[0].migrations[..] else { panic!("{:?}", nodes[0].migrations) };

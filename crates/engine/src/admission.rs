@@ -16,7 +16,7 @@ mod cluster;
 mod gates;
 mod script;
 
-pub use gates::{Gates, Loading, Pause, SyncGate};
+pub use gates::{Gates, Loading, Pause, PlainGate, SyncGate};
 pub use script::ScriptRights;
 
 use crate::Engine;
@@ -118,6 +118,11 @@ impl Engine {
 
     #[inline(never)]
     fn check_rights(&self, session: &Session, request: &Request<'_>) -> Result<(), CommandError> {
+        // The node that serves the client has its users.
+        let is_decided = session.is_decided() || matches!(request.caller, Caller::Script(_));
+        if session.is_plain && self.gates.plain == PlainGate::Away && !is_decided {
+            return Ok(());
+        }
         let way = match request.caller {
             Caller::Script(_) => Way::Script,
             Caller::Exec => Way::Exec,
@@ -170,15 +175,15 @@ impl<'a> Request<'a> {
             Caller::Client if session.is_decided() => &[ClusterMode],
             Caller::Script(_) if session.stream.is_some() => &[InScript, ReadOnlyScript, ClusterMode],
             Caller::Client => &[
-                ClusterMode, Slots, MovingKeys, Redirect, Subscribed,
+                Plain, ClusterMode, Slots, MovingKeys, Redirect, Subscribed,
                 Memory, Disk, Replicas, ReadOnly, Stale, Loading, BusyScript, Sync, Pause,
             ],
             Caller::Queue => &[
-                InTransaction, ClusterMode, Slots, MovingKeys, Redirect,
+                Plain, InTransaction, ClusterMode, Slots, MovingKeys, Redirect,
                 Memory, Disk, Replicas, ReadOnly, Stale, Loading, BusyScript, Sync, Pause,
             ],
             Caller::Exec => &[
-                AfterMulti, Slots, Redirect,
+                Plain, AfterMulti, Slots, Redirect,
                 Memory, Disk, Replicas, ReadOnly, Stale, Loading, BusyScript, Sync, Pause, AllQueued, MovingKeys,
             ],
             // One core must not refuse its part of an MSET that other cores do.

@@ -27,7 +27,9 @@ mod stopwatch;
 mod transaction;
 mod undo;
 
-pub use admission::{Caller, Gates, KeysAre, Loading, Pause, Request, ScriptRights, Shut, SyncGate};
+pub use admission::{
+    Caller, Gates, KeysAre, Loading, Pause, PlainGate, Request, ScriptRights, Shut, SyncGate,
+};
 use commands::facts::CoreFacts;
 use commands::later::Restored;
 use commands::statistics::CommandCounters;

@@ -23,4 +23,11 @@ impl Engine {
         }
         Some(translated)
     }
+
+    /// Appends a translated command as a client would send it.
+    pub fn write_untranslated(&self, into: &mut Vec<u8>, args: Args<'_>) {
+        let name =
+            self.settings.renames.as_deref().map_or(args.get(0), |renames| renames.new_name(args.get(0)));
+        resp::write_command(into, (0..args.len()).map(|at| if at == 0 { name } else { args.get(at) }));
+    }
 }

@@ -446,7 +446,7 @@ impl Engine {
         let Session { db, stream, readonly, asking, id, authenticated, is_local, tracker, caching, .. } =
             session;
         running.session.tracker.clone_from(tracker);
-        running.session.caching = *caching;
+        (running.session.caching, running.session.is_plain) = (*caching, session.is_plain);
         (running.session.db, running.session.is_import_source) = (*db, session.is_import_source);
         running.session.stream = stream.as_ref().map(|_| Box::default());
         (running.session.readonly, running.asks) = (*readonly, *asking);
@@ -456,7 +456,7 @@ impl Engine {
         running.sha = sha;
         running.name.clear();
         running.name.extend_from_slice(args.get(1));
-        running.rights = ScriptRights::new(flags, is_read_only, running.slots.first().copied(), *db);
+        running.rights = ScriptRights::new(flags, is_read_only, running.slots.first().copied(), session);
         running.began = self.now;
         running.is_confined = is_confined;
         (running.undo, running.told) = match &mut self.scripts.trial {

@@ -21,7 +21,7 @@ pub struct Settings {
     pub renames: Option<Arc<Renames>>,
     /// `client-output-buffer-limit`.
     pub output_limits: OutputLimits,
-    /// `cluster-allow-cross-slot`.
+    /// Whether a command may have keys of several slots in a cluster: by `cluster-allow-cross-slot`, or at a plain port.
     pub cross_slot: bool,
     /// How reads mark a key as used.
     pub access: Access,
@@ -109,7 +109,7 @@ impl Settings {
             },
             renames: Some(Arc::clone(config.renames())).filter(|renames| !renames.is_empty()),
             output_limits: config.client_output_buffer_limit(),
-            cross_slot: config.cluster_allow_cross_slot(),
+            cross_slot: config.cluster_allow_cross_slot() || config.has_plain_port(),
             access: Access { touch, expired: Expired::Remove },
             // Sums with the limit have to fit an `i64`.
             maxmemory: config.maxmemory().min(1 << 60),

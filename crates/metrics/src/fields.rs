@@ -63,6 +63,7 @@ pub const OF_NODE: &[Metric] = &[
     metric("redis_blocked_clients", "blocked_clients", "Clients that wait for a key, for replicas or for the end of a pause."),
     metric("redis_max_clients", "maxclients", "The most clients that may connect."),
     metric("redis_tracking_clients", "tracking_clients", "Clients with client-side caching."),
+    metric("ringslot_relayed_clients", "relayed_clients", "Clients of a plain port that this node relays to the primary."),
     metric("redis_pubsub_clients", "pubsub_clients", "Clients with subscriptions."),
     metric("redis_clients_in_timeout_table", "clients_in_timeout_table", "Blocked clients that have a timeout."),
     metric("redis_client_recent_max_input_buffer_bytes", "client_recent_max_input_buffer", "The largest input buffer of a client."),

@@ -41,6 +41,8 @@ pub enum Whereabouts {
     Waiting(Box<Batch>),
     /// The next command of this batch waits for a key (rule R7).
     Blocked(Box<Batch>),
+    /// The next command of this batch does not run on this node: the client of a plain port takes it along.
+    Stopped(Box<Batch>),
 }
 
 /// A claim that came while the batch was away.
@@ -305,7 +307,7 @@ impl Connection {
 
     /// Whether nothing of it is under way: what waits for a key may wait for ever.
     pub fn is_idle(&self) -> bool {
-        matches!(self.whereabouts, Whereabouts::Ready | Whereabouts::Blocked(_))
+        matches!(self.whereabouts, Whereabouts::Ready | Whereabouts::Blocked(_) | Whereabouts::Stopped(_))
     }
 
     /// Whether its commands wait for it to read replies, or receiving has stopped, and nothing that the core does by

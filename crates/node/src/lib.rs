@@ -32,8 +32,8 @@ pub use crate::control::{
     ControlRequest, FromControl, HeldBy, ToAdmin, ToCluster, ToControl, ToReplication, WritesHeld,
 };
 pub use crate::core::{
-    Answer, ClientMemory, Core, Elsewhere, Errand, Inquiry, KeysHere, LoadError, LoadFormat, LoadPart,
-    LoadState, Loaded, Newcomer, Ran, Setup, Shipment, Shipped, MAX_STRING,
+    Answer, ClientMemory, Core, Elsewhere, Errand, Inquiry, KeysHere, Leaver, LoadError, LoadFormat,
+    LoadPart, LoadState, Loaded, Newcomer, Ran, Setup, Shipment, Shipped, MAX_STRING,
 };
 pub use crate::output::{Output, Replies};
 pub use commands::Now;

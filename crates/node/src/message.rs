@@ -115,6 +115,8 @@ pub struct KeyWait {
     pub keys: Vec<(Slot, WaitedKey)>,
     /// When it gives up, unix milliseconds.
     pub until_ms: Option<u64>,
+    /// The argument that has set that time.
+    pub timeout: commands::blocking::Timeout,
     /// When it is tried again although no key has changed, unix milliseconds.
     pub retry_ms: Option<u64>,
     /// The command has been tried and waits. Otherwise it is about to be tried.

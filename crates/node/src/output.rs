@@ -63,4 +63,6 @@ pub struct Replies {
     pub is_awaited: bool,
     /// What has to be confirmed before they leave (sync commit).
     pub shown: Shown,
+    /// Whether they go to another node, which relays them.
+    pub is_relayed: bool,
 }

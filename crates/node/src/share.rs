@@ -200,13 +200,26 @@ pub struct Section {
     is_import_source: bool,
     family: Family,
     is_tls: bool,
+    is_plain: bool,
 }
 
 impl Section {
     /// Commands of a client in this state.
     pub fn new(member: u32, first: usize, session: &Session) -> Section {
-        let Session { db, protocol, readonly, no_touch, is_import_source, family, is_tls, .. } = *session;
-        Section { member, first, db, protocol, readonly, no_touch, is_import_source, family, is_tls }
+        let Session { db, protocol, readonly, no_touch, is_import_source, family, is_tls, is_plain, .. } =
+            *session;
+        Section {
+            member,
+            first,
+            db,
+            protocol,
+            readonly,
+            no_touch,
+            is_import_source,
+            family,
+            is_tls,
+            is_plain,
+        }
     }
 
     /// The database that the client has selected.
@@ -223,6 +236,7 @@ impl Section {
         session.is_import_source = self.is_import_source;
         session.family = self.family;
         session.is_tls = self.is_tls;
+        session.is_plain = self.is_plain;
     }
 }
 

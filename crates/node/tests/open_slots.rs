@@ -42,6 +42,8 @@ fn map(change: impl FnOnce(&mut RoutingMap)) -> Arc<RoutingMap> {
         primary: None,
         nodes: vec![other(7000), other(7001), other(7002)],
         sync: Default::default(),
+        plain: None,
+        holds_writes: false,
     };
     change(&mut map);
     map.mine = Slot::all().filter(|slot| map.owners[slot.index()] == 0).collect();

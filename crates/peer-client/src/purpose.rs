@@ -12,6 +12,8 @@ pub enum Purpose {
     Export,
     /// A node sends a command as an operator would, because the cluster bus has no message for it.
     Ask,
+    /// A node relays a client of its plain port to the primary.
+    Relay,
     /// MIGRATE sends keys.
     Migrate,
     /// The console collects figures.
@@ -44,6 +46,7 @@ impl Purpose {
             // These log in as `masteruser`.
             Purpose::Replication => (TlsRule::Replication, "+psync +replconf +ping"),
             Purpose::Export => (TlsRule::Replication, "+cluster|syncslots"),
+            Purpose::Relay => (TlsRule::Replication, "+relay"),
             Purpose::Ask => (TlsRule::Either, "+cluster|failover +cluster|nodes +cluster|migrateslots"),
             // This logs in as the user that the command names. As in Redis, the rule also holds outside of a cluster.
             Purpose::Migrate => (TlsRule::Cluster, "+select +restore +restore-asking"),
@@ -95,6 +98,7 @@ mod tests {
         for (who, purposes) in [
             ("a replica (`masteruser`)", &[Replication][..]),
             ("a node of a cluster (`masteruser`)", &[Replication, Export, Ask]),
+            ("a node with a [plain port](one-address.md), beyond that", &[Relay]),
             ("the user in MIGRATE, at the target", &[Migrate]),
         ] {
             let cell = last_cell(USERS_PAGE, who);
@@ -110,6 +114,7 @@ mod tests {
             ("replication", Replication),
             ("atomic slot migration", Export),
             ("a node's CLUSTER FAILOVER, NODES or MIGRATESLOTS to another", Ask),
+            ("relayed clients of a plain port", Relay),
             ("MIGRATE", Migrate),
             ("the console's commands to other nodes", Console),
         ] {

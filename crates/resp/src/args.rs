@@ -56,6 +56,14 @@ impl Arg {
         start..start + (self.len & !KIND) as usize
     }
 
+    /// Returns the bytes of an argument that needed no unescaping.
+    pub(crate) fn bytes<'a>(self, buffer: &'a [u8], bigs: &'a [Arc<Vec<u8>>]) -> &'a [u8] {
+        match self.kind() {
+            BIG => &bigs[self.start as usize],
+            _ => &buffer[self.range()],
+        }
+    }
+
     /// Returns the same argument for a buffer that has lost `bytes` at its front.
     pub(crate) fn moved_down(self, bytes: usize) -> Arg {
         match self.kind() {

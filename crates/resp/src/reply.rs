@@ -558,6 +558,12 @@ pub struct Segments {
     splices: Vec<Splice>,
 }
 
+impl From<Vec<u8>> for Segments {
+    fn from(bytes: Vec<u8>) -> Segments {
+        Segments { bytes, splices: Vec::new() }
+    }
+}
+
 impl Segments {
     /// Returns how many bytes will be sent.
     pub fn len(&self) -> usize {
@@ -572,6 +578,12 @@ impl Segments {
     /// Returns the pieces in the order of sending. None of them is empty.
     pub fn iter(&self) -> impl Iterator<Item = &[u8]> {
         pieces(&self.bytes, &self.splices)
+    }
+
+    /// Puts bytes in front of all others.
+    pub fn prepend(&mut self, bytes: &[u8]) {
+        self.bytes.splice(..0, bytes.iter().copied());
+        self.splices.iter_mut().for_each(|splice| splice.at += bytes.len());
     }
 
     /// Returns the bytes, and the splices that belong between them, in order.

@@ -267,6 +267,17 @@ impl Partial {
         self.0.as_deref().map_or(0, |unfinished| unfinished.bigs.iter().map(|big| big.len()).sum())
     }
 
+    /// Appends the bytes that the client has sent since the first one of `buffer`, with the big arguments in their places. No big
+    /// argument may be awaited.
+    pub fn write_whole(&self, buffer: &[u8], into: &mut Vec<u8>) {
+        let Some(unfinished) = self.0.as_deref().filter(|unfinished| !unfinished.bigs.is_empty()) else {
+            return into.extend_from_slice(buffer);
+        };
+        into.extend_from_slice(format!("*{}\r\n", unfinished.argc).as_bytes());
+        unfinished.args.iter().for_each(|arg| write_bulk(into, arg.bytes(buffer, &unfinished.bigs)));
+        into.extend_from_slice(&buffer[unfinished.at..]);
+    }
+
     /// Returns how many bytes of memory this uses, with big arguments.
     pub fn memory(&self) -> usize {
         self.0.as_deref().map_or(0, |unfinished| {

@@ -9,7 +9,7 @@ use crate::core::lines::Lines;
 use crate::core::memory_watch::MemoryWatch;
 use crate::core::{App, Owner, Sleepers, State};
 use crate::encryption::{self, Loaded, Tls};
-use crate::listening::{self, PlainPorts};
+use crate::listening::{self, ClearPorts};
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use commands::core_ports::CorePorts;
 use commands::facts::{NodeFacts, PrimaryFacts, Shell};
@@ -188,7 +188,7 @@ pub fn assemble(
         let (hub, log, desk) = (to_hub.clone(), log.clone(), Arc::clone(&desk));
         let clock = clock.clone();
         let memory = MemoryWatch::new(Arc::clone(&facts.fullness), config);
-        let (tls, plain_ports) = (Arc::clone(&tls), PlainPorts::of(config, &facts.core_ports));
+        let (tls, clear_ports) = (Arc::clone(&tls), ClearPorts::of(config, &facts.core_ports));
         let make_core = || {
             let mut core = Core::new(setup, crate::core::commands_now());
             core.set_clock(clock);
@@ -210,7 +210,7 @@ pub fn assemble(
             bell,
             handshakes: Handshakes::new(Arc::clone(&tls)),
             tls,
-            plain_ports,
+            clear_ports,
             state: State::default(),
         };
         apps.push(Box::new(|| Owner::new(make_app())));
@@ -239,6 +239,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         hub_counters: Arc::default(),
         stalls: Arc::default(),
         scale: Default::default(),
+        hand_over: Arc::default(),
         stop: Arc::default(),
         certificates: Arc::default(),
         debug: Arc::default(),

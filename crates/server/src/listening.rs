@@ -1,4 +1,4 @@
-//! Opens the sockets to which clients and other nodes connect, by `bind`, `port` and `tls-port`: at the start, and
+//! Opens the sockets to which clients and other nodes connect, by `bind` and the ports: at the start, and
 //! after CONFIG SET.
 //!
 //! Every core listens on the same addresses. With `cluster-core-ports`, each core also listens on a port of its own, at
@@ -34,6 +34,8 @@ pub struct Addresses {
     pub plain: Vec<SocketAddr>,
     /// Those with `tls-port`.
     pub tls: Vec<SocketAddr>,
+    /// Those with `plain-port` or `tls-plain-port`.
+    pub standalone: Vec<SocketAddr>,
 }
 
 impl Addresses {
@@ -51,12 +53,15 @@ impl Addresses {
             }
             _ => addresses(config.bind(), port, ours, patience).map_err(|why| (name, port, why)),
         };
-        Ok(Addresses { plain: find("tcp", config.port())?, tls: find("tls", config.tls_port())? })
+        let (plain, tls) = (find("tcp", config.port())?, find("tls", config.tls_port())?);
+        let standalone =
+            [find("plain", config.plain_port())?, find("tls-plain", config.tls_plain_port())?].concat();
+        Ok(Addresses { plain, tls, standalone })
     }
 
     /// Returns all of them.
     pub fn all(&self) -> Vec<SocketAddr> {
-        [&self.plain[..], &self.tls].concat()
+        [&self.plain[..], &self.tls, &self.standalone].concat()
     }
 
     /// Returns the addresses with a core's own port: that port at all IPs of the shared port of its kind.
@@ -70,21 +75,24 @@ impl Addresses {
 /// Tells a core which clients come without TLS. Once the node has had a TLS port, these are the clients of the listed ports only.
 /// So a connection that a TLS listener has accepted just before it was closed still needs its handshake.
 #[derive(Clone, Debug)]
-pub struct PlainPorts {
+pub struct ClearPorts {
     ports: Vec<u16>,
     has_had_tls: bool,
 }
 
-impl PlainPorts {
+impl ClearPorts {
     /// Returns the ports without TLS of a configuration.
-    pub fn of(config: &Config, core_ports: &CorePorts) -> PlainPorts {
+    pub fn of(config: &Config, core_ports: &CorePorts) -> ClearPorts {
         let of_cores = (0..=u8::MAX).map_while(|core| core_ports.of(core)).filter(|_| !core_ports.have_tls());
-        let ports = of_cores.chain([config.port()]).filter(|&port| port != config.tls_port()).collect();
-        PlainPorts { ports, has_had_tls: config.tls_port() != 0 }
+        let ports = of_cores
+            .chain([config.port(), config.plain_port()])
+            .filter(|&port| port != config.tls_port())
+            .collect();
+        ClearPorts { ports, has_had_tls: config.tls_port() != 0 || config.tls_plain_port() != 0 }
     }
 
     /// Takes the ports of the next configuration.
-    pub fn change_to(&mut self, next: PlainPorts) {
+    pub fn change_to(&mut self, next: ClearPorts) {
         self.ports = next.ports;
         self.has_had_tls |= next.has_had_tls;
     }
@@ -170,8 +178,13 @@ pub fn core_ports(config: &Config, cores: u8) -> Result<CorePorts, String> {
         port => port.into(),
     };
     let last = first + u32::from(cores) - 1;
-    let others =
-        [("port", config.port()), ("tls-port", config.tls_port()), ("cluster-port", bus_port(config)?)];
+    let others = [
+        ("port", config.port()),
+        ("tls-port", config.tls_port()),
+        ("cluster-port", bus_port(config)?),
+        ("plain-port", config.plain_port()),
+        ("tls-plain-port", config.tls_plain_port()),
+    ];
     let clash = others.iter().find(|(_, port)| (first..=last).contains(&(*port).into()));
     let why = match (u16::try_from(last), clash) {
         (Err(_), _) => "end above 65535".to_owned(),

@@ -23,6 +23,7 @@ mod load;
 mod node;
 mod view;
 
+use clap::builder::ArgPredicate::IsPresent;
 use events::Event;
 use node::{quoted, Node};
 use runtime::thread;
@@ -62,13 +63,19 @@ const SHORT_ANSWER: Duration = Duration::from_secs(1);
 pub struct Options {
     /// The number of primaries
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
+    #[arg(default_value_if("plain_port", IsPresent, "1"))]
     nodes: u16,
     /// The number of replicas of each primary, which come on top of --nodes
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=10))]
+    #[arg(default_value_if("plain_port", IsPresent, "2"))]
     replicas: u16,
     /// The port of the first node; the others take the next ports, and each cluster bus port is 10000 higher
     #[arg(long, default_value_t = 7000, value_parser = clap::value_parser!(u16).range(1..=55_436))]
     port: u16,
+    /// The plain port of the first node, for clients that know no cluster; the others take the next ports. This gives one
+    /// primary with two replicas
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=65_000))]
+    plain_port: Option<u16>,
     /// The data directory; a second start with the same directory restarts the same cluster
     #[arg(long, default_value = "./ringslot-cluster")]
     dir: PathBuf,
@@ -93,6 +100,19 @@ pub struct Options {
 type TlsFile = (&'static str, &'static str, String);
 
 impl Options {
+    /// Returns the plain ports of the nodes that have these ports: none, unless they are asked for. Fails if they cannot be used.
+    fn plain_ports(&self, ports: &[u16]) -> Result<Vec<u16>, String> {
+        let Some(first) = self.plain_port else { return Ok(Vec::new()) };
+        let plain: Vec<u16> = (first..=u16::MAX).take(ports.len()).collect();
+        match () {
+            () if self.nodes > 1 => Err("Plain ports need one shard: leave out --nodes.".into()),
+            () if plain.iter().any(|port| ports.contains(port)) => {
+                Err("The plain ports have to be other ones than those of --port.".into())
+            }
+            () => plain.iter().try_for_each(|&port| port_is_free(port)).map(|()| plain),
+        }
+    }
+
     /// Returns the files of `--tls`. The nodes and the launcher use the same ones. Fails if one is missing that the nodes
     /// need.
     fn tls_files(&self) -> Result<Vec<TlsFile>, Box<dyn Error>> {
@@ -186,6 +206,7 @@ impl Cluster {
         ports
             .iter()
             .try_for_each(|&port| port_is_free(port).and_then(|()| port_is_free(port + BUS_OFFSET)))?;
+        let plain_ports = options.plain_ports(&ports)?;
         say(&format!("Starting {} nodes in {} ...", ports.len(), directory.display()));
         let more = ["--cores", &options.cores.to_string()].map(String::from).into_iter();
         let timeout = ["--cluster-node-timeout", &options.node_timeout.to_string()].map(String::from);
@@ -198,9 +219,16 @@ impl Cluster {
         if options.load {
             more.extend(load::DIRECTIVES.map(String::from));
         }
-        let mut admin_ports =
-            admin_ports::choose(options.admin_port, &ports, admin_ports::is_free).into_iter();
-        for &port in &ports {
+        let is_free = |port| !plain_ports.contains(&port) && admin_ports::is_free(port);
+        let mut admin_ports = admin_ports::choose(options.admin_port, &ports, is_free).into_iter();
+        for (number, &port) in ports.iter().enumerate() {
+            let mut more = more.clone();
+            if let Some(plain) = plain_ports.get(number) {
+                let directive = if options.tls.tls { "--tls-plain-port" } else { "--plain-port" };
+                more.extend(
+                    [directive, &plain.to_string(), "--cluster-replicas-vote", "yes"].map(String::from),
+                );
+            }
             self.nodes.push(Node::start(&directory, port, admin_ports.next(), &more, &transport)?);
         }
         self.until("answer", UP_WITHIN, |nodes| {
@@ -209,7 +237,13 @@ impl Cluster {
         self.join(options, &directory)?;
         let agree_within = AGREE_WITHIN + Duration::from_millis(u64::from(options.node_timeout) * 2);
         self.until("agree on the cluster", agree_within, |nodes| Ok(agree(nodes)))?;
+        if plain_ports.len() >= 3 {
+            self.until("list their voters", agree_within, |nodes| Ok(nodes.iter().all(has_voters)))?;
+        }
         self.print_summary(&directory, &cli)?;
+        if let [first, .., last] | [first @ last] = plain_ports[..] {
+            say(&format!("The ports {first} to {last} look like a standalone Redis: {cli} -p {first}\n"));
+        }
         self.print_console(options);
         if options.load {
             load::start(ports, transport);
@@ -496,6 +530,11 @@ fn agree(nodes: &[Node]) -> bool {
         && nodes.iter().all(|node| node.is_linked(ANSWER_WITHIN))
 }
 
+/// Returns whether a node knows that the replicas vote.
+fn has_voters(node: &Node) -> bool {
+    node.ask(&["CLUSTER", "INFO"], ANSWER_WITHIN).is_ok_and(|info| info.matches("state=up").count() >= 3)
+}
+
 /// Fails if a port cannot be used. Waits for a port that is still taken, but not longer than [`PORT_PATIENCE`].
 fn port_is_free(port: u16) -> Result<(), String> {
     let until = Instant::now() + PORT_PATIENCE;
@@ -526,6 +565,7 @@ mod tests {
             nodes,
             replicas,
             port,
+            plain_port: None,
             dir: "x".into(),
             cores: 1,
             node_timeout: 5000,

@@ -2,7 +2,7 @@
 
 use crate::admin_port::Asker;
 use crate::health::Verdict;
-use crate::listening::{Addresses, PlainPorts};
+use crate::listening::{Addresses, ClearPorts};
 use crate::supervision::Supervisor;
 use cluster::LinkId;
 use node::{ConnId, FromControl};
@@ -17,7 +17,7 @@ pub enum Inbound {
     /// The core's node handles this message.
     Node(FromControl),
     /// The core changes the addresses at which it listens for clients, and which of their ports are without TLS.
-    Listen(ListenerChange, PlainPorts),
+    Listen(ListenerChange, ClearPorts),
     /// The node is about to stop because of this client's SHUTDOWN. The client gets no reply.
     HangUp(ConnId),
     /// The core looks at what other threads show it without a message.
@@ -26,12 +26,33 @@ pub enum Inbound {
     Health(Sender<Verdict>),
     /// The core answers this inquiry of the admin port, which has this ticket.
     Inquiry(u64, Box<node::Inquiry>, Asker),
+    /// The core gets the link to the primary that it has asked for under this ticket.
+    Dialed(u64, Box<Result<Dialed, relay::Failure>>),
     /// The core answers the commands that it has read, and ends.
     Stop,
 }
 
+/// A connection to the primary, on which this node has logged in.
+pub struct Dialed {
+    /// The socket.
+    pub socket: Socket,
+    /// The address of the primary.
+    pub remote: std::net::SocketAddr,
+    /// The TLS session, if there is one. It has taken all bytes that were received.
+    pub tls: Option<tls::Session>,
+}
+
 /// A message to the admin executor.
 pub enum ToAdmin {
+    /// A core needs a link for a client of the plain port. The answer is [`Inbound::Dialed`].
+    Dial {
+        /// The core.
+        core: u8,
+        /// The ticket of the answer.
+        ticket: u64,
+        /// The host of the primary, and its port.
+        to: (String, u16),
+    },
     /// A core sends this message.
     Core {
         /// The core.
@@ -272,6 +293,8 @@ pub enum LinkEvent {
     Connected(LinkId, u64),
     /// The connection for this link could not be made.
     ConnectFailed(LinkId),
+    /// The host of a node has refused a link, because nobody listens at its port.
+    ConnectRefused(LinkId),
     /// These bytes have come by a link.
     Bytes(LinkId, Vec<u8>),
     /// This number of bytes has been written to a link.

@@ -127,7 +127,7 @@ fn limit_clients(config: &mut Config) {
                 "You requested maxclients of {} requiring at least {} max file descriptors. The limit on open files is \
                  lower and cannot be raised so far. maxclients has been reduced to {clients}.",
                 config.maxclients(),
-                u64::from(config.maxclients()) + files_besides_clients(config)
+                u64::from(config.maxclients()) * files_of_client(config) + files_besides_clients(config)
             );
             config.lower_maxclients(clients);
         }
@@ -139,7 +139,13 @@ fn limit_clients(config: &mut Config) {
 /// Raises the limit on open files for `maxclients` as far as possible, and returns how many of these clients it allows.
 pub(crate) fn clients_allowed(config: &Config) -> std::io::Result<u32> {
     let (wanted, besides) = (u64::from(config.maxclients()), files_besides_clients(config));
-    Ok(thread::raise_nofile(wanted + besides)?.saturating_sub(besides).clamp(1, wanted) as u32)
+    let files = thread::raise_nofile(wanted * files_of_client(config) + besides)?.saturating_sub(besides);
+    Ok((files / files_of_client(config)).clamp(1, wanted) as u32)
+}
+
+/// A client that is relayed has a link, too.
+fn files_of_client(config: &Config) -> u64 {
+    1 + u64::from(config.has_plain_port())
 }
 
 fn files_besides_clients(config: &Config) -> u64 {

@@ -23,6 +23,8 @@ mod http_request;
 mod journal;
 #[path = "../../../crates/native-snapshot/tests/support/mod.rs"]
 mod native_snapshot;
+#[path = "../checks/relay.rs"]
+mod relay;
 #[path = "../../../crates/resp/tests/support/mod.rs"]
 mod resp_request;
 #[path = "../checks/script.rs"]
@@ -48,6 +50,11 @@ fn resp_request() {
 #[test]
 fn http_request() {
     replay("http_request", http_request::check);
+}
+
+#[test]
+fn relay() {
+    replay("relay", relay::check);
 }
 
 #[test]

@@ -272,6 +272,11 @@ impl Forming {
         if failed.is_some_and(|gift| cx.ticks < gift.tick + gift.pause) {
             return Answer::Failed;
         }
+        if let Err(why) = cx.may_give_slots() {
+            cx.log(LogLevel::Warning, format!("Node {} gets no slots: {why}", cx.nodes[target].id));
+            self.growth.gift = Some(Gift { slots: wanted.clone(), tick: cx.ticks, pause: LONGEST_PAUSE });
+            return Answer::Failed;
+        }
         let pause = failed.map_or(SECOND, |gift| LONGEST_PAUSE.min(2 * gift.pause));
         let bytes_of_slot = growth.memory.used.div_ceil(cx.me().slots.len() as u64);
         let slots = step(wanted, &|_| bytes_of_slot, room);

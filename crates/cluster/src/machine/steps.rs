@@ -4,6 +4,7 @@ use super::Cluster;
 use crate::failover::manual_failover::ManualFailover;
 use crate::forming::discovery::Discovery;
 use crate::forming::Forming;
+use crate::membership::crashes::Crashes;
 use crate::moves::SlotMoves;
 use crate::step::{Action, Step};
 use crate::sync::SyncCommit;
@@ -33,6 +34,7 @@ macro_rules! view_of {
 
 /// The sub-machines, for the length of a step.
 pub(crate) struct Parts<'a> {
+    pub crashes: &'a mut Crashes,
     pub discovery: &'a mut Discovery,
     pub forming: &'a mut Forming,
     pub moves: &'a mut SlotMoves,
@@ -50,6 +52,7 @@ impl Cluster {
         let mut step =
             Step { view: view_of!(self), todo: &mut self.todo, rng: &mut self.rng, actions: Vec::new() };
         let parts = Parts {
+            crashes: &mut self.crashes,
             discovery: &mut self.discovery,
             forming: &mut self.forming,
             moves: &mut self.moves,
@@ -115,7 +118,8 @@ impl Cluster {
             Action::SetElectorate(electorate) => {
                 self.nodes.set_electorate(electorate);
                 self.election.ask_anew();
-                self.todo.state = true;
+                // The gossip of this message lets all voters know each other.
+                (self.todo.state, self.todo.announce) = (true, true);
             }
             Action::SortOutKeys => {
                 self.step(|parts, cx| parts.sync.sort_out_keys(cx, parts.moves.atomic.slots()))

@@ -15,8 +15,10 @@
 //! 2. A node takes FAIL back only when it has itself heard from the peer.
 //! 3. A suspicion is sent at once to the replicas of the suspected primary. They are the ones that can help, and would
 //!    otherwise hear of it only by the next pings.
+//! 4. A crash is suspected before the timeout (`crashes.rs`).
 
 use crate::machine::Cluster;
+use crate::membership::crashes;
 use crate::membership::nodes::{Health, NodeKey};
 use crate::wire::codec::{kind, Body};
 use crate::LogLevel;
@@ -84,6 +86,16 @@ impl Cluster {
         self.todo.membership();
     }
 
+    /// Suspects a node if it has crashed (`crashes.rs`).
+    pub(crate) fn suspect_if_crashed(&mut self, now_ms: u64, key: NodeKey) {
+        if self.crashes.suspects(&self.view(), key) && self.nodes[key].health == Health::Online {
+            let text =
+                format!("Node {} has closed its links, and refuses new ones.", self.nodes[key].label());
+            self.log(LogLevel::Notice, text);
+            self.suspect(now_ms, key);
+        }
+    }
+
     pub(crate) fn suspect(&mut self, now_ms: u64, key: NodeKey) {
         let Some(node) = self.nodes.get_mut(key) else { return };
         if node.health != Health::Online {
@@ -103,7 +115,8 @@ impl Cluster {
 
     /// Ends a suspicion or a failure, because the node has answered a ping of ours (sections 5.1 and 5.4).
     pub(crate) fn clear_failure(&mut self, now_ms: u64, key: NodeKey) {
-        let undo_delay = self.settings.node_timeout_ms.saturating_mul(2);
+        let longest = if self.crashes.has_crashed(key) { crashes::UNDO_DELAY_MS } else { u64::MAX };
+        let undo_delay = self.settings.node_timeout_ms.saturating_mul(2).min(longest);
         let Some(node) = self.nodes.get_mut(key) else { return };
         match node.health {
             Health::Online => return,

@@ -45,8 +45,13 @@ impl Cluster {
                 candidates -= 1;
             }
         }
-        let suspected = self.nodes.iter().filter(|(_, node)| node.is_suspected() && !node.in_handshake);
-        entries.extend(suspected.map(|(_, node)| gossip_about(node, &self.settings)));
+        // Voters that do not know each other could elect nobody.
+        let is_needed = |key, node: &Node| {
+            node.is_suspected()
+                || node.is_listed && key != self.myself && !node.no_address && !picked.contains(&key)
+        };
+        let needed = self.nodes.iter().filter(|&(key, node)| is_needed(key, node) && !node.in_handshake);
+        entries.extend(needed.map(|(_, node)| gossip_about(node, &self.settings)));
         entries
     }
 

@@ -63,6 +63,8 @@ pub(crate) struct Node {
     pub is_listed: bool,
     /// Whether the node has told this process that it has `cluster-witness yes`.
     pub is_witness: bool,
+    /// Whether the node's last heartbeat has told that it keeps the rules of `crashes.rs`.
+    pub notices_crashes: bool,
     pub ip: String,
     pub port: u16,
     pub tls_port: u16,
@@ -111,6 +113,7 @@ impl Node {
             has_told_shard: false,
             is_listed: false,
             is_witness: false,
+            notices_crashes: false,
             ip: String::new(),
             port: 0,
             tls_port: 0,

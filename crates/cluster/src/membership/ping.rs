@@ -40,7 +40,7 @@ impl Cluster {
         }
     }
 
-    fn connect(&mut self, now_ms: u64, key: NodeKey) {
+    pub(crate) fn connect(&mut self, now_ms: u64, key: NodeKey) {
         let link = self.links.new_id();
         let Some(node) = self.nodes.get_mut(key) else { return };
         node.outbound = Some(link);
@@ -98,7 +98,7 @@ impl Cluster {
                 node.ping_sent_ms = now_ms;
             }
             let pong_age = now_ms.saturating_sub(node.pong_received_ms);
-            if node.ping_sent_ms == 0 && pong_age > interval {
+            if node.ping_sent_ms == 0 && (pong_age > interval || self.crashes.has_crashed(key)) {
                 if self.view().is_linked(key) {
                     self.ping(now_ms, key);
                     continue;
@@ -181,6 +181,9 @@ impl Cluster {
         };
         let mut message = self.message(body(heartbeat));
         message.header.message_flags = message.header.message_flags.with(MessageFlags::EXT_DATA);
+        if self.settings.notices_crashes {
+            message.header.message_flags = message.header.message_flags.with(MessageFlags::NOTICES_CRASHES);
+        }
         self.replace_unsaved_facts(&mut message.header);
         self.send(link, message.body.kind(), message.encode().into());
     }

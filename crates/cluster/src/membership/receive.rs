@@ -22,7 +22,7 @@ use crate::wire::codec::{
 };
 use crate::wire::protocols::ModuleMessage;
 use crate::wire::text;
-use crate::{ClientAddresses, LinkId, LogLevel, NodeFlags, Output, ShardId};
+use crate::{ClientAddresses, LinkId, LogLevel, MessageFlags, NodeFlags, Output, ShardId};
 use slot::SlotSet;
 
 impl Cluster {
@@ -205,6 +205,7 @@ impl Cluster {
         }
         if let Some(node) = sender.and_then(|key| self.nodes.get_mut(key)) {
             node.no_failover = header.flags.has(NodeFlags::NOFAILOVER);
+            node.notices_crashes = header.message_flags.has(MessageFlags::NOTICES_CRASHES);
             if kind == HeartbeatKind::Ping && !node.in_handshake {
                 self.update_address(sender.expect("it was found by its key"), link, header);
             }
@@ -217,6 +218,7 @@ impl Cluster {
                 node.needs_meet = false;
             }
             self.clear_failure(now_ms, key);
+            self.step(|parts, cx| parts.crashes.note_answer(cx, key));
         }
         // A node whose handshake ends with this message is not its `sender` yet.
         sender.or(ours).into_iter().for_each(|key| self.learn_core_ports(key, link));

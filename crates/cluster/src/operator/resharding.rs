@@ -27,7 +27,7 @@ impl Cluster {
             return Err(ClusterError::NotTheOwner(slot.get()));
         }
         let target = self.other_end(id)?;
-        self.view().may_hold_data(target)?;
+        self.view().may_hold_data(target).and(self.view().may_give_slots())?;
         self.slots.migrating_to.insert(slot, target);
         self.moves.atomic.forget(slot);
         Ok(self.slot_changed(now_ms))
@@ -85,6 +85,9 @@ impl Cluster {
         }
         self.view().may_hold_data(key)?;
         let was_mine = self.slots.owner(slot) == Some(self.myself);
+        if was_mine && key != self.myself {
+            self.view().may_give_slots()?;
+        }
         if was_mine && key != self.myself && keys > 0 {
             return Err(ClusterError::SlotHasKeys(slot.get()));
         }

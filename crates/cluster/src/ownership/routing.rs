@@ -69,6 +69,10 @@ pub struct RoutingMap {
     pub nodes: Vec<RoutingNode>,
     /// The state of sync commit in this node's shard.
     pub sync: crate::SyncStatus,
+    /// Where the clients of the plain port are served, if this node has one.
+    pub plain: Option<crate::PlainRoute>,
+    /// Whether writes wait, because the others may take this node for crashed (`crashes.rs`).
+    pub holds_writes: bool,
 }
 
 /// What a redirection (`-MOVED`) needs to know of a node.
@@ -340,6 +344,8 @@ impl Cluster {
             primary: primary.map(|key| indices[&key]),
             nodes,
             sync: self.sync.status().clone(),
+            plain: view.plain_route(),
+            holds_writes: self.crashes.holds_writes(),
         }
     }
 }

@@ -64,6 +64,8 @@ fn applied_routing() -> RoutingState {
         primary: None,
         nodes: Vec::new(),
         sync: Default::default(),
+        plain: None,
+        holds_writes: false,
     }));
     routing.applied(1);
     routing

@@ -527,7 +527,7 @@ fn integer_pair(reply: &mut Reply, name: &str, value: i64) {
 // Subcommands about keys.
 
 fn in_cluster(cx: &Exec<'_>) -> Result {
-    if cx.config.cluster_enabled() {
+    if cx.session.sees_cluster(cx.config) {
         Ok(())
     } else {
         Err(CommandError::not_a_cluster())

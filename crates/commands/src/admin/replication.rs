@@ -166,6 +166,7 @@ fn sync(cx: &mut ReplicationExec<'_>, _: Args<'_>, _: &mut Reply) -> Result {
 }
 
 fn attach(cx: &mut ReplicationExec<'_>, known: Option<(&[u8], &[u8])>, takes_over: bool) -> Result {
+    cx.session.may_manage_node()?;
     if cx.facts.failover != FailoverState::None {
         return Err(CommandError::no_sync_in_failover());
     }
@@ -186,6 +187,7 @@ fn attach(cx: &mut ReplicationExec<'_>, known: Option<(&[u8], &[u8])>, takes_ove
 
 /// REPLICAOF host port | NO ONE
 fn replicaof(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+    cx.session.may_manage_node()?;
     if cx.config.cluster_enabled() {
         return Err(CommandError::replicaof_in_cluster());
     }
@@ -278,6 +280,7 @@ fn waitaof(cx: &mut ReplicationExec<'_>, args: Args<'_>, _: &mut Reply) -> Resul
 
 /// FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]. A replica takes over, and no write is lost.
 fn failover(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+    cx.session.may_manage_node()?;
     if cx.config.cluster_enabled() {
         return Err(CommandError::failover_in_cluster());
     }

@@ -41,6 +41,7 @@ fn time(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
 /// Without FAILOVER or NOW, a primary of a cluster hands over to a replica first if `shutdown-on-sigterm` says so.
 /// If the snapshot cannot be written, the node goes on, unless there is FORCE. So it does with SAFE, if it still has slots.
 fn shutdown(cx: &mut ControlExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+    cx.session.may_manage_node()?;
     let [mut save, mut nosave, mut now, mut force, mut safe, mut failover, mut abort] = [false; 7];
     for option in args.from(1).iter() {
         let flag = match option.to_ascii_lowercase().as_slice() {

@@ -20,6 +20,7 @@ pub(super) fn migrateslots(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut
     let map = cx.cluster.routing_map();
     match () {
         () if map.is_replica => return Err(CommandError::export_on_replica()),
+        () if map.plain.is_some() => return Err(CommandError::cluster(&cluster::ClusterError::HasPlainPort)),
         () if !map.importing.is_empty() => return Err(CommandError::slots_move_by_hand(Operation::Import)),
         () if !map.migrating.is_empty() => return Err(CommandError::slots_move_by_hand(Operation::Export)),
         () => {}

@@ -15,7 +15,7 @@ const MIGRATION: CommandError = CommandError::WrongArity("cluster|migration");
 /// CLUSTER SYNCSLOTS ESTABLISH SOURCE node-id NAME name SLOTSRANGE start end [start end ...]. The other steps come on the link
 /// that this one opens. As in Valkey, CAPA gets no reply.
 pub(super) fn syncslots(cx: &mut ReplicationExec<'_>, args: Args<'_>, _: &mut Reply) -> Result {
-    if !cx.config.cluster_enabled() {
+    if !cx.session.sees_cluster(cx.config) {
         return Err(CommandError::not_a_cluster());
     }
     if cx.session.in_exec || cx.session.is_inquiry {

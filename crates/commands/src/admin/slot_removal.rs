@@ -33,7 +33,7 @@ pub(crate) const FLUSH_SLOT: Command = Command::running(
 
 /// Fails for a client of a node without a cluster. Such a node may follow a node of a cluster, or load its journal.
 fn check_cluster(cx: &Exec<'_>) -> Result {
-    match cx.config.cluster_enabled() || cx.session.stream.is_some() {
+    match cx.session.sees_cluster(cx.config) || cx.session.stream.is_some() {
         true => Ok(()),
         false => Err(CommandError::not_a_cluster()),
     }

@@ -102,7 +102,7 @@ impl Request {
 }
 
 fn check(cx: &Exec<'_>, args: Args<'_>) -> Result {
-    if !cx.config.cluster_enabled() {
+    if !cx.session.sees_cluster(cx.config) {
         return Err(CommandError::not_a_cluster());
     }
     Request::parse(cx, args).map(|_| ())

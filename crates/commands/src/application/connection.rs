@@ -12,7 +12,7 @@ use crate::error::{CommandError, Way};
 use crate::framework::table::{Categories, Command, Cost, Flags, Handler, Run, Trait};
 use crate::framework::Exec;
 use crate::state::acl_log::{Attempt, Refused};
-use crate::state::ReplyMode;
+use crate::state::{hand_over, ReplyMode};
 use config::Version;
 use resp::{parse_integer, Args, Protocol, Reply};
 use std::sync::Arc;
@@ -126,7 +126,7 @@ fn hello(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     reply.bulk(b"id");
     reply.integer(cx.session.id as i64);
     reply.bulk(b"mode");
-    reply.bulk(if cx.config.cluster_enabled() { b"cluster" } else { b"standalone" });
+    reply.bulk(if cx.session.sees_cluster(cx.config) { b"cluster" } else { b"standalone" });
     reply.bulk(b"role");
     reply.bulk(if cx.facts.replication.is_replica { b"replica" } else { b"master" });
     reply.bulk(b"modules");
@@ -168,8 +168,11 @@ fn ping(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     Ok(())
 }
 
-/// ECHO message
-fn echo(_: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+/// ECHO message. In the stream of a primary it may be a note for its successor.
+fn echo(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+    if cx.session.stream.is_some() {
+        hand_over::take_note(&cx.facts.node, args.get(1), cx.now.unix_ms());
+    }
     reply.bulk(args.get(1));
     Ok(())
 }
@@ -187,6 +190,7 @@ fn reset(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     session.db = 0;
     session.protocol = Protocol::Resp2;
     (session.user, session.authenticated) = (acl::UserId::DEFAULT, !cx.config.users().need_login());
+    session.has_logged_in = false;
     session.name = None;
     session.asking = false;
     session.readonly = false;
@@ -232,7 +236,7 @@ fn readwrite(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
 
 /// ASKING
 fn asking(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    if !cx.config.cluster_enabled() {
+    if !cx.session.sees_cluster(cx.config) {
         return Err(CommandError::not_a_cluster());
     }
     cx.session.asking = true;

@@ -181,8 +181,10 @@ fn server(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     let CoreFacts { node, .. } = &*cx.facts;
     let uptime_s = cx.now.unix_ms().saturating_sub(node.started_ms) / 1000;
     report.section("Server");
-    let (announced, mode) =
-        (cx.config.announce_server(), if cx.config.cluster_enabled() { "cluster" } else { "standalone" });
+    let (announced, mode) = (
+        cx.config.announce_server(),
+        if cx.session.sees_cluster(cx.config) { "cluster" } else { "standalone" },
+    );
     report.field("redis_version", announced.redis_version().to_string());
     if let Some(version) = announced.valkey_version() {
         report.field("server_name", announced.name());
@@ -259,6 +261,7 @@ fn clients(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("total_blocking_keys", totals.blocking_keys);
     report.field("total_blocking_keys_on_nokey", totals.blocking_keys_on_deletion);
     report.field("paused_clients", totals.paused_clients);
+    report.field("relayed_clients", cx.facts.node.hand_over.relayed());
 }
 
 fn memory(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
@@ -650,7 +653,7 @@ fn latencystats(report: &mut Report, cx: &Exec<'_>, latencies: &Latencies) {
 
 fn cluster(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     report.section("Cluster");
-    report.field("cluster_enabled", u8::from(cx.config.cluster_enabled()));
+    report.field("cluster_enabled", u8::from(cx.session.sees_cluster(cx.config)));
     for (number, job) in cx.facts.node.migrations.open().into_iter().enumerate() {
         let columns = [
             ("name", Value::from(job.name)),

@@ -22,7 +22,7 @@ mod random;
 mod tests;
 mod usual_order;
 
-use crate::data::scan::collection::{self, Options, Page};
+use crate::data::scan::collection::{self, Options};
 use crate::error::CommandError;
 use crate::framework::patch::Changes;
 use crate::framework::table::{at, Categories, Command, Flags, KeySpec};
@@ -393,14 +393,13 @@ fn write_each(
 
 /// HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES]
 fn hscan(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    let cursor = collection::cursor(args)?;
+    let (cursor, mut page) = collection::begin(cx, args)?;
     let (key, now) = (cx.key(args, 1), field_time(cx));
     let Some(hash) = cx.keys.read::<HashRef>(&key)? else {
-        collection::nothing(reply);
+        page.answer(0, reply);
         return Ok(());
     };
     let options = Options::read(args, Some(b"novalues"))?;
-    let mut page = Page::new();
     let next = hash.scan(cursor, options.count, now, &mut |field, value| {
         field.with_bytes(|field| {
             if options.wants(field) {

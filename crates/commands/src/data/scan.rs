@@ -19,6 +19,7 @@
 
 mod cluster;
 pub(crate) mod collection;
+mod stamp;
 
 use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait};
@@ -28,6 +29,7 @@ use config::glob;
 use keyspace::{Cursor, Entry, View};
 use resp::{Args, Protocol, Reply};
 use slot::{Slot, SLOTS};
+use stamp::Stamp;
 use std::ops::Range;
 
 type Outcome = Result<(), CommandError>;
@@ -52,7 +54,7 @@ pub const TABLE: &[Command] = &[
         Run::EveryCore(EveryCore {
             locked: false,
             check: |_, args| {
-                read_cursor(args.get(1)).ok_or(CommandError::InvalidCursor)?;
+                collection::read_cursor(args.get(1)).ok_or(CommandError::InvalidCursor)?;
                 Filter::read(args).map(drop)
             },
             visit: scan_here,
@@ -72,7 +74,8 @@ const START_AGAIN: u64 = 1 << 52;
 /// SCAN cursor [MATCH pattern] [COUNT n] [TYPE type], on one core. Continues the step in `gathered.scan`, and adds
 /// the keys that it finds to `gathered.rows` as finished RESP.
 fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
-    let (Some(start), Ok(filter)) = (read_cursor(args.get(1)), Filter::read(args)) else { return };
+    let stamp = Stamp::of(visit.session, visit.facts);
+    let (Some(start), Ok(filter)) = (read_cursor(args.get(1), stamp), Filter::read(args)) else { return };
     if !visit.wants_this_core() {
         return;
     }
@@ -115,6 +118,8 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
             if is_hidden { None } else { filter.scan_slot(&mut visit.keys(), cursor, &mut left, &mut found) };
         cursor = within.unwrap_or_else(|| from(visit, slot::home_of(slot, cores), slot.get() + 1));
         ended = cursor == Cursor::START;
+        // A step must not end where the client would take it up again.
+        left += usize::from(left == 0 && !ended && stamp.take(stamp.put(cursor.get())) == start.get());
         over = ended || left == 0;
     }
     // A cursor beyond the last slot has nothing behind it.
@@ -142,12 +147,13 @@ fn next_slot(visit: &Visit, home: u8, mut from: u16) -> Option<Slot> {
     }
 }
 
-fn scan_reply(_: &mut Exec, args: Args, gathered: Gathered, reply: &mut Reply) -> Outcome {
+fn scan_reply(cx: &mut Exec, args: Args, gathered: Gathered, reply: &mut Reply) -> Outcome {
+    let stamp = Stamp::of(cx.session, cx.facts);
     let cursor = gathered.scan.map_or(Cursor::START, |step| step.cursor);
     // If the first slot is lent, the step saw nothing in it, although it may have keys. That does not end the
     // iteration.
     let stuck = cursor == Cursor::START
-        && read_cursor(args.get(1)) == Some(Cursor::START)
+        && read_cursor(args.get(1), stamp) == Some(Cursor::START)
         && gathered.scan.is_some_and(|step| step.left > 0 && !step.ended);
     let next = match cursor.slot() {
         _ if stuck => START_AGAIN,
@@ -155,7 +161,7 @@ fn scan_reply(_: &mut Exec, args: Args, gathered: Gathered, reply: &mut Reply) -
         None => 0,
     };
     reply.array(2);
-    reply.bulk_integer(next as i64);
+    reply.bulk_integer(stamp.put(next) as i64);
     write_keys(&gathered, reply);
     Ok(())
 }
@@ -188,8 +194,8 @@ fn write_keys(gathered: &Gathered, reply: &mut Reply) {
     gathered.rows.iter().for_each(|keys| reply.raw(keys));
 }
 
-fn read_cursor(text: &[u8]) -> Option<Cursor> {
-    let number = collection::read_cursor(text)?;
+fn read_cursor(text: &[u8], stamp: Stamp) -> Option<Cursor> {
+    let number = stamp.take(collection::read_cursor(text)?);
     Some(if number == START_AGAIN { Cursor::START } else { Cursor::new(number) })
 }
 

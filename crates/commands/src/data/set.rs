@@ -16,7 +16,7 @@ mod random;
 #[cfg(test)]
 mod tests;
 
-use crate::data::scan::collection::{self, Options, Page};
+use crate::data::scan::collection::{self, Options};
 use crate::error::CommandError;
 use crate::framework::patch::Changes;
 use crate::framework::table::{at, through, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec};
@@ -251,14 +251,13 @@ fn smove(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 
 /// SSCAN key cursor [MATCH pattern] [COUNT count]
 fn sscan(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    let cursor = collection::cursor(args)?;
+    let (cursor, mut page) = collection::begin(cx, args)?;
     let key = cx.key(args, 1);
     let Some(set) = cx.keys.read::<SetRef>(&key)? else {
-        collection::nothing(reply);
+        page.answer(0, reply);
         return Ok(());
     };
     let options = Options::read(args, None)?;
-    let mut page = Page::new();
     let next = set.scan(cursor, options.count, &mut |item| {
         item.with_bytes(|member| {
             if options.wants(member) {

@@ -160,7 +160,7 @@ impl Scope {
     fn of(cx: &Exec, args: Args) -> Scope {
         match () {
             () if cx.session.is_import() => Scope::Slot(slot::slot_of(args.get(1))),
-            () if cx.config.cluster_enabled() && cx.session.stream.is_none() => Scope::Nothing,
+            () if cx.session.sees_cluster(cx.config) && cx.session.stream.is_none() => Scope::Nothing,
             () => Scope::All,
         }
     }

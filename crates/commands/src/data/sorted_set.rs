@@ -21,7 +21,7 @@ mod range;
 #[cfg(test)]
 mod tests;
 
-use crate::data::scan::collection::{self, Options, Page};
+use crate::data::scan::collection::{self, Options};
 use crate::error::CommandError;
 use crate::framework::patch::Changes;
 use crate::framework::table::{at, through, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec};
@@ -369,10 +369,10 @@ fn rank(
 
 /// ZSCAN key cursor [MATCH pattern] [COUNT count] [NOSCORES]
 fn zscan(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    let cursor = collection::cursor(args)?;
+    let (cursor, mut page) = collection::begin(cx, args)?;
     let key = cx.key(args, 1);
     let Some(set) = cx.keys.read::<SortedSetRef>(&key)? else {
-        collection::nothing(reply);
+        page.answer(0, reply);
         return Ok(());
     };
     let options = Options::read(args, Some(b"noscores"))?;
@@ -381,7 +381,6 @@ fn zscan(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         SortedSetRef::Listpack(_) => format_score,
         SortedSetRef::Large(_) => format_17_digits,
     };
-    let mut page = Page::new();
     let mut text = Vec::new();
     let next = set.scan(cursor, options.count, &mut |item, score| {
         item.with_bytes(|member| {

@@ -30,10 +30,37 @@ pub struct Wait {
     pub group: Option<Arc<[u8]>>,
     /// When the command stops waiting, in unix milliseconds; `None` if it waits without end.
     pub until_ms: Option<u64>,
+    /// The argument that has set `until_ms`.
+    pub timeout: Timeout,
     /// When the command runs again although no key has changed, in unix milliseconds (XREADGROUP with CLAIM).
     pub retry_ms: Option<u64>,
     /// Arguments to replace before the command runs again: the place and the new value of each.
     pub replaced: Vec<(usize, Vec<u8>)>,
+}
+
+/// The place of a timeout among the arguments, by its unit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Timeout {
+    /// Seconds.
+    Seconds(usize),
+    /// Milliseconds.
+    Milliseconds(usize),
+}
+
+impl Timeout {
+    /// Returns the timeout of a command that has it behind its keys, unless there is room before them.
+    pub(crate) fn beside_keys(first_key: usize, arguments: usize) -> Timeout {
+        Timeout::Seconds(if first_key == 1 { arguments - 1 } else { 1 })
+    }
+
+    /// Returns the place and the value of an argument with which the command waits until this time, and not for ever.
+    pub fn until(self, until_ms: u64, now_ms: u64) -> (usize, Vec<u8>) {
+        let left_ms = until_ms.saturating_sub(now_ms).clamp(1, i64::MAX as u64 / 2);
+        match self {
+            Timeout::Seconds(at) => (at, format!("{}.{:03}", left_ms / 1000, left_ms % 1000).into()),
+            Timeout::Milliseconds(at) => (at, left_ms.to_string().into()),
+        }
+    }
 }
 
 /// Returns whether a key is a stream that has this group, and no entry that is new for it.

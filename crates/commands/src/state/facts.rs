@@ -79,6 +79,8 @@ pub struct NodeFacts {
     pub hub_counters: Arc<HubCounters>,
     /// The background jobs that make no progress.
     pub stalls: Arc<crate::statistics::Stalls>,
+    /// The clients of plain ports that are on their way to this node, or from it.
+    pub hand_over: Arc<crate::state::hand_over::HandOver>,
     /// Whether the node is about to stop.
     pub stop: Arc<StopDeadline>,
     /// The certificates in force.

@@ -3,7 +3,7 @@
 //! A core compiles a script when it first needs it, and forgets what it has compiled when [`Scripts::flushes`] changes. So a
 //! script that one core has loaded runs on every other, and none runs anywhere after SCRIPT FLUSH.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -29,6 +29,8 @@ struct Kept {
     /// Each with its text, and whether SCRIPT LOAD has loaded it.
     by_name: HashMap<ScriptName, (Arc<[u8]>, bool)>,
     evaluated_bytes: usize,
+    /// The number of the last hold of writes, and the scripts that replicas were told for it.
+    told: (u64, HashSet<ScriptName>),
 }
 
 impl Scripts {
@@ -40,7 +42,7 @@ impl Scripts {
     /// Keeps a script. `is_loaded`: SCRIPT LOAD has loaded it, and it stays until SCRIPT FLUSH.
     pub fn add(&self, name: ScriptName, body: &[u8], is_loaded: bool) {
         let mut kept = self.kept();
-        let Kept { by_name, evaluated_bytes } = &mut *kept;
+        let Kept { by_name, evaluated_bytes, .. } = &mut *kept;
         match by_name.get_mut(&name) {
             Some((_, loaded)) if is_loaded && !*loaded => {
                 *loaded = true;
@@ -62,6 +64,21 @@ impl Scripts {
     /// Returns the text of a script.
     pub fn get(&self, name: &ScriptName) -> Option<Arc<[u8]>> {
         self.kept().by_name.get(name).map(|(body, _)| Arc::clone(body))
+    }
+
+    /// Returns scripts that no call with this number has returned, each with whether it is loaded. These come first, and all have
+    /// `most` bytes at most.
+    pub(crate) fn take_untold(&self, hold: u64, mut most: usize) -> Vec<(Arc<[u8]>, bool)> {
+        let Kept { by_name, told, .. } = &mut *self.kept();
+        if told.0 != hold {
+            *told = (hold, HashSet::new());
+        }
+        let mut untold: Vec<_> = by_name.iter().filter(|(name, _)| told.1.insert(**name)).collect();
+        untold.sort_unstable_by_key(|(name, (_, is_loaded))| (!is_loaded, *name));
+        let fits = |(body, _): &(Arc<[u8]>, bool)| {
+            most.checked_sub(body.len() + OVERHEAD).map(|left| most = left).is_some()
+        };
+        untold.into_iter().map(|(_, script)| script.clone()).filter(fits).collect()
     }
 
     /// Returns how many scripts there are, and how many bytes they have.

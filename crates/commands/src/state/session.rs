@@ -36,6 +36,8 @@ pub struct Session {
     pub protocol: Protocol,
     /// Whether the client has logged in, or did not have to when it connected.
     pub authenticated: bool,
+    /// Whether the client has logged in.
+    pub has_logged_in: bool,
     /// The client's user.
     pub user: UserId,
     /// The oldest version of the users under which the client has logged in or subscribed, since that was last checked.
@@ -77,6 +79,10 @@ pub struct Session {
     pub is_local: bool,
     /// Whether the client is connected by TLS.
     pub is_tls: bool,
+    /// Whether the client has come to a plain port, and so sees a standalone primary.
+    pub is_plain: bool,
+    /// Whether that port is another node's, so that replies leave in frames.
+    pub is_relayed: bool,
     /// Whether the commands come from the admin port. They only read, and CLIENT PAUSE does not hold them.
     pub is_inquiry: bool,
     /// Where the client is connected.
@@ -175,6 +181,7 @@ impl Session {
             db: 0,
             protocol: Protocol::Resp2,
             authenticated: true,
+            has_logged_in: false,
             user: UserId::DEFAULT,
             rights_version: u64::MAX,
             reply_mode: ReplyMode::On,
@@ -195,6 +202,8 @@ impl Session {
             local,
             is_local,
             is_tls: false,
+            is_plain: false,
+            is_relayed: false,
             is_inquiry: false,
             seat: Seat::default(),
             subscriptions: None,
@@ -238,6 +247,19 @@ impl Session {
         }
     }
 
+    /// Whether the client is shown a node of a cluster.
+    pub fn sees_cluster(&self, config: &config::Config) -> bool {
+        config.cluster_enabled() && !self.is_plain
+    }
+
+    /// Refuses a client of a plain port a command that is about one node.
+    pub(crate) fn may_manage_node(&self) -> Result<(), crate::error::CommandError> {
+        match self.is_plain {
+            true => Err(crate::error::CommandError::not_on_plain_port()),
+            false => Ok(()),
+        }
+    }
+
     /// Whether the client may run commands that need AUTH.
     #[inline]
     pub fn is_admitted(&self, users: &Users) -> bool {
@@ -246,7 +268,7 @@ impl Session {
 
     /// Makes the client one of this user.
     pub fn log_in(&mut self, user: UserId, users: &Users) {
-        (self.user, self.authenticated) = (user, true);
+        (self.user, self.authenticated, self.has_logged_in) = (user, true, true);
         self.rely_on(users);
     }
 

@@ -26,7 +26,7 @@ export function show(cluster, id, history) {
 
 function nodeCard(node, nodes) {
   const primary = nodes.find((other) => other.id === node.primary);
-  const role = node.primary === null ? "primary" : `replica of ${primary?.address ?? "another node"}`;
+  const role = node.is_witness ? "witness" : node.primary === null ? "primary" : `replica of ${primary?.address ?? "another node"}`;
   return h(
     "section.card.stack",
     { "data-key": node.id },

@@ -79,7 +79,7 @@ function shard({ number, colour, slots, primary, nodes }, isCluster) {
 }
 
 function group(key, title, aside, nodes) {
-  const role = (node) => trouble(node) ?? (node.primary === null ? "primary" : h("span.muted", null, "replica"));
+  const role = (node) => trouble(node) ?? (node.is_witness ? "witness" : node.primary === null ? "primary" : h("span.muted", null, "replica"));
   const lag = ["Lag", "number", (node) => (node.primary === null ? "" : bytes(node.lag))];
   // Without its primary, a shard is shown as its replicas know it.
   const members = nodes.map((node) => node.sync_commit).find((sync) => sync?.is_on)?.members;
@@ -90,7 +90,7 @@ function group(key, title, aside, nodes) {
     { "data-key": key },
     h("div.spread", null, h("h2", null, title), hint(aside)),
     table(nodes, "", [
-      ["Node", "long", (node) => [nodeLink(node), product(node), inSet(node)]],
+      ["Node", "long", (node) => [nodeLink(node), product(node), inSet(node), node.votes && hint("voter")]],
       ["Role", "", role],
       ["Ops/s", "number", (node) => count(node.figures?.ops_per_s)],
       ["Memory", "number.optional", (node) => bytes(node.figures?.memory)],

@@ -2,7 +2,7 @@
 //!
 //! The checks have the order of Redis, and the first that fails decides.
 
-use super::{Caller, Request, Shut};
+use super::{Caller, PlainGate, Request, Shut};
 use crate::Engine;
 use cluster::{ClusterState, RoutingMap, RoutingNode};
 use commands::table::{Flags, Trait};
@@ -31,6 +31,11 @@ impl Engine {
         if slot.is_some_and(|slot| self.serves(row, args, slot)) {
             return Ok(());
         }
+        if session.is_plain {
+            // This node had all slots when the command passed `Gate::Plain`.
+            let is_lost = self.gates.plain == PlainGate::Away && row.may_write();
+            return if is_lost { Err(CommandError::ReadOnly) } else { Ok(()) };
+        }
         // Channels have no keys that could be elsewhere while their slot moves, and replicas serve them, too.
         let are_channels = matches!(row.run, Run::Shard(_));
         let mut writes = false;
@@ -45,7 +50,7 @@ impl Engine {
                 || reads_on_replica(routing, session) && !writes && routing.replicates(slot)
         };
         let (mut first, mut is_crossed, mut may_cross) =
-            (None, false, self.settings.cross_slot && !are_channels);
+            (None, false, self.config.cluster_allow_cross_slot() && !are_channels);
         let mut must_wait = false;
         request.for_each_command(session, |db, row, args| {
             let _ = row.for_each_key(args, |at| {
@@ -169,6 +174,10 @@ impl Engine {
                 Ok(()) | Err(Shut::Paused) => Ok(()),
             };
         };
+        if session.is_plain {
+            // The client takes its command along.
+            return Ok(());
+        }
         if routing.state != ClusterState::Ok {
             return Err(CommandError::ClusterDown);
         }

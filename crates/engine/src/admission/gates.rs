@@ -13,6 +13,8 @@ use slot::SlotSet;
 /// A gate, named for what it looks at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Gate {
+    /// A client of a plain port is served only by a primary that stays one.
+    Plain,
     /// CLUSTER needs a node in cluster mode.
     ClusterMode,
     /// The cluster serves, and the command's slot is this node's: otherwise MOVED, CROSSSLOT or CLUSTERDOWN.
@@ -116,6 +118,18 @@ impl SyncGate {
     }
 }
 
+/// What the node does with the commands of clients of a plain port.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum PlainGate {
+    /// They run.
+    #[default]
+    Open,
+    /// They wait, because a replica may be about to take over.
+    Pause,
+    /// They do not run here: their clients leave the core.
+    Away,
+}
+
 /// The state of the gates that are the same for all clients, each true where it is shut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Gates {
@@ -143,6 +157,8 @@ pub struct Gates {
     pub slots_held: bool,
     /// Sync commit.
     pub sync: SyncGate,
+    /// The plain port.
+    pub plain: PlainGate,
     /// CLIENT PAUSE.
     pub pause: Pause,
 }
@@ -162,6 +178,7 @@ impl Gates {
         writes_held: false,
         slots_held: false,
         sync: SyncGate::Open,
+        plain: PlainGate::Open,
         pause: Pause { until_ms: 0, writes_only: false },
     };
 
@@ -189,7 +206,15 @@ impl Engine {
         let Request { row, caller, .. } = *request;
         let (gates, writes) = (&self.gates, flags.has(Flags::WRITE));
         let error = match gate {
-            Gate::ClusterMode if matches!(row.run, Run::Cluster(_)) && self.facts.routing.is_none() => {
+            Gate::Plain if session.is_plain && gates.plain != PlainGate::Open => return Err(Shut::Paused),
+            // Another core may have sent this client away already.
+            Gate::Plain if gates.plain == PlainGate::Pause && row.name == "relay" => {
+                return Err(Shut::Paused)
+            }
+            Gate::ClusterMode
+                if matches!(row.run, Run::Cluster(_))
+                    && (self.facts.routing.is_none() || session.is_plain) =>
+            {
                 CommandError::not_a_cluster()
             }
             Gate::Slots => return Ok(self.check_slots(session, request)?),

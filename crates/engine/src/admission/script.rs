@@ -34,15 +34,15 @@ impl ScriptRights {
         flags: Option<script::Flags>,
         is_read_only: bool,
         slot: Option<Slot>,
-        db: u16,
+        session: &Session,
     ) -> ScriptRights {
         ScriptRights {
             is_read_only: is_read_only || flags.is_some_and(|flags| flags.no_writes),
             allows_oom: flags.is_some_and(|flags| flags.allow_oom),
-            crosses_slots: flags.is_none_or(|flags| flags.allow_cross_slot_keys),
+            crosses_slots: session.is_plain || flags.is_none_or(|flags| flags.allow_cross_slot_keys),
             slot,
             named_slot: slot,
-            db,
+            db: session.db,
             has_written: false,
         }
     }
@@ -163,7 +163,7 @@ impl Engine {
         };
         let obeys = session.stream.is_some();
         match self.gates.disk.filter(|_| !flags.no_writes && !obeys) {
-            _ if flags.no_cluster && self.config.cluster_enabled() => {
+            _ if flags.no_cluster && session.sees_cluster(&self.config) => {
                 error("ERR Can not run script on cluster, 'no-cluster' flag is set.")
             }
             _ if self.gates.stale && !flags.allow_stale => error(

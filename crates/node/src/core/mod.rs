@@ -18,7 +18,7 @@
 //! | | `jobs.rs`, `migrate.rs`, `huge.rs`, `scripts.rs` | commands that take many turns (R13) |
 //! | `clients` | `input.rs`, `back_pressure.rs`, `half_closed.rs`, `relocate.rs`, `listing.rs`, `access.rs` | connections, from bytes to commands |
 //! | | `blocked.rs`, `pushes.rs`, `hearing.rs` | clients that wait for keys (R7), and Pub/Sub (R14) |
-//! | | `inquiry.rs` | what the admin port asks |
+//! | | `inquiry.rs`, `plain.rs` | what the admin port asks; clients of a plain port, which follow the primary |
 //! | `cross_core` | `travel.rs`, `divide.rs`, `order.rs` | commands for other cores (R8), and the node's order |
 //! | | `helped.rs` | turns that another thread takes while the core sleeps (R15) |
 //! | | `lease.rs`, `tour.rs`, `alone.rs` | commands that need slots of several cores (R5), every core (R4) or all keys |
@@ -40,7 +40,7 @@ mod scripts;
 mod step;
 mod wait;
 
-use self::clients::{back_pressure, hearing, input, inquiry, listing, relocate};
+use self::clients::{back_pressure, hearing, input, inquiry, listing, plain, relocate};
 use self::cross_core::{divide, helped, order};
 use self::memory::{background, client_memory, evict, waste};
 use self::replication::{errand, loading, roles};
@@ -74,6 +74,7 @@ pub use inquiry::{Answer, Inquiry};
 use keyspace::Keyspace;
 pub use loading::{KeysHere, LoadError, LoadFormat, LoadPart, LoadState, Loaded, MAX_STRING};
 pub use migrate::{Shipment, Shipped};
+pub use plain::Leaver;
 pub use relocate::Newcomer;
 use resp::Segments;
 use std::collections::{HashMap, VecDeque};
@@ -136,6 +137,7 @@ pub struct Core {
     upkeep: background::Upkeep,
     highest: u64,
     relocation: relocate::Relocation,
+    plain: plain::Plain,
     spare: SpareBuffers,
     /// Connections that began a big value in this turn.
     receiving_big: Vec<ConnId>,
@@ -237,6 +239,7 @@ impl Core {
             upkeep: background::Upkeep::default(),
             highest: 0,
             relocation: relocate::Relocation::default(),
+            plain: plain::Plain::default(),
             spare: SpareBuffers::default(),
             receiving_big: Vec::new(),
             held: back_pressure::Held::default(),
@@ -396,6 +399,9 @@ impl Core {
         self.look_at_clients();
         self.look_at_log();
         self.look_at_held();
+        if self.plain.awaits_listeners() {
+            self.look_for_listeners();
+        }
         if self.engine.gates.pause.until_ms != 0 && now.unix_ms() >= self.engine.gates.pause.until_ms {
             self.end_pause();
             self.run_ready();
@@ -501,7 +507,7 @@ impl Core {
             Message::Claimed(claimed) => self.claim_answered(*claimed),
             Message::Read(number) => self.is_asked_to_read(from, number),
             Message::HasRead(number) => self.has_read(from, number),
-            Message::WritesDone(by, version) => self.roles.holds.count_done(by, version),
+            Message::WritesDone(by, version) => self.handle_writes_done(by, version),
             Message::Newcomer(newcomer) => self.outputs.push_back(Output::Adopt(newcomer)),
         }
         self.run_ready();
@@ -662,7 +668,8 @@ impl Core {
             let ends = connection.close_after_replies || connection.half_closed || connection.leaves;
             let is_awaited = ends || !connection.input.is_empty() || !connection.unsent.is_empty();
             let shown = connection.take_shown();
-            return Some(Replies { conn, segments: connection.out.take_segments(), is_awaited, shown });
+            let (segments, is_relayed) = (connection.out.take_segments(), connection.session.is_relayed);
+            return Some(Replies { conn, segments, is_awaited, shown, is_relayed });
         }
         None
     }
@@ -713,8 +720,11 @@ impl Core {
             if was_replica && !map.is_replica {
                 self.end_stranded_clients();
             }
+            let before = self.engine.facts.routing.clone();
+            let changes_gates = before.as_ref().is_some_and(|old| old.holds_writes != map.holds_writes);
             self.engine.set_routing(map);
-            if self.engine.gates.sync != self.sync_gate() {
+            self.follow_plain_route(before.as_ref().and_then(|old| old.plain.as_ref()));
+            if changes_gates || self.engine.gates.sync != self.sync_gate() {
                 self.set_gates();
             }
             self.end_foreign_channels();

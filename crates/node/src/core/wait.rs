@@ -11,6 +11,7 @@ impl Core {
     /// Parks a batch until its next command has what it waits for.
     pub(super) fn park(&mut self, batch: Box<Batch>, wait: Wait) {
         match wait {
+            Wait::Data | Wait::In(Queue::Gate) if self.must_leave(&batch.session) => self.stop_batch(batch),
             Wait::Slot(slot) => self.locks.wait(slot, batch),
             Wait::Core => self.locks.wait_for_core(Waiter::Batch(batch)),
             Wait::BusyKey(db, key) => self.busy.wait(db, &key, Waiter::Batch(batch)),

@@ -549,6 +549,19 @@ impl TcpStream {
         }))
     }
 
+    /// Gives the connection up, for a data core. Fails if there is no descriptor for it.
+    pub fn into_socket(self) -> io::Result<Socket> {
+        let socket = match self.stream {
+            Stream::Glommio(stream) => sys::duplicate(&stream)?,
+            Stream::Portable(stream) => stream.into_fd()?,
+            Stream::Simulated(end) => return Ok(Socket::Simulated(end.park())),
+        };
+        // Older kernels do not let io_uring wait on a socket that says it does not block.
+        let socket = std::net::TcpStream::from(socket);
+        socket.set_nonblocking(false)?;
+        Ok(Socket::Real(socket.into()))
+    }
+
     /// Halves for two tasks of the same executor.
     pub fn split(self) -> (ReadHalf, WriteHalf) {
         futures_lite::io::split(self)

@@ -49,8 +49,8 @@ pub struct SimulatedIo {
     world: World,
     host: HostId,
     core: usize,
-    /// The listener of the host. A connection goes to the core that has the next turn.
-    listener: Option<Rc<Listener>>,
+    /// The listeners of the host. A connection goes to the core that has the next turn.
+    listeners: Vec<Rc<Listener>>,
     accept_paused: bool,
     conns: BTreeMap<u64, Conn>,
     next: u32,
@@ -161,13 +161,13 @@ impl Io for SimulatedIo {
         self.accept_paused = false;
     }
 
-    /// A simulated host has one listener, and gets no other.
+    /// A simulated host gets no new listeners.
     fn change_listeners(&mut self, change: ListenerChange) {
-        self.listener.take_if(|listener| change.closed.contains(&listener.local_addr()));
+        self.listeners.retain(|listener| !change.closed.contains(&listener.local_addr()));
     }
 
     fn shutdown_write(&mut self, conn: ConnId) {
-        self.conn(conn).into_iter().for_each(|conn| conn.end.close());
+        self.conn(conn).into_iter().for_each(|conn| conn.end.end_sending());
     }
 
     /// No time passes between the end of a send and the close that follows it.
@@ -231,12 +231,12 @@ pub struct SimulatedCore<A> {
 }
 
 impl<A: CoreApp> SimulatedCore<A> {
-    /// Makes the core with the number `core` on a host. The cores of a host share its listener.
+    /// Makes the core with the number `core` on a host. The cores of a host share its listeners.
     pub fn new(
         world: &World,
         host: HostId,
         core: usize,
-        listener: Option<Rc<Listener>>,
+        listeners: Vec<Rc<Listener>>,
         bell: Bell,
         app: A,
     ) -> SimulatedCore<A> {
@@ -244,7 +244,7 @@ impl<A: CoreApp> SimulatedCore<A> {
             world: world.clone(),
             host,
             core,
-            listener,
+            listeners,
             accept_paused: false,
             conns: BTreeMap::new(),
             next: 0,
@@ -296,7 +296,7 @@ impl<A: CoreApp> SimulatedCore<A> {
         };
         self.is_awake = self.is_awake
             || io.conns.values().any(is_ready)
-            || !io.accept_paused && io.listener.as_deref().is_some_and(Listener::has_arrivals);
+            || !io.accept_paused && io.listeners.iter().any(|listener| listener.has_arrivals());
     }
 
     /// Returns whether the core wants a turn now.
@@ -356,7 +356,9 @@ impl<A: CoreApp> SimulatedCore<A> {
 }
 
 fn accept<A: CoreApp>(io: &mut SimulatedIo, app: &mut A) {
-    while let Some(end) = io.listener.as_deref().filter(|_| !io.accept_paused).and_then(Listener::accept) {
+    while let Some(end) =
+        io.listeners.iter().filter(|_| !io.accept_paused).find_map(|listener| listener.accept())
+    {
         let peer =
             Peer { remote: Some(end.peer_addr()), local: Some(end.local_addr()), unix: false, listener: 0 };
         let conn = io.give_place(end);

@@ -31,6 +31,8 @@ struct Pipe {
     len: usize,
     /// When the end arrives, if it is on its way.
     ends_us: Option<u64>,
+    /// Whether the side that has ended it still reads.
+    is_half_closed: bool,
     /// One of the hosts is without power: nothing arrives.
     is_dead: bool,
     reader: Option<Waker>,
@@ -45,6 +47,7 @@ impl Pipe {
             pieces: VecDeque::new(),
             len: 0,
             ends_us: None,
+            is_half_closed: false,
             is_dead: false,
             reader: None,
             writer: None,
@@ -149,9 +152,9 @@ impl End {
             incoming.wake();
             return None;
         }
-        if self.incoming.borrow().ends_us.is_some_and(|at| at <= self.world.now_us())
-            || pipe.ends_us.is_some()
-        {
+        let is_gone =
+            |back: &Pipe| !back.is_half_closed && back.ends_us.is_some_and(|at| at <= self.world.now_us());
+        if is_gone(&self.incoming.borrow()) || pipe.ends_us.is_some() {
             return None;
         }
         let taken = bytes.len().min(WINDOW - pipe.len.min(WINDOW));
@@ -169,9 +172,16 @@ impl End {
         Some(taken)
     }
 
-    /// Sends nothing more.
+    /// Sends nothing more, and goes on reading.
+    pub fn end_sending(&self) {
+        self.close();
+        self.outgoing.borrow_mut().is_half_closed = true;
+    }
+
+    /// Sends nothing more. The writes of the other side fail.
     pub fn close(&self) {
         let mut pipe = self.outgoing.borrow_mut();
+        pipe.is_half_closed = false;
         if pipe.ends_us.is_none() && !pipe.is_dead {
             let at = pipe.arrival(&self.world);
             pipe.ends_us = Some(at);
@@ -315,6 +325,8 @@ pub(super) struct Net {
     pipes: Vec<Weak<RefCell<Pipe>>>,
     /// Directions in which nothing passes.
     cuts: HashSet<(HostId, HostId)>,
+    /// Directions in which a firewall refuses connections.
+    refusing: HashSet<(HostId, HostId)>,
     /// Directions in which long pieces arrive with a wrong bit.
     damaging: HashSet<(HostId, HostId)>,
     /// Directions with another longest way, microseconds.
@@ -346,6 +358,26 @@ impl World {
         let pipes: Vec<_> = net.pipes.iter().filter_map(Weak::upgrade).collect();
         drop(net);
         pipes.iter().for_each(|pipe| pipe.borrow_mut().wake());
+        self.stir_all();
+    }
+
+    /// Has a firewall refuse the connections from one host to another, or accept them again. It resets those between the two.
+    pub fn set_refusing(&self, from: HostId, to: HostId, refuses: bool) {
+        let mut net = self.0.net.borrow_mut();
+        if !refuses {
+            net.refusing.remove(&(from, to));
+            return;
+        }
+        net.refusing.insert((from, to));
+        let pipes: Vec<_> = net.pipes.iter().filter_map(Weak::upgrade).collect();
+        drop(net);
+        for mut pipe in pipes.iter().map(|pipe| pipe.borrow_mut()) {
+            if [(from, to), (to, from)].contains(&(pipe.from, pipe.to)) {
+                pipe.pieces.clear();
+                (pipe.len, pipe.ends_us, pipe.is_half_closed) = (0, Some(self.now_us()), false);
+                pipe.wake();
+            }
+        }
         self.stir_all();
     }
 
@@ -405,7 +437,7 @@ impl World {
     /// Connects a host to an address at once. None if nobody listens there, or the way is cut.
     pub fn connect(&self, from: HostId, to: SocketAddr) -> Option<End> {
         let mut net = self.0.net.borrow_mut();
-        let there = net.listening.get(&to)?.host;
+        let there = net.listening.get(&to).filter(|it| !net.refusing.contains(&(from, it.host)))?.host;
         if net.cuts.contains(&(from, there)) || net.cuts.contains(&(there, from)) {
             return None;
         }
@@ -457,7 +489,7 @@ impl World {
                 // A host that has lost its power can close nothing, whatever happens to it then.
                 Crash::Killed if pipe.is_dead => {}
                 Crash::Killed => {
-                    pipe.ends_us = pipe.ends_us.or(Some(self.now_us()));
+                    (pipe.ends_us, pipe.is_half_closed) = (pipe.ends_us.or(Some(self.now_us())), false);
                     pipe.wake();
                 }
             }
@@ -472,7 +504,10 @@ impl Here {
         if let Some(end) = self.world.connect(self.host, to) {
             return Ok(end);
         }
-        if self.world.0.net.borrow().listening.contains_key(&to) {
+        let is_cut = |net: &Net| {
+            net.listening.get(&to).is_some_and(|it| !net.refusing.contains(&(self.host, it.host)))
+        };
+        if is_cut(&self.world.0.net.borrow()) {
             self.sleep_until(self.mono_us() + timeout.as_micros() as u64).await;
             return Err(io::ErrorKind::TimedOut.into());
         }

@@ -25,7 +25,7 @@ use super::storage::check_directory;
 use super::storage::places::path;
 use crate::core::lines::Lines;
 use crate::encryption::Tls;
-use crate::listening::{Addresses, PlainPorts};
+use crate::listening::{Addresses, ClearPorts};
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use crate::supervision::Supervisor;
 use crate::{listening, start};
@@ -202,6 +202,13 @@ async fn run(cx: Ctx, parts: Parts) {
             }
             ToAdmin::Core { core, message: node::ToAdmin::ChunkNeeded } => {
                 cx.spawn_kept(supply_chunk(cx.clone(), admin.cores[usize::from(core)].clone()))
+            }
+            ToAdmin::Dial { core, ticket, to } => {
+                let (means, core) = (
+                    (Arc::clone(&admin.config), Arc::clone(&admin.tls)),
+                    admin.cores[usize::from(core)].clone(),
+                );
+                cx.spawn_kept(super::relay_link::dial(cx.clone(), means, to, (core, ticket)))
             }
             ToAdmin::BusConfigApplied(version) => admin.applied(version).await,
             ToAdmin::Follows(primary) => {
@@ -427,7 +434,7 @@ impl Admin {
             self.tls.replace(certificates);
         }
         for (core, change) in self.cores.iter().zip(changes) {
-            let _ = core.push(Inbound::Listen(change, PlainPorts::of(next, &self.facts.core_ports))).await;
+            let _ = core.push(Inbound::Listen(change, ClearPorts::of(next, &self.facts.core_ports))).await;
         }
         Ok(())
     }
@@ -530,6 +537,11 @@ impl Admin {
     async fn finish_stop(&mut self) {
         self.awaits_successor = false;
         if let Some(how) = self.stops {
+            if !how.now && self.facts.hand_over.relayed() > 0 {
+                // Balancers get time to see that the node is not ready.
+                let until_us = mono_us() + u64::from(self.config.shutdown_redirect_time()) * 1_000_000;
+                self.ending.redirects_until_us = until_us;
+            }
             std::mem::take(&mut self.supervisor).stopping();
             self.begin_wait(if how.now { 0 } else { self.config.shutdown_timeout() });
             let _ = self.hub.push(ToHub::Stopping(how)).await;

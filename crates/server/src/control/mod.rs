@@ -10,6 +10,7 @@
 //!     snapshot     makes snapshots for replication and storage
 //!     export       sends slots to the targets of atomic migrations
 //!     migrate      sends keys to the targets of MIGRATE, on the thread of `admin`
+//!     relay_link   makes the links of the cores to the primary, on the thread of `admin`
 //!     dial         connects to the client port of another node, for any of these and for the console
 //!     stream       is a connection of any of these: plain, or encrypted
 //!
@@ -24,6 +25,7 @@ pub mod hub;
 pub mod import;
 pub mod log;
 mod migrate;
+mod relay_link;
 mod replication;
 mod snapshot;
 pub mod storage;

@@ -87,6 +87,20 @@ impl Stream {
         self.under(Box::new(session), Vec::new())
     }
 
+    /// Undoes [`Stream::resume_tls`], for a core. Fails if bytes have not been read, or if the stream has another layer.
+    pub fn into_parts(self) -> io::Result<(TcpStream, Option<tls::Session>)> {
+        let layer = match self {
+            Stream::Plain(socket) => return Ok((*socket, None)),
+            Stream::Encrypted(layer) => *layer,
+        };
+        match (layer.below, layer.cipher.into_tls(), layer.received) {
+            (Stream::Plain(socket), Some(session), (plain, read)) if read == plain.len() => {
+                Ok((*socket, Some(session)))
+            }
+            _ => Err(io::Error::other("it has sent something that nobody has asked for")),
+        }
+    }
+
     /// Returns whether the stream is encrypted.
     pub fn is_encrypted(&self) -> bool {
         matches!(self, Stream::Encrypted(_))

@@ -11,17 +11,19 @@
 //!    connection (rule R8). What the control plane has no room for waits likewise.
 //! 2. The shared words are those of rule R11: the order's last number and one line a core.
 //! 3. A connection with TLS has a handshake or a link (`encrypted`), through which its bytes pass in both directions.
+//! 4. A connection belongs to the node or to the relays (`relays.rs`), which get the same calls.
 
 mod encryption;
 mod help;
 mod log;
+mod relays;
 mod send;
 mod snapshot;
 mod sync_commit;
 
 pub use help::Sleepers;
 
-use super::encrypted::{Handshakes, Link, Links};
+use super::encrypted::{End, Handshakes, Link, Links};
 use super::help_pace::HelpPace;
 use super::lines::Lines;
 use super::load::Load;
@@ -31,7 +33,7 @@ use crate::admin_port::Asker;
 use crate::control::log::Desk;
 use crate::encryption::Tls;
 use crate::health::Verdict;
-use crate::listening::PlainPorts;
+use crate::listening::ClearPorts;
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use cluster::LogLevel;
 use cross_core::baton::Batons;
@@ -90,7 +92,7 @@ pub struct App {
     /// The certificates in force.
     pub tls: Arc<Tls>,
     /// The ports whose clients come without TLS.
-    pub(crate) plain_ports: PlainPorts,
+    pub(crate) clear_ports: ClearPorts,
     /// Clients of TLS ports that the node does not know yet.
     pub(crate) handshakes: Handshakes,
     /// Things of the shell's own.
@@ -120,7 +122,9 @@ pub struct State {
     askers: HashMap<u64, Asker>,
     /// The connections with TLS.
     links: Links,
-    /// The buffer into which they decrypt.
+    /// The clients of the plain port that another node serves.
+    relays: relays::Relayed,
+    /// The buffer into which connections with TLS decrypt.
     plain: Vec<u8>,
     stopping_since_us: Option<u64>,
     /// When the next tick is due, on the monotonic clock; 0 before the first.
@@ -262,9 +266,9 @@ impl App {
                     self.memory.handle_control(&message);
                     self.core.handle_control(message);
                 }
-                Inbound::Listen(change, plain_ports) => {
+                Inbound::Listen(change, clear_ports) => {
                     io.change_listeners(change);
-                    self.plain_ports.change_to(plain_ports);
+                    self.clear_ports.change_to(clear_ports);
                 }
                 Inbound::Wake => {}
                 Inbound::Health(reply_to) => {
@@ -281,8 +285,10 @@ impl App {
                     // Otherwise its command would be under way until the grace is over.
                     self.core.handle_control(FromControl::Reply(conn, Reply::new(Protocol::Resp2)));
                 }
+                Inbound::Dialed(ticket, dialed) => self.take_dialed(io, ticket, *dialed),
                 Inbound::Stop => {
                     self.state.stopping_since_us.get_or_insert(runtime::clock::mono_us());
+                    self.state.relays.all.stop(io.now().mono_us);
                 }
             }
         }
@@ -370,14 +376,8 @@ impl App {
     fn do_outputs(&mut self, io: &mut dyn Io) {
         while let Some(output) = self.core.poll_output() {
             match output {
-                Output::PauseReceive(conn) => match self.state.links.get(shell(conn)) {
-                    Some(link) => link.pause(io, shell(conn), true),
-                    None => io.pause_receive(shell(conn)),
-                },
-                Output::ResumeReceive(conn) => match self.state.links.get(shell(conn)) {
-                    Some(link) => link.pause(io, shell(conn), false),
-                    None => io.resume_receive(shell(conn)),
-                },
+                Output::PauseReceive(conn) => self.pause(io, shell(conn), true),
+                Output::ResumeReceive(conn) => self.pause(io, shell(conn), false),
                 Output::ReceiveBig { conn, received, whole } => match self.state.links.get(shell(conn)) {
                     Some(link) => link.receive_huge(io, shell(conn), received, whole),
                     None => {
@@ -391,12 +391,7 @@ impl App {
                     Some(link) => link.end_with_next_send(),
                     None => io.end_with_next_send(shell(conn)),
                 },
-                Output::Close(conn) => {
-                    if let Some(mut link) = self.state.links.remove(shell(conn)) {
-                        link.say_goodbye(io, shell(conn));
-                    }
-                    io.close(shell(conn));
-                }
+                Output::Close(conn) => self.close(io, shell(conn)),
                 Output::HandOver { conn, received } => {
                     self.state.leaving.insert(conn, received);
                     io.hand_over(shell(conn));
@@ -421,6 +416,51 @@ impl App {
                 Output::Log(level, text) => log(level, &text),
                 Output::Sleep(us) => self.state.sleep_us = us,
             }
+        }
+    }
+
+    fn pause(&mut self, io: &mut dyn Io, conn: ConnId, is_paused: bool) {
+        match self.state.links.get(conn) {
+            Some(link) => link.pause(io, conn, is_paused),
+            None if is_paused => io.pause_receive(conn),
+            None => io.resume_receive(conn),
+        }
+    }
+
+    fn close(&mut self, io: &mut dyn Io, conn: ConnId) {
+        if let Some(mut link) = self.state.links.remove(conn) {
+            link.say_goodbye(io, conn);
+        }
+        io.close(conn);
+    }
+
+    /// Tells the other cores how many clients this one has.
+    fn count_connections(&self, io: &dyn Io) {
+        self.lines.set_connections(
+            io.core(),
+            (self.core.connections() + self.state.relays.all.connections()) as u64,
+        );
+    }
+
+    /// Tells the owner of a connection that a send has ended.
+    #[inline]
+    fn tell_sent(&mut self, io: &dyn Io, conn: ConnId, buffer: Vec<u8>) {
+        match self.state.relays.all.has(conn.to_u64()) {
+            true => self.state.relays.all.handle_sent(conn.to_u64(), buffer, io.now().mono_us),
+            false => self.core.handle_sent(node_conn(conn), Some(buffer)),
+        }
+    }
+
+    /// Tells the owner of a connection that nothing more comes, if that is so.
+    fn tell_end(&mut self, io: &dyn Io, conn: ConnId, end: Option<End>) {
+        let Some(end) = end else { return };
+        self.begin();
+        let (relays, now_us) = (&mut self.state.relays.all, io.now().mono_us);
+        match (end, relays.has(conn.to_u64())) {
+            (End::Closed, false) => self.core.handle_half_closed(node_conn(conn)),
+            (End::Broken, false) => self.core.handle_closed(node_conn(conn)),
+            (End::Closed, true) => relays.handle_half_closed(conn.to_u64(), now_us),
+            (End::Broken, true) => relays.handle_closed(conn.to_u64(), now_us),
         }
     }
 
@@ -456,13 +496,15 @@ impl App {
         let now_us = io.now().mono_us;
         let left_us = |at_ms: u64| at_ms.saturating_mul(1_000).saturating_sub(self.core.now().unix_us);
         let wait = self.core.next_wait_ms().map(|at_ms| now_us.saturating_add(left_us(at_ms)));
-        wait.into_iter().chain(self.state.snapshot_pace.rests_until(now_us)).min()
+        let relays = self.state.relays.all.deadline_us(now_us);
+        wait.into_iter().chain(self.state.snapshot_pace.rests_until(now_us)).chain(relays).min()
     }
 
     /// Returns how many clients a stop should wait for, or `None` while something else is under way.
     fn unfinished(&self) -> Option<i64> {
         let is_quiet = !self.core.is_sending()
             && self.state.control.is_empty()
+            && self.state.relays.all.is_idle()
             && self.state.waiting.iter().all(VecDeque::is_empty);
         self.core.clients_under_way().filter(|_| is_quiet)
     }
@@ -489,7 +531,10 @@ impl App {
         let is_local =
             peer.unix || peer.remote.is_some_and(|remote| remote.ip().to_canonical().is_loopback());
         let path = self.lines.unix_path();
+        let plain_ports = [self.core.config().plain_port(), self.core.config().tls_plain_port()];
+        let is_plain = peer.local.is_some_and(|local| plain_ports.contains(&local.port()));
         let refusal = self.core.refusal(self.lines.connections(), is_local);
+        let refusal = refusal.or_else(|| is_plain.then(|| self.core.plain_refusal())?);
         let is_served = refusal.is_none();
         self.core.handle_accepted(
             node_conn(conn),
@@ -498,13 +543,18 @@ impl App {
             is_local,
             refusal,
         );
-        self.lines.set_connections(io.core(), self.core.connections() as u64);
+        if is_plain {
+            self.core.handle_plain(node_conn(conn));
+        }
+        self.count_connections(io);
         is_served
     }
 
     #[inline]
     fn on_plain(&mut self, io: &mut dyn Io, conn: ConnId, bytes: &[u8]) {
-        if self.state.stopping_since_us.is_none() {
+        if self.state.relays.all.has(conn.to_u64()) {
+            self.state.relays.all.handle_received(conn.to_u64(), bytes, io.now().mono_us);
+        } else if self.state.stopping_since_us.is_none() {
             self.state.snapshot_pace.note_received(io.now().mono_us);
             self.state.help_pace.note(1, bytes.len());
             self.begin();
@@ -530,7 +580,7 @@ impl CoreApp for App {
             self.make_room_for_connection(io);
         }
         match peer.remote.zip(peer.local) {
-            Some((remote, local)) if !self.plain_ports.has(local.port()) => {
+            Some((remote, local)) if !self.clear_ports.has(local.port()) => {
                 self.handshakes.handle_accepted(io, conn, peer, remote)
             }
             _ => drop(self.welcome(io, conn, peer)),
@@ -556,7 +606,7 @@ impl CoreApp for App {
         match result {
             Ok(sent) if self.state.links.get(conn).is_some() => self.on_cipher_sent(io, conn, sent),
             Ok(_) if self.handshakes.has(conn) => self.on_handshake_sent(io, conn),
-            Ok(Sent::Bytes(buffer)) => self.core.handle_sent(node_conn(conn), Some(buffer)),
+            Ok(Sent::Bytes(buffer)) => self.tell_sent(io, conn, buffer),
             Ok(Sent::Segments(_)) => self.core.handle_sent(node_conn(conn), None),
             Err(_) => {} // on_closed follows
         }
@@ -566,8 +616,8 @@ impl CoreApp for App {
         self.begin();
         match reason {
             _ if self.handshakes.has(conn) => self.on_handshake_closed(io, conn, reason),
-            CloseReason::PeerClosed => self.core.handle_half_closed(node_conn(conn)),
-            CloseReason::Error(_) => self.core.handle_closed(node_conn(conn)),
+            CloseReason::PeerClosed => self.tell_end(io, conn, Some(End::Closed)),
+            CloseReason::Error(_) => self.tell_end(io, conn, Some(End::Broken)),
         }
     }
 
@@ -605,7 +655,7 @@ impl CoreApp for App {
             self.memory.note_tick(used);
             self.lines.beat(io.core());
             self.handshakes.handle_timer(io);
-            self.follow_certificates(now.mono_us);
+            self.follow_certificates(io, now.mono_us);
             self.lines.set_handshakes(io.core(), self.handshakes.count() as u64);
             // Mail may have come without the bell.
             self.state.mail |= self.state.dozes;
@@ -628,7 +678,7 @@ impl CoreApp for App {
             self.shake_hands(io);
         }
         if self.state.links.has_review() {
-            self.review_links(io.now().mono_us);
+            self.review_links(io);
         }
         let mut taken = std::mem::take(&mut self.state.taken);
         self.mesh.drain(REQUESTS_A_TURN, |from, _lane, message| taken.push((from as u8, message)));
@@ -650,7 +700,7 @@ impl CoreApp for App {
             self.core.work_some() || runnable || self.handshakes.has_steps() || self.state.links.has_review();
         self.seal();
         self.post();
-        self.lines.set_connections(io.core(), self.core.connections() as u64);
+        self.count_connections(io);
         self.lines.set_changes(io.core(), self.core.changes());
         let was_behind = self.is_control_behind();
         // What a client has published leaves before the client's next commands do.
@@ -660,6 +710,9 @@ impl CoreApp for App {
         let sleeps = self.state.sleep_us > 0;
         if !sleeps {
             self.send_replies(io);
+        }
+        if self.core.has_leavers() || !self.state.relays.all.is_idle() {
+            self.relay(io);
         }
         self.push_control();
         self.push_log();

@@ -137,7 +137,7 @@ pub fn consequence(lost: u16, roles: &Roles, running: &BTreeSet<u16>) -> String 
             "The node was the primary of {slots} slots and has no replica: the cluster serves nobody until it is back."
         ),
         false => format!(
-            "The node was the primary of {slots} slots. A replica takes over when the node timeout has passed: {}.",
+            "The node was the primary of {slots} slots. A replica takes over: {}.",
             replicas.join(" or ")
         ),
     }
@@ -224,7 +224,7 @@ dd 127.0.0.1:7003@17003 handshake - 0 0 0 connected
             (2, Role::Replica { of: 1 }),
             (3, Role::Primary { slots: 7 }),
         ]);
-        assert!(consequence(1, &all, &[2, 3].into()).ends_with("the node timeout has passed: 2."));
+        assert!(consequence(1, &all, &[2, 3].into()).ends_with("takes over: 2."));
         assert!(consequence(1, &all, &[3].into()).contains("no replica"));
         assert!(consequence(3, &all, &[1, 2].into()).contains("no replica"));
         assert!(consequence(2, &all, &[1, 3].into()).contains("replica of 1"));

@@ -90,6 +90,16 @@ pub enum Bug {
     VoterGoesOnStanding,
     /// A replica votes for a sibling that has less data.
     VotesForLessData,
+    /// After a hand-over, a relay sends its last bytes again, although the former primary has not given them back.
+    RelayRepeats,
+    /// A primary that makes way leaves the queued commands of a transaction out of its account.
+    AccountLacksQueue,
+    /// A successor takes writes before the subscribers of its former primary have come.
+    WritesPassListeners,
+    /// A primary goes on taking writes while its links to a majority are broken.
+    WritesWithBrokenLinks,
+    /// A node counts as crashed when its links are closed, although it accepts new ones.
+    ClosedLinkIsCrash,
 }
 
 thread_local! {

@@ -24,6 +24,7 @@ mod faults;
 mod foreign;
 mod forming;
 mod growing;
+mod guests;
 mod homes;
 mod host;
 mod kills;
@@ -49,6 +50,7 @@ use crate::world::catch_panic;
 use crate::Failure;
 use atomic_moves::Aim;
 use connection::Connection;
+use guests::Guests;
 use host::Host;
 use losses::Holdings;
 use runtime::simulated::{Crash, World};
@@ -79,6 +81,8 @@ pub struct Summary {
     pub moved: u64,
     /// Replicas that were elected.
     pub failovers: u64,
+    /// Planned hand-overs that the clients of plain ports have outlasted.
+    pub hand_overs: u64,
     /// Starts of nodes with more than one core.
     pub starts_with_cores: u64,
     /// Turns that cores took for sleeping ones, under a light load.
@@ -232,6 +236,7 @@ struct Fleet {
     settings: Settings,
     hosts: Vec<Host>,
     writers: Vec<Writer>,
+    guests: Guests,
     summary: Summary,
     /// The current epoch that each node told last, by its node id.
     epochs: BTreeMap<String, u64>,
@@ -277,6 +282,7 @@ impl Fleet {
             settings,
             hosts,
             writers: Vec::new(),
+            guests: Guests::default(),
             summary: Summary::default(),
             epochs: BTreeMap::new(),
             cuts: BTreeSet::new(),
@@ -453,6 +459,7 @@ impl Fleet {
                 happened |= writer.turn(&self.world, &mut self.hosts);
             }
             happened |= self.sync.clients.turn(&self.world, &self.hosts);
+            happened |= self.guests.turn(&self.world, &self.hosts)?;
             if !happened {
                 break;
             }
@@ -465,8 +472,12 @@ impl Fleet {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }
-        let deadlines =
-            self.hosts.iter().filter_map(Host::deadline_us).chain(self.sync.clients.deadline_us());
+        let deadlines = self
+            .hosts
+            .iter()
+            .filter_map(Host::deadline_us)
+            .chain(self.sync.clients.deadline_us())
+            .chain(self.guests.deadline_us());
         let next = deadlines.chain(self.writers.iter().map(Writer::deadline_us)).min();
         self.world.advance(end_us.min(next.unwrap_or(end_us).max(self.world.now_us() + 1)));
         Ok(())

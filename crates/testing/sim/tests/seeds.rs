@@ -301,6 +301,24 @@ mod canary {
     }
 
     #[test]
+    fn a_wrong_rule_for_crashes_is_noticed() {
+        assert_found(Bug::WritesWithBrokenLinks, 0..80, fleet::run_small, &["behind a firewall"]);
+        assert_found(Bug::ClosedLinkIsCrash, 0..80, fleet::run_small, &["have only broken"]);
+    }
+
+    #[test]
+    fn a_wrong_rule_for_hand_overs_is_noticed() {
+        assert_found(
+            Bug::RelayRepeats,
+            0..40,
+            fleet::run_small,
+            &["run twice", "wrong reply", "gets the error"],
+        );
+        assert_found(Bug::AccountLacksQueue, 0..40, fleet::run_small, &["wrong reply"]);
+        assert_found(Bug::WritesPassListeners, 0..40, fleet::run_small, &["a subscriber has heard"]);
+    }
+
+    #[test]
     fn a_core_that_listens_before_it_has_caught_up_is_noticed() {
         assert_found(Bug::ListensFirst, 0..1_000, sim::run, &[""]);
     }

@@ -135,7 +135,7 @@ pub(super) fn flush_db_here(visit: &mut Visit, args: Args, _: &mut Gathered) {
 
 /// SWAPDB index1 index2
 pub(super) fn check_swap(cx: &Exec, args: Args) -> Outcome {
-    if cx.config.cluster_enabled() {
+    if cx.session.sees_cluster(cx.config) && cx.session.stream.is_none() {
         return Err(CommandError::SwapdbInCluster);
     }
     let number = |at: usize, otherwise: CommandError| {
@@ -144,7 +144,10 @@ pub(super) fn check_swap(cx: &Exec, args: Args) -> Outcome {
     };
     // Both numbers are read before the databases are checked.
     let numbers = [number(1, CommandError::InvalidFirstDb)?, number(2, CommandError::InvalidSecondDb)?];
-    let exists = |number: &i32| u32::try_from(*number).is_ok_and(|db| db < cx.config.databases());
+    let exists = |number: &i32| {
+        u32::try_from(*number)
+            .is_ok_and(|db| db < cx.config.databases().max(cx.config.usable_databases().into()))
+    };
     if numbers.iter().all(exists) {
         Ok(())
     } else {

@@ -6,7 +6,7 @@
 
 use super::take::{end_named, move_element, pop_from_first, MultiPop};
 use super::Outcome;
-use crate::framework::blocking::until_of_seconds;
+use crate::framework::blocking::{until_of_seconds, Timeout};
 use crate::framework::{Exec, Wait};
 use datatypes::list::End;
 use keyspace::ValueType;
@@ -82,6 +82,7 @@ fn move_or_wait(
 
 fn wait(cx: &mut Exec, args: Args, keys: Range<usize>, until_ms: Option<u64>) {
     cx.wait(Wait {
+        timeout: Timeout::beside_keys(keys.start, args.len()),
         keys: keys.map(|at| args.get(at).to_vec()).collect(),
         wants: ValueType::List,
         on_deletion: false,

@@ -108,7 +108,7 @@ fn fingerprint(facts: &CoreFacts) -> &str {
 }
 
 fn check(cx: &Exec<'_>, args: Args<'_>) -> Outcome {
-    if !cx.config.cluster_enabled() {
+    if !cx.session.sees_cluster(cx.config) {
         return Err(CommandError::not_a_cluster());
     }
     Request::parse(args, cx.facts).map(drop)

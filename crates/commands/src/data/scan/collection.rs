@@ -1,11 +1,10 @@
 //! The common part of HSCAN, SSCAN and ZSCAN: `key cursor [MATCH pattern] [COUNT n]`, and the form of the reply.
 //!
 //! ```text
-//!     let cursor = collection::cursor(args)?;                          // 1
+//!     let (cursor, mut page) = collection::begin(cx, args)?;           // 1
 //!     let key = cx.key(args, 1);
-//!     let Some(set) = cx.keys.read::<SetRef>(&key)? else { .. }        // 2  collection::nothing(reply)
+//!     let Some(set) = cx.keys.read::<SetRef>(&key)? else { .. }        // 2  page.answer(0, reply)
 //!     let options = collection::Options::read(args, None)?;            // 3
-//!     let mut page = collection::Page::new();
 //!     let next = set.scan(cursor, options.count, &mut |item| item.with_bytes(|member| {
 //!         if options.wants(member) {
 //!             page.push(member);
@@ -22,7 +21,9 @@
 //!
 //! Not here: what a cursor means (`datatypes::dict`), and SCAN, which iterates over slots (`scan.rs`).
 
+use super::stamp::Stamp;
 use crate::error::CommandError;
+use crate::framework::Exec;
 use config::glob;
 use resp::{parse_integer, Args, Protocol, Reply};
 
@@ -75,9 +76,11 @@ pub(super) fn count(text: &[u8]) -> Result<usize, CommandError> {
     usize::try_from(count).ok().filter(|count| *count > 0).ok_or(CommandError::Syntax)
 }
 
-/// Reads the cursor, which follows the key.
-pub(crate) fn cursor(args: Args<'_>) -> Result<u64, CommandError> {
-    read_cursor(args.get(2)).ok_or(CommandError::InvalidCursor)
+/// Reads the cursor, which follows the key. Returns it with an empty page for the step.
+pub(crate) fn begin(cx: &Exec<'_>, args: Args<'_>) -> Result<(u64, Page), CommandError> {
+    let (stamp, number) = (Stamp::of(cx.session, cx.facts), read_cursor(args.get(2)));
+    let page = Page { elements: Reply::new(Protocol::Resp2), count: 0, stamp };
+    Ok((stamp.take_from_behind(number.ok_or(CommandError::InvalidCursor)?), page))
 }
 
 /// Reads a number as C's `strtoul` does, except that leading blanks are refused, as in Redis.
@@ -101,14 +104,10 @@ pub(super) fn read_cursor(text: &[u8]) -> Option<u64> {
 pub(crate) struct Page {
     elements: Reply,
     count: usize,
+    stamp: Stamp,
 }
 
 impl Page {
-    /// Makes an empty page.
-    pub fn new() -> Page {
-        Page { elements: Reply::new(Protocol::Resp2), count: 0 }
-    }
-
     /// Adds a member, a field, a value, or a score as text.
     pub fn push(&mut self, element: &[u8]) {
         self.elements.bulk(element);
@@ -118,15 +117,10 @@ impl Page {
     /// Writes the reply: the cursor for the next step, and what was found.
     pub fn answer(mut self, next: u64, reply: &mut Reply) {
         reply.array(2);
-        reply.bulk(next.to_string().as_bytes());
+        reply.bulk(self.stamp.put_behind(next).to_string().as_bytes());
         reply.array(self.count);
         reply.append(self.elements.take_segments());
     }
-}
-
-/// Writes the reply for a missing key.
-pub(crate) fn nothing(reply: &mut Reply) {
-    Page::new().answer(0, reply);
 }
 
 #[cfg(test)]
@@ -201,12 +195,13 @@ mod tests {
 
     #[test]
     fn the_cursor_comes_first() {
-        let mut page = Page::new();
+        let empty = || Page { elements: Reply::new(Protocol::Resp2), count: 0, stamp: Stamp::default() };
+        let mut page = empty();
         page.push(b"a");
         page.push(b"");
         let mut reply = Reply::new(Protocol::Resp3);
         page.answer(u64::MAX, &mut reply);
-        nothing(&mut reply);
+        empty().answer(0, &mut reply);
         let expected: &[u8] = b"*2\r\n$20\r\n18446744073709551615\r\n*2\r\n$1\r\na\r\n$0\r\n\r\n\
             *2\r\n$1\r\n0\r\n*0\r\n";
         assert_eq!(reply.to_vec(), expected);

@@ -13,7 +13,7 @@
 
 use super::{write_member, write_score, Outcome};
 use crate::error::CommandError;
-use crate::framework::blocking::until_of_seconds;
+use crate::framework::blocking::{until_of_seconds, Timeout};
 use crate::framework::patch::Changes;
 use crate::framework::{Event, Exec, Wait};
 use datatypes::listpack::Item;
@@ -125,6 +125,7 @@ pub(super) fn bzmpop(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 
 fn wait(cx: &mut Exec, args: Args, keys: Range<usize>, until_ms: Option<u64>) {
     cx.wait(Wait {
+        timeout: Timeout::beside_keys(keys.start, args.len()),
         keys: keys.map(|at| args.get(at).to_vec()).collect(),
         wants: ValueType::SortedSet,
         on_deletion: false,

@@ -22,7 +22,7 @@
 use super::effects::Named;
 use super::{amount, id_of, id_text, write_entries, write_entry, write_id, write_id_and_fields, Outcome};
 use crate::error::CommandError;
-use crate::framework::blocking::until_of_milliseconds;
+use crate::framework::blocking::{until_of_milliseconds, Timeout};
 use crate::framework::{Event, Exec, Wait};
 use datatypes::stream::{Delivered, Delivery, Entry, Stream, StreamId, StreamRef};
 use keyspace::{Key, ValueType};
@@ -33,6 +33,8 @@ struct Request<'a> {
     count: usize,
     /// Whether the command may wait, and if so, until when; see [`Wait::until_ms`].
     block: Option<Option<u64>>,
+    /// The place of the argument of BLOCK.
+    block_at: usize,
     no_ack: bool,
     /// The value of CLAIM, in milliseconds.
     min_idle: Option<i64>,
@@ -56,6 +58,7 @@ impl<'a> Request<'a> {
         let mut request = Request {
             count: 0,
             block: None,
+            block_at: 0,
             no_ack: false,
             min_idle: None,
             group: None,
@@ -68,7 +71,7 @@ impl<'a> Request<'a> {
             let more = args.len() - 1 - i;
             if is("block") && more > 0 {
                 i += 1;
-                request.block = Some(until_of_milliseconds(args.get(i), now_ms)?);
+                (request.block, request.block_at) = (Some(until_of_milliseconds(args.get(i), now_ms)?), i);
             } else if is("count") && more > 0 {
                 i += 1;
                 request.count = amount(args.get(i))?;
@@ -121,6 +124,7 @@ impl<'a> Request<'a> {
             on_deletion: self.group.is_some(),
             group: self.group.filter(|_| self.min_idle.is_none()).map(|(group, _)| group.into()),
             until_ms,
+            timeout: Timeout::Milliseconds(self.block_at),
             retry_ms: None,
             replaced: Vec::new(),
         }

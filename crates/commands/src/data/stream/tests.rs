@@ -2,6 +2,7 @@
 
 mod newer;
 
+use crate::framework::blocking::Timeout;
 use crate::framework::Wait;
 use crate::testing::{TestNode, NOW_MS};
 use keyspace::ValueType;
@@ -168,6 +169,7 @@ fn wait(keys: &[&str], on_deletion: bool, until_ms: Option<u64>) -> Wait {
         group: None,
         until_ms,
         retry_ms: None,
+        timeout: Timeout::Milliseconds(if on_deletion { 5 } else { 2 }),
         replaced: Vec::new(),
     }
 }

@@ -246,6 +246,13 @@ pub(super) const DOCS: &[Doc] = &[
     doc("slowlog|help", "6.2.0", "O(1)", "Lists the subcommands."),
     doc("slowlog|len", "2.2.12", "O(1)", "Counts the commands in the slow log."),
     doc("slowlog|reset", "2.2.12", "O(N), N: the commands in the slow log", "Empties the slow log."),
+    doc(
+        "relay",
+        "7.2.0",
+        "O(N), N: the state",
+        "Gives the connection of a node to a client of its plain port.",
+    )
+    .args(&[integer("version"), string("state")]),
     doc("statshistory", "7.2.0", "O(N), N: the samples", "Lists the latest samples of the node's load.")
         .args(&[integer("count").optional()]),
     doc(

@@ -88,6 +88,7 @@ impl Core {
             number,
             keys,
             until_ms: wait.until_ms,
+            timeout: wait.timeout,
             retry_ms: wait.retry_ms,
             is_parked: true,
         }));
@@ -162,6 +163,9 @@ impl Core {
     /// Ends the waits whose time is over, and has those tried again that are due.
     pub(crate) fn end_waits(&mut self) {
         while let Some(conn) = self.blocked.poll_timed_out(self.engine.now.unix_ms()) {
+            if self.puts_off_timeout(conn) {
+                continue;
+            }
             if let Some(batch) = self.take_blocked(conn) {
                 self.end_wait(batch, Ending::Timeout);
             }
@@ -198,7 +202,7 @@ impl Core {
     }
 
     /// Takes a blocked client's batch, whatever it waits for.
-    fn take_blocked(&mut self, conn: ConnId) -> Option<Box<Batch>> {
+    pub(crate) fn take_blocked(&mut self, conn: ConnId) -> Option<Box<Batch>> {
         let connection = self.connections.get_mut(&conn)?;
         match std::mem::replace(&mut connection.whereabouts, Whereabouts::Away) {
             Whereabouts::Blocked(batch) => {
@@ -240,6 +244,7 @@ impl Core {
                 }
                 connection.input.take();
             }
+            Whereabouts::Stopped(_) => drop(connection.input.take()),
             // Somebody expects it.
             _ if connection.leaves => {
                 connection.input.take();
@@ -435,7 +440,7 @@ impl Core {
 }
 
 /// Puts other words in the place of some of the next command's.
-fn replace_arguments(batch: &mut Batch, replaced: &[(usize, Vec<u8>)]) {
+pub(super) fn replace_arguments(batch: &mut Batch, replaced: &[(usize, Vec<u8>)]) {
     let mut words: Vec<Vec<u8>> = batch.commands.args(batch.next).iter().map(<[u8]>::to_vec).collect();
     for (at, word) in replaced {
         words[*at].clone_from(word);

@@ -8,5 +8,6 @@ pub(crate) mod hearing;
 pub(crate) mod input;
 pub(crate) mod inquiry;
 pub(crate) mod listing;
+pub(crate) mod plain;
 pub(crate) mod pushes;
 pub(crate) mod relocate;

@@ -237,7 +237,10 @@ impl Core {
         for channel in audience.names(true, is_foreign) {
             for conn in audience.shard_subscribers_on(self.id, &channel) {
                 let Some(connection) = self.connections.get(&ConnId(conn)) else { continue };
-                let Some(subscriptions) = &connection.session.subscriptions else { continue };
+                let session = &connection.session;
+                let Some(subscriptions) = session.subscriptions.as_ref().filter(|_| !session.is_plain) else {
+                    continue;
+                };
                 subscriptions.remove(Kind::Shard, &channel);
                 let to = Receivers::one(connection.session.seat);
                 let notice = Notice::Unsubscribed(Arc::clone(&channel), subscriptions.count(Kind::Shard));

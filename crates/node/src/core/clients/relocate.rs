@@ -298,6 +298,9 @@ impl Core {
             ..Connection::new(conn, session, since_us)
         });
         self.client_ids.add(&connection, &self.connections);
+        if self.must_leave(&connection.session) {
+            self.plain.note_leaving(conn, self.engine.now);
+        }
         connection.close_after_replies = self.roles.promotion.strands(&connection);
         if !connection.input.is_empty() {
             self.make_runnable(&mut connection);

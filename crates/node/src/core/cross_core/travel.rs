@@ -185,6 +185,12 @@ impl Core {
         let args = batch.commands.args(batch.next);
         let has = |what: Trait| self.engine.find(args).row.is_some_and(|(_, row)| row.has(what));
         let ends_transaction = has(Trait::EndsTransaction);
+        let is_demoted = || answer.as_bytes().is_some_and(|bytes| bytes.starts_with(b"-UNBLOCKED force"));
+        if batch.session.is_plain && has(Trait::WaitsForReplicas) && is_demoted() {
+            // The client takes its command to the successor.
+            batch.work = None;
+            return self.travel(batch);
+        }
         if !has(Trait::WaitsForReplicas) {
             let took_us = self.engine.now.unix_us.saturating_sub(batch.asked_us);
             batch.session.spent_ns += took_us * 1_000;

@@ -65,6 +65,24 @@ pub(crate) struct Upkeep {
 }
 
 impl Core {
+    /// Does what was missed. The core has just opened.
+    pub(crate) fn make_up_for_closure(&mut self) {
+        let Missed { has_tick, snapshot_steps } = std::mem::take(&mut self.upkeep.missed);
+        if has_tick {
+            self.look_at_victims();
+            self.look_after_keys();
+        }
+        if self.cores == 1 {
+            // Where there are several cores, the turn that opens one does this.
+            self.look_at_memory();
+        }
+        self.pay_for_eviction();
+        if self.engine.keyspace.has_unnamed() {
+            self.log_some_drops();
+        }
+        (0..snapshot_steps).take_while(|_| self.write_snapshot()).for_each(drop);
+    }
+
     /// For how long this core's thread has run so far, and waited for a processor, microseconds. To be told before each
     /// tick.
     pub fn set_awake(&mut self, ran_us: u64, waited_us: u64) {

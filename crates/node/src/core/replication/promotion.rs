@@ -20,7 +20,10 @@ pub(crate) struct Promotion {
 impl Promotion {
     /// Returns whether a client still takes this node for a replica, and will not notice that it is none.
     pub fn strands(&self, connection: &Connection) -> bool {
-        self.at_us.is_some_and(|at_us| connection.since_us <= at_us) && is_dotnet(&connection.session)
+        let session = &connection.session;
+        self.at_us.is_some_and(|at_us| connection.since_us <= at_us)
+            && !session.is_plain
+            && is_dotnet(session)
     }
 }
 

@@ -19,7 +19,7 @@ use crate::core::Core;
 use crate::message::{Batch, Cut};
 use crate::wait::Event;
 use commands::facts::{FailoverState, ReplicationFacts};
-use commands::CommandError;
+use commands::{CommandError, Session};
 use engine::{Gates, Loading, SyncGate};
 use replication::sync::Stage;
 use slot::{Slot, SlotSet};
@@ -154,6 +154,7 @@ impl Core {
         self.engine.log.keep_slot_numbers(replies_wait && !facts.is_replica);
         self.engine.gates = Gates {
             sync,
+            plain: self.plain_gate(),
             disk: facts.persistence.refusal(&self.engine.config).filter(|_| !facts.is_replica),
             no_replicas: !facts.is_replica && good_replicas < settings.min_replicas,
             read_only: facts.is_replica && is_read_only,
@@ -170,6 +171,8 @@ impl Core {
             },
             writes_held: self.roles.holds.are_in_force()
                 || self.roles.log_is_long
+                || self.plain.awaits_listeners()
+                || self.engine.facts.routing.as_ref().is_some_and(|map| map.holds_writes)
                 || !facts.is_replica && facts.persistence.holds_writes(&self.engine.config),
             ..before
         };
@@ -177,7 +180,9 @@ impl Core {
         let waited_for_load =
             matches!(before.loading, Loading::Since(_)) && before.loading != self.engine.gates.loading;
         let waited_for_sync = before.sync.lets_wait() && sync != before.sync;
-        if before.writes_held && !self.engine.gates.writes_held || waited_for_load || waited_for_sync {
+        let has_opened =
+            before.writes_held && !self.engine.gates.writes_held || before.plain != self.engine.gates.plain;
+        if has_opened || waited_for_load || waited_for_sync {
             // Commands that wait for something else, too, come back here.
             self.wake(Event::GateOpened);
         }
@@ -240,8 +245,8 @@ impl Core {
             let reads = || {
                 self.engine.find(batch.commands.args(batch.next)).row.is_some_and(|(_, row)| !row.is_write())
             };
-            self.engine.gates.redirects
-                && (batch.session.follows_redirects || batch.session.readonly && reads())
+            let Session { follows_redirects, readonly, is_plain, .. } = batch.session;
+            is_plain || self.engine.gates.redirects && (follows_redirects || readonly && reads())
         };
         let blocked =
             |whereabouts: &Whereabouts| matches!(whereabouts, Whereabouts::Blocked(batch) if !stays(batch));

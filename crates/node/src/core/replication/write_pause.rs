@@ -42,12 +42,19 @@ pub(crate) struct Holds {
     begun: Vec<(HeldBy, u64)>,
     /// How many cores have said so, for each demand that is not answered.
     done: BTreeMap<(HeldBy, u64), u8>,
+    /// The demand of the cluster for which the notes to a successor are still to be written.
+    unbriefed: Option<u64>,
 }
 
 impl Holds {
     /// Whether new writes wait.
     pub fn are_in_force(&self) -> bool {
         self.stages != [Stage::Released; 2]
+    }
+
+    /// Whether the cluster holds writes, for a manual failover.
+    pub fn is_of_cluster(&self) -> bool {
+        self.stages[HeldBy::Cluster as usize] != Stage::Released
     }
 
     /// Whether the control plane waits for the answer to a hold.
@@ -66,8 +73,7 @@ impl Holds {
         self.stages.contains(&Stage::Answered)
     }
 
-    /// A core has no writes in the order, and puts none there while this demand is in force.
-    pub fn count_done(&mut self, by: HeldBy, version: u64) {
+    fn count_done(&mut self, by: HeldBy, version: u64) {
         *self.done.entry((by, version)).or_default() += 1;
     }
 }
@@ -75,6 +81,9 @@ impl Holds {
 impl Core {
     /// Begins the hold of the demand with this number. Without a number, ends the hold.
     pub(crate) fn set_hold(&mut self, by: HeldBy, demand: Option<u64>) {
+        if let (HeldBy::Cluster, Some(version), false) = (by, demand, self.roles.holds.is_of_cluster()) {
+            self.roles.holds.unbriefed = Some(version);
+        }
         let Holds { stages, begun, .. } = &mut self.roles.holds;
         match demand {
             Some(version) => {
@@ -90,6 +99,27 @@ impl Core {
             }
         }
         self.set_gates();
+        self.brief_if_due();
+    }
+
+    /// Another core has no writes in the order, and puts none there while this demand is in force.
+    pub(crate) fn handle_writes_done(&mut self, by: HeldBy, version: u64) {
+        self.roles.holds.count_done(by, version);
+        self.brief_if_due();
+    }
+
+    /// Briefs the successor when all other cores hold their clients: a pipeline may have subscribed there. This is before the seal
+    /// that answers the hold.
+    fn brief_if_due(&mut self) {
+        let is_held = self.roles.holds.is_of_cluster();
+        let Holds { unbriefed, begun, done, .. } = &mut self.roles.holds;
+        let is_due = |version: &mut u64| {
+            let demand = (HeldBy::Cluster, *version);
+            !is_held || done.get(&demand).unwrap_or(&0) + u8::from(begun.contains(&demand)) == self.cores
+        };
+        if let Some(version) = unbriefed.take_if(is_due).filter(|_| is_held) {
+            self.brief_successor(version);
+        }
     }
 
     /// Lets the writes to these slots wait, and those to no others.

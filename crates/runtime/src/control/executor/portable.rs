@@ -155,6 +155,10 @@ impl Stream {
         tokio::net::TcpStream::from_std(fd.into()).map(Stream)
     }
 
+    pub(super) fn into_fd(self) -> io::Result<OwnedFd> {
+        self.0.into_std().map(OwnedFd::from)
+    }
+
     /// Turns off Nagle's algorithm, and returns our address and that of the other side.
     pub(super) fn prepare(&self) -> io::Result<(SocketAddr, SocketAddr)> {
         self.0.set_nodelay(true)?;

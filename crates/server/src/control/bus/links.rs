@@ -101,6 +101,10 @@ impl Driver {
                 self.connecting.remove(&link);
                 self.cluster.handle_connect_failed(now_ms, link);
             }
+            LinkEvent::ConnectRefused(link) => {
+                self.connecting.remove(&link);
+                self.cluster.handle_connect_refused(now_ms, link);
+            }
             LinkEvent::Bytes(link, bytes) => {
                 if self.links.contains_key(&link) {
                     self.cluster.ignore_messages(self.facts.debug.dropped_messages());

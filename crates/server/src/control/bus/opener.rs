@@ -109,7 +109,10 @@ impl Opener {
             Ok(opened) => LinkEvent::Connected(link, self.keep(opened)),
             Err(error) => {
                 tracing::debug!("Connection with cluster node at {ip}:{port} failed: {error}");
-                LinkEvent::ConnectFailed(link)
+                match error.kind() {
+                    io::ErrorKind::ConnectionRefused => LinkEvent::ConnectRefused(link),
+                    _ => LinkEvent::ConnectFailed(link),
+                }
             }
         };
         self.tell(event).await;

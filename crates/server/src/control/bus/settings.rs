@@ -55,6 +55,8 @@ pub(super) fn settings(config: &Config, bus_port: u16, core_ports: CorePorts) ->
         replicas: config.cluster_replicas(),
         replicas_vote: config.cluster_replicas_vote(),
         is_witness: config.cluster_witness(),
+        notices_crashes: config.cluster_fast_failover(),
+        has_plain_port: config.has_plain_port(),
         zone: text(config.availability_zone()).unwrap_or_default(),
         machine: runtime::machine_id(),
         sync_commit: config.sync_commit(),

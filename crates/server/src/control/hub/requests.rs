@@ -85,7 +85,9 @@ impl Hub {
                 return self.imports.establish(answer, &request.session, source, name, ranges);
             }
             ReplicationAction::Wait { replicas, on_disk, here, until_ms } => {
-                let (client, number) = ((answer.client, request.session.protocol), request.highest);
+                // A client of a plain port may have written at the former primary: before this node's first number.
+                let number = request.highest.max(request.session.is_plain.into());
+                let client = (answer.client, request.session.protocol);
                 return replication.wait(Wait { client, number, replicas, on_disk, here, until_ms });
             }
             ReplicationAction::Follow { host, port } => {

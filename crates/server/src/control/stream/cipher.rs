@@ -22,6 +22,12 @@ pub(super) struct Cipher {
 pub(super) struct SharedCipher(Arc<Mutex<Cipher>>);
 
 impl SharedCipher {
+    /// Returns the session, if it is one of TLS and nobody else has it.
+    pub fn into_tls(self) -> Option<tls::Session> {
+        let session: Box<dyn std::any::Any> = Arc::into_inner(self.0)?.into_inner().ok()?.session;
+        session.downcast().ok().map(|session| *session)
+    }
+
     pub fn lock(&self) -> MutexGuard<'_, Cipher> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

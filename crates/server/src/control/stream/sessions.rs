@@ -25,7 +25,7 @@ fn contexts(tls: &Tls) -> io::Result<tls::Contexts> {
 }
 
 /// One end of an encrypted connection. The stream moves its bytes.
-pub trait Session: Send {
+pub trait Session: std::any::Any + Send {
     /// Returns whether the handshake is done.
     fn is_established(&self) -> bool;
     /// Returns whether the other side has said that it sends nothing more.

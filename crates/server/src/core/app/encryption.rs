@@ -71,19 +71,19 @@ impl App {
 
     /// Begins the review of the links if the CAs have changed, and closes revoked clients that are still there.
     #[inline(never)]
-    pub(super) fn follow_certificates(&mut self, now_us: u64) {
+    pub(super) fn follow_certificates(&mut self, io: &dyn Io, now_us: u64) {
         self.state.links.handle_loads(self.tls.loads());
         while let Some(conn) = self.state.links.poll_overdue(now_us) {
-            self.tell_end(conn, Some(End::Broken));
+            self.tell_end(io, conn, Some(End::Broken));
         }
     }
 
     /// Does a step of that review.
     #[inline(never)]
-    pub(super) fn review_links(&mut self, now_us: u64) {
-        for (conn, remote) in self.state.links.review_some(now_us) {
+    pub(super) fn review_links(&mut self, io: &dyn Io) {
+        for (conn, remote) in self.state.links.review_some(io.now().mono_us) {
             self.tls.log_failure(FAILED, remote, tls::Error::Revoked);
-            self.tell_end(conn, Some(End::Closed));
+            self.tell_end(io, conn, Some(End::Closed));
         }
     }
 
@@ -114,7 +114,7 @@ impl App {
         if !commands.is_empty() {
             self.on_plain(io, conn, commands);
         }
-        self.tell_end(conn, end);
+        self.tell_end(io, conn, end);
         if plain.capacity() <= PLAIN_KEPT {
             self.state.plain = plain;
         }
@@ -125,7 +125,7 @@ impl App {
     pub(super) fn on_cipher_sent(&mut self, io: &mut dyn Io, conn: ConnId, sent: Sent) {
         let Sent::Bytes(cipher) = sent else { unreachable!("a link sends no segments") };
         if let Some(replies) = self.state.links.handle_sent(io, conn, cipher) {
-            self.core.handle_sent(node_conn(conn), Some(replies));
+            self.tell_sent(io, conn, replies);
         }
     }
 
@@ -142,15 +142,6 @@ impl App {
         link.pause(io, conn, false);
         let end = link.end;
         self.state.links.insert(conn, link);
-        self.tell_end(conn, end);
-    }
-
-    fn tell_end(&mut self, conn: ConnId, end: Option<End>) {
-        let Some(end) = end else { return };
-        self.begin();
-        match end {
-            End::Closed => self.core.handle_half_closed(node_conn(conn)),
-            End::Broken => self.core.handle_closed(node_conn(conn)),
-        }
+        self.tell_end(io, conn, end);
     }
 }

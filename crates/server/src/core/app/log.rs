@@ -3,6 +3,7 @@
 use super::send::send;
 use super::{push, shell, App};
 use node::Replies;
+use relay::frames::{self, Kind};
 use resp::Segments;
 use runtime::data::Io;
 
@@ -85,7 +86,11 @@ impl App {
     }
 
     #[inline]
-    fn send_now(&mut self, io: &mut dyn Io, Replies { conn, segments, is_awaited, .. }: Replies) {
+    fn send_now(&mut self, io: &mut dyn Io, replies: Replies) {
+        let Replies { conn, mut segments, is_awaited, is_relayed, .. } = replies;
+        if is_relayed {
+            segments.prepend(&frames::header(Kind::Replies, segments.len()));
+        }
         send(io, &mut self.state.links, shell(conn), segments, is_awaited);
     }
 

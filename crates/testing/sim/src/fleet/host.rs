@@ -12,7 +12,9 @@ use std::sync::Arc;
 
 /// The port of clients.
 pub(super) const PORT: u16 = 7000;
-/// The prefix of keys that only make a load take longer. They belong to no writer.
+/// The plain port, if the nodes have one.
+pub(super) const PLAIN_PORT: u16 = 7001;
+/// The prefix of keys that only make a load take longer, or are those of guests. They belong to no writer.
 pub(super) const BALLAST: &str = "ballast:";
 /// The most cores that a node gets.
 const MOST_CORES: u64 = 4;
@@ -57,6 +59,12 @@ impl Host {
 
     pub fn address(&self) -> SocketAddr {
         SocketAddr::new(self.id.ip(), PORT)
+    }
+
+    /// Returns the address of the plain port if the node has one, and otherwise the ordinary one.
+    pub fn address_for_clients(&self) -> SocketAddr {
+        let has_plain_port = self.routing().is_some_and(|map| map.plain.is_some());
+        SocketAddr::new(self.id.ip(), if has_plain_port { PLAIN_PORT } else { PORT })
     }
 
     pub fn is_up(&self) -> bool {

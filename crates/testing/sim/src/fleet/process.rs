@@ -35,14 +35,16 @@ struct Thread {
 impl Process {
     /// Starts a node on a host. Fails with the node's reason.
     pub fn start(world: &World, host: HostId, config: Config, scale: Scale) -> Result<Process, String> {
-        let listener = Rc::new(world.listen(host, PORT).expect("the port is free"));
+        let ports = [PORT, config.plain_port()].into_iter().filter(|&port| port != 0);
+        let listeners: Vec<_> =
+            ports.map(|port| Rc::new(world.listen(host, port).expect("the port is free"))).collect();
         let bells: Vec<Bell> = (0..config.cores()).map(|_| Bell::new().expect("one more file")).collect();
         world.on(host, || {
             let facts = Arc::new(NodeFacts { scale, ..node_facts(&config, None, bells.len()) });
             let (control, apps) = assemble(&Arc::new(config), None, Arc::clone(&facts), bells.clone(), &[])
                 .map_err(|error| error.to_string())?;
             let cores = apps.into_iter().zip(bells).enumerate().map(|(number, (app, bell))| {
-                SimulatedCore::new(world, host, number, Some(Rc::clone(&listener)), bell, app())
+                SimulatedCore::new(world, host, number, listeners.clone(), bell, app())
             });
             let threads = cores.map(|core| Thread { core, resting_until_us: 0 }).collect();
             Ok(Process { host, threads, control, facts, has_stopped: false })

@@ -1,6 +1,6 @@
 //! The directives of the simulated nodes. The seed chooses them, and they are the same for all nodes of a run.
 
-use super::host::PORT;
+use super::host::{PLAIN_PORT, PORT};
 use super::PRIMARIES;
 use commands::facts::Scale;
 use config::Config;
@@ -48,6 +48,8 @@ pub(super) struct Settings {
     pub replicas: usize,
     /// The host with `cluster-witness yes`.
     pub witness: Option<HostId>,
+    /// Whether the nodes have `plain-port`.
+    pub has_plain_port: bool,
     /// `cluster-databases`
     pub databases: usize,
     pub sync_commit: Option<SyncCommit>,
@@ -72,6 +74,7 @@ impl Settings {
             shards: 0,
             replicas: 1,
             witness: None,
+            has_plain_port: false,
             databases: 1,
             sync_commit: None,
             scale: Scale::default(),
@@ -105,6 +108,7 @@ impl Settings {
             ("cluster-shards", &self.shards.to_string()),
             ("cluster-replicas", &self.replicas.to_string()),
             ("cluster-witness", yes(self.witness == Some(host))),
+            ("plain-port", &if self.has_plain_port { PLAIN_PORT } else { 0 }.to_string()),
             ("availability-zone", &(host.0 % PRIMARIES).to_string()),
             ("repl-diskless-sync", self.diskless_sync),
             ("repl-diskless-sync-delay", "0"),

@@ -254,7 +254,8 @@ impl Client {
 
     fn send(&mut self, world: &World, hosts: &[Host], host: usize, request: Request) {
         if self.link.as_ref().is_none_or(|(linked, _)| *linked != host) {
-            self.link = Connection::open(world, None, hosts[host].address()).map(|link| (host, link));
+            self.link =
+                Connection::open(world, None, hosts[host].address_for_clients()).map(|link| (host, link));
         }
         let Some((_, link)) = &mut self.link else { return };
         link.send_all(request.iter().map(|(command, _)| &command[..]));

@@ -3,12 +3,16 @@
 //! 1. All nodes are voters while there are fewer than three shards, also after one has lost its disk. With three, there is no list.
 //! 2. A primary that dies or is cut off is replaced without an operator. The one that is cut off stops serving.
 //! 3. The checks of larger clusters hold: one winner in an epoch, and with sync commit one leader in a term and linearizable histories.
+//! 4. With one shard, most seeds have a plain port. Its clients outlast planned hand-overs (`guests.rs`).
+//! 5. A primary behind a firewall that refuses all links acknowledges no write. Links that only break cause no failover.
 
 use super::clients::Clients;
 use super::plots::BOTH_WAYS;
-use crate::fleet::host::Host;
+use crate::fleet::connection::Connection;
+use crate::fleet::host::{Host, BALLAST};
 use crate::fleet::settings::SyncCommit;
 use crate::fleet::{Fleet, Summary, RECOVERY_US, SECOND_US};
+use crate::model::Answer;
 use crate::Failure;
 use runtime::simulated::Crash;
 use slot::{SLOTS, SLOT_COUNT};
@@ -32,6 +36,8 @@ impl Fleet {
         (self.settings.shards, self.settings.replicas) = (shards, replicas);
         self.settings.witness = has_witness.then_some(self.hosts[0].id);
         self.settings.sync_commit = self.one_in(2).then_some(SyncCommit { has_lease: true, min_replicas: 0 });
+        self.settings.has_plain_port = shards == 1 && !self.one_in(4);
+        self.settings.databases += usize::from(self.settings.has_plain_port);
         self.log(format!("{:?}", self.settings));
         self.start_all();
         self.wait_for_shards()?;
@@ -44,16 +50,27 @@ impl Fleet {
             if self.has_sync_commit() {
                 self.sync.clients.begin_era(&self.world);
             }
+            if self.settings.has_plain_port {
+                self.hand_over()?;
+                self.guests.begin(false);
+            }
             self.pass(SECOND_US / 2)?;
             self.summary.faults += 1;
-            match self.random(16) {
+            let may_grow =
+                self.settings.shards == shards && self.hosts.len() < 5 && !self.settings.has_plain_port;
+            match self.random(19) {
                 0..=4 => self.replace_a_primary()?,
                 5..=7 => self.lose_a_disk()?,
-                8 if self.settings.shards == shards && self.hosts.len() < 5 => self.grow_and_shrink()?,
+                8 if may_grow => self.grow_and_shrink()?,
+                9..=10 => self.raise_a_firewall()?,
+                11 => self.break_links()?,
                 _ => self.any_faults(3 + self.random(8))?,
             }
             self.recover()?;
         }
+        self.guests.stop();
+        // Their last commands are still on the way.
+        self.pass(SECOND_US)?;
         self.summary.failovers = self.votes.won();
         if self.has_sync_commit() {
             self.replicas_are_equal()
@@ -113,14 +130,85 @@ impl Fleet {
         Ok(())
     }
 
-    /// Rule 2.
-    fn replace_a_primary(&mut self) -> Result<(), String> {
+    fn any_primary(&self) -> Result<usize, String> {
         let has_replica = |host: &usize| self.serves(*host) && !self.replicas_of(*host).is_empty();
         let primaries: Vec<usize> = (0..self.hosts.len()).filter(has_replica).collect();
         if primaries.is_empty() {
             return Err("no primary serves with a replica".to_owned());
         }
-        let primary = self.any_of(&primaries);
+        Ok(self.any_of(&primaries))
+    }
+
+    /// Rule 4.
+    fn hand_over(&mut self) -> Result<(), String> {
+        self.guests.begin(true);
+        if self.one_in(2) {
+            self.slow_down(self.any_host(), self.any_host(), self.random(SECOND_US / 20));
+        }
+        self.pass(SECOND_US / 20 + self.random(SECOND_US / 10))?;
+        let successor = self.any_of(&self.replicas_of(self.any_primary()?));
+        self.order(successor, &["CLUSTER", "FAILOVER"]);
+        self.pass_until(FAILOVER_US, |fleet| fleet.serves(successor))?;
+        self.summary.hand_overs += u64::from(self.serves(successor));
+        self.pass(SECOND_US / 10)?;
+        self.guests.close();
+        self.pass_until(FAILOVER_US, |fleet| fleet.guests.lacks().is_none())?;
+        self.guests.lacks().map_or(Ok(()), Err)?;
+        self.guests.stop();
+        self.recover()?;
+        if self.has_sync_commit() {
+            self.sync.clients.begin_era(&self.world);
+        }
+        Ok(())
+    }
+
+    /// Has a firewall refuse the connections of all others to a host, or accept them again. It may refuse those of the host, too.
+    fn set_firewall(&mut self, host: usize, refuses: bool, is_both_ways: bool) {
+        self.log(format!(
+            "a firewall refuses connections to host {host}: {refuses}, and from it: {is_both_ways}"
+        ));
+        for other in (0..self.hosts.len()).filter(|&other| other != host) {
+            let (inside, outside) = (self.hosts[host].id, self.hosts[other].id);
+            self.world.set_refusing(outside, inside, refuses);
+            self.world.set_refusing(inside, outside, refuses && is_both_ways);
+        }
+        self.hosts[host].troubled_us = self.world.now_us();
+    }
+
+    /// Rule 5.
+    fn raise_a_firewall(&mut self) -> Result<(), String> {
+        let (primary, is_both_ways) = (self.any_primary()?, !self.one_in(3));
+        let slot = self.hosts[primary].routing().and_then(|map| map.mine.iter().next());
+        let mut keys = (0..).map(|number| format!("{BALLAST}{number}:firewall"));
+        let key = keys.find(|key| Some(slot::slot_of(key.as_bytes())) == slot).expect("it has slots");
+        self.set_firewall(primary, true, is_both_ways);
+        self.pass(SECOND_US / 20)?;
+        let mut client =
+            Connection::open(&self.world, None, self.hosts[primary].address()).expect("it is up");
+        client.send(&["SET", &key, "1"]);
+        self.pass(self.any_time(3 * SECOND_US))?;
+        if is_both_ways && !self.has_sync_commit() && matches!(client.answer(), Some(Answer::Status(_))) {
+            return Err(format!("host {primary} acknowledges a write behind a firewall"));
+        }
+        self.set_firewall(primary, false, false);
+        Ok(())
+    }
+
+    /// Rule 5.
+    fn break_links(&mut self) -> Result<(), String> {
+        let primary = self.any_primary()?;
+        self.set_firewall(primary, true, true);
+        self.set_firewall(primary, false, false);
+        self.pass(2 * SECOND_US)?;
+        match self.serves(primary) {
+            true => Ok(()),
+            false => Err(format!("host {primary} is replaced, and its links have only broken")),
+        }
+    }
+
+    /// Rule 2.
+    fn replace_a_primary(&mut self) -> Result<(), String> {
+        let primary = self.any_primary()?;
         let replicas = self.replicas_of(primary);
         match self.one_in(2) {
             true => self.strike(primary, self.any_crash()),

@@ -1,0 +1,97 @@
+//! A core's side of the plain port: it moves the bytes of the clients that another node serves. The decisions are those of [`Relays`].
+
+use super::send::send;
+use super::{shell, App};
+use crate::core::encrypted::Link;
+use crate::messages::{Dialed, ToAdmin};
+use node::Leaver;
+use relay::{Failure, Output, Relays};
+use runtime::data::{ConnId, Io};
+
+/// The relays of a core, and what they and the node were told last.
+#[derive(Default)]
+pub(super) struct Relayed {
+    pub all: Relays,
+    routing_version: u64,
+    counted: usize,
+}
+
+impl App {
+    /// Takes the clients that leave the core, and does what the relays ask for.
+    #[inline(never)]
+    pub(super) fn relay(&mut self, io: &mut dyn Io) {
+        let now_us = io.now().mono_us;
+        // A core that stops drops what it receives, so it could give no true account.
+        if self.state.stopping_since_us.is_none() {
+            self.follow_route(now_us);
+            for Leaver { conn, is_relayed, account } in self.core.take_leavers() {
+                self.pause(io, shell(conn), false);
+                match is_relayed {
+                    true => self.state.relays.all.handle_return(conn.0, account, now_us),
+                    false => self.state.relays.all.handle_client(conn.0, account, now_us),
+                }
+            }
+        }
+        self.state.relays.all.flush(now_us);
+        while let Some(output) = self.state.relays.all.poll_output() {
+            self.do_relay_output(io, output);
+        }
+        self.do_outputs(io);
+        let Relayed { all, counted, .. } = &mut self.state.relays;
+        if *counted != all.clients() {
+            self.core
+                .facts()
+                .node
+                .hand_over
+                .count_relayed(std::mem::replace(counted, all.clients()), all.clients());
+        }
+        self.count_connections(io);
+    }
+
+    fn follow_route(&mut self, now_us: u64) {
+        let version = self.core.facts().routing.as_ref().map_or(0, |map| map.version);
+        if std::mem::replace(&mut self.state.relays.routing_version, version) != version {
+            self.state.relays.all.set_route(
+                self.core.route(),
+                self.core.config().plain_patience_ms() * 1_000,
+                now_us,
+            );
+        }
+    }
+
+    fn do_relay_output(&mut self, io: &mut dyn Io, output: Output) {
+        let socket = ConnId::from_u64;
+        match output {
+            Output::Send(conn, bytes, awaited) => {
+                send(io, &mut self.state.links, socket(conn), bytes.into(), awaited)
+            }
+            Output::Pause(conn, is_paused) => self.pause(io, socket(conn), is_paused),
+            Output::EndSending(conn) => io.shutdown_write(socket(conn)),
+            Output::Close(conn) => self.close(io, socket(conn)),
+            Output::Serve(conn, account) => self.core.handle_returned(node::ConnId(conn), *account),
+            Output::Warn(text) => tracing::warn!("{text}"),
+            Output::Dial(ticket, host, port) => {
+                if super::push(
+                    &self.admin,
+                    ToAdmin::Dial { core: self.core.id(), ticket, to: (host, port) },
+                    &self.bell,
+                )
+                .is_err()
+                {
+                    self.take_dialed(io, ticket, Err(Failure::Unreachable("this node is too busy".into())));
+                }
+            }
+        }
+    }
+
+    /// Gives the relays a new link, or the reason why there is none.
+    pub(super) fn take_dialed(&mut self, io: &mut dyn Io, ticket: u64, dialed: Result<Dialed, Failure>) {
+        let dialed = dialed.map(|Dialed { socket, remote, tls }| {
+            let conn = io.adopt(socket);
+            tls.into_iter()
+                .for_each(|session| self.state.links.insert(conn, Box::new(Link::new(session, remote))));
+            conn.to_u64()
+        });
+        self.state.relays.all.handle_dialed(ticket, dialed, io.now().mono_us);
+    }
+}
