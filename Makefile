@@ -9,7 +9,7 @@ SHELL := bash
 .DEFAULT_GOAL := help
 
 # The one place for versions of what is installed from outside of Cargo.lock.
-PYTHON_PACKAGES := redis==7.4.1 rq==3.1.0 celery[redis]==5.7.0
+PYTHON_PACKAGES := redis==7.4.1 rq==3.1.0 celery[redis]==5.7.0 django==5.2.20
 NODE_PACKAGES := ioredis@5.11.1 bullmq@6.7.12 redlock@4.2.0 socket.io@4.8.4 socket.io-client@4.8.4 \
     @socket.io/redis-adapter@8.3.0 playwright-core@1.64.1
 PYTHON_LINTERS := ruff==0.17.7 mypy==2.4.1
@@ -24,8 +24,10 @@ COMPOSE := compose:docker-compose
 CARGO_FUZZ := cargo-fuzz@0.13.2
 
 # The local cluster: primaries, replicas of each, the first port, data cores of each node, the nodes' directory.
-NODES ?= 3
-REPLICAS ?= 0
+# With PLAIN_PORT, it is one primary with two replicas, which have plain ports from that one on.
+PLAIN_PORT ?=
+NODES ?= $(if $(PLAIN_PORT),1,3)
+REPLICAS ?= $(if $(PLAIN_PORT),2,0)
 PORT ?= 7000
 CORES ?= 1
 DIR ?= ringslot-cluster
@@ -114,9 +116,10 @@ help: ## List the targets
 	sed -nE 's/^([a-z-]+):.*## (.*)/  \1\t\2/p' Makefile | expand -t 16
 
 .PHONY: cluster
-cluster: build ## Start a local cluster in the foreground [NODES REPLICAS PORT CORES DIR LOAD ADMIN_PORT]
+cluster: build ## Start a local cluster in the foreground [NODES REPLICAS PORT PLAIN_PORT CORES DIR LOAD ADMIN_PORT]
 	@exec "$(TARGET)/fast/ringslot" cluster --nodes $(NODES) --replicas $(REPLICAS) --port $(PORT) --cores $(CORES) \
-	    --dir "$(DIR)" $(if $(filter-out no,$(LOAD)),--load) $(if $(ADMIN_PORT),--admin-port $(ADMIN_PORT))
+	    --dir "$(DIR)" $(if $(filter-out no,$(LOAD)),--load) $(if $(ADMIN_PORT),--admin-port $(ADMIN_PORT)) \
+	    $(if $(PLAIN_PORT),--plain-port $(PLAIN_PORT))
 
 # Without ADDRESS, this uses the cluster of `make cluster`. If nothing listens on its port, it starts a temporary one.
 .PHONY: example
@@ -181,7 +184,7 @@ ifeq ($(IS_PART),)
 endif
 
 .PHONY: test-programs
-test-programs: reference peers $(if $(CRATE),,python node prometheus) namespaces
+test-programs: reference peers $(if $(CRATE),,python node prometheus balancer) namespaces
 test-programs: $(if $(CRATE),,$(if $(filter console operations,$(or $(SUITE),console)),browser)) test-build
 	@scripts/run-tests.sh $(TESTS) -- --ignored $(ELSEWHERE) $(FILTERS)
 
@@ -204,7 +207,7 @@ test-stops: reference test-build ## Stop six nodes under writes in random orders
 	cargo test --workspace --test suites -- --nocapture --include-ignored whole_stops::
 
 .PHONY: test-failovers
-test-failovers: reference namespaces test-build ## Count lost writes in many failovers, with sync commit and without [FAILOVERS SEED]
+test-failovers: reference balancer namespaces test-build ## Count lost writes in many failovers, with sync commit and without [FAILOVERS SEED]
 	@export RINGSLOT_FAILOVERS="$(FAILOVERS)" RINGSLOT_SEED="$(or $(SEED),1)"
 	cargo test --workspace --test suites -- --nocapture --include-ignored sync_failovers::
 
@@ -339,6 +342,10 @@ node:
 .PHONY: namespaces
 namespaces:
 	@scripts/install/apt.sh ip:iproute2 unshare:util-linux nsenter:util-linux
+
+.PHONY: balancer
+balancer:
+	@scripts/install/apt.sh /usr/sbin/haproxy:haproxy
 
 .PHONY: browser
 browser:

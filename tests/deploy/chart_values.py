@@ -70,6 +70,22 @@ def check_sync_commit_is_off_unless_asked_for() -> None:
     assert "no shard could serve" in failure_of(HELM, "template", CHART, *too_many)
 
 
+def check_one_address() -> None:
+    for values, line in [([], "plain-port 6380"), (["tls.secret=certificates"], "tls-plain-port 6380")]:
+        objects = render(["oneAddress=true", *values])
+        configuration = objects["ConfigMap", NAME]["data"]["ringslot.conf"].splitlines()
+        assert {line, "cluster-shards 1", "cluster-replicas 2"} <= set(configuration), configuration
+        (port,) = objects["Service", NAME]["spec"]["ports"]
+        (container,) = objects["StatefulSet", NAME]["spec"]["template"]["spec"]["containers"]
+        assert {"name": port["targetPort"], "containerPort": 6380} in container["ports"]
+        assert b" +relay\n" in base64.b64decode(objects["Secret", NAME]["data"]["secret.conf"])
+    copy = Path(shutil.copytree(CHART, WORK / "sharded"))
+    template = copy / "templates/_helpers.tpl"
+    lookup = 'lookup "v1" "ConfigMap" .Release.Namespace (include "ringslot.name" .)'
+    template.write_text(template.read_text().replace(lookup, f"fromJson `{json.dumps(render([])['ConfigMap', NAME])}`"))
+    assert "Shrink it first" in failure_of(HELM, "template", copy, *options(["oneAddress=true"]))
+
+
 def check_an_upgrade_keeps_the_secrets() -> None:
     """`lookup` needs an API server. So a copy of the chart has the Secret of an installation in the place of that call."""
     first, second = (render([])["Secret", NAME] for _ in range(2))
@@ -103,6 +119,8 @@ def test(program: Path) -> None:
     assert f" ringslot={chart['appVersion']} " in run(program, "--version")
     check_objects_fit_together([], 6, {NAME})
     check_objects_fit_together(OTHER_VALUES, 15, {"own", "users", "certificates"})
+    check_objects_fit_together(["oneAddress=true"], 3, {NAME})
+    check_one_address()
     check_the_admin_port_is_off_unless_asked_for()
     check_sync_commit_is_off_unless_asked_for()
     check_an_upgrade_keeps_the_secrets()

@@ -8,6 +8,10 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
+# For programs that know no cluster: the Service looks like a standalone Redis, and leads to the primary through failovers.
+# There is one shard then, with two replicas or more. See docs/manual/one-address.md.
+oneAddress: false
+
 # The cluster is founded with these numbers, and grows when they are raised. It has shards * (1 + replicasPerShard) pods.
 shards: 3
 replicasPerShard: 1

@@ -26,9 +26,23 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ if or (.Values.admin).enabled (.Values.serviceMonitor).enabled }}yes{{ end }}
 {{- end }}
 
+{{/* The number of shards. A plain port refuses its clients in a cluster that has several. */}}
+{{- define "ringslot.shards" -}}
+{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "ringslot.name" .) | dig "data" "ringslot.conf" "" -}}
+{{- if and .Values.oneAddress (regexMatch "(?m)^cluster-shards ([2-9]|[0-9]{2})" $installed) -}}
+{{- fail "oneAddress needs one shard, and this release has several. Shrink it first." -}}
+{{- end -}}
+{{- if .Values.oneAddress }}1{{ else }}{{ int .Values.shards }}{{ end -}}
+{{- end }}
+
+{{/* The number of replicas in each shard. One shard fails over only with three voters. */}}
+{{- define "ringslot.replicas" -}}
+{{- if .Values.oneAddress }}{{ max 2 .Values.replicasPerShard }}{{ else }}{{ int .Values.replicasPerShard }}{{ end -}}
+{{- end }}
+
 {{/* The number of pods. Kubernetes deletes the last ones all at once, and these may be a whole shard. So an upgrade deletes one at most. */}}
 {{- define "ringslot.pods" -}}
-{{- $needed := mul .Values.shards (add1 .Values.replicasPerShard) -}}
+{{- $needed := mul (include "ringslot.shards" .) (add1 (include "ringslot.replicas" .)) -}}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ringslot.name" .) | dig "spec" "replicas" 0 | int -}}
 {{- $pods := max $needed (int .Values.pods | default $running) -}}
 {{- if lt $pods (sub $running 1) -}}
@@ -48,10 +62,14 @@ cluster-enabled yes
 cluster-node-timeout 5000
 cluster-replica-validity-factor 0
 cluster-join {{ include "ringslot.nodes" . }}
-cluster-shards {{ int .Values.shards }}
-cluster-replicas {{ int .Values.replicasPerShard }}
+cluster-shards {{ include "ringslot.shards" . }}
+cluster-replicas {{ include "ringslot.replicas" . }}
+{{- if .Values.oneAddress }}
+cluster-replicas-vote yes
+{{ if .Values.tls.secret }}tls-{{ end }}plain-port 6380
+{{- end }}
 {{- if (.Values.syncCommit).enabled }}
-{{- if gt (int .Values.syncCommit.minReplicas) (int .Values.replicasPerShard) }}
+{{- if gt (int .Values.syncCommit.minReplicas) (int (include "ringslot.replicas" .)) }}
 {{- fail "syncCommit.minReplicas is above replicasPerShard, so no shard could serve" }}
 {{- end }}
 sync-commit yes

@@ -15,7 +15,7 @@ spec:
     - {name: tcp-admin, port: 9121, targetPort: admin}
     {{- end }}
 ---
-# Clients begin here, at a pod that is ready, and learn the addresses of the others from it.
+# Clients begin here, at a pod that is ready, and learn the addresses of the others from it. With oneAddress they stay.
 apiVersion: v1
 kind: Service
 metadata:
@@ -24,4 +24,4 @@ metadata:
 spec:
   selector: {{- include "ringslot.selector" . | nindent 4 }}
   ports:
-    - {name: tcp-clients, port: 6379, targetPort: clients}
+    - {name: tcp-clients, port: 6379, targetPort: {{ if .Values.oneAddress }}plain{{ else }}clients{{ end }}}

@@ -87,6 +87,9 @@ spec:
           ports:
             - {name: clients, containerPort: 6379}
             - {name: bus, containerPort: 16379}
+            {{- if .Values.oneAddress }}
+            - {name: plain, containerPort: 6380}
+            {{- end }}
             {{- if include "ringslot.admin" . }}
             - {name: admin, containerPort: 9121}
             {{- end }}
