@@ -12,13 +12,14 @@
 //! 3. On a busy machine a primary may drop its replica just before the fault. Then no failover may happen, and the round is
 //!    not counted.
 
+pub mod balanced;
 mod clerk;
 mod cluster;
 mod network;
 
 use crate::random::Random;
 use crate::{process, wait};
-use clerk::{Account, Clerk, TAGS};
+use clerk::{Account, Clerk, Closer, TAGS};
 use cluster::{call, shows, state_of_move, Cluster, Shard, BOTH_IN_SYNC, NODES};
 use history_check::Verdict;
 use std::sync::atomic::Ordering::Relaxed;
@@ -79,23 +80,8 @@ pub fn run(is_sync: bool, failovers: usize, seed: u64, check: impl FnOnce(&Verdi
         }
         run.cluster.await_whole();
     });
-    let verdict = run.judge();
-    let Verdict { acknowledged, reads, unknown, lost, taken_back, stale, wrong } = &verdict;
-    println!(
-        "seed {seed}, {failovers} failovers: {acknowledged} writes acknowledged, {} lost, {} wrong, {unknown} without a reply; \
-         {reads} reads, {} stale, {} taken back",
-        lost.len(), wrong.len(), stale.len(), taken_back.len()
-    );
-    check(&verdict);
-}
-
-/// Ends the clients when it is dropped, also after a panic.
-struct Closer<'a>(&'a Account);
-
-impl Drop for Closer<'_> {
-    fn drop(&mut self) {
-        self.0.is_closed.store(true, Relaxed);
-    }
+    print!("seed {seed}, {failovers} failovers: ");
+    check(&account.judge(NODES));
 }
 
 struct Run<'a> {
@@ -200,17 +186,5 @@ impl Run<'_> {
             }
             Fault::Kill => self.cluster.kill(primary),
         }
-    }
-
-    /// Reads the last value of each key, and judges its history.
-    fn judge(&self) -> Verdict {
-        let mut verdict = Verdict::default();
-        for (key, events) in self.account.events.lock().expect("no client has panicked").iter() {
-            let last = wait::until_ok("a node serves the key", FAILOVER, || {
-                (0..NODES).find_map(|node| call(node, &["GET", key]).ok()).ok_or_else(|| key.clone())
-            });
-            verdict.judge(key, events, Some(&last.text()));
-        }
-        verdict
     }
 }

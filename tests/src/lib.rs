@@ -40,6 +40,7 @@ pub mod moments;
 pub mod namespaces;
 pub mod needs;
 pub mod nodes;
+pub mod one_address;
 pub mod options;
 pub mod pair;
 pub mod peers;

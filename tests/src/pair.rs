@@ -9,10 +9,11 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::client::{Client, ClientError};
+use crate::client::{Address, Client, ClientError};
 use crate::compare::{compare, same_value, Mask};
 use crate::exceptions;
 use crate::nodes;
+use crate::one_address::Shard;
 use crate::program::Program;
 use crate::reply::{quoted, Value};
 use crate::script::{Action, Script, Section, Step};
@@ -24,6 +25,17 @@ const DEADLINE: Duration = Duration::from_secs(10);
 const DATABASES: &[&str] = &["0", "1", "9", "15"];
 /// How many milliseconds expiry times may differ, because a command does not reach both servers at the same time.
 const EXPIRY_TOLERANCE: i64 = 5_000;
+/// The commands with which a plain port differs from a server without replicas: it refuses the first, and the others show the
+/// replica or the configuration.
+const OF_THE_NODE: &[&str] = &[
+    "shutdown",
+    "client kill type replica",
+    "client kill type slave",
+    "config get cluster-enabled",
+    "config set cluster-enabled",
+    "info replication",
+    "role",
+];
 /// How many failures of a report are printed.
 const SHOWN: usize = 200;
 
@@ -36,6 +48,8 @@ pub struct Pair {
     pub reference: Server,
     cluster: bool,
     password: Option<String>,
+    /// The replica of the subject through whose plain port it is reached.
+    relay: Option<Shard>,
 }
 
 /// The result of running case files.
@@ -137,7 +151,29 @@ impl Pair {
             reference: start(reference),
             cluster: script.cluster,
             password,
+            relay: None,
         }
+    }
+
+    /// Starts both servers as [`Pair::start`] does. The subject is the primary of a cluster, and is reached through a relay.
+    #[track_caller]
+    pub fn relayed(script: &Script, cores: usize) -> Pair {
+        let mut pair = Pair::start(script, cores);
+        let directives = script.directives.iter().filter(|(directive, _)| directive != "requirepass");
+        let setup =
+            directives.fold(Setup::subject(cores), |setup, (directive, value)| setup.with(directive, value));
+        let mut shard = Shard::start(&setup, 2);
+        for (server, password) in shard.servers.iter().zip(pair.password.iter().cycle()) {
+            server.client().call(&["CONFIG", "SET", "masterauth", password, "requirepass", password]).ok();
+        }
+        // One case sets this password for a while. Without one, the default user takes any.
+        let login = ["CONFIG", "SET", "masteruser", "default", "masterauth", "secret"];
+        if pair.password.is_none() {
+            shard.servers[1].client().call(&login).ok();
+        }
+        shard.ports.remove(0);
+        pair.subject = shard.servers.remove(0);
+        Pair { relay: Some(shard), ..pair }
     }
 
     /// Returns whether both servers answer as the same version of Redis.
@@ -173,9 +209,8 @@ impl Pair {
 
     /// Opens a connection to each server, which uses `protocol`.
     pub fn connect(&self, protocol: u8) -> Result<Both, String> {
-        let open = |server: &Server| -> Result<Client, String> {
-            let client =
-                Client::connect(&server.address()).map_err(|e| format!("{}: {e}", server.program()))?;
+        let open = |server: &Server, address: Address| -> Result<Client, String> {
+            let client = Client::connect(&address).map_err(|e| format!("{}: {e}", server.program()))?;
             let mut client = client.with_deadline(DEADLINE);
             if protocol == 3 {
                 client
@@ -184,7 +219,11 @@ impl Pair {
             }
             Ok(client)
         };
-        Ok(Both { reference: open(&self.reference)?, subject: open(&self.subject)? })
+        let door = self.relay.as_ref().map_or(self.subject.address(), |relay| Address::Port(relay.ports[0]));
+        Ok(Both {
+            reference: open(&self.reference, self.reference.address())?,
+            subject: open(&self.subject, door)?,
+        })
     }
 
     /// Runs a section with one version of RESP.
@@ -197,7 +236,11 @@ impl Pair {
             report.failures.push(format!("== {title}\n   emptying before the section: {why}"));
             return report;
         }
-        for step in &section.steps {
+        let is_left_out = |step: &&Step| {
+            let line = show(&step.action).to_lowercase();
+            self.relay.is_some() && OF_THE_NODE.iter().any(|start| line.starts_with(start))
+        };
+        for step in section.steps.iter().filter(|step| !is_left_out(step)) {
             let outcome = run.step(step);
             report.cases += outcome.cases;
             let shown = || format!("== {title}, line {}: {}", step.line, show(&step.action));
@@ -303,13 +346,26 @@ impl Pair {
 /// Runs the case files of a folder, or those that have the text of `RINGSLOT_CASES` in their names. Panics if a
 /// reply differs.
 pub fn check_case_files(folder: &Path, reference: &Program, cores: usize) {
+    check_files(folder, &format!("case files, {cores} cores"), |script| {
+        Some(Pair::beside(reference, script, cores))
+    });
+}
+
+/// Does the same through a relay, with the files that are about a standalone node.
+pub fn check_case_files_relayed(folder: &Path, cores: usize) {
+    check_files(folder, "case files through a relay", |script| {
+        (!script.cluster).then(|| Pair::relayed(script, cores))
+    });
+}
+
+fn check_files(folder: &Path, title: &str, start: impl Fn(&Script) -> Option<Pair>) {
     let only = std::env::var("RINGSLOT_CASES").unwrap_or_default();
     let mut report = Report::default();
     for file in case_files(folder).iter().filter(|f| f.to_string_lossy().contains(&only)) {
-        report.merge(run_file(file, reference, cores));
+        report.merge(run_file(file, &start));
     }
     assert!(report.cases > 0, "no case file in {} has {only:?} in its name", folder.display());
-    report.check(&format!("case files, {cores} cores"));
+    report.check(title);
 }
 
 /// Returns the case files of a folder, in order.
@@ -323,13 +379,13 @@ pub fn case_files(folder: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// Runs a case file on two new servers.
-fn run_file(path: &Path, reference: &Program, cores: usize) -> Report {
+/// Runs a case file on two new servers, unless `start` has none for it.
+fn run_file(path: &Path, start: &impl Fn(&Script) -> Option<Pair>) -> Report {
     let text = std::fs::read_to_string(path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
     let script = Script::parse(&text).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
     let name = path.file_name().map_or_else(String::new, |n| n.to_string_lossy().into_owned());
-    let mut pair = Pair::beside(reference, &script, cores);
     let mut report = Report::default();
+    let Some(mut pair) = start(&script) else { return report };
     for section in &script.sections {
         for &protocol in &section.protocols {
             let mut part = pair.run_section(section, protocol);
@@ -340,7 +396,7 @@ fn run_file(path: &Path, reference: &Program, cores: usize) -> Report {
             if !pair.subject.is_alive() {
                 let log = pair.subject.log_tail();
                 report.failures.push(format!("{name}: the subject has ended in {}\n{log}", section.name));
-                pair = Pair::beside(reference, &script, cores);
+                pair = start(&script).expect("it had a pair before");
             }
         }
     }

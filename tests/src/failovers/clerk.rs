@@ -1,10 +1,11 @@
 //! Clients that append and read, and keep account of all that they are told.
 
-use super::cluster::{connect, node_at, NODES};
+use super::cluster::{call, connect, node_at, NODES, RECOVERY};
 use crate::client::Client;
 use crate::random::Random;
 use crate::reply::{encode, Value};
-use history_check::{Event, Token, Told};
+use crate::wait;
+use history_check::{Event, Token, Told, Verdict};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use std::sync::Mutex;
@@ -19,6 +20,8 @@ const PAUSE: Duration = Duration::from_millis(15);
 pub struct Account {
     start: Instant,
     last_token: AtomicU32,
+    /// Opens a connection to a node, or to what stands before all of them.
+    pub connect: fn(usize) -> Result<Client, String>,
     /// A part of each key's name. It changes with each failover, so that values stay short.
     pub round: AtomicU32,
     /// Tells the clients to end.
@@ -30,16 +33,42 @@ pub struct Account {
 impl Account {
     pub fn new() -> Account {
         let (last_token, round, is_closed, events) = Default::default();
-        Account { start: Instant::now(), last_token, round, is_closed, events }
+        Account { start: Instant::now(), last_token, connect, round, is_closed, events }
     }
 
     pub fn now_us(&self) -> u64 {
         self.start.elapsed().as_micros() as u64
     }
 
+    /// Reads the last value of each key from one of so many nodes, and judges its history.
+    pub fn judge(&self, nodes: usize) -> Verdict {
+        let mut verdict = Verdict::default();
+        for (key, events) in self.events.lock().expect("no client has panicked").iter() {
+            let last = wait::until_ok("a node serves the key", RECOVERY, || {
+                (0..nodes).find_map(|node| call(node, &["GET", key]).ok()).ok_or_else(|| key.clone())
+            });
+            verdict.judge(key, events, Some(&last.text()));
+        }
+        let Verdict { acknowledged, reads, unknown, lost, taken_back, stale, wrong } = &verdict;
+        println!(
+            "{acknowledged} writes acknowledged, {} lost, {} wrong, {unknown} without a reply; {reads} reads, {} stale, {} taken back",
+            lost.len(), wrong.len(), stale.len(), taken_back.len()
+        );
+        verdict
+    }
+
     /// Returns the present key of a hash tag.
     pub fn key(&self, tag: usize) -> String {
         format!("{{{tag}}}{}", self.round.load(Relaxed))
+    }
+}
+
+/// Ends the clients when it is dropped, also after a panic.
+pub struct Closer<'a>(pub &'a Account);
+
+impl Drop for Closer<'_> {
+    fn drop(&mut self) {
+        self.0.is_closed.store(true, Relaxed);
     }
 }
 
@@ -70,8 +99,10 @@ impl<'a> Clerk<'a> {
             Some(token) => encode(&["APPEND", key, &token.to_string()]),
             None => encode(&["GET", key]),
         });
-        let (bytes, client) =
-            (bytes.collect::<Vec<u8>>(), self.connections[node].take().or_else(|| connect(node).ok()));
+        let (bytes, client) = (
+            bytes.collect::<Vec<u8>>(),
+            self.connections[node].take().or_else(|| (self.account.connect)(node).ok()),
+        );
         self.connections[node] =
             client.and_then(|mut client| client.send_raw(&bytes).is_ok().then_some(client));
         sent

@@ -1,4 +1,4 @@
-//! Three shards with a replica each, every node on a host of its own.
+//! Three shards with a replica each, or one with two. Every node is on a host of its own.
 
 use super::network::{ip_of, Network};
 use crate::client::Client;
@@ -14,12 +14,14 @@ use std::time::Duration;
 pub const NODES: usize = 6;
 /// The port of the first node. Each node has another one, so that a port tells the node.
 const FIRST_PORT: u16 = 7000;
+/// The plain port of each node, if there is one shard.
+pub const PLAIN_PORT: u16 = 6380;
 /// `cluster-node-timeout`, once the cluster is formed.
 const NODE_TIMEOUT_MS: &str = "1000";
 /// How long a node may take to answer an operator.
 const ANSWER: Duration = Duration::from_secs(5);
 /// How long the cluster may take to become whole. The machine may be busy.
-const RECOVERY: Duration = Duration::from_secs(120);
+pub const RECOVERY: Duration = Duration::from_secs(120);
 
 /// Opens a connection to a node.
 pub fn connect(node: usize) -> Result<Client, String> {
@@ -71,24 +73,41 @@ pub struct Cluster {
     pub network: Network,
     setup: Setup,
     is_sync: bool,
-    processes: [Option<Child>; NODES],
+    processes: Vec<Option<Child>>,
     /// This is `None` only when the value is dropped.
     dir: Option<TempDir>,
 }
 
 impl Cluster {
-    /// Starts the nodes, and joins them with redis-cli.
-    pub fn create(is_sync: bool) -> Cluster {
-        let setup = Setup::subject(2)
+    fn start(setup: Setup, nodes: usize, is_sync: bool) -> Cluster {
+        let setup = setup
             .cluster()
             .with("protected-mode", "no")
             .with("appendonly", "yes")
             .with("cluster-allow-replica-migration", "no")
             .with("repl-diskless-sync-delay", "0");
         let setup = if is_sync { setup.with("sync-commit", "yes") } else { setup };
-        let (network, dir) = (Network::new(NODES), Some(TempDir::new("failovers")));
-        let mut cluster = Cluster { network, setup, is_sync, processes: Default::default(), dir };
+        let (network, dir) = (Network::new(nodes), Some(TempDir::new("failovers")));
+        let mut cluster =
+            Cluster { network, setup, is_sync, processes: (0..nodes).map(|_| None).collect(), dir };
         cluster.start_all();
+        cluster
+    }
+
+    /// Starts three nodes with sync commit and plain ports, which form one shard by themselves.
+    pub fn of_one_shard() -> Cluster {
+        let setup = Setup::subject(2)
+            .with("plain-port", &PLAIN_PORT.to_string())
+            .with("cluster-join", &format!("{}:{FIRST_PORT}", ip_of(0)))
+            .with("cluster-shards", "1")
+            .with("cluster-replicas", "2")
+            .with("cluster-node-timeout", NODE_TIMEOUT_MS);
+        Cluster::start(setup, 3, true)
+    }
+
+    /// Starts six nodes, and joins them with redis-cli.
+    pub fn create(is_sync: bool) -> Cluster {
+        let mut cluster = Cluster::start(Setup::subject(2), NODES, is_sync);
         let addresses: Vec<String> =
             (0..NODES).map(|node| format!("{}:{}", ip_of(node), FIRST_PORT + node as u16)).collect();
         (0..NODES)
@@ -113,7 +132,7 @@ impl Cluster {
 
     /// Starts the nodes that were killed.
     pub fn start_all(&mut self) {
-        for node in 0..NODES {
+        for node in 0..self.processes.len() {
             if self.processes[node].is_some() {
                 continue;
             }
@@ -201,7 +220,7 @@ fn shards_of(node: usize) -> Result<Vec<Shard>, String> {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        (0..NODES).for_each(|node| self.kill(node));
+        (0..self.processes.len()).for_each(|node| self.kill(node));
         if let Some(dir) = self.dir.take_if(|_| std::thread::panicking()) {
             eprintln!("The files and logs of the nodes stay in {}", dir.path().display());
             std::mem::forget(dir);

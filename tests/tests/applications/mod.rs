@@ -5,6 +5,7 @@ mod clients;
 mod core_ports;
 mod examples;
 mod messages;
+mod one_address;
 mod programs;
 mod promotion;
 mod under_load;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ringslot_tests::client::{Address, Client};
-use ringslot_tests::launcher::Launcher;
+use ringslot_tests::launcher::{free_row, Launcher};
 use ringslot_tests::nodes;
 use ringslot_tests::process;
 use ringslot_tests::server::TempDir;
@@ -51,6 +51,18 @@ fn a_killed_primary_is_replaced_and_comes_back_when_enter_is_pressed() {
     assert!(launcher.interrupt().success());
     let log = launcher.log();
     assert!(log.ends_with("Stopped.\n") && !log.contains("is killed"), "{log}");
+}
+
+#[test]
+fn with_a_plain_port_three_nodes_fail_over_for_a_client_that_knows_no_cluster() {
+    let (dir, plain) = (TempDir::new("local-cluster"), free_row(3));
+    let launcher = Launcher::with_options(dir.path(), 3, &["--plain-port", &plain.to_string()]);
+    let mut before = client(plain + 1);
+    before.call(&["MSET", "a", "1", "b", "2"]).ok();
+    assert_eq!(before.call(&["WAIT", "2", "0"]).integer(), 2);
+    process::kill(pid(launcher.ports()[0]));
+    launcher.wait_for("All slots are served", 1);
+    assert_eq!(client(plain + 2).call(&["EXISTS", "a", "b"]).integer(), 2);
 }
 
 #[test]

@@ -7,6 +7,7 @@ mod cluster_scan;
 mod failover;
 mod forming;
 mod local_cluster;
+mod one_address;
 mod restart;
 mod safe_shutdown;
 mod small;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use ringslot_tests::duel;
 use ringslot_tests::generator::{Generator, Group, Step};
-use ringslot_tests::pair::{case_files, check_case_files};
+use ringslot_tests::pair::{case_files, check_case_files, check_case_files_relayed};
 use ringslot_tests::program::Program;
 use ringslot_tests::reply::Value;
 use ringslot_tests::script::Script;
@@ -42,6 +42,12 @@ fn case_files_on_one_core() {
 #[ignore = "needs Redis: make test-all"]
 fn case_files_on_two_cores() {
     check_case_files(&cases(), &Program::reference(), 2);
+}
+
+#[test]
+#[ignore = "needs Redis: make test-all"]
+fn case_files_through_a_relay() {
+    check_case_files_relayed(&cases(), 2);
 }
 
 /// Adds the names of options and subcommands that the reference documents.

@@ -110,6 +110,7 @@ fn the_page_lists_the_commands_that_are_built() {
         "BIGKEYS HELP",
         "CLIENT MAINT_NOTIFICATIONS",
         "CLUSTER SYNC",
+        "RELAY",
         "STATSHISTORY",
     ] {
         assert!(built.remove(own), "{own}");

@@ -23,7 +23,9 @@ const APPLICATION: Login = ("shop", "password-of-the-shop");
 const USERS: &str = "user default off\n\
     user operator on >password-of-the-operator ~* &* +@all\n\
     user shop on >password-of-the-shop ~* &* +@all -@admin -flushall -flushdb -swapdb\n\
-    user node on >password-of-the-nodes +psync +replconf +ping +cluster|failover +cluster|nodes +cluster|syncslots\n";
+    user node on >password-of-the-nodes +psync +replconf +ping +cluster|failover +cluster|nodes +cluster|syncslots +relay\n";
+/// The queues behind the gateway log in as nobody.
+const OPEN_DEFAULT: &str = "user default on nopass ~* &* +@all -@admin";
 
 /// A primary and its replicas.
 pub struct Shard<'a> {
@@ -68,6 +70,8 @@ impl Fleet {
         let is_cluster = setting.is_cluster();
         let (shards, size) = setting.layout();
         let ports: Vec<u16> = (0..shards * size).map(|_| free_port()).collect();
+        let has_plain_ports = setting == Setting::Small;
+        let plain_ports: Vec<u16> = ports.iter().filter(|_| has_plain_ports).map(|_| free_port()).collect();
         let maxmemory = (options.megabytes << 20) / shards + SPARE_BYTES;
         let authority = Authority::new("soak");
         let credentials = is_cluster.then(|| authority.trusted_by(Some(&authority.issue("client"))));
@@ -86,12 +90,14 @@ impl Fleet {
             .with("shutdown-timeout", &(options.patience.as_secs() / 2).to_string());
         if is_cluster {
             let places: Vec<_> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
+            let users =
+                if has_plain_ports { &USERS.replace("user default off", OPEN_DEFAULT) } else { USERS };
             setup = setup
                 .cluster()
                 .tls(&authority)
                 .with("tls-cluster", "yes")
                 .with("tls-replication", "yes")
-                .with("aclfile", &authority.write("users.acl", USERS))
+                .with("aclfile", &authority.write("users.acl", users))
                 .with("masteruser", "node")
                 .with("masterauth", "password-of-the-nodes")
                 .with("cluster-join", &places.join(" "))
@@ -103,14 +109,15 @@ impl Fleet {
                 .with("cluster-replica-validity-factor", "0")
                 .with("sync-commit", if setting.has_sync_commit() { "yes" } else { "no" });
         }
-        let node = |&port: &u16| {
+        let node = |(number, &port): (usize, &u16)| {
+            let plain_port = plain_ports.get(number).map_or("0".into(), u16::to_string);
             let address = credentials.clone().map_or(Address::Port(port), |tls| Address::Tls(port, tls));
             let (dir, operator) = (dir.join(format!("node-{port}")), is_cluster.then_some(OPERATOR));
-            Node::new(setup.clone(), address, dir, operator, options.patience)
+            Node::new(setup.clone().with("plain-port", &plain_port), address, dir, operator, options.patience)
         };
         Fleet {
-            nodes: ports.iter().map(node).collect(),
-            gateway: Gateway::new(ports[0]),
+            nodes: ports.iter().enumerate().map(node).collect(),
+            gateway: Gateway::new(ports[0], plain_ports),
             credentials,
             application: is_cluster.then_some(APPLICATION),
             maxmemory,

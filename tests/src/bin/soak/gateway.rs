@@ -1,4 +1,4 @@
-//! One port that leads to the primary of the standalone setting, as a load balancer does for applications.
+//! One port that leads to the primary of the standalone setting, or to plain ports, as a load balancer does for applications.
 
 use std::io;
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -15,15 +15,18 @@ pub struct Gateway {
     pub port: u16,
     listener: TcpListener,
     target: AtomicU16,
+    /// The ports that take turns in place of the target, the next one first.
+    plain_ports: Mutex<Vec<u16>>,
     clients: Mutex<Vec<Weak<TcpStream>>>,
 }
 
 impl Gateway {
-    pub fn new(target: u16) -> Gateway {
+    pub fn new(target: u16, plain_ports: Vec<u16>) -> Gateway {
         let port = free_port();
         let listener = TcpListener::bind(("127.0.0.1", port)).expect("the port is ours");
         listener.set_nonblocking(true).expect("a socket can do that");
-        Gateway { port, listener, target: AtomicU16::new(target), clients: Mutex::default() }
+        let (target, plain_ports) = (AtomicU16::new(target), Mutex::new(plain_ports));
+        Gateway { port, listener, target, plain_ports, clients: Mutex::default() }
     }
 
     /// Returns the port to which the gateway leads.
@@ -50,9 +53,18 @@ impl Gateway {
         }
     }
 
+    /// Returns the plain port whose turn it is, if the nodes have some.
+    pub fn next_plain_port(&self) -> Option<u16> {
+        let mut ports = lock(&self.plain_ports);
+        let next = *ports.first()?;
+        ports.rotate_left(1);
+        Some(next)
+    }
+
     fn forward(&self, client: Arc<TcpStream>) -> io::Result<()> {
         let mut clients = lock(&self.clients);
-        let server = Arc::new(TcpStream::connect(("127.0.0.1", self.target()))?);
+        let connect = || TcpStream::connect(("127.0.0.1", self.next_plain_port().unwrap_or(self.target())));
+        let server = Arc::new(connect().or_else(|_| connect())?);
         clients.retain(|client| client.strong_count() > 0);
         clients.push(Arc::downgrade(&client));
         for (from, to) in [(client.clone(), server.clone()), (server, client)] {

@@ -14,7 +14,7 @@ use std::sync::Mutex;
 
 use ringslot_tests::random::Random;
 
-use crate::options::{Setting, EVERYWHERE, STANDALONE};
+use crate::options::{Setting, EVERYWHERE, ONE_ADDRESS};
 use crate::soak::{Outcome, Soak, Tally};
 
 pub const LOADS: &[Load] = &[
@@ -24,8 +24,8 @@ pub const LOADS: &[Load] = &[
     Load { name: "mix", settings: EVERYWHERE, prepare: |_| Ok(()), work: mix::work },
     Load { name: "spare", settings: EVERYWHERE, prepare: |_| Ok(()), work: spare::work },
     Load { name: "BullMQ", settings: EVERYWHERE, prepare: |_| Ok(()), work: queues::bullmq },
-    Load { name: "Celery", settings: STANDALONE, prepare: |_| Ok(()), work: queues::celery },
-    Load { name: "RQ", settings: STANDALONE, prepare: |_| Ok(()), work: queues::rq },
+    Load { name: "Celery", settings: ONE_ADDRESS, prepare: |_| Ok(()), work: queues::celery },
+    Load { name: "RQ", settings: ONE_ADDRESS, prepare: |_| Ok(()), work: queues::rq },
 ];
 
 /// The queues, the bank and the cache share the database 0. These others have one user each.

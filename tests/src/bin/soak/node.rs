@@ -131,7 +131,12 @@ impl Node {
 
     /// Opens a connection, and logs in.
     pub fn connect(&self, login: Option<Login>) -> Outcome<Client> {
-        let client = Client::connect(&self.address).map_err(|e| format!("no connection to {self}: {e}"))?;
+        self.connect_at(&self.address, login)
+    }
+
+    /// Does the same at another address, which leads to the node's shard.
+    pub fn connect_at(&self, address: &Address, login: Option<Login>) -> Outcome<Client> {
+        let client = Client::connect(address).map_err(|e| format!("no connection to {self}: {e}"))?;
         let mut client = client.with_deadline(self.reply_deadline);
         if let Some((user, password)) = login {
             self.ask(&mut client, &["AUTH", user, password])?;

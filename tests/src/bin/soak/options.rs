@@ -18,17 +18,23 @@ pub enum Setting {
     Cluster,
     /// The same cluster with sync commit.
     Sync,
-    /// One shard with two replicas, which vote, and sync commit.
+    /// One shard with two replicas, which vote, and sync commit. Applications use its plain ports.
     Small,
 }
 
 pub const EVERYWHERE: &[Setting] = &[Setting::Standalone, Setting::Cluster, Setting::Sync, Setting::Small];
-pub const STANDALONE: &[Setting] = &[Setting::Standalone];
+/// The settings whose applications know no cluster.
+pub const ONE_ADDRESS: &[Setting] = &[Setting::Standalone, Setting::Small];
 pub const SEVERAL_SHARDS: &[Setting] = &[Setting::Cluster, Setting::Sync];
 
 impl Setting {
     pub fn is_cluster(self) -> bool {
         self != Setting::Standalone
+    }
+
+    /// Returns whether the keys of a command have to be in one slot.
+    pub fn has_slots(self) -> bool {
+        !ONE_ADDRESS.contains(&self)
     }
 
     /// Returns whether the nodes have `volatile-adaptive`, and not `volatile-ttl`.

@@ -4,7 +4,7 @@
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::time::Duration;
 
-use ringslot_tests::client::{Client, ClientError};
+use ringslot_tests::client::{Address, Client, ClientError};
 use ringslot_tests::nodes::moved_to;
 use ringslot_tests::reply::{encode, Value};
 
@@ -168,7 +168,11 @@ impl<'a> Router<'a> {
                 let (fleet, patience) = (&self.soak.fleet, self.soak.options.patience);
                 let node = fleet.node_at(port)?;
                 // Writes also wait while the digests are compared.
-                let mut client = node.connect(fleet.application)?.with_deadline(3 * patience);
+                let client = match fleet.gateway.next_plain_port() {
+                    Some(plain) => node.connect_at(&Address::Port(plain), fleet.application),
+                    None => node.connect(fleet.application),
+                };
+                let mut client = client?.with_deadline(3 * patience);
                 node.ask(&mut client, &["SELECT", &self.db.to_string()])?;
                 Ok(entry.insert(client))
             }

@@ -66,7 +66,7 @@ pub fn eviction(soak: &Soak, random: &mut Random) -> Outcome {
         // The reply to PING comes behind the notifications so far.
         let mut message = primary.ask(&mut listener, &["PING"])?;
         while let [_, _, channel, Value::Bulk(key)] = message.items() {
-            if !may_be_evicted(key) && !(soak.setting.is_adaptive() && is_unused(&channel.text(), key)) {
+            if !(may_be_evicted(key) || soak.setting.is_adaptive() && is_unused(&channel.text(), key)) {
                 return Err(format!(
                     "{primary} has evicted {}, which is no key of the cache",
                     quoted(key, 80)

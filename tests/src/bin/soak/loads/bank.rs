@@ -39,7 +39,7 @@ struct Book {
 fn books(soak: &Soak) -> Vec<Book> {
     let book = |number: usize| {
         let name =
-            if soak.setting.is_cluster() { format!("{{bank{number}}}") } else { format!("bank{number}") };
+            if soak.setting.has_slots() { format!("{{bank{number}}}") } else { format!("bank{number}") };
         let accounts = (0..ACCOUNTS).map(|account| format!("{name}:{account}"));
         let keys = [format!("{name}:count")].into_iter().chain(accounts).collect();
         Book {

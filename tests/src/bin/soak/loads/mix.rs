@@ -23,7 +23,7 @@ const SCRIPT: &str = "return redis.pcall(unpack(ARGV))";
 pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
     let mut groups: Vec<Group> = Group::ALL.iter().map(|(_, group)| *group).collect();
     groups.extend([Family::Redis, Family::Valkey].into_iter().flat_map(Family::groups));
-    let mut generator = Generator::new(soak.options.seed, soak.setting.is_cluster(), &groups);
+    let mut generator = Generator::new(soak.options.seed, soak.setting.has_slots(), &groups);
     let (mut router, mut random) = (Router::new(soak, MIX_DBS[0]), Random::new(soak.options.seed));
     let mut comparisons = 0;
     lock(tally).awaits = "the replies to a pipeline".into();

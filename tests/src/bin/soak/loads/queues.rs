@@ -186,7 +186,8 @@ impl Queue {
     /// Tells the program where the server is.
     fn connect(&mut self, soak: &Soak) {
         let fleet = &soak.fleet;
-        let (Some(credentials), Some((user, password))) = (&fleet.credentials, fleet.application) else {
+        let credentials = fleet.credentials.as_ref().filter(|_| soak.setting.has_slots());
+        let (Some(credentials), Some((user, password))) = (credentials, fleet.application) else {
             self.command.arg(fleet.gateway.port.to_string());
             return;
         };

@@ -1,0 +1,112 @@
+//! Kills and cuts off the nodes of one shard with sync commit. The clients know only HAProxy, which has deploy/haproxy.cfg.
+
+use super::clerk::{Account, Clerk, Closer};
+use super::cluster::{shows, Cluster, PLAIN_PORT, RECOVERY};
+use super::network::ip_of;
+use super::{CLIENTS, PATIENCE};
+use crate::client::Client;
+use crate::random::Random;
+use crate::server::TempDir;
+use crate::wait;
+use history_check::Verdict;
+use std::net::Ipv4Addr;
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+const NODES: usize = 3;
+
+/// HAProxy, which ends when this value is dropped.
+struct Balancer {
+    child: Child,
+    _dir: TempDir,
+}
+
+impl Balancer {
+    fn start() -> Balancer {
+        let text = (0..NODES).fold(include_str!("../../../deploy/haproxy.cfg").to_owned(), |text, node| {
+            text.replace(&format!("127.0.0.1:{}", 6381 + node), &format!("{}:{PLAIN_PORT}", ip_of(node)))
+        });
+        let dir = TempDir::new("balancer");
+        let file = dir.path().join("haproxy.cfg");
+        std::fs::write(&file, text).expect("our own directory");
+        let child = Command::new("/usr/sbin/haproxy").arg("-f").arg(file).stderr(Stdio::null()).spawn();
+        Balancer {
+            child: child.expect("HAProxy is missing: run `make test-all`, which installs it"),
+            _dir: dir,
+        }
+    }
+
+    fn connect(_: usize) -> Result<Client, String> {
+        Client::connect_to((Ipv4Addr::LOCALHOST, 6379).into(), PATIENCE).map_err(|error| error.to_string())
+    }
+}
+
+impl Drop for Balancer {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// Returns the node among these that leads its shard.
+fn leader(nodes: &[usize]) -> Result<usize, String> {
+    std::thread::sleep(Duration::from_millis(50));
+    nodes
+        .iter()
+        .copied()
+        .find(|&node| shows(node, "sync_commit_leads:1").is_ok())
+        .ok_or("nobody leads".into())
+}
+
+/// Waits until all nodes vote and are in the in-sync set. Returns the primary.
+fn await_whole() -> usize {
+    wait::until_ok("the shard is whole", RECOVERY, || {
+        let lines = ["sync_commit_members:3", "sync_commit_voters:3", "sync_commit_is_member:1"];
+        let primary = leader(&[0, 1, 2])?;
+        (0..NODES).try_for_each(|node| lines.iter().try_for_each(|line| shows(node, line)))?;
+        (1..NODES)
+            .try_for_each(|step| shows((primary + step) % NODES, "master_link_status:up"))
+            .map(|()| primary)
+    })
+}
+
+/// Makes so many faults, of which each fifth hits a replica. Gives `check` the verdict while the logs are still there.
+pub fn run(faults: usize, seed: u64, check: impl FnOnce(&Verdict)) {
+    let (mut cluster, _balancer) = (Cluster::of_one_shard(), Balancer::start());
+    let (mut account, mut random) = (Account::new(), Random::new(seed));
+    account.connect = Balancer::connect;
+    await_whole();
+    std::thread::scope(|scope| {
+        let _closer = Closer(&account);
+        for number in 0..CLIENTS {
+            let (clerk, random) = (Clerk::new(&account), Random::new(random.next_u64()));
+            scope.spawn(move || clerk.work(random, number % 3 != 0));
+        }
+        let serves =
+            || Clerk::new(&account).append(0, 0, PATIENCE).then_some(()).ok_or("no write".to_owned());
+        for number in 0..faults {
+            wait::until_ok("the balancer serves", RECOVERY, serves);
+            account.round.fetch_add(1, Relaxed);
+            std::thread::sleep(Duration::from_millis(200 + random.below(400) as u64));
+            let victim = (await_whole() + usize::from(number % 5 == 4)) % NODES;
+            let (others, began_us) = ([1, 2].map(|step| (victim + step) % NODES), account.now_us());
+            let is_kill = number % 2 == 0;
+            if is_kill {
+                cluster.kill(victim);
+            } else {
+                cluster.network.cut(&[victim], &others);
+                cluster.network.cut(&others, &[victim]);
+            }
+            wait::until_ok("the others go on", RECOVERY, || leader(&others).and_then(|_| serves()));
+            let (fault, took_ms) =
+                (if is_kill { "kill" } else { "partition" }, (account.now_us() - began_us) / 1000);
+            println!("{fault} of node {victim}: writes go on after {took_ms} ms");
+            cluster.network.mend();
+            cluster.start_all();
+        }
+        await_whole();
+    });
+    print!("seed {seed}, {faults} faults: ");
+    check(&account.judge(NODES));
+}

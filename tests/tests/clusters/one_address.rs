@@ -1,0 +1,384 @@
+//! Tests the plain ports of a cluster with one shard: what their clients see, also in a hand-over and after a crash.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use ringslot_tests::certificates::Authority;
+use ringslot_tests::client::{Address, Client};
+use ringslot_tests::nodes::{self, AGREE};
+use ringslot_tests::one_address::Shard;
+use ringslot_tests::reply::{encode, Value};
+use ringslot_tests::server::{free_port, Server, Setup};
+use ringslot_tests::{process, replicas, wait};
+
+use crate::access::acl::{raw_reply, say};
+
+fn three() -> Shard {
+    Shard::start(&Setup::subject(2), 3)
+}
+
+#[track_caller]
+fn await_count(server: &Server, field: &str, count: u64) {
+    wait::until_ok(field, AGREE, || match replicas::count(&mut server.client(), "clients", field) {
+        found if found == count => Ok(()),
+        found => Err(found.to_string()),
+    });
+}
+
+fn texts(reply: &Value) -> Vec<String> {
+    reply.items().iter().map(Value::text).collect()
+}
+
+#[test]
+fn each_node_looks_like_a_standalone_primary() {
+    let shard = three();
+    for node in 0..3 {
+        let mut client = shard.client(node);
+        let info = say(&mut client, "INFO").text();
+        for line in ["redis_mode:standalone", "role:master", "cluster_enabled:0"] {
+            assert!(info.contains(line), "{line}: {info}");
+        }
+        assert!(raw_reply(&mut client, "HELLO").contains("standalone"));
+        assert_eq!(
+            raw_reply(&mut client, "CLUSTER SLOTS"),
+            "-ERR This instance has cluster support disabled\r\n"
+        );
+        for line in ["SELECT 15", "FLUSHDB", "MSET a 1 b 2", "MULTI"] {
+            say(&mut client, line).ok();
+        }
+        for line in ["INCR a", "RENAME b c"] {
+            assert_eq!(say(&mut client, line).text(), "QUEUED");
+        }
+        assert_eq!(raw_reply(&mut client, "EXEC"), "*2\r\n:2\r\n+OK\r\n");
+        let script = "#!lua\nreturn redis.call('incrby', 'a', redis.call('get', 'c'))";
+        assert_eq!(client.call(&["EVAL", script, "0"]).integer(), 4);
+        assert_eq!(say(&mut client, "WAIT 2 0").integer(), 2);
+        for line in ["SHUTDOWN", "REPLICAOF NO ONE", "PSYNC ? -1", "RELAY 1 x"] {
+            assert!(raw_reply(&mut client, line).contains("not allowed on the plain port"), "{line}");
+        }
+    }
+    assert!(raw_reply(&mut shard.servers[0].client(), "MGET a b").starts_with("-CROSSSLOT"));
+    assert!(nodes::moved_to(&say(&mut shard.servers[1].client(), "GET a")).is_some());
+}
+
+#[test]
+fn a_second_shard_is_refused_with_the_reason() {
+    let (shard, other) = (Shard::start(&Setup::subject(1), 1), Setup::subject(1).cluster().start());
+    let mut client = shard.servers[0].client();
+    client.call(&["CLUSTER", "MEET", "127.0.0.1", &other.port().to_string()]).ok();
+    let id = nodes::my_id(&mut other.client());
+    wait::until_ok("the nodes have met", AGREE, || nodes::line_of(&shard.servers[0], &id));
+    for line in ["CLUSTER MIGRATESLOTS SLOTSRANGE 0 9 NODE", "CLUSTER SETSLOT 0 MIGRATING"] {
+        let reply = raw_reply(&mut client, &format!("{line} {id}"));
+        assert!(reply.starts_with('-') && reply.contains("plain-port"), "{reply}");
+    }
+    let port = free_port();
+    let halves =
+        [port, 0].map(|port| Setup::subject(1).cluster().with("plain-port", &port.to_string()).start());
+    nodes::join_halves(&halves[0], &halves[1]);
+    let greeting = Client::to_port(port).read_to_close().expect("it is closed");
+    assert_eq!(greeting, b"-ERR plain-port needs a cluster of one shard, and this one has several\r\n");
+}
+
+#[test]
+fn a_client_by_tls_has_its_own_rights_and_address_and_keeps_them() {
+    let authority = Authority::new("plain");
+    let setup = Setup::subject(2).tls(&authority).with("tls-cluster", "yes").with("tls-replication", "yes");
+    let shard = Shard::with_directive("tls-plain-port", &setup, 3);
+    for server in &shard.servers {
+        let node = "+psync +replconf +ping +cluster|failover +cluster|nodes +relay";
+        for line in [
+            "ACL SETUSER shop on >secret ~shop:* +@all",
+            &format!("ACL SETUSER node on >hidden {node}"),
+            "CONFIG SET masteruser node masterauth hidden",
+        ] {
+            say(&mut server.client(), line).ok();
+        }
+    }
+    let credentials = authority.trusted_by(Some(&authority.issue("client")));
+    let connect = |node: usize| {
+        Client::connect(&Address::Tls(shard.ports[node], credentials.clone())).expect("it listens")
+    };
+    let mut clients = [0, 2].map(connect);
+    clients.iter_mut().for_each(|client| say(client, "AUTH shop secret").ok());
+    for successor in [1, 2, 0] {
+        for client in &mut clients {
+            let own = client.tls().sock.local_addr().expect("it is connected");
+            assert!(say(client, "CLIENT INFO").text().contains(&format!(" addr={own} ")));
+            assert_eq!(say(client, "ACL WHOAMI").text(), "shop");
+            assert!(raw_reply(client, "GET other").starts_with("-NOPERM"));
+            client.call(&["SET", "shop:1", &"x".repeat(300_000)]).ok();
+            assert_eq!(say(client, "GET shop:1").bytes().len(), 300_000);
+        }
+        shard.hand_over(successor);
+    }
+    let mut primary = shard.servers[0].client();
+    assert!(raw_reply(&mut primary, "RELAY 1 x").starts_with("-NOPERM"));
+    say(&mut primary, "ACL SETUSER default >closed").ok();
+    assert!(raw_reply(&mut connect(1), "GET shop:1").starts_with("-NOAUTH"));
+}
+
+#[test]
+fn connections_go_on_after_a_hand_over() {
+    let shard = three();
+    let mut primary = 0;
+    // The clients are at the primary, at its successor, and at the third node.
+    for (round, place) in [0, 1, 2].into_iter().enumerate() {
+        let client = |lines: &[&str]| {
+            let mut client = shard.client((primary + place) % 3);
+            lines.iter().for_each(|line| assert!(!say(&mut client, line).is_error(), "{line}"));
+            client
+        };
+        let mut main = client(&["FLUSHALL", "HELLO 3", "SELECT 3", "CLIENT SETNAME main", "XADD s 1 a 1"]);
+        let source = format!("return {round}");
+        let script = main.call(&["SCRIPT", "LOAD", &source]).text();
+        let mut subscriber = client(&["SUBSCRIBE news", "PSUBSCRIBE n*"]);
+        let mut queued = client(&["MULTI", "INCR a", "INCR b"]);
+        let mut watcher = client(&["WATCH w", "MULTI", "INCR w"]);
+        let mut cache = client(&["HELLO 3", "CLIENT TRACKING ON", "GET c"]);
+        let mut monitor = client(&["MONITOR"]);
+        let (mut worker, mut reader, mut halfway) =
+            (client(&["SELECT 3"]), client(&["SELECT 3"]), client(&["PING"]));
+        worker.send_raw(b"BLPOP jobs other 0\r\nECHO behind\r\n").expect("sent");
+        reader.send_raw(b"XREAD BLOCK 600000 STREAMS s $\r\n").expect("sent");
+        halfway.send_raw(b"*2\r\n$4\r\nECHO\r\n$4\r\nha").expect("sent");
+        await_count(&shard.servers[primary], "blocked_clients", 2);
+
+        primary = (primary + 1) % 3;
+        shard.hand_over(primary);
+
+        assert_eq!(say(&mut main, "CLIENT GETNAME").text(), "main");
+        assert_eq!(raw_reply(&mut main, "GET nothing"), "_\r\n");
+        assert_eq!(main.call(&["EVALSHA", &script, "0"]).integer(), round as i64);
+        for line in ["XADD s 2 a 2", "RPUSH other job", "PUBLISH news hello"] {
+            assert!(!say(&mut main, line).is_error(), "{line}");
+        }
+        let read = |client: &mut Client| client.try_read().expect("it is open");
+        assert_eq!(texts(&read(&mut subscriber)), ["message", "news", "hello"]);
+        assert_eq!(texts(&read(&mut subscriber)), ["pmessage", "n*", "news", "hello"]);
+        assert_eq!(texts(&read(&mut worker)), ["other", "job"]);
+        assert_eq!(read(&mut worker).text(), "behind");
+        assert_eq!(read(&mut reader).items()[0].items()[1].items()[0].items()[0].text(), "2-0");
+        assert_eq!(raw_reply(&mut queued, "EXEC"), "*2\r\n:1\r\n:1\r\n");
+        assert_eq!(raw_reply(&mut watcher, "EXEC"), "*-1\r\n");
+        assert_eq!(cache.read_bytes().expect("a push"), b">2\r\n$10\r\ninvalidate\r\n_\r\n");
+        halfway.send_raw(b"lf\r\n").expect("sent");
+        assert_eq!(read(&mut halfway).text(), "half");
+        monitor.read_to_close().expect("a monitor is closed");
+        assert_eq!(say(&mut main, "WAIT 2 0").integer(), 2);
+    }
+}
+
+#[test]
+fn hand_overs_under_load_repeat_no_command_and_lose_no_message() {
+    for sync_commit in ["no", "yes"] {
+        let shard =
+            Shard::start(&Setup::subject(2).with("sync-commit", sync_commit).with("appendonly", "yes"), 3);
+        let is_over = AtomicBool::new(false);
+        let work = |node: usize| {
+            let (mut client, mut subscriber) = (shard.client(node), shard.client((node + 1) % 3));
+            let (name, mut count) = (node.to_string(), 0);
+            subscriber.call(&["SUBSCRIBE", &name]);
+            while !is_over.load(Relaxed) {
+                let pair = |step: i64| {
+                    [
+                        vec!["INCR".into(), name.clone()],
+                        vec!["PUBLISH".into(), name.clone(), (count + step).to_string()],
+                    ]
+                };
+                let replies = client.pipeline::<String>(&(1..=20).flat_map(pair).collect::<Vec<_>>());
+                for replies in replies.chunks(2) {
+                    count += 1;
+                    assert_eq!(replies[0].integer(), count);
+                    assert_eq!(texts(&subscriber.try_read().expect("a message"))[2], count.to_string());
+                }
+            }
+        };
+        std::thread::scope(|scope| {
+            (0..3).for_each(|node| drop(scope.spawn(move || work(node))));
+            scope.spawn(|| {
+                let mut worker = shard.client(2);
+                while !is_over.load(Relaxed) {
+                    assert_eq!(raw_reply(&mut worker, "BLPOP jobs 0.002"), "*-1\r\n");
+                }
+            });
+            let rounds = scope.spawn(|| {
+                for round in 1..=6 {
+                    if sync_commit == "yes" {
+                        nodes::await_in_sync_set(&shard.servers[round % 3], 3);
+                    }
+                    shard.hand_over(round % 3);
+                }
+            });
+            let outcome = rounds.join();
+            is_over.store(true, Relaxed);
+            outcome.expect("the hand-overs work");
+        });
+    }
+}
+
+#[test]
+fn subscribers_outlast_a_hundred_hand_overs() {
+    let shard = Shard::start(&Setup::subject(4), 3);
+    let mut subscribers: Vec<Client> = (0..12).map(|number| shard.client(number % 3)).collect();
+    subscribers.iter_mut().for_each(|subscriber| drop(say(subscriber, "SUBSCRIBE news")));
+    let mut publisher = shard.client(0);
+    for round in 1..=100 {
+        shard.hand_over(round % 3);
+        assert_eq!(publisher.call(&["PUBLISH", "news", &round.to_string()]).integer(), 12);
+        for subscriber in &mut subscribers {
+            assert_eq!(texts(&subscriber.try_read().expect("a message"))[2], round.to_string());
+        }
+    }
+}
+
+#[test]
+fn a_wait_goes_on_at_the_successor() {
+    let shard = three();
+    let mut client = shard.client(2);
+    say(&mut client, "SET key 1").ok();
+    client.send(&["WAIT", "3", "3000"]).expect("sent");
+    await_count(&shard.servers[0], "blocked_clients", 1);
+    shard.hand_over(1);
+    assert!(!client.try_read().expect("a reply").is_error());
+}
+
+#[test]
+fn a_client_that_writes_all_before_it_reads_outlasts_a_hand_over() {
+    let shard = three();
+    let command = encode(&["ECHO", &"x".repeat(1_000)]);
+    for round in 1..=3 {
+        let mut clients = [0, 1, 2].map(|node| shard.client(node));
+        clients.iter_mut().for_each(|client| client.send_raw(&command.repeat(6_000)).expect("sent"));
+        shard.hand_over(round % 3);
+        std::thread::scope(|scope| {
+            for client in &mut clients {
+                scope.spawn(|| {
+                    client.send_raw(&command.repeat(9_000)).expect("sent");
+                    (0..15_000)
+                        .for_each(|_| assert_eq!(client.try_read().expect("a reply").bytes().len(), 1_000));
+                });
+            }
+        });
+    }
+}
+
+#[test]
+fn a_scan_misses_no_key_across_a_hand_over() {
+    let shard = three();
+    let mut client = shard.client(2);
+    client.pipeline(&(0..500).map(|key| vec!["SET".into(), key.to_string(), "v".into()]).collect::<Vec<_>>());
+    let (mut cursor, mut found) = ("0".to_owned(), BTreeSet::new());
+    for step in 0.. {
+        let reply = client.call(&["SCAN", &cursor, "COUNT", "50"]);
+        cursor = reply.items()[0].text();
+        found.extend(texts(&reply.items()[1]));
+        match step {
+            _ if cursor == "0" => break,
+            2 => shard.hand_over(1),
+            _ => {}
+        }
+    }
+    assert_eq!(found.len(), 500);
+}
+
+#[test]
+fn a_crash_closes_the_relayed_clients_and_is_noticed_before_the_node_timeout() {
+    let mut shard = Shard::start(&Setup::subject(2).with("cluster-node-timeout", "3600000"), 3);
+    let mut worker = shard.client(1);
+    say(&mut worker, "SET key 1").ok();
+    assert_eq!(say(&mut worker, "WAIT 2 0").integer(), 2);
+    worker.send(&["BLPOP", "jobs", "0"]).expect("sent");
+    await_count(&shard.servers[0], "blocked_clients", 1);
+    let _stopped = shard.servers.remove(0).crash();
+    assert_eq!(worker.read_to_close().expect("it is closed"), b"");
+    // New clients wait for the election.
+    for node in 1..3 {
+        assert_eq!(say(&mut shard.client(node), "INCR key").integer(), 1 + node as i64);
+    }
+}
+
+#[test]
+fn a_forced_failover_closes_all_clients() {
+    let shard = three();
+    let mut clients = [0, 1, 2].map(|node| shard.client(node));
+    clients.iter_mut().for_each(|client| say(client, "SET key 1").ok());
+    say(&mut shard.servers[1].client(), "CLUSTER FAILOVER FORCE").ok();
+    clients.iter_mut().for_each(|client| assert_eq!(client.read_to_close().expect("it is closed"), b""));
+}
+
+#[test]
+fn the_clients_of_other_nodes_outlast_a_primary_that_stops() {
+    let mut shard = three();
+    let mut clients = [1, 2].map(|node| shard.client(node));
+    clients.iter_mut().for_each(|client| say(client, "SELECT 5").ok());
+    say(&mut clients[0], "SET key 0").ok();
+    assert!(shard.servers.remove(0).stop().status.success());
+    assert_eq!(clients.each_mut().map(|client| say(client, "INCR key").integer()), [1, 2]);
+}
+
+#[test]
+fn a_worker_that_has_gone_takes_no_job_and_a_half_closed_client_gets_its_replies() {
+    let shard = Shard::start(&Setup::subject(2), 2);
+    let mut worker = shard.client(1);
+    worker.send(&["BLPOP", "jobs", "0"]).expect("sent");
+    await_count(&shard.servers[0], "blocked_clients", 1);
+    await_count(&shard.servers[1], "relayed_clients", 1);
+    drop(worker);
+    await_count(&shard.servers[0], "blocked_clients", 0);
+    await_count(&shard.servers[1], "relayed_clients", 0);
+    let mut socket = std::net::TcpStream::connect(("127.0.0.1", shard.ports[1])).expect("it listens");
+    std::io::Write::write_all(&mut socket, b"RPUSH jobs 1\r\nLLEN jobs\r\n").expect("sent");
+    socket.shutdown(std::net::Shutdown::Write).expect("it is open");
+    assert_eq!(std::io::read_to_string(socket).expect("replies"), ":1\r\n:1\r\n");
+}
+
+/// Starts a primary and a relay that does not replicate, so that its memory is that of relaying.
+fn primary_and_witness() -> (Shard, Server, u16) {
+    let setup = Setup::subject(2).with("cluster-node-timeout", "60000");
+    let (shard, port) = (Shard::start(&setup, 1), free_port());
+    let relay = setup.cluster().with("cluster-witness", "yes").with("plain-port", &port.to_string()).start();
+    relay.client().call(&["CLUSTER", "MEET", "127.0.0.1", &shard.servers[0].port().to_string()]).ok();
+    assert_eq!(say(&mut Client::to_port(port), "PING").text(), "PONG");
+    (shard, relay, port)
+}
+
+#[test]
+fn the_largest_value_and_a_client_that_does_not_read_take_little_memory_of_a_relay() {
+    let (shard, relay, port) = primary_and_witness();
+    let before = process::peak_resident_bytes(relay.pid());
+    let mut client = Client::to_port(port).with_deadline(Duration::from_secs(120));
+    client.send_raw(format!("*3\r\n$3\r\nSET\r\n$3\r\nbig\r\n${}\r\n", 512 << 20).as_bytes()).expect("sent");
+    let piece = vec![b'x'; 1 << 20];
+    (0..512).for_each(|_| client.send_raw(&piece).expect("sent"));
+    client.send_raw(b"\r\n").expect("sent");
+    client.try_read().expect("a reply").ok();
+    let mut deaf = Client::to_port(port);
+    deaf.send_raw(&encode(&["GETRANGE", "big", "0", "999999"]).repeat(200)).expect("sent");
+    client.send(&["GET", "big"]).expect("sent");
+    assert!(client.read_bytes().expect("a reply").len() > 512 << 20);
+    (0..200).for_each(|_| assert_eq!(deaf.try_read().expect("a reply").bytes().len(), 1_000_000));
+    let grown = process::peak_resident_bytes(relay.pid()) - before;
+    println!("the relay has grown by {} KiB", grown >> 10);
+    assert!(grown < 32 << 20, "{grown}");
+    drop(shard);
+}
+
+#[test]
+#[ignore = "needs thousands of open files: make test-all"]
+fn five_thousand_clients_take_little_memory_of_a_relay() {
+    let _turn = process::raise_open_files(12_000).expect("the limit can be raised");
+    let (shard, relay, port) = primary_and_witness();
+    let before = process::peak_resident_bytes(relay.pid());
+    let mut clients: Vec<Client> = (0..5_000).map(|_| Client::to_port(port)).collect();
+    clients.iter_mut().for_each(|client| client.send(&["INCR", "count"]).expect("sent"));
+    let counts: BTreeSet<i64> =
+        clients.iter_mut().map(|client| client.try_read().expect("a reply").integer()).collect();
+    assert_eq!(counts.len(), 5_000);
+    let grown = process::peak_resident_bytes(relay.pid()) - before;
+    println!("the relay has grown by {} KiB", grown >> 10);
+    assert!(grown < 5_000 * (16 << 10), "{grown}");
+    drop(clients);
+    await_count(&shard.servers[0], "connected_clients", 1);
+}
