@@ -29,8 +29,8 @@ pub(crate) struct Plain {
     leaving: BTreeMap<ConnId, u64>,
     /// Whether writes wait for the subscribers of the former primary.
     awaits_listeners: bool,
-    /// When this node has stopped serving without a hold, unix microseconds.
-    deposed_us: Option<u64>,
+    /// The clients with a lower id were here when this node stopped serving without a hold.
+    deposed_below: u64,
 }
 
 impl Plain {
@@ -171,7 +171,7 @@ impl Core {
 
     /// Rule 1. Returns `None` if the client cannot go on elsewhere.
     fn account_of(&self, connection: &Connection) -> Option<Account> {
-        if self.plain.deposed_us.is_some_and(|deposed_us| connection.since_us <= deposed_us) {
+        if connection.session.id < self.plain.deposed_below {
             return None;
         }
         let (mut session, mut input) = (&connection.session, Vec::new());
@@ -263,7 +263,7 @@ impl Core {
             return;
         }
         let is_deposed = was_here && !self.roles.holds.is_of_cluster();
-        self.plain.deposed_us = is_deposed.then_some(self.engine.now.unix_us);
+        self.plain.deposed_below = if is_deposed { self.engine.facts.node.new_client_id() } else { 0 };
         self.plain.awaits_listeners = is_here && self.are_listeners_awaited();
         self.set_gates();
         if is_here {
