@@ -393,6 +393,12 @@ impl Stopped {
 
     /// Lets another program take the port and the directory at the next start.
     pub fn replaced_by(mut self, program: &Program) -> Stopped {
+        // The kernel closes the sockets of an io_uring some time after its process. Only Ringslot waits for that by itself.
+        let ports = [self.port].into_iter().chain(self.setup.cluster.then(|| self.port + 10_000));
+        for port in ports {
+            let bind = || TcpListener::bind(("127.0.0.1", port)).map(drop).map_err(|e| e.to_string());
+            wait::until_ok("the port is free", STOP_DEADLINE, bind);
+        }
         self.setup.program = program.clone();
         self
     }
