@@ -111,7 +111,8 @@ fn take_over(replica: &Server, other: &Server) {
 fn get(entry: &Server, key: &str) -> Result<Value, String> {
     let (mut client, mut redirections) = (entry.client(), Vec::new());
     while redirections.len() < 4 {
-        let error = match client.call(&["GET", key]) {
+        // The port of a killed node accepts connections for a moment, and then resets them.
+        let error = match client.try_call(&["GET", key]).map_err(|why| why.to_string())? {
             Value::Error(error) => error,
             value => return Ok(value),
         };
@@ -119,7 +120,7 @@ fn get(entry: &Server, key: &str) -> Result<Value, String> {
             error.rsplit(':').next().and_then(|port| port.parse().ok()).ok_or_else(|| error.clone())?;
         client = Client::connect(&Address::Port(port)).map_err(|why| format!("{error}: {why}"))?;
         if error.starts_with("ASK") {
-            client.call(&["ASKING"]).ok();
+            client.try_call(&["ASKING"]).map_err(|why| why.to_string())?.ok();
         }
         redirections.push(error);
     }
