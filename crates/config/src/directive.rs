@@ -20,6 +20,8 @@ pub struct Directive {
     pub hidden: bool,
     /// Whether CONFIG SET needs `enable-protected-configs`.
     pub protected: bool,
+    /// Whether the value says something about one node, such as its address. See [`Directive::is_shared`].
+    pub own: bool,
     /// Whether CONFIG SET is refused while data is being loaded.
     pub deny_loading: bool,
     /// The names of a choice that Redis 7.2 does not have. The error for a wrong name leaves them out, so that it is
@@ -139,6 +141,7 @@ impl Directive {
             sensitive: false,
             hidden: false,
             protected: false,
+            own: false,
             deny_loading: false,
             newer: &[],
             check: Check::None,
@@ -156,6 +159,16 @@ impl Directive {
         }
     }
 
+    /// Returns whether all nodes of a cluster are meant to have the same value, so that `config-cluster` shares it. Secrets, paths
+    /// and switches for tests are each node's own.
+    pub const fn is_shared(&self) -> bool {
+        !(self.own || self.immutable || self.sensitive || self.protected || self.hidden)
+    }
+
+    pub(crate) const fn own(mut self) -> Self {
+        self.own = true;
+        self
+    }
     pub(crate) const fn alias(mut self, alias: &'static str) -> Self {
         self.alias = Some(alias);
         self

@@ -267,6 +267,8 @@ impl Config {
         cluster_fast_failover = ClusterFastFailover;
         /// Ringslot only: whether changes of users are shared with all nodes of the cluster.
         acl_cluster = AclCluster;
+        /// Ringslot only: whether the console shows the values of keys to a visitor who has not logged in.
+        admin_show_values = AdminShowValues;
         /// Ringslot only: whether each core has a port of its own, which clients are told for its slots.
         cluster_core_ports = ClusterCorePorts;
         /// Ringslot only: whether a replica that becomes a primary closes the connections of StackExchange.Redis.
