@@ -1,9 +1,11 @@
 //! Which primary this node follows, and how a replica takes its place.
 
 pub mod election;
+pub mod last_copy;
 pub mod late_failover;
 pub mod manual_failover;
 pub mod replica_migration;
 pub mod replication;
+pub mod stale;
 pub mod succession;
 pub mod voting;

@@ -10,7 +10,7 @@
 //! 3. A status tells only what nodes.conf has on disk.
 //! 4. A witness takes no part. It waits until it knows a node that has one.
 //!
-//! Not here: how nodes find each other (`discovery.rs`).
+//! Not here: how nodes find each other (`discovery.rs`), and how roles are spread afterwards (`spread.rs`).
 
 pub mod balance;
 pub mod discovery;
@@ -18,12 +18,14 @@ mod founding;
 mod growth;
 mod joining;
 mod layout;
+mod lost_shards;
+pub mod spread;
 mod status;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use growth::{Message as GrowthMessage, Phase};
-pub(crate) use status::{Promise, Status};
+pub(crate) use status::{Place, Promise, Status};
 
 use crate::membership::nodes::NodeKey;
 use crate::step::{Step, View};
@@ -34,7 +36,7 @@ use founding::Offer;
 use growth::Growth;
 use joining::Picture;
 use slot::{Slot, SlotSet, SLOT_COUNT};
-use status::{Place, Stage};
+use status::Stage;
 use std::collections::{BTreeMap, VecDeque};
 
 /// The ticks of a second.
@@ -69,6 +71,8 @@ pub(crate) struct Forming {
     waits_for: Option<(String, u64)>,
     /// The last nodes that we have forgotten because they were replaced.
     forgotten: VecDeque<NodeId>,
+    /// The slots whose data seems lost, and since which tick.
+    lost: Option<(Box<SlotSet>, u64)>,
 }
 
 impl Forming {
@@ -118,6 +122,11 @@ impl Forming {
     /// Returns whether this node looks for a part, and has not found a cluster that answers.
     pub fn seeks_cluster(&self, cx: &View<'_>) -> bool {
         self.is_waiting(cx) && !cx.others().any(|(key, _)| cx.is_placed(key) && cx.answers(key))
+    }
+
+    /// Returns whether this node has to know who answers at the addresses of `cluster-join`.
+    pub fn explores(&self, cx: &View<'_>) -> bool {
+        self.seeks_cluster(cx) || self.is_waiting(cx) && cx.replaces_lost_shards()
     }
 
     /// Returns whether this node or that one waits for a part, a shard grows, or that node takes part in sync commit. Messages
@@ -205,6 +214,9 @@ impl Forming {
         }
         self.offer = None;
         match has_cluster {
+            true if cx.replaces_lost_shards() => {
+                self.replace_lost_shard(cx, discovery).or_else(|| self.join(cx))
+            }
             true => self.join(cx),
             false => unexplored.map(|name| format!("an answer from {name}")),
         }

@@ -17,17 +17,21 @@ mod steps;
 mod sync;
 
 use crate::failover::election::Election;
+use crate::failover::last_copy::LastCopy;
 use crate::failover::late_failover::LateFailover;
 use crate::failover::manual_failover::ManualFailover;
 use crate::failover::replication::{Replication, ReplicationOrders};
+use crate::failover::stale::StaleReplicas;
 use crate::failover::succession::Succession;
 use crate::failover::voting::Candidates;
 use crate::forming::discovery::Discovery;
+use crate::forming::spread::Spread;
 use crate::forming::Forming;
 use crate::membership::crashes::Crashes;
 use crate::membership::health::Evaluation;
 use crate::membership::links::{Link, Links, MAX_STRANGER_MESSAGE};
 use crate::membership::nodes::{Node, NodeKey, Nodes, Role};
+use crate::membership::reports::Reports;
 use crate::moves::SlotMoves;
 use crate::node_id::NodeId;
 use crate::ownership::inheritance::Inheritance;
@@ -85,6 +89,10 @@ pub struct Cluster {
     pub(crate) inheritance: Inheritance,
     pub(crate) discovery: Discovery,
     pub(crate) forming: Forming,
+    pub(crate) reports: Reports,
+    pub(crate) spread: Spread,
+    pub(crate) stale: StaleReplicas,
+    pub(crate) last_copy: LastCopy,
     pub(crate) saves: Saves,
     /// Whether the shell was told to hold writes.
     pub(crate) writes_paused: bool,
@@ -202,6 +210,10 @@ impl Cluster {
             inheritance: Inheritance::default(),
             discovery: Discovery::default(),
             forming: Forming::default(),
+            reports: Reports::default(),
+            spread: Spread::default(),
+            stale: StaleReplicas::default(),
+            last_copy: LastCopy::default(),
             saves: Saves::default(),
             writes_paused: false,
             is_silent: false,
@@ -278,6 +290,7 @@ impl Cluster {
         self.watch_stale_keys();
         self.tick_forming(now_ms);
         self.tick_discovery(now_ms);
+        self.tick_reports(now_ms);
         if self.evaluation.is_fail() {
             self.todo.state = true;
         }

@@ -12,4 +12,5 @@ pub mod links;
 pub mod nodes;
 pub mod ping;
 pub mod receive;
+pub mod reports;
 pub mod stuck_cores;

@@ -102,6 +102,18 @@ pub struct Settings {
     pub zone: String,
     /// A text that the nodes of one machine have in common, also in different containers.
     pub machine: String,
+    /// The version of the program.
+    pub release: String,
+    /// `cluster-spread`.
+    pub spreads: bool,
+    /// `cluster-stale-failover`.
+    pub allows_stale_failover: bool,
+    /// `cluster-replace-lost-shards`.
+    pub replaces_lost_shards: bool,
+    /// `shutdown-keeps-last-copy`.
+    pub keeps_last_copy: bool,
+    /// With fewer replicas, a primary refuses writes.
+    pub min_replicas_to_write: usize,
     /// Whether this node, as a primary, turns sync commit on for its shard.
     pub sync_commit: bool,
     /// How many replicas the in-sync set keeps, even dead ones.
@@ -150,6 +162,12 @@ impl Default for Settings {
             has_plain_port: false,
             zone: String::new(),
             machine: String::new(),
+            release: env!("CARGO_PKG_VERSION").to_owned(),
+            spreads: true,
+            allows_stale_failover: true,
+            replaces_lost_shards: false,
+            keeps_last_copy: false,
+            min_replicas_to_write: 0,
             sync_commit: false,
             min_sync_replicas: 0,
             sync_commit_lease_ms: 7_500,
@@ -191,6 +209,11 @@ impl Settings {
     /// Returns whether this node finds its part in a cluster by itself.
     pub(crate) fn forms(&self) -> bool {
         !self.join.is_empty() || self.shards != 0
+    }
+
+    /// Returns whether this node sends reports (`membership/reports.rs`).
+    pub(crate) fn reports(&self) -> bool {
+        self.forms() || self.keeps_last_copy || !self.allows_stale_failover
     }
 
     pub(crate) fn ping_interval(&self) -> u64 {

@@ -59,6 +59,8 @@ pub(crate) enum Action {
     EndManualFailover,
     /// Serve these slots of a new cluster.
     Found(SlotRange),
+    /// Serve these slots, whose data is lost, under a new epoch.
+    ServeEmpty(Box<SlotSet>),
     /// Take these slots from their owners, and give them to this node or to none.
     Assign(Box<SlotSet>, Option<NodeKey>),
     /// Take these slots of our record under a new epoch.

@@ -1,6 +1,7 @@
 //! What the sub-machines read of the cluster, and the questions that the tables answer.
 
 use crate::failover::voting::Candidates;
+use crate::machine::TICK_MS;
 use crate::membership::links::Links;
 use crate::membership::nodes::{Node, NodeKey, Nodes};
 use crate::ownership::routing::RoutingState;
@@ -32,6 +33,11 @@ pub(crate) struct View<'a> {
 pub(crate) struct Facts {
     /// How far replication is.
     pub offset: u64,
+    /// Whether this replica has a whole data set, and whether it follows its primary's stream.
+    pub has_data: bool,
+    pub follows: bool,
+    /// Whether this node has been told to stop.
+    pub is_leaving: bool,
     /// Whether this primary has started again, and a replica may have more data.
     pub came_back: bool,
     /// Whether this replica takes part in an election.
@@ -66,6 +72,16 @@ impl<'a> View<'a> {
 
     pub fn my_id(&self) -> NodeId {
         self.me().id
+    }
+
+    /// Returns the node timeout in ticks.
+    pub fn timeout_ticks(&self) -> u64 {
+        (self.settings.node_timeout_ms / TICK_MS).clamp(1, u32::MAX.into())
+    }
+
+    /// Returns whether `cluster-replace-lost-shards` holds. With sync commit, only an operator gives data up.
+    pub fn replaces_lost_shards(&self) -> bool {
+        self.settings.replaces_lost_shards && !self.settings.join.is_empty() && !self.settings.sync_commit
     }
 
     pub fn is_replica(&self) -> bool {

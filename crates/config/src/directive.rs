@@ -94,6 +94,8 @@ pub enum NumberForm {
     Memory,
     /// Bytes as above, or a percentage of `maxmemory`.
     MemoryOrPercent,
+    /// Bytes as above, or a percentage of the memory that the node may use.
+    MemoryOrShare,
 }
 
 /// The directives whose values have a format of their own.
@@ -245,6 +247,9 @@ pub(crate) const fn memory(name: &'static str, low: i128, high: i128, default: i
 }
 pub(crate) const fn memory_or_percent(name: &'static str, low: i128, high: i128, default: i128) -> Directive {
     Directive::new(name, Kind::Number { form: NumberForm::MemoryOrPercent, low, high, default })
+}
+pub(crate) const fn memory_or_share(name: &'static str, high: i128) -> Directive {
+    Directive::new(name, Kind::Number { form: NumberForm::MemoryOrShare, low: 0, high, default: 0 })
 }
 pub(crate) const fn special(name: &'static str, special: Special) -> Directive {
     Directive::new(name, Kind::Special(special))

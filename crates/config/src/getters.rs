@@ -265,6 +265,14 @@ impl Config {
         cluster_witness = ClusterWitness;
         /// Ringslot only: whether a primary counts as crashed as soon as its links are closed and new ones refused.
         cluster_fast_failover = ClusterFastFailover;
+        /// Ringslot only: whether a cluster that has formed itself changes roles, to survive the loss of a host or a zone.
+        cluster_spread = ClusterSpread;
+        /// Ringslot only: whether a replica that has missed writes of its primary may be elected.
+        cluster_stale_failover = ClusterStaleFailover;
+        /// Ringslot only: whether a new node serves slots empty whose data no node has any more.
+        cluster_replace_lost_shards = ClusterReplaceLostShards;
+        /// Ringslot only: whether a node goes on after SIGTERM while it has the last current copy of its shard.
+        shutdown_keeps_last_copy = ShutdownKeepsLastCopy;
         /// Ringslot only: whether changes of users are shared with all nodes of the cluster.
         acl_cluster = AclCluster;
         /// Ringslot only: whether the console shows the values of keys to a visitor who has not logged in.
@@ -320,8 +328,6 @@ impl Config {
         proto_max_bulk_len: u64 = ProtoMaxBulkLen;
         /// How many bytes of unfinished requests one client may have.
         client_query_buffer_limit: u64 = ClientQueryBufferLimit;
-        /// How much memory the data may take, in bytes; 0 means no limit.
-        maxmemory: u64 = Maxmemory;
         /// The value that INFO shows as `hz`. Background work runs ten times a second with any value.
         hz: u32 = Hz;
         /// How much time is spent on finding expired keys, from 1 to 10.
@@ -611,6 +617,15 @@ impl Config {
         match self.value(Id::NotifyKeyspaceEvents) {
             Value::Events(bits) => *bits,
             _ => 0,
+        }
+    }
+
+    /// How much memory the data may take, in bytes; 0 means no limit.
+    #[inline]
+    pub fn maxmemory(&self) -> u64 {
+        match self.value(Id::Maxmemory) {
+            Value::Percent(percent) => (u128::from(self.usable_memory) * u128::from(*percent) / 100) as u64,
+            _ => self.number(Id::Maxmemory) as u64,
         }
     }
 

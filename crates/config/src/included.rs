@@ -2,7 +2,7 @@
 //!
 //! CONFIG REWRITE changes no included file. It copies no user and no secret from one, because the copy would outlast an edit.
 
-use crate::{Config, LoadError, Loader, Sources};
+use crate::{Config, Id, LoadError, Loader, Sources};
 use acl::Catalog;
 use std::collections::BTreeMap;
 
@@ -11,6 +11,8 @@ use std::collections::BTreeMap;
 pub(crate) struct Included {
     texts: BTreeMap<Vec<u8>, Vec<u8>>,
     catalog: Option<&'static Catalog>,
+    /// The directives to which [`Sources::defaults`] gives another value. A file has to name them even with their usual default.
+    pub other_defaults: Vec<Id>,
 }
 
 impl PartialEq for Included {
@@ -25,6 +27,10 @@ impl Included {
             self.texts.insert(name.to_vec(), text.to_vec());
             self.catalog = Some(catalog);
         }
+    }
+
+    pub fn has_other_default(&self, id: Id) -> bool {
+        self.other_defaults.contains(&id)
     }
 
     pub fn is_empty(&self) -> bool {

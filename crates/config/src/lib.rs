@@ -37,7 +37,7 @@ pub use getters::{
     is_about_tls, Allowed, AppendFsync, EndpointType, IoEngine, LogFormat, LogLevel, LogTimestampFormat,
     MaxmemoryPolicy, OutputLimits, Shutdown, Supervised, TlsAuthClients, TlsUserField,
 };
-pub use load::{from_command_line, ConfigFileError, Launch, LoadError, Loader, Sources};
+pub use load::{from_command_line, ConfigFileError, Launch, LoadError, Loader, Sources, DEFAULTS};
 pub use secrets::secret_arguments;
 pub use store::{Changed, Config, SetContext, SetError};
 pub use syntax::{arguments, glob, lines};

@@ -23,6 +23,9 @@ use crate::rewrite::SIGNATURE;
 use crate::secrets::without_secrets;
 use crate::{arguments, lines, BadValue, Config, Id, Value};
 
+/// The environment variable that has the lines of [`Sources::defaults`].
+pub const DEFAULTS: &str = "RINGSLOT_DEFAULTS";
+
 /// How deep files may include each other. Redis overflows its stack here, and nobody needs this many levels.
 const DEEPEST_INCLUDE: usize = 16;
 
@@ -44,6 +47,10 @@ pub trait Sources {
     fn read_file(&mut self, name: &[u8]) -> Result<Vec<u8>, String>;
     /// Returns all of standard input.
     fn read_stdin(&mut self) -> Result<Vec<u8>, String>;
+    /// Returns lines that are read before all others.
+    fn defaults(&self) -> Vec<u8> {
+        Vec::new()
+    }
     /// Returns the commands that `user` and `rename-command` lines can name.
     fn catalog(&self) -> &'static Catalog {
         static NONE: Catalog = Catalog::empty();
@@ -122,7 +129,8 @@ pub fn from_command_line<A: AsRef<[u8]>>(args: &[A], sources: &mut dyn Sources) 
         Some(name) => read(sources.read_file(name), name)?,
         None => Vec::new(),
     };
-    let mut loader = Loader { lines_of_file: Some(lines::split(&text).count()), ..Loader::default() };
+    let mut loader =
+        Loader { lines_of_file: Some(lines::split(&text).count()), ..Loader::with_defaults(sources)? };
     if wants_stdin {
         if text.last().is_some_and(|byte| *byte != b'\n') {
             text.push(b'\n');
@@ -212,6 +220,25 @@ impl UserLine {
 }
 
 impl Loader {
+    /// Begins with the lines of [`Sources::defaults`]. Fails if they have a user or a secret, which CONFIG REWRITE would copy.
+    fn with_defaults(sources: &mut dyn Sources) -> Result<Loader, LoadError> {
+        let mut loader = Loader::default();
+        let in_defaults = |line, why: &str| {
+            LoadError::Line(ConfigFileError { line, why: format!("{why} (in {DEFAULTS})") })
+        };
+        loader.load(&sources.defaults(), sources).map_err(|error| match error {
+            LoadError::Line(error) => in_defaults(error.line, &error.why),
+            unreadable => unreadable,
+        })?;
+        let is_other = |id: &Id| *loader.config.requested(*id) != Value::default_of(id.directive());
+        let others: Vec<Id> = Id::ALL.iter().copied().filter(is_other).collect();
+        if !loader.users.is_empty() || others.iter().any(|id| id.directive().sensitive) {
+            return Err(in_defaults(None, "Users and secrets belong in the configuration file"));
+        }
+        Arc::make_mut(&mut loader.config.included).other_defaults = others;
+        Ok(Loader { seen_save: false, ..loader })
+    }
+
     /// Reads the lines of a text.
     pub fn load(&mut self, text: &[u8], sources: &mut dyn Sources) -> Result<(), LoadError> {
         let (mut is_generated, mut written_secrets) = (false, HashSet::new());

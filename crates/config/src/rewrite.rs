@@ -128,7 +128,7 @@ impl Config {
     fn rewrite_directive(&self, id: Id, file: &mut OldFile) {
         let directive = id.directive();
         let value = self.requested(id);
-        let is_default = *value == Value::default_of(directive);
+        let is_default = *value == Value::default_of(directive) && !self.included.has_other_default(id);
         let mut line = |text: Vec<u8>, forced: bool| {
             file.put((id, None), [directive.name.as_bytes(), b" ", &text].concat(), forced);
         };
@@ -140,9 +140,10 @@ impl Config {
             | Value::Announcement(_) => line(value.show(directive), !is_default),
             Value::Number(number) => {
                 let text = match directive.kind {
-                    Kind::Number { form: NumberForm::Memory | NumberForm::MemoryOrPercent, .. } => {
-                        show_memory(*number).into_bytes()
-                    }
+                    Kind::Number {
+                        form: NumberForm::Memory | NumberForm::MemoryOrPercent | NumberForm::MemoryOrShare,
+                        ..
+                    } => show_memory(*number).into_bytes(),
                     _ => value.show(directive),
                 };
                 line(text, !is_default)

@@ -18,6 +18,8 @@ pub struct Config {
     pub(crate) users: Arc<acl::Users>,
     pub(crate) renames: Arc<acl::Renames>,
     pub(crate) included: Arc<crate::included::Included>,
+    /// The bytes of which `maxmemory` may be a percentage.
+    pub(crate) usable_memory: u64,
 }
 
 impl Default for Config {
@@ -28,6 +30,7 @@ impl Default for Config {
             users: Arc::default(),
             renames: Arc::default(),
             included: Arc::default(),
+            usable_memory: 0,
         }
     }
 }
@@ -132,7 +135,11 @@ impl Config {
 
     /// Returns the value of a directive as CONFIG GET shows it.
     pub fn show(&self, id: Id) -> Vec<u8> {
-        self.value(id).show(id.directive())
+        match id {
+            // Clients expect a number here.
+            Id::Maxmemory => self.maxmemory().to_string().into_bytes(),
+            _ => self.value(id).show(id.directive()),
+        }
     }
 
     /// CONFIG SET: gives all of the directives these values, or none of them.
@@ -315,6 +322,11 @@ impl Config {
     pub fn set_replicaof(&mut self, primary: Option<(&str, u16)>) {
         let primary = primary.map(|(host, port)| (host.as_bytes().to_vec(), port));
         self.values[Id::Replicaof as usize] = Value::Primary(primary);
+    }
+
+    /// Notes how much memory the node may use, of which `maxmemory` may be a percentage.
+    pub fn set_usable_memory(&mut self, bytes: u64) {
+        self.usable_memory = bytes;
     }
 
     /// Lowers `maxclients` to what the limit on open files allows.

@@ -291,6 +291,11 @@ fn parse_number(form: NumberForm, arg: &[u8]) -> Result<Value, BadValue> {
             Some(bytes) => Ok(Value::Number(bytes.into())),
             None => bad("argument must be a memory value"),
         },
+        NumberForm::MemoryOrShare => match arg.strip_suffix(b"%").and_then(strict_integer) {
+            Some(percent @ 1..=100) => Ok(Value::Percent(percent as u8)),
+            Some(_) => bad("percentage argument must be between 1 and 100 inclusive"),
+            None => parse_number(NumberForm::Memory, arg),
+        },
         NumberForm::MemoryOrPercent => {
             let percent = arg.strip_suffix(b"%").and_then(strict_integer).filter(|number| *number >= 0);
             match (memory(arg), percent) {
@@ -306,6 +311,7 @@ fn parse_number(form: NumberForm, arg: &[u8]) -> Result<Value, BadValue> {
 fn check_bounds(form: NumberForm, low: i128, high: i128, value: &Value) -> Result<(), BadValue> {
     match value {
         Value::Percent(0) => Ok(()),
+        Value::Percent(_) if form == NumberForm::MemoryOrShare => Ok(()),
         Value::Percent(percent) if i128::from(*percent) > -low => {
             bad(format!("percentage argument must be less or equal to {}", -low))
         }

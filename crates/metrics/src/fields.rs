@@ -91,6 +91,7 @@ pub const OF_NODE: &[Metric] = &[
     metric("redis_memory_used_lua_bytes", "used_memory_lua", "Memory in which scripts run."),
     metric("redis_memory_used_scripts_bytes", "used_memory_scripts", "Memory of the texts of scripts and functions."),
     metric("redis_total_system_memory_bytes", "total_system_memory", "Memory of the machine."),
+    metric("ringslot_container_memory_limit_bytes", "container_memory_limit", "Memory limit of the control group; 0 if there is none."),
     metric("redis_mem_fragmentation_ratio", "mem_fragmentation_ratio", "Resident memory divided by the memory that the process needs."),
     metric("redis_memory_fragmentation_ratio", "mem_fragmentation_ratio", "Resident memory divided by the memory that the process needs."),
     metric("redis_mem_fragmentation_bytes", "mem_fragmentation_bytes", "Resident memory beyond what the process needs."),

@@ -9,6 +9,7 @@
 //!     clock      the time, for those who pass it on as an argument
 //!     simulated  hosts that are not there, for the control plane to run on
 //!     memory     page population and huge pages for chunk suppliers
+//!     memory_limit  the memory of the machine, and the limit of a container
 //!     doctor     what this machine lacks, and the line that mends it
 //!
 //! Nothing here knows a command, a slot or a node: bytes and messages go in and out by traits and queues
@@ -21,6 +22,7 @@ pub mod data;
 pub mod doctor;
 pub mod mailbox;
 pub mod memory;
+pub mod memory_limit;
 pub mod processors;
 pub mod simulated;
 pub mod spsc;

@@ -224,6 +224,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
     let (major, minor) = runtime::thread::kernel_version();
     let hex = |_| format!("{:016x}", random_u64().unwrap_or_default());
     NodeFacts {
+        starts_unable_to_save: false,
         memory: Default::default(),
         scripts: Default::default(),
         audience: Arc::default(),

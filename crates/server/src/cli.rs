@@ -20,7 +20,7 @@ use std::io::Read;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tools::{backup, check, export, rebalance, restore};
+use tools::{backup, check, export, kubernetes_zone, rebalance, restore};
 
 const HELP: &str = "\
 Ringslot: a Redis-compatible cluster node.
@@ -36,6 +36,7 @@ Usage: ringslot [/path/to/ringslot.conf] [--directive value ...] [-]
        ringslot check file           (verify or repair a backup, an RDB file or an AOF)
        ringslot rebalance [options]  (give each shard of a cluster its part of the slots)
        ringslot drain node ...       (move all slots of a primary to the other shards)
+       ringslot kubernetes-zone ...  (print the zone of a pod as a line of configuration)
        ringslot --check-system       (the same as doctor)
        ringslot -v or --version
        ringslot -h or --help         (each subcommand has --help, too)
@@ -49,8 +50,18 @@ Examples:
 ";
 
 /// The subcommands that `redis-server` does not have.
-const OWN: [&str; 9] =
-    ["backup", "check", "cluster", "doctor", "drain", "export", "health", "rebalance", "restore"];
+const OWN: [&str; 10] = [
+    "backup",
+    "check",
+    "cluster",
+    "doctor",
+    "drain",
+    "export",
+    "health",
+    "kubernetes-zone",
+    "rebalance",
+    "restore",
+];
 /// The exit code for arguments that a subcommand does not understand.
 const USAGE: u8 = 2;
 
@@ -176,6 +187,8 @@ enum OwnCommand {
     Rebalance(rebalance::RebalanceOptions),
     /// Move all slots of some primaries to the other shards, by atomic migration
     Drain(rebalance::DrainOptions),
+    /// Ask Kubernetes for the zone of a pod, and print it as a line of configuration
+    KubernetesZone(kubernetes_zone::Options),
 }
 
 /// Runs a subcommand of our own, and returns its exit code.
@@ -200,6 +213,7 @@ fn own(mut args: Vec<OsString>) -> Result<ExitCode, Box<dyn Error>> {
         OwnCommand::Check(options) => check::run(&options),
         OwnCommand::Rebalance(options) => rebalance::rebalance(&options),
         OwnCommand::Drain(options) => rebalance::drain(&options),
+        OwnCommand::KubernetesZone(options) => kubernetes_zone::run(&options),
     }
 }
 
@@ -209,6 +223,10 @@ struct Machine;
 impl Sources for Machine {
     fn catalog(&self) -> &'static acl::Catalog {
         commands::acl_catalog()
+    }
+
+    fn defaults(&self) -> Vec<u8> {
+        std::env::var_os(config::DEFAULTS).unwrap_or_default().into_vec()
     }
 
     fn read_file(&mut self, name: &[u8]) -> Result<Vec<u8>, String> {

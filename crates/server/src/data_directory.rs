@@ -42,6 +42,21 @@ pub fn enter(config: &mut Config, overridden: Option<&[u8]>) -> Result<Option<St
     Ok(warning)
 }
 
+/// Returns a warning for the log if the node is to save snapshots, and `dir` cannot be written.
+pub fn why_snapshots_fail(config: &Config) -> Option<String> {
+    let dir = path(config.dir());
+    let error = (!config.save().is_empty()).then(|| try_to_write(dir))?.err()?;
+    let owner = fs::metadata(dir).map_or_else(|_| "nobody".into(), |found| format!("uid {}", found.uid()));
+    let outcome = if config.yes(Id::StopWritesOnBgsaveError) { "refuses writes" } else { "saves nothing" };
+    Some(format!(
+        "WARNING: The directory {} cannot be written: {}. It belongs to {owner}, and the node runs as uid {}. The node \
+         {outcome} until that is mended. To run without snapshots, set 'save \"\"'.",
+        dir.display(),
+        reason(&error),
+        rustix::process::geteuid().as_raw(),
+    ))
+}
+
 /// Checks a start at which the option `--dir` replaces the directory that the file has named. Returns the warning.
 fn check_overridden(config: &Config, named: &Path, dir: &Path) -> Result<String, String> {
     let conflict = format!(

@@ -177,6 +177,8 @@ pub enum ToBus {
     HandOver {
         /// How long a replica may take. With 0, none is asked.
         timeout_s: u32,
+        /// Whether the node goes on, and tries again, while it has the last current copy of its shard.
+        keeps_copy: bool,
     },
     /// The process is about to end, and needs no successor.
     Stopping,

@@ -15,6 +15,7 @@ use commands::facts::NodeFacts;
 use config::{Config, Launch};
 use runtime::data::{Bell, CoreSpec, DataPlane, Listener, LoopConfig};
 use runtime::mailbox::Sender;
+use runtime::memory_limit::MemoryLimits;
 use runtime::processors::{Processors, MOST_CORES};
 use runtime::{thread, Engine};
 use std::error::Error;
@@ -64,14 +65,18 @@ pub fn serve(launch: Launch) -> Result<(), Box<dyn Error>> {
 fn run(
     mut config: Config,
     config_file: Option<PathBuf>,
-    notes: Vec<String>,
+    mut notes: Vec<String>,
     supervisor: Supervisor,
 ) -> Result<(), Box<dyn Error>> {
     let processors = Processors::find()?;
     let cores = how_many_cores(&config, &processors);
     let io = doctor_report::check_at_start(config.io_engine(), cores)?;
     limit_clients(&mut config);
+    config.set_usable_memory(MemoryLimits::find().usable());
     let mut facts = node_facts(&config, config_file.as_deref(), cores);
+    let unwritable = data_directory::why_snapshots_fail(&config);
+    facts.starts_unable_to_save = unwritable.is_some();
+    notes.extend(unwritable);
     (facts.uses_epoll, facts.io_engine_reason) = (io.engine == Engine::Epoll, io.reason);
     facts.supervisor = supervisor.name();
     facts.core_ports = listening::core_ports(&config, facts.cores)?;

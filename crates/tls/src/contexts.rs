@@ -112,6 +112,7 @@ impl Connector {
         let (cas, scrutiny) = match (settings.ca_file.as_deref(), settings.ca_dir.as_deref()) {
             _ if settings.insecure => (Vec::new(), Scrutiny::Nothing),
             (None, None) => (files::read_system_cas()?, Scrutiny::ChainAndName),
+            (file, dir) if settings.checks_name => (files::read_cas(file, dir)?, Scrutiny::ChainAndName),
             (file, dir) => (files::read_cas(file, dir)?, Scrutiny::Chain),
         };
         let basis = Basis::new(aws_lc_rs::default_provider(), rustls::ALL_VERSIONS.to_vec(), &cas)?;

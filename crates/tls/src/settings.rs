@@ -72,4 +72,6 @@ pub struct ToolSettings {
     pub sni: Option<String>,
     /// `--insecure`: any certificate is accepted.
     pub insecure: bool,
+    /// Whether the certificate has to have the name of the host also if a CA is named.
+    pub checks_name: bool,
 }

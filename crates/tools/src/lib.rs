@@ -1,4 +1,4 @@
-//! The tools of operators: `ringslot check`, `export`, `backup`, `restore`, `rebalance` and `drain`.
+//! The tools of operators: `ringslot check`, `export`, `backup`, `restore`, `rebalance`, `drain` and `kubernetes-zone`.
 //!
 //! ```text
 //!     check     files --> key_reader, aof --> what they have, what is damaged --> repaired files
@@ -18,6 +18,7 @@ pub mod check;
 mod client;
 pub mod export;
 mod key_reader;
+pub mod kubernetes_zone;
 mod members;
 mod native_reader;
 mod output;

@@ -47,6 +47,15 @@ pub enum Stream {
 impl TlsOptions {
     /// Reads the files that the options name. Fails if one cannot be used.
     pub fn transport(&self) -> Result<Transport, Box<dyn Error>> {
+        self.transport_that(false)
+    }
+
+    /// Does the same, and accepts only a certificate that has the name of the host, whoever has signed it.
+    pub fn transport_to_named_host(&self) -> Result<Transport, Box<dyn Error>> {
+        self.transport_that(true)
+    }
+
+    fn transport_that(&self, checks_name: bool) -> Result<Transport, Box<dyn Error>> {
         let pair = |(cert_file, key_file)| tls::KeyPair { cert_file, key_file, passphrase: None };
         let settings = tls::ToolSettings {
             ca_file: self.cacert.clone(),
@@ -54,6 +63,7 @@ impl TlsOptions {
             own: self.cert.clone().zip(self.key.clone()).map(pair),
             sni: self.sni.clone(),
             insecure: self.insecure,
+            checks_name,
         };
         Ok(Transport(self.tls.then(|| tls::Connector::for_tool(&settings)).transpose()?))
     }

@@ -37,6 +37,7 @@ use crate::membership::answers::Answers;
 use crate::membership::nodes::{Health, Node, NodeKey};
 use crate::wire::codec::{kind, Body};
 use crate::LogLevel;
+use canary::{is_planted, Bug};
 use std::collections::BTreeSet;
 
 /// Time for FAIL to spread, and for siblings to tell their offsets.
@@ -160,6 +161,12 @@ impl Cluster {
         {
             let reason = "Disconnected from master for longer than allowed. Please check the \
                           'cluster-replica-validity-factor' configuration option.";
+            return self.log_obstacle(now_ms, reason);
+        }
+        let has_missed = self.replication.offset < self.stale.needed_by(&self.view(), self.myself);
+        if has_missed && !is_manual && !self.sync.has_record() && !is_planted(Bug::StaleReplicaLeads) {
+            let reason =
+                "This replica has missed writes of its master. CLUSTER FAILOVER FORCE gives them up.";
             return self.log_obstacle(now_ms, reason);
         }
         let timeout = self.election_timeout_ms();

@@ -80,6 +80,14 @@ impl ManualFailover {
 impl Cluster {
     /// CLUSTER FAILOVER. `Ok` means that the failover has begun, not that it is done.
     pub fn failover(&mut self, now_ms: u64, kind: FailoverKind) -> Result<(), ClusterError> {
+        let former = self.me().replica_of();
+        self.begin_failover(now_ms, kind)?;
+        self.step(|parts, cx| parts.spread.note_order(cx, parts.reports, former));
+        Ok(())
+    }
+
+    /// Does the work of [`Cluster::failover`], also where no operator has asked for it.
+    pub(crate) fn begin_failover(&mut self, now_ms: u64, kind: FailoverKind) -> Result<(), ClusterError> {
         let lacks_voters = self.leads() && self.voters.is_in_force() && !self.view().is_with_majority();
         if (self.came_back() || lacks_voters) && kind == FailoverKind::TakeOver {
             if self.came_back() {

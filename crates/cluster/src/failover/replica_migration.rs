@@ -9,7 +9,7 @@
 //! replicas of the primaries with the most replicas, the one with the smallest name.
 //!
 //! 1. Only primaries that once had replicas get one (`migrate_to`), and only after five seconds without, because after
-//!    a failover the other replicas need a moment to follow the new primary.
+//!    a failover the other replicas need a moment to follow the new primary. A primary that waits for a successor gets one, too.
 //! 2. A primary keeps `cluster-migration-barrier` working replicas. A replica without data does not count. A replica
 //!    whose link to its primary is down does not leave: it may be the last one with the data.
 
@@ -71,9 +71,15 @@ impl Cluster {
     }
 
     fn note_orphans(&mut self, now_ms: u64, replicas: &BTreeMap<NodeKey, Replicas>) {
+        let leaving: Vec<NodeKey> = self
+            .others()
+            .map(|(key, _)| key)
+            .filter(|&key| self.reports.is_leaving(&self.view(), key))
+            .collect();
         for (key, node) in self.nodes.iter_mut() {
+            let wants_one = node.migrate_to || leaving.contains(&key);
             let is_orphaned =
-                node.is_primary() && !node.has_failed() && node.migrate_to && !replicas.contains_key(&key);
+                node.is_primary() && !node.has_failed() && wants_one && !replicas.contains_key(&key);
             node.orphaned_since_ms = is_orphaned.then(|| node.orphaned_since_ms.unwrap_or(now_ms));
         }
     }

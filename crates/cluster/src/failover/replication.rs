@@ -125,6 +125,7 @@ impl Cluster {
         if !self.step(|parts, cx| parts.sync.leave_set_for(cx, primary))? {
             self.become_replica_of(primary);
         }
+        self.step(|parts, cx| parts.spread.note_order(cx, parts.reports, None));
         self.finish_turn(now_ms);
         Ok(self.routing_version())
     }

@@ -100,7 +100,30 @@ impl Cluster {
             self.tell_flags(now_ms);
             self.todo.save();
         }
+        self.tell_report();
         self.finish_turn(now_ms);
+    }
+
+    /// Notes that this node is to stop when it does not have the last current copy of its shard (`last_copy.rs`), or that this has ended.
+    pub fn keep_last_copy(&mut self, now_ms: u64, keeps: bool) {
+        self.step(|parts, cx| if keeps { parts.last_copy.begin(cx) } else { parts.last_copy.end() });
+        self.tell_report();
+        self.finish_turn(now_ms);
+    }
+
+    /// Returns what this node waits for, if [`Cluster::keep_last_copy`] keeps it from stopping.
+    pub fn stop_waits_for(&self) -> Option<&'static str> {
+        let view = self.view();
+        self.last_copy.waits_for(&view, &self.reports, self.stale.is_stale(&view, &self.reports))
+    }
+
+    /// After [`Cluster::keep_last_copy`]: returns whether to call [`Cluster::hand_over`] now. If the stop still waits for something at
+    /// the end of that, call [`Cluster::stay`], and go on asking here.
+    pub fn poll_stop(&mut self) -> bool {
+        self.last_copy.is_leaving()
+            && self.step(|parts, cx| {
+                parts.last_copy.poll_attempt(cx, parts.reports, parts.stale.is_stale(cx, parts.reports))
+            })
     }
 
     /// Asks a replica to take over, because this node will stop soon. Returns whether there is a replica that might.
@@ -136,6 +159,7 @@ impl Cluster {
     /// asked may still take over.
     pub fn stay(&mut self, now_ms: u64) {
         self.step(|parts, cx| parts.sync.note_stop(cx, false));
+        self.step(|parts, cx| parts.last_copy.note_failure(cx));
         if self.awaits_successor() {
             self.end_succession();
         }
@@ -234,7 +258,8 @@ impl Cluster {
             () => Some("Too few primaries are left to elect a replica"),
         };
         if let Some(obstacle) = obstacle {
-            self.log(LogLevel::Warning, format!("{obstacle}: this node stops without a successor."));
+            let outcome = self.stop_waits_for().map_or("stops without a successor", |_| "goes on");
+            self.log(LogLevel::Warning, format!("{obstacle}: this node {outcome}."));
             return self.end_succession();
         }
         let Succession::Leaving(search) = &mut self.succession else { return };

@@ -136,6 +136,13 @@ impl Cluster {
         if !request.message_flags.has(MessageFlags::FORCEACK) && self.voters.cannot_win(node) {
             return Err(Some("it does not know the list of voters".to_owned()));
         }
+        // 9. The primary may come back with writes that the candidate has missed (`stale.rs`).
+        let is_free = request.message_flags.has(MessageFlags::FORCEACK)
+            || self.sync.has_record_of(&self.view(), primary_key)
+            || is_planted(Bug::StaleReplicaLeads);
+        if !is_free && request.offset < self.stale.needed_by(&self.view(), candidate) {
+            return Err(Some("it has missed writes of its primary (cluster-stale-failover)".to_owned()));
+        }
         Ok(primary_key)
     }
 }

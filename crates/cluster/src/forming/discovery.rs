@@ -13,10 +13,11 @@
 //! 4. An address at which a known node has answered counts as explored while the next probe is under way. A node probes its own
 //!    address in each round, and on a busy machine that would withdraw it from the founding again and again.
 
+use crate::membership::nodes::Node;
 use crate::rng::Rng;
 use crate::step::{Step, View};
 use crate::wire::codec::{ClaimedRole, Header};
-use crate::{ClusterError, LinkId, LogLevel, NodeId, Output};
+use crate::{ClusterError, LinkId, LogLevel, NodeId, Output, Seed};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
@@ -56,6 +57,10 @@ pub(crate) struct Discovery {
     has_seen_cluster: bool,
     /// Name, client port and bus port of each CLUSTER MEET that waits for its name.
     meets: Vec<(String, u16, u16)>,
+}
+
+fn bus_address(node: &Node) -> Option<SocketAddr> {
+    Some(SocketAddr::new(node.ip.parse().ok()?, node.bus_port))
 }
 
 impl Discovery {
@@ -141,9 +146,7 @@ impl Discovery {
         }
         self.addresses.insert(name.to_owned(), ips.to_vec());
         let answering = cx.others().filter(|&(key, _)| cx.answers(key));
-        let of_members: BTreeSet<SocketAddr> = answering
-            .filter_map(|(_, node)| Some(SocketAddr::new(node.ip.parse().ok()?, node.bus_port)))
-            .collect();
+        let of_members: BTreeSet<SocketAddr> = answering.filter_map(|(_, node)| bus_address(node)).collect();
         let mut under_way: BTreeSet<SocketAddr> = self.probes.values().copied().collect();
         let mut wanted = Vec::new();
         for address in ports.into_iter().flat_map(|port| ips.iter().map(move |&ip| SocketAddr::new(ip, port)))
@@ -209,7 +212,8 @@ impl Discovery {
     /// Rule 3.
     fn may_meet(&mut self, cx: &View<'_>, id: NodeId, is_member: bool) -> bool {
         if !is_member {
-            return !self.has_seen_cluster;
+            // New nodes that replace a whole cluster have nobody else to meet.
+            return !self.has_seen_cluster || cx.replaces_lost_shards();
         }
         let is_busy = self.met.is_some_and(|(met, tick)| {
             met != id
@@ -237,6 +241,18 @@ impl Discovery {
                 .map(|address| format!("{} port {}", address.ip(), address.port()))
         };
         unresolved.map(|seed| seed.host.clone()).or_else(open)
+    }
+
+    /// Returns a name or an address of `cluster-join` at which no known node has answered.
+    pub fn unanswered_address(&self, cx: &View<'_>) -> Option<String> {
+        let is_unresolved = |seed: &&Seed| self.addresses.get(&seed.host).is_none_or(Vec::is_empty);
+        if let Some(seed) = cx.settings.join.iter().find(is_unresolved) {
+            return Some(seed.host.clone());
+        }
+        let alive = cx.nodes.iter().filter(|&(key, _)| key == cx.myself || cx.answers(key));
+        let alive: BTreeSet<SocketAddr> = alive.filter_map(|(_, node)| bus_address(node)).collect();
+        let silent = self.listed_addresses(cx).find(|address| !alive.contains(address))?;
+        Some(format!("{} port {}", silent.ip(), silent.port()))
     }
 
     /// Returns the addresses of the buses that `cluster-join` stands for.

@@ -1,10 +1,14 @@
-//! The events of discovery and forming, and the links and handshakes that they need.
+//! The events of discovery, forming and reports, and the links and handshakes that they need.
 
 use super::Cluster;
 use crate::forming::balance::Memory;
+use crate::forming::spread::{Duty, Spread};
+use crate::forming::Place;
 use crate::membership::links::Link;
+use crate::membership::nodes::NodeKey;
+use crate::membership::reports::{Mood, Report};
 use crate::wire::codec::{Body, Header, Heartbeat};
-use crate::{LinkId, Output};
+use crate::{FailoverKind, LinkId, LogLevel, Output};
 use slot::{SlotRange, SlotSet};
 use std::net::IpAddr;
 
@@ -54,11 +58,85 @@ impl Cluster {
         for link in self.discovery.unanswered(&self.view(), now_ms) {
             self.close_link(link);
         }
-        for name in self.step(|parts, cx| parts.discovery.begin_round(cx, parts.forming.seeks_cluster(cx))) {
+        for name in self.step(|parts, cx| parts.discovery.begin_round(cx, parts.forming.explores(cx))) {
             match name.parse() {
                 Ok(ip) => self.probe(now_ms, &name, &[ip]),
                 Err(_) => self.step(|parts, cx| parts.discovery.resolve(cx, &name)),
             }
+        }
+    }
+
+    /// Draws the conclusions from the reports of all nodes, and sends this node's.
+    pub(super) fn tick_reports(&mut self, now_ms: u64) {
+        if !self.settings.reports() {
+            return;
+        }
+        let mood = self.mood();
+        let duty = self.step(|parts, cx| {
+            parts.stale.tick(cx);
+            let is_stale = parts.stale.is_stale(cx, parts.reports);
+            parts.last_copy.tick(cx, parts.reports, is_stale);
+            cx.settings.forms().then(|| parts.spread.tick(cx, parts.reports, mood)).flatten()
+        });
+        match duty {
+            Some(Duty::Lead) => {
+                if let Err(error) = self.begin_failover(now_ms, FailoverKind::Coordinated) {
+                    self.log(LogLevel::Notice, format!("The failover does not begin: {error}"));
+                }
+            }
+            Some(Duty::Join(primary)) if !self.step(|parts, cx| parts.sync.leave_set(cx)) => {
+                self.become_replica_of(primary);
+                self.todo.announce = true;
+            }
+            _ => {}
+        }
+        self.tell_report();
+    }
+
+    /// Sends this node's report to those that lack it.
+    pub(crate) fn tell_report(&mut self) {
+        if !self.settings.reports() {
+            return;
+        }
+        let view = self.view();
+        let report = Report {
+            release: self.settings.release.clone(),
+            follows: view.facts.follows,
+            is_leaving: view.facts.is_leaving,
+            came_back: view.facts.came_back,
+            mood: self.mood(),
+            digest: self.spread.digest(),
+            floor: Spread::floor(&view),
+            missed: 0,
+            place: Place::new(&self.settings.zone, &self.settings.machine),
+        };
+        self.step(|parts, cx| parts.reports.tell(cx, &report, |cx, key| parts.stale.needed_by(cx, key)));
+    }
+
+    pub(crate) fn receive_report(&mut self, sender: NodeKey, link: LinkId, report: Report) {
+        self.step(|parts, cx| {
+            if report.is_leaving {
+                parts.last_copy.note_other_leaving(cx);
+            }
+            parts.reports.receive(sender, link, report);
+            parts.spread.review_order(cx, parts.reports);
+        });
+    }
+
+    fn mood(&self) -> Mood {
+        let view = self.view();
+        self.spread.mood(&view, self.sync.is_outsider(&view))
+    }
+
+    /// Takes the slots of a shard whose data is lost. Its nodes may have been needed for a majority of the voters.
+    pub(super) fn serve_empty(&mut self, slots: &SlotSet) {
+        if !self.view().has_quorum(|key, _| key == self.myself || self.view().answers(key)) {
+            self.step(|parts, cx| parts.voters.end_by_force(cx));
+        }
+        if self.draw_epoch().is_some() {
+            self.assign_slots(slots, Some(self.myself));
+            self.todo.announce = true;
+            self.todo.membership();
         }
     }
 

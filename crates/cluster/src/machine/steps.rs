@@ -1,10 +1,14 @@
 //! Runs steps of the sub-machines, and carries out their actions (`step.rs`).
 
 use super::Cluster;
+use crate::failover::last_copy::LastCopy;
 use crate::failover::manual_failover::ManualFailover;
+use crate::failover::stale::StaleReplicas;
 use crate::forming::discovery::Discovery;
+use crate::forming::spread::Spread;
 use crate::forming::Forming;
 use crate::membership::crashes::Crashes;
+use crate::membership::reports::Reports;
 use crate::moves::SlotMoves;
 use crate::step::{Action, Step};
 use crate::sync::SyncCommit;
@@ -37,7 +41,11 @@ pub(crate) struct Parts<'a> {
     pub crashes: &'a mut Crashes,
     pub discovery: &'a mut Discovery,
     pub forming: &'a mut Forming,
+    pub last_copy: &'a mut LastCopy,
     pub moves: &'a mut SlotMoves,
+    pub reports: &'a mut Reports,
+    pub spread: &'a mut Spread,
+    pub stale: &'a mut StaleReplicas,
     pub sync: &'a mut SyncCommit,
     pub voters: &'a mut Voters,
 }
@@ -55,7 +63,11 @@ impl Cluster {
             crashes: &mut self.crashes,
             discovery: &mut self.discovery,
             forming: &mut self.forming,
+            last_copy: &mut self.last_copy,
             moves: &mut self.moves,
+            reports: &mut self.reports,
+            spread: &mut self.spread,
+            stale: &mut self.stale,
             sync: &mut self.sync,
             voters: &mut self.voters,
         };
@@ -69,6 +81,9 @@ impl Cluster {
     fn shared_facts(&self) -> Facts {
         Facts {
             offset: self.replication.offset,
+            has_data: self.replication.has_data(),
+            follows: self.replication.is_linked && self.replication.has_data(),
+            is_leaving: self.is_stopping || self.last_copy.is_leaving(),
             came_back: self.came_back(),
             is_standing: !self.election.is_idle(),
             is_in_manual_failover: !matches!(self.manual, ManualFailover::None) || self.awaits_outcome(),
@@ -106,6 +121,7 @@ impl Cluster {
             Action::EndElection => self.election = Default::default(),
             Action::EndManualFailover => self.end_manual_failover(),
             Action::Found(range) => self.found(range),
+            Action::ServeEmpty(slots) => self.serve_empty(&slots),
             Action::Assign(slots, owner) => self.assign_slots(&slots, owner),
             Action::Claim(slots) => self.claim_for_record(&slots),
             Action::TakeBack(slots) => self.take_back(&slots),

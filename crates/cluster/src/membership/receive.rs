@@ -124,6 +124,7 @@ impl Cluster {
             (ModuleMessage::Status(status), Some(sender)) => {
                 self.step(|parts, cx| parts.forming.receive_status(cx, sender, status))
             }
+            (ModuleMessage::Report(report), Some(sender)) => self.receive_report(sender, link, report),
             (ModuleMessage::Growth(message), Some(sender)) => {
                 self.step(|parts, cx| parts.forming.receive_growth(cx, sender, message))
             }
@@ -227,6 +228,9 @@ impl Cluster {
         // 6. The sender's role.
         self.learn_role(sender, header);
         self.follow_top_primary();
+        if !self.settings.allows_stale_failover {
+            self.step(|parts, cx| parts.stale.note_heartbeat(cx, parts.reports, sender));
+        }
         // 7. Only now do we know which node owns the slots in the header.
         self.learn_slots(sender, header);
         self.step(|parts, cx| parts.moves.given.note_arrivals(cx, sender, &header.slots));

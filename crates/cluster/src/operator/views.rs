@@ -267,9 +267,18 @@ impl Cluster {
             line("cluster_growing_slots", &has);
             line("cluster_growing_slots_wanted", &part);
         }
-        if let Some(what) = self.waits_for() {
+        if self.stale.is_stale(&self.view(), &self.reports) {
+            line("cluster_stale_replica", &1);
+        }
+        let (risk, hindrance) = self.spread.risk().filter(|_| self.settings.forms()).unzip();
+        for (name, words) in [
+            ("cluster_spread_risk", risk),
+            ("cluster_spread_waits_for", hindrance),
+            ("cluster_stop_waits_for", self.stop_waits_for()),
+            ("cluster_waits_for", self.waits_for()),
+        ] {
             // redis-py fails at a line with a second colon, as in an IPv6 address.
-            line("cluster_waits_for", &what.replace(':', "-"));
+            words.into_iter().for_each(|words| line(name, &words.replace(':', "-")));
         }
         out
     }

@@ -12,6 +12,7 @@
 //! start with them, and each heartbeat tells the zone again. The functions here take and return bytes; the shell reads
 //! and writes the file.
 
+use crate::failover::stale::StaleReplicas;
 use crate::forming::{self, Forming, Phase, Promise};
 use crate::machine::Cluster;
 use crate::membership::nodes::{Health, Node, NodeKey, Nodes, Role};
@@ -115,6 +116,7 @@ impl Cluster {
             stopped_first: false,
             sync: Stored::default(),
             voters: Voters::default(),
+            stale: StaleReplicas::default(),
         };
         let mut lines = Vec::new();
         for (index, line) in file.split(|&byte| byte == b'\n').enumerate() {
@@ -153,7 +155,7 @@ impl Cluster {
         cluster.forming = Forming::from_stored(loader.forming);
         cluster.sync = SyncCommit::from_stored(loader.sync);
         cluster.nodes.set_electorate(loader.voters.electorate());
-        cluster.voters = loader.voters;
+        (cluster.voters, cluster.stale) = (loader.voters, loader.stale);
         for line in &lines {
             for slot in line.slots.iter().flat_map(|range| range.slots()) {
                 match cluster.slots.owner(slot) {
@@ -245,6 +247,7 @@ impl Cluster {
         if self.stopped_first && self.is_replica() {
             out.push_str(" stoppedFirst 1");
         }
+        self.stale.write_variables(&mut out);
         self.sync.write_variables(&mut out);
         out.push('\n');
         out.into_bytes()
@@ -271,6 +274,7 @@ struct Loader {
     stopped_first: bool,
     sync: Stored,
     voters: Voters,
+    stale: StaleReplicas,
 }
 
 impl Loader {
@@ -303,6 +307,8 @@ impl Loader {
                 self.forming.founded = number(pair[1])?;
             } else if pair[0].eq_ignore_ascii_case("stoppedFirst") {
                 self.stopped_first = pair[1] == "1";
+            } else if pair[0].eq_ignore_ascii_case("missed1") {
+                self.stale.read(pair[1]).ok_or(LoadProblem::Fields)?;
             } else if pair[0].eq_ignore_ascii_case("growth1") {
                 self.forming.phase = Phase::parse(pair[1]);
             } else {

@@ -3,6 +3,7 @@
 //! Redis and Valkey have no such modules, and ignore the messages. Each payload begins with its version. A message of another
 //! version, or one that cannot be read, is ignored.
 
+use crate::membership::reports::Report;
 use crate::moves::{atomic_slots, notices, open_slots};
 use crate::wire::codec::Body;
 use crate::{forming, sync, voters, CorePorts};
@@ -30,13 +31,15 @@ pub enum Protocol {
     Transfer,
     /// The voters of a small cluster.
     Voters,
+    /// Where a node runs, and what it has under way.
+    Report,
 }
 
 impl Protocol {
     /// All protocols.
-    pub const ALL: [Protocol; 10] = {
+    pub const ALL: [Protocol; 11] = {
         use Protocol::*;
-        [Notice, OpenSlots, AtomicSlots, CorePorts, Users, Status, Growth, Sync, Transfer, Voters]
+        [Notice, OpenSlots, AtomicSlots, CorePorts, Users, Status, Growth, Sync, Transfer, Voters, Report]
     };
 
     /// Returns the name of the module to which the messages are addressed.
@@ -52,6 +55,7 @@ impl Protocol {
             Protocol::Sync => b"RINGSYNC",
             Protocol::Transfer => b"RINGDEED",
             Protocol::Voters => b"RINGVOTE",
+            Protocol::Report => b"RINGSELF",
         }
     }
 }
@@ -70,6 +74,7 @@ pub(crate) enum ModuleMessage {
     Sync(sync::Message),
     Transfer(sync::TransferMessage),
     Voters(voters::Message),
+    Report(Report),
 }
 
 impl ModuleMessage {
@@ -85,6 +90,7 @@ impl ModuleMessage {
             Protocol::Sync => Self::Sync(sync::Message::decode(&payload)?),
             Protocol::Transfer => Self::Transfer(sync::TransferMessage::decode(&payload)?),
             Protocol::Voters => Self::Voters(voters::Message::decode(&payload)?),
+            Protocol::Report => Self::Report(Report::decode(&payload)?),
         })
     }
 
@@ -100,6 +106,7 @@ impl ModuleMessage {
             Self::Sync(message) => (Protocol::Sync, message.encode()),
             Self::Transfer(message) => (Protocol::Transfer, message.encode()),
             Self::Voters(message) => (Protocol::Voters, message.encode()),
+            Self::Report(report) => (Protocol::Report, report.encode()),
         };
         Body::Module { id: protocol.module(), kind: 0, payload }
     }

@@ -281,6 +281,7 @@ fn memory(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("allocator_active", figures.active());
     report.field("allocator_resident", figures.active());
     report.bytes("total_system_memory", process.system_memory);
+    report.bytes("container_memory_limit", process.container_memory);
     report.field("used_memory_lua", figures.lua);
     report.field("used_memory_vm_eval", figures.lua);
     report.field("used_memory_lua_human", human(figures.lua));

@@ -47,6 +47,8 @@ pub struct NodeFacts {
     pub os: String,
     /// Whether the node waits for its sockets with epoll, and not with io_uring.
     pub uses_epoll: bool,
+    /// Whether the node is to save snapshots, and could not write to its directory at the start.
+    pub starts_unable_to_save: bool,
     /// One word that says why it does, or does not.
     pub io_engine_reason: &'static str,
     /// Number of data cores.
@@ -113,6 +115,8 @@ pub struct ProcessFacts {
     pub rss_peak: u64,
     /// Physical memory of the machine, bytes.
     pub system_memory: u64,
+    /// The limit of the control group, bytes; 0 if there is none.
+    pub container_memory: u64,
     /// User CPU time of the process, microseconds.
     pub user_us: u64,
     /// System CPU time of the process, microseconds.

@@ -41,6 +41,7 @@ use runtime::clock::mono_us;
 use runtime::control::{replace_file, spawn_executor, Ctx, Durability, Executor, ExecutorError, Worker};
 use runtime::data::ListenerChange;
 use runtime::mailbox::{Receiver, Sender};
+use runtime::memory_limit::MemoryLimits;
 use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
@@ -52,6 +53,9 @@ use std::time::Duration;
 const LOOK_FOR_CLIENTS: Duration = Duration::from_millis(20);
 /// How long CONFIG SET waits for new listeners, which may need a name server. Signals wait meanwhile.
 const OPEN_WITHIN: Duration = Duration::from_secs(3);
+
+/// How often the limit of a container is read. It can change while the node runs.
+const READ_LIMITS_EVERY_S: u64 = 10;
 
 /// What the executor needs at its start.
 pub struct Parts {
@@ -116,8 +120,8 @@ struct Admin {
     /// The number of the last published configuration.
     version: u64,
     waiting: VecDeque<Waiting>,
-    /// Memory of the machine, bytes.
-    system_memory: u64,
+    /// The memory that the process may use.
+    memory: MemoryLimits,
     /// How the node has been told to stop.
     stops: Option<Shutdown>,
     /// Whether a signal has begun the stop, or has come since.
@@ -170,7 +174,7 @@ async fn run(cx: Ctx, parts: Parts) {
         supervisor: Supervisor::None,
         version: 0,
         waiting: VecDeque::new(),
-        system_memory: system_memory(),
+        memory: MemoryLimits::find(),
         stops: None,
         has_signal: false,
         awaits_successor: false,
@@ -189,6 +193,7 @@ async fn run(cx: Ctx, parts: Parts) {
         Arc::clone(&admin.facts.stop),
     );
     let certificate_watch = std::rc::Rc::<certificates::Watch>::default();
+    let mut seconds = 0_u64;
     while let Some(message) = inbox.recv().await {
         match message {
             ToAdmin::Core { core, message: node::ToAdmin::Request(request) } => {
@@ -229,6 +234,10 @@ async fn run(cx: Ctx, parts: Parts) {
             ToAdmin::Second => {
                 admin.compare_users(&cx).await;
                 carrier.close_idle().await;
+                seconds += 1;
+                if seconds.is_multiple_of(READ_LIMITS_EVERY_S) {
+                    admin.follow_memory_limit().await;
+                }
                 admin.tell_process_facts().await;
                 admin.tls.log_counted_failures();
                 certificate_watch.handle_second(&cx, &admin.tls, &admin.config);
@@ -263,8 +272,11 @@ async fn run(cx: Ctx, parts: Parts) {
                     true => config.shutdown_on_sigint(),
                     false => config.shutdown_on_sigterm(),
                 };
+                let keeps_copy = !is_interrupt && config.shutdown_keeps_last_copy();
                 match (admin.stops, std::mem::replace(&mut admin.has_signal, true)) {
-                    (None, _) => admin.begin_stop(how).await,
+                    (None, _) => admin.begin_stop(how, keeps_copy).await,
+                    // A container runtime repeats its signal when it is started again.
+                    (Some(_), _) if keeps_copy && admin.awaits_successor => {}
                     // A service manager sends SHUTDOWN, and then its signal.
                     (Some(_), false) => {}
                     (Some(begun), true) => {
@@ -363,7 +375,7 @@ impl Admin {
                 ControlAction::Stop(how) => {
                     tracing::warn!("User requested shutdown...");
                     self.said_shutdown.push((core, request.conn));
-                    return self.begin_stop(how).await;
+                    return self.begin_stop(how, false).await;
                 }
                 ControlAction::AbortStop => {
                     self.said_abort.push((core, request.conn, reply));
@@ -482,8 +494,8 @@ impl Admin {
 
     /// Begins the stop of the node: the bus lets a replica take over, the hub waits until the replicas have all writes, and
     /// then sends [`ToAdmin::Stop`]. A stop that has begun goes on as it is, unless the new one is to be `now`, and cannot
-    /// be refused.
-    async fn begin_stop(&mut self, how: Shutdown) {
+    /// be refused. If it `keeps_copy`, the bus takes as long as the node has the last current copy of its shard.
+    async fn begin_stop(&mut self, how: Shutdown, keeps_copy: bool) {
         if self.stops.is_some() && (!how.now || keeps_slots(how)) || !self.said_abort.is_empty() {
             return;
         }
@@ -493,11 +505,11 @@ impl Admin {
             std::mem::take(&mut self.supervisor).stopping();
         }
         match &self.bus {
-            Some(bus) if how.failover || keeps_slots(how) => {
-                let timeout_s = if how.failover { self.config.shutdown_timeout() } else { 0 };
+            Some(bus) if how.failover || keeps_slots(how) || keeps_copy => {
+                let timeout_s = if how.failover || keeps_copy { self.config.shutdown_timeout() } else { 0 };
                 self.awaits_successor = true;
                 self.begin_wait(timeout_s);
-                let _ = bus.push(ToBus::HandOver { timeout_s }).await;
+                let _ = bus.push(ToBus::HandOver { timeout_s, keeps_copy }).await;
             }
             Some(bus) => {
                 // The bus reads this before anything that could promote the node after its last snapshot has begun.
@@ -667,13 +679,26 @@ impl Admin {
         cx.spawn_io(write).await.map_err(|error| error.to_string())
     }
 
+    /// Reads the limits on memory anew, of which `maxmemory` may be a percentage.
+    async fn follow_memory_limit(&mut self) {
+        let memory = MemoryLimits::find();
+        // Without a free file descriptor, nothing can be read.
+        if memory.machine != 0 && std::mem::replace(&mut self.memory, memory).usable() != memory.usable() {
+            tracing::info!("The node may use {} bytes of memory from now on", memory.usable());
+            let mut config = Config::clone(&self.config);
+            config.set_usable_memory(memory.usable());
+            self.publish(config).await;
+        }
+    }
+
     /// Tells all cores how much memory and processor time the process has used. That wakes none that dozes.
     async fn tell_process_facts(&self) {
         let usage = runtime::thread::usage();
         let facts = ProcessFacts {
             rss: usage.rss_bytes,
             rss_peak: usage.peak_rss_bytes,
-            system_memory: self.system_memory,
+            system_memory: self.memory.machine,
+            container_memory: self.memory.container,
             user_us: usage.user_us,
             system_us: usage.system_us,
         };
@@ -704,13 +729,4 @@ fn find_directory(path: &Path) -> io::Result<PathBuf> {
         true => Ok(found),
         false => Err(io::ErrorKind::NotADirectory.into()),
     }
-}
-
-/// Returns the memory of the machine in bytes, or 0 if that cannot be read.
-fn system_memory() -> u64 {
-    let text = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
-    let total = text.lines().find_map(|line| line.strip_prefix("MemTotal:"));
-    let kib =
-        total.and_then(|rest| rest.trim().strip_suffix(" kB")).and_then(|kib| kib.trim().parse::<u64>().ok());
-    kib.map_or(0, |kib| kib * 1024)
 }

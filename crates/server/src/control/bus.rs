@@ -276,6 +276,7 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
             let Some(event) = inbox.try_pop() else { break };
             driver.handle(event).await;
         }
+        driver.try_to_stop().await;
         driver.carry_out().await;
         driver.arrived.hand_over(&driver.cores);
         driver.tell_membership(&mut membership);
@@ -341,10 +342,18 @@ impl Driver {
                 }
             }
             ToBus::Users(message) => self.cluster.send_users(now_ms, message.to.as_deref(), message.text),
-            ToBus::HandOver { timeout_s } => self.hand_over(now_ms, timeout_s).await,
-            ToBus::Stopping => self.cluster.handle_stopping(now_ms),
+            ToBus::HandOver { keeps_copy: true, .. } => self.cluster.keep_last_copy(now_ms, true),
+            ToBus::HandOver { timeout_s, .. } => {
+                self.hand_over(now_ms, timeout_s).await;
+                self.cluster.keep_last_copy(now_ms, false);
+            }
+            ToBus::Stopping => {
+                self.cluster.handle_stopping(now_ms);
+                self.cluster.keep_last_copy(now_ms, false);
+            }
             ToBus::Stay => {
                 self.ends_by_ms = None;
+                self.cluster.keep_last_copy(now_ms, false);
                 self.cluster.stay(now_ms);
             }
             ToBus::Replication(replication) => self.cluster.set_replication(now_ms, replication),

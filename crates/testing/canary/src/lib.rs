@@ -100,6 +100,14 @@ pub enum Bug {
     WritesWithBrokenLinks,
     /// A node counts as crashed when its links are closed, although it accepts new ones.
     ClosedLinkIsCrash,
+    /// A node stops although it has the last current copy of its shard.
+    LastCopyStops,
+    /// With `cluster-stale-failover no`, a replica that has missed writes is elected.
+    StaleReplicaLeads,
+    /// Roles change for the spread although a node is down.
+    SpreadsWhileDown,
+    /// Roles change for the spread although that improves nothing.
+    SpreadNeverEnds,
 }
 
 thread_local! {

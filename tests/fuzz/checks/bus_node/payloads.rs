@@ -35,6 +35,7 @@ pub(super) fn payload(protocol: Protocol, names: &[NodeId], script: &mut Script<
             name(script),
         ],
         Protocol::Status => return status(names, script).into_bytes(),
+        Protocol::Report => return report(script).into_bytes(),
         Protocol::Sync => return sample(SYNC, names, script).into_bytes(),
         Protocol::Voters => return sample(VOTERS, names, script).into_bytes(),
     };
@@ -61,6 +62,13 @@ fn status(names: &[NodeId], script: &mut Script<'_>) -> String {
         script.epoch(),
         script.epoch()
     )
+}
+
+fn report(script: &mut Script<'_>) -> String {
+    let signs = ["---", "f--", "fl-", "-lb"][script.pick(4)];
+    let mood = ["calm", "busy", "disturbed", "ordered", "off"][script.pick(5)];
+    let (floor, missed, host, zone) = (script.pick(3), script.epoch(), script.pick(3), script.pick(3));
+    format!("1 {} {signs} {mood} 0 {floor} {missed} m{host} z{zone}", env!("CARGO_PKG_VERSION"))
 }
 
 fn sample(samples: &str, names: &[NodeId], script: &mut Script<'_>) -> String {

@@ -4,6 +4,9 @@ use super::Driver;
 use crate::messages::{ForCluster, ToAdmin, ToHub};
 use node::ToCluster;
 
+/// A node that keeps a last copy gives each hand-over so many seconds at least, because it could never stop without one.
+const LEAST_TIMEOUT_S: u32 = 5;
+
 impl Driver {
     /// Has all cores hold writes, because a replica is about to take this node's place. They are held until the replica
     /// has done that or has given up.
@@ -39,9 +42,17 @@ impl Driver {
         self.ends_by_ms = Some(now_ms + timeout_ms);
     }
 
+    /// With `shutdown-keeps-last-copy`: begins a hand-over when that may let the node stop.
+    pub(super) async fn try_to_stop(&mut self) {
+        if self.cluster.poll_stop() {
+            self.hand_over(runtime::clock::unix_ms(), self.config.shutdown_timeout().max(LEAST_TIMEOUT_S))
+                .await;
+        }
+    }
+
     /// Lets the node stop when another node has this node's slots and every core redirects clients to it, or when no
     /// replica is left that could take over. All saves of nodes.conf have to be done, too, and a member of an in-sync set
-    /// has itself dropped. After `shutdown-timeout`, the process ends in any case.
+    /// has itself dropped. After `shutdown-timeout`, the process ends in any case, unless it keeps a last copy.
     pub(super) async fn end_hand_over(&mut self) {
         if self.cluster.leads() {
             self.led_us = Some(runtime::clock::mono_us());
@@ -56,6 +67,9 @@ impl Driver {
         let is_over = (is_replaced || is_alone) && !self.cluster.awaits_drop() && self.saves.are_done();
         if is_over || runtime::clock::unix_ms() >= by_ms {
             self.ends_by_ms = None;
+            if self.cluster.stop_waits_for().is_some() {
+                return self.cluster.stay(runtime::clock::unix_ms());
+            }
             let _ = self
                 .admin
                 .push(ToAdmin::HandedOver { leads: self.cluster.leads(), led_us: self.led_us })

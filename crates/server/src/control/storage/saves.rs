@@ -48,6 +48,11 @@ impl<C> Saves<C> {
         }
     }
 
+    /// Begins as after a snapshot that has failed, if it is known that the next one would.
+    pub fn having_failed(self, has_failed: bool) -> Saves<C> {
+        Saves { has_failed, refuses_writes: has_failed, ..self }
+    }
+
     /// Returns whether a snapshot is being written, or waits to be.
     pub fn is_busy(&self) -> bool {
         self.is_wanted || self.started_ms.is_some()

@@ -1,0 +1,134 @@
+//! `shutdown-keeps-last-copy`: a node that is told to stop goes on while it has the last current copy of its shard.
+//!
+//! ```text
+//!     told to stop --> Stay --a replica follows, or this copy is not needed--> Try: the hand-over of `succession.rs` --> the end
+//!                       ^--------------------------------the copy is still the last one--'
+//! ```
+//!
+//! 1. A primary stops only as a replica. So if both nodes of a shard are told to stop, the one that leads at the end stays.
+//! 2. A replica stays while its primary does not serve, unless a sibling that stays has as much data.
+//! 3. A shard that is not meant to have a replica cannot wait for one.
+//! 4. If all nodes that answer are told to stop, the whole cluster stops. To be alone is not enough: another node must have been told
+//!    at about the same time, or be a primary that stays for the same reason. A rollout stops one node at a time.
+
+use crate::machine::TICK_MS;
+use crate::membership::nodes::{Node, NodeKey};
+use crate::membership::reports::Reports;
+use crate::step::{Step, View};
+use crate::LogLevel;
+use canary::{is_planted, Bug};
+
+/// Nodes that are told to stop within so many ticks stop together (rule 4).
+const TOGETHER: u64 = 5_000 / TICK_MS;
+/// The ticks between a hand-over that has failed and the next one. Each may hold writes for some seconds.
+const RETRY: u64 = 10_000 / TICK_MS;
+/// The ticks between two lines in the log.
+const REMINDER: u64 = 60_000 / TICK_MS;
+
+/// This node's way to its stop.
+#[derive(Debug, Default)]
+pub(crate) struct LastCopy {
+    leave: Option<Leave>,
+    /// The last tick at which another node was known to be leaving.
+    other_left_at: Option<u64>,
+}
+
+#[derive(Debug)]
+struct Leave {
+    since: u64,
+    /// The tick before which no hand-over begins.
+    try_at: u64,
+    has_company: bool,
+    is_whole_stop: bool,
+    /// Whether a hand-over is under way.
+    is_trying: bool,
+}
+
+impl LastCopy {
+    pub fn is_leaving(&self) -> bool {
+        self.leave.is_some()
+    }
+
+    /// Returns what this node waits for before it stops, if it has to stay.
+    pub fn waits_for(&self, cx: &View<'_>, reports: &Reports, is_stale: bool) -> Option<&'static str> {
+        // A node that loads its files has nothing that they lack.
+        self.leave.as_ref().filter(|leave| !leave.is_whole_stop && cx.routing.started())?;
+        if cx.settings.no_failover || is_planted(Bug::LastCopyStops) {
+            return None;
+        }
+        if cx.me().owns_slots() || cx.facts.is_being_promoted {
+            let wants_replica = cx.settings.replicas > 0 || cx.replicas().next().is_some();
+            return wants_replica.then_some("a replica to take over");
+        }
+        let primary = cx.me().replica_of().filter(|_| cx.facts.has_data && !is_stale)?;
+        let serves = cx.answers(primary) && reports.of(cx, primary).is_none_or(|report| !report.came_back);
+        let is_as_good = |(key, node): (NodeKey, &Node)| {
+            key != cx.myself
+                && cx.answers(key)
+                && !reports.is_leaving(cx, key)
+                && node.offset >= cx.facts.offset
+        };
+        let is_needed = !serves && cx.nodes[primary].owns_slots();
+        (is_needed && !cx.nodes.replicas_of(primary).any(is_as_good))
+            .then_some("its primary, or a successor of that")
+    }
+
+    /// Notes that this node is told to stop.
+    pub fn begin(&mut self, cx: &View<'_>) {
+        let leave =
+            Leave { since: cx.ticks, try_at: 0, has_company: false, is_whole_stop: false, is_trying: false };
+        self.leave.get_or_insert(leave);
+    }
+
+    /// Notes that this node does not stop after all, or stops whatever it has.
+    pub fn end(&mut self) {
+        self.leave = None;
+    }
+
+    /// Notes a report of a node that is told to stop. That node may be gone before the next tick.
+    pub fn note_other_leaving(&mut self, cx: &View<'_>) {
+        self.other_left_at = Some(cx.ticks);
+    }
+
+    /// Notes that a hand-over has ended, and this node has to stay.
+    pub fn note_failure(&mut self, cx: &View<'_>) {
+        self.leave.iter_mut().for_each(|leave| (leave.try_at, leave.is_trying) = (cx.ticks + RETRY, false));
+    }
+
+    /// Returns whether the shell has to begin a hand-over now. It does so once, until that has failed.
+    pub fn poll_attempt(&mut self, cx: &View<'_>, reports: &Reports, is_stale: bool) -> bool {
+        let must_stay = self.waits_for(cx, reports, is_stale).is_some();
+        let Some(leave) = self.leave.as_mut().filter(|leave| !leave.is_trying) else { return false };
+        let is_able = |(key, node): (NodeKey, &Node)| {
+            reports.follows(cx, key) && !node.no_failover && !reports.is_leaving(cx, key)
+        };
+        let may_succeed = cx.ticks >= leave.try_at && cx.is_with_majority() && cx.replicas().any(is_able);
+        leave.is_trying = !must_stay || may_succeed;
+        leave.is_trying
+    }
+
+    /// Finds out whether the whole cluster stops (rule 4), and tells the log what this node waits for.
+    pub fn tick(&mut self, cx: &mut Step<'_>, reports: &Reports, is_stale: bool) {
+        let leaving = || cx.others().filter(|&(key, _)| reports.is_leaving(cx, key));
+        if leaving().next().is_some() {
+            self.other_left_at = Some(cx.ticks);
+        }
+        let Some(leave) = &mut self.leave else { return };
+        leave.has_company |= leaving().any(|(_, node)| node.owns_slots())
+            || self.other_left_at.is_some_and(|tick| tick.abs_diff(leave.since) <= TOGETHER);
+        let goes_on = |key| cx.answers(key) && !reports.is_leaving(cx, key);
+        let (age, has_others) = (cx.ticks - leave.since, cx.others().any(|(key, _)| goes_on(key)));
+        // Who has left together with this node says nothing about a later moment at which it is cut off.
+        let is_recent = self.other_left_at.is_some_and(|tick| cx.ticks <= tick + TOGETHER);
+        if leave.has_company && is_recent && !has_others && !std::mem::replace(&mut leave.is_whole_stop, true)
+        {
+            cx.log(LogLevel::Notice, "All nodes that answer are stopping, so this one stops, too".to_owned());
+        }
+        if let Some(what) = self.waits_for(cx, reports, is_stale).filter(|_| age % REMINDER == TOGETHER) {
+            let text = format!(
+                "This node has the last current copy of its shard, so it goes on and waits for {what}. SHUTDOWN NOW ends it."
+            );
+            cx.log(LogLevel::Warning, text);
+        }
+    }
+}

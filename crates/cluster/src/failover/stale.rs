@@ -1,0 +1,90 @@
+//! `cluster-stale-failover no`: a replica that has missed writes gets no vote. Its promotion would erase them on the primary, too,
+//! when that comes back.
+//!
+//! ```text
+//!     replica    follows -----x down, or without a link . . . . . . . . . . . back: has offset 700, needs 900
+//!     primary    heartbeats:    700 . . node timeout . . 850 . . 900 --x down
+//! ```
+//!
+//! 1. Only a heartbeat of the primary makes a replica stale, and only after the replica has not followed for a node timeout. So the
+//!    last writes of a primary that crashes, which no replica has, keep nobody from its place.
+//! 2. The offsets are in nodes.conf, as `missed1 <replica>:<offset>`.
+//! 3. Old data is better than none: the rule ends when a new node has taken the primary's address.
+//!
+//! With sync commit, the record decides who may lead.
+
+use crate::membership::nodes::{Node, NodeKey};
+use crate::membership::reports::Reports;
+use crate::step::{Step, View};
+use crate::NodeId;
+use std::collections::BTreeMap;
+
+/// The replicas that do not follow their primaries.
+#[derive(Debug, Default)]
+pub(crate) struct StaleReplicas {
+    /// The tick of the first heartbeat of its primary at which a replica did not follow.
+    absent_since: BTreeMap<NodeId, u64>,
+    /// The offset that a replica has to reach.
+    missed: BTreeMap<NodeId, u64>,
+}
+
+impl StaleReplicas {
+    /// Reads the value of a variable `missed1`.
+    pub fn read(&mut self, value: &str) -> Option<()> {
+        let (id, offset) = value.split_once(':')?;
+        self.missed.insert(NodeId::parse(id.as_bytes())?, offset.parse().ok()?);
+        Some(())
+    }
+
+    pub fn write_variables(&self, out: &mut String) {
+        self.missed.iter().for_each(|(id, offset)| out.push_str(&format!(" missed1 {id}:{offset}")));
+    }
+
+    /// Returns the offset that a replica needs to replace its primary; 0 if any will do.
+    pub fn needed_by(&self, cx: &View<'_>, replica: NodeKey) -> u64 {
+        let node = &cx.nodes[replica];
+        let Some(&offset) = self.missed.get(&node.id).filter(|_| !cx.settings.allows_stale_failover) else {
+            return 0;
+        };
+        let may_come_back = |&primary: &NodeKey| {
+            primary != cx.myself && !cx.answers(primary) && !is_replaced(cx, &cx.nodes[primary])
+        };
+        node.replica_of().filter(may_come_back).map_or(0, |_| offset)
+    }
+
+    /// Returns whether this node, or one that reports to it, knows that it has missed writes.
+    pub fn is_stale(&self, cx: &View<'_>, reports: &Reports) -> bool {
+        let told = cx.others().filter_map(|(key, _)| reports.of(cx, key)).map(|report| report.missed);
+        !cx.facts.has_record && cx.facts.offset < told.fold(self.needed_by(cx, cx.myself), u64::max)
+    }
+
+    /// Notes the heartbeat of a node that may be a primary (rule 1).
+    pub fn note_heartbeat(&mut self, cx: &mut Step<'_>, reports: &Reports, primary: NodeKey) {
+        let offset = cx.nodes[primary].offset;
+        for (key, node) in cx.nodes.replicas_of(primary) {
+            if reports.follows(cx, key) {
+                self.absent_since.remove(&node.id);
+                cx.todo.save |= self.missed.remove(&node.id).is_some();
+            } else if cx.ticks >= *self.absent_since.entry(node.id).or_insert(cx.ticks) + cx.timeout_ticks() {
+                cx.todo.save |= self.missed.insert(node.id, offset) != Some(offset);
+            }
+        }
+    }
+
+    /// Forgets the nodes that are no replicas any more.
+    pub fn tick(&mut self, cx: &mut Step<'_>) {
+        let is_replica = |id: &NodeId| cx.nodes.find(id).is_some_and(|key| cx.nodes[key].is_replica());
+        let before = self.missed.len();
+        self.absent_since.retain(|id, _| is_replica(id));
+        self.missed.retain(|id, _| is_replica(id));
+        cx.todo.save |= self.missed.len() != before;
+    }
+}
+
+/// Returns whether another node answers at the host name and the port of this one (rule 3).
+fn is_replaced(cx: &View<'_>, gone: &Node) -> bool {
+    let has_its_name =
+        |node: &Node| node.hostname == gone.hostname && (gone.no_address || node.bus_port == gone.bus_port);
+    !gone.hostname.is_empty()
+        && cx.others().any(|(key, node)| node.id != gone.id && has_its_name(node) && cx.answers(key))
+}
