@@ -1,6 +1,6 @@
 //! Rules, files and sharing. The integration tests compare rules and checks with Redis and Valkey.
 
-use crate::sharing::{self, Change, Damaged, Ledger, Message, Sharing};
+use crate::sharing::{self, Book, Change, Damaged, Ledger, Message, Sharing};
 use crate::{read_file, write_file, Catalog, Context, Entry, Problem, User, UserId, Users};
 use std::sync::{Arc, LazyLock};
 
@@ -144,14 +144,15 @@ fn nodes_agree_after_lost_messages_restarts_and_wrong_clocks() {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             (state >> 33) % bound
         };
-        let mut members: Vec<Member> = (0..4).map(|_| Member::with(Ledger::default())).collect();
+        let mut members: Vec<Member> = (0..4).map(|_| Member::with(Ledger::new(Book::Users))).collect();
         for _ in 0..20 {
             let (member, name, rule) =
                 (&mut members[below(4) as usize], format!("u{}", below(3)), format!("~{}", below(9)));
             match below(6) {
                 0 => {
-                    *member =
-                        Member::with(Ledger::from_text(&member.sharing.ledger().to_text()).expect("stored"))
+                    *member = Member::with(
+                        Ledger::from_text(Book::Users, &member.sharing.ledger().to_text()).expect("stored"),
+                    )
                 }
                 1 => member.change(below(5), &name, None),
                 _ => member.change(below(5), &name, Some(&[&rule])),
@@ -171,7 +172,7 @@ fn nodes_agree_after_lost_messages_restarts_and_wrong_clocks() {
 
 #[test]
 fn a_change_wins_against_all_that_its_node_knows_whatever_the_clock_says() {
-    let mut members = [Member::with(Ledger::default()), Member::with(Ledger::default())];
+    let mut members = [Member::with(Ledger::new(Book::Users)), Member::with(Ledger::new(Book::Users))];
     members[0].change(9_000, "a", Some(&["on"]));
     second(&mut members, &mut || true);
     members[1].change(1, "a", None);
@@ -181,12 +182,13 @@ fn a_change_wins_against_all_that_its_node_knows_whatever_the_clock_says() {
 
 #[test]
 fn nopass_of_a_node_that_did_not_know_the_password_leaves_it() {
-    let mut members = [Member::with(Ledger::default()), Member::with(Ledger::default())];
+    let mut members = [Member::with(Ledger::new(Book::Users)), Member::with(Ledger::new(Book::Users))];
     members[0].change(NOW_MS, "a", Some(&["on", ">pw"]));
     members[1].change(NOW_MS + 1, "a", Some(&["on", "nopass", "+get"]));
     (0..5).for_each(|_| second(&mut members, &mut || true));
     for member in &members {
-        let restarted = Member::with(Ledger::from_text(&member.sharing.ledger().to_text()).expect("stored"));
+        let restarted =
+            Member::with(Ledger::from_text(Book::Users, &member.sharing.ledger().to_text()).expect("stored"));
         assert_eq!(restarted.users.find(b"a").expect("there").1, &user("a", &["on", ">pw", "+get"]));
         assert_eq!(restarted.users, member.users);
     }
@@ -199,7 +201,7 @@ fn nopass_of_a_node_that_did_not_know_the_password_leaves_it() {
 #[test]
 fn a_change_that_was_made_alone_holds_only_for_nodes_that_are_members_since_later() {
     for (member_since_ms, holds) in [(NOW_MS - 9_000, "configured"), (NOW_MS - 1_000, "changed")] {
-        let mut members = [Member::with(Ledger::default()), Member::with(Ledger::default())];
+        let mut members = [Member::with(Ledger::new(Book::Users)), Member::with(Ledger::new(Book::Users))];
         members[0].users.put(user("a", &["on", ">configured"])).expect("room");
         members[0].sharing.handle_slots(member_since_ms);
         members[1].is_alone = true;
@@ -214,18 +216,22 @@ fn a_change_that_was_made_alone_holds_only_for_nodes_that_are_members_since_late
 #[test]
 fn the_stored_sample_of_version_1_is_read_and_written_unchanged() {
     let sample = include_bytes!("../samples/users-1");
-    let member = Member::with(Ledger::from_text(sample).expect("the sample"));
+    let member = Member::with(Ledger::from_text(Book::Users, sample).expect("the sample"));
     assert_eq!(member.sharing.ledger().to_text(), sample);
     assert!(member.users.log_in(b"app", b"secret").is_some() && member.users.find(b"intern").is_none());
-    assert_eq!(Ledger::from_text(&sample[..sample.len() - 4]), Err(Damaged::CutShort));
-    assert_eq!(Ledger::from_text(b"ringslot-users 2\nend\n"), Err(Damaged::Version));
+    assert_eq!(Ledger::from_text(Book::Users, &sample[..sample.len() - 4]), Err(Damaged::CutShort));
+    assert_eq!(
+        Ledger::from_text(Book::Users, b"ringslot-users 2\nend\n"),
+        Err(Damaged::Version(Book::Users))
+    );
 }
 
 #[test]
 fn rules_of_a_newer_node_give_no_rights_here() {
     let text = b"ringslot-users 1\nuser 1 a on nopass +@all -newer\nuser 1 b on nopass +@all newer=1\nend\n";
     let mut users = Users::default();
-    let complaints = sharing::apply(Ledger::from_text(text).expect("valid").entries(), &mut users, context());
+    let complaints =
+        sharing::apply(Ledger::from_text(Book::Users, text).expect("valid").entries(), &mut users, context());
     assert!(users.find(b"a").expect("there").1.line().ends_with(b"+@all -newer"));
     assert!(complaints.len() == 1 && users.log_in(b"b", b"").is_none(), "{complaints:?}");
 }
@@ -233,7 +239,11 @@ fn rules_of_a_newer_node_give_no_rights_here() {
 #[test]
 fn only_the_newest_deletions_are_kept() {
     let lines: String = (0..10_005).map(|number| format!("gone {number} u{number}\n")).collect();
-    let ledger = Ledger::from_text(format!("ringslot-users 1\n{lines}end\n").as_bytes()).expect("valid");
+    let ledger =
+        Ledger::from_text(Book::Users, format!("ringslot-users 1\n{lines}end\n").as_bytes()).expect("valid");
     assert!(ledger.entries().count() == 10_000 && ledger.entries().all(|entry| entry.name() != b"u4"));
-    assert_eq!(Ledger::from_text(&ledger.to_text()).map(|again| again.digest()), Ok(ledger.digest()));
+    assert_eq!(
+        Ledger::from_text(Book::Users, &ledger.to_text()).map(|again| again.digest()),
+        Ok(ledger.digest())
+    );
 }

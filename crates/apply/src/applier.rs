@@ -545,7 +545,7 @@ impl Applier {
         place
     }
 
-    /// Returns `None` unless a command is PING, FUNCTION LOAD, a message, or may change keys of one of these slots.
+    /// Returns `None` unless a command is PING, FUNCTION LOAD or DELETE, a message, or may change keys of one of these slots.
     fn place_in_import(&self, slots: &SlotSet, row: &Command, args: Args<'_>) -> Option<Place> {
         let propagates = row.flags.has(Flags::WRITE.or(Flags::MAY_REPLICATE));
         if propagates && row.flags.has(Flags::PUBSUB) {
@@ -553,8 +553,9 @@ impl Applier {
             return Some(Place::Nowhere);
         }
         if !matches!(row.run, Run::Keys(_)) || !propagates {
-            let is_load = matches!(row.run, Run::Script(ScriptCall::LoadLibrary));
-            return (is_load || row.has(Trait::ChecksHealth)).then(|| self.place_of(row, args));
+            let names_library =
+                matches!(row.run, Run::Script(ScriptCall::LoadLibrary)) || row.has(Trait::DeletesLibrary);
+            return (names_library || row.has(Trait::ChecksHealth)).then(|| self.place_of(row, args));
         }
         let (mut first, mut is_crossed) = (None, false);
         let _ = row.for_each_key(args, |at| {

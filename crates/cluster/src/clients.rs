@@ -2,7 +2,7 @@
 
 pub mod client_address;
 pub mod core_ports;
+pub mod ledgers;
 pub mod plain;
 pub mod ports;
 pub mod publish;
-pub mod users;

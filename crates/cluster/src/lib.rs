@@ -33,7 +33,7 @@
 //! - `membership`: nodes, links, pings, gossip and failure detection. `receive.rs` has what each message does, in order
 //! - `ownership`: claims to slots, epochs, the data cores' map, and keys in slots of other nodes
 //! - `failover`: replicas, elections, manual failovers and the handover at a stop
-//! - `storage`: nodes.conf; `operator`: the subcommands of CLUSTER; `clients`: addresses, ports, publications and users
+//! - `storage`: nodes.conf; `operator`: the subcommands of CLUSTER; `clients`: addresses, ports, publications and ledgers
 //! - `forming`, `moves`, `sync` and `voters`: a cluster that forms itself, slots that move, sync commit, and the voters of a small
 //!   cluster. These are sub-machines with private state (`step.rs`), and `machine` gives them their events
 //!

@@ -470,6 +470,7 @@ impl Cluster {
                 | Output::Publish { .. }
                 | Output::SlotsMove(_)
                 | Output::Users { .. }
+                | Output::Settings { .. }
                 | Output::FindKeys(_)
                 | Output::AwaitOffset(_)
                 | Output::Export(..)

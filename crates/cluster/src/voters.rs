@@ -333,7 +333,7 @@ fn primaries(cx: &View<'_>) -> BTreeSet<NodeId> {
 pub(crate) fn info_fields(cx: &View<'_>) -> Vec<(String, String)> {
     let lists = &cx.nodes.electorate().lists;
     // While the first list has the primaries alone, none of them can be outvoted.
-    let has_begun = lists.first().is_some_and(|list| list.len() >= choice::SHARDS);
+    let has_begun = lists.first().is_some_and(|list| list.len() >= choice::FEWEST_VOTERS);
     let listed: BTreeSet<&NodeId> = lists.iter().flatten().filter(|_| has_begun).collect();
     let describe = |id: &NodeId| {
         let (role, state) = match cx.nodes.find(id).map(|key| &cx.nodes[key]) {

@@ -26,6 +26,11 @@ impl Config {
         &self.renames
     }
 
+    /// Returns whether protected mode keeps out the clients of other machines, because `default` has no password.
+    pub fn is_protected(&self) -> bool {
+        self.protected_mode() && self.users.default_user().takes_any_password()
+    }
+
     /// Makes `requirepass` the only password of the user `default`.
     pub(crate) fn apply_requirepass(&mut self) {
         let user = self.users.default_user().with_only_password(self.requirepass());

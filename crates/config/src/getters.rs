@@ -275,6 +275,8 @@ impl Config {
         shutdown_keeps_last_copy = ShutdownKeepsLastCopy;
         /// Ringslot only: whether changes of users are shared with all nodes of the cluster.
         acl_cluster = AclCluster;
+        /// Ringslot only: whether changes of directives and of libraries are shared with all nodes of the cluster.
+        config_cluster = ConfigCluster;
         /// Ringslot only: whether the console shows the values of keys to a visitor who has not logged in.
         admin_show_values = AdminShowValues;
         /// Ringslot only: whether each core has a port of its own, which clients are told for its slots.

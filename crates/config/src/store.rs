@@ -142,6 +142,11 @@ impl Config {
         }
     }
 
+    /// Returns the text with which CONFIG SET gives another node the same value.
+    pub fn text_to_set(&self, id: Id) -> Vec<u8> {
+        self.requested(id).show(id.directive())
+    }
+
     /// CONFIG SET: gives all of the directives these values, or none of them.
     ///
     /// The caller must try whether the machine accepts the values (a port, a directory): call this on a copy, apply the
@@ -178,6 +183,12 @@ impl Config {
             true if !self.cluster_enabled() => Some("acl-cluster needs cluster-enabled yes"),
             true if !self.has_private_bus() => Some(
                 "acl-cluster needs an authenticated cluster bus: set tls-cluster yes or a cluster-secret",
+            ),
+            _ if self.config_cluster() && !self.cluster_enabled() => {
+                Some("config-cluster needs cluster-enabled yes")
+            }
+            _ if self.config_cluster() && !self.has_private_bus() => Some(
+                "config-cluster needs an authenticated cluster bus: set tls-cluster yes or a cluster-secret",
             ),
             _ if !self.cluster_enabled()
                 && (self.cluster_shards() != 0 || self.cluster_join().next().is_some()) =>

@@ -10,7 +10,7 @@
 //! library of that later moment has a function that the stream loads, it gives way: the stream brings it again.
 
 use super::Engine;
-use commands::functions::Library;
+use commands::functions::{Library, Named, MOST_SHARED_BYTES};
 use commands::{CommandError, Session};
 use rdb::dump::{open, open_with_optional_checksum, seal, COMMON_VERSION};
 use rdb::file::read_functions;
@@ -48,7 +48,7 @@ impl Engine {
     pub(crate) fn load_library(
         &mut self,
         scripting: &mut Scripting,
-        session: &Session,
+        session: &mut Session,
         args: Args<'_>,
         reply: &mut Reply,
     ) -> Result<(), CommandError> {
@@ -67,10 +67,13 @@ impl Engine {
         let mut name = String::new();
         let repeats = Arc::clone(&self.facts.node.repeats);
         let mut attempt = repeats.attempt(session, args);
-        self.change_libraries(scripting, |scripting| {
-            let replaces = replaces || attempt.is_repeat(has_library(scripting, code));
+        let is_shared = self.shares_libraries(session, &[code])?;
+        self.change_libraries(scripting, is_shared.then_some(session), |scripting| {
+            // A client may send this to all primaries, and the ledger may be quicker.
+            let is_made = has_library(scripting, code);
+            let replaces = replaces || is_shared && is_made || attempt.is_repeat(is_made);
             name = run_library(scripting, code, replaces, is_from_primary)?;
-            Ok(())
+            Ok(Named { flushes: false, names: vec![name.as_str().into()] })
         })?;
         reply.bulk(name.as_bytes());
         Ok(())
@@ -80,7 +83,7 @@ impl Engine {
     pub(crate) fn restore_libraries(
         &mut self,
         scripting: &mut Scripting,
-        session: &Session,
+        session: &mut Session,
         args: Args<'_>,
         reply: &mut Reply,
     ) -> Result<(), CommandError> {
@@ -97,15 +100,18 @@ impl Engine {
         let codes = read_functions(payload).map_err(|_| CommandError::not_a_function())?;
         let repeats = Arc::clone(&self.facts.node.repeats);
         let mut attempt = repeats.attempt(session, args);
-        self.change_libraries(scripting, |scripting| {
+        let is_shared = self.shares_libraries(session, &codes)?;
+        self.change_libraries(scripting, is_shared.then_some(session), |scripting| {
             if is(b"flush") {
                 scripting.remove_libraries();
             }
             let is_made = codes.iter().all(|code| has_library(scripting, code));
             let replaces = is(b"replace") || is_from_primary || attempt.is_repeat(is_made);
-            codes
-                .iter()
-                .try_for_each(|code| run_library(scripting, code, replaces, is_from_primary).map(drop))
+            let load = |code: &Vec<u8>| {
+                let replaces = replaces || is_shared && has_library(scripting, code);
+                run_library(scripting, code, replaces, is_from_primary).map(Arc::from)
+            };
+            Ok(Named { flushes: is(b"flush"), names: codes.iter().map(load).collect::<Result<_, _>>()? })
         })
         // Redis quotes the name in answers to FUNCTION LOAD alone.
         .map_err(|error| match &*error.text() {
@@ -124,23 +130,40 @@ impl Engine {
         Ok(())
     }
 
-    /// Lets `change` add libraries here, and gives the result to the node. Nothing changes if one of them fails.
+    /// Returns whether the ledger of `config-cluster` gets these libraries of a client. Fails if one is too large for that.
+    fn shares_libraries(&self, session: &Session, codes: &[impl AsRef<[u8]>]) -> Result<bool, CommandError> {
+        match self.config.config_cluster() && session.stream.is_none() {
+            true if codes.iter().any(|code| code.as_ref().len() > MOST_SHARED_BYTES) => {
+                Err(CommandError::library_too_large_to_share())
+            }
+            is_shared => Ok(is_shared),
+        }
+    }
+
+    /// Lets `change` add libraries here, and gives the result to the node. Nothing changes if one of them fails. With a `sharer`,
+    /// the change is for the ledger, too.
     fn change_libraries(
         &mut self,
         scripting: &mut Scripting,
-        mut change: impl FnMut(&mut Scripting) -> Result<(), LoadError>,
+        sharer: Option<&mut Session>,
+        mut change: impl FnMut(&mut Scripting) -> Result<Named, LoadError>,
     ) -> Result<(), CommandError> {
         loop {
             self.bring_libraries(scripting)?;
             let version = self.scripts.libraries.take().expect("just brought");
-            change(scripting).map_err(refusal)?;
+            let named = change(scripting).map_err(refusal)?;
             let libraries = scripting.libraries().map(|library| Library {
                 name: library.name.as_str().into(),
                 code: (&*library.code).into(),
                 functions: library.functions.len(),
                 only_read: only_read(&library.functions),
             });
-            if self.facts.node.functions.replace(version, libraries.collect()) {
+            if self.facts.node.functions.replace(
+                version,
+                libraries.collect(),
+                sharer.is_some().then_some(&named),
+            ) {
+                sharer.into_iter().for_each(|session| self.facts.await_ledger(session));
                 self.scripts.libraries = Some(version + 1);
                 return Ok(());
             }

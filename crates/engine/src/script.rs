@@ -368,7 +368,7 @@ impl Engine {
     fn begin_script(
         &mut self,
         scripting: &mut Scripting,
-        session: &Session,
+        session: &mut Session,
         args: Args<'_>,
         row: &Command,
         call: ScriptCall,

@@ -67,7 +67,7 @@ pub struct Export {
     limits: Limits,
     /// What the target has sent, and that is no whole message yet.
     input: Vec<u8>,
-    /// The commands that load libraries of functions. They are sent before the keys.
+    /// The commands that change libraries of functions. They are sent before the keys, or before the end of the writes.
     loads: Vec<u8>,
     /// Writes that are not handed to the shell yet.
     writes: Vec<u8>,
@@ -105,9 +105,15 @@ impl Export {
         }
     }
 
-    /// Has the target load the library of functions with this code. Call this before the link is there.
+    /// Has the target load the library of functions with this code. Call this before the link is there, or right before
+    /// [`Export::handle_held`].
     pub fn add_library(&mut self, code: &[u8]) {
         write_command(&mut self.loads, [&b"FUNCTION"[..], b"LOAD", b"REPLACE", code]);
+    }
+
+    /// Has the target delete a library that [`Export::add_library`] has given it.
+    pub fn remove_library(&mut self, name: &str) {
+        write_command(&mut self.loads, ["FUNCTION", "DELETE", name]);
     }
 
     /// Returns the job as operators see it.
@@ -235,6 +241,7 @@ impl Export {
     /// Notes that the writes to the slots are held, and that all earlier ones have been handled.
     pub fn handle_held(&mut self, now_ms: u64) {
         if self.job.state == State::WaitingToPause {
+            self.writes.append(&mut self.loads);
             self.send_writes();
             self.send(&Step::Paused);
             self.job.set_state(State::FailoverPaused, now_ms);

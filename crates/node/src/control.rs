@@ -51,6 +51,8 @@ pub enum FromControl {
     Chunk(keyspace::Chunk),
     /// Readings of the operating system.
     Process(ProcessFacts),
+    /// The ledger of `config-cluster` has the changes of libraries up to this version.
+    LibrariesShared(u64),
     /// How many connections to other servers are kept for MIGRATE.
     MigrateConnections(usize),
     /// Another node has these slots under a newer epoch: their keys go. A routing map without them came
@@ -117,6 +119,8 @@ pub enum ToAdmin {
     ConfigApplied(u64),
     /// The core needs a chunk of memory soon.
     ChunkNeeded,
+    /// A client has changed libraries, and its reply waits for [`FromControl::LibrariesShared`].
+    LibrariesChanged,
 }
 
 /// From a core to the cluster.

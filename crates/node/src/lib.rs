@@ -25,6 +25,7 @@ pub mod share;
 mod spare;
 mod stall;
 mod tours;
+mod unshared;
 mod wait;
 pub mod waiters;
 

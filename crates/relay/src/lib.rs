@@ -17,12 +17,14 @@
 
 mod client;
 pub mod frames;
+mod id_hasher;
 mod links;
 mod relays;
 mod side;
 #[cfg(test)]
 mod tests;
 
+pub use id_hasher::BuildIdHasher;
 pub use relays::Relays;
 
 /// The version of the command RELAY, of its states and of the frames.

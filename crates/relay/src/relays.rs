@@ -6,7 +6,6 @@ use crate::links::Links;
 use crate::side::{Outbox, Side};
 use crate::{Account, Conn, Failure, Output, Route, KEPT};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
-use std::hash::{BuildHasherDefault, Hasher};
 
 /// How long a former primary may be silent before its account is given up, microseconds.
 const ACCOUNT_US: u64 = 3_000_000;
@@ -23,24 +22,7 @@ const REFUSAL: &str = "ERR this node cannot relay to the primary. Its log tells 
 /// The error with which a node says that it is not the primary.
 const NOT_NOW: &str = "TRYAGAIN";
 
-#[derive(Default)]
-struct ConnHasher(u64);
-
-impl Hasher for ConnHasher {
-    fn finish(&self) -> u64 {
-        self.0
-    }
-
-    fn write(&mut self, _: &[u8]) {
-        unreachable!("a socket's name is one u64");
-    }
-
-    fn write_u64(&mut self, conn: u64) {
-        self.0 = conn.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(20);
-    }
-}
-
-type ByConn<T> = HashMap<Conn, T, BuildHasherDefault<ConnHasher>>;
+type ByConn<T> = HashMap<Conn, T, crate::BuildIdHasher>;
 
 /// A link on which this node, as a former primary, sends an account.
 #[derive(Debug)]

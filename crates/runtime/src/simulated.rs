@@ -111,6 +111,10 @@ struct Host {
     clock: Clock,
     /// How often it has lost its power.
     boots: u64,
+    /// The machine on which it is a container, if it is one.
+    machine: Option<u64>,
+    /// Whether [`ALL_HOSTS`] has its address.
+    is_listed: bool,
     /// Whether its tasks stand still, as after SIGSTOP.
     is_paused: bool,
     ending: Option<Ending>,
@@ -172,6 +176,8 @@ impl World {
             skew_ms: 0,
             clock: Clock::TRUE,
             boots: 0,
+            machine: None,
+            is_listed: true,
             is_paused: false,
             ending: None,
         });
@@ -308,6 +314,16 @@ impl World {
         }
     }
 
+    /// Takes the address of a host out of [`ALL_HOSTS`].
+    pub fn unlist(&self, host: HostId) {
+        self.0.hosts.borrow_mut()[host.0].is_listed = false;
+    }
+
+    /// Makes a host a container on the machine with this number.
+    pub fn put_on_machine(&self, host: HostId, machine: u64) {
+        self.0.hosts.borrow_mut()[host.0].machine = Some(machine);
+    }
+
     /// Gives a host that does not run another disk, without files.
     pub fn replace_disk(&self, host: HostId) {
         self.0.hosts.borrow_mut()[host.0].disk = Disk::new(self.random());
@@ -339,9 +355,10 @@ impl Here {
         self.world.clock(self.host).read(self.world.now_us())
     }
 
-    /// A text that differs from host to host, and after each loss of power.
+    /// A text that differs from host to host, and after each loss of power. Containers on one machine have the same.
     pub fn boot_id(&self) -> String {
-        format!("{}-{}", self.host.0, self.world.0.hosts.borrow()[self.host.0].boots)
+        let host = &self.world.0.hosts.borrow()[self.host.0];
+        host.machine.map_or_else(|| format!("{}-{}", self.host.0, host.boots), |it| format!("machine-{it}"))
     }
 
     /// The wall clock, microseconds.
@@ -355,8 +372,11 @@ impl Here {
 
     /// The addresses of a host name. Only [`ALL_HOSTS`] has any.
     pub fn resolve(&self, name: &str) -> Vec<IpAddr> {
-        let count = if name == ALL_HOSTS { self.world.0.hosts.borrow().len() } else { 0 };
-        (0..count).map(|host| HostId(host).ip()).collect()
+        let hosts = self.world.0.hosts.borrow();
+        (0..hosts.len())
+            .filter(|&host| name == ALL_HOSTS && hosts[host].is_listed)
+            .map(|host| HostId(host).ip())
+            .collect()
     }
 
     /// An executor of this host. It ends with the host.

@@ -61,6 +61,11 @@ impl ControlPlane {
         self.admin.clone()
     }
 
+    /// Does what SIGTERM does.
+    pub fn terminate(&self) {
+        let _ = self.admin.try_push(ToAdmin::Signal { is_interrupt: false });
+    }
+
     /// Returns the access to the node.
     pub(crate) fn access(&self) -> Access {
         self.access.clone()
@@ -77,6 +82,8 @@ impl ControlPlane {
     }
 }
 
+pub use admin::lay_cluster_settings_over;
+
 /// Makes a core's application. It is called on the core's own thread.
 pub type MakeApp = Box<dyn FnOnce() -> Owner + Send>;
 
@@ -91,6 +98,7 @@ pub fn assemble(
     avoid: &[usize],
 ) -> Result<(ControlPlane, Vec<MakeApp>), Box<dyn Error>> {
     let (config, stored_users) = admin::load_users_at_start(config)?;
+    let shared_settings = admin::SharedSettings::load(&config)?;
     let (config, cores) = (&Arc::new(config), bells.len());
     let engine = if facts.uses_epoll { Engine::Epoll } else { Engine::Uring };
     let unix_path = config.unixsocket().map(|path| String::from_utf8_lossy(path).into_owned());
@@ -154,6 +162,7 @@ pub fn assemble(
         config: Arc::clone(config),
         published: Arc::clone(&published),
         stored_users,
+        shared_settings,
         config_file,
         facts: Arc::clone(&facts),
         cores: core_boxes.clone(),

@@ -62,7 +62,7 @@ pub enum ToAdmin {
     },
     /// The cluster's executor uses the configuration with this number.
     BusConfigApplied(u64),
-    /// With `acl-cluster`: the node's place in its cluster has changed.
+    /// With `acl-cluster` or `config-cluster`: the node's place in its cluster has changed.
     Membership(Membership),
     /// The node now follows the primary with this host and port, or none. The directive `replicaof` has to show it.
     Follows(Option<(String, u16)>),
@@ -75,6 +75,10 @@ pub enum ToAdmin {
     },
     /// Another node has sent this message about users (`acl-cluster`).
     Users(cluster::NodeId, Vec<u8>),
+    /// Another node has sent this message about directives and libraries (`config-cluster`).
+    Settings(cluster::NodeId, Vec<u8>),
+    /// The answer to [`ToHub::ChangeLibraries`]: the first error, if there was one.
+    LibrariesChanged(Option<String>),
     /// The stored data is loaded.
     Restored,
     /// A second has passed.
@@ -132,6 +136,8 @@ pub enum ToHub {
     Config(Arc<config::Config>),
     /// The cluster asks for this.
     Cluster(ForCluster),
+    /// These commands give the node the cluster's libraries. They have to run if it is a primary.
+    ChangeLibraries(resp::OwnedBatch),
     /// The cluster tells the exports of slots this.
     Exports(ForExports),
     /// The cluster tells the import with this number this.
@@ -165,7 +171,9 @@ pub enum ToBus {
     /// The configuration has changed. The answer is [`ToAdmin::BusConfigApplied`] with this number.
     Config(u64, Arc<config::Config>),
     /// This message about users has to be sent to other nodes (`acl-cluster`).
-    Users(acl::sharing::Message<cluster::NodeId>),
+    Users(ledger::Message<cluster::NodeId>),
+    /// This message about directives and libraries has to be sent (`config-cluster`).
+    Settings(ledger::Message<cluster::NodeId>),
     /// Something has happened on a link of the bus.
     Link(LinkEvent),
     /// The replica at this address did not accept CLUSTER FAILOVER.
@@ -312,4 +320,13 @@ pub struct Membership {
     pub knows_others: bool,
     /// Whether it is a primary with slots.
     pub has_slots: bool,
+    /// Whether it has data of its own, and may change it.
+    pub may_change_data: bool,
+}
+
+impl Membership {
+    /// Returns whether the node knows no other node and has no slots.
+    pub fn is_alone(self) -> bool {
+        !self.knows_others && !self.has_slots
+    }
 }

@@ -4,7 +4,7 @@
 //!
 //! Every step that can fail comes before the first client can connect, and its error says how to solve the problem.
 
-use crate::assembly::{assemble, node_facts};
+use crate::assembly::{assemble, lay_cluster_settings_over, node_facts};
 use crate::control::storage::places::path;
 use crate::control::storage::temporary;
 use crate::listening::Addresses;
@@ -71,6 +71,8 @@ fn run(
     let processors = Processors::find()?;
     let cores = how_many_cores(&config, &processors);
     let io = doctor_report::check_at_start(config.io_engine(), cores)?;
+    lay_cluster_settings_over(&mut config)?;
+    crate::logging::configure(&config);
     limit_clients(&mut config);
     config.set_usable_memory(MemoryLimits::find().usable());
     let mut facts = node_facts(&config, config_file.as_deref(), cores);

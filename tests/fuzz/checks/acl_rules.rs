@@ -1,7 +1,7 @@
 //! Tests ACL rules with any text: as the rules of one user, a line each; as an ACL file; and as a message of `acl-cluster`.
 //! What is accepted is written in each of these forms, and must be read back as the same user.
 
-use acl::sharing::{self, Change, Ledger, Sharing};
+use acl::sharing::{self, Book, Change, Ledger, Sharing};
 use acl::{Context, User, Users};
 use commands::error::Way;
 use commands::rights::{self, Call};
@@ -22,16 +22,23 @@ pub fn check(text: &[u8]) {
     assert_eq!(read.map(|filed| filed.users).as_ref(), Ok(&users));
 
     let names: Vec<_> = users.iter().map(|user| user.name().clone()).collect();
-    let mut ledger = Ledger::default();
-    ledger
-        .record(&names, Change { now_ms: 1, before: &users, after: &users, is_alone: false, is_load: false });
+    let mut node = Sharing::new(Ledger::new(Book::Users));
+    node.publish(
+        &names,
+        Change { now_ms: 1, before: &users, after: &users, is_alone: false, is_load: false },
+    );
     let (sent, mut received) =
-        (Ledger::from_text(&ledger.to_text()).expect("our own text"), Users::default());
+        (Ledger::from_text(Book::Users, &node.ledger().to_text()).expect("our own text"), Users::default());
     assert_eq!(sharing::apply(sent.entries(), &mut received, elsewhere), Vec::<String>::new());
     assert_eq!(received, users);
 
-    if let Ok(changes) = Sharing::new(ledger).handle_message(1, 1, text, &users) {
+    if let Ok(changes) = node.handle_message(1, 1, text, &users) {
         sharing::apply(&changes, &mut received, context);
+    }
+    if let Ok(ledger) =
+        Ledger::from_text(Book::Settings, &[b"ringslot-settings 1\n", text, b"\nend"].concat())
+    {
+        assert_eq!(Ledger::from_text(Book::Settings, &ledger.to_text()), Ok(ledger));
     }
 }
 

@@ -237,6 +237,7 @@ impl World {
                 | Output::SlotsMove(_)
                 | Output::Resolve(_)
                 | Output::Users { .. }
+                | Output::Settings { .. }
                 | Output::Export(..)
                 | Output::Handover(..)
                 | Output::Takeover(..)

@@ -8,6 +8,7 @@ mod failover;
 mod forming;
 mod local_cluster;
 mod one_address;
+mod pods;
 mod restart;
 mod safe_shutdown;
 mod small;

@@ -230,3 +230,27 @@ fn a_new_shard_gets_the_functions(theirs: &Program) {
         assert_eq!(call(&target, "FCALL version 1 {b}key"), Value::Integer(1));
     }
 }
+
+#[test]
+fn a_new_shard_gets_the_libraries_that_change_during_its_first_move() {
+    let [source, target] = [(); 2].map(|()| node(&Program::subject()).start());
+    nodes::own_all_slots(&source);
+    call(&target, &format!("CLUSTER MEET 127.0.0.1 {}", source.port())).ok();
+    wait::until_ok("both agree", AGREE, || agree(&[&source, &target]));
+    let load = |name: &str, version: i64| {
+        let code =
+            format!("#!lua name={name}\nredis.register_function('{name}', function() return {version} end)");
+        assert_eq!(source.client().call(&["FUNCTION", "LOAD", "REPLACE", &code]).text(), name);
+    };
+    ["replaced", "deleted", "kept"].into_iter().for_each(|name| load(name, 1));
+    ["{b}one", "{b}two"].into_iter().for_each(|key| call(&source, &format!("SET {key} 1")).ok());
+    call(&source, "CONFIG SET rdb-key-save-delay 1000000000").ok();
+    begin(&source, &target, SLOT);
+    await_state(&source, "snapshotting");
+    ["replaced", "added"].into_iter().for_each(|name| load(name, 2));
+    call(&source, "FUNCTION DELETE deleted").ok();
+    call(&source, "CONFIG SET rdb-key-save-delay 0").ok();
+    await_state(&source, "success");
+    assert_eq!(call(&target, "FUNCTION LIST WITHCODE"), call(&source, "FUNCTION LIST WITHCODE"));
+    assert_eq!(call(&target, "FCALL replaced 1 {b}one"), Value::Integer(2));
+}

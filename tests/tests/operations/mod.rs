@@ -3,6 +3,7 @@
 mod admin_port;
 mod changes_under_load;
 mod command_logs;
+mod config_cluster;
 mod configuration;
 mod console;
 mod health;

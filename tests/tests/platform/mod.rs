@@ -1,5 +1,6 @@
 //! Kernels, containers and service managers.
 
+mod container;
 mod deploy;
 mod io_engine;
 mod large_pages;

@@ -121,6 +121,9 @@ impl Cluster {
             (ModuleMessage::Users(payload), Some(sender)) => {
                 self.stage(Output::Users { from: self.nodes[sender].id, payload })
             }
+            (ModuleMessage::Settings(payload), Some(sender)) => {
+                self.stage(Output::Settings { from: self.nodes[sender].id, payload })
+            }
             (ModuleMessage::Status(status), Some(sender)) => {
                 self.step(|parts, cx| parts.forming.receive_status(cx, sender, status))
             }

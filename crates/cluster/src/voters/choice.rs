@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 /// With so many shards, the primaries alone can outvote one of them.
 pub(super) const SHARDS: usize = 3;
 /// With fewer voters, the loss of any one would stop the cluster.
-const FEWEST_VOTERS: usize = 3;
+pub(super) const FEWEST_VOTERS: usize = 3;
 /// For how many ticks slots may lack an owner, or a primary may not show that it knows lists, before that counts as lasting.
 const PATIENCE: u64 = 50;
 

@@ -33,13 +33,28 @@ pub enum Protocol {
     Voters,
     /// Where a node runs, and what it has under way.
     Report,
+    /// The directives and libraries of `config-cluster`.
+    Settings,
 }
 
 impl Protocol {
     /// All protocols.
-    pub const ALL: [Protocol; 11] = {
+    pub const ALL: [Protocol; 12] = {
         use Protocol::*;
-        [Notice, OpenSlots, AtomicSlots, CorePorts, Users, Status, Growth, Sync, Transfer, Voters, Report]
+        [
+            Notice,
+            OpenSlots,
+            AtomicSlots,
+            CorePorts,
+            Users,
+            Status,
+            Growth,
+            Sync,
+            Transfer,
+            Voters,
+            Report,
+            Settings,
+        ]
     };
 
     /// Returns the name of the module to which the messages are addressed.
@@ -56,6 +71,7 @@ impl Protocol {
             Protocol::Transfer => b"RINGDEED",
             Protocol::Voters => b"RINGVOTE",
             Protocol::Report => b"RINGSELF",
+            Protocol::Settings => b"RINGCONF",
         }
     }
 }
@@ -67,8 +83,9 @@ pub(crate) enum ModuleMessage {
     OpenSlots(open_slots::Moves),
     AtomicSlots(Box<atomic_slots::Message>),
     CorePorts(CorePorts),
-    /// Only the shell can read this one.
+    /// Only the shell can read these two.
     Users(Vec<u8>),
+    Settings(Vec<u8>),
     Status(forming::Status),
     Growth(forming::GrowthMessage),
     Sync(sync::Message),
@@ -85,6 +102,7 @@ impl ModuleMessage {
             Protocol::AtomicSlots => Self::AtomicSlots(Box::new(atomic_slots::Message::decode(&payload)?)),
             Protocol::CorePorts => Self::CorePorts(CorePorts::decode(&payload)),
             Protocol::Users => Self::Users(payload),
+            Protocol::Settings => Self::Settings(payload),
             Protocol::Status => Self::Status(forming::Status::decode(&payload)?),
             Protocol::Growth => Self::Growth(forming::GrowthMessage::decode(&payload)?),
             Protocol::Sync => Self::Sync(sync::Message::decode(&payload)?),
@@ -101,6 +119,7 @@ impl ModuleMessage {
             Self::AtomicSlots(message) => (Protocol::AtomicSlots, message.encode()),
             Self::CorePorts(ports) => (Protocol::CorePorts, ports.encode()),
             Self::Users(payload) => (Protocol::Users, payload),
+            Self::Settings(payload) => (Protocol::Settings, payload),
             Self::Status(status) => (Protocol::Status, status.encode()),
             Self::Growth(message) => (Protocol::Growth, message.encode()),
             Self::Sync(message) => (Protocol::Sync, message.encode()),

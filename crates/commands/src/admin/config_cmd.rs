@@ -58,6 +58,11 @@ fn set(cx: &mut ControlExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     if changed.contains(config::Id::Requirepass) {
         cx.actions.push(ControlAction::ShareUsers(vec![acl::DEFAULT.into()]));
     }
+    if cx.config.config_cluster() {
+        let named = pairs.iter().filter_map(|(name, _)| config::Id::find(name));
+        cx.actions
+            .push(ControlAction::ShareDirectives(named.filter(|id| id.directive().is_shared()).collect()));
+    }
     if !changed.is_empty() || pairs.iter().any(|(name, _)| config::is_about_tls(name)) {
         cx.actions.push(ControlAction::PublishConfig);
     }

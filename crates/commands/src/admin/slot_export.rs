@@ -72,7 +72,7 @@ pub fn begin_export(
     }
     node.migrations.add(job.clone(), most_jobs(config));
     // A new shard has missed each FUNCTION LOAD. The libraries of any other one are its operator's business.
-    let libraries = if cluster.has_slots(target) { Default::default() } else { node.functions.all().0 };
+    let libraries = (!cluster.has_slots(target)).then(|| node.functions.all().0);
     is_offered.then(|| ExportOrder::Begin { job: Box::new(job), ip, port, libraries })
 }
 

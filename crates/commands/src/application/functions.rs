@@ -7,7 +7,7 @@ use crate::application::scripting::{call, is_flush, kill_here, killed, read_only
 use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, ScriptCall, Trait};
 use crate::framework::Exec;
-use crate::state::functions::Library;
+use crate::state::functions::{Library, Named};
 use rdb::dump::{seal, COMMON_VERSION};
 use rdb::file::write_function;
 use resp::{Args, Reply};
@@ -30,6 +30,7 @@ pub const TABLE: &[Command] = &[
         &[
             sub("function|delete", Run::Here(delete), &[Flags::NOSCRIPT, Flags::WRITE])
                 .arity(3)
+                .with_trait(Trait::DeletesLibrary)
                 .tips(ALL_SHARDS),
             sub("function|dump", Run::Here(dump), &[Flags::NOSCRIPT])
                 .arity(2)
@@ -69,25 +70,43 @@ pub const TABLE: &[Command] = &[
 fn delete(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let functions = &cx.facts.node.functions;
     let mut attempt = cx.facts.node.repeats.attempt(cx.session, args);
+    let is_name =
+        |name: &&str| name.len() <= 1024 && name.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'_');
+    let name = std::str::from_utf8(args.get(2)).ok();
+    let named = name.filter(|_| is_shared(cx)).map(|name| Named { flushes: false, names: vec![name.into()] });
+    // A client may send this to all primaries, and the ledger may be quicker.
+    let may_be_gone = named.is_some() && name.filter(is_name).is_some();
     loop {
         let (libraries, version) = functions.all();
         let others = libraries.iter().filter(|library| library.name.as_bytes() != args.get(2));
         let others: Vec<Library> = others.cloned().collect();
-        if attempt.is_repeat(others.len() == libraries.len()) {
+        if !may_be_gone && attempt.is_repeat(others.len() == libraries.len()) {
             reply.ok();
             return Ok(());
         }
         // The snapshot before a stream may lack the library already.
-        if others.len() == libraries.len() && cx.session.stream.is_none() {
+        if others.len() == libraries.len() && cx.session.stream.is_none() && !may_be_gone {
             return Err(CommandError::no_library());
         }
-        if functions.replace(version, others) {
+        if functions.replace(version, others, named.as_ref()) {
             break;
         }
     }
-    cx.effects.dirty += 1;
+    note_change(cx);
     reply.ok();
     Ok(())
+}
+
+/// Returns whether the ledger of `config-cluster` gets the changes of this command.
+fn is_shared(cx: &Exec<'_>) -> bool {
+    cx.config.config_cluster() && cx.session.stream.is_none()
+}
+
+fn note_change(cx: &mut Exec<'_>) {
+    cx.effects.dirty += 1;
+    if is_shared(cx) {
+        cx.facts.await_ledger(cx.session);
+    }
 }
 
 /// FUNCTION DUMP
@@ -109,9 +128,10 @@ fn flush(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     if !is_flush(args) {
         return Err(CommandError::function_flush_option());
     }
-    cx.facts.node.functions.set(Vec::new());
+    let (functions, named) = (&cx.facts.node.functions, Named { flushes: true, names: Vec::new() });
+    while !functions.replace(functions.version(), Vec::new(), is_shared(cx).then_some(&named)) {}
     // Redis counts FLUSH as a change even where there was no library.
-    cx.effects.dirty += 1;
+    note_change(cx);
     reply.ok();
     Ok(())
 }

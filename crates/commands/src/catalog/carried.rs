@@ -29,6 +29,7 @@ pub(crate) const TABLE: &[Command] = &[Command::running("relay", Run::Origin(rel
     .flags(&[Flags::ADMIN, Flags::NOSCRIPT, Flags::LOADING, Flags::STALE, Flags::NO_MULTI, Flags::ALLOW_BUSY])
     .flags(&[Flags::SKIP_MONITOR, Flags::SKIP_SLOWLOG])
     .with_trait(Trait::AnswersByPush)
+    .with_trait(Trait::BringsClient)
     .with_trait(Trait::KeepsCaching)];
 
 const TOPICS: [(&[u8], Kind); 3] =
@@ -36,7 +37,7 @@ const TOPICS: [(&[u8], Kind); 3] =
 
 /// RELAY version state: the connection belongs to this client from now on.
 fn relay(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
-    let route = cx.facts.routing.as_ref().and_then(|map| map.plain.as_ref());
+    let route = cx.facts.plain_route();
     let users = cx.config.users();
     let is_node = match cx.config.masteruser() {
         Some(name) => users.find(name).is_some_and(|(id, _)| id == cx.session.user),
@@ -138,10 +139,9 @@ pub fn restore(
     });
     read?;
     let Reader { mut session, tracking, .. } = reader;
-    let is_open = config.protected_mode() && config.users().default_user().takes_any_password();
     match () {
         () if length != Ok(state.len()) => return Err(CommandError::bad_relay_state()),
-        () if is_open && !session.is_local => return Err(CommandError::ProtectedMode),
+        () if config.is_protected() && !session.is_local => return Err(CommandError::ProtectedMode),
         () if session.db >= config.usable_databases() => return Err(CommandError::relay_state_is_unfit()),
         () => {}
     }

@@ -130,8 +130,8 @@ impl CommandError {
         CommandError::Text(format!("ERR {why}").into())
     }
 
-    /// With `acl-cluster`, a change of users could not be written to the disk.
-    pub fn users_not_stored(why: &str) -> CommandError {
+    /// With `acl-cluster` or `config-cluster`, a change could not be written to the disk.
+    pub fn not_stored(why: &str) -> CommandError {
         let text = format!(
             "ERR The change is in force and sent to the other nodes, but this node cannot store it: {why}"
         );

@@ -133,6 +133,11 @@ impl CommandError {
         fixed("ERR Library not found")
     }
 
+    /// With `config-cluster`, a library is larger than the bus carries.
+    pub fn library_too_large_to_share() -> CommandError {
+        fixed("ERR With config-cluster, a library has 8 MB at most")
+    }
+
     /// There is no function with this name.
     pub fn no_function() -> CommandError {
         fixed("ERR Function not found")

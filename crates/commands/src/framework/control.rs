@@ -53,8 +53,8 @@ pub enum ExportOrder {
         ip: String,
         /// The target's client port: with `tls-replication`, that for TLS.
         port: u16,
-        /// The libraries of functions that the target gets.
-        libraries: crate::state::functions::Libraries,
+        /// The libraries of functions that the target gets, if it is a new shard.
+        libraries: Option<crate::state::functions::Libraries>,
     },
     /// End the job with this name, or all.
     Cancel(Option<String>),
@@ -115,6 +115,8 @@ pub enum ControlAction {
     PublishConfig,
     /// The command has changed or deleted these users. This comes before [`ControlAction::PublishConfig`].
     ShareUsers(Vec<Arc<[u8]>>),
+    /// The command has set these directives, perhaps to the values that they had. This comes before [`ControlAction::PublishConfig`].
+    ShareDirectives(Vec<config::Id>),
     /// Replace the users by those of the ACL file, and publish them (ACL LOAD).
     LoadUsers,
     /// Write the ACL file (ACL SAVE).

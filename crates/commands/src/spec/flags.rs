@@ -182,6 +182,10 @@ pub enum Trait {
     ReadsFacts,
     /// The command shows the libraries of functions, which sync commit treats as data.
     ShowsLibraries,
+    /// The command deletes one library. The source of a migration may send it to a new shard.
+    DeletesLibrary,
+    /// The command gives its connection to a client of another node's plain port.
+    BringsClient,
     /// The command asks whether the node works.
     ChecksHealth,
     /// The command ends the process.

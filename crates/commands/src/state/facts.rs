@@ -175,6 +175,8 @@ pub struct CoreFacts {
     pub sleep_us: u64,
     /// Whether this node's history shall get another replication id (DEBUG CHANGE-REPL-ID).
     pub changes_replication_id: bool,
+    /// Whether a client has changed libraries, and the control plane has to hear of it (`config-cluster`).
+    pub has_changed_libraries: bool,
     /// The node's replication: its primary and its replicas.
     pub replication: Arc<ReplicationFacts>,
     /// Cluster facts for INFO and the gates; `None` in standalone mode.
@@ -187,5 +189,17 @@ impl CoreFacts {
     pub fn hiding(&self) -> Option<&Arc<cluster::RoutingMap>> {
         let is_told = self.replication.has_atomic_moves;
         self.routing.as_ref().filter(|routing| routing.is_replica && is_told || !routing.hidden.is_empty())
+    }
+}
+
+impl CoreFacts {
+    /// Returns where the clients of the plain port are served, if the node has one.
+    pub fn plain_route(&self) -> Option<&cluster::PlainRoute> {
+        self.routing.as_ref()?.plain.as_ref()
+    }
+
+    /// Has the replies of a client wait until the ledger of `config-cluster` has its change of libraries.
+    pub fn await_ledger(&mut self, session: &mut super::Session) {
+        (self.has_changed_libraries, session.awaited_libraries) = (true, self.node.functions.version());
     }
 }

@@ -2,9 +2,13 @@
 //!
 //! Here a library is its code and its name. A core compiles them when it first needs them after a change, of which
 //! [`Functions::version`] tells.
+//!
+//! With `config-cluster`, the [`Changes`] of clients are kept until the control plane takes them for the ledger. Their replies wait
+//! until the ledger is stored: otherwise it would undo them after a crash.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A library of functions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,19 +26,52 @@ pub struct Library {
 /// The libraries of a node, sorted by name.
 pub type Libraries = Arc<[Library]>;
 
+/// With `config-cluster`, a library has so many bytes at most. The bus carries it in one message.
+pub const MOST_SHARED_BYTES: usize = 8 << 20;
+
+/// What clients have done to the libraries.
+#[derive(Debug, Default)]
+pub struct Changes {
+    /// Whether all libraries were deleted first, also those that only other nodes have.
+    pub flushes: bool,
+    /// The last code of each library that was named, or `None` if it is deleted.
+    pub codes: BTreeMap<Arc<str>, Option<Arc<[u8]>>>,
+    /// The version of the libraries that has all of this.
+    pub version: u64,
+}
+
+/// What a client's command is about, whether it changes that here or not.
+#[derive(Debug, Default)]
+pub struct Named {
+    /// Whether it deletes all libraries first.
+    pub flushes: bool,
+    /// The libraries that it loads or deletes.
+    pub names: Vec<Arc<str>>,
+}
+
 /// Keeps the libraries of a node.
 #[derive(Debug, Default)]
 pub struct Functions {
-    libraries: Mutex<Libraries>,
+    libraries: Mutex<(Libraries, Changes)>,
     version: AtomicU64,
 }
 
 impl Functions {
     /// Returns the libraries, and their version.
     pub fn all(&self) -> (Libraries, u64) {
+        let kept = self.lock();
+        (Arc::clone(&kept.0), self.version())
+    }
+
+    /// Returns the changes of clients since the last call, and the libraries of the same moment.
+    pub fn take_changes(&self) -> (Changes, Libraries) {
+        let mut kept = self.lock();
+        (Changes { version: self.version(), ..std::mem::take(&mut kept.1) }, Arc::clone(&kept.0))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, (Libraries, Changes)> {
         // Nobody panics while holding this lock.
-        let libraries = self.libraries.lock().unwrap_or_else(PoisonError::into_inner);
-        (Arc::clone(&libraries), self.version())
+        self.libraries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether the function with this name declares that it does not write. Nothing if there is no such function.
@@ -51,21 +88,26 @@ impl Functions {
         self.version.load(Ordering::Acquire)
     }
 
-    /// Puts other libraries in the place of all, unless somebody has changed them since `version`. Returns whether it did.
-    pub fn replace(&self, version: u64, mut libraries: Vec<Library>) -> bool {
+    /// Puts other libraries in the place of all, unless somebody has changed them since `version`. Returns whether it did. What
+    /// is `named` is kept for [`Functions::take_changes`].
+    pub fn replace(&self, version: u64, mut libraries: Vec<Library>, named: Option<&Named>) -> bool {
         libraries.sort_by(|a, b| a.name.cmp(&b.name));
-        let mut old = self.libraries.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_current = self.version() == version;
-        if is_current {
-            *old = libraries.into();
-            self.version.fetch_add(1, Ordering::Release);
+        let (old, changes) = &mut *self.lock();
+        if self.version() != version {
+            return false;
         }
-        is_current
-    }
-
-    /// Puts other libraries in the place of all, whoever has changed them.
-    pub fn set(&self, libraries: Vec<Library>) {
-        while !self.replace(self.version(), libraries.clone()) {}
+        if let Some(Named { flushes, names }) = named {
+            if *flushes {
+                changes.flushes = true;
+                changes.codes.values_mut().for_each(|code| *code = None);
+                changes.codes.extend(old.iter().map(|library| (Arc::clone(&library.name), None)));
+            }
+            let code = |name| libraries.iter().find(|it| it.name == name).map(|it| Arc::clone(&it.code));
+            changes.codes.extend(names.iter().map(|name| (Arc::clone(name), code(Arc::clone(name)))));
+        }
+        *old = libraries.into();
+        self.version.fetch_add(1, Ordering::Release);
+        true
     }
 }
 
@@ -83,11 +125,20 @@ mod tests {
         };
         let functions = Functions::default();
         let version = functions.version();
-        assert!(functions.replace(version, vec![library("b"), library("a")]));
-        assert!(!functions.replace(version, Vec::new()));
+        assert!(functions.replace(version, vec![library("b"), library("a")], None));
+        assert!(!functions.replace(version, Vec::new(), None));
         let (all, version) = functions.all();
         assert_eq!(all.iter().map(|library| &*library.name).collect::<Vec<_>>(), ["a", "b"]);
-        functions.set(Vec::new());
-        assert!(functions.all().0.is_empty() && functions.version() > version);
+        assert!(functions.replace(
+            version,
+            vec![library("c")],
+            Some(&Named { flushes: true, names: vec!["c".into()] })
+        ));
+        let (changes, now) = functions.take_changes();
+        let codes: Vec<(&str, bool)> =
+            changes.codes.iter().map(|(name, code)| (&**name, code.is_some())).collect();
+        assert_eq!(codes, [("a", false), ("b", false), ("c", true)]);
+        assert!(changes.flushes && changes.version > version && now.len() == 1);
+        assert!(functions.take_changes().0.codes.is_empty());
     }
 }

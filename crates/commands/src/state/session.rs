@@ -116,6 +116,8 @@ pub struct Session {
     pub in_script: bool,
     /// What the replies show that have not left yet (sync commit).
     pub shown: Shown,
+    /// With `config-cluster`: the version of the libraries that the ledger must have before the client's replies leave.
+    pub awaited_libraries: u64,
     /// The facts that the client has sent by REPLCONF, if it may be a replica.
     pub replica: Option<Arc<replication::ReplicaFacts>>,
     /// Set if the commands come from the primary's stream. The primary has already accepted them, so no gate of
@@ -217,6 +219,7 @@ impl Session {
             transaction: None,
             watched: None,
             may_publish: false,
+            awaited_libraries: 0,
             in_exec: false,
             in_script: false,
             shown: Shown::default(),

@@ -208,7 +208,7 @@ impl Engine {
         let error = match gate {
             Gate::Plain if session.is_plain && gates.plain != PlainGate::Open => return Err(Shut::Paused),
             // Another core may have sent this client away already.
-            Gate::Plain if gates.plain == PlainGate::Pause && row.name == "relay" => {
+            Gate::Plain if gates.plain == PlainGate::Pause && row.has(Trait::BringsClient) => {
                 return Err(Shut::Paused)
             }
             Gate::ClusterMode
@@ -380,6 +380,8 @@ impl Engine {
         let (Some(held), mut changes) = (&self.exports.held, false) else { return false };
         request.for_each_command(session, |_, row, args| match row.run {
             Run::EveryCore(_) => changes |= row.is_write(),
+            // A new shard has got the libraries as they were when the hold began.
+            Run::Here(_) | Run::Script(_) if row.is_write() => changes = true,
             Run::Keys(_) | Run::Script(_)
                 if self.holds_reads() || row.may_write() && !self.calls_reader(row, args) =>
             {

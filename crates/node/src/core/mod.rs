@@ -75,6 +75,7 @@ use keyspace::Keyspace;
 pub use loading::{KeysHere, LoadError, LoadFormat, LoadPart, LoadState, Loaded, MAX_STRING};
 pub use migrate::{Shipment, Shipped};
 pub use plain::Leaver;
+use relay::BuildIdHasher;
 pub use relocate::Newcomer;
 use resp::Segments;
 use std::collections::{HashMap, VecDeque};
@@ -130,6 +131,7 @@ pub struct Core {
     accept_paused: bool,
     runnable: VecDeque<ConnId>,
     replying: Vec<ConnId>,
+    unshared: crate::unshared::Unshared,
     scratch: input::Scratch,
     messages: VecDeque<(u8, Message)>,
     outputs: VecDeque<Output>,
@@ -164,24 +166,6 @@ pub struct Core {
 /// Gone connections with commands left, above which no new connections are taken. Clients that send and close
 /// without waiting for replies would otherwise heap up work that everybody waits behind.
 const LINGERING: usize = 128;
-
-/// Hashes a [`ConnId`]: it is well spread by one multiplication.
-#[derive(Clone, Copy, Default)]
-pub struct IdHasher(u64);
-
-type BuildIdHasher = std::hash::BuildHasherDefault<IdHasher>;
-
-impl std::hash::Hasher for IdHasher {
-    fn finish(&self) -> u64 {
-        self.0
-    }
-    fn write(&mut self, _: &[u8]) {
-        unreachable!("a ConnId is one u64");
-    }
-    fn write_u64(&mut self, id: u64) {
-        self.0 = id.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(20);
-    }
-}
 
 impl Core {
     /// A core without connections and keys. `now` is the time of its start.
@@ -232,6 +216,7 @@ impl Core {
             accept_paused: false,
             runnable: VecDeque::new(),
             replying: Vec::new(),
+            unshared: Default::default(),
             scratch: input::Scratch::default(),
             messages: VecDeque::new(),
             outputs: VecDeque::new(),
@@ -298,9 +283,7 @@ impl Core {
         if clients >= u64::from(self.engine.config.maxclients()) {
             return Some(CommandError::MaxClients);
         }
-        let open = self.engine.config.protected_mode()
-            && self.engine.config.users().default_user().takes_any_password();
-        (open && !is_local).then_some(CommandError::ProtectedMode)
+        (self.engine.config.is_protected() && !is_local).then_some(CommandError::ProtectedMode)
     }
 
     /// Returns how many changes of keys it has counted.
@@ -538,6 +521,7 @@ impl Core {
             FromControl::Routing(map) => {
                 self.roles.pending.routing = Some(map);
             }
+            FromControl::LibrariesShared(version) => self.replying.extend(self.unshared.release(version)),
             FromControl::Chunk(chunk) => self.engine.keyspace.supply_chunk(chunk),
             FromControl::Process(process) => {
                 self.engine.facts.process = process;
@@ -660,7 +644,11 @@ impl Core {
         while let Some(conn) = self.replying.pop().or_else(|| self.next_pushed()) {
             let Some(connection) = self.connections.get_mut(&conn) else { continue };
             connection.has_replies = false;
-            if connection.in_flight > 0 || connection.gone || connection.out.is_empty() {
+            if connection.in_flight > 0
+                || connection.gone
+                || connection.out.is_empty()
+                || self.unshared.holds(connection)
+            {
                 continue;
             }
             connection.in_flight = connection.out.len();

@@ -51,7 +51,7 @@ impl Peer {
 pub fn log_in(node: &Rc<Node>, request: &Request, peer: &Peer) -> Result<Client, Response> {
     let (config, mut session) = (node.config(), peer.session());
     let users = config.users();
-    if config.protected_mode() && users.default_user().takes_any_password() && !session.is_local {
+    if config.is_protected() && !session.is_local {
         let why = "The node is in protected mode: set a password for the user default, or protected-mode no.";
         return Err(Response::text(Status::Forbidden, why));
     }

@@ -13,9 +13,11 @@
 
 mod ending;
 mod published;
+mod settings;
 mod users;
 
 pub use published::Published;
+pub use settings::{lay_over as lay_cluster_settings_over, SharedSettings};
 pub use users::load_at_start as load_users_at_start;
 
 use super::certificates;
@@ -65,6 +67,8 @@ pub struct Parts {
     pub published: Arc<Published>,
     /// What the ACL file and the ledger of `acl-cluster` say.
     pub stored_users: users::StoredUsers,
+    /// The ledger of `config-cluster`.
+    pub shared_settings: Option<SharedSettings>,
     /// The file that CONFIG REWRITE writes.
     pub config_file: Option<PathBuf>,
     /// Facts of the node that do not change.
@@ -101,6 +105,7 @@ struct Admin {
     config: Arc<Config>,
     published: Arc<Published>,
     shared_users: Option<users::SharedUsers>,
+    shared_settings: Option<SharedSettings>,
     /// What the ACL file said when it was last read or written.
     filed_users: acl::Filed,
     config_file: Option<PathBuf>,
@@ -161,6 +166,7 @@ async fn run(cx: Ctx, parts: Parts) {
         config,
         published: parts.published,
         shared_users: parts.stored_users.shared,
+        shared_settings: parts.shared_settings,
         filed_users: parts.stored_users.filed,
         config_file,
         facts,
@@ -226,13 +232,22 @@ async fn run(cx: Ctx, parts: Parts) {
                 admin.tell_if_ready();
             }
             ToAdmin::Users(from, text) => admin.receive_users(from, &text).await,
-            ToAdmin::Membership(membership) => admin.note_membership(membership),
+            ToAdmin::Settings(from, text) => admin.receive_settings(&cx, from, &text).await,
+            ToAdmin::Core { message: node::ToAdmin::LibrariesChanged, .. } => {
+                admin.share_libraries(&cx).await
+            }
+            ToAdmin::LibrariesChanged(error) => admin.end_change_of_libraries(&cx, error).await,
+            ToAdmin::Membership(membership) => {
+                admin.note_membership(membership);
+                admin.note_place_for_settings(&cx, membership).await;
+            }
             ToAdmin::Restored => {
                 admin.is_loading = false;
                 admin.tell_if_ready();
             }
             ToAdmin::Second => {
                 admin.compare_users(&cx).await;
+                admin.compare_settings(&cx).await;
                 carrier.close_idle().await;
                 seconds += 1;
                 if seconds.is_multiple_of(READ_LIMITS_EVERY_S) {
@@ -288,6 +303,7 @@ async fn run(cx: Ctx, parts: Parts) {
         }
     }
     admin.store_users(&cx).await;
+    drop(admin.store_settings(&cx).await);
     admin.stop_cores().await;
 }
 
@@ -358,6 +374,9 @@ impl Admin {
             match action {
                 ControlAction::PublishConfig => awaited = Some(self.publish(config.clone()).await),
                 ControlAction::ShareUsers(names) => done = self.share_users(cx, &names, &config, false).await,
+                ControlAction::ShareDirectives(ids) => {
+                    done = done.and(self.share_directives(cx, &ids, &config).await)
+                }
                 ControlAction::LoadUsers => match self.load_users(cx, &mut config).await {
                     Ok(names) => {
                         done = self.share_users(cx, &names, &config, true).await;

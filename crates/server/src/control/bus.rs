@@ -300,11 +300,14 @@ async fn resolve(events: Sender<ToBus>, name: String) {
 }
 
 impl Driver {
-    /// With `acl-cluster`: tells the admin executor whether this node is alone, if that is not what it was `told` last.
+    /// With a ledger: tells the admin executor this node's place in its cluster, if that is not what it was `told` last.
     fn tell_membership(&self, told: &mut Option<Membership>) {
-        if self.config.acl_cluster() {
-            let now =
-                Membership { knows_others: self.cluster.knows_others(), has_slots: self.cluster.leads() };
+        if self.config.acl_cluster() || self.config.config_cluster() {
+            let now = Membership {
+                knows_others: self.cluster.knows_others(),
+                has_slots: self.cluster.leads(),
+                may_change_data: self.cluster.may_change_data(),
+            };
             if *told != Some(now) && self.admin.try_push(ToAdmin::Membership(now)).is_ok() {
                 *told = Some(now);
             }
@@ -342,6 +345,9 @@ impl Driver {
                 }
             }
             ToBus::Users(message) => self.cluster.send_users(now_ms, message.to.as_deref(), message.text),
+            ToBus::Settings(message) => {
+                self.cluster.send_settings(now_ms, message.to.as_deref(), message.text)
+            }
             ToBus::HandOver { keeps_copy: true, .. } => self.cluster.keep_last_copy(now_ms, true),
             ToBus::HandOver { timeout_s, .. } => {
                 self.hand_over(now_ms, timeout_s).await;
@@ -431,7 +437,10 @@ impl Driver {
                 Output::Users { from, payload } if self.config.acl_cluster() => {
                     let _ = self.admin.try_push(ToAdmin::Users(from, payload));
                 }
-                Output::Users { .. } => {}
+                Output::Settings { from, payload } if self.config.config_cluster() => {
+                    let _ = self.admin.try_push(ToAdmin::Settings(from, payload));
+                }
+                Output::Users { .. } | Output::Settings { .. } => {}
                 Output::Log { level, text } => match level {
                     LogLevel::Debug => tracing::trace!("{text}"),
                     LogLevel::Verbose => tracing::debug!("{text}"),

@@ -38,8 +38,11 @@ mod progress;
 mod promises;
 mod request;
 mod rivals;
+mod rollouts;
 mod secrets;
 mod settings;
+mod shared_settings;
+mod spreading;
 mod sync;
 mod users;
 mod votes;
@@ -81,6 +84,8 @@ pub struct Summary {
     pub moved: u64,
     /// Replicas that were elected.
     pub failovers: u64,
+    /// Seconds in which a cluster has changed roles to spread them.
+    pub role_changes: u64,
     /// Planned hand-overs that the clients of plain ports have outlasted.
     pub hand_overs: u64,
     /// Starts of nodes with more than one core.
@@ -170,6 +175,21 @@ pub fn run_secret(seed: u64, seconds: u64) -> Result<Summary, Failure> {
 /// Runs a cluster with `acl-cluster` and faults for this number of simulated seconds, and checks that all have the same users.
 pub fn run_users(seed: u64, seconds: u64) -> Result<Summary, Failure> {
     Fleet::cluster(seed).run_scenario(|fleet| fleet.live_with_shared_users(seconds))
+}
+
+/// Does the same as [`run_users`] with `config-cluster`, directives and libraries.
+pub fn run_settings(seed: u64, seconds: u64) -> Result<Summary, Failure> {
+    Fleet::cluster(seed).run_scenario(|fleet| fleet.live_with_shared_settings(seconds))
+}
+
+/// Moves nodes between machines and zones, and checks that the cluster ends spread and then changes no role.
+pub fn run_spreading(seed: u64) -> Result<Summary, Failure> {
+    Fleet::cluster(seed).run_scenario(Fleet::spread_after_moves)
+}
+
+/// Restarts nodes as a StatefulSet does, with a mishap, and checks that no shard loses its last current copy.
+pub fn run_rollout(seed: u64) -> Result<Summary, Failure> {
+    Fleet::cluster(seed).run_scenario(Fleet::roll_out_with_a_mishap)
 }
 
 /// Runs a cluster with three databases and faults for this number of simulated seconds, and checks it as [`run`] does.

@@ -22,12 +22,18 @@ enum Part {
     Crowds,
     /// A standalone node that is killed, and whose disk fails
     Disks,
-    /// A whole cluster; in every fifth seed also one with a secret, one that shares its users, one that grows, one with shrunk limits, and one with three databases
+    /// A whole cluster; in every fifth seed also one with a secret, one that shares its users, one that shares its settings, one that grows, one with shrunk limits, and one with three databases
     Clusters,
     /// Only clusters that form themselves
     Forming,
     /// Only clusters that grow
     Growing,
+    /// Only clusters that spread their roles over machines and zones
+    Spreading,
+    /// Only rollouts, each with a mishap
+    Rollouts,
+    /// Only clusters that share directives and libraries
+    Settings,
     /// Only atomic slot migrations, each with a fault
     Moves,
     /// Only background jobs, which have to end under load
@@ -130,6 +136,9 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Crowds => sim::crowd::run(seed),
         Part::Forming => fleet::run_forming(seed).map(print),
         Part::Growing => fleet::run_growing(seed).map(print),
+        Part::Spreading => fleet::run_spreading(seed).map(print),
+        Part::Rollouts => fleet::run_rollout(seed).map(print),
+        Part::Settings => fleet::run_settings(seed, options.length / SECRET_PART).map(print),
         Part::Small => fleet::run_small(seed).map(print),
         Part::Progress => fleet::run_progress(seed).map(print),
         Part::Moves => fleet::run_atomic_move(seed).map(print),
@@ -148,6 +157,8 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
                 fleet::run_lost_slots,
                 fleet::run_forming,
                 fleet::run_atomic_move,
+                fleet::run_spreading,
+                fleet::run_rollout,
             ] {
                 scenario(seed)?;
             }
@@ -156,6 +167,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
                 fleet::run_shrunk(seed, options.length / SECRET_PART)?;
                 fleet::run_secret(seed, options.length / SECRET_PART)?;
                 fleet::run_users(seed, options.length / SECRET_PART)?;
+                fleet::run_settings(seed, options.length / SECRET_PART)?;
                 fleet::run_databases(seed, options.length)?;
             }
             fleet::run(seed, options.length).map(print)

@@ -163,6 +163,21 @@ fn all_nodes_have_the_same_users_after_faults() {
 }
 
 #[test]
+fn all_nodes_have_the_same_directives_and_libraries_after_faults() {
+    assert!(run_all(0..3, |seed| fleet::run_settings(seed, 50)).iter().any(|run| run.promises_checked > 0));
+}
+
+#[test]
+fn clusters_end_spread_and_then_change_no_role() {
+    assert!(run_all(0..10, fleet::run_spreading).iter().any(|run| run.role_changes > 0));
+}
+
+#[test]
+fn no_mishap_of_a_rollout_loses_a_last_copy() {
+    assert!(run_all(0..16, fleet::run_rollout).iter().all(|run| run.acknowledged > 0));
+}
+
+#[test]
 fn a_cluster_with_several_databases_survives_faults_and_moves() {
     let runs = run_all(0..4, |seed| fleet::run_databases(seed, 60));
     assert!(runs.iter().all(|run| run.faults > 0 && run.acknowledged > 0), "{runs:#?}");
@@ -361,6 +376,18 @@ mod canary {
     #[test]
     fn an_expiry_that_loans_stop_is_noticed_and_reported() {
         assert_found(Bug::LoanRestartsExpiry, 2..24, fleet::run_progress, &["stalled expiry"]);
+    }
+
+    #[test]
+    fn a_rollout_that_loses_a_last_copy_is_noticed() {
+        assert_found(Bug::LastCopyStops, 0..4, fleet::run_rollout, &["has stopped with the last copy"]);
+        assert_found(Bug::StaleReplicaLeads, 4..8, fleet::run_rollout, &["it has missed writes"]);
+    }
+
+    #[test]
+    fn roles_that_change_at_the_wrong_time_are_noticed() {
+        assert_found(Bug::SpreadsWhileDown, 0..40, fleet::run_spreading, &["while a node is down"]);
+        assert_found(Bug::SpreadNeverEnds, 0..10, fleet::run_spreading, &["never stop changing"]);
     }
 
     #[test]

@@ -7,13 +7,14 @@ mod backup;
 mod jobs;
 mod keys;
 mod roles;
+mod settings;
 
 use std::thread;
 use std::time::Instant;
 
 use ringslot_tests::random::Random;
 
-use crate::options::{Setting, EVERYWHERE, SEVERAL_SHARDS};
+use crate::options::{Setting, CLUSTERS, EVERYWHERE, SEVERAL_SHARDS};
 use crate::soak::{Outcome, Soak};
 use Company::{Alone, Shared};
 
@@ -23,6 +24,7 @@ pub const EVENTS: &[Event] = &[
     event("full-sync", EVERYWHERE, Shared, jobs::full_sync),
     event("backup", EVERYWHERE, Shared, backup::back_up_and_restore),
     event("move", SEVERAL_SHARDS, Shared, jobs::move_slots),
+    event("settings", CLUSTERS, Shared, settings::change),
     event("expiry", EVERYWHERE, Shared, keys::expiry),
     event("eviction", EVERYWHERE, Alone, keys::eviction),
     event("failover", EVERYWHERE, Alone, roles::failover),

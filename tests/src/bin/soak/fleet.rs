@@ -104,6 +104,9 @@ impl Fleet {
                 .with("cluster-shards", &shards.to_string())
                 .with("cluster-replicas", &(size - 1).to_string())
                 .with("cluster-databases", "16")
+                .with("config-cluster", "yes")
+                .with("cluster-stale-failover", "no")
+                .with("shutdown-keeps-last-copy", "yes")
                 // A busy machine must not cause a failover, which could lose writes.
                 .with("cluster-node-timeout", "10000")
                 .with("cluster-replica-validity-factor", "0")

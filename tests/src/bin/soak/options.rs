@@ -25,6 +25,7 @@ pub enum Setting {
 pub const EVERYWHERE: &[Setting] = &[Setting::Standalone, Setting::Cluster, Setting::Sync, Setting::Small];
 /// The settings whose applications know no cluster.
 pub const ONE_ADDRESS: &[Setting] = &[Setting::Standalone, Setting::Small];
+pub const CLUSTERS: &[Setting] = &[Setting::Cluster, Setting::Sync, Setting::Small];
 pub const SEVERAL_SHARDS: &[Setting] = &[Setting::Cluster, Setting::Sync];
 
 impl Setting {

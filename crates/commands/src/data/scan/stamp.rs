@@ -16,7 +16,7 @@ pub(crate) struct Stamp(Option<u64>);
 
 impl Stamp {
     pub fn of(session: &Session, facts: &CoreFacts) -> Stamp {
-        Stamp(session.is_plain.then(|| match facts.routing.as_ref().and_then(|map| map.plain.as_ref()) {
+        Stamp(session.is_plain.then(|| match facts.plain_route() {
             Some(PlainRoute::Here(epoch)) => epoch % (MASK - 1) + 1,
             _ => MASK,
         }))

@@ -62,13 +62,9 @@ pub struct Leaver {
 }
 
 impl Core {
-    fn plain_route(&self) -> Option<&PlainRoute> {
-        self.engine.facts.routing.as_ref()?.plain.as_ref()
-    }
-
     /// Returns where the clients of the plain port are served.
     pub fn route(&self) -> Route {
-        match self.plain_route() {
+        match self.engine.facts.plain_route() {
             Some(PlainRoute::Here(_)) => Route::Here,
             Some(PlainRoute::At(host, port)) => Route::At(host.clone(), *port),
             Some(PlainRoute::SeveralShards) => Route::Refused,
@@ -78,7 +74,8 @@ impl Core {
 
     /// Returns why no client may connect to the plain port, if none may.
     pub fn plain_refusal(&self) -> Option<CommandError> {
-        (self.plain_route() == Some(&PlainRoute::SeveralShards)).then(CommandError::plain_port_with_shards)
+        (self.engine.facts.plain_route() == Some(&PlainRoute::SeveralShards))
+            .then(CommandError::plain_port_with_shards)
     }
 
     /// The client that has just been accepted has come to a plain port.
@@ -244,7 +241,7 @@ impl Core {
 
     /// Returns what [`engine::Gates::plain`] has to be (rule 3).
     pub(crate) fn plain_gate(&self) -> PlainGate {
-        match self.plain_route() {
+        match self.engine.facts.plain_route() {
             Some(PlainRoute::Here(_)) if self.roles.holds.is_of_cluster() => PlainGate::Pause,
             Some(PlainRoute::Here(_)) | None => PlainGate::Open,
             Some(_) => PlainGate::Away,
@@ -253,7 +250,7 @@ impl Core {
 
     /// After a new routing map: lets the clients leave, or lets those go on that have not left yet.
     pub(crate) fn follow_plain_route(&mut self, before: Option<&PlainRoute>) {
-        let (Some(before), Some(route)) = (before, self.plain_route()) else { return };
+        let (Some(before), Some(route)) = (before, self.engine.facts.plain_route()) else { return };
         let is_here = |route: &PlainRoute| matches!(route, PlainRoute::Here(_));
         let (was_here, is_here) = (is_here(before), is_here(route));
         if before != route && matches!(route, PlainRoute::At(..)) {
@@ -305,7 +302,7 @@ impl Core {
 
     /// Puts the notes for a successor into the log, before the hold of writes with this number is answered.
     pub(crate) fn brief_successor(&mut self, hold: u64) {
-        if !matches!(self.plain_route(), Some(PlainRoute::Here(_))) {
+        if !matches!(self.engine.facts.plain_route(), Some(PlainRoute::Here(_))) {
             return;
         }
         let listens =

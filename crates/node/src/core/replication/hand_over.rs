@@ -53,10 +53,13 @@ impl Core {
         self.put_back(connection);
     }
 
-    /// Passes on what DEBUG asked of the shell and of the control plane.
+    /// Passes on what commands have asked of the shell and of the control plane.
     pub(crate) fn pass_on_requests(&mut self) {
         if let us @ 1.. = std::mem::take(&mut self.engine.facts.sleep_us) {
             self.outputs.push_back(Output::Sleep(us));
+        }
+        if std::mem::take(&mut self.engine.facts.has_changed_libraries) {
+            self.tell(crate::control::ToAdmin::LibrariesChanged);
         }
         if std::mem::take(&mut self.engine.facts.changes_replication_id) {
             self.tell(ToReplication::ChangeReplicationId);

@@ -11,7 +11,7 @@
 use super::Admin;
 use crate::control::storage::places::{beside_nodes_conf, path};
 use crate::messages::{Membership, ToBus};
-use acl::sharing::{self, Change, Ledger, Sharing};
+use acl::sharing::{self, Book, Change, Ledger, Sharing};
 use acl::Filed;
 use cluster::NodeId;
 use commands::{acl_catalog, reason, CommandError};
@@ -78,15 +78,15 @@ pub fn load_at_start(config: &Config) -> Result<(Config, StoredUsers), String> {
 /// Whether `requirepass` and the ACL file give `default` other passwords, and the ledger does not settle that.
 fn contradicts(config: &Config, filed: &Filed, shared: Option<&SharedUsers>) -> bool {
     config.contradicts_requirepass(filed.users.default_user())
-        && shared.is_none_or(|shared| shared.sharing.ledger().find(acl::DEFAULT).is_none())
+        && shared.is_none_or(|shared| shared.sharing.ledger().find(sharing::USER, acl::DEFAULT).is_none())
 }
 
 /// Reads the stored ledger, and lays its users over those of the configuration.
 fn load_ledger(config: &mut Config, filed: &mut Filed) -> Result<SharedUsers, String> {
     let file = beside_nodes_conf(config, b".users");
     let ledger = match unless_missing(read_file(&file)).map_err(|error| reason(&error)) {
-        Ok(Some(text)) => Ledger::from_text(&text).map_err(|damage| damage.to_string()),
-        Ok(None) => Ok(Ledger::default()),
+        Ok(Some(text)) => Ledger::from_text(Book::Users, &text).map_err(|damage| damage.to_string()),
+        Ok(None) => Ok(Ledger::new(Book::Users)),
         Err(why) => Err(why),
     };
     let ledger = ledger.map_err(|why| {
@@ -110,7 +110,7 @@ fn load_ledger(config: &mut Config, filed: &mut Filed) -> Result<SharedUsers, St
         // one at each start.
         let (edited_ms, earlier) =
             (modified_ms(path(aclfile)).unwrap_or(0), read_known_lines(&lines_file, config));
-        for entry in ledger.entries().filter(|entry| entry.made_ms() < edited_ms) {
+        for entry in ledger.entries().filter(|entry| entry.stamp() < edited_ms) {
             filed.go_back(entry.name(), &earlier, config.users());
         }
         filed.text()
@@ -161,7 +161,7 @@ fn apply<'a>(
     started_ms: u64,
 ) {
     let (context, before) = (config.acl_context(acl_catalog()), config.users().default_user().clone());
-    let is_old = entries.clone().any(|entry| entry.name() == acl::DEFAULT && entry.made_ms() < started_ms);
+    let is_old = entries.clone().any(|entry| entry.name() == acl::DEFAULT && entry.stamp() < started_ms);
     let mut complaints = sharing::apply(entries, config.users_mut(), context);
     let default = config.users().default_user();
     if is_old && default.takes_any_password() && before.has_password() && config.requirepass().is_some() {
@@ -266,10 +266,10 @@ impl Admin {
     }
 
     /// Takes what the cluster's executor tells of this node.
-    pub(super) fn note_membership(&mut self, Membership { knows_others, has_slots }: Membership) {
+    pub(super) fn note_membership(&mut self, membership: Membership) {
         let Some(shared) = &mut self.shared_users else { return };
-        shared.is_alone = !knows_others && !has_slots;
-        if has_slots {
+        shared.is_alone = membership.is_alone();
+        if membership.has_slots {
             shared.sharing.handle_slots(unix_ms());
         }
     }
@@ -290,7 +290,7 @@ impl Admin {
             .publish(names, Change { now_ms: unix_ms(), before, after, is_alone: shared.is_alone, is_load });
         let saved = shared.save(cx).await;
         self.send_users().await;
-        saved.map_err(|error| CommandError::users_not_stored(&reason(&error)))
+        saved.map_err(|error| CommandError::not_stored(&reason(&error)))
     }
 
     /// Takes another node's message about users.

@@ -23,6 +23,7 @@ use crate::messages::{ForExports, ToBus};
 use apply::slot_reader::{SlotReader, Unreadable};
 use cluster::{Handover, RoutingMap};
 use commands::exec::ExportOrder;
+use commands::functions::Libraries;
 use config::Id;
 use migration::export::{Export, Limits, Output};
 use migration::{Job, State, FAREWELL};
@@ -66,6 +67,8 @@ struct Open {
     export: Export,
     slots: Arc<SlotSet>,
     reader: SlotReader,
+    /// The libraries that the target has got, if it is a new shard.
+    libraries: Option<Libraries>,
     /// The number of the job's snapshot, once that is planned.
     snapshot: Option<u64>,
     /// Whether the target had all of the slots in the last routing map.
@@ -155,8 +158,11 @@ impl Exports {
         match message {
             ForExports::Order(ExportOrder::Begin { job, ip, port, libraries }) => {
                 let mut export = Export::new(*job, self.limits());
-                libraries.iter().for_each(|library| export.add_library(&library.code));
-                self.begin(export, ip, port)
+                libraries
+                    .iter()
+                    .flat_map(|all| all.iter())
+                    .for_each(|library| export.add_library(&library.code));
+                self.begin(export, ip, port, libraries)
             }
             ForExports::Order(ExportOrder::Cancel(name)) => {
                 let is_meant =
@@ -238,7 +244,7 @@ impl Exports {
         self.env.outbox.send_all(|| FromControl::KeepExports(Arc::clone(&slots)));
     }
 
-    fn begin(self: &Rc<Self>, export: Export, ip: String, port: u16) {
+    fn begin(self: &Rc<Self>, export: Export, ip: String, port: u16, libraries: Option<Libraries>) {
         let job = export.job();
         tracing::info!("Slot migration {} begins: slots {} go to {ip}:{port}", job.name, job.ranges);
         let (id, slots, (queue, items)) =
@@ -249,7 +255,17 @@ impl Exports {
         let reader = SlotReader::new(Arc::clone(&slots));
         self.open.borrow_mut().insert(
             id,
-            Open { export, slots, reader, snapshot: None, has_arrived: false, queue, last_words, link },
+            Open {
+                export,
+                slots,
+                reader,
+                libraries,
+                snapshot: None,
+                has_arrived: false,
+                queue,
+                last_words,
+                link,
+            },
         );
     }
 
@@ -272,10 +288,25 @@ impl Exports {
             exports.env.until(|| exports.log.stream().has_passed(highest)).await;
             // A transaction may have changed other slots, too. The target must not get a half that this shard could lose.
             match !exports.replication.get().has_sync_commit() || exports.log.confirm(highest).await {
-                true => exports.with_job(job, Export::handle_held),
+                true => {
+                    exports.renew_libraries(job);
+                    exports.with_job(job, Export::handle_held)
+                }
                 false => exports.with_job(job, |export, now_ms| export.fail(now_ms, NOT_LEADING)),
             }
         }));
+    }
+
+    /// Tells a new shard how the libraries have changed since its job began. They do not change while the job holds writes.
+    fn renew_libraries(&self, job: u64) {
+        let mut jobs = self.open.borrow_mut();
+        let Some(Open { export, libraries: Some(sent), .. }) = jobs.get_mut(&job) else { return };
+        let now = self.env.node.functions.all().0;
+        let gone = sent.iter().filter(|old| now.iter().all(|library| library.name != old.name));
+        gone.for_each(|library| export.remove_library(&library.name));
+        now.iter()
+            .filter(|library| !sent.contains(library))
+            .for_each(|library| export.add_library(&library.code));
     }
 
     fn end(&self, job: u64) {

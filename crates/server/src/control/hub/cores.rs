@@ -36,8 +36,8 @@ struct State {
     migrate_stopped: HashMap<u8, (u64, u64)>,
     /// The last cut that all cores have taken.
     cut_taken: u64,
-    /// The ticket of the last errand that is done, and the error with which it was answered.
-    ran: (u64, Option<String>),
+    /// The tickets of the errands that are done, each with the first error with which it was answered.
+    ran: HashMap<u64, Option<String>>,
 }
 
 impl Cores {
@@ -76,7 +76,7 @@ impl Cores {
     }
 
     pub(super) fn handle_ran(&self, ran: Ran) {
-        self.state.borrow_mut().ran = (ran.ticket, ran.errors.first);
+        self.state.borrow_mut().ran.insert(ran.ticket, ran.errors.first);
     }
 
     /// Sends all cores the current facts, which they use and INFO shows. Returns the version of these facts. This reads the
@@ -153,10 +153,18 @@ impl Cores {
     /// Runs a command that concerns all cores, and waits until it is done. Returns the error with which it was answered, if
     /// there was one.
     pub async fn run_everywhere(&self, command: &[&[u8]]) -> Option<String> {
+        self.run(Errand { commands: OwnedBatch::of(command), ..Errand::default() }).await
+    }
+
+    /// Does the same with commands that wait and are refused as the writes of clients are.
+    pub async fn run_as_writes(&self, commands: OwnedBatch) -> Option<String> {
+        self.run(Errand { commands, is_import: true, ..Errand::default() }).await
+    }
+
+    async fn run(&self, errand: Errand) -> Option<String> {
         let ticket = OWN_TICKETS + self.env.new_number();
-        let errand = Errand { ticket, commands: OwnedBatch::of(command), ..Errand::default() };
-        self.env.outbox.send(0, FromControl::Run(Box::new(errand)));
-        self.env.until(|| self.state.borrow().ran.0 == ticket).await;
-        self.state.borrow_mut().ran.1.take()
+        self.env.outbox.send(0, FromControl::Run(Box::new(Errand { ticket, ..errand })));
+        self.env.until(|| self.state.borrow().ran.contains_key(&ticket)).await;
+        self.state.borrow_mut().ran.remove(&ticket).flatten()
     }
 }

@@ -263,6 +263,13 @@ impl Hub {
                 }
             }
             ToHub::Cluster(request) => self.replication.handle_cluster(request),
+            ToHub::ChangeLibraries(commands) => {
+                let hub = Rc::clone(self);
+                self.env.cx.spawn_kept(async move {
+                    let error = hub.cores.run_as_writes(commands).await;
+                    drop(hub.env.admin.push(ToAdmin::LibrariesChanged(error)).await)
+                })
+            }
             ToHub::Exports(message) => self.exports.handle_cluster(message),
             ToHub::Import(number, news) => self.imports.handle_cluster(number, news),
             ToHub::CancelImports(name) => self.imports.cancel(name.as_deref()),

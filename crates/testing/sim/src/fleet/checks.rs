@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct Line {
     name: String,
     flags: BTreeSet<String>,
-    primary: String,
+    pub primary: String,
     epoch: u64,
     /// Ranges of slots. Slots that are being moved are in brackets.
     pub slots: Vec<String>,

@@ -5,7 +5,7 @@ use commands::facts::{NodeFacts, Scale};
 use config::Config;
 use runtime::data::Bell;
 use runtime::simulated::{HostId, SimulatedCore, World};
-use server::assembly::{assemble, node_facts, ControlPlane};
+use server::assembly::{assemble, lay_cluster_settings_over, node_facts, ControlPlane};
 use server::core::Owner;
 use std::mem::ManuallyDrop;
 use std::rc::Rc;
@@ -34,12 +34,13 @@ struct Thread {
 
 impl Process {
     /// Starts a node on a host. Fails with the node's reason.
-    pub fn start(world: &World, host: HostId, config: Config, scale: Scale) -> Result<Process, String> {
+    pub fn start(world: &World, host: HostId, mut config: Config, scale: Scale) -> Result<Process, String> {
         let ports = [PORT, config.plain_port()].into_iter().filter(|&port| port != 0);
         let listeners: Vec<_> =
             ports.map(|port| Rc::new(world.listen(host, port).expect("the port is free"))).collect();
         let bells: Vec<Bell> = (0..config.cores()).map(|_| Bell::new().expect("one more file")).collect();
         world.on(host, || {
+            lay_cluster_settings_over(&mut config)?;
             let facts = Arc::new(NodeFacts { scale, ..node_facts(&config, None, bells.len()) });
             let (control, apps) = assemble(&Arc::new(config), None, Arc::clone(&facts), bells.clone(), &[])
                 .map_err(|error| error.to_string())?;
@@ -49,6 +50,11 @@ impl Process {
             let threads = cores.map(|core| Thread { core, resting_until_us: 0 }).collect();
             Ok(Process { host, threads, control, facts, has_stopped: false })
         })
+    }
+
+    /// Sends the node SIGTERM.
+    pub fn terminate(&self) {
+        self.control.terminate();
     }
 
     /// Returns the node's id in its cluster, if it is in one.

@@ -5,6 +5,7 @@ use super::PRIMARIES;
 use commands::facts::Scale;
 use config::Config;
 use runtime::simulated::{Crash, HostId, World, ALL_HOSTS};
+use std::collections::BTreeMap;
 
 /// `cluster-node-timeout`, milliseconds.
 pub(super) const NODE_TIMEOUT_MS: u64 = 1_000;
@@ -55,6 +56,10 @@ pub(super) struct Settings {
     pub sync_commit: Option<SyncCommit>,
     /// By how much windows, budgets and thresholds are shrunk.
     pub scale: Scale,
+    /// The zones of the hosts for which a scenario has chosen one.
+    pub zones: BTreeMap<usize, u64>,
+    /// Further directives.
+    pub others: &'static [(&'static str, &'static str)],
 }
 
 impl Settings {
@@ -78,6 +83,8 @@ impl Settings {
             databases: 1,
             sync_commit: None,
             scale: Scale::default(),
+            zones: BTreeMap::new(),
+            others: &[],
         }
     }
 
@@ -109,7 +116,10 @@ impl Settings {
             ("cluster-replicas", &self.replicas.to_string()),
             ("cluster-witness", yes(self.witness == Some(host))),
             ("plain-port", &if self.has_plain_port { PLAIN_PORT } else { 0 }.to_string()),
-            ("availability-zone", &(host.0 % PRIMARIES).to_string()),
+            (
+                "availability-zone",
+                &self.zones.get(&host.0).map_or((host.0 % PRIMARIES) as u64, |zone| *zone).to_string(),
+            ),
             ("repl-diskless-sync", self.diskless_sync),
             ("repl-diskless-sync-delay", "0"),
             ("enable-debug-command", "yes"),
@@ -122,6 +132,7 @@ impl Settings {
         ]
         .map(|(name, value)| (name, value.to_owned()));
         let all = directives.into_iter().chain(self.sync_commit.into_iter().flat_map(SyncCommit::directives));
+        let all = all.chain(self.others.iter().map(|&(name, value)| (name, value.to_owned())));
         let arguments: Vec<String> = all.flat_map(|(name, value)| [format!("--{name}"), value]).collect();
         config::from_command_line(&arguments, &mut NoFiles).expect("good directives").config
     }

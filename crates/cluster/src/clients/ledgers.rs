@@ -1,0 +1,36 @@
+//! Carries the messages of `acl-cluster` and `config-cluster` between nodes, in MODULE messages that other servers ignore.
+//!
+//! Not here: what they say (`ledger`). The shell sends and takes them only while its bus is authenticated and encrypted.
+
+use crate::machine::Cluster;
+use crate::wire::protocols::ModuleMessage;
+use crate::{ClusterState, LinkId, NodeId};
+
+impl Cluster {
+    /// Whether this node knows another node, or is meeting one.
+    pub fn knows_others(&self) -> bool {
+        self.others().next().is_some()
+    }
+
+    /// Returns whether this node has data of its own, and may change it. A primary that does not serve may be about to be replaced.
+    pub fn may_change_data(&self) -> bool {
+        !self.is_replica() && !self.settings.is_witness && (!self.leads() || self.state() == ClusterState::Ok)
+    }
+
+    /// Sends a message about users to these nodes, or to all. A node without a link does not get it.
+    pub fn send_users(&mut self, now_ms: u64, to: Option<&[NodeId]>, payload: Vec<u8>) {
+        self.send_of_ledger(now_ms, to, ModuleMessage::Users(payload));
+    }
+
+    /// Does the same with a message about directives and libraries.
+    pub fn send_settings(&mut self, now_ms: u64, to: Option<&[NodeId]>, payload: Vec<u8>) {
+        self.send_of_ledger(now_ms, to, ModuleMessage::Settings(payload));
+    }
+
+    fn send_of_ledger(&mut self, now_ms: u64, to: Option<&[NodeId]>, message: ModuleMessage) {
+        let receivers = self.others().filter(|(_, node)| to.is_none_or(|to| to.contains(&node.id)));
+        let links: Vec<LinkId> = receivers.filter_map(|(_, node)| node.outbound).collect();
+        self.send_module(links, message, false);
+        self.finish_turn(now_ms);
+    }
+}

@@ -1,0 +1,300 @@
+//! `config-cluster`: the ledger of directives and libraries, its file, and its way to the other nodes.
+//!
+//! ```text
+//!     start:           the configuration --> the stored ledger on top
+//!     CONFIG SET:      ledger --> the other nodes, the ledger's file --> all cores --> +OK
+//!     FUNCTION LOAD:   the libraries --> ledger --> the other nodes, the ledger's file --> the reply
+//!     another node:    ledger --> all cores, or as commands on a primary (`libraries.rs`); the file within a second
+//! ```
+//!
+//! 1. A node that is alone shares nothing, and forgets the ledger that it has. So a node that joins never overrides a cluster.
+//! 2. A directive that this node cannot follow keeps its value here. The log says so, and it is tried again.
+
+mod libraries;
+
+use super::Admin;
+use crate::control::storage::places::beside_nodes_conf;
+use crate::messages::{Inbound, Membership, ToBus, ToHub};
+use cluster::NodeId;
+use commands::{reason, CommandError};
+use config::{Config, Id, SetContext};
+use ledger::{Book, Entry, Exchange, Ledger};
+use libraries::Libraries;
+use node::FromControl;
+use resp::OwnedBatch;
+use runtime::clock::unix_ms;
+use runtime::control::{read_file, replace_secret_file, unless_missing, Ctx};
+use std::collections::BTreeSet;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// The kind of the entries of directives. Their only word is the value.
+const DIRECTIVE: &str = "directive";
+/// Seconds between two attempts to follow a directive.
+const RETRY_S: u64 = 5;
+/// Seconds between two lines in the log about one lasting problem.
+const QUIET_S: u64 = 60;
+
+/// This node's part in `config-cluster`.
+pub struct SharedSettings {
+    exchange: Exchange<NodeId>,
+    file: PathBuf,
+    /// Whether the file lacks something of the ledger.
+    is_unsaved: bool,
+    membership: Option<Membership>,
+    /// The directives whose entries may not be in force.
+    pending: BTreeSet<Id>,
+    libraries: Libraries,
+    seconds: u64,
+    /// The problems that the log has lately been told of.
+    told: BTreeSet<String>,
+}
+
+fn read_ledger(config: &Config) -> Result<(Ledger, PathBuf), String> {
+    let file = beside_nodes_conf(config, b".settings");
+    let read = |text: Option<Vec<u8>>| match text {
+        Some(text) => Ledger::from_text(Book::Settings, &text).map_err(|damage| damage.to_string()),
+        None => Ok(Ledger::new(Book::Settings)),
+    };
+    match unless_missing(read_file(&file)).map_err(|error| reason(&error)).and_then(read) {
+        Ok(ledger) => Ok((ledger, file)),
+        Err(why) => Err(format!(
+            "The cluster's settings cannot be read from {}: {why}. Without this file the node gets them from the other nodes.",
+            file.display()
+        )),
+    }
+}
+
+/// Returns the directive of an entry, if this version has it and shares it.
+fn directive_of(entry: &Entry) -> Option<Id> {
+    Id::find(entry.name()).filter(|id| entry.kind() == DIRECTIVE && id.directive().is_shared())
+}
+
+fn value_of(entry: &Entry) -> &[u8] {
+    entry.words().and_then(<[_]>::first).map_or(&[], Vec::as_slice)
+}
+
+/// Lays the stored directives of the cluster over a configuration. Fails if their file cannot be read.
+pub fn lay_over(config: &mut Config) -> Result<(), String> {
+    if !config.config_cluster() {
+        return Ok(());
+    }
+    for entry in read_ledger(config)?.0.entries().filter(|entry| directive_of(entry).is_some()) {
+        // The running node tries again, and tells why it fails.
+        if config
+            .set(&[(entry.name(), value_of(entry))], SetContext::default())
+            .is_ok_and(|it| !it.is_empty())
+        {
+            let (name, value) = (entry.name().escape_ascii(), value_of(entry).escape_ascii());
+            tracing::warn!(
+                "'{name}' is '{value}', as CONFIG SET has given it to the cluster, and not as configured"
+            );
+        }
+    }
+    Ok(())
+}
+
+impl SharedSettings {
+    /// Reads the stored ledger, if the node has `config-cluster`.
+    pub fn load(config: &Config) -> Result<Option<SharedSettings>, String> {
+        let stored = config.config_cluster().then(|| read_ledger(config)).transpose()?;
+        Ok(stored.map(|(ledger, file)| SharedSettings {
+            pending: ledger.entries().filter_map(|entry| directive_of(entry)).collect(),
+            exchange: Exchange::new(ledger),
+            file,
+            is_unsaved: false,
+            membership: None,
+            libraries: Libraries::default(),
+            seconds: 0,
+            told: BTreeSet::new(),
+        }))
+    }
+
+    /// Puts changes of this node into the ledger, unless it is alone (rule 1).
+    fn publish(&mut self, entries: &[Arc<Entry>]) {
+        if !entries.is_empty() && !self.membership.is_some_and(Membership::is_alone) {
+            self.exchange.publish(entries);
+            self.is_unsaved = true;
+        }
+    }
+
+    fn complain(&mut self, text: String) {
+        if self.told.len() < Id::ALL.len() && self.told.insert(text.clone()) {
+            tracing::warn!("{text}");
+        }
+    }
+}
+
+impl Admin {
+    /// Takes what the cluster's executor tells of this node.
+    pub(super) async fn note_place_for_settings(&mut self, cx: &Ctx, membership: Membership) {
+        let Some(shared) = &mut self.shared_settings else { return };
+        shared.membership = Some(membership);
+        if membership.is_alone() && shared.exchange.ledger().entries().next().is_some() {
+            tracing::info!("This node is in no cluster, so it forgets the settings of its former one");
+            (shared.exchange, shared.is_unsaved) = (Exchange::new(Ledger::new(Book::Settings)), true);
+            shared.pending.clear();
+        }
+        self.share_libraries(cx).await;
+    }
+
+    /// Tells the other nodes what these directives are in `next`, and stores that. The change holds even if it cannot be stored.
+    pub(super) async fn share_directives(
+        &mut self,
+        cx: &Ctx,
+        ids: &[Id],
+        next: &Config,
+    ) -> Result<(), CommandError> {
+        let Some(shared) = self.shared_settings.as_mut().filter(|_| !ids.is_empty()) else { return Ok(()) };
+        let stamp = shared.exchange.ledger().next_stamp(unix_ms());
+        let entry =
+            |id: &Id| Entry::new(DIRECTIVE, stamp, id.name().as_bytes(), Some(vec![next.text_to_set(*id)]));
+        shared.publish(&ids.iter().map(entry).collect::<Vec<_>>());
+        shared.pending.retain(|id| !ids.contains(id));
+        self.send_settings().await;
+        self.store_settings(cx).await.map_err(|error| CommandError::not_stored(&reason(&error)))
+    }
+
+    /// Takes another node's message.
+    pub(super) async fn receive_settings(&mut self, cx: &Ctx, from: NodeId, text: &[u8]) {
+        let Some(shared) = &mut self.shared_settings else { return };
+        if shared.membership.is_some_and(Membership::is_alone) {
+            return;
+        }
+        let changes = match Book::Settings.read(text) {
+            Ok(contents) => shared.exchange.handle_message(from, contents),
+            Err(damage) => {
+                return shared
+                    .complain(format!("A message of node {from} about settings is ignored: {damage}"))
+            }
+        };
+        for entry in &changes {
+            shared.is_unsaved = true;
+            shared.pending.extend(directive_of(entry));
+            match directive_of(entry).is_some() || entry.kind() == libraries::LIBRARY {
+                true => tracing::info!(
+                    "Node {from} has sent a change of the {} '{}'",
+                    entry.kind(),
+                    entry.name().escape_ascii()
+                ),
+                false => shared.complain(format!("This version does not follow the cluster's {entry:?}")),
+            }
+        }
+        self.send_settings().await;
+        if !changes.is_empty() {
+            self.follow_directives(cx).await;
+            self.share_libraries(cx).await;
+        }
+    }
+
+    /// Once a second: lets the other nodes compare their ledgers with ours, and repeats what has failed.
+    pub(super) async fn compare_settings(&mut self, cx: &Ctx) {
+        let Some(shared) = &mut self.shared_settings else { return };
+        shared.exchange.handle_tick();
+        shared.libraries.allow_attempt();
+        let seconds = shared.seconds;
+        shared.seconds += 1;
+        if seconds.is_multiple_of(QUIET_S) {
+            shared.told.clear();
+        }
+        if seconds.is_multiple_of(RETRY_S) {
+            self.follow_directives(cx).await;
+        }
+        self.share_libraries(cx).await;
+        self.send_settings().await;
+        drop(self.store_settings(cx).await);
+    }
+
+    /// Notes that the commands have run which give this node the cluster's libraries.
+    pub(super) async fn end_change_of_libraries(&mut self, cx: &Ctx, error: Option<String>) {
+        let Some(shared) = &mut self.shared_settings else { return };
+        shared.libraries.note_end(error.is_some(), &self.facts.functions.all().0);
+        if let Some(error) = error {
+            shared.complain(format!(
+                "This node does not have the cluster's libraries, and tries again: {error}"
+            ));
+        }
+        self.share_libraries(cx).await;
+    }
+
+    /// Puts the changes that clients have made to libraries into the ledger, and those of the ledger into the libraries.
+    pub(super) async fn share_libraries(&mut self, cx: &Ctx) {
+        let Some(shared) = &mut self.shared_settings else { return };
+        let (changes, present) = self.facts.functions.take_changes();
+        let entries = shared.libraries.entries_of(&changes, shared.exchange.ledger(), unix_ms());
+        shared.publish(&entries);
+        let may_change = !self.is_loading && shared.membership.is_some_and(|it| it.may_change_data);
+        let commands =
+            may_change.then(|| shared.libraries.commands(shared.exchange.ledger(), &present)).flatten();
+        let released = shared.libraries.take_released();
+        if let Some(commands) = commands {
+            let _ = self.hub.push(ToHub::ChangeLibraries(commands)).await;
+        }
+        self.send_settings().await;
+        if let Some(version) = released {
+            // The reply is written already. The other nodes have the change, and the log tells of a failure.
+            drop(self.store_settings(cx).await);
+            for core in &self.cores {
+                let _ = core.push(Inbound::Node(FromControl::LibrariesShared(version))).await;
+            }
+        }
+    }
+
+    /// Gives the directives the values of the ledger, as far as that is possible (rule 2).
+    async fn follow_directives(&mut self, cx: &Ctx) {
+        let Some(mut shared) = self.shared_settings.take() else { return };
+        let mut config = Config::clone(&self.config);
+        for id in std::mem::take(&mut shared.pending) {
+            let Some(entry) = shared.exchange.ledger().find(DIRECTIVE, id.name().as_bytes()).cloned() else {
+                continue;
+            };
+            let (mut next, value) = (config.clone(), value_of(&entry));
+            let command = OwnedBatch::of(&[b"CONFIG", &b"SET"[..], entry.name(), value]);
+            let done = match next
+                .set(&[(entry.name(), value)], SetContext { refuse_missing: true, ..SetContext::default() })
+            {
+                Ok(changed) if changed.is_empty() => Ok(()),
+                Ok(_) => self.change_machine(cx, &mut next, command.args(0)).await,
+                Err(error) => Err(error),
+            };
+            match done {
+                Ok(()) => config = next,
+                Err(error) => {
+                    shared.pending.insert(id);
+                    shared.complain(format!(
+                        "This node does NOT have the cluster's '{} {}': {error}",
+                        id.name(),
+                        value.escape_ascii()
+                    ));
+                }
+            }
+        }
+        self.shared_settings = Some(shared);
+        if config != *self.config {
+            self.publish(config).await;
+        }
+    }
+
+    /// Writes the file if it lacks something.
+    pub(super) async fn store_settings(&mut self, cx: &Ctx) -> io::Result<()> {
+        let Some(shared) = self.shared_settings.as_mut().filter(|shared| shared.is_unsaved) else {
+            return Ok(());
+        };
+        let (file, ledger) = (shared.file.clone(), shared.exchange.ledger().clone());
+        let result = cx.spawn_io(move || replace_secret_file(&file, &ledger.to_text())).await;
+        shared.is_unsaved = result.is_err();
+        result.inspect_err(|error| {
+            shared.complain(format!(
+                "The cluster's settings cannot be stored, which is tried each second: {error}"
+            ))
+        })
+    }
+
+    async fn send_settings(&mut self) {
+        let (Some(shared), Some(bus)) = (&mut self.shared_settings, &self.bus) else { return };
+        for message in shared.exchange.take_messages() {
+            let _ = bus.push(ToBus::Settings(message)).await;
+        }
+    }
+}
