@@ -15,8 +15,10 @@
 //! 3. If only the keys of one slot can match the pattern, no other slot is looked at.
 //! 4. A core that has all keys, for a script or a transaction, keeps that order. So a cursor means the same there.
 //!
-//! KEYS visits all cores while they are locked, so its reply shows one moment. CLUSTERSCAN is in `scan/cluster.rs`.
+//! KEYS visits all cores while they are locked, so its reply shows one moment. CLUSTERSCAN is in `scan/cluster.rs`, and
+//! BROWSE in `scan/browse.rs`.
 
+mod browse;
 mod cluster;
 pub(crate) mod collection;
 mod stamp;
@@ -35,6 +37,7 @@ use std::ops::Range;
 type Outcome = Result<(), CommandError>;
 
 pub const TABLE: &[Command] = &[
+    browse::BROWSE,
     cluster::CLUSTER_SCAN,
     Command::running(
         "keys",

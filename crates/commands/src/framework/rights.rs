@@ -132,6 +132,7 @@ impl acl::Call for Call<'_> {
         let all = || (0..databases).any(|db| !allowed.contains(db)).then_some(0);
         match row.name {
             "select" => [1].into_iter().find(is_refused),
+            "browse|keys" | "browse|value" => [2].into_iter().find(is_refused),
             "swapdb" => [1, 2].into_iter().find(is_refused),
             "move" => [2].into_iter().find(is_refused).or(own),
             "copy" => {

@@ -11,7 +11,7 @@
 //! 1. Names, types, tokens and versions of arguments are those of Redis 7.2.4, so that clients which build
 //!    their help from them show the same; a test compares them with `tests/documented.json`. Newer commands and
 //!    options are described as by the server that has them, and CLIENT MAINT_NOTIFICATIONS as clients send it. BIGKEYS,
-//!    CLUSTER SYNC, RELAY and STATSHISTORY are our own.
+//!    BROWSE, CLUSTER SYNC, RELAY and STATSHISTORY are our own.
 //! 2. Summaries and complexities are our own texts.
 
 mod bitmap;

@@ -72,6 +72,18 @@ pub(super) const DOCS: &[Doc] = &[
     doc("bigkeys|get", "7.2.0", "O(N), N: the cores", "Lists the keys that take most memory.")
         .args(&[integer("count").optional()]),
     doc("bigkeys|help", "7.2.0", "O(1)", "Lists the subcommands."),
+    doc("browse", "7.2.0", "By subcommand.", "Groups the commands by which the console shows keys."),
+    doc("browse|help", "7.2.0", "O(1)", "Lists the subcommands."),
+    doc("browse|keys", "7.2.0", "O(1) for each call", "Lists some keys of slots with their types and sizes.")
+        .args(&[
+            integer("db"),
+            integer("first-slot"),
+            integer("last-slot"),
+            string("position"),
+            pattern("pattern"),
+        ]),
+    doc("browse|value", "7.2.0", "O(1)", "Answers the beginning of a value of any type.")
+        .args(&[integer("db"), key("key", 0)]),
     doc("command", "2.8.13", "O(N), N: all commands", "Describes all commands."),
     doc("command|count", "2.8.13", "O(1)", "Counts the commands."),
     doc("command|docs", "7.0.0", "O(N), N: the commands asked for", "Answers documentation of commands.")

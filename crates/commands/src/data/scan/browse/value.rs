@@ -1,0 +1,110 @@
+//! BROWSE VALUE: the beginning of a value of any type, as rows of cells.
+//!
+//! A cell is the first bytes of an element, and the bytes of the whole element. No more than that is copied, so the work does not
+//! depend on the size of the value. A new type needs an arm in each of the two matches. One without rows is shown without a value.
+
+use super::{database, write_key, Outcome};
+use crate::framework::Exec;
+use datatypes::listpack::Item;
+use datatypes::sorted_set::format_score;
+use datatypes::stream::StreamId;
+use keyspace::ValueRef;
+use resp::{Args, Reply};
+
+const MOST_ROWS: usize = 100;
+/// The most bytes of a string, and of an element of a collection.
+const LONGEST_STRING: usize = 16 << 10;
+const LONGEST_ELEMENT: usize = 1 << 10;
+/// The most fields of a hash that are looked at. Millions of them may have expired at once.
+const MOST_FIELDS: usize = 10 * MOST_ROWS;
+/// The most fields of an entry of a stream.
+const MOST_PAIRS: usize = 10;
+
+/// BROWSE VALUE db key: the key as BROWSE KEYS has it, and the rows. Null if there is no such key.
+pub(super) fn browse_value(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Outcome {
+    let (db, key, now_ms) = (database(args, cx.config)?, cx.key(args, 3), cx.now.unix_ms());
+    let keys = cx.keys.in_db(db);
+    let Some(entry) = keys.peek(&key) else {
+        reply.null();
+        return Ok(());
+    };
+    reply.array(2);
+    write_key(entry, now_ms, reply);
+    let rows = rows(entry.value(), now_ms);
+    reply.array(rows.len());
+    for row in rows {
+        reply.array(2 * row.len());
+        for Cell { first, length } in row {
+            reply.bulk(&first);
+            reply.integer(length as i64);
+        }
+    }
+    Ok(())
+}
+
+/// Returns the bytes of a string, or the elements of a collection.
+pub(super) fn length(value: ValueRef<'_>) -> u64 {
+    match value {
+        ValueRef::Str(string) => string.bytes().len() as u64,
+        ValueRef::List(list) => list.len() as u64,
+        ValueRef::Set(set) => set.len() as u64,
+        ValueRef::SortedSet(set) => set.len() as u64,
+        ValueRef::Hash(hash) => hash.len() as u64,
+        ValueRef::Stream(stream) => stream.get().len(),
+    }
+}
+
+fn rows(value: ValueRef<'_>, now_ms: u64) -> Vec<Vec<Cell>> {
+    match value {
+        ValueRef::Str(string) => vec![vec![Cell::cut(string.bytes(), LONGEST_STRING)]],
+        ValueRef::List(list) => first_rows(list.iter().map(|element| vec![Cell::of(element)])),
+        ValueRef::Set(set) => first_rows(set.iter().map(|member| vec![Cell::of(member)])),
+        ValueRef::SortedSet(set) => {
+            first_rows(set.iter().map(|(member, score)| {
+                vec![Cell::of(member), Cell::written(|text| format_score(score, text))]
+            }))
+        }
+        ValueRef::Hash(hash) => {
+            let stored = hash.entries().take(MOST_FIELDS);
+            let live = stored.filter(|entry| entry.expiry.is_none_or(|at| at >= now_ms));
+            first_rows(live.map(|entry| vec![Cell::of(entry.field), Cell::of(entry.value)]))
+        }
+        // The newest entries come first. A row has the id, the number of fields, and the first fields with their values.
+        ValueRef::Stream(stream) => {
+            first_rows(stream.get().range_reversed(StreamId::MIN, StreamId::MAX).map(|entry| {
+                let head = [
+                    Cell::written(|text| entry.id().write_to(text)),
+                    Cell::of(Item::Int(entry.pairs() as i64)),
+                ];
+                let pairs = entry.fields().take(MOST_PAIRS).flat_map(|(field, value)| [field, value]);
+                head.into_iter().chain(pairs.map(Cell::of)).collect()
+            }))
+        }
+    }
+}
+
+fn first_rows(rows: impl Iterator<Item = Vec<Cell>>) -> Vec<Vec<Cell>> {
+    rows.take(MOST_ROWS).collect()
+}
+
+/// The first bytes of an element, and how many it has.
+struct Cell {
+    first: Vec<u8>,
+    length: usize,
+}
+
+impl Cell {
+    fn cut(bytes: &[u8], longest: usize) -> Cell {
+        Cell { first: bytes[..bytes.len().min(longest)].to_vec(), length: bytes.len() }
+    }
+
+    fn of(item: Item<'_>) -> Cell {
+        item.with_bytes(|bytes| Cell::cut(bytes, LONGEST_ELEMENT))
+    }
+
+    fn written(write: impl FnOnce(&mut Vec<u8>)) -> Cell {
+        let mut first = Vec::new();
+        write(&mut first);
+        Cell { length: first.len(), first }
+    }
+}
