@@ -28,7 +28,7 @@ export function h(name, attributes, ...children) {
 /** Makes the children of an element like these. */
 export function render(parent, ...children) {
   patchChildren(parent, [...h("div", null, children).childNodes]);
-  parent.querySelectorAll("canvas, select").forEach((element) => element.update?.(element));
+  parent.querySelectorAll("canvas, select, input").forEach((element) => element.update?.(element));
 }
 
 function present(children) {

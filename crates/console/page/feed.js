@@ -46,12 +46,13 @@ export class Feed {
   }
 }
 
-async function get(path) {
+/** Returns the `data` of a path with its time `at`, or the `error` with the `status` of the response. */
+export async function get(path) {
   try {
     // `fetch` refuses a relative address if that of the page has a password in it.
     const url = new URL(`api/${path}`, location.origin + location.pathname);
     const response = await fetch(url, { signal: AbortSignal.timeout(ANSWER_WITHIN_MS) });
-    if (!response.ok) return { error: (await response.text()).trim() || `HTTP status ${response.status}` };
+    if (!response.ok) return { error: (await response.text()).trim() || `HTTP status ${response.status}`, status: response.status };
     return { data: await response.json(), at: Date.now(), error: null };
   } catch {
     return { error: "The node does not answer." };

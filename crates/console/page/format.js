@@ -14,7 +14,7 @@ export const bytes = (value) => scaled(value, 1024, [" B", " KiB", " MiB", " GiB
 export const micros = (value) => scaled(value, 1000, [" µs", " ms", " s"]);
 export const whole = (value) => value?.toLocaleString("en") ?? NONE;
 export const percent = (part) => (part == null ? NONE : `${(100 * part).toFixed(1)} %`);
-export const plural = (value, noun) => `${whole(value)} ${noun}${value === 1 ? "" : "s"}`;
+export const plural = (value, noun) => `${whole(value)} ${value === 1 ? noun : `${noun.replace(/(?<=r)y$/, "ie")}s`}`;
 
 /** Returns a number of seconds in its largest unit. */
 export function duration(seconds) {

@@ -20,11 +20,15 @@ export function meter(part, tone = "") {
   return h(`span.meter.${tone}`, { "aria-hidden": "true" }, h("span", { style: { width } }));
 }
 
-/** Returns a table, or the text `empty`. A column is its title, its classes, and a function from a row to its cell. */
-export function table(rows, empty, columns) {
+/**
+ * Returns a table, or the text `empty`. A column is its title, its classes, and a function from a row to its cell. `below` may
+ * give a row a second line, which has the whole width.
+ */
+export function table(rows, empty, columns, below) {
   if (rows.length === 0) return h("p.muted", null, empty);
   const head = columns.map(([title, classes]) => h(`th.${classes}`, { scope: "col" }, title));
-  const line = (row) => h("tr", { "data-key": row.id }, columns.map(([, classes, cell]) => h(`td.${classes}`, null, cell(row))));
+  const second = (row, content) => content && h("tr.below", { "data-key": `below ${row.id}` }, h("td", { colspan: columns.length }, content));
+  const line = (row) => [h("tr", { "data-key": row.id }, columns.map(([, classes, cell]) => h(`td.${classes}`, null, cell(row)))), second(row, below?.(row))];
   return h("div.scroller", null, h("table", null, h("thead", null, h("tr", null, head)), h("tbody", null, rows.map(line))));
 }
 
@@ -44,6 +48,17 @@ export function loaded(result, show) {
 /** Returns a link to the figures of a node. */
 export function nodeLink(node) {
   return node.figures ? h("a", { href: `#nodes/${encodeURIComponent(node.id)}` }, node.address) : node.address;
+}
+
+/** Returns the host name and the zone of a node, if it has any. */
+export function whereabouts({ hostname, zone }) {
+  return (hostname || zone) && h("p.muted.small.whereabouts", null, hostname && h("span", { title: hostname }, hostname), zone && h("span", null, `zone ${zone}`));
+}
+
+/** Returns the part of the lookups that were hits, or null if there were none. */
+export function hitRate(counts) {
+  const [hits, misses] = ["hits", "misses"].map((name) => sum(counts.map((one) => one?.[name])));
+  return hits + misses > 0 ? hits / (hits + misses) : null;
 }
 
 /** Returns a list from which a node is chosen for a view. `all` is the text of the choice of no node, if there is one. */

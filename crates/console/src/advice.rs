@@ -3,13 +3,14 @@
 //! Some states are normal for a moment, such as a busy core or an open slot. The [`Adviser`] tells of these only when it has
 //! seen them at each look for the problem's time of patience.
 
+mod outage;
 mod problems;
 
+use crate::directives::Directives;
 use crate::figures::{Core, Figures};
 use crate::nodes::{Health, Link, Node};
 use problems::Problem;
 use serde::Serialize;
-use slot::SLOT_COUNT;
 use std::collections::BTreeMap;
 
 /// From this percentage on, a core is busy and a limit is near.
@@ -41,8 +42,22 @@ type Seen = BTreeMap<(Problem, String), Option<String>>;
 
 impl Adviser {
     /// Takes the nodes as they are at `now_ms`. Returns what is wrong, beginning with the worst.
-    pub fn handle_nodes(&mut self, now_ms: u64, is_cluster: bool, nodes: &[Node]) -> Vec<Finding> {
-        let seen = look(is_cluster, nodes);
+    pub fn handle_nodes(
+        &mut self,
+        now_ms: u64,
+        is_cluster: bool,
+        nodes: &[Node],
+        directives: &Directives,
+    ) -> Vec<Finding> {
+        let mut seen = look(is_cluster, nodes);
+        for difference in &directives.differences {
+            let problem = if difference.may_be_relative {
+                problems::LIMITS_DIFFER
+            } else {
+                problems::DIRECTIVES_DIFFER
+            };
+            seen.insert((problem, difference.name.into()), None);
+        }
         let is_fresh = now_ms.saturating_sub(self.looked_ms) <= LONGEST_GAP_MS;
         self.since_ms.retain(|key, _| is_fresh && seen.contains_key(key));
         self.looked_ms = now_ms;
@@ -60,14 +75,19 @@ impl Adviser {
 
 fn look(is_cluster: bool, nodes: &[Node]) -> Seen {
     let mut seen = Seen::new();
-    let covered: usize = nodes.iter().map(Node::slot_count).sum();
-    if is_cluster && covered < SLOT_COUNT {
-        let problem = if covered == 0 { problems::NOT_FORMED } else { problems::UNCOVERED };
-        seen.insert((problem, "the cluster".into()), Some(format!("{} slots", SLOT_COUNT - covered)));
+    if is_cluster {
+        outage::look(nodes, &mut seen);
+    }
+    // All nodes tell of the same risk.
+    if let Some((risk, standing)) =
+        nodes.iter().find_map(|it| Some((it.standing.spread_risk.clone()?, &it.standing)))
+    {
+        seen.insert((problems::NOT_SPREAD, risk), standing.spread_waits_for.as_deref().map(waits_for));
     }
     for node in nodes {
         let mut add = |problem, remark| drop(seen.insert((problem, node.address.clone()), remark));
         of_health(node, nodes, &mut add);
+        of_standing(node, &mut add);
         of_replication(node, &mut add);
         of_sync_commit(node, &mut add);
         if let Some(figures) = &node.figures {
@@ -86,6 +106,7 @@ fn of_health(node: &Node, nodes: &[Node], add: &mut impl FnMut(Problem, Option<S
         other.primary.as_ref() == Some(&node.id)
             && other.health == Health::Online
             && other.link != Some(Link::Stopped)
+            && !other.standing.is_stale_replica
     };
     let has_replica = || nodes.iter().any(can_take_over);
     match node.health {
@@ -104,6 +125,19 @@ fn of_health(node: &Node, nodes: &[Node], add: &mut impl FnMut(Problem, Option<S
     }
 }
 
+fn of_standing(node: &Node, add: &mut impl FnMut(Problem, Option<String>)) {
+    if let Some(what) = &node.standing.stop_waits_for {
+        add(problems::STOP_WAITS, Some(waits_for(what)));
+    }
+    if node.standing.is_stale_replica {
+        add(problems::STALE_REPLICA, None);
+    }
+}
+
+fn waits_for(what: &str) -> String {
+    format!("waits for {what}")
+}
+
 fn of_replication(node: &Node, add: &mut impl FnMut(Problem, Option<String>)) {
     match (node.link, node.lag) {
         (Some(Link::Stopped), _) => add(problems::STREAM_STOPPED, None),
@@ -116,9 +150,8 @@ fn of_replication(node: &Node, add: &mut impl FnMut(Problem, Option<String>)) {
 
 fn of_sync_commit(node: &Node, add: &mut impl FnMut(Problem, Option<String>)) {
     let Some(sync) = &node.sync_commit else { return };
-    let is_down = sync.is_on && !node.slots.is_empty() && (!sync.leads || sync.lacks_replicas);
     match &sync.waits_for {
-        reason if is_down => add(problems::SYNC_STOPS_SHARD, reason.clone()),
+        reason if node.is_stopped_by_sync_commit() => add(problems::SYNC_STOPS_SHARD, reason.clone()),
         Some(reason) => add(problems::SYNC_WAITS, Some(reason.clone())),
         None if sync.leads && sync.members.len() == 1 => add(problems::SINGLE_COPY, None),
         None => {}
@@ -170,7 +203,7 @@ mod tests {
     use super::problems::*;
     use super::*;
     use crate::nodes::handle_answers;
-    use crate::testing::{answering, cluster, texts};
+    use crate::testing::{answering, cluster, telling, text, texts};
 
     fn finding(problem: Problem, places: &[&str]) -> Finding {
         Finding { problem, places: places.iter().map(|place| place.to_string()).collect() }
@@ -178,8 +211,20 @@ mod tests {
 
     /// Returns the findings for a state that lasts.
     fn lasting(nodes: &[Node]) -> Vec<Finding> {
+        lasting_with(nodes, &Directives::default())
+    }
+
+    fn lasting_with(nodes: &[Node], directives: &Directives) -> Vec<Finding> {
         let mut adviser = Adviser::default();
-        (0..=6).map(|look| adviser.handle_nodes(look * 10_000, true, nodes)).last().expect("a look")
+        (0..=6)
+            .map(|look| adviser.handle_nodes(look * 10_000, true, nodes, directives))
+            .last()
+            .expect("a look")
+    }
+
+    /// Returns the findings for a state that lasts, without those that only repeat an outage.
+    fn causes(nodes: &[Node]) -> Vec<Finding> {
+        lasting(nodes).into_iter().filter(|finding| finding.problem.severity != Severity::Outage).collect()
     }
 
     /// Returns a primary and its replica, which have answered with these lines of INFO.
@@ -192,9 +237,8 @@ mod tests {
 
     #[test]
     fn failures_are_told_with_what_follows_from_them() {
-        let check = |lines: &[&str], expected: &[Finding]| assert_eq!(lasting(&answering(lines)), expected);
+        let check = |lines: &[&str], expected: &[Finding]| assert_eq!(causes(&answering(lines)), expected);
         check(&["a master - 0-16383", "b slave a", "c master -"], &[]);
-        check(&["a master -"], &[finding(NOT_FORMED, &["the cluster (16384 slots)"])]);
         check(
             &["a master - 0-9", "b master - 20-16383"],
             &[finding(UNCOVERED, &["the cluster (10 slots)"]), finding(NO_REPLICA, &["h:1", "h:2"])],
@@ -205,6 +249,59 @@ mod tests {
             &[finding(SHARD_LOST, &["h:1"]), finding(FAILED, &["h:2"])],
         );
         check(&["a master,fail? - 0-16383", "b slave a"], &[finding(SUSPECTED, &["h:1"])]);
+    }
+
+    #[test]
+    fn an_outage_comes_first_with_its_cause() {
+        let check = |lines: &[&str], infos: &[&str], problem, places: &[&str]| {
+            assert_eq!(lasting(&telling(lines, infos))[0], finding(problem, places), "{lines:?}");
+        };
+        let [ok, fail] = ["cluster_state:ok", "cluster_state:fail"];
+        let [a, b, c] = ["a myself,master - 0", "b master - 1", "c master - 2-16383"];
+        let [lost_b, lost_c] = ["b master,fail? - 1", "c master,fail? - 2-16383"];
+        check(&[a, lost_b, lost_c], &[fail], DOWN_WITHOUT_MAJORITY, &["h:2", "h:3"]);
+        check(&[a, b, "c master,fail - 2-16383"], &[fail, fail], DOWN_WITHOUT_COVERAGE, &["h:3"]);
+        check(&[a, b], &[fail, fail], DOWN_WITHOUT_COVERAGE, &["slots without an owner"]);
+        check(&["a myself,master - 0-16383"], &[fail], DOWN, &["h:1 (it answers CLUSTERDOWN)"]);
+        check(&["a myself,master -"], &[fail], NOT_FORMED, &["the cluster (16384 slots)"]);
+        check(
+            &["a myself,master -"],
+            &["cluster_waits_for:more"],
+            NOT_FORMED,
+            &["the cluster (waits for more)"],
+        );
+        let voters = "cluster_state:fail\ncluster_voter0:id=a\ncluster_voter1:id=b\ncluster_voter2:id=c";
+        let small = ["a myself,master - 0-16383", "b slave,fail? a", "c slave,fail? a"];
+        check(&small, &[voters], DOWN_WITHOUT_MAJORITY, &["h:2", "h:3"]);
+        // The other slots are served.
+        check(&[a, b, "c master,fail - 2-16383"], &[ok, ok], SHARD_LOST, &["h:3"]);
+        check(&[a, b, lost_c], &[ok, ok], UNSERVED, &["h:3 (the cluster bus does not reach it)"]);
+        check(&[a, b, c], &[ok, fail, ok], REFUSES, &["h:2"]);
+    }
+
+    #[test]
+    fn cluster_info_tells_of_risks() {
+        let of = |infos: [&str; 2]| lasting(&telling(&["a myself,master - 0-16383", "b slave a"], &infos));
+        let risk =
+            "cluster_spread_risk:zone a has 2 of 3 voters\r\ncluster_spread_waits_for:all nodes to answer";
+        let place = "zone a has 2 of 3 voters (waits for all nodes to answer)";
+        assert_eq!(of([risk, risk]), [finding(NOT_SPREAD, &[place])]);
+        assert_eq!(
+            of(["cluster_stop_waits_for:a replica", ""]),
+            [finding(STOP_WAITS, &["h:1 (waits for a replica)"])]
+        );
+        let stale = [finding(STALE_REPLICA, &["h:2"]), finding(NO_REPLICA, &["h:1"])];
+        assert_eq!(of(["", "cluster_stale_replica:1"]), stale);
+    }
+
+    #[test]
+    fn directives_that_differ_are_a_warning_and_maxmemory_is_a_note() {
+        let nodes = shard("", "");
+        let has =
+            |value| Ok(vec![resp::Response::Array(["hz", value, "maxmemory", value].map(text).to_vec())]);
+        let directives = Directives::compare(&["hz", "maxmemory"], &nodes, &[has("1"), has("2")]);
+        let expected = [finding(DIRECTIVES_DIFFER, &["hz"]), finding(LIMITS_DIFFER, &["maxmemory"])];
+        assert_eq!(lasting_with(&nodes, &directives), expected);
     }
 
     #[test]
@@ -224,7 +321,7 @@ mod tests {
             ("master_repl_offset:20971520", LAGGING, "h:2 (20 MiB)"),
         ];
         for (info, problem, place) in cases {
-            assert_eq!(lasting(&shard(info, "")), [finding(problem, &[place])], "{info}");
+            assert_eq!(causes(&shard(info, "")), [finding(problem, &[place])], "{info}");
         }
         assert_eq!(lasting(&shard("used_memory:100 maxmemory:100 maxmemory_policy:allkeys-lru", "")), []);
         assert_eq!(lasting(&shard("", "master_link_status:down")), [finding(LINK_DOWN, &["h:2"])]);
@@ -243,7 +340,7 @@ mod tests {
         ];
         for (fields, expected) in cases {
             let info = format!(" {fields}").replace(' ', " sync_commit_");
-            assert_eq!(lasting(&shard(&info, "")), Vec::from_iter(expected), "{fields}");
+            assert_eq!(causes(&shard(&info, "")), Vec::from_iter(expected), "{fields}");
         }
     }
 
@@ -253,7 +350,7 @@ mod tests {
         let mut look = |at_s: u64, slot: u16| {
             let mut nodes = shard("", "");
             nodes[0].open_slots = vec![slot];
-            adviser.handle_nodes(at_s * 1000, true, &nodes)
+            adviser.handle_nodes(at_s * 1000, true, &nodes, &Directives::default())
         };
         for (at_s, slot) in [(0, 1), (20, 2), (40, 3), (60, 3)] {
             assert_eq!(look(at_s, slot), []);

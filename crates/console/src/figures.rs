@@ -1,6 +1,7 @@
 //! What the console takes from the INFO of a Ringslot, Redis or Valkey node.
 
 use crate::info::Info;
+use crate::rates::Rates;
 use crate::text::printable;
 use serde::Serialize;
 
@@ -20,12 +21,23 @@ pub struct Figures {
     pub memory: u64,
     /// 0 if there is no limit.
     pub maxmemory: u64,
+    pub lookups: Lookups,
+    /// The same for the last minute. `None` at the first look.
+    pub rates: Option<Rates>,
     /// The estimated miss ratios with a half, once, twice and four times `maxmemory`, under an adaptive policy.
     pub miss_ratios: Option<[f32; 4]>,
     /// Only Ringslot tells of its cores.
     pub cores: Vec<Core>,
     #[serde(skip)]
     pub signs: Signs,
+}
+
+/// The counts of a node since its start.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Lookups {
+    pub hits: u64,
+    pub misses: u64,
+    pub evictions: u64,
 }
 
 /// The last second of a core.
@@ -43,6 +55,8 @@ pub struct Core {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Signs {
     pub run_id: String,
+    /// The databases that have keys.
+    pub databases: Vec<u64>,
     pub offset: u64,
     pub maxclients: u64,
     pub resident_memory: u64,
@@ -82,11 +96,18 @@ impl Figures {
             clients: info.number("connected_clients"),
             memory: info.number("used_memory"),
             maxmemory: info.number("maxmemory"),
+            lookups: Lookups {
+                hits: info.number("keyspace_hits"),
+                misses: info.number("keyspace_misses"),
+                evictions: info.number("evicted_keys"),
+            },
+            rates: None,
             miss_ratios: (!info.text("miss_ratio_now").is_empty())
                 .then(|| ["half", "now", "double", "quadruple"].map(ratio)),
             cores: info.numbered("core").take(MOST_CORES).map(core).collect(),
             signs: Signs {
                 run_id: printable(info.text("run_id").as_bytes()),
+                databases: info.with_numbers("db").map(|(db, _)| db.into()).collect(),
                 offset: info.number(if is_replica { "slave_repl_offset" } else { "master_repl_offset" }),
                 maxclients: info.number("maxclients"),
                 resident_memory: info.number("used_memory_rss"),

@@ -25,12 +25,16 @@ impl<'a> Info<'a> {
 
     /// Returns the lines whose names are a prefix and a number, in the order of these numbers.
     pub fn numbered(&self, prefix: &str) -> impl Iterator<Item = Info<'a>> {
+        self.with_numbers(prefix).map(|(_, line)| line)
+    }
+
+    /// Does the same as [`Info::numbered`], and gives each line its number.
+    pub fn with_numbers(&self, prefix: &str) -> impl Iterator<Item = (u32, Info<'a>)> {
         let numbered =
             |(name, line): (&&str, &&'a str)| Some((name.strip_prefix(prefix)?.parse().ok()?, *line));
         let mut lines: Vec<(u32, &str)> = self.0.iter().filter_map(numbered).collect();
         lines.sort_unstable();
-        lines
-            .into_iter()
-            .map(|(_, line)| Info(line.split(',').filter_map(|part| part.split_once('=')).collect()))
+        let parts = |line: &'a str| Info(line.split(',').filter_map(|part| part.split_once('=')).collect());
+        lines.into_iter().map(move |(number, line)| (number, parts(line)))
     }
 }

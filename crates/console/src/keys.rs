@@ -143,20 +143,7 @@ fn slow_command(node: &Node, row: &Response, rights: &impl Rights) -> Option<Slo
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{answering, text, words};
-
-    /// A user who may read the keys that begin with this text.
-    struct Prefix(&'static str);
-
-    impl Rights for Prefix {
-        fn may_read(&self, _: u64, key: &[u8]) -> bool {
-            key.starts_with(self.0.as_bytes())
-        }
-
-        fn may_read_all(&self) -> bool {
-            self.0.is_empty()
-        }
-    }
+    use crate::testing::{answering, text, words, Prefix};
 
     #[test]
     fn lists_of_all_nodes_are_joined_as_far_as_the_user_may_see_them() {

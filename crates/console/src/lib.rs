@@ -7,8 +7,8 @@
 //! ```
 //!
 //! Each subject of the page has a module that names the commands to send to a node, and makes figures of the replies:
-//! [`nodes`], [`history`], [`slots`], [`keys`] and [`clients`]. [`advice`] and [`timeline`] draw conclusions from the nodes.
-//! [`page`] has the files of the page.
+//! [`nodes`], [`history`], [`slots`], [`keys`], [`browser`], [`clients`] and [`directives`]. [`service`], [`rates`],
+//! [`advice`] and [`timeline`] draw conclusions from the nodes. [`page`] has the files of the page.
 //!
 //! 1. Replies may be anything. What cannot be read is left out or reported as a [`Gap`], and never causes a panic.
 //! 2. Text that users have stored passes `text::printable`. The page puts it into text nodes only.
@@ -16,18 +16,23 @@
 //! Not here: sockets, clocks, users and caches (`server`).
 
 pub mod advice;
+pub mod browser;
 pub mod clients;
+pub mod directives;
 mod figures;
 pub mod history;
 mod info;
 pub mod keys;
 pub mod nodes;
 pub mod page;
+pub mod rates;
 mod replies;
+pub mod service;
 pub mod slots;
+mod standing;
 #[cfg(test)]
 mod testing;
 mod text;
 pub mod timeline;
 
-pub use replies::{Answer, Command, Gap};
+pub use replies::{call, Answer, Call, Command, Gap};

@@ -1,7 +1,7 @@
 //! The nodes that the console shows: what the cluster bus knows of each, and what each says about itself.
 //!
 //! ```text
-//!     cluster      our CLUSTER NODES --> Node, Node, ... <-- INFO and CLUSTER NODES of each node
+//!     cluster      our CLUSTER NODES --> Node, Node, ... <-- INFO, CLUSTER INFO and CLUSTER NODES of each node
 //!     standalone   our INFO          --> this node, its primary, its replicas
 //! ```
 //!
@@ -11,7 +11,8 @@
 
 use crate::figures::Figures;
 use crate::info::Info;
-use crate::replies::{text_reply, Answer, Command, Gap, UNKNOWN_FORM};
+use crate::replies::{array, array_reply, bytes, field, text_reply, Answer, Command, Gap, UNKNOWN_FORM};
+use crate::standing::Standing;
 use crate::text::printable;
 use cluster::{ListedNode, NodeFlags};
 use serde::{Serialize, Serializer};
@@ -23,6 +24,7 @@ const MOST_ASKED: usize = 300;
 
 const CLUSTER_NODES: Command = &["CLUSTER", "NODES"];
 const CLUSTER_INFO: Command = &["CLUSTER", "INFO"];
+const CLUSTER_SHARDS: Command = &["CLUSTER", "SHARDS"];
 const INFO: Command = &["INFO", "default", "cores"];
 
 /// A node.
@@ -32,6 +34,10 @@ pub struct Node {
     pub id: String,
     /// The host and the client port, for people.
     pub address: String,
+    /// The node's `cluster-announce-hostname`.
+    pub(crate) hostname: Option<String>,
+    /// The node's `availability-zone`.
+    pub(crate) zone: Option<String>,
     /// How the node is asked.
     #[serde(skip)]
     pub way: Way,
@@ -39,6 +45,11 @@ pub struct Node {
     /// The id of a replica's primary.
     pub(crate) primary: Option<String>,
     pub(crate) health: Health,
+    /// Whether the bus suspects the node, or has no link to it.
+    #[serde(skip)]
+    pub(crate) is_unreachable: bool,
+    #[serde(skip)]
+    pub(crate) standing: Standing,
     #[serde(serialize_with = "write_ranges")]
     pub(crate) slots: Vec<SlotRange>,
     /// The slots that are migrating or importing.
@@ -162,19 +173,34 @@ pub fn list(is_cluster: bool, answer: &Answer) -> Result<Vec<Node>, String> {
 }
 
 fn of_cluster(reply: &str) -> Option<Vec<Node>> {
-    let mut listed = ListedNode::parse_all(reply)?;
-    listed.retain(|node| !node.flags.has(NodeFlags::HANDSHAKE));
-    listed.sort_by_key(|node| (node.ip, node.port));
-    Some(listed.into_iter().enumerate().map(|(index, node)| member(node, index < MOST_ASKED)).collect())
+    let mut listed: Vec<_> = ListedNode::parse_all(reply)?.into_iter().zip(reply.lines()).collect();
+    listed.retain(|(node, _)| !node.flags.has(NodeFlags::HANDSHAKE));
+    listed.sort_by_key(|(node, _)| (node.ip, node.port));
+    let node = |(index, (node, line))| Node { hostname: hostname(line), ..member(node, index < MOST_ASKED) };
+    Some(listed.into_iter().enumerate().map(node).collect())
+}
+
+/// Returns the host name in a line of CLUSTER NODES: `id ip:port@bus-port,hostname ...`.
+fn hostname(line: &str) -> Option<String> {
+    let name = line.split_ascii_whitespace().nth(1)?.split(',').nth(1)?;
+    (!name.is_empty()).then(|| printable(name.as_bytes()))
+}
+
+/// Returns the zones in a reply to CLUSTER SHARDS, by the ids of the nodes.
+fn zones(shards: &[resp::Response]) -> HashMap<&[u8], &[u8]> {
+    let nodes = shards.iter().filter_map(|shard| array(field(shard, "nodes")?)).flatten();
+    nodes
+        .filter_map(|node| Some((bytes(field(node, "id")?)?, bytes(field(node, "availability-zone")?)?)))
+        .collect()
 }
 
 fn member(listed: ListedNode<'_>, may_be_asked: bool) -> Node {
     let is = |flag| listed.flags.has(flag);
+    let is_lost = is(NodeFlags::FAIL) || is(NodeFlags::PFAIL) || is(NodeFlags::NOADDR);
+    let is_unreachable = !is(NodeFlags::MYSELF) && (is_lost || !listed.is_linked);
     let (way, silence) = match () {
         () if is(NodeFlags::MYSELF) => (Way::Here, None),
-        () if !listed.is_linked || is(NodeFlags::FAIL) || is(NodeFlags::PFAIL) || is(NodeFlags::NOADDR) => {
-            (Way::None, Some("the cluster bus does not reach it".into()))
-        }
+        () if is_unreachable => (Way::None, Some("the cluster bus does not reach it".into())),
         () if may_be_asked => (Way::Port(listed.ip.into(), listed.port), None),
         () => (Way::None, Some(format!("the console asks {MOST_ASKED} nodes at most"))),
     };
@@ -183,6 +209,7 @@ fn member(listed: ListedNode<'_>, may_be_asked: bool) -> Node {
         address: address(listed.ip, listed.port),
         way,
         silence,
+        is_unreachable,
         is_myself: is(NodeFlags::MYSELF),
         primary: listed.primary.map(String::from),
         health: match () {
@@ -237,14 +264,16 @@ impl Node {
     pub fn questions(&self, is_cluster: bool) -> Vec<Command> {
         match self.way {
             Way::None => Vec::new(),
-            Way::Here if is_cluster => vec![INFO, CLUSTER_NODES, CLUSTER_INFO],
-            _ if is_cluster && self.primary.is_none() => vec![INFO, CLUSTER_NODES],
+            Way::Here if is_cluster => vec![INFO, CLUSTER_INFO, CLUSTER_NODES, CLUSTER_SHARDS],
+            _ if is_cluster && self.primary.is_none() => vec![INFO, CLUSTER_INFO, CLUSTER_NODES],
+            _ if is_cluster => vec![INFO, CLUSTER_INFO],
             _ => vec![INFO],
         }
     }
 
     /// Takes the answer to [`Node::questions`].
     fn handle_answer(&mut self, answer: &Answer) {
+        self.standing = Standing::read(&Info::parse(text_reply(answer, 1).unwrap_or_default()));
         let info = match text_reply(answer, 0) {
             Ok(reply) => Info::parse(reply),
             Err(reason) => return self.silence = Some(reason),
@@ -260,7 +289,7 @@ impl Node {
         if self.primary.is_none() {
             self.migrations = info.numbered("slot_migration").map(Migration::read).collect();
         }
-        let listing = String::from_utf8_lossy(text_reply(answer, 1).unwrap_or_default());
+        let listing = String::from_utf8_lossy(text_reply(answer, 2).unwrap_or_default());
         if let Some(own) = listing.lines().find(|line| line.starts_with(&self.id)).and_then(ListedNode::parse)
         {
             self.open_slots =
@@ -270,6 +299,11 @@ impl Node {
 
     pub(crate) fn is_ringslot(&self) -> bool {
         self.figures.as_ref().is_some_and(|figures| figures.product == "Ringslot")
+    }
+
+    pub(crate) fn is_stopped_by_sync_commit(&self) -> bool {
+        let stops = |sync: &SyncCommit| sync.is_on && (!sync.leads || sync.lacks_replicas);
+        !self.slots.is_empty() && self.sync_commit.as_ref().is_some_and(stops)
     }
 
     pub(crate) fn slot_count(&self) -> usize {
@@ -286,8 +320,12 @@ pub fn handle_answers(nodes: &mut [Node], answers: &[Answer]) {
     for (node, answer) in nodes.iter_mut().zip(answers).filter(|(node, _)| node.way != Way::None) {
         node.handle_answer(answer);
     }
-    let own = nodes.iter().zip(answers).find(|(node, _)| node.way == Way::Here);
-    let cluster = Info::parse(own.and_then(|(_, answer)| text_reply(answer, 2).ok()).unwrap_or_default());
+    let own = nodes.iter().position(|node| node.way == Way::Here).and_then(|at| answers.get(at));
+    let zones = zones(own.and_then(|answer| array_reply(answer, 3).ok()).unwrap_or_default());
+    for node in nodes.iter_mut() {
+        node.zone = zones.get(node.id.as_bytes()).filter(|zone| !zone.is_empty()).map(|zone| printable(zone));
+    }
+    let cluster = Info::parse(own.and_then(|answer| text_reply(answer, 1).ok()).unwrap_or_default());
     for voter in cluster.numbered("cluster_voter") {
         for node in nodes.iter_mut().filter(|node| node.id == voter.text("id")) {
             (node.votes, node.is_witness) = (true, voter.text("role") == "witness");
@@ -334,8 +372,8 @@ mod tests {
                 "ringslot_version:1.0\r\nmaster_repl_offset:500\r\ndb0:keys=3,expires=1\r\ndb12:keys=4\r\n\
                  core1:busy_perc=2.50\r\ncore0:busy_perc=90.00\r\ncores:2\r\n\
                  slot_migration0:name=j,source=a,target=x,slots=2,state=snapshotting,keys_done=1,keys_expected=3\r\n",
-                "a h:1@1 myself,master - 0 0 0 connected 0-9 [4->-x]\n",
                 "cluster_voters:2\r\ncluster_voter0:id=a,role=primary\r\ncluster_voter1:id=c,role=witness\r\n",
+                "a h:1@1 myself,master - 0 0 0 connected 0-9 [4->-x]\n",
             ]),
             texts(&["redis_version:7.2.4\nvalkey_version:9.1.0\nrole:slave\nmaster_link_status:up\nslave_repl_offset:420"]),
             Err("it does not answer".into()),

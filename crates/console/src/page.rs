@@ -23,6 +23,7 @@ const FILES: &[(&str, &str)] = files![
     "parts.css",
     "main.js",
     "feed.js",
+    "search.js",
     "dom.js",
     "format.js",
     "parts.js",
@@ -34,6 +35,8 @@ const FILES: &[(&str, &str)] = files![
     "views/slots.js",
     "views/nodes.js",
     "views/keys.js",
+    "views/browser.js",
+    "views/value.js",
     "views/clients.js",
     "views/timeline.js",
 ];

@@ -7,6 +7,14 @@ use serde::Serialize;
 /// A command with its arguments.
 pub type Command = &'static [&'static str];
 
+/// A command whose arguments are not fixed, and may be any bytes.
+pub type Call = Vec<Vec<u8>>;
+
+/// Returns the call of a command.
+pub fn call(command: &[&str]) -> Call {
+    command.iter().map(|word| word.as_bytes().to_vec()).collect()
+}
+
 /// The replies of a node, one for each command, or why there are none.
 pub type Answer = Result<Vec<Response>, String>;
 

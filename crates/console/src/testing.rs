@@ -1,6 +1,8 @@
 //! Short ways to write nodes and replies in tests.
 
+use crate::browser::BrowsingRights;
 use crate::figures::Figures;
+use crate::keys::Rights;
 use crate::nodes::{self, Node, Way};
 use crate::Answer;
 use resp::Response;
@@ -42,4 +44,35 @@ pub fn answering(lines: &[&str]) -> Vec<Node> {
         node.figures = Some(Figures { product: "Ringslot", ..Figures::default() });
     }
     nodes
+}
+
+/// Returns the nodes of [`cluster`] after they have answered CLUSTER INFO with these texts.
+pub fn telling(lines: &[&str], cluster_infos: &[&str]) -> Vec<Node> {
+    let mut nodes = cluster(lines);
+    let answers: Vec<Answer> = cluster_infos.iter().map(|info| texts(&["", info])).collect();
+    nodes::handle_answers(&mut nodes, &answers);
+    nodes
+}
+
+/// A user who may run all commands, and read the keys that begin with this text.
+pub struct Prefix(pub &'static str);
+
+impl Rights for Prefix {
+    fn may_read(&self, _: u64, key: &[u8]) -> bool {
+        key.starts_with(self.0.as_bytes())
+    }
+
+    fn may_read_all(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+impl BrowsingRights for Prefix {
+    fn has_database(&self, _: u64) -> bool {
+        true
+    }
+
+    fn may_run(&self, _: u64, _: &[&[u8]]) -> bool {
+        true
+    }
 }

@@ -1,4 +1,4 @@
-//! Makes the names of keys and clients, which may be any bytes, fit to be read.
+//! Makes values, and the names of keys and clients, which may be any bytes, fit to be read.
 
 /// The most bytes of a text that are shown.
 const LONGEST: usize = 256;
@@ -6,18 +6,28 @@ const LONGEST: usize = 256;
 /// Returns bytes as one line of text. Bytes that are no UTF-8, invisible characters and backslashes get the escapes of
 /// redis-cli. A long text is cut.
 pub fn printable(bytes: &[u8]) -> String {
+    let mut text = escaped(&bytes[..bytes.len().min(LONGEST)], &[]);
+    if bytes.len() > LONGEST {
+        text.push('…');
+    }
+    text
+}
+
+/// Does the same as [`printable`] for a value, which keeps its lines and tabs, and is not cut.
+pub fn printable_lines(bytes: &[u8]) -> String {
+    escaped(bytes, &['\n', '\t'])
+}
+
+fn escaped(bytes: &[u8], kept: &[char]) -> String {
     let mut text = String::new();
-    for chunk in bytes[..bytes.len().min(LONGEST)].utf8_chunks() {
+    for chunk in bytes.utf8_chunks() {
         for character in chunk.valid().chars() {
-            match character == '\\' || is_invisible(character) {
+            match character == '\\' || is_invisible(character) && !kept.contains(&character) {
                 true => escape(character.encode_utf8(&mut [0; 4]).as_bytes(), &mut text),
                 false => text.push(character),
             }
         }
         escape(chunk.invalid(), &mut text);
-    }
-    if bytes.len() > LONGEST {
-        text.push('…');
     }
     text
 }

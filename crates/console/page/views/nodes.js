@@ -1,9 +1,9 @@
-// The nodes: the charts of one or of all, and the load of each core.
+// The nodes: the charts of one or of all, the load of each core, and the directives that differ.
 
 import { h } from "../dom.js";
-import { bytes, count, duration, percent, plural } from "../format.js";
+import { bytes, count, duration, percent, plural, some } from "../format.js";
 import { charts } from "../history.js";
-import { hint, loaded, meter, nodeChoice, nodeLink, trouble } from "../parts.js";
+import { card, gaps, hint, hitRate, loaded, meter, nodeChoice, nodeLink, table, trouble, whereabouts } from "../parts.js";
 
 /** From this percentage on, a core is busy. */
 const BUSY = 90;
@@ -21,7 +21,19 @@ export function show(cluster, id, history) {
     h("div.spread", null, nodeChoice("nodes", cluster.nodes, id, "all nodes"), hint("A core's load is the part of the last second in which it did not sleep.")),
     loaded(history, charts),
     h("div.tiles", { "data-key": "nodes" }, shown.map((node) => nodeCard(node, cluster.nodes))),
+    cluster.is_cluster && directives(cluster.directives, cluster.nodes),
   ];
+}
+
+function directives({ differences, gaps: missing }, nodes) {
+  const value = (one) => [h("code", null, one.value === "" ? '""' : one.value), hint(some(one.nodes, 6))];
+  const columns = [
+    ["Directive", "directive", (row) => h("code", null, row.name)],
+    ["Values, with their nodes", "long", (row) => row.values.map(value)],
+  ];
+  const empty = nodes.length - missing.length < 2 ? "Nothing can be compared." : "No directive differs.";
+  const relative = differences.filter((one) => one.may_be_relative).map((one) => hint(`${one.name} is shown in bytes. The nodes may have the same percentage.`));
+  return card("Directives that differ", "without secrets and those of one node, such as addresses", table(differences, empty, columns), relative, gaps(missing));
 }
 
 function nodeCard(node, nodes) {
@@ -31,22 +43,30 @@ function nodeCard(node, nodes) {
     "section.card.stack",
     { "data-key": node.id },
     h("div.spread", null, h("h2", null, nodeLink(node)), trouble(node) ?? hint(role)),
+    whereabouts(node),
     node.figures ? figures(node.figures) : hint(`No figures: ${node.silence ?? "outside of a cluster, a console asks only its own node"}.`),
   );
 }
 
-function figures({ product, version, uptime_s, memory, maxmemory, miss_ratios, keys, clients, ops_per_s, cores }) {
+function figures({ product, version, uptime_s, memory, maxmemory, miss_ratios, keys, clients, ops_per_s, cores, lookups }) {
   const core = ({ busy, ops_per_s }, number) => [
     h("span.muted", null, `Core ${number}`),
     meter(busy / 100, busy >= BUSY ? "warning" : ""),
     h("span.number", null, `${Math.round(busy)} %`),
     h("span.number.muted", null, `${count(ops_per_s)} ops/s`),
   ];
+  const rate = hitRate([lookups]);
   const limit = maxmemory > 0 ? ` of ${bytes(maxmemory)}` : "";
   return [
     cores.length > 0 ? h("div.cores.small", null, cores.map(core)) : h("p.small", null, `${count(ops_per_s)} ops/s. ${product} does not tell the load of cores.`),
     miss_ratios && missCurve(miss_ratios, maxmemory),
-    hint(`${bytes(memory)}${limit} · ${count(keys)} keys · ${plural(clients, "client")}`, h("br"), `${product} ${version} · up for ${duration(uptime_s)}`),
+    hint(
+      `${bytes(memory)}${limit} · ${count(keys)} keys · ${plural(clients, "client")}`,
+      h("br"),
+      `${rate === null ? "No lookups" : `Hit rate ${percent(rate)}`} · ${count(lookups.evictions)} keys evicted`,
+      h("br"),
+      `${product} ${version} · up for ${duration(uptime_s)}`,
+    ),
   ];
 }
 

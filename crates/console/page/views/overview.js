@@ -1,9 +1,9 @@
 // The overview: what is wrong, the totals, the charts, and each shard with its nodes.
 
 import { h } from "../dom.js";
-import { bytes, count, plural, whole } from "../format.js";
+import { bytes, count, percent, plural, whole } from "../format.js";
 import { charts } from "../history.js";
-import { card, hint, loaded, meter, nodeLink, status, sum, swatch, table, trouble } from "../parts.js";
+import { card, hint, hitRate, loaded, meter, nodeLink, status, sum, swatch, table, trouble, whereabouts } from "../parts.js";
 import { eventList } from "./timeline.js";
 
 const MOST_PLACES = 8;
@@ -18,7 +18,7 @@ export function show(cluster, _, history) {
     totals(cluster),
     migrations(cluster.nodes),
     loaded(history, charts),
-    h("div.tiles", { "data-key": "shards" }, cluster.shards.map((one) => shard(one, cluster.is_cluster)), others),
+    h("div.tiles", { "data-key": "shards" }, cluster.shards.map((one) => shard(one, cluster)), others),
     card("Latest events", h("a.small", { href: "#timeline" }, "Timeline"), eventList(cluster.events)),
   ];
 }
@@ -34,17 +34,20 @@ function finding({ severity, title, advice, places }) {
   );
 }
 
-function totals({ nodes, shards, is_cluster }) {
+function totals({ nodes, shards, is_cluster, service, isStale }) {
   const total = (some, figure) => sum(some.map((node) => node.figures?.[figure]));
   const owners = is_cluster ? shards.map((shard) => shard.primary) : nodes;
-  const served = shards.filter((shard) => shard.primary.health !== "failed");
+  const rates = nodes.map((node) => node.figures?.rates).filter(Boolean);
+  const served = () => h(`span${service.state === "up" ? "" : ".critical.toned"}`, null, whole(service.slots_served));
   const facts = [
     is_cluster && ["Shards", whole(shards.length)],
     ["Nodes online", `${nodes.filter((node) => node.health === "online").length} of ${nodes.length}`],
-    is_cluster && ["Slots served", whole(sum(served.map((shard) => shard.slots)))],
+    is_cluster && ["Slots served", isStale ? "unknown" : served()],
     ["Keys", count(total(owners, "keys"))],
     ["Memory", bytes(total(nodes, "memory"))],
     ["Clients", count(total(nodes, "clients"))],
+    ["Hit rate", percent(hitRate(rates))],
+    ["Evictions/s", count(rates.length > 0 ? sum(rates.map((rate) => rate.evictions)) : null)],
   ];
   return h("dl.card.facts", null, facts.filter(Boolean).map(([name, value]) => h("div", null, h("dt", null, name), h("dd", null, value))));
 }
@@ -72,10 +75,11 @@ function migrations(nodes) {
   );
 }
 
-function shard({ number, colour, slots, primary, nodes }, isCluster) {
-  if (!isCluster) return group(number, "Replication", "", nodes);
-  const keys = primary.figures ? ` · ${count(primary.figures.keys)} keys` : "";
-  return group(number, [swatch(colour), `Shard ${number}`], plural(slots, "slot") + keys, nodes);
+function shard({ number, colour, slots, primary, nodes }, { is_cluster, service }) {
+  if (!is_cluster) return group(number, "Replication", "", nodes);
+  const isServed = !(primary.id in service.unserved);
+  const keys = isServed ? primary.figures && ` · ${count(primary.figures.keys)} keys` : h("span.critical.toned", null, " · not served");
+  return group(number, [swatch(colour), `Shard ${number}`], [plural(slots, "slot"), keys], nodes);
 }
 
 function group(key, title, aside, nodes) {
@@ -95,6 +99,6 @@ function group(key, title, aside, nodes) {
       ["Ops/s", "number", (node) => count(node.figures?.ops_per_s)],
       ["Memory", "number.optional", (node) => bytes(node.figures?.memory)],
       ...(nodes.some((node) => node.primary !== null) ? [lag] : []),
-    ]),
+    ], whereabouts),
   );
 }

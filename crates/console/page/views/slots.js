@@ -28,7 +28,7 @@ export function show(cluster, by, stats) {
     stats?.data && ` · ${plural(stats.data.keys[slot], "key")}`,
     by === "load" && values && ` · ${micros(values[slot])} of CPU time per second`,
   ];
-  const [colourOf, legend] = figure ? byFigure(figure, values, stats) : byOwner(owners, open);
+  const [colourOf, legend] = figure ? byFigure(figure, values, stats) : byOwner(owners, open, cluster.service.unserved);
   const shards = shardTable(cluster.shards, figure, values, stats?.data?.gaps);
   return [
     card("Map of the slots", choices(figure ? by : ""), slotMap(colourOf, describe), legend, by === "load" && uncounted(stats.data)),
@@ -41,12 +41,12 @@ function choices(by) {
   return h("div.choices", { role: "group", "aria-label": "Colour by" }, [["", "Owner"], ["keys", "Keys"], ["load", "Load"]].map(choice));
 }
 
-function byOwner(owners, open) {
+function byOwner(owners, open, unserved) {
   const [moving, failed] = [themeColour("text"), themeColour("critical")];
-  const isLost = (shard) => shard?.primary.health === "failed";
+  const isLost = (shard) => shard !== null && shard.primary.id in unserved;
   const marks = [
     open.size > 0 && [moving, `being moved: ${some([...open], 5)}`],
-    owners.some(isLost) && [failed, "owner has failed"],
+    owners.some(isLost) && [failed, "not served"],
     owners.includes(null) && [themeColour("track"), "no owner"],
   ];
   return [

@@ -6,10 +6,13 @@ use serde::Serialize;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
+    /// No slot is served. This comes before all other critical problems.
+    #[serde(rename = "critical")]
+    Outage,
     /// Clients get errors, or data is at risk.
     Critical,
     Warning,
-    /// The state passes by itself.
+    /// The state passes by itself, or may be intended.
     Note,
 }
 
@@ -28,10 +31,43 @@ const fn problem(severity: Severity, patience_s: u64, title: &'static str, advic
     Problem { severity, title, advice, patience_ms: patience_s * 1000 }
 }
 
-use Severity::{Critical, Note, Warning};
+use Severity::{Critical, Note, Outage, Warning};
 
-pub const NOT_FORMED: Problem = problem(
+pub const DOWN_WITHOUT_MAJORITY: Problem = problem(
+    Outage,
+    0,
+    "The cluster is down: no majority of its voters answers",
+    "Clients of this node get CLUSTERDOWN, and no replica is elected without a majority. Start these nodes again, or repair the \
+     network. If this node is cut off, the others may be serving: open the console of one of them. Only if the nodes are lost for \
+     good, send CLUSTER FAILOVER TAKEOVER to a replica of each lost primary. Sync commit must be turned off by force first.",
+);
+pub const DOWN_WITHOUT_COVERAGE: Problem = problem(
+    Outage,
+    0,
+    "The cluster is down: some slots have no working primary",
+    "Clients get CLUSTERDOWN for all keys until every slot is served; the next problems tell what to do. With \
+     cluster-require-full-coverage no, the other shards would go on.",
+);
+pub const DOWN: Problem = problem(
+    Outage,
+    0,
+    "The cluster is down: no primary serves its slots",
+    "After a start or a partition, primaries refuse clients for some seconds. If this lasts, read their logs.",
+);
+pub const UNSERVED: Problem = problem(
     Critical,
+    2,
+    "A primary does not serve its slots",
+    "Clients get errors for its keys until it is back or a replica has taken over. Check its process and the network.",
+);
+pub const REFUSES: Problem = problem(
+    Critical,
+    6,
+    "A node answers CLUSTERDOWN while others serve",
+    "It may reach too few other nodes, or have another cluster-require-full-coverage. Read its CLUSTER NODES and its log.",
+);
+pub const NOT_FORMED: Problem = problem(
+    Outage,
     0,
     "The cluster has no slots yet",
     "Create it with redis-cli --cluster create. If the nodes form it themselves, CLUSTER INFO tells what they wait for.",
@@ -77,6 +113,37 @@ pub const NO_REPLICA: Problem = problem(
     0,
     "A shard has no working replica",
     "If its primary fails, its slots are not served. Add a replica with redis-cli --cluster add-node --cluster-slave.",
+);
+pub const NOT_SPREAD: Problem = problem(
+    Warning,
+    0,
+    "The loss of one host or zone would stop the cluster or a shard",
+    "A better layout exists. If the cluster does not move to it by itself, move roles with CLUSTER FAILOVER, and replicas with \
+     CLUSTER REPLICATE.",
+);
+pub const STOP_WAITS: Problem = problem(
+    Warning,
+    0,
+    "A node was told to stop, and has the last current copy of its shard",
+    "It goes on so that no data is lost. Do not kill it: start or repair another node of its shard.",
+);
+pub const STALE_REPLICA: Problem = problem(
+    Warning,
+    0,
+    "A replica has missed writes, and is not elected",
+    "The voters refuse it, because its promotion would erase these writes. Bring back its primary, so that it can catch up.",
+);
+pub const DIRECTIVES_DIFFER: Problem = problem(
+    Warning,
+    0,
+    "Directives differ between nodes",
+    "A failover or a move of slots changes what clients get. Look under Nodes for the values, and set the same on all nodes.",
+);
+pub const LIMITS_DIFFER: Problem = problem(
+    Note,
+    0,
+    "The nodes have different memory limits",
+    "That is expected if maxmemory is a percentage and their machines differ. Look under Nodes for the values.",
 );
 pub const OPEN_SLOT: Problem = problem(
     Warning,

@@ -18,6 +18,8 @@ const WATCHING: &[&str] = &[
     "slowlog|",
     "hotkeys|",
     "bigkeys|",
+    "browse|",
+    "config|get",
     "statshistory",
     "client|list",
     "replconf",

@@ -17,10 +17,14 @@ use std::sync::Arc;
 /// The commands that the admin port runs. None of them changes anything, or waits for a key.
 const READS: &[&str] = &[
     "bigkeys|get",
+    "browse|keys",
+    "browse|value",
     "client|list",
     "cluster|info",
     "cluster|nodes",
+    "cluster|shards",
     "cluster|slot-stats",
+    "config|get",
     "hotkeys|get",
     "info",
     "latency|histogram",
@@ -85,6 +89,11 @@ impl Client {
     /// Whether the user may run a command.
     pub fn may(&self, command: &[&[u8]]) -> bool {
         self.permit(OwnedBatch::of(command).args(0)).is_ok()
+    }
+
+    /// Whether the user may run a command after it has selected a database.
+    pub fn may_in(&self, db: u16, command: &[&[u8]]) -> bool {
+        Client { session: Session { db, ..self.session.clone() }, ..self.clone() }.may(command)
     }
 
     /// Runs a command, and returns its reply in RESP2.

@@ -1,11 +1,14 @@
 //! Serves the console: the files of its page, and the JSON that the page asks for.
 //!
 //!     /api/nodes, history, slots, keys, clients --> the user's Viewer --> Peers --> all nodes, as that user
+//!     /api/browse, value                        --> the same, for one node at a time, and nothing is kept
 //!     /api/timeline                             --> the Recorder, which watches this node all the time
 //!
 //! 1. Users share nothing that came from a node: each login has its own cache and its own connections. A change of the users
 //!    makes them start anew.
 //! 2. The timeline is the exception. It follows from the list of the nodes, so a user sees it who may see that list.
+//! 3. Values need a login with a password, or `admin-show-values yes`. A web browser sends no password until it is refused, so
+//!    `/login` is the page for those who have shown one.
 //!
 //! Not here: what the replies mean, and the page (the crate `console`).
 
@@ -17,16 +20,18 @@ mod viewer;
 pub use peers::FILES;
 
 use super::{Client, Node};
+use console::browser::value::Lookup;
+use console::browser::Search;
 use console::timeline::Timeline;
 use http::{Request, Response, Status};
 use peers::Peers;
-use rights::Identity;
+use rights::{has_shown_password, Identity};
 use runtime::clock;
 use runtime::control::Ctx;
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
-use viewer::{Subject, Viewer};
+use viewer::{Json, Subject, Viewer};
 
 /// The most logins whose figures are kept. One more displaces the one that has not asked for longest.
 const MOST_VIEWERS: usize = 8;
@@ -62,16 +67,38 @@ impl Console {
             "/api/slots" => Subject::Slots,
             "/api/keys" => Subject::Keys,
             "/api/clients" => Subject::Clients(request.query("node")),
-            path => {
-                return console::page::find(path)
-                    .map(|file| Response::ok(file.content_type, file.text.as_bytes()))
+            "/api/browse" => return Some(self.search(request, client).await),
+            "/api/value" => return Some(self.value(request, client).await),
+            "/login" if has_shown_password(client, &self.node.config()) => return file("/"),
+            "/login" => {
+                return Some(Response::text(
+                    Status::Unauthorized,
+                    "Log in as an ACL user that has a password.",
+                ))
             }
+            path => return file(path),
         };
-        Some(match self.viewer(client).json(subject, client, &self.timeline).await {
-            Ok(json) => Response::ok("application/json", json),
-            Err(refusal) if refusal.contains("NOPERM") => Response::text(Status::Forbidden, refusal),
-            Err(reason) => Response::text(Status::Unavailable, reason),
-        })
+        Some(respond(self.viewer(client).json(subject, client, &self.timeline).await))
+    }
+
+    async fn search(&self, request: &Request, client: &Client) -> Response {
+        match Search::new(&request.query("pattern").unwrap_or_default(), request.query("cursor").as_deref()) {
+            Ok(search) => respond(self.viewer(client).search(search, client).await),
+            Err(why) => Response::text(Status::BadRequest, why),
+        }
+    }
+
+    async fn value(&self, request: &Request, client: &Client) -> Response {
+        let config = self.node.config();
+        if !config.admin_show_values() && !has_shown_password(client, &config) {
+            let why = "Values are shown only after a login with a password, or with admin-show-values yes.";
+            return Response::text(Status::Forbidden, why);
+        }
+        let [db, key] = ["db", "key"].map(|name| request.query(name));
+        match Lookup::new(db.as_deref().unwrap_or("0"), &key.unwrap_or_default()) {
+            Ok(lookup) => respond(self.viewer(client).value(lookup, client).await),
+            Err(why) => Response::text(Status::BadRequest, why),
+        }
     }
 
     fn viewer(&self, client: &Client) -> Rc<Viewer> {
@@ -87,6 +114,18 @@ impl Console {
         }
         viewers.push((clock::mono_us(), Rc::clone(&viewer)));
         viewer
+    }
+}
+
+fn file(path: &str) -> Option<Response> {
+    console::page::find(path).map(|file| Response::ok(file.content_type, file.text.as_bytes()))
+}
+
+fn respond(json: Json) -> Response {
+    match json {
+        Ok(json) => Response::ok("application/json", json),
+        Err(refusal) if refusal.contains("NOPERM") => Response::text(Status::Forbidden, refusal),
+        Err(reason) => Response::text(Status::Unavailable, reason),
     }
 }
 

@@ -12,7 +12,7 @@ use crate::admin_port::{Client, Node};
 use crate::control::dial::Exchange;
 use crate::control::stream::Stream;
 use console::nodes::{self, Way};
-use console::{Answer, Command};
+use console::{Answer, Call};
 use peer_client::Patience;
 use resp::{Login, Response};
 use runtime::clock;
@@ -68,7 +68,7 @@ impl Peers {
         (client, identity): (&Client, &Rc<Identity>),
         nodes: &[nodes::Node],
         within: Duration,
-        questions: impl Fn(&nodes::Node) -> Vec<Command>,
+        questions: impl Fn(&nodes::Node) -> Vec<Call>,
     ) -> Vec<Answer> {
         let ask = |node: &nodes::Node| {
             let (peers, client, identity) = (Rc::clone(self), client.clone(), Rc::clone(identity));
@@ -94,21 +94,22 @@ impl Peers {
         answers
     }
 
-    async fn ask_other(&self, client: &Client, target: Target, commands: &[Command]) -> Answer {
-        let is_allowed = |command: &&Command| client.may(&words(command));
-        let allowed: Vec<Command> = commands.iter().filter(is_allowed).copied().collect();
+    async fn ask_other(&self, client: &Client, target: Target, commands: &[Call]) -> Answer {
+        let is_allowed = |command: &&Call| client.may(&words(command));
+        let allowed: Vec<Call> = commands.iter().filter(is_allowed).cloned().collect();
         let mut replies =
             if allowed.is_empty() { Vec::new() } else { self.send(target, &allowed).await? }.into_iter();
-        let reply = |command: &Command| {
+        let reply = |command: &Call| {
             let reply = if allowed.contains(command) { replies.next() } else { None };
             reply.unwrap_or_else(|| {
-                Response::Error(format!("NOPERM the user may not run {}", command.join(" ")))
+                let name = command[..command.len().min(2)].join(&b' ');
+                Response::Error(format!("NOPERM the user may not run {}", String::from_utf8_lossy(&name)))
             })
         };
         Ok(commands.iter().map(reply).collect())
     }
 
-    async fn send(&self, target: Target, commands: &[Command]) -> Answer {
+    async fn send(&self, target: Target, commands: &[Call]) -> Answer {
         let _turn = self.turns.take().await;
         // The node may have closed a kept connection. Then a new one is tried.
         if let Some(mut stream) = self.take(&target)? {
@@ -151,7 +152,7 @@ impl Peers {
     }
 
     /// Sends commands as one pipeline, and returns their replies.
-    async fn run(&self, stream: &mut Stream, commands: &[Command]) -> io::Result<Vec<Response>> {
+    async fn run(&self, stream: &mut Stream, commands: &[Call]) -> io::Result<Vec<Response>> {
         let mut exchange = self.exchange(stream);
         commands.iter().for_each(|command| exchange.client.request(command));
         Ok(exchange.call(peer_client::Client::poll_replies).await?)
@@ -179,13 +180,13 @@ impl Peers {
 }
 
 /// Runs commands on this node.
-pub async fn ask_here(client: &Client, commands: &[Command]) -> Answer {
+pub async fn ask_here(client: &Client, commands: &[Call]) -> Answer {
     let commands: Vec<Vec<&[u8]>> = commands.iter().map(words).collect();
     Ok(client.call_all(&commands.iter().map(Vec::as_slice).collect::<Vec<_>>()).await)
 }
 
-fn words(command: &Command) -> Vec<&'static [u8]> {
-    command.iter().map(|word| word.as_bytes()).collect()
+fn words(command: &Call) -> Vec<&[u8]> {
+    command.iter().map(Vec::as_slice).collect()
 }
 
 fn failure(error: io::Error) -> String {

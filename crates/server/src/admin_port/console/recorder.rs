@@ -3,8 +3,8 @@
 use super::peers::ask_here;
 use crate::admin_port::{Client, Node};
 use console::history::{Sampler, READING, STEPS, STEP_MS};
-use console::nodes;
 use console::timeline::Timeline;
+use console::{call, nodes};
 use runtime::clock;
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -25,7 +25,7 @@ pub fn start(node: &Rc<Node>) -> Rc<RefCell<Timeline>> {
 async fn keep_timeline(node: Rc<Node>, timeline: Rc<RefCell<Timeline>>) {
     let is_cluster = node.config().cluster_enabled();
     loop {
-        let answer = ask_here(&Client::of_node(&node), &[nodes::first_question(is_cluster)]).await;
+        let answer = ask_here(&Client::of_node(&node), &[call(nodes::first_question(is_cluster))]).await;
         if let Ok(nodes) = nodes::list(is_cluster, &answer) {
             timeline.borrow_mut().handle_nodes(clock::unix_ms(), nodes);
         }
@@ -36,7 +36,7 @@ async fn keep_timeline(node: Rc<Node>, timeline: Rc<RefCell<Timeline>>) {
 async fn keep_history(node: Rc<Node>) {
     let mut sampler = Sampler::default();
     loop {
-        let answer = ask_here(&Client::of_node(&node), &READING).await;
+        let answer = ask_here(&Client::of_node(&node), &READING.map(call)).await;
         let now_ms = clock::unix_ms();
         if let Some(sample) = sampler.handle_answer(now_ms, &answer) {
             node.facts.recent_samples.add(now_ms, sample.to_numbers(), STEPS);

@@ -23,8 +23,32 @@ impl Identity {
     }
 }
 
-/// The rights of a user on keys, whichever commands the user may run.
-pub struct KeyRights<'a>(pub &'a User);
+/// Returns whether a request has shown a password of its user. A user with `nopass` takes any, which proves nothing.
+pub fn has_shown_password(client: &Client, config: &Config) -> bool {
+    let user = config.users().find(client.user());
+    client.login().is_some() && user.is_some_and(|(_, user)| !user.takes_any_password())
+}
+
+/// The rights of a user on keys, whichever commands the user may run, and on commands.
+pub struct KeyRights<'a>(&'a User, &'a Client);
+
+impl<'a> KeyRights<'a> {
+    /// Returns the rights of a client. Fails with a sentence.
+    pub fn of(client: &'a Client, config: &'a Config) -> Result<KeyRights<'a>, String> {
+        let (_, user) = config.users().find(client.user()).ok_or("The user is deleted.")?;
+        Ok(KeyRights(user, client))
+    }
+}
+
+impl console::browser::BrowsingRights for KeyRights<'_> {
+    fn has_database(&self, db: u64) -> bool {
+        u32::try_from(db).is_ok_and(|db| self.0.has_database(db))
+    }
+
+    fn may_run(&self, db: u64, command: &[&[u8]]) -> bool {
+        u16::try_from(db).is_ok_and(|db| self.1.may_in(db, command))
+    }
+}
 
 impl console::keys::Rights for KeyRights<'_> {
     fn may_read(&self, db: u64, key: &[u8]) -> bool {

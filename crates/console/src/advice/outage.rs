@@ -1,0 +1,49 @@
+//! Says that a cluster serves no slots or not all of them, and why.
+
+use super::problems::{self, Problem};
+use super::{waits_for, Seen};
+use crate::nodes::{Health, Node};
+use crate::service::{lacks_majority, voters, Obstacle, Service, State};
+use slot::SLOT_COUNT;
+
+const WHOLE: &str = "the cluster";
+
+pub fn look(nodes: &[Node], seen: &mut Seen) {
+    let mut add = |problem: Problem, place: &str, remark| drop(seen.insert((problem, place.into()), remark));
+    let service = Service::of(nodes);
+    let unowned = SLOT_COUNT.saturating_sub(nodes.iter().map(Node::slot_count).sum());
+    let unowned_slots = || Some(format!("{unowned} slots"));
+    if unowned == SLOT_COUNT {
+        let own = nodes.iter().find(|node| node.is_myself);
+        let waits = own.and_then(|node| node.standing.forming_waits_for.as_deref());
+        return add(problems::NOT_FORMED, WHOLE, waits.map(waits_for).or_else(unowned_slots));
+    }
+    if unowned > 0 {
+        add(problems::UNCOVERED, WHOLE, unowned_slots());
+    }
+    let unserved = || nodes.iter().filter_map(|node| Some((node, *service.unserved.get(&node.id)?)));
+    let failed = || unserved().filter(|(_, obstacle)| *obstacle == Obstacle::Failed);
+    if service.state != State::Down {
+        // The other obstacles are problems of their own.
+        for (node, obstacle) in
+            unserved().filter(|(_, it)| matches!(it, Obstacle::Unreachable | Obstacle::Loading))
+        {
+            add(problems::UNSERVED, &node.address, Some(obstacle.words().into()));
+        }
+        let has_clients = |node: &&Node| !node.slots.is_empty() || node.primary.is_some();
+        for node in nodes.iter().filter(has_clients).filter(|node| node.standing.is_down == Some(true)) {
+            add(problems::REFUSES, &node.address, None);
+        }
+    } else if lacks_majority(nodes) {
+        for voter in voters(nodes).filter(|voter| voter.health != Health::Online) {
+            add(problems::DOWN_WITHOUT_MAJORITY, &voter.address, None);
+        }
+    } else if unowned > 0 || failed().next().is_some() {
+        failed().for_each(|(node, _)| add(problems::DOWN_WITHOUT_COVERAGE, &node.address, None));
+        if unowned > 0 {
+            add(problems::DOWN_WITHOUT_COVERAGE, "slots without an owner", None);
+        }
+    } else {
+        unserved().for_each(|(node, why)| add(problems::DOWN, &node.address, Some(why.words().into())));
+    }
+}
