@@ -1,7 +1,7 @@
 // Drives the console in headless Chromium: console.mjs node PORT..., with the ports of three primaries and then of their
 // replicas. The environment has the address of the first node's console in CONSOLE, and the browser's path in CHROMIUM.
 //
-// The page is loaded once. All that it shows later, it has learned by itself.
+// The page is loaded once, and again for a login. All that it shows later, it has learned by itself.
 
 import { check, checkEqual, connectAll, finish, load, until, waitFor } from "./checks.mjs";
 
@@ -13,6 +13,8 @@ const KEYS = new Map([
   [Buffer.from(`{b}"'</code><script>alert(2)</script>&amp;`), `{b}"'</code><script>alert(2)</script>&amp;`],
   [Buffer.from("{b}two\r\nlines\xff\x00", "latin1"), String.raw`{b}two\r\nlines\xff\x00`],
 ]);
+/** A value, and the text that stands for it. */
+const VALUE = [Buffer.from("</code><img src=x onerror=alert(4)>\xff\x00", "latin1"), String.raw`</code><img src=x onerror=alert(4)>\xff\x00`];
 const CLIENT = `"'><img/src=x/onerror=alert(3)>`;
 
 const nodes = connectAll();
@@ -21,7 +23,7 @@ const ids = await Promise.all(nodes.map((node) => node.cluster("MYID")));
 
 const args = ["--disable-gpu", "--disable-quic"];
 const browser = await waitFor("the browser", chromium.launch({ executablePath: process.env.CHROMIUM, args }));
-const page = await browser.newPage({ viewport: { width: 1200, height: 800 } });
+const page = await browser.newPage({ viewport: { width: 1200, height: 800 }, httpCredentials: { username: "reader", password: "secret" } });
 page.on("pageerror", (error) => check(false, `the page throws ${error}`));
 page.on("dialog", (dialog) => check(false, `a name runs as a script: ${dialog.message()}`));
 page.on("console", (message) => /Content.Security/.test(message.text()) && check(false, message.text()));
@@ -53,6 +55,33 @@ async function namesStayText() {
   await open("Clients");
   await sees("main code", CLIENT);
   checkEqual(await page.locator("main img").count(), 0, "elements from the name of a client");
+}
+
+async function valuesStayText() {
+  const [value, text] = VALUE;
+  const names = ["string", "list", "set", "zset", "hash", "stream"].map((type) => `{b}of ${type}`);
+  const fill = nodes[0].multi().set(names[0], value).rpush(names[1], value).sadd(names[2], value);
+  await fill.zadd(names[3], 1, value).hset(names[4], value, value).xadd(names[5], "*", value, value).exec();
+  for (const node of nodes) await node.acl("SETUSER", "reader", "on", ">secret", "~*", "&*", "+@all");
+  const choose = (name) => page.locator("button.key", { hasText: name }).click();
+  await open("Browse");
+  await page.getByRole("textbox", { name: "Pattern" }).fill("{b}*");
+  await page.keyboard.press("Enter");
+  await sees('[data-key="Keys"]', "9 keys · complete");
+  await choose(names[0]);
+  await sees(".value", "only after a login");
+  await page.getByRole("link", { name: "Log in" }).click();
+  await page.waitForURL(/login#browse/);
+  for (const name of names) {
+    await choose(name);
+    await sees(`.value:has(h2:has-text("${name}")) code`, text);
+    checkEqual(await page.locator("main img, main script").count(), 0, `elements from ${name}`);
+  }
+  for (const name of KEYS.values()) {
+    await choose(name);
+    await sees(".value h2", name);
+    await sees(".value .text", "xxx");
+  }
 }
 
 async function reshardingIsShown() {
@@ -90,16 +119,28 @@ async function failoverIsShown() {
   await sees('[data-key="A shard has no working replica"] li', addresses[5]);
 }
 
+/** Only the first node is left of the three primaries. */
+async function outageIsShown() {
+  await open("Overview");
+  await Promise.all([kill(1), kill(5)]);
+  await sees("#verdict", "Cluster down");
+  await sees("#outage", "no majority");
+  await sees(".facts", "Slots served0");
+}
+
 await page.goto(process.env.CONSOLE);
 await sees("#verdict", "Healthy");
 await sees(".facts", "6 of 6");
 await namesStayText();
+await valuesStayText();
 await reshardingIsShown();
 await failoverIsShown();
 await open("Nodes");
 await sees(".cores", "Core 0");
 await sees('[data-key="Memory"] dd', "iB");
+await outageIsShown();
 await kill(0);
 await sees("#outage", "The node does not answer");
+await sees(".facts", "Slots servedunknown");
 await browser.close();
 finish();

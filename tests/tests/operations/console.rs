@@ -45,14 +45,14 @@ fn join(first: &Server, second: &Server) {
 
 #[test]
 #[ignore = "needs Chromium: make test-all"]
-fn a_browser_shows_a_resharding_and_a_failover_and_names_stay_text() {
+fn a_browser_shows_a_resharding_a_failover_and_an_outage_and_data_stays_text() {
     let (dir, console) = (TempDir::new("console"), free_row(6).to_string());
     let cluster = Launcher::with_options(dir.path(), 6, &["--replicas", "1", "--admin-port", &console]);
     let address = format!("http://127.0.0.1:{console}/");
     cluster.wait_for(&format!("The console is at {address}"), 1);
     let mut script = ioredis("console.mjs");
     script.env("CONSOLE", address).env("CHROMIUM", installed("chromium")).env("DEADLINE_S", "240");
-    run_checks(34, script.arg("node").args(cluster.ports().iter().map(u16::to_string)));
+    run_checks(55, script.arg("node").args(cluster.ports().iter().map(u16::to_string)));
 }
 
 #[test]
@@ -101,6 +101,8 @@ fn each_user_sees_what_acl_allows_on_all_nodes_of_a_cluster_with_tls() {
         is_whole(keys) && column(&keys["big"]["rows"], "/name") == ["a", "b"]
     });
     assert!(keys.to_string().contains("private"), "{keys}");
+    await_json(port, "browse", &[&all], |page| column(&page["rows"], "/name") == ["a", "b"]);
+    await_json(port, "value?key=61", &[&all], |value| value["rows"].to_string().contains("private"));
     await_json(port, "slots", &[&all], |slots| slots["keys"][15_495] == 1);
     await_json(port, "history", &[&all], |history| {
         history["without_history"].as_array().map(Vec::len) == Some(1)
@@ -132,6 +134,60 @@ fn each_user_sees_what_acl_allows_on_all_nodes_of_a_cluster_with_tls() {
     assert!(keys["big"]["rows"][0].is_null(), "a change of a user holds at once: {keys}");
 }
 
+#[test]
+fn a_cluster_without_a_majority_is_down() {
+    let setup = || Setup::subject(1).cluster().with("cluster-node-timeout", "1000");
+    let ((first, port), second) = (start(setup()), setup().start());
+    await_json(port, "nodes", &[], |json| json["findings"][0]["title"] == "The cluster has no slots yet");
+    join(&first, &second);
+    await_json(port, "nodes", &[], |json| {
+        json["service"]["state"] == "up" && json["service"]["slots_served"] == 16384
+    });
+    let lost = format!("127.0.0.1:{}", second.port());
+    second.crash();
+    let title = "The cluster is down: no majority of its voters answers";
+    let json = await_json(port, "nodes", &[], |json| json["findings"][0]["title"] == title);
+    assert!(first.client().call(&["GET", "b"]).text().starts_with("CLUSTERDOWN"));
+    assert!(
+        json["findings"][0]["severity"] == "critical" && json["findings"][0]["places"][0] == lost,
+        "{json}"
+    );
+    assert!(json["service"]["state"] == "down" && json["service"]["slots_served"] == 0, "{json}");
+}
+
+#[test]
+fn host_names_zones_hits_and_directives_that_differ_are_shown() {
+    let setup = |name: &str, hz| {
+        let named = Setup::subject(1).cluster().with("cluster-announce-hostname", &format!("{name}.example"));
+        named.with("availability-zone", name).with("masterauth", &format!("secret-{name}")).with("hz", hz)
+    };
+    let ((first, port), second) = (start(setup("a", "10")), setup("b", "20").start());
+    join(&first, &second);
+    let json = await_json(port, "nodes", &[], |json| {
+        second.client().call(&["GET", "a"]);
+        let has_misses = |node: &Value| node["figures"]["rates"]["misses"].as_f64() > Some(0.0);
+        column(&json["nodes"], "/zone") == ["a", "b"]
+            && json["nodes"].as_array().is_some_and(|nodes| nodes.iter().any(has_misses))
+            && !json["directives"]["differences"][0].is_null()
+    });
+    assert_eq!(column(&json["nodes"], "/hostname"), ["a.example", "b.example"]);
+    assert_eq!(column(&json["directives"]["differences"], "/name"), ["hz"]);
+    assert_eq!(column(&json["directives"]["differences"][0]["values"], "/value"), ["10", "20"]);
+    assert!(
+        column(&json["findings"], "/title").contains(&"Directives differ between nodes".into()),
+        "{json}"
+    );
+    assert!(!json.to_string().contains("secret"), "{json}");
+
+    for server in [&first, &second] {
+        server.client().call(&["ACL", "SETUSER", "plain", "on", ">pw", "+@all", "-config|get"]).ok();
+    }
+    let json = await_json(port, "nodes", &[&login("plain", "pw")], |json| {
+        column(&json["directives"]["gaps"], "/reason") == ["the user may not run CONFIG GET"; 2]
+    });
+    assert!(json["directives"]["differences"][0].is_null(), "{json}");
+}
+
 with_reference_and_peers!(a_node_of_another_kind_is_shown_with_what_it_tells);
 fn a_node_of_another_kind_is_shown_with_what_it_tells(theirs: &Program) {
     let ((ours, port), theirs) = (start(Setup::subject(1).cluster()), Setup::of(theirs).cluster().start());
@@ -143,6 +199,9 @@ fn a_node_of_another_kind_is_shown_with_what_it_tells(theirs: &Program) {
     products.sort();
     let json = await_json(port, "nodes", &[], |json| column(&json["nodes"], "/figures/product") == products);
     assert!(column(&json["findings"], "/title").contains(&"A shard has no working replica".into()), "{json}");
+    await_json(port, "browse", &[], |page| {
+        column(&page["gaps"], "/reason") == ["only Ringslot nodes show their keys"]
+    });
     let subject = format!("history?node={}", nodes::my_id(&mut theirs.client()));
     await_json(port, &subject, &[], |history| history["memory_of_primaries"][179].as_u64() > Some(0));
 }

@@ -6,6 +6,7 @@ mod command_logs;
 mod config_cluster;
 mod configuration;
 mod console;
+mod console_browser;
 mod health;
 mod hot_and_big;
 mod operators;
