@@ -130,6 +130,14 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its machine's memory"
           description: The kernel may kill the node. Set maxmemory, or add a shard.
 
+      - alert: RingslotContainerMemoryFull
+        expr: redis_memory_used_rss_bytes{job=~".*ringslot.*"} / (ringslot_container_memory_limit_bytes > 0) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its container's memory limit"
+          description: The kernel may kill the node. Set maxmemory to a lower percentage, raise the limit, or add a shard.
+
       - alert: RingslotTooManyClients
         expr: |
           redis_connected_clients{job=~".*ringslot.*"} / redis_max_clients > 0.9

@@ -314,6 +314,11 @@ mod tests {
             ("loading:1", LOADING, "h:1"),
             ("used_memory:95 maxmemory:100 maxmemory_policy:noeviction", NEAR_MAXMEMORY, "h:1 (95 %)"),
             ("used_memory_rss:9 total_system_memory:10", NEAR_MACHINE, "h:1 (90 %)"),
+            (
+                "used_memory_rss:9 total_system_memory:99 container_memory_limit:10",
+                NEAR_MACHINE,
+                "h:1 (90 %)",
+            ),
             ("connected_clients:10 maxclients:10", NEAR_MAXCLIENTS, "h:1 (100 %)"),
             ("core0:busy_perc=9,cpu_perc=9 core1:busy_perc=99,cpu_perc=99", HOT_CORE, "h:1 (core 1)"),
             ("core0:busy_perc=95,cpu_perc=95", ALL_CORES, "h:1"),

@@ -111,7 +111,12 @@ impl Figures {
                 offset: info.number(if is_replica { "slave_repl_offset" } else { "master_repl_offset" }),
                 maxclients: info.number("maxclients"),
                 resident_memory: info.number("used_memory_rss"),
-                system_memory: info.number("total_system_memory"),
+                system_memory: ["total_system_memory", "container_memory_limit"]
+                    .map(|field| info.number(field))
+                    .into_iter()
+                    .filter(|&bytes| bytes > 0)
+                    .min()
+                    .unwrap_or(0),
                 refuses_when_full: info.text("maxmemory_policy") == "noeviction",
                 is_loading: info.text("loading") == "1",
                 aof_fails: info.text("aof_last_write_status") == "err",

@@ -42,15 +42,18 @@ pub fn enter(config: &mut Config, overridden: Option<&[u8]>) -> Result<Option<St
     Ok(warning)
 }
 
-/// Returns a warning for the log if the node is to save snapshots, and `dir` cannot be written.
-pub fn why_snapshots_fail(config: &Config) -> Option<String> {
-    let dir = path(config.dir());
-    let error = (!config.save().is_empty()).then(|| try_to_write(dir))?.err()?;
+/// Returns a warning for the log if the node is to write files, and `dir` cannot be written.
+pub fn why_files_fail(config: &Config) -> Option<String> {
+    let (dir, has_others) = (path(config.dir()), config.appendonly() || config.cluster_enabled());
+    let error = (has_others || !config.save().is_empty()).then(|| try_to_write(dir))?.err()?;
     let owner = fs::metadata(dir).map_or_else(|_| "nobody".into(), |found| format!("uid {}", found.uid()));
-    let outcome = if config.yes(Id::StopWritesOnBgsaveError) { "refuses writes" } else { "saves nothing" };
+    let outcome = match config.yes(Id::StopWritesOnBgsaveError) {
+        _ if has_others => "Give the directory and its files to that user.",
+        true => "The node refuses writes until that is mended. To run without snapshots, set 'save \"\"'.",
+        false => "The node saves nothing until that is mended.",
+    };
     Some(format!(
-        "WARNING: The directory {} cannot be written: {}. It belongs to {owner}, and the node runs as uid {}. The node \
-         {outcome} until that is mended. To run without snapshots, set 'save \"\"'.",
+        "WARNING: The directory {} cannot be written: {}. It belongs to {owner}, and the node runs as uid {}. {outcome}",
         dir.display(),
         reason(&error),
         rustix::process::geteuid().as_raw(),

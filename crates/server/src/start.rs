@@ -76,8 +76,8 @@ fn run(
     limit_clients(&mut config);
     config.set_usable_memory(MemoryLimits::find().usable());
     let mut facts = node_facts(&config, config_file.as_deref(), cores);
-    let unwritable = data_directory::why_snapshots_fail(&config);
-    facts.starts_unable_to_save = unwritable.is_some();
+    let unwritable = data_directory::why_files_fail(&config);
+    facts.starts_unable_to_save = unwritable.is_some() && !config.save().is_empty();
     notes.extend(unwritable);
     (facts.uses_epoll, facts.io_engine_reason) = (io.engine == Engine::Epoll, io.reason);
     facts.supervisor = supervisor.name();

@@ -59,6 +59,8 @@ fn a_directory_that_cannot_be_written_is_reported_at_the_start() {
     let server = Setup::subject(1).with("dir", "/proc").with("save", "3600 1").start();
     server.await_log("The directory /proc cannot be written");
     assert!(say(&mut server.client(), "SET key 1").text().starts_with("MISCONF"));
+    // It has nothing to save, so it stops.
+    let server = server.stop().start_again();
     server.client().call(&["CONFIG", "SET", "save", ""]).ok();
     wait::until(Duration::from_secs(60), || {
         (!say(&mut server.client(), "SET key 1").is_error()).then_some(())

@@ -131,7 +131,8 @@ pub const STALE_REPLICA: Problem = problem(
     Warning,
     0,
     "A replica has missed writes, and is not elected",
-    "The voters refuse it, because its promotion would erase these writes. Bring back its primary, so that it can catch up.",
+    "The voters refuse it, because its promotion would erase these writes. Bring back its primary, so that it can catch up. \
+     If the primary is lost for good, send CLUSTER FAILOVER FORCE to the replica.",
 );
 pub const DIRECTIVES_DIFFER: Problem = problem(
     Warning,
@@ -232,7 +233,7 @@ pub const NEAR_MAXMEMORY: Problem = problem(
 pub const NEAR_MACHINE: Problem = problem(
     Critical,
     0,
-    "A node has nearly all memory of its machine",
+    "A node has nearly all memory of its machine or container",
     "The kernel may kill the node. Set a lower maxmemory, or add a shard.",
 );
 pub const NEAR_MAXCLIENTS: Problem = problem(

@@ -271,11 +271,9 @@ impl App {
                     self.clear_ports.change_to(clear_ports);
                 }
                 Inbound::Wake => {}
-                Inbound::Health(reply_to) => {
-                    let judge =
-                        if self.core.config().cluster_witness() { Verdict::of_witness } else { Verdict::of };
-                    reply_to.try_push(judge(self.core.facts())).unwrap_or_default()
-                }
+                Inbound::Health(reply_to) => reply_to
+                    .try_push(Verdict::with_config(self.core.facts(), self.core.config()))
+                    .unwrap_or_default(),
                 Inbound::Inquiry(ticket, inquiry, asker) => {
                     self.state.askers.insert(ticket, asker);
                     self.core.handle_inquiry(ticket, *inquiry);

@@ -1,7 +1,8 @@
 //! Decides whether a node that is alive is ready for clients.
 
 use cluster::ClusterState;
-use commands::facts::{CoreFacts, LinkState};
+use commands::facts::{CoreFacts, DiskFault, LinkState};
+use config::Config;
 use std::fmt;
 
 /// How the answer of a node that is ready begins.
@@ -24,6 +25,8 @@ pub enum Verdict {
     Stopping,
     /// The node loads its own files, or the data of its primary.
     Loading,
+    /// The node could not write to its directory at the start, and still refuses writes.
+    Unwritable,
     /// Clients get `-BUSY`.
     Busy,
     /// Clients get `-CLUSTERDOWN`.
@@ -62,10 +65,12 @@ impl Verdict {
         }
     }
 
-    /// Returns the state of a node that has `cluster-witness yes`, and so needs no slots.
-    pub fn of_witness(facts: &CoreFacts) -> Verdict {
+    /// Returns the state of a node with this configuration. A witness needs no slots.
+    pub fn with_config(facts: &CoreFacts, config: &Config) -> Verdict {
+        let refuses_writes = facts.replication.persistence.refusal(config) == Some(DiskFault::Snapshot);
         match Verdict::of(facts) {
-            Verdict::NoSlots => Verdict::Witness,
+            Verdict::NoSlots if config.cluster_witness() => Verdict::Witness,
+            Verdict::Serves if facts.node.starts_unable_to_save && refuses_writes => Verdict::Unwritable,
             verdict => verdict,
         }
     }
@@ -89,6 +94,7 @@ impl Verdict {
             Verdict::Witness => "the node is a witness",
             Verdict::Stopping => "the node is shutting down",
             Verdict::Loading => "the node is loading its data",
+            Verdict::Unwritable => "the node cannot write to its directory",
             Verdict::Busy => "a script keeps the node busy",
             Verdict::ClusterDown => "the cluster is down, or has not formed yet",
             Verdict::NoSlots => "the node has no slots and no primary",

@@ -24,10 +24,11 @@ impl Hub {
         match self.storage.restore(stored).await {
             Ok(facts) => self.replication.go_on_with(facts, follows).await,
             Err(error) => {
-                let text = format!(
-                    "Fatal error loading the DB: {error}. Exiting. 'ringslot check' tells what is good in a file and can repair it. \
-                     To start without this data, move the file away."
-                );
+                let advice = match ["Permission denied", "Read-only file system"].iter().any(|it| error.contains(it)) {
+                    true => "The node's user has to be able to read and write the directory and its files.",
+                    false => "'ringslot check' tells what is good in a file and can repair it. To start without this data, move the file away.",
+                };
+                let text = format!("Fatal error loading the DB: {error}. Exiting. {advice}");
                 let _ = self.env.admin.push(ToAdmin::Failed(text)).await;
                 return;
             }
