@@ -20,9 +20,12 @@ fn source(file: &str) -> PathBuf {
 /// Returns the arguments that `ringslot` gets when the container is started with these.
 fn given(arguments: &[&str]) -> String {
     let dir = TempDir::new("entrypoint");
-    let program = dir.path().join("ringslot");
-    fs::write(&program, "#!/bin/sh\necho \"$@\"\n").expect("our own directory");
-    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("our own file");
+    // Root would change the owner of /data.
+    for (name, script) in [("ringslot", "#!/bin/sh\necho \"$@\"\n"), ("id", "#!/bin/sh\necho 999\n")] {
+        let program = dir.path().join(name);
+        fs::write(&program, script).expect("our own directory");
+        fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("our own file");
+    }
     let output = Command::new("sh")
         .arg(source("deploy/entrypoint.sh"))
         .args(arguments)
@@ -88,6 +91,12 @@ fn run_isolated(program: &str, arguments: &[&str]) {
 #[ignore = "needs namespaces: make test-all"]
 fn the_tarball_and_the_debian_package_each_run_a_cluster() {
     run_isolated("packages.py", &[]);
+}
+
+#[test]
+#[ignore = "needs namespaces: make test-all"]
+fn the_entry_point_takes_the_commands_of_the_image_of_redis() {
+    run_isolated("entrypoint.py", &[]);
 }
 
 #[test]
