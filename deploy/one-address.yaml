@@ -9,9 +9,8 @@
 
 x-node: &node
   image: ringslot
-  build:
-    context: ..
-    dockerfile: deploy/Dockerfile
+  # node1 builds the image for all, so Compose is not to look for it in a registry.
+  pull_policy: never
   network_mode: host
   # What all nodes share. Each adds its ports.
   entrypoint: >-
@@ -30,6 +29,9 @@ x-node: &node
 services:
   node1:
     <<: *node
+    build:
+      context: ..
+      dockerfile: deploy/Dockerfile
     command: --port 7001 --plain-port 6381
     volumes: [node1:/data]
   node2:

@@ -10,9 +10,8 @@
 
 x-node: &node
   image: ringslot
-  build:
-    context: ..
-    dockerfile: deploy/Dockerfile
+  # node1 builds the image for all, so Compose is not to look for it in a registry.
+  pull_policy: never
   network_mode: host
   # What all nodes share. Each adds its port.
   entrypoint: >-
@@ -34,6 +33,9 @@ x-node: &node
 services:
   node1:
     <<: *node
+    build:
+      context: ..
+      dockerfile: deploy/Dockerfile
     command: --port 7001
     volumes: [node1:/data]
   node2:

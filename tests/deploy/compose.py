@@ -15,10 +15,12 @@ FILTERED = [sys.executable, str(Path(__file__).with_name("seccomp.py")), "uring"
 def start_nodes(program: Path, stem: str) -> list[Popen]:
     """Starts the nodes of a compose file, and waits until they are healthy."""
     (file,) = read_yaml((SOURCE / f"deploy/{stem}.yaml").read_text())
+    assert [name for name, service in file["services"].items() if "build" in service] == ["node1"]
     checks, processes = [], []
     for service_name, service in file["services"].items():
         if service["image"] != "ringslot":
             continue
+        assert service["pull_policy"] == "never"
         name = f"{stem}-{service_name}"
         data = WORK / name
         data.mkdir()
