@@ -1,6 +1,7 @@
-"""Builds the image with Podman, without a registry, and runs it alone and by the compose file."""
+"""Builds the image with Podman, without a registry, and runs it alone and by the compose file of six nodes."""
 
 import functools
+import json
 import os
 import resource
 import time
@@ -10,6 +11,8 @@ from sandbox import DEADLINE_S, SOURCE, WORK, failure_of, run, start, until
 
 # The name by which Compose looks for the image `ringslot`.
 IMAGE = "docker.io/library/ringslot"
+# Images that stand in for Debian's, and for the stage that compiles.
+STAGES = {"BASE": "localhost/base", "BUILT": "localhost/built"}
 
 
 def configure_podman() -> None:
@@ -37,16 +40,72 @@ def configure_podman() -> None:
 
 
 @functools.cache
-def build_image(base: Path, program: Path) -> None:
-    """Builds all stages but the one that compiles: an image with `program` stands in for it."""
+def import_stages(roots: Path, program: Path) -> None:
+    """Makes the images of STAGES. There is no network, so apt gets the packages that debootstrap has left in `machine`."""
     configure_podman()
+    archive = WORK / "apt/srv/packages"
+    run("install", "-D", "-t", archive, *(roots / "machine/var/cache/apt/archives").glob("*.deb"))
+    (archive / "Packages").write_text(run("dpkg-scanpackages", ".", cwd=archive))
+    (WORK / "apt/etc/apt").mkdir(parents=True)
+    (WORK / "apt/etc/apt/sources.list").write_text("deb [trusted=yes] file:/srv/packages ./\n")
+    layer = WORK / "layer.tar"
+    run("tar", "-C", roots / "image", "--exclude", "./etc/apt/sources.list", "-cf", layer, ".")
+    run("tar", "-C", WORK / "apt", "-rf", layer, "./srv/packages", "./etc/apt/sources.list")
+    run("podman", "import", layer, STAGES["BASE"])
     run("install", "-D", program, WORK / "built/source/target/release/ringslot")
-    for folder, name in [(base, "localhost/base"), (WORK / "built", "localhost/built")]:
-        run("tar", "-C", folder, "-cf", WORK / "layer.tar", ".")
-        run("podman", "import", WORK / "layer.tar", name)
-    stages = ["--build-arg", "BASE=localhost/base", "--build-arg", "BUILT=localhost/built"]
+    run("tar", "-C", WORK / "built", "-cf", layer, ".")
+    run("podman", "import", layer, STAGES["BUILT"])
+
+
+@functools.cache
+def build_image(roots: Path, program: Path) -> None:
+    """Builds all stages but the one that compiles: an image with `program` stands in for it."""
+    import_stages(roots, program)
+    stages = [f"--build-arg={name}={image}" for name, image in STAGES.items()]
     options = ["--pull-never", "--format", "docker", "-t", IMAGE, "-f", "deploy/Dockerfile"]
     run("podman", "build", *options, *stages, ".", cwd=SOURCE)
+
+
+@functools.cache
+def serve_docker_api() -> Path:
+    """Starts Podman as an engine for Compose, and returns its socket."""
+    socket = WORK / "podman.sock"
+    start("podman", "podman", "system", "service", "--time", "0", f"unix://{socket}")
+    until("Podman listens", lambda: not socket.exists())
+    return socket
+
+
+class Project:
+    """The containers of some compose files."""
+
+    def __init__(self, docker_compose: Path, *files: Path) -> None:
+        # Podman has only Docker's older way to build.
+        engine = [f"DOCKER_HOST=unix://{serve_docker_api()}", f"DOCKER_CONFIG={WORK}/docker", "DOCKER_BUILDKIT=0"]
+        self.command: list[str | Path] = ["env", *engine, docker_compose, *(f"--file={file}" for file in files)]
+
+    def run(self, *arguments: str) -> str:
+        return run(*self.command, *arguments)
+
+    def up(self) -> None:
+        """Starts the containers, and waits until they are healthy."""
+        process = start("compose", *self.command, "up", "--wait", "--wait-timeout", str(DEADLINE_S))
+        # Podman leaves the timers of health checks to systemd.
+        while process.poll() is None:
+            for container in run("podman", "ps", "--quiet").split():
+                failure_of("podman", "healthcheck", "run", container)
+            time.sleep(1)
+        assert process.returncode == 0
+
+    def stop(self, *services: str) -> None:
+        # Podman 4.3 does not wait for stop_grace_period.
+        self.run("stop", "--timeout", "30", *services)
+
+
+def save_logs() -> None:
+    """Puts the logs of all containers where a failed test shows them."""
+    if (WORK / "storage").exists():
+        for name in run("podman", "ps", "--all", "--format", "{{.Names}}").split():
+            start(name, "podman", "logs", "--tail", "12", name).wait()
 
 
 def ask(*command: str) -> str:
@@ -67,8 +126,8 @@ def remove_node() -> None:
     run("podman", "rm", "node")
 
 
-def one_container(base: Path, program: Path) -> None:
-    build_image(base, program)
+def one_container(roots: Path, program: Path) -> None:
+    build_image(roots, program)
     run_node()
     assert "NOAUTH" in run("redis-cli", "ping")
     assert run("podman", "exec", "node", "id", "-u").strip() == "999"
@@ -84,38 +143,28 @@ def one_container(base: Path, program: Path) -> None:
     remove_node()
 
 
-def six_nodes(base: Path, program: Path, docker_compose: Path) -> None:
-    build_image(base, program)
-    socket = WORK / "podman.sock"
-    start("podman", "podman", "system", "service", "--time", "0", f"unix://{socket}")
-    until("Podman listens", lambda: not socket.exists())
-    compose: list[str | Path] = ["env", f"DOCKER_HOST=unix://{socket}", f"DOCKER_CONFIG={WORK}/docker", docker_compose]
-    compose += ["--file", SOURCE / "deploy/six-nodes.yaml"]
-
-    def up() -> None:
-        waiting = ["--wait", "--wait-timeout", str(DEADLINE_S)]
-        process = start("compose", *compose, "up", "--no-build", "--pull", "never", *waiting)
-        # Podman leaves the timers of health checks to systemd.
-        while process.poll() is None:
-            for container in run("podman", "ps", "--quiet").split():
-                failure_of("podman", "healthcheck", "run", container)
-            time.sleep(1)
-        assert process.returncode == 0
+def six_nodes(roots: Path, program: Path, docker_compose: Path) -> None:
+    import_stages(roots, program)
+    # A plain `up` has to build the image.
+    run("podman", "rmi", "--ignore", IMAGE)
+    stages = WORK / "stages.json"
+    stages.write_text(json.dumps({"services": {"node1": {"build": {"args": STAGES}}}}))
+    project = Project(docker_compose, SOURCE / "deploy/six-nodes.yaml", stages)
 
     def missing_keys() -> list[str]:
         get = ["redis-cli", "-c", "-p", "7002", "get"]
         return [key for key in "abc" if failure_of(*get, key) or run(*get, key).strip() != "kept"]
 
-    # Podman 4.3 does not wait for stop_grace_period.
-    stop = [*compose, "stop", "--timeout", "30"]
-    up()
+    project.up()
     for key in "abc":
         assert run("redis-cli", "-c", "-p", "7001", "set", key, "kept").strip() == "OK"
-    run(*stop, "node1")
+    project.stop("node1")
     until("five nodes have all keys", missing_keys)
-    run(*stop)
+    project.stop()
     assert run("podman", "ps", "--all", "--format", "{{.ExitCode}}").split() == ["0"] * 6
-    run(*compose, "down")
-    up()
+    project.run("down")
+    project.up()
     until("new containers have all keys", missing_keys)
-    run(*compose, "down", "--timeout", "30", "--volumes")
+    project.run("down", "--timeout", "30", "--volumes")
+    log = (WORK / "compose.log").read_text()
+    assert log.count("Successfully built") == 1 and "Pulling" not in log

@@ -15,6 +15,7 @@ import time
 from pathlib import Path
 
 import containers
+import replacement
 import units
 from sandbox import SOURCE, WORK, run
 
@@ -86,12 +87,24 @@ def mount_anew() -> None:
 def test(program: Path, roots: Path, compose: Path, names: list[str]) -> None:
     run(SOURCE / "deploy/dist.sh", program, WORK / "dist")
     (package,) = WORK.glob("dist/*.deb")
+
+    def image() -> None:
+        containers.one_container(roots, program)
+        replacement.programs()
+        replacement.unwritable_directory()
+        replacement.memory_limit()
+
+    def compose_files() -> None:
+        containers.six_nodes(roots, program, compose)
+        replacement.services(compose)
+        replacement.manual(compose)
+
     parts = {
         "lintian": lambda: run("lintian", "--fail-on", "error", package),
         "service": lambda: units.one_service(roots / "machine"),
         "cluster": lambda: units.first_cluster(roots / "machine"),
-        "image": lambda: containers.one_container(roots / "image", program),
-        "compose": lambda: containers.six_nodes(roots / "image", program, compose),
+        "image": image,
+        "compose": compose_files,
     }
     assert names and set(names) <= set(parts), f"the parts are: {' '.join(parts)}"
     for name in names:
@@ -113,6 +126,7 @@ def main() -> None:
     try:
         test(program, roots, compose, sys.argv[5:])
     except BaseException:
+        containers.save_logs()
         for log in sorted(WORK.glob("*.log")):
             print(f"--- {log.name}\n{log.read_text(errors='replace')[-3000:]}", flush=True)
         raise
