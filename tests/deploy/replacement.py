@@ -94,7 +94,7 @@ def unwritable_directory() -> None:
 
     run("podman", "run", "--name", "node", "--detach", *volume, IMAGE, "redis-server")
     until("the log tells", lambda: "" if "cannot be written" in (log := log_of_node()) else log or "no log")
-    until("the node refuses writes", lambda: failure_of("podman", "exec", "node", "redis-cli", "-e", "get", "hello"))
+    until("the node serves reads", lambda: failure_of("podman", "exec", "node", "redis-cli", "-e", "get", "hello"))
     assert re.search(r"^(?=.*/data)(?=.*999).*cannot be written", log_of_node(), re.MULTILINE), log_of_node()
     assert ask("node", "set", "hello", "world").startswith("MISCONF")
     directory(data, 999)
@@ -163,6 +163,7 @@ def services(docker_compose: Path) -> None:
         assert "NOAUTH" in ask(containers[name], "ping"), name
     for name in ["own-name", "own-entry-point", "mounted-file", "root-directory"]:
         assert ask_service(name, "config", "get", "maxclients") == "maxclients\n77", name
+    assert ask_service("stock-file", "config", "get", "protected-mode") == "protected-mode\nyes"
     assert ask_service("save-rule", "config", "get", "save") == "save\n20 1"
     assert int(ask_service("append-only", "get", "ping")) > 0
     assert ask_service("left-volume", "get", "old") == ask_service("left-directory", "get", "old") == "kept"
