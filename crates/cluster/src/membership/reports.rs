@@ -98,8 +98,8 @@ impl Report {
 #[derive(Debug, Default)]
 pub(crate) struct Reports {
     heard: BTreeMap<NodeKey, (LinkId, Report)>,
-    /// These have the tick, too.
-    told: BTreeMap<NodeKey, (LinkId, Report, u64)>,
+    /// These have the node's link to us and the tick, too.
+    told: BTreeMap<NodeKey, ([Option<LinkId>; 2], Report, u64)>,
 }
 
 impl Reports {
@@ -137,13 +137,14 @@ impl Reports {
         self.told
             .retain(|&key, (.., tick)| cx.nodes.get(key).is_some() && cx.ticks < *tick + cx.timeout_ticks());
         for (key, node) in cx.others() {
-            // A node that does not know us would drop the report.
-            let Some(link) = node.outbound.filter(|_| node.inbound.is_some() && cx.is_linked(key)) else {
+            if !cx.is_linked(key) {
                 continue;
-            };
+            }
+            // A node that has no link to us may not know us yet, and drops the report then.
+            let links = [node.outbound, node.inbound];
             let report = Report { missed: missed(cx, key), ..own.clone() };
-            if self.told.get(&key).is_none_or(|(on, told, _)| *on != link || *told != report) {
-                self.told.insert(key, (link, report.clone(), cx.ticks));
+            if self.told.get(&key).is_none_or(|(on, told, _)| *on != links || *told != report) {
+                self.told.insert(key, (links, report.clone(), cx.ticks));
                 cx.send(key, ModuleMessage::Report(report), false);
             }
         }

@@ -183,7 +183,7 @@ fn save_at_start(
             Output::RefuseReplicas(refuses) => tell_hub(ForCluster::RefuseReplicas(refuses))?,
             Output::Sync(orders) => tell_hub(ForCluster::Sync(orders))?,
             // The cores start with this routing.
-            Output::Routing(_) => {}
+            Output::Routing(map) => cluster.handle_routing_applied(runtime::clock::unix_ms(), map.version),
             output => later.push_back(output),
         }
     }

@@ -122,9 +122,11 @@ impl Fleet {
         self.crash(replicas[0], Crash::Killed);
         self.pass(5 * SECOND_US)?;
         // A sibling is a voter, and would be the better successor.
-        replicas[1..].iter().try_for_each(|&it| {
-            self.expect_ok(it, &["CONFIG", "SET", "cluster-replica-no-failover", "yes"])
-        })?;
+        let let_siblings_lead = |fleet: &mut Fleet, may: bool| {
+            let command = ["CONFIG", "SET", "cluster-replica-no-failover", if may { "no" } else { "yes" }];
+            replicas[1..].iter().try_for_each(|&sibling| fleet.expect_ok(sibling, &command))
+        };
+        let_siblings_lead(self, false)?;
         self.crash(primary, Crash::Killed);
         if replicas.len() == 1 && self.random(2) == 0 {
             self.writers.iter_mut().for_each(super::Writer::stop);
@@ -137,7 +139,7 @@ impl Fleet {
         self.pass(20 * SECOND_US)?;
         match self.is_primary(replicas[0]) {
             true => Err(format!("host {} leads although it has missed writes", replicas[0])),
-            false => Ok(()),
+            false => let_siblings_lead(self, true),
         }
     }
 
