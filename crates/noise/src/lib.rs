@@ -40,7 +40,7 @@ pub enum Error {
     #[error("it has another cluster-secret")]
     OtherSecret,
     /// The responder has closed the connection without a byte.
-    #[error("it has closed the connection without an answer: it may lack cluster-secret")]
+    #[error("it has closed the connection without an answer: it may lack cluster-secret, or be stopping")]
     NoAnswer,
     /// The initiator has sent a valid hello and no valid proof.
     #[error("it has not proved that it has the cluster-secret: its first message may be a replay")]

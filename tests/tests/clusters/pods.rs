@@ -100,7 +100,7 @@ fn the_last_copy_of_a_shard_outlasts_sigterm_until_a_replica_has_taken_over() {
         process::terminate(primary.pid());
         await_info(&primary, "cluster_stop_waits_for:a replica to take over");
     }
-    primary.await_log("This node has the last current copy of its shard");
+    primary.await_log("The cluster needs this node");
     primary.client().call(&["SET", &key, "new"]).ok();
     let replica = replica.start_again();
     assert!(primary.wait_end(PATIENCE).is_some_and(|status| status.success()), "{}", primary.log_tail());

@@ -10,6 +10,8 @@
 //! 3. A shard that is not meant to have a replica cannot wait for one.
 //! 4. If all nodes that answer are told to stop, the whole cluster stops. To be alone is not enough: another node must have been told
 //!    at about the same time, or be a primary that stays for the same reason. A rollout stops one node at a time.
+//! 5. A listed voter without slots stays while the majority needs it. A node without a disk comes back as another one, and without a
+//!    majority the list could never take that in. Of two that are told to stop, the one with the higher id stays.
 
 use crate::machine::TICK_MS;
 use crate::membership::nodes::{Node, NodeKey};
@@ -60,17 +62,10 @@ impl LastCopy {
             let wants_replica = cx.settings.replicas > 0 || cx.replicas().next().is_some();
             return wants_replica.then_some("a replica to take over");
         }
-        let primary = cx.me().replica_of().filter(|_| cx.facts.has_data && !is_stale)?;
-        let serves = cx.answers(primary) && reports.of(cx, primary).is_none_or(|report| !report.came_back);
-        let is_as_good = |(key, node): (NodeKey, &Node)| {
-            key != cx.myself
-                && cx.answers(key)
-                && !reports.is_leaving(cx, key)
-                && node.offset >= cx.facts.offset
-        };
-        let is_needed = !serves && cx.nodes[primary].owns_slots();
-        (is_needed && !cx.nodes.replicas_of(primary).any(is_as_good))
-            .then_some("its primary, or a successor of that")
+        if cx.facts.has_data && !is_stale && is_copy_needed(cx, reports) {
+            return Some("its primary, or a successor of that");
+        }
+        is_vote_needed(cx, reports).then_some("another voter")
     }
 
     /// Notes that this node is told to stop.
@@ -126,9 +121,27 @@ impl LastCopy {
         }
         if let Some(what) = self.waits_for(cx, reports, is_stale).filter(|_| age % REMINDER == TOGETHER) {
             let text = format!(
-                "This node has the last current copy of its shard, so it goes on and waits for {what}. SHUTDOWN NOW ends it."
+                "The cluster needs this node, so it goes on and waits for {what}. SHUTDOWN NOW ends it."
             );
             cx.log(LogLevel::Warning, text);
         }
     }
+}
+
+/// Rule 2.
+fn is_copy_needed(cx: &View<'_>, reports: &Reports) -> bool {
+    let Some(primary) = cx.me().replica_of() else { return false };
+    let serves = cx.answers(primary) && reports.of(cx, primary).is_none_or(|report| !report.came_back);
+    let is_as_good = |(key, node): (NodeKey, &Node)| {
+        key != cx.myself && cx.answers(key) && !reports.is_leaving(cx, key) && node.offset >= cx.facts.offset
+    };
+    !serves && cx.nodes[primary].owns_slots() && !cx.nodes.replicas_of(primary).any(is_as_good)
+}
+
+/// Rule 5.
+fn is_vote_needed(cx: &View<'_>, reports: &Reports) -> bool {
+    let stays = |key, node: &Node| {
+        key != cx.myself && cx.answers(key) && (!reports.is_leaving(cx, key) || node.id > cx.my_id())
+    };
+    !cx.has_quorum(stays) && cx.has_quorum(|key, node| key == cx.myself || stays(key, node))
 }

@@ -2,14 +2,16 @@
 //! when that comes back.
 //!
 //! ```text
-//!     replica    follows -----x down, or without a link . . . . . . . . . . . back: has offset 700, needs 900
-//!     primary    heartbeats:    700 . . node timeout . . 850 . . 900 --x down
+//!     replica    follows -----x down . . . . . . . . . . . . back: has offset 700, needs 900
+//!     primary    heartbeats:    700 . . 850 . . 900 --x down
 //! ```
 //!
-//! 1. Only a heartbeat of the primary makes a replica stale, and only after the replica has not followed for a node timeout. So the
-//!    last writes of a primary that crashes, which no replica has, keep nobody from its place.
-//! 2. The offsets are in nodes.conf, as `missed1 <replica>:<offset>`.
-//! 3. Old data is better than none: the rule ends when a new node has taken the primary's address.
+//! 1. Only a heartbeat of the primary makes a replica stale. One that answers has a node timeout to get its link back, because it may
+//!    report the crash of its primary before the last heartbeat of that arrives. So the last writes of a primary, which no replica has,
+//!    keep nobody from its place.
+//! 2. A former primary of the shard has another history, so its offset tells nothing. It is stale until it has followed.
+//! 3. The offsets are in nodes.conf, as `missed1 <replica>:<offset>`.
+//! 4. Old data is better than none: the rule ends when a new node has taken the primary's address.
 //!
 //! With sync commit, the record decides who may lead.
 
@@ -60,28 +62,40 @@ impl StaleReplicas {
 
     /// Notes the heartbeat of a node that may be a primary (rule 1).
     pub fn note_heartbeat(&mut self, cx: &mut Step<'_>, reports: &Reports, primary: NodeKey) {
-        let offset = cx.nodes[primary].offset;
-        for (key, node) in cx.nodes.replicas_of(primary) {
-            if reports.follows(cx, key) {
+        let leader = &cx.view.nodes[primary];
+        let is_copy = |(_, node): &(NodeKey, &Node)| {
+            leader.owns_slots() && node.shard == leader.shard && !node.owns_slots()
+        };
+        for (key, node) in cx.view.nodes.iter().filter(is_copy) {
+            if node.is_replica() && reports.follows(cx, key) {
                 self.absent_since.remove(&node.id);
                 cx.todo.save |= self.missed.remove(&node.id).is_some();
-            } else if cx.ticks >= *self.absent_since.entry(node.id).or_insert(cx.ticks) + cx.timeout_ticks() {
+                continue;
+            }
+            let since = *self.absent_since.entry(node.id).or_insert(cx.ticks);
+            if key != cx.myself && !cx.answers(key) || cx.ticks >= since + cx.timeout_ticks() {
+                let has_other_history = !node.is_replica() || self.missed.get(&node.id) == Some(&u64::MAX);
+                let offset = if has_other_history { u64::MAX } else { leader.offset };
                 cx.todo.save |= self.missed.insert(node.id, offset) != Some(offset);
             }
         }
     }
 
-    /// Forgets the nodes that are no replicas any more.
-    pub fn tick(&mut self, cx: &mut Step<'_>) {
-        let is_replica = |id: &NodeId| cx.nodes.find(id).is_some_and(|key| cx.nodes[key].is_replica());
+    /// Forgets the nodes that have slots, or say that they follow.
+    pub fn tick(&mut self, cx: &mut Step<'_>, reports: &Reports) {
+        let is_absent = |id: &NodeId| {
+            let says_it_follows =
+                |key| (key == cx.myself || reports.of(cx, key).is_some()) && reports.follows(cx, key);
+            cx.nodes.find(id).is_some_and(|key| !cx.nodes[key].owns_slots() && !says_it_follows(key))
+        };
         let before = self.missed.len();
-        self.absent_since.retain(|id, _| is_replica(id));
-        self.missed.retain(|id, _| is_replica(id));
+        self.absent_since.retain(|id, _| is_absent(id));
+        self.missed.retain(|id, _| is_absent(id));
         cx.todo.save |= self.missed.len() != before;
     }
 }
 
-/// Returns whether another node answers at the host name and the port of this one (rule 3).
+/// Returns whether another node answers at the host name and the port of this one (rule 4).
 fn is_replaced(cx: &View<'_>, gone: &Node) -> bool {
     let has_its_name =
         |node: &Node| node.hostname == gone.hostname && (gone.no_address || node.bus_port == gone.bus_port);

@@ -73,7 +73,7 @@ impl Cluster {
         }
         let mood = self.mood();
         let duty = self.step(|parts, cx| {
-            parts.stale.tick(cx);
+            parts.stale.tick(cx, parts.reports);
             let is_stale = parts.stale.is_stale(cx, parts.reports);
             parts.last_copy.tick(cx, parts.reports, is_stale);
             cx.settings.forms().then(|| parts.spread.tick(cx, parts.reports, mood)).flatten()

@@ -124,7 +124,7 @@ pub const NOT_SPREAD: Problem = problem(
 pub const STOP_WAITS: Problem = problem(
     Warning,
     0,
-    "A node was told to stop, and has the last current copy of its shard",
+    "A node was told to stop, and the cluster still needs it",
     "It goes on so that no data is lost. Do not kill it: start or repair another node of its shard.",
 );
 pub const STALE_REPLICA: Problem = problem(

@@ -61,7 +61,7 @@ use crate::waiters::Waiters;
 use ::replication::log::Sealed;
 pub use background::TICK_MS;
 pub use client_memory::ClientMemory;
-use commands::facts::{CoreFacts, NodeFacts, PrimaryFacts, ReplicationFacts};
+use commands::facts::{CoreFacts, NodeFacts, PersistenceFacts, PrimaryFacts, ReplicationFacts};
 use commands::statistics::Totals;
 use commands::subscribers::Seat;
 use commands::{CommandError, Now, Session, Table};
@@ -171,6 +171,8 @@ impl Core {
     /// A core without connections and keys. `now` is the time of its start.
     pub fn new(setup: Setup, now: Now) -> Core {
         let primary = PrimaryFacts::at_start(&setup.config, setup.routing.as_deref());
+        let persistence =
+            PersistenceFacts { save_failed: setup.node.starts_unable_to_save, ..Default::default() };
         let facts = CoreFacts {
             node: setup.node,
             active_expire: true,
@@ -180,6 +182,7 @@ impl Core {
                 is_replica: primary.is_some(),
                 primary,
                 loading: setup.loads,
+                persistence,
                 ..ReplicationFacts::default()
             }),
             routing: setup.routing,

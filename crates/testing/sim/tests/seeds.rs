@@ -387,7 +387,12 @@ mod canary {
     #[test]
     fn roles_that_change_at_the_wrong_time_are_noticed() {
         assert_found(Bug::SpreadsWhileDown, 0..40, fleet::run_spreading, &["while a node is down"]);
-        assert_found(Bug::SpreadNeverEnds, 0..10, fleet::run_spreading, &["never stop changing"]);
+        assert_found(
+            Bug::SpreadNeverEnds,
+            0..10,
+            fleet::run_spreading,
+            &["never stop changing", "is not spread"],
+        );
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //!
 //! A layout has a [`Cost`]. The plan is the shortest series of moves that lowers it, and that never raises it on the way. Only the
 //! first move is returned: after it, the rest of the series is the shortest one. So no node has to remember a plan, and all plans end.
+//! Hosts come first: a series that helps them may do harm to zones, which later ones mend as far as they can.
 //!
 //! An exchange of two replicas is carried out in two halves, because then only one shard at a time lacks a replica. After the first
 //! half, the best way to give that shard a replica is at least as good as the second half.
@@ -61,6 +62,13 @@ struct Cost {
     risks: [(usize, usize); 2],
 }
 
+impl Cost {
+    /// Returns the cost without that of zones.
+    fn of_hosts(self) -> Cost {
+        Cost { risks: [self.risks[HOST], (0, 0)], ..self }
+    }
+}
+
 /// A place whose loss would stop the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Risk {
@@ -74,12 +82,12 @@ pub(super) struct Risk {
 impl Ground {
     /// Returns the next move, or `None` if no better layout is found.
     pub fn next_move(&self, shards: &Shards) -> Option<Move> {
-        self.best_refill(shards).or_else(|| self.search(shards).map(|(first, ..)| first))
+        self.best_refill(shards).or_else(|| self.plan(shards).map(|(first, ..)| first))
     }
 
     /// Returns the risk that the next moves lower, if it is about a host or a zone.
     pub fn risk(&self, shards: &Shards) -> Option<Risk> {
-        let (before, after) = (self.cost(shards).risks, self.search(shards)?.2.risks);
+        let (before, after) = (self.cost(shards).risks, self.plan(shards)?.2.risks);
         let kind = [HOST, ZONE].into_iter().find(|&kind| after[kind] < before[kind])?;
         if after[kind].0 < before[kind].0 {
             let whole = shards.iter().filter(|shard| self.is_whole(shard, kind));
@@ -138,35 +146,50 @@ impl Ground {
         let givers = shards.iter().filter(|_| needy.len() <= self.wanted).filter(can_spare);
         let ways = givers.flat_map(|shard| &shard[1..]).map(|&replica| Move::Join(replica, to));
         let ways = ways.take(EFFORT / self.members.len()).map(|way| (self.cost(&after(shards, way)), way));
-        let ways: Vec<(Cost, Move)> = ways.collect();
-        let least = ways.iter().map(|(cost, _)| *cost).min()?;
-        let ties = ways.iter().filter(|(cost, _)| *cost == least).map(|(_, way)| *way).take(MOST_TIES);
-        ties.min_by_key(|&way| self.search(&after(shards, way)).map(|(_, length, _)| length))
+        let mut ways: Vec<(Cost, Move)> = ways.collect();
+        ways.sort_by_key(|(cost, _)| *cost);
+        let least = ways.first()?.0.of_hosts();
+        let ties = ways.into_iter().filter(|(cost, _)| cost.of_hosts() == least).take(MOST_TIES);
+        let length = |way, weigh| self.search(&after(shards, way), weigh).map(|(_, length, _)| length);
+        let best =
+            ties.min_by_key(|&(cost, way)| (length(way, Cost::of_hosts), cost, length(way, |cost| cost)));
+        best.map(|(_, way)| way)
     }
 
-    /// Returns the first move of the shortest series that lowers the cost, its length, and the cost after it.
-    fn search(&self, start: &Shards) -> Option<(Move, u8, Cost)> {
-        let cost = self.cost(start);
-        if cost.risks == self.least_risks(start) && !is_planted(Bug::SpreadNeverEnds) {
+    fn plan(&self, shards: &Shards) -> Option<(Move, u8, Cost)> {
+        self.search(shards, Cost::of_hosts).or_else(|| self.search(shards, |cost| cost))
+    }
+
+    /// Returns the first move of the shortest series that lowers the part of the cost that `weigh` leaves, its length, and the cost
+    /// after it. One that does no harm to the rest is preferred.
+    fn search(&self, start: &Shards, weigh: fn(Cost) -> Cost) -> Option<(Move, u8, Cost)> {
+        let (cost, wanders) = (self.cost(start), is_planted(Bug::SpreadNeverEnds));
+        if weigh(cost) == weigh(Cost { risks: self.least_risks(start), ..cost }) && !wanders {
             return None;
         }
         let (mut seen, mut open) =
             (BTreeSet::from([start.clone()]), VecDeque::from([(start.clone(), None, 1)]));
-        let mut effort = EFFORT / self.members.len();
+        let (mut effort, mut found) = (EFFORT / self.members.len(), None::<(Move, u8, Cost)>);
         while let Some((shards, first, length)) = open.pop_front() {
             for (one, other) in self.moves(&shards) {
-                effort = effort.checked_sub(1)?;
+                if effort == 0 || found.is_some_and(|(_, shortest, _)| shortest < length) {
+                    return found;
+                }
+                effort -= 1;
                 let next = other.into_iter().fold(after(&shards, one), |half, other| after(&half, other));
                 let (first, next_cost) = (first.unwrap_or(one), self.cost(&next));
-                if next_cost < cost || next_cost == cost && is_planted(Bug::SpreadNeverEnds) {
-                    return Some((first, length, next_cost));
-                }
-                if next_cost == cost && length < DEPTH && seen.insert(next.clone()) {
+                if weigh(next_cost) < weigh(cost) || next_cost == cost && wanders {
+                    if next_cost.risks[ZONE] <= cost.risks[ZONE] {
+                        return Some((first, length, next_cost));
+                    }
+                    found =
+                        found.filter(|(.., best)| *best <= next_cost).or(Some((first, length, next_cost)));
+                } else if weigh(next_cost) == weigh(cost) && length < DEPTH && seen.insert(next.clone()) {
                     open.push_back((next, Some(first), length + 1));
                 }
             }
         }
-        None
+        found
     }
 
     /// Returns the possible moves, each with the second half if it is an exchange. Those that copy less data come first, and a

@@ -122,6 +122,10 @@ impl Fleet {
     /// Stops the writers, and then checks the replicas and the disks, and counts the lost writes.
     pub(super) fn final_checks(&mut self) -> Result<(), String> {
         self.writers.iter_mut().for_each(super::Writer::stop);
+        if self.settings.shards > 0 {
+            // No role may change between the questions.
+            self.expect_ok(0, &["CONFIG", "SET", "cluster-spread", "no"])?;
+        }
         self.pass(3 * SECOND_US)?;
         if self.settings.is_cluster {
             self.replicas_are_equal()?;

@@ -4,6 +4,7 @@
 //! 2. A replica that has missed writes does not replace a primary that comes back with them.
 //! 3. Without volumes, new nodes serve the slots of lost shards, and not those of a shard that is only down.
 //! 4. If all nodes are told to stop, they do, also while one is down.
+//! 5. A rollout without volumes does not end the majority of three voters, of which one is down.
 
 use super::{Fleet, PRIMARIES, SECOND_US};
 use runtime::simulated::Crash;
@@ -38,6 +39,7 @@ impl Fleet {
         self.pass(8 * SECOND_US)?;
         self.summary.faults += 1;
         match mishap {
+            0 if self.settings.shards == 1 && self.random(2) == 0 => self.pass_over_a_voter()?,
             0 => self.pass_over_a_replica()?,
             1 => self.bring_back_a_stale_replica()?,
             2 => self.lose_shards()?,
@@ -116,9 +118,32 @@ impl Fleet {
         Ok(())
     }
 
-    /// Rule 2. The voters may start again in between.
-    fn bring_back_a_stale_replica(&mut self) -> Result<(), String> {
+    /// Rule 5.
+    fn pass_over_a_voter(&mut self) -> Result<(), String> {
         let (primary, replicas) = self.any_shard()?;
+        let next = [primary, replicas[1]][self.random(2) as usize];
+        self.crash(replicas[0], Crash::Killed);
+        self.pass(self.random(3 * SECOND_US) + SECOND_US / 10)?;
+        self.terminate(next);
+        self.pass(20 * SECOND_US)?;
+        if !self.hosts[next].is_up() {
+            return Err(format!("host {next} has stopped although the majority needs it"));
+        }
+        self.start_without_disk(replicas[0]);
+        self.await_end(next, 40)?;
+        self.start_without_disk(next);
+        Ok(())
+    }
+
+    /// Rule 2. The replica may be the former primary, and the voters may start again in between.
+    fn bring_back_a_stale_replica(&mut self) -> Result<(), String> {
+        let (mut primary, mut replicas) = self.any_shard()?;
+        if self.settings.shards == PRIMARIES && self.random(2) == 0 {
+            // The crash itself must lose nothing.
+            self.expect_ok(primary, &["CLIENT", "PAUSE", "1000", "WRITE"])?;
+            self.pass(SECOND_US / 2)?;
+            std::mem::swap(&mut primary, &mut replicas[0]);
+        }
         self.crash(replicas[0], Crash::Killed);
         self.pass(5 * SECOND_US)?;
         // A sibling is a voter, and would be the better successor.

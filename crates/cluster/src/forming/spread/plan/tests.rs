@@ -23,7 +23,7 @@ fn layout(text: &str, floor: usize) -> (Ground, Shards, Vec<&str>) {
 /// Makes all moves. Returns the last layout, and the moves.
 fn settle(ground: &Ground, mut shards: Shards) -> (Shards, Vec<Move>) {
     let mut moves = Vec::new();
-    let mut best = ground.cost(&shards);
+    let mut best = ground.cost(&shards).of_hosts();
     while let Some(next) = ground.next_move(&shards) {
         let before = std::mem::take(&mut shards);
         shards = after(&before, next);
@@ -32,14 +32,14 @@ fn settle(ground: &Ground, mut shards: Shards) -> (Shards, Vec<Move>) {
         let keeps_floor =
             |(now, was): (&Vec<usize>, &Vec<usize>)| now.len() >= was.len() || now.len() > ground.floor;
         assert!(shards.iter().zip(&before).all(keeps_floor), "{next:?} of {before:?}");
-        let cost = ground.cost(&shards);
+        let cost = ground.cost(&shards).of_hosts();
         assert!(
             cost <= best || cost.lacking > best.lacking,
             "only half an exchange raises the cost: {moves:?}"
         );
         best = best.min(cost);
     }
-    assert_eq!(ground.cost(&shards), best);
+    assert_eq!(ground.cost(&shards).of_hosts(), best);
     (shards, moves)
 }
 
