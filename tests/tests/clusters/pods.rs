@@ -114,6 +114,20 @@ fn the_last_copy_of_a_shard_outlasts_sigterm_until_a_replica_has_taken_over() {
 }
 
 #[test]
+fn a_replica_does_not_stop_while_its_primary_is_silent_and_not_yet_suspected() {
+    let mut servers = pods("aaaaaa", 3, &[("shutdown-keeps-last-copy", "yes")]);
+    let (primary, mut replica, _) = take_shard(&mut servers);
+    for server in servers.iter().chain([&replica]) {
+        say(&mut server.client(), "CONFIG SET cluster-node-timeout 600000").ok();
+    }
+    process::freeze(primary.pid());
+    process::terminate(replica.pid());
+    replica.await_log("The cluster needs this node, so it goes on and waits for its primary");
+    process::thaw(primary.pid());
+    assert!(replica.wait_end(PATIENCE).is_some_and(|status| status.success()), "{}", replica.log_tail());
+}
+
+#[test]
 fn a_replica_that_has_missed_writes_leads_only_by_force() {
     let mut servers = pods("aaaaaa", 3, &[("cluster-stale-failover", "no")]);
     let (primary, replica, key) = take_shard(&mut servers);

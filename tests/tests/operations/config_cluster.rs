@@ -154,6 +154,8 @@ fn libraries_reach_all_primaries_and_by_their_streams_all_replicas() {
 
     let dump = a.client().call(&["FUNCTION", "DUMP"]);
     say(&mut b.client(), "FUNCTION FLUSH").ok();
+    let Value::Bulk(nothing) = b.client().call(&["FUNCTION", "DUMP"]) else { panic!("no dump") };
+    b.client().call(&[b"FUNCTION", &b"RESTORE"[..], &nothing]).ok();
     await_version(&[&a, &b, &replica, &new], "app", None);
     let Value::Bulk(dump) = dump else { panic!("{dump:?}") };
     a.client().call(&[b"FUNCTION", &b"RESTORE"[..], &dump]).ok();

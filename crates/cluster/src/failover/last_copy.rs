@@ -12,13 +12,15 @@
 //!    at about the same time, or be a primary that stays for the same reason. A rollout stops one node at a time.
 //! 5. A listed voter without slots stays while the majority needs it. A node without a disk comes back as another one, and without a
 //!    majority the list could never take that in. Of two that are told to stop, the one with the higher id stays.
+//! 6. A node counts as there when it has answered a PING since this one was told to stop. A dead host is suspected only later.
 
 use crate::machine::TICK_MS;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::membership::reports::Reports;
 use crate::step::{Step, View};
-use crate::LogLevel;
+use crate::{LogLevel, NodeId};
 use canary::{is_planted, Bug};
+use std::collections::BTreeSet;
 
 /// Nodes that are told to stop within so many ticks stop together (rule 4).
 const TOGETHER: u64 = 5_000 / TICK_MS;
@@ -35,7 +37,7 @@ pub(crate) struct LastCopy {
     other_left_at: Option<u64>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Leave {
     since: u64,
     /// The tick before which no hand-over begins.
@@ -44,6 +46,35 @@ struct Leave {
     is_whole_stop: bool,
     /// Whether a hand-over is under way.
     is_trying: bool,
+    /// The nodes that owe an answer (rule 6).
+    unheard: BTreeSet<NodeId>,
+}
+
+impl Leave {
+    fn is_there(&self, cx: &View<'_>, key: NodeKey) -> bool {
+        key != cx.myself && cx.answers(key) && !self.unheard.contains(&cx.nodes[key].id)
+    }
+
+    /// Rule 2.
+    fn is_copy_needed(&self, cx: &View<'_>, reports: &Reports) -> bool {
+        let Some(primary) = cx.me().replica_of() else { return false };
+        let serves =
+            self.is_there(cx, primary) && reports.of(cx, primary).is_none_or(|report| !report.came_back);
+        let is_as_good = |(key, node): (NodeKey, &Node)| {
+            self.is_there(cx, key) && !reports.is_leaving(cx, key) && node.offset >= cx.facts.offset
+        };
+        !serves && cx.nodes[primary].owns_slots() && !cx.nodes.replicas_of(primary).any(is_as_good)
+    }
+
+    /// Rule 5.
+    fn is_vote_needed(&self, cx: &View<'_>, reports: &Reports) -> bool {
+        let stays = |key, node: &Node| {
+            self.is_there(cx, key) && (!reports.is_leaving(cx, key) || node.id > cx.my_id())
+        };
+        !cx.has_quorum(stays)
+            && cx.has_quorum(|key, _| key == cx.myself || cx.answers(key))
+            && cx.me().is_listed
+    }
 }
 
 impl LastCopy {
@@ -54,7 +85,7 @@ impl LastCopy {
     /// Returns what this node waits for before it stops, if it has to stay.
     pub fn waits_for(&self, cx: &View<'_>, reports: &Reports, is_stale: bool) -> Option<&'static str> {
         // A node that loads its files has nothing that they lack.
-        self.leave.as_ref().filter(|leave| !leave.is_whole_stop && cx.routing.started())?;
+        let leave = self.leave.as_ref().filter(|leave| !leave.is_whole_stop && cx.routing.started())?;
         if cx.settings.no_failover || is_planted(Bug::LastCopyStops) {
             return None;
         }
@@ -62,17 +93,21 @@ impl LastCopy {
             let wants_replica = cx.settings.replicas > 0 || cx.replicas().next().is_some();
             return wants_replica.then_some("a replica to take over");
         }
-        if cx.facts.has_data && !is_stale && is_copy_needed(cx, reports) {
+        if cx.facts.has_data && !is_stale && leave.is_copy_needed(cx, reports) {
             return Some("its primary, or a successor of that");
         }
-        is_vote_needed(cx, reports).then_some("another voter")
+        leave.is_vote_needed(cx, reports).then_some("another voter")
     }
 
-    /// Notes that this node is told to stop.
-    pub fn begin(&mut self, cx: &View<'_>) {
-        let leave =
-            Leave { since: cx.ticks, try_at: 0, has_company: false, is_whole_stop: false, is_trying: false };
-        self.leave.get_or_insert(leave);
+    /// Notes that this node is told to stop. Returns the nodes that have to get a PING now.
+    pub fn begin(&mut self, cx: &View<'_>) -> Vec<NodeKey> {
+        if self.leave.is_some() {
+            return Vec::new();
+        }
+        let asked = || cx.others().filter(|(_, node)| node.is_listed || node.shard == cx.me().shard);
+        let unheard = asked().map(|(_, node)| node.id).collect();
+        self.leave = Some(Leave { since: cx.ticks, unheard, ..Leave::default() });
+        asked().map(|(key, _)| key).collect()
     }
 
     /// Notes that this node does not stop after all, or stops whatever it has.
@@ -109,6 +144,7 @@ impl LastCopy {
             self.other_left_at = Some(cx.ticks);
         }
         let Some(leave) = &mut self.leave else { return };
+        leave.unheard.retain(|id| cx.nodes.find(id).is_some_and(|key| cx.nodes[key].ping_sent_ms != 0));
         leave.has_company |= leaving().any(|(_, node)| node.owns_slots())
             || self.other_left_at.is_some_and(|tick| tick.abs_diff(leave.since) <= TOGETHER);
         let goes_on = |key| cx.answers(key) && !reports.is_leaving(cx, key);
@@ -126,22 +162,4 @@ impl LastCopy {
             cx.log(LogLevel::Warning, text);
         }
     }
-}
-
-/// Rule 2.
-fn is_copy_needed(cx: &View<'_>, reports: &Reports) -> bool {
-    let Some(primary) = cx.me().replica_of() else { return false };
-    let serves = cx.answers(primary) && reports.of(cx, primary).is_none_or(|report| !report.came_back);
-    let is_as_good = |(key, node): (NodeKey, &Node)| {
-        key != cx.myself && cx.answers(key) && !reports.is_leaving(cx, key) && node.offset >= cx.facts.offset
-    };
-    !serves && cx.nodes[primary].owns_slots() && !cx.nodes.replicas_of(primary).any(is_as_good)
-}
-
-/// Rule 5.
-fn is_vote_needed(cx: &View<'_>, reports: &Reports) -> bool {
-    let stays = |key, node: &Node| {
-        key != cx.myself && cx.answers(key) && (!reports.is_leaving(cx, key) || node.id > cx.my_id())
-    };
-    !cx.has_quorum(stays) && cx.has_quorum(|key, node| key == cx.myself || stays(key, node))
 }

@@ -106,7 +106,13 @@ impl Cluster {
 
     /// Notes that this node is to stop when it does not have the last current copy of its shard (`last_copy.rs`), or that this has ended.
     pub fn keep_last_copy(&mut self, now_ms: u64, keeps: bool) {
-        self.step(|parts, cx| if keeps { parts.last_copy.begin(cx) } else { parts.last_copy.end() });
+        if keeps {
+            for key in self.step(|parts, cx| parts.last_copy.begin(cx)) {
+                self.ping(now_ms, key);
+            }
+        } else {
+            self.last_copy.end();
+        }
         self.tell_report();
         self.finish_turn(now_ms);
     }

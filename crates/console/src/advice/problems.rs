@@ -125,7 +125,7 @@ pub const STOP_WAITS: Problem = problem(
     Warning,
     0,
     "A node was told to stop, and the cluster still needs it",
-    "It goes on so that no data is lost. Do not kill it: start or repair another node of its shard.",
+    "It goes on so that no data is lost. Do not kill it: start or repair the nodes that are down.",
 );
 pub const STALE_REPLICA: Problem = problem(
     Warning,

@@ -23,8 +23,10 @@ pub struct Libraries {
     left_out: (u128, Vec<Arc<Entry>>),
     /// Whether the last commands have failed, and the next ones wait.
     rests: bool,
-    /// The version of the libraries for which replies of clients wait.
-    unreleased: Option<u64>,
+    /// The last version of the libraries that was looked at. Replies wait for one also if their command has changed nothing.
+    seen: u64,
+    /// The version up to which replies may leave.
+    released: u64,
 }
 
 fn code_of(entry: &Entry) -> Option<&[u8]> {
@@ -39,10 +41,10 @@ fn code_in<'a>(libraries: &'a [Library], entry: &Entry) -> Option<&'a [u8]> {
 impl Libraries {
     /// Returns the entries for changes of clients. Their replies wait for [`Libraries::take_released`].
     pub fn entries_of(&mut self, changes: &Changes, ledger: &Ledger, now_ms: u64) -> Vec<Arc<Entry>> {
+        self.seen = changes.version;
         if !changes.flushes && changes.codes.is_empty() {
             return Vec::new();
         }
-        self.unreleased = Some(changes.version);
         let stamp = ledger.next_stamp(now_ms);
         let is_named =
             |entry: &Entry| std::str::from_utf8(entry.name()).is_ok_and(|it| changes.codes.contains_key(it));
@@ -103,9 +105,12 @@ impl Libraries {
         self.rests = false;
     }
 
-    /// Returns the version of the libraries up to which replies may leave once the ledger is stored, if some wait (rule 3).
+    /// Returns the version of the libraries up to which replies may leave once the ledger is stored, if that has risen (rule 3).
     pub fn take_released(&mut self) -> Option<u64> {
-        self.unreleased.take_if(|_| self.running.is_none())
+        (self.seen > self.released && self.running.is_none()).then(|| {
+            self.released = self.seen;
+            self.seen
+        })
     }
 }
 
