@@ -37,6 +37,7 @@ struct Peer {
     silent: u32,
     /// How many more of its digests may differ.
     patience: u32,
+    digest: u128,
 }
 
 /// A node's ledger, and its part in keeping all of them equal. `N` names a node.
@@ -58,6 +59,11 @@ impl<N: Clone + Ord> Exchange<N> {
     /// Returns the ledger.
     pub fn ledger(&self) -> &Ledger {
         &self.ledger
+    }
+
+    /// Returns whether other nodes have been heard, and all of them last had this ledger.
+    pub fn is_agreed(&self) -> bool {
+        !self.peers.is_empty() && self.peers.values().all(|peer| peer.digest == self.ledger.digest())
     }
 
     /// A second has passed.
@@ -99,10 +105,13 @@ impl<N: Clone + Ord> Exchange<N> {
     }
 
     fn compare(&mut self, from: N, digest: u128) {
-        let peer = self.peers.entry(from.clone()).or_insert(Peer { silent: 0, patience: 1 });
+        let peer = self.peers.entry(from.clone()).or_insert(Peer { silent: 0, patience: 1, digest });
         let differs = digest != self.ledger.digest();
-        *peer =
-            Peer { silent: 0, patience: if differs { peer.patience.saturating_sub(1) } else { PATIENCE } };
+        *peer = Peer {
+            silent: 0,
+            patience: if differs { peer.patience.saturating_sub(1) } else { PATIENCE },
+            digest,
+        };
         match self.ledger.book {
             _ if peer.patience > 0 => {}
             Book::Users => {
@@ -114,7 +123,7 @@ impl<N: Clone + Ord> Exchange<N> {
             Book::Settings => {
                 // Every other node has its turn before this one is asked again.
                 let others = self.peers.values().filter(|peer| peer.patience == 0).count() as u32;
-                self.peers.insert(from.clone(), Peer { silent: 0, patience: PATIENCE.max(others) });
+                self.peers.insert(from.clone(), Peer { silent: 0, patience: PATIENCE.max(others), digest });
                 self.has_asked = true;
                 self.messages
                     .push(Message { to: Some(vec![from]), text: Book::Settings.write_summary(&self.ledger) });

@@ -94,7 +94,7 @@ pub fn quote(arg: &[u8]) -> Vec<u8> {
             0x07 => text.extend(b"\\a"),
             0x08 => text.extend(b"\\b"),
             b' '..=b'~' => text.push(byte),
-            other => text.extend(format!("\\x{other:02x}").bytes()),
+            other => text.extend(other.escape_ascii()),
         }
     }
     text.push(b'"');

@@ -9,7 +9,8 @@
 //! 2. A replica stays while its primary does not serve, unless a sibling that stays has as much data.
 //! 3. A shard that is not meant to have a replica cannot wait for one.
 //! 4. If all nodes that answer are told to stop, the whole cluster stops. To be alone is not enough: another node must have been told
-//!    at about the same time, or be a primary that stays for the same reason. A rollout stops one node at a time.
+//!    at about the same time, or be a primary that stays for the same reason. A rollout stops one node at a time. A node that is
+//!    cut off must not take that for a stop: the others must have said that they stop, or have failed, and one must have begun lately.
 //! 5. A listed voter without slots stays while the majority needs it. A node without a disk comes back as another one, and without a
 //!    majority the list could never take that in. Of two that are told to stop, the one with the higher id stays.
 //! 6. A node counts as there when it has answered a PING since this one was told to stop. A dead host is suspected only later.
@@ -35,6 +36,10 @@ pub(crate) struct LastCopy {
     leave: Option<Leave>,
     /// The last tick at which another node was known to be leaving.
     other_left_at: Option<u64>,
+    /// The nodes that were last heard of as leaving, or were silent when this one was told to stop.
+    left: BTreeSet<NodeId>,
+    /// The last tick at which a node was told to stop, this one or another.
+    began_at: u64,
 }
 
 #[derive(Debug, Default)]
@@ -106,6 +111,9 @@ impl LastCopy {
         }
         let asked = || cx.others().filter(|(_, node)| node.is_listed || node.shard == cx.me().shard);
         let unheard = asked().map(|(_, node)| node.id).collect();
+        let silent = cx.others().filter(|&(key, _)| !cx.answers(key));
+        self.left.extend(silent.map(|(_, node)| node.id));
+        self.began_at = cx.ticks;
         self.leave = Some(Leave { since: cx.ticks, unheard, ..Leave::default() });
         asked().map(|(key, _)| key).collect()
     }
@@ -116,8 +124,11 @@ impl LastCopy {
     }
 
     /// Notes a report of a node that is told to stop. That node may be gone before the next tick.
-    pub fn note_other_leaving(&mut self, cx: &View<'_>) {
+    pub fn note_other_leaving(&mut self, cx: &View<'_>, key: NodeKey) {
         self.other_left_at = Some(cx.ticks);
+        if self.left.insert(cx.nodes[key].id) {
+            self.began_at = cx.ticks;
+        }
     }
 
     /// Notes that a hand-over has ended, and this node has to stay.
@@ -139,7 +150,9 @@ impl LastCopy {
 
     /// Finds out whether the whole cluster stops (rule 4), and tells the log what this node waits for.
     pub fn tick(&mut self, cx: &mut Step<'_>, reports: &Reports, is_stale: bool) {
-        let leaving = || cx.others().filter(|&(key, _)| reports.is_leaving(cx, key));
+        let leaving = || cx.others().filter(|&(key, _)| cx.answers(key) && reports.is_leaving(cx, key));
+        let is_back = |key| cx.answers(key) && reports.of(cx, key).is_some_and(|report| !report.is_leaving);
+        self.left.retain(|id| cx.nodes.find(id).is_some_and(|key| !is_back(key)));
         if leaving().next().is_some() {
             self.other_left_at = Some(cx.ticks);
         }
@@ -147,10 +160,14 @@ impl LastCopy {
         leave.unheard.retain(|id| cx.nodes.find(id).is_some_and(|key| cx.nodes[key].ping_sent_ms != 0));
         leave.has_company |= leaving().any(|(_, node)| node.owns_slots())
             || self.other_left_at.is_some_and(|tick| tick.abs_diff(leave.since) <= TOGETHER);
-        let goes_on = |key| cx.answers(key) && !reports.is_leaving(cx, key);
-        let (age, has_others) = (cx.ticks - leave.since, cx.others().any(|(key, _)| goes_on(key)));
-        // Who has left together with this node says nothing about a later moment at which it is cut off.
-        let is_recent = self.other_left_at.is_some_and(|tick| cx.ticks <= tick + TOGETHER);
+        let goes_on = |(key, node): (NodeKey, &Node)| match cx.answers(key) {
+            true => !reports.is_leaving(cx, key),
+            false => !node.has_failed() && !self.left.contains(&node.id),
+        };
+        let (age, has_others) = (cx.ticks - leave.since, cx.others().any(goes_on));
+        // A host that has just died needs some node timeouts to count as failed.
+        let is_recent = self.other_left_at.is_some_and(|tick| cx.ticks <= tick + TOGETHER)
+            && cx.ticks <= self.began_at + TOGETHER + 3 * cx.timeout_ticks();
         if leave.has_company && is_recent && !has_others && !std::mem::replace(&mut leave.is_whole_stop, true)
         {
             cx.log(LogLevel::Notice, "All nodes that answer are stopping, so this one stops, too".to_owned());

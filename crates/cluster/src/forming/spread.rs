@@ -12,6 +12,7 @@
 //! 4. A role that an operator has given stays for [`ORDER_LASTS`]. A primary that stops asks for its failover as an operator does, so
 //!    its report tells the two apart.
 //! 5. A node pauses after each of its moves, for twice as long each time. A failover that fails again and again holds writes each time.
+//! 6. Half an exchange may leave a shard without a replica. If the other half is held up for a node timeout, the replica goes back.
 
 mod picture;
 mod plan;
@@ -63,6 +64,10 @@ pub(crate) struct Spread {
     moved: Option<(u64, u64)>,
     /// The primary that this node is about to follow.
     joins: Option<NodeKey>,
+    /// The primary that this node has left, while that has no other replica.
+    left: Option<NodeKey>,
+    /// The last tick at which no node was disturbed.
+    undisturbed_at: u64,
 }
 
 impl Spread {
@@ -101,7 +106,7 @@ impl Spread {
 
     /// Notes that an operator changes this node's role. In a failover, it replaces the `former` primary.
     pub fn note_order(&mut self, cx: &View<'_>, reports: &Reports, former: Option<NodeKey>) {
-        (self.order, self.joins) = (Some((cx.ticks, former)), None);
+        (self.order, self.joins, self.left) = (Some((cx.ticks, former)), None, None);
         self.review_order(cx, reports);
     }
 
@@ -124,6 +129,9 @@ impl Spread {
             self.joins = is_wanted.then_some(primary);
             return self.joins.map(Duty::Join);
         }
+        if let Some(primary) = self.way_back(cx, reports) {
+            return Some(Duty::Join(primary));
+        }
         let (next, risk) = self.outlook.as_ref().filter(|_| self.hindrance.is_none())?;
         let Picture { keys, shards, .. } = &self.picture;
         let (duty, what) = match (*next)? {
@@ -132,7 +140,7 @@ impl Spread {
             }
             Move::Join(member, shard) if keys[member] == cx.myself => {
                 let primary = keys[shards[shard][0]];
-                self.joins = Some(primary);
+                (self.joins, self.left) = (Some(primary), cx.me().replica_of());
                 (Duty::Join(primary), format!("becomes a replica of {}", cx.nodes[primary].id))
             }
             _ => return None,
@@ -143,6 +151,19 @@ impl Spread {
         self.moved =
             Some((cx.ticks, last.map_or(2 * cx.timeout_ticks(), |(_, pause)| 2 * pause).min(LONGEST_PAUSE)));
         Some(duty)
+    }
+
+    /// Rule 6: returns the primary to which this node has to go back.
+    fn way_back(&mut self, cx: &View<'_>, reports: &Reports) -> Option<NodeKey> {
+        let is_alone = |&key: &NodeKey| {
+            cx.nodes.get(key).is_some_and(|node| node.owns_slots())
+                && cx.nodes.replicas_of(key).next().is_none()
+        };
+        self.left = self.left.filter(is_alone);
+        let (former, own) = (self.left?, cx.me().replica_of()?);
+        let is_spare = cx.nodes.replicas_of(own).any(|(key, _)| key != cx.myself && reports.follows(cx, key));
+        let is_held_up = cx.ticks > self.undisturbed_at + cx.timeout_ticks();
+        (is_held_up && is_spare && cx.answers(own) && cx.answers(former)).then_some(former)
     }
 
     /// Renews the picture. Plans when it has lasted, so that the search delays no failover.
@@ -173,6 +194,8 @@ impl Spread {
         }
         if mood > Mood::Busy || is_mixed {
             self.disturbed_at = cx.ticks;
+        } else {
+            self.undisturbed_at = cx.ticks;
         }
         if mood == Mood::Busy || differs {
             self.busy_at = cx.ticks;

@@ -116,7 +116,7 @@ impl Cluster {
     pub(crate) fn receive_report(&mut self, sender: NodeKey, link: LinkId, report: Report) {
         self.step(|parts, cx| {
             if report.is_leaving {
-                parts.last_copy.note_other_leaving(cx);
+                parts.last_copy.note_other_leaving(cx, sender);
             }
             parts.reports.receive(sender, link, report);
             parts.spread.review_order(cx, parts.reports);

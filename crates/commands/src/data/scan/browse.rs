@@ -19,7 +19,7 @@ use crate::error::CommandError;
 use crate::framework::control::parse_slot;
 use crate::framework::table::{at, Categories, Command, EveryCore, Flags, Run, Trait};
 use crate::framework::visit::ScanStep;
-use crate::framework::{Exec, Gathered, Visit};
+use crate::framework::{Exec, Gathered, Table, Visit};
 use crate::spec::help;
 use crate::spec::key_flags::{ACCESS, RO};
 use crate::state::facts::CoreFacts;
@@ -53,9 +53,11 @@ pub(super) const BROWSE: Command = Command::container(
 
 /// About how many keys a step returns.
 const ROWS: usize = 50;
-/// How many keys a core looks at in a step. A long name counts once more for each [`BYTES_OF_A_KEY`].
+/// How many keys a core looks at in a step. A long name counts once more for each [`BYTES_OF_A_KEY`], and that again for each
+/// [`BYTES_OF_A_PATTERN`]: a pattern may be tried at each byte of the name.
 const WORK: usize = 4000;
 const BYTES_OF_A_KEY: usize = 128;
+const BYTES_OF_A_PATTERN: usize = 16;
 /// How many keys are looked at between two checks of these bounds.
 const AT_ONCE: usize = 8;
 /// The most bytes of a name that are returned.
@@ -103,10 +105,12 @@ fn check(cx: &Exec<'_>, args: Args<'_>) -> Outcome {
 fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
     let Ok(step) = Step::read(args, visit.config, visit.facts) else { return };
     let (now_ms, user) = (visit.now.unix_ms(), visit.config.users().get(visit.session.user));
+    let (command, weight) = (index_of("browse|keys"), 1 + args.get(6).len() / BYTES_OF_A_PATTERN);
     let is_shown = |entry: &Entry<'_>| {
         entry.expiry().is_none_or(|at| at >= now_ms)
             && step.filter.matches(entry)
-            && user.is_some_and(|user| user.check(&Reading(step.db, entry.key())).is_ok())
+            && user
+                .is_some_and(|user| user.check(&Reading { command, db: step.db, key: entry.key() }).is_ok())
     };
     let end = gathered.scan.and_then(|stop| stop.cursor.slot()).map_or(step.last.get() + 1, Slot::get);
     let (only, mut rows, mut work) = (step.filter.only_slot(), 0, 0);
@@ -124,7 +128,7 @@ fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
                 break;
             }
             cursor = visit.keyspace.scan(step.db, cursor, slot.get()..slot.get() + 1, AT_ONCE, |entry| {
-                work += 1 + entry.key().len() / BYTES_OF_A_KEY;
+                work += 1 + entry.key().len() * weight / BYTES_OF_A_KEY;
                 if is_shown(&entry) {
                     let mut row = Reply::new(Protocol::Resp2);
                     write_key(entry, now_ms, &mut row);
@@ -177,12 +181,21 @@ fn write_key(entry: Entry<'_>, now_ms: u64, reply: &mut Reply) {
     reply.integer(value::length(entry.value()) as i64);
 }
 
-/// The reading of a key in a database, by any command.
-struct Reading<'a>(u16, &'a [u8]);
+/// Returns the number by which the rules of users know a command.
+fn index_of(name: &str) -> usize {
+    Table::standard().find_full_name(name.as_bytes()).expect("the table has it").0.into()
+}
+
+/// The reading of a key in a database.
+struct Reading<'a> {
+    command: usize,
+    db: u16,
+    key: &'a [u8],
+}
 
 impl acl::Call for Reading<'_> {
     fn command(&self) -> Option<usize> {
-        None
+        Some(self.command)
     }
 
     fn first_argument(&self) -> Option<&[u8]> {
@@ -190,7 +203,7 @@ impl acl::Call for Reading<'_> {
     }
 
     fn find_key(&self, allows: impl Fn(&[u8], acl::Access) -> bool) -> Option<usize> {
-        (!allows(self.1, acl::Access { read: true, write: false })).then_some(0)
+        (!allows(self.key, acl::Access { read: true, write: false })).then_some(0)
     }
 
     fn find_channel(&self, _: impl Fn(&[u8], bool) -> bool) -> Option<usize> {
@@ -198,7 +211,7 @@ impl acl::Call for Reading<'_> {
     }
 
     fn find_database(&self, allowed: &acl::Databases) -> Option<usize> {
-        (!allowed.contains(self.0.into())).then_some(0)
+        (!allowed.contains(self.db.into())).then_some(0)
     }
 }
 
@@ -232,6 +245,18 @@ mod tests {
         assert!(reply.starts_with(r#"[:5 "0" [["{06S}" :5 "string" :-1 "#), "{reply}");
         assert_eq!(node.run("BROWSE KEYS 0 5 16383 0 *"), "-CLUSTERDOWN Hash slot not served");
         assert_eq!(node.run("BROWSE KEYS 0 6 150 0 *"), r#"[:151 "0" [] []]"#);
+    }
+
+    #[test]
+    fn a_user_sees_only_what_its_commands_could_read() {
+        let mut node = MiniNode::new(&[]);
+        node.run("SET a 1");
+        node.run("SET b 2");
+        assert_eq!(node.run("ACL SETUSER u on nopass ~a +@all -get \"(~b +set)\""), "+OK");
+        assert_eq!(node.run("AUTH u x"), "+OK");
+        let (value, keys) = (node.run("BROWSE VALUE 0 a"), node.run("BROWSE KEYS 0 0 16383 0 *"));
+        assert!(value.starts_with(r#"[["a" "#) && !value.contains(r#""1""#), "{value}");
+        assert!(keys.contains(r#""a""#) && !keys.contains(r#""b""#), "{keys}");
     }
 
     #[test]

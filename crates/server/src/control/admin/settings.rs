@@ -192,7 +192,7 @@ impl Admin {
     pub(super) async fn compare_settings(&mut self, cx: &Ctx) {
         let Some(shared) = &mut self.shared_settings else { return };
         shared.exchange.handle_tick();
-        shared.libraries.allow_attempt();
+        shared.libraries.handle_tick();
         let seconds = shared.seconds;
         shared.seconds += 1;
         if seconds.is_multiple_of(QUIET_S) {
@@ -224,6 +224,11 @@ impl Admin {
         let (changes, present) = self.facts.functions.take_changes();
         let entries = shared.libraries.entries_of(&changes, shared.exchange.ledger(), unix_ms());
         shared.publish(&entries);
+        if shared.exchange.is_agreed() {
+            shared.libraries.trust();
+        } else if shared.membership.is_some_and(|it| !it.has_slots && !it.may_change_data) {
+            shared.libraries.doubt(shared.exchange.ledger());
+        }
         let may_change = !self.is_loading && shared.membership.is_some_and(|it| it.may_change_data);
         let commands =
             may_change.then(|| shared.libraries.commands(shared.exchange.ledger(), &present)).flatten();

@@ -1,9 +1,9 @@
 //! BROWSE VALUE: the beginning of a value of any type, as rows of cells.
 //!
 //! A cell is the first bytes of an element, and the bytes of the whole element. No more than that is copied, so the work does not
-//! depend on the size of the value. A new type needs an arm in each of the two matches. One without rows is shown without a value.
+//! depend on the size of the value. A new type needs an arm in each of the three matches. One without rows is shown without a value.
 
-use super::{database, write_key, Outcome};
+use super::{database, index_of, write_key, Outcome, Reading};
 use crate::framework::Exec;
 use datatypes::listpack::Item;
 use datatypes::sorted_set::format_score;
@@ -20,7 +20,8 @@ const MOST_FIELDS: usize = 10 * MOST_ROWS;
 /// The most fields of an entry of a stream.
 const MOST_PAIRS: usize = 10;
 
-/// BROWSE VALUE db key: the key as BROWSE KEYS has it, and the rows. Null if there is no such key.
+/// BROWSE VALUE db key: the key as BROWSE KEYS has it, and the rows. Null if there is no such key. The rows are null if the user
+/// may not run the command that reads the type.
 pub(super) fn browse_value(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Outcome {
     let (db, key, now_ms) = (database(args, cx.config)?, cx.key(args, 3), cx.now.unix_ms());
     let keys = cx.keys.in_db(db);
@@ -30,6 +31,11 @@ pub(super) fn browse_value(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply)
     };
     reply.array(2);
     write_key(entry, now_ms, reply);
+    let reading = Reading { command: index_of(reader(entry.value())), db, key: entry.key() };
+    if cx.config.users().get(cx.session.user).is_none_or(|user| user.check(&reading).is_err()) {
+        reply.null();
+        return Ok(());
+    }
     let rows = rows(entry.value(), now_ms);
     reply.array(rows.len());
     for row in rows {
@@ -40,6 +46,18 @@ pub(super) fn browse_value(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply)
         }
     }
     Ok(())
+}
+
+/// Returns the command by which clients read a whole value.
+fn reader(value: ValueRef<'_>) -> &'static str {
+    match value {
+        ValueRef::Str(_) => "get",
+        ValueRef::List(_) => "lrange",
+        ValueRef::Set(_) => "smembers",
+        ValueRef::SortedSet(_) => "zrange",
+        ValueRef::Hash(_) => "hgetall",
+        ValueRef::Stream(_) => "xrange",
+    }
 }
 
 /// Returns the bytes of a string, or the elements of a collection.

@@ -6,6 +6,8 @@
 //! 3. Such commands may overwrite a change that a client makes meanwhile. So the client's reply waits until they have ended, and
 //!    until the next ones have put its change back.
 //! 4. Of two libraries with one function, the later one holds, and the other one is left out.
+//! 5. A replica's stream may be ahead of its ledger. So after a promotion, the entries that it had change nothing until the other nodes
+//!    agree with the ledger, or [`DOUBT_S`] have passed.
 
 use commands::functions::{Changes, Library};
 use ledger::{Entry, Ledger};
@@ -14,6 +16,8 @@ use std::sync::Arc;
 
 /// The kind of the entries of libraries. Their only word is the code.
 pub const LIBRARY: &str = "library";
+/// Rule 5.
+const DOUBT_S: u32 = 30;
 
 #[derive(Debug, Default)]
 pub struct Libraries {
@@ -23,6 +27,8 @@ pub struct Libraries {
     left_out: (u128, Vec<Arc<Entry>>),
     /// Whether the last commands have failed, and the next ones wait.
     rests: bool,
+    /// The entries that may be outdated, and for how many more seconds (rule 5).
+    doubted: (Vec<Arc<Entry>>, u32),
     /// The last version of the libraries that was looked at. Replies wait for one also if their command has changed nothing.
     seen: u64,
     /// The version up to which replies may leave.
@@ -57,6 +63,16 @@ impl Libraries {
         flushed.map(|it| (it.name(), None)).chain(named).map(entry).collect()
     }
 
+    /// Notes that the node is a replica with this ledger.
+    pub fn doubt(&mut self, ledger: &Ledger) {
+        self.doubted = (ledger.of_kind(LIBRARY).cloned().collect(), DOUBT_S);
+    }
+
+    /// Notes that the other nodes have the same ledger.
+    pub fn trust(&mut self) {
+        self.doubted.0.clear();
+    }
+
     /// Returns the commands that make the `present` libraries what the ledger says, if there are any and they may run now.
     pub fn commands(&mut self, ledger: &Ledger, present: &[Library]) -> Option<OwnedBatch> {
         if self.running.is_some() || self.rests {
@@ -68,10 +84,11 @@ impl Libraries {
             None => entry.words().is_some() && !is_left_out(entry),
             code => code != code_of(entry),
         };
-        let first = ledger.of_kind(LIBRARY).filter(differs).map(|entry| entry.rank()).min()?;
+        let trusted = || ledger.of_kind(LIBRARY).filter(|entry| !self.doubted.0.contains(entry));
+        let first = trusted().filter(differs).map(|entry| entry.rank()).min()?;
         // Later libraries are loaded again, in case an earlier one has taken their functions.
         let is_due = |entry: &&Arc<Entry>| differs(entry) || entry.rank() > first && entry.words().is_some();
-        let mut entries: Vec<Arc<Entry>> = ledger.of_kind(LIBRARY).filter(is_due).cloned().collect();
+        let mut entries: Vec<Arc<Entry>> = trusted().filter(is_due).cloned().collect();
         entries.sort_by_key(|entry| entry.rank());
         let mut commands = OwnedBatch::new();
         for entry in &entries {
@@ -100,9 +117,13 @@ impl Libraries {
         }
     }
 
-    /// Lets commands run again that have failed.
-    pub fn allow_attempt(&mut self) {
+    /// A second has passed: commands that have failed may run again.
+    pub fn handle_tick(&mut self) {
         self.rests = false;
+        self.doubted.1 = self.doubted.1.saturating_sub(1);
+        if self.doubted.1 == 0 {
+            self.trust();
+        }
     }
 
     /// Returns the version of the libraries up to which replies may leave once the ledger is stored, if that has risen (rule 3).
@@ -152,8 +173,24 @@ mod tests {
         assert!(libraries.commands(&ledger, &old).is_none(), "they still run");
         libraries.note_end(true, &old);
         assert!(libraries.commands(&ledger, &old).is_none(), "they have just failed");
-        libraries.allow_attempt();
+        libraries.handle_tick();
         assert_eq!(words(libraries.commands(&ledger, &old)), ["b2", "c"]);
+    }
+
+    #[test]
+    fn a_promoted_replica_keeps_the_code_of_its_stream_while_its_ledger_may_be_old() {
+        let (old, mut libraries) = (ledger(&[("a", Some("a1"))]), Libraries::default());
+        let streamed = present(&[("a", "a2")]);
+        libraries.doubt(&old);
+        for _ in 0..DOUBT_S {
+            assert!(libraries.commands(&old, &streamed).is_none());
+            libraries.handle_tick();
+        }
+        assert_eq!(words(libraries.commands(&old, &streamed)), ["a1"]);
+        libraries.note_end(false, &streamed);
+        libraries.doubt(&old);
+        let later = ledger(&[("a", Some("a1")), ("a", Some("a3"))]);
+        assert_eq!(words(libraries.commands(&later, &streamed)), ["a3"]);
     }
 
     #[test]
