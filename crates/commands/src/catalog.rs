@@ -1,9 +1,11 @@
 //! The table of all commands, and the commands that read this table.
 //!
 //! COMMAND shows the rows. INFO, LATENCY and CLIENT LIST name the commands that they count or that a client sent last, and EXEC
-//! finds the rows of what is queued. The rules of ACL name rows. These families stand here so that no other folder needs the assembled table.
+//! finds the rows of what is queued. The rules of ACL name rows, and BROWSE asks them for other commands.
+//! These families stand here so that no other folder needs the assembled table.
 
 mod acl_cmd;
+mod browse;
 pub mod carried;
 pub(crate) mod client;
 pub(crate) mod command;
@@ -35,6 +37,7 @@ const FAMILIES: &[&[Command]] = &[
     data::dump::TABLE,
     data::migrate::TABLE,
     data::scan::TABLE,
+    browse::TABLE,
     application::pubsub::TABLE,
     admin::monitor::TABLE,
     application::connection::TABLE,

@@ -16,9 +16,8 @@
 //! 4. A core that has all keys, for a script or a transaction, keeps that order. So a cursor means the same there.
 //!
 //! KEYS visits all cores while they are locked, so its reply shows one moment. CLUSTERSCAN is in `scan/cluster.rs`, and
-//! BROWSE in `scan/browse.rs`.
+//! BROWSE in `catalog/browse.rs`.
 
-mod browse;
 mod cluster;
 pub(crate) mod collection;
 mod stamp;
@@ -37,7 +36,6 @@ use std::ops::Range;
 type Outcome = Result<(), CommandError>;
 
 pub const TABLE: &[Command] = &[
-    browse::BROWSE,
     cluster::CLUSTER_SCAN,
     Command::running(
         "keys",
@@ -213,7 +211,7 @@ enum Candidate<'a> {
 }
 
 /// The options of SCAN.
-struct Filter<'a> {
+pub(crate) struct Filter<'a> {
     pattern: Option<&'a [u8]>,
     type_name: Option<&'a [u8]>,
     count: usize,
@@ -221,6 +219,11 @@ struct Filter<'a> {
 
 impl<'a> Filter<'a> {
     const DEFAULT: Filter<'static> = Filter { pattern: None, type_name: None, count: 10 };
+
+    /// Returns the filter of keys that match a pattern.
+    pub(crate) fn matching(pattern: &'a [u8]) -> Filter<'a> {
+        Filter { pattern: Some(pattern).filter(|it| *it != b"*"), ..Filter::DEFAULT }
+    }
 
     fn read(args: Args<'a>) -> Result<Filter<'a>, CommandError> {
         let mut filter = Filter::DEFAULT;
@@ -243,7 +246,7 @@ impl<'a> Filter<'a> {
     }
 
     /// Returns the slot of all keys that match, if the pattern has no wildcard, or a hash tag in front of the first.
-    fn only_slot(&self) -> Option<Slot> {
+    pub(crate) fn only_slot(&self) -> Option<Slot> {
         let pattern = self.pattern?;
         let fixed = pattern.split(|byte| b"*?[\\".contains(byte)).next()?;
         (fixed.len() == pattern.len() || slot::hashed_part(fixed).len() < fixed.len())
@@ -298,7 +301,7 @@ impl<'a> Filter<'a> {
         })
     }
 
-    fn matches(&self, entry: &Entry) -> bool {
+    pub(crate) fn matches(&self, entry: &Entry) -> bool {
         self.pattern.is_none_or(|pattern| glob::matches(pattern, entry.key()))
     }
 

@@ -84,7 +84,7 @@ pub(crate) fn begin(cx: &Exec<'_>, args: Args<'_>) -> Result<(u64, Page), Comman
 }
 
 /// Reads a number as C's `strtoul` does, except that leading blanks are refused, as in Redis.
-pub(super) fn read_cursor(text: &[u8]) -> Option<u64> {
+pub(crate) fn read_cursor(text: &[u8]) -> Option<u64> {
     let text = text.split(|&byte| byte == 0).next().unwrap_or_default();
     let (negative, digits) = match text {
         [] => return Some(0),

@@ -14,7 +14,7 @@
 
 mod value;
 
-use super::{collection, Filter, Outcome};
+use crate::data::scan::{collection, Filter};
 use crate::error::CommandError;
 use crate::framework::control::parse_slot;
 use crate::framework::table::{at, Categories, Command, EveryCore, Flags, Run, Trait};
@@ -28,8 +28,10 @@ use keyspace::{Cursor, Entry};
 use resp::{parse_integer, Args, Protocol, Reply};
 use slot::Slot;
 
+type Outcome = Result<(), CommandError>;
+
 /// BROWSE.
-pub(super) const BROWSE: Command = Command::container(
+pub(super) const TABLE: &[Command] = &[Command::container(
     "browse",
     &[
         Command::running("browse|help", Run::Here(browse_help))
@@ -49,7 +51,7 @@ pub(super) const BROWSE: Command = Command::container(
             .acl(Categories::KEYSPACE)
             .tips(&["nondeterministic_output"]),
     ],
-);
+)];
 
 /// About how many keys a step returns.
 const ROWS: usize = 50;
@@ -81,7 +83,7 @@ impl<'a> Step<'a> {
         }
         let own = args.get(5).strip_prefix(facts.node.run_id.as_bytes()).and_then(collection::read_cursor);
         let own = own.map(Cursor::new).filter(|cursor| cursor.slot() == Some(first));
-        let filter = Filter { pattern: Some(args.get(6)).filter(|it| *it != b"*"), ..Filter::DEFAULT };
+        let filter = Filter::matching(args.get(6));
         Ok(Step { db, first, last, start: own.unwrap_or(Cursor::at_slot(first.get())), filter })
     }
 }
