@@ -3,9 +3,10 @@
 import base64
 import json
 import shutil
+import tempfile
 from pathlib import Path
 
-from helm import CHART, HELM, options, read_yaml, render
+from helm import CHART, HELM, Document, options, read_yaml, render
 from sandbox import WORK, failure_of, main, run
 
 NAME = "shop-ringslot"
@@ -24,7 +25,22 @@ OTHER_VALUES = [
     "podAnnotations.team=shop",
     "tolerations[0].operator=Exists",
     "image.pullSecrets[0].name=registry",
+    "podLabels.team=shop",
+    "podLabels.app\\.kubernetes\\.io/name=other",
+    "podSecurityContext.runAsUser=1000",
+    "securityContext.readOnlyRootFilesystem=false",
+    "topologySpreadConstraints[0].maxSkew=1",
+    "serviceAnnotations.team=shop",
+    "serviceAccountName=own",
 ]
+
+
+def chart_that_finds(lookup: str, found: Document) -> Path:
+    """`lookup` needs an API server. Returns a copy of the chart that has an object in the place of one such call."""
+    copy = Path(shutil.copytree(CHART, Path(tempfile.mkdtemp(dir=WORK)) / "chart"))
+    (template,) = (one for one in copy.glob("templates/*") if lookup in one.read_text())
+    template.write_text(template.read_text().replace(lookup, f"fromJson `{json.dumps(found)}`"))
+    return copy
 
 
 def check_objects_fit_together(values: list[str], pods: int, secrets: set[str]) -> None:
@@ -79,22 +95,15 @@ def check_one_address() -> None:
         (container,) = objects["StatefulSet", NAME]["spec"]["template"]["spec"]["containers"]
         assert {"name": port["targetPort"], "containerPort": 6380} in container["ports"]
         assert b" +relay\n" in base64.b64decode(objects["Secret", NAME]["data"]["secret.conf"])
-    copy = Path(shutil.copytree(CHART, WORK / "sharded"))
-    template = copy / "templates/_helpers.tpl"
-    lookup = 'lookup "v1" "ConfigMap" .Release.Namespace (include "ringslot.name" .)'
-    template.write_text(template.read_text().replace(lookup, f"fromJson `{json.dumps(render([])['ConfigMap', NAME])}`"))
+    copy = chart_that_finds('lookup "v1" "ConfigMap" .Release.Namespace $name', render([])["ConfigMap", NAME])
     assert "Shrink it first" in failure_of(HELM, "template", copy, *options(["oneAddress=true"]))
 
 
 def check_an_upgrade_keeps_the_secrets() -> None:
-    """`lookup` needs an API server. So a copy of the chart has the Secret of an installation in the place of that call."""
     first, second = (render([])["Secret", NAME] for _ in range(2))
     equal = [key for key in first["data"] if first["data"][key] == second["data"][key]]
     assert equal == ["monitor-user"], "each installation draws its own"
-    copy = Path(shutil.copytree(CHART, WORK / "upgraded"))
-    template = copy / "templates/secret.yaml"
-    lookup = 'lookup "v1" "Secret" .Release.Namespace (include "ringslot.name" .)'
-    template.write_text(template.read_text().replace(lookup, f"fromJson `{json.dumps(first)}`"))
+    copy = chart_that_finds('lookup "v1" "Secret" .Release.Namespace (include "ringslot.name" .)', first)
     assert render([], copy)["Secret", NAME]["data"] == first["data"]
     changed = render(["auth.password=new"], copy)["Secret", NAME]["data"]
     assert base64.b64decode(changed["password"]) == b"new"
@@ -102,16 +111,52 @@ def check_an_upgrade_keeps_the_secrets() -> None:
 
 
 def check_growing_and_shrinking() -> None:
-    """A copy of the chart finds ten running pods in the place of `lookup`."""
     three, five = (render([f"shards={shards}"])["StatefulSet", NAME]["spec"] for shards in (3, 5))
     assert (five["replicas"], five["template"]) == (10, three["template"]), "growing restarts no pod"
-    copy = Path(shutil.copytree(CHART, WORK / "grown"))
-    template = copy / "templates/_helpers.tpl"
-    lookup = 'lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ringslot.name" .)'
-    template.write_text(template.read_text().replace(lookup, 'fromJson `{"spec": {"replicas": 10}}`'))
+    copy = chart_that_finds('lookup "apps/v1" "StatefulSet" .Release.Namespace $name', {"spec": five})
     for values, pods in [([], 10), (["pods=9"], 9), (["shards=6", "pods=9"], 12)]:
         assert render(values, copy)["StatefulSet", NAME]["spec"]["replicas"] == pods, values
     assert "by one in each upgrade" in failure_of(HELM, "template", copy, *options(["pods=8"]))
+
+
+def check_rendering_without_an_api_server() -> None:
+    """Argo CD renders again and again, and `kubectl apply` would take a hook for an ordinary pod."""
+    first, second = (render(["existingSecret=own"]) for _ in range(2))
+    assert first == second and not any(kind == "Pod" for kind, _ in first)
+    assert render([])["StatefulSet", NAME] == render([])["StatefulSet", NAME]
+
+
+def check_newer_directives_stay_out_of_the_file() -> None:
+    """An older image has to start with the ConfigMap and the arguments."""
+    lacking = ["lastCopyGracePeriodSeconds=null", "zoneLookup=null", "maxmemoryPercent=null"]
+    usual = ["cluster-stale-failover no", "shutdown-keeps-last-copy yes"]
+    for values, lines, grace_s in [
+        (lacking, usual, 86520),
+        (["lastCopyGracePeriodSeconds=0"], usual[:1], 120),
+        (["persistence.enabled=false"], [*usual, "cluster-replace-lost-shards yes"], 86520),
+        (["maxmemoryPercent=75", "resources.limits.memory=1Gi"], [*usual, "maxmemory 75%"], 86520),
+    ]:
+        objects = render(values)
+        pod = objects["StatefulSet", NAME]["spec"]["template"]["spec"]
+        (defaults,) = (one["value"] for one in pod["containers"][0]["env"] if one["name"] == "RINGSLOT_DEFAULTS")
+        assert (defaults.splitlines(), pod["terminationGracePeriodSeconds"]) == (lines, grace_s), values
+        assert not any(line.split()[0] in objects["ConfigMap", NAME]["data"]["ringslot.conf"] for line in lines)
+    assert "needs resources.limits.memory" in failure_of(HELM, "template", CHART, "--set=maxmemoryPercent=75")
+
+
+def check_the_zone_is_looked_up_only_where_needed() -> None:
+    for version, values, is_looked_up in [
+        ("1.34.3-eks-1", [], True),
+        ("1.34.3", ["zoneLookup=null"], True),
+        ("1.34.3", ["zoneLookup=false"], False),
+        ("1.35.0-gke.1", [], False),
+    ]:
+        objects = render(values, kubernetes=version)
+        pod = objects["StatefulSet", NAME]["spec"]["template"]["spec"]
+        (container,) = pod["containers"]
+        signs = {("Role", NAME) in objects, "initContainers" in pod, "--availability-zone" not in container["args"]}
+        assert signs == {is_looked_up}, (version, values)
+        assert not pod["automountServiceAccountToken"] and "credentials" not in str(container)
 
 
 def test(program: Path) -> None:
@@ -125,6 +170,9 @@ def test(program: Path) -> None:
     check_sync_commit_is_off_unless_asked_for()
     check_an_upgrade_keeps_the_secrets()
     check_growing_and_shrinking()
+    check_rendering_without_an_api_server()
+    check_newer_directives_stay_out_of_the_file()
+    check_the_zone_is_looked_up_only_where_needed()
     for wrong in ["shards=0", "replicasPerShard=-1", "antiAffinity=never", "replicas=6"]:
         assert wrong.split("=")[0] in failure_of(HELM, "template", CHART, *options([wrong])), wrong
 

@@ -28,6 +28,9 @@ syncCommit:
 
 # Whether two pods may share a host if there is no other place (`preferred`), or never (`required`).
 antiAffinity: preferred
+# Before Kubernetes 1.35, an init container asks the API server for the zone of its pod. That takes a Role which lists the
+# EndpointSlices of the namespace. Set this to false if you may not create Roles, or have no zones.
+zoneLookup: true
 
 auth:
   # Without this, every client that reaches a pod may do everything.
@@ -59,8 +62,10 @@ serviceMonitor:
 
 # Data cores of each node. Request as many CPUs.
 cores: 1
-# More lines for ringslot.conf. Set maxmemory here, well below a memory limit.
+# More lines for ringslot.conf. They override the chart's.
 config: ""
+# Sets maxmemory to this part of resources.limits.memory, such as 75. With 0, there is no maxmemory unless `config` has one.
+maxmemoryPercent: 0
 
 resources:
   requests:
@@ -70,21 +75,41 @@ resources:
 persistence:
   # Without this, a pod that is deleted loses its data, and joins as a new node.
   enabled: true
+  # An upgrade that changes the size or the class is refused, with the steps that it needs.
   size: 8Gi
   storageClass: ""
 
 # A pod needs this time for its handover, its last snapshot, and three seconds of redirecting its clients.
 terminationGracePeriodSeconds: 120
+# A pod that has the last current copy of its shard gets this time on top. It serves until another pod of the shard is in sync.
+# With 0, it stops at once.
+lastCopyGracePeriodSeconds: 86400
 # A rolling upgrade goes on when a pod has been ready for so long. All nodes know its new role by then.
 minReadySeconds: 5
+# The upgrade with this revision number is not refused for a pod that is down or for changed secrets. The refusal names the number.
+skipChecksInRevision: 0
 
 # Kubernetes' default profile refuses io_uring, so the nodes use epoll. For io_uring, put deploy/seccomp.json on each host,
 # and name it here: {type: Localhost, localhostProfile: ringslot.json}.
 seccompProfile:
   type: RuntimeDefault
 
+# Each key replaces that of the chart, and null removes it. The pod has runAsNonRoot, and 999 as runAsUser, runAsGroup and fsGroup.
+podSecurityContext: {}
+# The same for the containers, which have a read-only root, no capabilities and no privilege escalation.
+securityContext: {}
+# A ServiceAccount of your own for the pods. The Role of zoneLookup is bound to it.
+serviceAccountName: ""
+
 clusterDomain: cluster.local
 podAnnotations: {}
+podLabels: {}
+# For the Service of the clients.
+serviceAnnotations: {}
 priorityClassName: ""
+runtimeClassName: ""
 nodeSelector: {}
+nodeAffinity: {}
+# A constraint without a labelSelector counts the pods of this release.
+topologySpreadConstraints: []
 tolerations: []

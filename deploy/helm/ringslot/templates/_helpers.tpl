@@ -26,12 +26,12 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ if or (.Values.admin).enabled (.Values.serviceMonitor).enabled }}yes{{ end }}
 {{- end }}
 
-{{/* The number of shards. A plain port refuses its clients in a cluster that has several. */}}
+{{- define "ringslot.image" -}}
+{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- end }}
+
+{{/* The number of shards. */}}
 {{- define "ringslot.shards" -}}
-{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "ringslot.name" .) | dig "data" "ringslot.conf" "" -}}
-{{- if and .Values.oneAddress (regexMatch "(?m)^cluster-shards ([2-9]|[0-9]{2})" $installed) -}}
-{{- fail "oneAddress needs one shard, and this release has several. Shrink it first." -}}
-{{- end -}}
 {{- if .Values.oneAddress }}1{{ else }}{{ int .Values.shards }}{{ end -}}
 {{- end }}
 
@@ -40,15 +40,61 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- if .Values.oneAddress }}{{ max 2 .Values.replicasPerShard }}{{ else }}{{ int .Values.replicasPerShard }}{{ end -}}
 {{- end }}
 
-{{/* The number of pods. Kubernetes deletes the last ones all at once, and these may be a whole shard. So an upgrade deletes one at most. */}}
+{{/* The number of pods. It does not fall unless the value `pods` says so. */}}
 {{- define "ringslot.pods" -}}
 {{- $needed := mul (include "ringslot.shards" .) (add1 (include "ringslot.replicas" .)) -}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ringslot.name" .) | dig "spec" "replicas" 0 | int -}}
-{{- $pods := max $needed (int .Values.pods | default $running) -}}
-{{- if lt $pods (sub $running 1) -}}
-{{- fail (printf "%d pods run. Lower the value pods by one in each upgrade, so that no shard loses all its nodes." $running) -}}
-{{- end -}}
-{{- $pods -}}
+{{- max $needed (int .Values.pods | default (include "ringslot.live.podCount" .)) -}}
+{{- end }}
+
+{{/* A quantity of Kubernetes in bytes. The API server rewrites 8192Mi as 8Gi, so the texts cannot be compared. */}}
+{{- define "ringslot.bytes" -}}
+{{- $unit := regexFind "[A-Za-z]*$" . -}}
+{{- $units := dict "m" 1e-3 "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 -}}
+{{- mulf (trimSuffix $unit .) (get $units $unit) | int64 -}}
+{{- end }}
+
+{{/* The volumes in words. Two revisions have the same template of claims if these are equal. */}}
+{{- define "ringslot.volumes" -}}
+{{- if .enabled }}{{ include "ringslot.bytes" .size }} bytes of the class {{ .storageClass | default "(default)" }}{{ else }}none{{ end -}}
+{{- end }}
+
+{{/* The seconds for which a pod that is told to stop may keep the last copy of its shard. */}}
+{{- define "ringslot.lastCopySeconds" -}}
+{{- ternary .Values.lastCopyGracePeriodSeconds 86400 (hasKey .Values "lastCopyGracePeriodSeconds") | int -}}
+{{- end }}
+
+{{/* Is not empty if an init container asks for the zone. From 1.35 on, Kubernetes gives it to each pod as a label. */}}
+{{- define "ringslot.zoneLookup" -}}
+{{- $isWanted := ternary .Values.zoneLookup true (hasKey .Values "zoneLookup") -}}
+{{- if and $isWanted (semverCompare "<1.35.0-0" .Capabilities.KubeVersion.Version) }}yes{{ end -}}
+{{- end }}
+
+{{- define "ringslot.serviceAccount" -}}
+{{- .Values.serviceAccountName | default (ternary (include "ringslot.name" .) "" (not (empty (include "ringslot.zoneLookup" .)))) -}}
+{{- end }}
+
+{{/*
+The directives that Ringslot 0.6 lacks. They go into RINGSLOT_DEFAULTS, which 0.6 does not read. In the ConfigMap they would
+keep an older image from starting, and so a pod whose container restarts before the rollout has reached it.
+*/}}
+{{- define "ringslot.defaults" -}}
+cluster-stale-failover no
+{{- if include "ringslot.lastCopySeconds" . | int }}
+shutdown-keeps-last-copy yes
+{{- end }}
+{{- if not .Values.persistence.enabled }}
+cluster-replace-lost-shards yes
+{{- end }}
+{{- with .Values.maxmemoryPercent }}
+{{- if not (($.Values.resources).limits).memory }}
+{{- fail "maxmemoryPercent needs resources.limits.memory. Without a limit, each pod would take that part of its host's memory." }}
+{{- end }}
+maxmemory {{ int . }}%
+{{- end }}
+{{- if include "ringslot.zoneLookup" . }}
+availability-zone "$(ZONE)"
+include /etc/ringslot/zone/zone.conf
+{{- end }}
 {{- end }}
 
 {{/* The configuration of every node. What differs between pods is on their command line. */}}

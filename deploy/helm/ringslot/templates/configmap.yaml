@@ -6,3 +6,8 @@ metadata:
 data:
   ringslot.conf: |
     {{- include "ringslot.config" . | nindent 4 }}
+  # The hook before a rollback compares its revision with these.
+  pods: {{ include "ringslot.pods" . | quote }}
+  volumes: {{ include "ringslot.volumes" .Values.persistence | quote }}
+  tls: {{ empty .Values.tls.secret | ternary "off" "on" | quote }}
+  secret: {{ .Values.existingSecret | default (include "ringslot.name" .) | quote }}

@@ -21,6 +21,9 @@ kind: Service
 metadata:
   name: {{ include "ringslot.name" . }}
   labels: {{- include "ringslot.labels" . | nindent 4 }}
+  {{- with .Values.serviceAnnotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   selector: {{- include "ringslot.selector" . | nindent 4 }}
   ports:

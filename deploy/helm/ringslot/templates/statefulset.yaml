@@ -1,4 +1,7 @@
 {{- $name := include "ringslot.name" . }}
+{{- $repairUntil := include "ringslot.repairUntil" . }}
+{{- $hasZoneLookup := include "ringslot.zoneLookup" . }}
+{{- include "ringslot.checks" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -12,30 +15,37 @@ spec:
   # One pod at a time gets SIGTERM, on which a primary hands its slots to a replica.
   updateStrategy:
     type: RollingUpdate
+    # Without this, a pod that is deleted ahead of the rollout comes back with the old revision, which may be its fault.
+    rollingUpdate: {partition: 0}
   minReadySeconds: {{ int .Values.minReadySeconds }}
   selector:
     matchLabels: {{- include "ringslot.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "ringslot.labels" . | nindent 8 }}
+      labels: {{- merge (include "ringslot.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       annotations:
         # A change of the configuration restarts the pods. The number of shards matters only to new ones.
         checksum/config: {{ regexReplaceAll "cluster-shards [0-9]+" (include "ringslot.config" .) "" | sha256sum | quote }}
+        {{- with include "ringslot.secretsChecksum" . }}
+        checksum/secrets: {{ quote . }}
+        {{- end }}
+        {{- with $repairUntil }}
+        ringslot/repair-until: {{ quote . }}
+        {{- end }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 999
-        runAsGroup: 999
-        fsGroup: 999
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {{- toYaml .Values.seccompProfile | nindent 10 }}
+      {{- include "ringslot.podSettings" . | nindent 6 }}
+      {{- with include "ringslot.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      # A node that has the last current copy of its shard goes on serving after SIGTERM, and that holds the rollout.
+      terminationGracePeriodSeconds: {{ add .Values.terminationGracePeriodSeconds (include "ringslot.lastCopySeconds" .) }}
       affinity:
+        {{- with .Values.nodeAffinity }}
+        nodeAffinity: {{- toYaml . | nindent 10 }}
+        {{- end }}
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -51,22 +61,35 @@ spec:
                 labelSelector:
                   matchLabels: {{- include "ringslot.selector" $ | nindent 20 }}
             {{- end }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      {{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints:
+        {{- $ours := dict "matchLabels" (include "ringslot.selector" $ | fromYaml) }}
+        {{- range . }}
+        - {{ set (deepCopy .) "labelSelector" (.labelSelector | default $ours) | toJson }}
+        {{- end }}
       {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ quote . }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
+      {{- if $hasZoneLookup }}
+      initContainers:
+        # An older image lacks this command, and a network policy may block it. The node starts without a zone then.
+        - name: zone
+          {{- include "ringslot.containerSettings" . | nindent 10 }}
+          command:
+            - sh
+            - -c
+            - >-
+              ringslot kubernetes-zone --service {{ $name }}-nodes --pod $(POD_NAME) --credentials /etc/ringslot/credentials
+              >/etc/ringslot/zone/zone.conf || true >/etc/ringslot/zone/zone.conf
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: zone, mountPath: /etc/ringslot/zone}
+            - {name: credentials, mountPath: /etc/ringslot/credentials, readOnly: true}
       {{- end }}
       containers:
         - name: ringslot
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "ringslot.containerSettings" . | nindent 10 }}
           command: [ringslot]
           args:
             - /etc/ringslot/config/ringslot.conf
@@ -74,16 +97,21 @@ spec:
             - $(POD_IP)
             - --cluster-announce-hostname
             - $(POD_NAME).{{ include "ringslot.nodes" . }}
+            {{- if not $hasZoneLookup }}
             - --availability-zone
             - $(ZONE)
+            {{- end }}
           env:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            # Without this label the zone is empty, and replicas are spread by their machines alone.
+            # Without a zone, the nodes spread their roles by hosts alone.
             - name: ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            - name: RINGSLOT_DEFAULTS
+              value: |
+                {{- include "ringslot.defaults" . | nindent 16 }}
           ports:
             - {name: clients, containerPort: 6379}
             - {name: bus, containerPort: 16379}
@@ -100,16 +128,27 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
           readinessProbe:
+            {{- if $repairUntil }}
+            # A pod that only waits for the others lets the rollout pass. The last pod does not, so `--wait` waits for the cluster.
+            exec:
+              command:
+                - sh
+                - -c
+                - |
+                  answer=`ringslot health --ready --dir /data` && exit
+                  echo "$answer"
+                  [ "$POD_NAME" != {{ $name }}-0 ] && [ `date +%s` -lt {{ $repairUntil }} ] && [ -z "${answer##*has not formed yet*}" ]
+            # A node that restarts in a running cluster gives that answer for a moment, too.
+            successThreshold: 3
+            {{- else }}
             exec:
               command: [ringslot, health, --ready, --dir, /data]
+            {{- end }}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 2
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /data}
@@ -121,6 +160,9 @@ spec:
             {{- if .Values.tls.secret }}
             - {name: tls, mountPath: /etc/ringslot/tls, readOnly: true}
             {{- end }}
+            {{- if $hasZoneLookup }}
+            - {name: zone, mountPath: /etc/ringslot/zone, readOnly: true}
+            {{- end }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
@@ -130,6 +172,16 @@ spec:
         - name: {{ $volume }}
           secret: {secretName: {{ quote $secret }}, defaultMode: 288} # 0440
         {{- end }}
+        {{- end }}
+        {{- if $hasZoneLookup }}
+        - name: zone
+          emptyDir: {}
+        - name: credentials
+          projected:
+            sources:
+              - serviceAccountToken: {path: token, expirationSeconds: 3600}
+              - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
+              - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
         {{- end }}
         {{- if not .Values.persistence.enabled }}
         - name: data

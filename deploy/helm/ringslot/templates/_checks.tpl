@@ -1,0 +1,126 @@
+{{/* Refuses an upgrade that would lose data, fail halfway or hang, before it changes anything. Each refusal has the steps. */}}
+{{- define "ringslot.checks" -}}
+{{- $live := include "ringslot.live" . | fromJson -}}
+{{- $kubectl := printf "kubectl --namespace %s" .Release.Namespace -}}
+{{- $override := printf "To go on all the same, add --set skipChecksInRevision=%d." .Release.Revision -}}
+{{- $context := dict "root" . "live" $live "name" (include "ringslot.name" .) "kubectl" $kubectl "override" $override -}}
+{{- $checks := list "podCount" "oneAddress" "volumes" -}}
+{{- if include "ringslot.live.mayServe" . -}}
+{{- $checks = append $checks "tls" -}}
+{{- if ne (int .Values.skipChecksInRevision) .Release.Revision }}{{ $checks = concat $checks (list "credentials" "podDown") }}{{ end -}}
+{{- end -}}
+{{- range $checks -}}
+{{- with include (print "ringslot.check." .) $context | trim }}{{ fail (printf "\n\n%s" .) }}{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/* Kubernetes deletes the last pods all at once, and these may be a whole shard. */}}
+{{- define "ringslot.check.podCount" -}}
+{{- $running := include "ringslot.live.podCount" .root | int -}}
+{{- if lt (include "ringslot.pods" .root | int) (sub $running 1) }}
+{{ $running }} pods run. Lower the value pods by one in each upgrade, so that no shard loses all its nodes.
+{{- end -}}
+{{- end }}
+
+{{/* A plain port refuses its clients in a cluster that has several shards. */}}
+{{- define "ringslot.check.oneAddress" -}}
+{{- if and .root.Values.oneAddress (regexMatch "(?m)^cluster-shards ([2-9]|[0-9]{2})" (get .live.config "ringslot.conf")) }}
+oneAddress needs one shard, and this release has several. Shrink it first.
+{{- end -}}
+{{- end }}
+
+{{/* The template of claims is immutable. Helm would change the other objects, and then fail at the StatefulSet. */}}
+{{- define "ringslot.check.volumes" -}}
+{{- if .live.set -}}
+{{- $new := .root.Values.persistence -}}
+{{- $old := dict "enabled" false -}}
+{{- range .live.set.spec.volumeClaimTemplates -}}
+{{- $old = dict "enabled" true "size" .spec.resources.requests.storage "storageClass" (.spec.storageClassName | default "") -}}
+{{- end -}}
+{{- $delete := printf "%s delete statefulset %s" .kubectl .name -}}
+{{- if eq (include "ringslot.volumes" $old) (include "ringslot.volumes" $new) -}}
+{{- else if ne $old.enabled (not (not $new.enabled)) }}
+persistence.enabled cannot change while the pods run. THE CHANGE DELETES ALL KEYS, so make a backup first. Then stop all
+pods, repeat this upgrade, and restore the backup:
+
+    {{ $delete }} --cascade=foreground
+{{- else if and (eq $old.storageClass ($new.storageClass | default "")) (gt (include "ringslot.bytes" $new.size | int64) (include "ringslot.bytes" $old.size | int64)) }}
+Kubernetes cannot raise persistence.size from {{ $old.size }} to {{ $new.size }} through a StatefulSet. Enlarge the volumes, and delete
+the StatefulSet without its pods, which go on serving. Then repeat this upgrade.
+
+    {{ .kubectl }} patch pvc{{ range until (int .live.set.spec.replicas) }} data-{{ $.name }}-{{ . }}{{ end }} --patch '{"spec":{"resources":{"requests":{"storage":"{{ $new.size }}"}}}}'
+    {{ $delete }} --cascade=orphan
+
+If the storage class allows no expansion, leave out the first command, and replace the volumes as the manual tells.
+{{- else }}
+Kubernetes cannot shrink a volume, or change its class. Delete the StatefulSet without its pods, which go on serving:
+
+    {{ $delete }} --cascade=orphan
+
+Then repeat this upgrade. If each shard has a replica, replace one volume after the other: delete the pod together with its
+claim, and wait until all pods are ready. Without replicas, that deletes the keys.
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{- define "ringslot.check.tls" -}}
+{{- $hadTls := regexMatch "(?m)^tls-cert-file /etc/ringslot/tls/" (get .live.config "ringslot.conf") -}}
+{{- if and .live.config (eq $hadTls (empty .root.Values.tls.secret)) }}
+Pods with and without TLS cannot talk to each other, so a rollout cannot turn it on or off. Stop all pods, and then repeat this
+upgrade. The cluster is down meanwhile. {{ if .root.Values.persistence.enabled }}The volumes keep its data.{{ else }}IT LOSES ALL KEYS, because it has no volumes.{{ end }}
+
+    {{ .kubectl }} delete statefulset {{ .name }} --cascade=foreground
+{{- end -}}
+{{- end }}
+
+{{/* A new pod and an old one have to accept each other. If the old ones seem not to accept themselves, we cannot read their lines. */}}
+{{- define "ringslot.check.credentials" -}}
+{{- $running := include "ringslot.live.credentials" .root | default "{}" | fromJson -}}
+{{- $wanted := (include "ringslot.applied" .root | fromJson).credentials | fromJson -}}
+{{- $broken := list -}}
+{{- range $kind, $old := $running -}}
+{{- $new := get $wanted $kind -}}
+{{- if and $new (has $old.shows $old.accepts) (not (and (has $new.shows $old.accepts) (has $old.shows $new.accepts))) -}}
+{{- $broken = append $broken $kind -}}
+{{- end -}}
+{{- end -}}
+{{- if $broken }}
+New pods could not talk to the running ones, so the rollout would hang. Put the former secrets back at once, because a container
+that restarts reads them. Then change them in three steps, with an upgrade that you wait for after each.
+{{- if has "bus" $broken }}
+
+    1. cluster-secret OLD, and cluster-secret-also NEW
+    2. cluster-secret NEW, and cluster-secret-also OLD
+    3. cluster-secret NEW
+{{- end }}
+{{- if has "replication" $broken }}
+
+    1. masterauth OLD, and both passwords in the line of masteruser: >OLD >NEW
+    2. masterauth NEW, and both passwords
+    3. masterauth NEW, and only >NEW
+{{- end }}
+
+To move to existingSecret, begin with a copy of secret.conf from the Secret {{ .name }}.
+{{ .override }}
+{{- end -}}
+{{- end }}
+
+{{/* A rollout goes from the last pod to the first, and waits only at a pod that it has reached. */}}
+{{- define "ringslot.check.podDown" -}}
+{{- $down := "" -}}
+{{- $endangered := "" -}}
+{{- range until (include "ringslot.live.podCount" .root | int) -}}
+{{- $name := printf "%s-%d" $.name . -}}
+{{- $pod := get $.live.pods $name -}}
+{{- if not (and $pod (eq ((include "ringslot.conditions" $pod | fromJson).Ready.status | default "") "True")) -}}
+{{- $down = $down | default $name -}}
+{{- else if and $down (not (contains "RINGSLOT_DEFAULTS" (toJson $pod.spec.containers))) -}}
+{{- $endangered = $down -}}
+{{- end -}}
+{{- end -}}
+{{- if $endangered }}
+The pod {{ $endangered }} is not ready, and the rollout would stop other pods before it gets there. These are from an older chart,
+and stop even if they have the last copy of their shard. Bring that pod back, and then repeat this upgrade.
+{{ .override }}
+{{- end -}}
+{{- end }}
