@@ -18,6 +18,8 @@ PINNED_PYTHON := python:python=3.11
 PINNED_NODE := node:nodejs=22
 REFERENCE := reference:redis-server=7.0.12
 PEERS := valkey:valkey-server=9.1 redis_8:redis-server=8.8 redis_7:redis-server=7.2 helm:kubernetes-helm=4.2
+# For `make test-kubernetes`.
+KUBERNETES := kubernetes:kubernetes-server=1.34 kubectl:kubernetes-client=1.34 etcd:etcd=3.4 $(filter helm:%,$(PEERS))
 # For `make test-packages`: the release of Debian in its machines and its image, and the package of conda-forge with Compose.
 DEBIAN := bookworm
 COMPOSE := compose:docker-compose
@@ -42,11 +44,16 @@ ADDRESS ?=
 PREFIX ?= /usr/local
 DESTDIR ?=
 # Where `make dist` puts the packages, and the program that it packs. Without one, deploy/pgo.sh builds the server.
-# `make soak` and `make test-packages` run that program, too.
+# `make soak`, `make test-packages` and `make test-kubernetes` run that program, too.
 DIST ?= target/dist
 BINARY ?=
 # The parts of `make test-packages`.
 PARTS ?= lintian service cluster image compose
+# `make test-kubernetes`: its situations (by default all), how many run at a time, and the program of the last release for
+# the upgrades from its chart (by default the same as for the rest).
+SITUATIONS ?=
+JOBS ?= 2
+OLD_BINARY ?=
 # A part of `make test` or `make test-all`: the tests of a crate, or of files in tests/tests/. ONLY keeps the tests of the crate
 # that have this text in their names, or those of the suite whose names begin with it.
 CRATE ?=
@@ -180,7 +187,7 @@ test: test-build $(if $(IS_PART),,model) ## Run the tests that need nothing but 
 test-all: test test-programs $(if $(IS_PART),,test-epoll $(if $(RINGSLOT_RDB_SAMPLES),test-samples))
 test-all: ## Add the tests that need other programs, namespaces or many open files [CRATE SUITE ONLY ENGINE SUDO]
 ifeq ($(IS_PART),)
-	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )test-moments, test-packages and soak (see make help)"
+	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )test-moments, test-packages, test-kubernetes and soak (see make help)"
 endif
 
 .PHONY: test-programs
@@ -229,6 +236,12 @@ test-packages: $(if $(BINARY),,build) ## Run the Debian package under systemd, a
 	scripts/install/debian.sh "$(ROOTS)/machine" $(DEBIAN) systemd,systemd-sysv,dbus,redis-tools
 	scripts/as-root.sh python3 -B tests/deploy/installed.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" "$(ROOTS)" \
 	    "$(RINGSLOT_PEERS)/compose/bin/docker-compose" $(PARTS)
+
+# All situations take half an hour, so CI runs only `rollout`.
+.PHONY: test-kubernetes
+test-kubernetes: kubernetes python namespaces $(if $(BINARY),,build) ## Run the Helm chart under Kubernetes's control plane [SITUATIONS JOBS BINARY OLD_BINARY]
+	@export PYTHONPATH=tests/deploy RINGSLOT_OLD_BINARY="$(abspath $(OLD_BINARY))"
+	"$(RINGSLOT_PYTHON)" -B tests/kubernetes/run.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" $(JOBS) $(SITUATIONS)
 
 .PHONY: test-samples
 test-samples: compiler ## Read the RDB files of redis/librdb, test/dumps [RINGSLOT_RDB_SAMPLES]
@@ -323,6 +336,11 @@ prometheus:
 .PHONY: peers
 peers:
 	@scripts/install/peers.sh "$(RINGSLOT_PEERS)" $(PEERS)
+
+.PHONY: kubernetes
+kubernetes:
+	@scripts/install/peers.sh "$(RINGSLOT_PEERS)" $(KUBERNETES)
+	scripts/install/apt.sh openssl:openssl git:git
 
 .PHONY: python linters
 python: ENVIRONMENT := "$(PYTHON)" $(PYTHON_PACKAGES)

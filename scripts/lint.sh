@@ -16,6 +16,6 @@ cargo clippy --workspace --all-targets --features ringslot-fuzz/targets -- -D wa
 "$linters/bin/ruff" check --no-cache
 # The types of redis-py are in the environment that runs the examples.
 mypy=("$linters/bin/mypy" --cache-dir="$linters/mypy" --python-executable="$python" --disallow-untyped-defs)
-"${mypy[@]}" examples/python tests/deploy
+"${mypy[@]}" examples/python tests/deploy tests/kubernetes
 # Celery comes without types.
 "${mypy[@]}" --ignore-missing-imports tests/clients/soak
