@@ -81,7 +81,8 @@ def drained_host(release: Release) -> None:
     release.install()
     last, partner = lose_partner_of_last_pod(release)
     drain = ["drain", last.host, "--pod-selector", f"statefulset.kubernetes.io/pod-name={last.name}"]
-    assert "disruption budget" in failure_of(KUBECTL, *drain, "--timeout=10s")
+    until("the eviction is refused", lambda: "disruption budget" not in failure_of(KUBECTL, *drain, "--timeout=5s"))
+    assert not last.is_terminating
     release.conditions.held.clear()
     until(f"{partner.name} is ready", lambda: not partner.is_ready)
     kubectl("drain", last.host, "--timeout=10m")

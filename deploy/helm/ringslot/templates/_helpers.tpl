@@ -93,7 +93,7 @@ maxmemory {{ int . }}%
 {{- end }}
 {{- if include "ringslot.zoneLookup" . }}
 availability-zone "$(ZONE)"
-include /etc/ringslot/zone/zone.conf
+include /data/zone.conf
 {{- end }}
 {{- end }}
 

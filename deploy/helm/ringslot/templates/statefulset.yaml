@@ -39,6 +39,8 @@ spec:
       {{- include "ringslot.podSettings" . | nindent 6 }}
       {{- with include "ringslot.serviceAccount" . }}
       serviceAccountName: {{ quote . }}
+      # The API server copies the name into this older field, and back. A revision without an account has to remove both.
+      serviceAccount: {{ quote . }}
       {{- end }}
       # A node that has the last current copy of its shard goes on serving after SIGTERM, and that holds the rollout.
       terminationGracePeriodSeconds: {{ add .Values.terminationGracePeriodSeconds (include "ringslot.lastCopySeconds" .) }}
@@ -78,13 +80,14 @@ spec:
             - -c
             - >-
               ringslot kubernetes-zone --service {{ $name }}-nodes --pod $(POD_NAME) --credentials /etc/ringslot/credentials
-              >/etc/ringslot/zone/zone.conf || true >/etc/ringslot/zone/zone.conf
+              >/data/zone.conf || true >/data/zone.conf
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
-            - {name: zone, mountPath: /etc/ringslot/zone}
+            # With an emptyDir for the file, `kubectl drain` and the cluster autoscaler would refuse to evict the pod.
+            - {name: data, mountPath: /data}
             - {name: credentials, mountPath: /etc/ringslot/credentials, readOnly: true}
       {{- end }}
       containers:
@@ -160,9 +163,6 @@ spec:
             {{- if .Values.tls.secret }}
             - {name: tls, mountPath: /etc/ringslot/tls, readOnly: true}
             {{- end }}
-            {{- if $hasZoneLookup }}
-            - {name: zone, mountPath: /etc/ringslot/zone, readOnly: true}
-            {{- end }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
@@ -174,8 +174,6 @@ spec:
         {{- end }}
         {{- end }}
         {{- if $hasZoneLookup }}
-        - name: zone
-          emptyDir: {}
         - name: credentials
           projected:
             sources:
