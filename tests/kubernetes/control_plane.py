@@ -85,7 +85,8 @@ def start_control_plane() -> None:
     common = [f"--kubeconfig={kubeconfig}", "--leader-elect=false", "--secure-port=0"]
     own = [f"--controllers={CONTROLLERS}", "--root-ca-file=api-ca.crt", "--pvclaimbinder-sync-period=1s"]
     start("plane/controllers", PROGRAMS / "kube-controller-manager", *common, *own)
-    start("plane/scheduler", PROGRAMS / "kube-scheduler", *common)
+    # The scheduler may miss that a claim was bound. By default it looks at that pod again after five minutes.
+    start("plane/scheduler", PROGRAMS / "kube-scheduler", *common, "--pod-max-in-unschedulable-pods-duration=1s")
     run(KUBECTL, "create", "namespace", NAMESPACE)
     run(KUBECTL, "label", "namespace", NAMESPACE, "pod-security.kubernetes.io/enforce=restricted")
     until("the controllers run", lambda: failure_of(KUBECTL, "get", "serviceaccount/default"))

@@ -56,9 +56,9 @@ class Release:
         pods = [pod for name, pod in self.kubelet.pods.items() if name.removeprefix(f"{NAME}-").isdigit()]
         return sorted(pods, key=lambda pod: (len(pod.name), pod.name))
 
-    def pod(self, name: str) -> Pod:
-        until(f"{name} has a host", lambda: name not in self.kubelet.pods)
-        return self.kubelet.pods[name]
+    def successor(self, pod: Pod) -> Pod:
+        until(f"{pod.name} is replaced", lambda: self.kubelet.pods.get(pod.name, pod) is pod)
+        return self.kubelet.pods[pod.name]
 
     def uids(self) -> set[str]:
         return {pod.uid for pod in self.pods}

@@ -41,7 +41,7 @@ def pod_down_without_volumes(release: Release) -> None:
     # The pod that is down is repaired by the new revision, though the rollout has not reached it.
     kubectl("delete", "pod", partner.name)
     release.conditions.held.clear()
-    labels = release.pod(partner.name).document["metadata"]["labels"]
+    labels = release.successor(partner).document["metadata"]["labels"]
     assert labels["controller-revision-hash"] == release.stateful_set()["status"]["updateRevision"]
     release.await_rollout()
 

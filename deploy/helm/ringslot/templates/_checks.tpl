@@ -2,7 +2,7 @@
 {{- define "ringslot.checks" -}}
 {{- $live := include "ringslot.live" . | fromJson -}}
 {{- $kubectl := printf "kubectl --namespace %s" .Release.Namespace -}}
-{{- $override := printf "To go on all the same, add --set skipChecksInRevision=%d." .Release.Revision -}}
+{{- $override := printf "add --set skipChecksInRevision=%d" .Release.Revision -}}
 {{- $context := dict "root" . "live" $live "name" (include "ringslot.name" .) "kubectl" $kubectl "override" $override -}}
 {{- $checks := list "podCount" "oneAddress" "volumes" -}}
 {{- if include "ringslot.live.mayServe" . -}}
@@ -101,7 +101,7 @@ that restarts reads them. Then change them in three steps, with an upgrade that 
 {{- end }}
 
 To move to existingSecret, begin with a copy of secret.conf from the Secret {{ .name }}.
-{{ .override }}
+If all pods already run with the new secrets, keep these, and {{ .override }}.
 {{- end -}}
 {{- end }}
 
@@ -121,6 +121,6 @@ To move to existingSecret, begin with a copy of secret.conf from the Secret {{ .
 {{- if $endangered }}
 The pod {{ $endangered }} is not ready, and the rollout would stop other pods before it gets there. These are from an older chart,
 and stop even if they have the last copy of their shard. Bring that pod back, and then repeat this upgrade.
-{{ .override }}
+To go on all the same, {{ .override }}.
 {{- end -}}
 {{- end }}
