@@ -39,6 +39,20 @@ def cache(release: Release) -> None:
     assert not before & release.uids()
 
 
+def whole_shard_without_volumes(release: Release) -> None:
+    """Both pods of a shard are deleted at once, which loses nothing. Then both crash, and new pods serve the slots."""
+    release.install("persistence.enabled=false")
+    kubectl("delete", "pod", *(pod.name for pod in release.shards()[0]), "--timeout=10m")
+    release.settle()
+    shard = release.shards()[0]
+    tags = {tag for tag, owner in release.client.owners.items() if owner == shard[0].name}
+    release.crash(*shard)
+    kubectl("delete", "pod", *(pod.name for pod in shard))
+    release.conditions.held.clear()
+    release.client.forget(tags)
+    release.settle()
+
+
 def await_spread(release: Release) -> None:
     def risks() -> list[str]:
         shards = release.shards()

@@ -48,6 +48,7 @@ class Release:
         self.kubelet = Kubelet(self.conditions)
         self.api = self.kubelet.api
         self.client = Client(lambda: self.pods)
+        # Another chart shows that a situation fails without this one's care.
         self.chart = Path(os.environ.get("RINGSLOT_CHART") or CHART)
 
     @property

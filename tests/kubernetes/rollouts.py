@@ -76,6 +76,21 @@ def typing_error(release: Release) -> None:
     release.await_rollout()
 
 
+def last_copy_stopped_by_force(release: Release) -> None:
+    """An operator ends the wait. The stale replica is back first, and waits for the primary and its volume."""
+    release.install()
+    last, partner = lose_partner_of_last_pod(release)
+    release.restart()
+    await_stop_signal(release, last)
+    release.conditions.held.add(last.name)
+    kubectl("delete", "pod", last.name, "--grace-period=1", "--timeout=10m")
+    release.conditions.held.remove(partner.name)
+    until("the stale replica runs", lambda: not partner.is_running)
+    release.let_time_pass(4)
+    release.conditions.held.clear()
+    release.await_rollout()
+
+
 def drained_host(release: Release) -> None:
     """The disruption budget refuses an eviction while a pod is down, and lets one go otherwise."""
     release.install()
