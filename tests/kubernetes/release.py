@@ -185,6 +185,11 @@ class Release:
         until(f"{pod.name} has one partner", obstacle)
         return found[0]
 
+    def promote(self, pod: Pod) -> None:
+        if self.replication(pod).get("role") != "master":
+            self.client.ask(pod, "CLUSTER", "FAILOVER")
+        until(f"{pod.name} is a primary", lambda: not any(shard[0] is pod and shard[1:] for shard in self.shards()))
+
     def await_replicas(self) -> None:
         """Waits until the replicas have all writes, so that a crash may lose none. The client has to be paused."""
 

@@ -77,15 +77,16 @@ def typing_error(release: Release) -> None:
 
 
 def last_copy_stopped_by_force(release: Release) -> None:
-    """An operator ends the wait. The stale replica is back first, and waits for the primary and its volume."""
+    """An operator ends the wait. The former primary is back first, with old data, and waits for its successor."""
     release.install()
+    release.promote(release.partner(release.pods[-1]))
     last, partner = lose_partner_of_last_pod(release)
     release.restart()
     await_stop_signal(release, last)
     release.conditions.held.add(last.name)
     kubectl("delete", "pod", last.name, "--grace-period=1", "--timeout=10m")
     release.conditions.held.remove(partner.name)
-    until("the stale replica runs", lambda: not partner.is_running)
+    until("the stale pod runs", lambda: not partner.is_running)
     release.let_time_pass(4)
     release.conditions.held.clear()
     release.await_rollout()
