@@ -15,6 +15,7 @@ ALL: list[Callable[[Release], None]] = [
     rollouts.pod_down_and_wrong_image,
     rollouts.typing_error,
     rollouts.last_copy_stopped_by_force,
+    rollouts.voter_down,
     rollouts.drained_host,
     rollouts.uninstall,
     upgrades.from_released_chart,
@@ -35,6 +36,5 @@ ALL: list[Callable[[Release], None]] = [
     losses.lost_host_after_restart,
     losses.lost_zone_after_growth,
     settings.pod_settings,
-    settings.one_address,
 ]
 SITUATIONS = {situation.__name__: situation for situation in ALL}

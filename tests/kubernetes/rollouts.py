@@ -92,6 +92,20 @@ def last_copy_stopped_by_force(release: Release) -> None:
     release.await_rollout()
 
 
+def voter_down(release: Release) -> None:
+    """One of three voters is lost, and no pod has a volume. Without a second one, the cluster would stay down."""
+    release.install("oneAddress=true", "persistence.enabled=false")
+    first, _, last = release.pods
+    release.crash(first)
+    kubectl("delete", "pod", first.name)
+    release.client.await_writes()
+    release.restart()
+    await_stop_signal(release, last)
+    release.client.assert_nothing_is_lost()
+    release.conditions.held.clear()
+    release.await_rollout()
+
+
 def drained_host(release: Release) -> None:
     """The disruption budget refuses an eviction while a pod is down, and lets one go otherwise."""
     release.install()

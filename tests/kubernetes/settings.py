@@ -33,10 +33,3 @@ def pod_settings(release: Release) -> None:
             pod.main["securityContext"]["runAsGroup"] == 1000 and pod.document["metadata"]["labels"]["team"] == "shop"
         )
         assert release.client.ask(pod, "INFO")["maxmemory"] == 768 << 20
-
-
-def one_address(release: Release) -> None:
-    """The three voters of one shard go through a rollout."""
-    release.install("oneAddress=true")
-    release.restart()
-    release.await_rollout()
