@@ -13,7 +13,7 @@ def pod_settings(release: Release) -> None:
         *(f"topologySpreadConstraints[0].{one}" for one in spread),
         "podLabels.team=shop",
         "podSecurityContext.runAsUser=1000",
-        "podSecurityContext.fsGroup=null",
+        "podSecurityContext.fsGroup=",
         "securityContext.runAsGroup=1000",
         "resources.limits.memory=1Gi",
         "maxmemoryPercent=75",

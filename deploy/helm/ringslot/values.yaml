@@ -94,7 +94,7 @@ skipChecksInRevision: 0
 seccompProfile:
   type: RuntimeDefault
 
-# Each key replaces that of the chart, and null removes it. The pod has runAsNonRoot, and 999 as runAsUser, runAsGroup and fsGroup.
+# Each key replaces that of the chart, and "" removes it. The pod has runAsNonRoot, and 999 as runAsUser, runAsGroup and fsGroup.
 podSecurityContext: {}
 # The same for the containers, which have a read-only root, no capabilities and no privilege escalation.
 securityContext: {}

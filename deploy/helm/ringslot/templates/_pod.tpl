@@ -1,10 +1,13 @@
 {{/* What the pods of the nodes and the pod of the rollback hook have in common. */}}
 
-{{/* The first dictionary, with the keys of the second. Unlike `merge`, this takes false and 0, and drops a key for null. */}}
+{{/*
+The first dictionary, with the keys of the second. Unlike `merge`, this takes false and 0. An empty text removes a key. So
+does null, but Helm 3 forgets that in an upgrade with --reuse-values.
+*/}}
 {{- define "ringslot.override" -}}
 {{- $result := first . -}}
 {{- range $key, $value := last . -}}
-{{- $result = ternary (omit $result $key) (set $result $key $value) (kindIs "invalid" $value) -}}
+{{- $result = ternary (omit $result $key) (set $result $key $value) (has (toJson $value) (list `""` "null")) -}}
 {{- end -}}
 {{- toYaml $result -}}
 {{- end }}
