@@ -21,6 +21,8 @@ use std::collections::BTreeMap;
 const VERSION: &str = "1";
 /// How many characters of a program's version count.
 const MAX_RELEASE: usize = 64;
+/// For how many ticks a node that has made way still says that it came back. It may have done so before its first link was up.
+const MADE_WAY: u64 = 3_000 / crate::machine::TICK_MS;
 
 /// Whether a node lets the cluster change roles to spread them. Later ones weigh more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,7 +55,7 @@ pub(crate) struct Report {
     pub follows: bool,
     /// `l`: the sender has been told to stop.
     pub is_leaving: bool,
-    /// `b`: the sender is a primary that has started again, and a replica may have more data.
+    /// `b`: the sender is a primary that has started again, and a replica may have more data. Or it has just made way for that.
     pub came_back: bool,
     pub mood: Mood,
     /// A number that is equal on nodes that see the same layout.
@@ -100,6 +102,8 @@ pub(crate) struct Reports {
     heard: BTreeMap<NodeKey, (LinkId, Report)>,
     /// These have the node's link to us and the tick, too.
     told: BTreeMap<NodeKey, ([Option<LinkId>; 2], Report, u64)>,
+    /// The last tick at which this node was a primary that came back.
+    came_back_at: Option<u64>,
 }
 
 impl Reports {
@@ -136,13 +140,17 @@ impl Reports {
         self.heard.retain(|&key, _| cx.nodes.get(key).is_some());
         self.told
             .retain(|&key, (.., tick)| cx.nodes.get(key).is_some() && cx.ticks < *tick + cx.timeout_ticks());
+        self.came_back_at = own.came_back.then_some(cx.ticks).or(self.came_back_at);
+        let has_made_way =
+            cx.is_replica() && self.came_back_at.is_some_and(|tick| cx.ticks < tick + MADE_WAY);
         for (key, node) in cx.others() {
             if !cx.is_linked(key) {
                 continue;
             }
             // A node that has no link to us may not know us yet, and drops the report then.
             let links = [node.outbound, node.inbound];
-            let report = Report { missed: missed(cx, key), ..own.clone() };
+            let report =
+                Report { missed: missed(cx, key), came_back: own.came_back || has_made_way, ..own.clone() };
             if self.told.get(&key).is_none_or(|(on, told, _)| *on != links || *told != report) {
                 self.told.insert(key, (links, report.clone(), cx.ticks));
                 cx.send(key, ModuleMessage::Report(report), false);
