@@ -85,11 +85,8 @@ def wrong_first_image(release: Release) -> None:
     release.install("image.tag=missing", wait=False)
     release.await_pods("cannot pull their image", lambda pod: "ImagePullBackOff" in str(pod.state))
     assert_serves_at_once(release, "image.tag=new")
-    # The pods come back one by one, so a replica may take over. It would lack the writes of the last moment.
-    with release.client.pause:
-        release.await_replicas()
-        release.helm("uninstall", RELEASE)
-        release.await_no_pods()
+    release.helm("uninstall", RELEASE)
+    release.await_no_pods()
     release.install("image.tag=missing", wait=False)
     release.await_pods("cannot pull their image", lambda pod: "ImagePullBackOff" in str(pod.state))
     assert_serves_at_once(release, "image.tag=new")

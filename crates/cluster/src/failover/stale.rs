@@ -44,14 +44,10 @@ impl StaleReplicas {
 
     /// Returns the offset that a replica needs to replace its primary; 0 if any will do.
     pub fn needed_by(&self, cx: &View<'_>, replica: NodeKey) -> u64 {
-        let node = &cx.nodes[replica];
-        let Some(&offset) = self.missed.get(&node.id).filter(|_| !cx.settings.allows_stale_failover) else {
-            return 0;
-        };
-        let may_come_back = |&primary: &NodeKey| {
-            primary != cx.myself && !cx.answers(primary) && !is_replaced(cx, &cx.nodes[primary])
-        };
-        node.replica_of().filter(may_come_back).map_or(0, |_| offset)
+        self.missed
+            .get(&cx.nodes[replica].id)
+            .filter(|_| awaits_primary(cx, replica))
+            .map_or(0, |&offset| offset)
     }
 
     /// Returns whether this node, or one that reports to it, knows that it has missed writes.
@@ -93,6 +89,14 @@ impl StaleReplicas {
         self.missed.retain(|id, _| is_absent(id));
         cx.todo.save |= self.missed.len() != before;
     }
+}
+
+/// Returns whether the primary of a replica is down and may come back, so that the replica must not lead with older data.
+pub(crate) fn awaits_primary(cx: &View<'_>, replica: NodeKey) -> bool {
+    let may_come_back = |primary: NodeKey| {
+        primary != cx.myself && !cx.answers(primary) && !is_replaced(cx, &cx.nodes[primary])
+    };
+    !cx.settings.allows_stale_failover && cx.nodes[replica].replica_of().is_some_and(may_come_back)
 }
 
 /// Returns whether another node answers at the host name and the port of this one (rule 4).

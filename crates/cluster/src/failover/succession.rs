@@ -24,12 +24,14 @@
 //! 7. A replica that is about to stop takes no part in a failover, and its flags say so. Its last snapshot may have begun, and
 //!    would lack the last writes of its primary.
 //! 8. A replica that has stopped before its primary may also start before it. So it gives the primary, which has the newer
-//!    data, ten node timeouts to come back. It does not wait for ever: the primary's disk may be lost.
+//!    data, ten node timeouts to come back. It does not wait for ever, because the primary's disk may be lost, unless
+//!    `cluster-stale-failover` is off.
 //! 9. With sync commit, rule 1 holds for the members of the in-sync set: a copy cannot always tell that its files are old or cut.
 //!    A primary that is no member leaves the shard to the record.
 //!
 //! `election.rs` has what a replica does when a primary without data lets it synchronise.
 
+use super::stale;
 use crate::machine::{Cluster, TICK_MS};
 use crate::membership::health::WRITABLE_DELAY_MS;
 use crate::membership::nodes::{Node, NodeKey};
@@ -206,6 +208,7 @@ impl Cluster {
     pub(crate) fn review_stopped_first(&mut self) {
         let has_waited =
             self.ticks * TICK_MS > self.settings.node_timeout_ms.saturating_mul(PRIMARY_MAY_START);
+        let has_waited = has_waited && !stale::awaits_primary(&self.view(), self.myself);
         let is_over = has_waited || self.replication.is_linked || !self.is_replica();
         if self.stopped_first && !self.is_stopping && is_over {
             self.stopped_first = false;

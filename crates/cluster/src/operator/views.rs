@@ -6,6 +6,7 @@
 //! order of slots, split only where the owner changes; the replicas of a primary by name; shards by their first slot.
 //! Only CLUSTER NODES lists nodes in the order in which this node came to know them.
 
+use crate::failover::stale;
 use crate::machine::Cluster;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::wire::codec::kind;
@@ -267,7 +268,11 @@ impl Cluster {
             line("cluster_growing_slots", &has);
             line("cluster_growing_slots_wanted", &part);
         }
-        if self.stale.is_stale(&self.view(), &self.reports) {
+        let may_lack_writes =
+            self.stopped_first && !self.is_stopping && stale::awaits_primary(&self.view(), self.myself);
+        if may_lack_writes && !self.view().facts.has_record
+            || self.stale.is_stale(&self.view(), &self.reports)
+        {
             line("cluster_stale_replica", &1);
         }
         let (risk, hindrance) = self.spread.risk().filter(|_| self.settings.forms()).unzip();

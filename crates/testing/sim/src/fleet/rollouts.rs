@@ -41,6 +41,7 @@ impl Fleet {
         match mishap {
             0 if self.settings.shards == 1 && self.random(2) == 0 => self.pass_over_a_voter()?,
             0 => self.pass_over_a_replica()?,
+            1 if self.settings.shards == PRIMARIES && self.random(4) == 0 => self.stop_a_replica_first()?,
             1 => self.bring_back_a_stale_replica()?,
             2 => self.lose_shards()?,
             _ => self.stop_all()?,
@@ -165,6 +166,20 @@ impl Fleet {
         match self.is_primary(replicas[0]) {
             true => Err(format!("host {} leads although it has missed writes", replicas[0])),
             false => let_siblings_lead(self, true),
+        }
+    }
+
+    /// Rule 2, for writes of which no voter has heard.
+    fn stop_a_replica_first(&mut self) -> Result<(), String> {
+        let (primary, replicas) = self.any_shard()?;
+        self.terminate_and_await(replicas[0], 20)?;
+        self.pass(self.random(SECOND_US / 4))?;
+        self.crash(primary, Crash::Killed);
+        self.start(replicas[0]);
+        self.pass(30 * SECOND_US)?;
+        match self.is_primary(replicas[0]) {
+            true => Err(format!("host {} leads although it has missed writes", replicas[0])),
+            false => Ok(()),
         }
     }
 
