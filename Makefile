@@ -237,7 +237,7 @@ test-packages: $(if $(BINARY),,build) ## Run the Debian package under systemd, a
 	scripts/as-root.sh python3 -B tests/deploy/installed.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" "$(ROOTS)" \
 	    "$(RINGSLOT_PEERS)/compose/bin/docker-compose" $(PARTS)
 
-# All situations take about 25 minutes, so CI runs only `rollout`.
+# All situations take about 25 minutes, so CI runs only three.
 .PHONY: test-kubernetes
 test-kubernetes: kubernetes python namespaces $(if $(BINARY),,build) ## Run the Helm chart under Kubernetes's control plane [SITUATIONS JOBS BINARY OLD_BINARY]
 	@export PYTHONPATH=tests/deploy RINGSLOT_OLD_BINARY="$(abspath $(OLD_BINARY))"

@@ -73,14 +73,13 @@ fn the_image_finds_the_lines_that_it_changes() {
 }
 
 /// Runs a program of tests/deploy as the first process of new namespaces, so that all its processes end with it.
-fn run_isolated(program: &str, arguments: &[&str]) {
+fn run_isolated(program: &str) {
     let output = unshare()
         .env("PATH", path_with_redis_tools())
         .args(["--net", "--mount", "--pid", "--kill-child", "--mount-proc"])
         .arg(python())
         .arg(source("tests/deploy").join(program))
         .arg(Program::subject().path)
-        .args(arguments)
         .output()
         .expect("util-linux is installed");
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
@@ -90,19 +89,19 @@ fn run_isolated(program: &str, arguments: &[&str]) {
 #[test]
 #[ignore = "needs namespaces: make test-all"]
 fn the_tarball_and_the_debian_package_each_run_a_cluster() {
-    run_isolated("packages.py", &[]);
+    run_isolated("packages.py");
 }
 
 #[test]
 #[ignore = "needs namespaces: make test-all"]
 fn the_entry_point_takes_the_commands_of_the_image_of_redis() {
-    run_isolated("entrypoint.py", &[]);
+    run_isolated("entrypoint.py");
 }
 
 #[test]
 #[ignore = "needs namespaces: make test-all"]
 fn a_service_starts_with_its_data_or_says_why_not() {
-    run_isolated("service.py", &[]);
+    run_isolated("service.py");
 }
 
 #[test]
@@ -111,7 +110,7 @@ fn prometheus_scrapes_a_cluster_and_our_dashboard_and_rules_have_data() {
     for program in ["prometheus", "promtool"] {
         installed(program);
     }
-    run_isolated("monitoring.py", &[]);
+    run_isolated("monitoring.py");
 }
 
 /// These tests need helm, which `make test-peers` installs.
@@ -121,24 +120,12 @@ mod peers {
     #[test]
     #[ignore = "needs helm: make test-all"]
     fn the_compose_file_forms_a_cluster_under_our_seccomp_profile() {
-        run_isolated("compose.py", &[]);
+        run_isolated("compose.py");
     }
 
     #[test]
     #[ignore = "needs helm: make test-all"]
     fn the_chart_passes_lint_and_refuses_wrong_values() {
-        run_isolated("chart_values.py", &[]);
-    }
-
-    #[test]
-    #[ignore = "needs helm: make test-all"]
-    fn the_pods_of_the_chart_keep_their_keys_without_an_operator() {
-        run_isolated("chart_life.py", &[]);
-    }
-
-    #[test]
-    #[ignore = "needs helm: make test-all"]
-    fn the_pods_of_the_chart_do_so_with_tls_and_users() {
-        run_isolated("chart_life.py", &["--tls"]);
+        run_isolated("chart_values.py");
     }
 }
