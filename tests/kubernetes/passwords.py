@@ -48,6 +48,8 @@ def changed_node_secrets(release: Release) -> None:
     release.client.logins.append({"password": "shop"})
     release.install("existingSecret=own", "minReadySeconds=2")
     assert "cluster-secret-also NEW" in release.refusal("existingSecret=")
+    release.restart()
+    release.await_rollout()
     put(["b"], ["old"])
     assert "cluster-secret-also NEW" in (refusal := release.refusal()) and "masterauth" not in refusal
     put(["a"], ["new", "old"])

@@ -50,7 +50,9 @@ def pod_down_and_wrong_image(release: Release) -> None:
     """The primary would not come back, and its replica returns with old data."""
     release.install()
     last, partner = lose_partner_of_last_pod(release)
-    release.upgrade("image.tag=missing", wait=False)
+    release.await_not_ready(partner)
+    assert f"The pod {partner.name} is not ready" in release.refusal("image.tag=missing")
+    release.upgrade("image.tag=missing", "skipChecksInRevision=2", wait=False)
     await_stop_signal(release, last)
     release.conditions.held.clear()
     until("the stale pod is ready, and the other one has stopped", lambda: not partner.is_ready or last.is_running)

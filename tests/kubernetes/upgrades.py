@@ -3,7 +3,7 @@
 from api import CORE
 from client import TAGS
 from helm import RELEASE, options
-from release import WAIT, Release, kubectl, released_chart
+from release import NAME, WAIT, Release, kubectl, released_chart
 from sandbox import until
 
 
@@ -52,6 +52,7 @@ def rollback_after_growth(release: Release) -> None:
     grow(release, 4)
     assert before < release.uids(), "growing restarts no pod"
     assert "by one in each upgrade" in release.refusal("shards=3", "pods=6")
+    assert "Copy it to another name" in release.refusal(f"existingSecret={NAME}")
     assert "Shrink it first" in release.refusal("oneAddress=true")
     assert "it would delete all but 6 of 8 pods" in release.refused_rollback(1)
     release.upgrade("config=maxclients 500")

@@ -4,10 +4,14 @@
 {{- $kubectl := printf "kubectl --namespace %s" .Release.Namespace -}}
 {{- $override := printf "add --set skipChecksInRevision=%d" .Release.Revision -}}
 {{- $context := dict "root" . "live" $live "name" (include "ringslot.name" .) "kubectl" $kubectl "override" $override -}}
-{{- $checks := list "podCount" "oneAddress" "volumes" -}}
-{{- if include "ringslot.live.mayServe" . -}}
-{{- $checks = append $checks "tls" -}}
-{{- if ne (int .Values.skipChecksInRevision) .Release.Revision }}{{ $checks = concat $checks (list "credentials" "podDown") }}{{ end -}}
+{{- $checks := list "podCount" "oneAddress" "volumes" "ownSecret" -}}
+{{- /* This counts the pods of a repair, too: they may have come to serve. */ -}}
+{{- $anyRuns := "" -}}
+{{- range $live.pods }}{{ $anyRuns = print $anyRuns (include "ringslot.mayServe" .) }}{{ end -}}
+{{- if $anyRuns }}{{ $checks = append $checks "tls" }}{{ end -}}
+{{- if ne (int .Values.skipChecksInRevision) .Release.Revision -}}
+{{- if $anyRuns }}{{ $checks = append $checks "credentials" }}{{ end -}}
+{{- if include "ringslot.live.mayServe" . }}{{ $checks = append $checks "podDown" }}{{ end -}}
 {{- end -}}
 {{- range $checks -}}
 {{- with include (print "ringslot.check." .) $context | trim }}{{ fail (printf "\n\n%s" .) }}{{ end -}}
@@ -63,11 +67,23 @@ claim, and wait until all pods are ready. Without replicas, that deletes the key
 {{- end -}}
 {{- end }}
 
+{{/* Helm deletes what leaves the manifest. */}}
+{{- define "ringslot.check.ownSecret" -}}
+{{- if eq (.root.Values.existingSecret | default "") .name -}}
+{{- if eq (lookup "v1" "Secret" .root.Release.Namespace .name | dig "metadata" "annotations" "meta.helm.sh/release-name" "") .root.Release.Name }}
+The Secret {{ .name }} belongs to this release, and this upgrade would delete it. Copy it to another name for existingSecret.
+{{- end -}}
+{{- end -}}
+{{- end }}
+
 {{- define "ringslot.check.tls" -}}
 {{- $hadTls := regexMatch "(?m)^tls-cert-file /etc/ringslot/tls/" (get .live.config "ringslot.conf") -}}
 {{- if and .live.config (eq $hadTls (empty .root.Values.tls.secret)) }}
 Pods with and without TLS cannot talk to each other, so a rollout cannot turn it on or off. Stop all pods, and then repeat this
 upgrade. The cluster is down meanwhile. {{ if .root.Values.persistence.enabled }}The volumes keep its data.{{ else }}IT LOSES ALL KEYS, because it has no volumes.{{ end }}
+{{- if not (get .live.config "pods") }}
+Add --set pods={{ include "ringslot.live.podCount" .root }} to that upgrade, because nothing else tells it how many pods there were.
+{{- end }}
 
     {{ .kubectl }} delete statefulset {{ .name }} --cascade=foreground
 {{- end -}}
@@ -105,22 +121,26 @@ If all pods already run with the new secrets, keep these, and {{ .override }}.
 {{- end -}}
 {{- end }}
 
-{{/* A rollout goes from the last pod to the first, and waits only at a pod that it has reached. */}}
+{{/*
+A rollout goes from the last pod to the first, and waits only at a pod that it has reached. Nothing tells which version an image
+has, so one that is being replaced counts as old.
+*/}}
 {{- define "ringslot.check.podDown" -}}
 {{- $down := "" -}}
 {{- $endangered := "" -}}
+{{- $image := include "ringslot.image" .root -}}
 {{- range until (include "ringslot.live.podCount" .root | int) -}}
 {{- $name := printf "%s-%d" $.name . -}}
 {{- $pod := get $.live.pods $name -}}
 {{- if not (and $pod (eq ((include "ringslot.conditions" $pod | fromJson).Ready.status | default "") "True")) -}}
 {{- $down = $down | default $name -}}
-{{- else if and $down (not (contains "RINGSLOT_DEFAULTS" (toJson $pod.spec.containers))) -}}
+{{- else if and $down (not (and (contains "RINGSLOT_DEFAULTS" (toJson $pod.spec.containers)) (hasSuffix $image (first $pod.spec.containers).image))) -}}
 {{- $endangered = $down -}}
 {{- end -}}
 {{- end -}}
 {{- if $endangered }}
-The pod {{ $endangered }} is not ready, and the rollout would stop other pods before it gets there. These are from an older chart,
-and stop even if they have the last copy of their shard. Bring that pod back, and then repeat this upgrade.
+The pod {{ $endangered }} is not ready, and the rollout would stop other pods before it gets there. With the chart or the image of
+Ringslot 0.6, these stop even if they have the last copy of their shard. Bring that pod back, and then repeat this upgrade.
 To go on all the same, {{ .override }}.
 {{- end -}}
 {{- end }}

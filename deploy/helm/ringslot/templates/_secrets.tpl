@@ -48,19 +48,22 @@
 {{- end }}
 
 {{/*
-Takes lines of configuration. Returns, as JSON, what a node with these shows to the others, and what it accepts from
-them, on the bus and in replication. Secrets and passwords are hashed.
+Takes a salt and lines of configuration. Returns, as JSON, what a node with these shows to the others, and what it accepts from
+them, on the bus and in replication. Secrets and passwords are hashed, and those of users that cannot replicate are left out.
 */}}
 {{- define "ringslot.credentials" -}}
 {{- $last := dict "cluster-secret" "" "masteruser" "default" "masterauth" "" -}}
+{{- $salt := first . -}}
 {{- $logins := list -}}
-{{- range splitList "\n" . -}}
+{{- $replicating := list -}}
+{{- range splitList "\n" (last .) -}}
 {{- $words := list -}}
 {{- range regexFindAll `"[^"]*"|'[^']*'|\S+` . -1 }}{{ $words = append $words (trimAll `"'` .) }}{{ end -}}
 {{- if gt (len $words) 1 -}}
 {{- $directive := first $words | lower | replace "primary" "master" -}}
 {{- $_ := set $last $directive (index $words 1) -}}
 {{- if eq $directive "user" -}}
+{{- if has "+psync" $words }}{{ $replicating = append $replicating (index $words 1) }}{{ end -}}
 {{- range slice $words 2 -}}
 {{- if hasPrefix ">" . }}{{ $logins = append $logins (printf "%s #%s" (index $words 1) (trimPrefix ">" . | sha256sum)) }}{{ end -}}
 {{- if hasPrefix "#" . }}{{ $logins = append $logins (printf "%s %s" (index $words 1) .) }}{{ end -}}
@@ -71,14 +74,14 @@ them, on the bus and in replication. Secrets and passwords are hashed.
 {{- with $last.requirepass }}{{ $logins = append $logins (printf "default #%s" (sha256sum .)) }}{{ end -}}
 {{- $secret := get $last "cluster-secret" -}}
 {{- $also := and $secret (get $last "cluster-secret-also") | default $secret -}}
-{{- $bus := dict "shows" (sha256sum $secret) "accepts" (list (sha256sum $secret) (sha256sum $also)) -}}
-{{- $replication := dict "shows" (printf "%s #%s" $last.masteruser (sha256sum $last.masterauth)) "accepts" $logins -}}
+{{- $accepted := list -}}
+{{- range $logins -}}
+{{- if has (first (splitList " " .)) (append $replicating $last.masteruser) }}{{ $accepted = append $accepted (print $salt . | sha256sum) }}{{ end -}}
+{{- end -}}
+{{- $shown := print $salt $secret | sha256sum -}}
+{{- $bus := dict "shows" $shown "accepts" (list $shown (print $salt $also | sha256sum)) -}}
+{{- $replication := dict "shows" (printf "%s%s #%s" $salt $last.masteruser (sha256sum $last.masterauth) | sha256sum) "accepts" $accepted -}}
 {{- dict "bus" $bus "replication" $replication | toJson -}}
-{{- end }}
-
-{{/* When `kubectl rollout restart` was last run. */}}
-{{- define "ringslot.live.restartedAt" -}}
-{{- include "ringslot.live" . | fromJson | dig "set" "spec" "template" "metadata" "annotations" "kubectl.kubernetes.io/restartedAt" "" -}}
 {{- end }}
 
 {{/*
@@ -87,14 +90,11 @@ upgrade what the pods have started with.
 */}}
 {{- define "ringslot.applied" -}}
 {{- if not (hasKey .Values "_applied") -}}
-{{- $salt := include "ringslot.secretFile" (list .Release.Namespace (printf "%s-applied" (include "ringslot.name" .)) "salt") -}}
+{{- $salt := include "ringslot.secretFile" (list .Release.Namespace (printf "%s-applied" (include "ringslot.name" .)) "salt") | default (randAlphaNum 32) -}}
 {{- /* A Secret that an operator has not made yet tells nothing. */ -}}
 {{- $isKnown := or (not .Values.existingSecret) (include "ringslot.secretFile" (list .Release.Namespace .Values.existingSecret "secret.conf")) -}}
-{{- $credentials := include "ringslot.credentials" (printf "%s\n%s" (include "ringslot.secretLines" .) .Values.config) -}}
-{{- $_ := set .Values "_applied" (toJson (dict
-  "salt" ($salt | default (randAlphaNum 32))
-  "credentials" (and $isKnown $credentials | default "{}")
-  "restarted-at" (include "ringslot.live.restartedAt" . | default "never"))) -}}
+{{- $credentials := include "ringslot.credentials" (list $salt (printf "%s\n%s" (include "ringslot.secretLines" .) .Values.config)) -}}
+{{- $_ := set .Values "_applied" (toJson (dict "salt" $salt "credentials" (and $isKnown $credentials | default "{}"))) -}}
 {{- end -}}
 {{- get .Values "_applied" -}}
 {{- end }}
@@ -109,7 +109,7 @@ guesses. Without an API server there is no checksum, because it would be another
 {{- end -}}
 {{- end }}
 
-{{/* The credentials that the running pods have, as JSON. Returns nothing if they have been restarted since the last upgrade. */}}
+{{/* The credentials that the last upgrade has given the pods, as JSON. */}}
 {{- define "ringslot.live.credentials" -}}
 {{- $live := include "ringslot.live" . | fromJson -}}
 {{- $applied := (lookup "v1" "Secret" .Release.Namespace (printf "%s-applied" (include "ringslot.name" .))).data -}}
@@ -119,8 +119,9 @@ guesses. Without an API server there is no checksum, because it would be another
 {{- range dig "set" "spec" "template" "spec" "volumes" list $live }}{{ $_ := set $mounted .name (.secret).secretName }}{{ end -}}
 {{- $secret := include "ringslot.secretFile" (list .Release.Namespace $mounted.secret "secret.conf") -}}
 {{- $users := include "ringslot.secretFile" (list .Release.Namespace $mounted.users "users.conf") -}}
-{{- if $secret }}{{ include "ringslot.credentials" (join "\n" (list $secret $users (get $live.config "ringslot.conf"))) }}{{ end -}}
-{{- else if eq (get $applied "restarted-at" | b64dec) (include "ringslot.live.restartedAt" . | default "never") -}}
+{{- $salt := (include "ringslot.applied" . | fromJson).salt -}}
+{{- if $secret }}{{ include "ringslot.credentials" (list $salt (join "\n" (list $secret $users (get $live.config "ringslot.conf")))) }}{{ end -}}
+{{- else -}}
 {{- b64dec $applied.credentials -}}
 {{- end -}}
 {{- end }}
