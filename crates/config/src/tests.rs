@@ -89,6 +89,8 @@ fn names_and_defaults_are_those_of_redis() {
                        rdb-unknown-types refuse\nreplay-errors stop\naof-write-before-reply yes\nscript-memory-limit 1073741824\n\
                        shutdown-redirect-time 3\npromotion-closes-dotnet-clients yes\n\
                        cluster-replicas-vote auto\ncluster-witness no\ncluster-fast-failover yes\nplain-port 0\ntls-plain-port 0\n\
+                       admin-show-values no\ncluster-replace-lost-shards no\ncluster-spread yes\ncluster-stale-failover yes\n\
+                       config-cluster no\nshutdown-keeps-last-copy no\n\
                        sync-commit no\nsync-commit-lease -1\nmin-sync-replicas 0\n\
                        admin-port 0\nadmin-bind 127.0.0.1 -::1\nadmin-hosts\nadmin-tls auto\n";
     // Directives that 7.0 shows and later versions hide.
