@@ -468,6 +468,7 @@ impl Core {
 
     /// Something came from another core.
     pub fn handle_message(&mut self, from: u8, message: Message) {
+        self.review_slow_script();
         debug_assert!(from != self.id);
         match message {
             Message::Batch(batch) => self.travel(batch),

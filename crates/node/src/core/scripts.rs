@@ -149,6 +149,16 @@ impl Core {
         }
     }
 
+    /// Ends the refusals for a script that has the keys of this core, and has ended. Its caller may have the reply before the keys
+    /// are back, and commands wait for these.
+    #[inline]
+    pub(super) fn review_slow_script(&mut self) {
+        let gate = &mut self.engine.gates.busy_script;
+        if gate.is_some() && self.tours.has_lent_keys() && self.engine.facts.node.scripts.stuck().is_none() {
+            *gate = None;
+        }
+    }
+
     /// Commands are answered with BUSY from here on, also those that wait.
     fn refuse_because_of_script(&mut self, is_function: bool) {
         self.engine.gates.busy_script = Some(is_function);

@@ -55,6 +55,7 @@ impl Core {
     pub fn handle_received(&mut self, conn: ConnId, bytes: &[u8]) {
         self.engine.facts.totals.net_input += bytes.len() as u64;
         self.engine.facts.totals.reads += 1;
+        self.review_slow_script();
         let Some(mut connection) = self.connections.remove(&conn) else {
             return self.receive_for_leaving(conn, bytes);
         };
