@@ -70,6 +70,19 @@ fn what_needs_the_core_of_a_script_is_refused_and_does_not_wait() {
 }
 
 #[test]
+fn nobody_is_refused_after_the_reply_of_a_script_that_had_all_keys() {
+    let (mut node, key) = (Node::new(2), harness::key_of(0, "k"));
+    let script = format!("redis.call('GET', 'a') redis.call('GET', '{key}') while true do end");
+    node.send(1, &[&[b"EVAL", script.as_bytes(), b"1", KEY]]);
+    take_steps(&mut node, 12);
+    make_busy(&mut node);
+    node.send(3, &[&[b"SCRIPT", b"KILL"]]);
+    let has_ended = (0..20).any(|_| node.step() && !node.replies(1).is_empty());
+    assert!(has_ended);
+    assert_eq!(node.run(0, &[b"GET", key.as_bytes()]), b"$-1\r\n");
+}
+
+#[test]
 fn a_script_may_end_while_a_refused_tour_is_on_its_way() {
     for (killer, kills_first, steps) in
         (0..32).map(|case| (2 + case % 2, case / 2 % 2 == 0, usize::from(case) / 4))
