@@ -19,7 +19,16 @@ const IN_A_ROW = 1_000;
 
 const [ca, cert, key] = process.argv.slice(4).map((file) => readFileSync(file));
 const redisOptions = ca ? { tls: { ca, cert, key } } : {};
-const cluster = new Redis.Cluster([{ host: "127.0.0.1", port: PORT }], { redisOptions });
+// `redis-cli --cluster del-node` resets a node. If ioredis then asks that one for the slots, it drops all nodes and begins again
+// with those of its start, which a test may have replaced. So it begins with all that it has ever known.
+const ports = new Set([PORT]);
+const startupNodes = () => [...ports].map((port) => ({ host: "127.0.0.1", port }));
+function clusterRetryStrategy() {
+  this.startupNodes = startupNodes();
+  return 100;
+}
+const cluster = new Redis.Cluster(startupNodes(), { redisOptions, clusterRetryStrategy });
+cluster.on("+node", (node) => ports.add(Number(node.options.port)));
 // This event also reports connection errors. Errors of commands reach the code that sent them.
 cluster.on("error", () => {});
 
