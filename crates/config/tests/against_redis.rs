@@ -110,7 +110,8 @@ fn set_and_get_answer_as_redis_does(program: &Program) {
         }
         compared += 1;
         for value in VALUES {
-            if DIFFERENT.contains(&(name, value)) {
+            // Only we take a percentage for maxmemory.
+            if DIFFERENT.contains(&(name, value)) || name == "maxmemory" && value.ends_with('%') {
                 continue;
             }
             let theirs = set(&mut redis, name, value);

@@ -349,6 +349,7 @@ fn maxclients_refuses_the_next_and_takes_one_when_one_leaves() {
             }
             Ok(())
         });
+        clients[0].call(&["CONFIG", "RESETSTAT"]).ok();
         let mut sixth = server.client();
         let said = sixth.read_to_close().expect("refused and closed");
         assert_eq!(said, b"-ERR max number of clients reached\r\n", "{cores} cores");
