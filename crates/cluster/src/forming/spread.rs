@@ -189,7 +189,10 @@ impl Spread {
             differs |= report.is_some_and(|report| report.digest != self.picture.digest);
             mood = report.map_or(mood, |report| mood.max(report.mood));
         }
-        if is_planted(Bug::SpreadsWhileDown) && mood == Mood::Disturbed {
+        if is_planted(Bug::SpreadsWhileDown)
+            && mood == Mood::Disturbed
+            && cx.ticks > self.undisturbed_at + 5 * SECOND
+        {
             return None;
         }
         if mood > Mood::Busy || is_mixed {
