@@ -3,6 +3,7 @@
 //!
 //! 1. In the end, all nodes have the same directives and the same libraries.
 //! 2. A library whose load was confirmed is there, also if its node has crashed right after the reply. One whose deletion was is not.
+//! 3. A load without a reply may have reached only its own shard. So it is repeated in the end, as a client would.
 
 use super::{Fleet, SECOND_US};
 use crate::model::Answer;
@@ -23,24 +24,29 @@ impl Fleet {
         self.form()?;
         self.start_writers(160_000);
         // Whether each library has to exist, with the host that has loaded it.
-        let mut promised = BTreeMap::new();
+        let (mut promised, mut unanswered) = (BTreeMap::new(), Vec::new());
         let end = self.world.now_us() + seconds * SECOND_US;
         while self.world.now_us() < end {
             self.some_fault()?;
-            (0..4).for_each(|_| self.change_settings(&mut promised));
+            (0..4).for_each(|_| unanswered.extend(self.change_settings(&mut promised)));
         }
         self.end_all_faults();
         self.wait_until_healthy()?;
+        let primary = self.owner_of(0).ok_or("nobody serves the first slot")?;
+        for name in unanswered {
+            self.text(primary, &["FUNCTION", "LOAD", "REPLACE", &library(&name, 0)])?;
+        }
         self.pass(AGREEMENT_US)?;
         self.check_settings(&promised)?;
         self.final_checks()
     }
 
-    /// On a random node: changes a directive and a library that all nodes change, and loads or deletes another library.
-    fn change_settings(&mut self, promised: &mut BTreeMap<String, (bool, usize)>) {
+    /// On a random node: changes a directive and a library that all nodes change, and loads or deletes another library. Returns the
+    /// name of that if its load gets no reply.
+    fn change_settings(&mut self, promised: &mut BTreeMap<String, (bool, usize)>) -> Option<String> {
         let (host, number) = (self.any_host(), self.random(1 << 30));
         if !self.hosts[host].is_up() {
-            return;
+            return None;
         }
         let _ = self.ask(host, &["CONFIG", "SET", "slowlog-max-len", &number.to_string()]);
         let _ = self.ask(host, &["FUNCTION", "LOAD", "REPLACE", &library("contested", number)]);
@@ -53,16 +59,17 @@ impl Fleet {
             Some(_) => self.ask(host, &["FUNCTION", "DELETE", &name]),
             None => self.ask(host, &["FUNCTION", "LOAD", &library(&name, 0)]),
         };
+        let is_in_doubt = answer.is_err() || self.hosts[host].has_met_disk_fault(&self.world);
+        let unanswered = (is_in_doubt && old.is_none()).then(|| name.clone());
         match answer {
             Ok(Answer::Error(_)) => {}
-            Ok(_) if !self.hosts[host].has_met_disk_fault(&self.world) => {
-                _ = promised.insert(name, (old.is_none(), host))
-            }
+            Ok(_) if !is_in_doubt => _ = promised.insert(name, (old.is_none(), host)),
             _ => _ = promised.remove(&name),
         }
         if self.hosts[host].is_up() && self.random(16) == 0 {
             self.crash(host, self.any_crash());
         }
+        unanswered
     }
 
     fn check_settings(&mut self, promised: &BTreeMap<String, (bool, usize)>) -> Result<(), String> {
