@@ -3,6 +3,7 @@
 //! ```text
 //!     collection      what all collections have in common, for code that stores them
 //!     list  set  sorted_set  hash  stream     the types: compact for small values, scalable for large ones
+//!     extension                               what further types, such as JSON, have in common
 //!     listpack  intset                        Redis's compact encodings, byte for byte
 //!     dict                                    a hash table of byte strings, for millions of entries
 //!     string  integer  long_double            strings, and numbers as Redis reads and writes them
@@ -15,6 +16,7 @@ pub mod bitfield;
 pub mod bits;
 pub mod collection;
 pub mod dict;
+pub mod extension;
 pub mod gather;
 pub mod geo;
 pub mod hash;

@@ -1,0 +1,1 @@
+//! Sketches: Bloom and Cuckoo filters, Count-Min, Top-K and t-digest.
