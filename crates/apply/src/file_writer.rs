@@ -68,9 +68,9 @@ impl FileWriter {
         }
     }
 
-    /// Returns the bytes that have to replace the first ones of the file if a stream in it has producers.
-    pub fn start_with_producers(&self) -> Option<Vec<u8>> {
-        matches!(self, FileWriter::Native(_)).then(native_snapshot::FileWriter::start_with_producers)
+    /// Returns the bytes that have to replace the first ones of the file if it has such values.
+    pub fn start_for(&self, newer: rdb::Newer) -> Option<Vec<u8>> {
+        native_snapshot::FileWriter::start_for(newer).filter(|_| matches!(self, FileWriter::Native(_)))
     }
 
     /// Appends the bytes after the last part.

@@ -96,7 +96,7 @@ mod tests {
                 core,
                 bytes: vec![number as u8],
                 keys: 0,
-                with_producers: 0,
+                newer: Default::default(),
                 state,
             });
             order.extend(std::iter::from_fn(|| joiner.poll_part()).map(|part| part.bytes[0]));
@@ -113,7 +113,7 @@ mod tests {
             core: 0,
             bytes: Vec::new(),
             keys: 0,
-            with_producers: 0,
+            newer: Default::default(),
             state: Broken,
         });
         assert!(!joiner.is_broken(), "that was another snapshot");
@@ -122,7 +122,7 @@ mod tests {
             core: 0,
             bytes: Vec::new(),
             keys: 0,
-            with_producers: 0,
+            newer: Default::default(),
             state: Broken,
         });
         assert!(joiner.is_broken());

@@ -31,6 +31,8 @@ const FAMILIES: &[&[Command]] = &[
     data::sorted_set::TABLE,
     data::stream::TABLE,
     data::geo::TABLE,
+    data::json::TABLE,
+    data::sketch::TABLE,
     data::sort::TABLE,
     data::keys::TABLE,
     data::expire::TABLE,

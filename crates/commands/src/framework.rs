@@ -10,6 +10,7 @@ pub(crate) mod control;
 pub mod dump;
 pub mod event;
 pub mod exec;
+pub(crate) mod extension;
 pub mod joined;
 pub mod later;
 pub(crate) mod limits;

@@ -131,6 +131,7 @@ pub enum Check {
     Ipv4,
     Ipv6,
     TitleTemplate,
+    ErrorRate,
 }
 
 impl Directive {

@@ -216,6 +216,11 @@ macro_rules! text_getters {
 
 /// Getters for the directives that the code reads.
 impl Config {
+    /// Returns the rate of false positives for which a Bloom filter is made if no command says it.
+    pub fn bf_error_rate(&self) -> f64 {
+        self.text(Id::BfErrorRate).and_then(crate::value::error_rate).expect("it was checked when it was set")
+    }
+
     yes_no_getters! {
         /// Whether clients of other machines are refused while there is no password.
         protected_mode = ProtectedMode;
@@ -376,6 +381,20 @@ impl Config {
         busy_reply_threshold: u64 = BusyReplyThreshold;
         /// How many bytes the scripts and functions of a core may use.
         script_memory_limit: usize = ScriptMemoryLimit;
+        /// For how many items a Bloom filter is made if no command says it.
+        bf_initial_size: u64 = BfInitialSize;
+        /// By which factor such a filter grows; 0 if it does not.
+        bf_expansion_factor: u32 = BfExpansionFactor;
+        /// How many items a bucket of a Cuckoo filter has if no command says it.
+        cf_bucket_size: u8 = CfBucketSize;
+        /// For how many items such a filter is made.
+        cf_initial_size: u64 = CfInitialSize;
+        /// How many items it displaces for a new one.
+        cf_max_iterations: u16 = CfMaxIterations;
+        /// By which factor it grows; 0 if it does not.
+        cf_expansion_factor: u16 = CfExpansionFactor;
+        /// How many tables a Cuckoo filter may have.
+        cf_max_expansions: u16 = CfMaxExpansions;
         /// After how many milliseconds of silence a node is suspected.
         cluster_node_timeout: u64 = ClusterNodeTimeout;
         /// For how many seconds CLUSTER FORGET keeps a node out.

@@ -24,6 +24,7 @@ mod directive;
 mod getters;
 mod included;
 mod load;
+pub mod modules;
 mod rewrite;
 mod secrets;
 mod seeds;

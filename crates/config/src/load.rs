@@ -5,7 +5,7 @@
 //!
 //! 1. The `save` lines add up. The first of them replaces the default.
 //! 2. An `include` line is replaced by the lines of the file, at most [`DEEPEST_INCLUDE`] files deep.
-//! 3. A line is an error if it would be dangerous to ignore it: `loadmodule`. If a user might
+//! 3. A line is an error if it would be dangerous to ignore it: `loadmodule` of a module that is not built in. If a user might
 //!    rely on a missing feature, the log gets a warning.
 //! 4. An error does not quote what may be a secret.
 //! 5. If two lines give other passwords, the later one holds with a warning. It is an error if CONFIG REWRITE has added the later
@@ -21,7 +21,7 @@ use acl::{Catalog, User};
 
 use crate::rewrite::SIGNATURE;
 use crate::secrets::without_secrets;
-use crate::{arguments, lines, BadValue, Config, Id, Value};
+use crate::{arguments, lines, modules, BadValue, Config, Id, Value};
 
 /// The environment variable that has the lines of [`Sources::defaults`].
 pub const DEFAULTS: &str = "RINGSLOT_DEFAULTS";
@@ -414,20 +414,44 @@ impl Loader {
 
     fn apply_unknown(&mut self, name: &[u8], args: &[Vec<u8>]) -> Result<(), BadValue> {
         let lower = name.to_ascii_lowercase();
-        let dangerous = match lower.as_slice() {
-            name if FORGOTTEN.contains(&name) && args.len() == 1 => return Ok(()),
-            b"loadmodule" => "modules",
-            b"sentinel" => return Err(BadValue("sentinel directive while not in sentinel mode".into())),
+        match lower.as_slice() {
+            name if FORGOTTEN.contains(&name) && args.len() == 1 => Ok(()),
+            b"loadmodule" if !args.is_empty() => self.load_module(&args[0], &args[1..]),
+            name if modules::is_directive(name) && !args.is_empty() => {
+                self.notes.push(format!(
+                    "WARNING: '{}' is a module's directive that has no effect here.",
+                    name.escape_ascii()
+                ));
+                Ok(())
+            }
+            b"sentinel" => Err(BadValue("sentinel directive while not in sentinel mode".into())),
             _ => {
                 let mut why = "Bad directive or wrong number of arguments".to_string();
                 if let Some(near) = nearest(&lower) {
                     why.push_str(&format!("\nDid you mean '{near}'?"));
                 }
-                return Err(BadValue(why.into()));
+                Err(BadValue(why.into()))
             }
+        }
+    }
+
+    fn load_module(&mut self, path: &[u8], args: &[Vec<u8>]) -> Result<(), BadValue> {
+        let Some(module) = modules::of_file(path) else {
+            return Err(BadValue(
+                "Ringslot does not have this module, and to ignore this would be dangerous".into(),
+            ));
         };
-        let why = format!("Ringslot does not have {dangerous} yet, and to ignore this would be dangerous");
-        Err(BadValue(why.into()))
+        for pair in args.chunks(2) {
+            match modules::of_argument(&pair[0]) {
+                Some(id) => self.apply(id.name().as_bytes(), &pair[1..])?,
+                None => self.notes.push(format!(
+                    "WARNING: the argument '{}' of the module {} has no effect here.",
+                    pair[0].escape_ascii(),
+                    module.name
+                )),
+            }
+        }
+        Ok(())
     }
 }
 

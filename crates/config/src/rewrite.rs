@@ -251,7 +251,9 @@ impl OldFile {
             let name = args.first().map_or(&b""[..], |name| name);
             if let Some(id) = Id::find(name) {
                 file.places.entry((id, class_of(id, &args))).or_default().push_back(file.lines.len());
-            } else if !OTHER_DIRECTIVES.iter().any(|other| name.eq_ignore_ascii_case(other)) {
+            } else if !crate::modules::is_directive(name)
+                && !OTHER_DIRECTIVES.iter().any(|other| name.eq_ignore_ascii_case(other))
+            {
                 // With this line the node would not start again.
                 file.lines.push([b"# ??? ", line].concat());
                 continue;

@@ -84,6 +84,16 @@ table! {
     ClusterSecretAlso => text_or_unset("cluster-secret-also").check(Check::ClusterSecret).sensitive().used(),
     ClusterAnnounceCoreBasePort => integer("cluster-announce-core-base-port", 0, 65535, 0).own().used(),
 
+    // The sketches, which Redis has as a module.
+    BfErrorRate => text("bf-error-rate", "0.01").check(Check::ErrorRate).alias("bf.bloom-fp-rate").used(),
+    BfInitialSize => integer("bf-initial-size", 1, 1 << 30, 100).alias("bf.bloom-capacity").used(),
+    BfExpansionFactor => integer("bf-expansion-factor", 0, 32768, 2).alias("bf.bloom-expansion").used(),
+    CfBucketSize => integer("cf-bucket-size", 1, 255, 2).used(),
+    CfInitialSize => integer("cf-initial-size", 4, 1 << 30, 1024).used(),
+    CfMaxIterations => integer("cf-max-iterations", 1, 65535, 20).used(),
+    CfExpansionFactor => integer("cf-expansion-factor", 0, 32768, 1).used(),
+    CfMaxExpansions => integer("cf-max-expansions", 1, 65535, 32).used(),
+
     // Yes or no.
     Rdbchecksum => yes_no("rdbchecksum", true).used().immutable(),
     Daemonize => yes_no("daemonize", false).immutable().used(),

@@ -136,6 +136,11 @@ pub mod events {
     const FIRST_MISSING: u32 = 1 << 17;
 }
 
+/// Reads the probability of a filter's false positives.
+pub(crate) fn error_rate(text: &[u8]) -> Option<f64> {
+    std::str::from_utf8(text).ok()?.parse().ok().filter(|&rate| 0.0 < rate && rate < 1.0)
+}
+
 /// The most addresses that `bind` may have, as in Redis.
 const MOST_ADDRESSES: usize = 16;
 /// A host name must be shorter than this to fit into messages of the cluster bus.
@@ -553,6 +558,7 @@ fn check(check: Check, value: &Value) -> Result<(), BadValue> {
         Check::Ipv6 if !text.is_empty() && !is_address::<std::net::Ipv6Addr>(text) => {
             bad("Invalid IPv6 address")
         }
+        Check::ErrorRate if error_rate(text).is_none() => bad("argument must be a number between 0 and 1"),
         Check::TitleTemplate if !is_title_template(text) => {
             bad("template format is invalid or contains unknown variables")
         }

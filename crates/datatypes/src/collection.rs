@@ -9,6 +9,7 @@
 //!
 //! The compact encodings of a type are numbered. The number, called the form, stands in two bits of the record.
 
+use crate::extension::{Boxed, Extension};
 use crate::gather::IsSparse;
 use crate::hash::{Hash, HashRef, LargeHash};
 use crate::list::{List, ListRef, Quicklist};
@@ -32,20 +33,23 @@ pub enum ValueType {
     Hash = 4,
     /// A stream.
     Stream = 5,
+    /// A further type, such as JSON.
+    Extension = 6,
 }
 
 impl ValueType {
     /// All types, by number.
-    pub const ALL: [ValueType; 6] = [
+    pub const ALL: [ValueType; 7] = [
         ValueType::String,
         ValueType::List,
         ValueType::Set,
         ValueType::SortedSet,
         ValueType::Hash,
         ValueType::Stream,
+        ValueType::Extension,
     ];
 
-    /// Returns the name that TYPE answers.
+    /// Returns the name that TYPE answers. The value of a further type has the name of its kind.
     pub fn name(self) -> &'static str {
         match self {
             ValueType::String => "string",
@@ -54,6 +58,7 @@ impl ValueType {
             ValueType::SortedSet => "zset",
             ValueType::Hash => "hash",
             ValueType::Stream => "stream",
+            ValueType::Extension => "module",
         }
     }
 }
@@ -144,6 +149,7 @@ large! {
     SortedSet(LargeSortedSet),
     Hash(LargeHash),
     Stream(StreamLarge),
+    Extension(Boxed),
 }
 
 /// The bytes that [`crate::listpack::create`] makes.
@@ -215,6 +221,38 @@ collection!(
     [0 => Listpack, 1 => ListpackEx]
 );
 collection!(Stream, |_| Stream::new(), |_| false, []);
+
+impl Collection for Extension {
+    const TYPE: ValueType = ValueType::Extension;
+
+    fn empty_in(memory: Vec<u8>) -> Extension {
+        Extension::Absent(memory)
+    }
+
+    fn from_compact(form: u8, bytes: Vec<u8>) -> Extension {
+        Extension::Compact(form, bytes)
+    }
+
+    fn from_large(large: Large) -> Extension {
+        match large {
+            Large::Extension(boxed) => Extension::Large(boxed),
+            other => panic!("{other:?} is of no further type"),
+        }
+    }
+
+    fn into_parts(self) -> Parts {
+        match self {
+            // Only the memory is used again: an absent value is never stored.
+            Extension::Absent(memory) => Parts::Compact(0, memory),
+            Extension::Compact(form, bytes) => Parts::Compact(form, bytes),
+            Extension::Large(boxed) => Parts::Large(Large::Extension(boxed)),
+        }
+    }
+
+    fn is_gone(&self) -> bool {
+        matches!(self, Extension::Absent(_))
+    }
+}
 
 macro_rules! collection_ref {
     ($type:ident, $owned:ident, [$($form:literal => $compact:ident),*]) => {

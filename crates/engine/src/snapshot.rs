@@ -82,8 +82,8 @@ pub struct SnapshotPart {
     pub bytes: Vec<u8>,
     /// How many entries were begun since the last part.
     pub keys: u64,
-    /// How many of them are streams with producers, whether the format has room for these or not.
-    pub with_producers: u64,
+    /// How many of them need a newer format, whether the snapshot has it or not.
+    pub newer: rdb::Newer,
     /// Whether this core will send more.
     pub state: SnapshotState,
 }
@@ -168,7 +168,7 @@ pub struct Snapshot {
     part: Vec<u8>,
     /// Entries that were begun and not sent.
     keys: u64,
-    with_producers: u64,
+    newer: rdb::Newer,
     /// Bytes of memory that were walked over in this step.
     walked: usize,
     outstanding: usize,
@@ -218,7 +218,7 @@ impl Snapshot {
         self.writer.begin(db, key, expiry, usage, value, &mut self.part);
         while !self.writer.step(value, STEP, &mut self.part) {}
         self.keys += 1;
-        self.with_producers += u64::from(value.has_producers());
+        self.newer.count(value);
         self.written += 1;
     }
 
@@ -344,7 +344,7 @@ impl Engine {
             huge_writer: EntryWriter::new(format, 2 * core + 1),
             part: Vec::new(),
             keys: 0,
-            with_producers: 0,
+            newer: Default::default(),
             walked: 0,
             outstanding: 0,
             begun_us: self.now.unix_us,
@@ -581,7 +581,7 @@ impl Engine {
         let (value, mut bytes) = (to_write(stored), Vec::new());
         if !std::mem::replace(&mut huge.begun, true) {
             snapshot.keys += 1;
-            snapshot.with_producers += u64::from(value.has_producers());
+            snapshot.newer.count(value);
             snapshot.huge_writer.set_huge(true);
             snapshot.huge_writer.begin_part();
             snapshot.huge_writer.begin(huge.db, &huge.key, huge.expiry, huge.usage, value, &mut bytes);
@@ -639,9 +639,9 @@ impl Engine {
 
     fn push_part(&mut self, id: u64, bytes: Vec<u8>, state: SnapshotState) {
         let core = self.keyspace.setup().core;
-        let (keys, with_producers) = self.snapshot.as_mut().map_or((0, 0), |snapshot| {
-            (std::mem::take(&mut snapshot.keys), std::mem::take(&mut snapshot.with_producers))
+        let (keys, newer) = self.snapshot.as_mut().map_or_else(Default::default, |snapshot| {
+            (std::mem::take(&mut snapshot.keys), std::mem::take(&mut snapshot.newer))
         });
-        self.parts.push_back(SnapshotPart { id, core, bytes, keys, with_producers, state });
+        self.parts.push_back(SnapshotPart { id, core, bytes, keys, newer, state });
     }
 }

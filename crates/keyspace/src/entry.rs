@@ -3,6 +3,7 @@
 use crate::keyspace::Keyspace;
 use crate::record::Record;
 use crate::value::{AccessClock, OwnedRecord, OwnedValue, ValueRef, ValueType};
+use datatypes::extension::ExtensionRef;
 use datatypes::hash::HashRef;
 use datatypes::list::ListRef;
 use datatypes::set::SetRef;
@@ -62,6 +63,7 @@ impl Entry<'_> {
             ValueRef::SortedSet(set) => OwnedValue::of(set.copied()),
             ValueRef::Hash(hash) => OwnedValue::of(hash.copied()),
             ValueRef::Stream(stream) => OwnedValue::of(stream.copied()),
+            ValueRef::Extension(value) => OwnedValue::of(value.copied()),
         };
         OwnedRecord { value, expiry: self.expiry(), clock: self.clock() }
     }
@@ -84,6 +86,7 @@ impl Entry<'_> {
             ValueRef::SortedSet(SortedSetRef::Large(set)) => set.memory(),
             ValueRef::Hash(HashRef::Large(hash)) => hash.memory(),
             ValueRef::Stream(StreamRef::Large(stream)) => stream.memory(),
+            ValueRef::Extension(ExtensionRef::Large(boxed)) => boxed.memory(),
             _ => 0,
         };
         self.record.size().next_multiple_of(8) + boxed + 10

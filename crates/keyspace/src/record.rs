@@ -24,6 +24,7 @@ use crate::entry::Entry;
 use crate::memory::{Memory, MAX_SLAB};
 use crate::value::{AccessClock, Form, NewValue, OwnedValue, StrRef, ValueRef, INLINE_MAX};
 use datatypes::collection::{Large, Parts, ValueType};
+use datatypes::extension::ExtensionRef;
 use datatypes::gather::{gather, IsSparse};
 use datatypes::hash::HashRef;
 use datatypes::list::ListRef;
@@ -45,6 +46,7 @@ unsafe impl Send for Record {}
 pub(crate) struct Unlinked(Record);
 
 const TYPE: u8 = 0x07;
+const _: () = assert!(ValueType::ALL.len() <= TYPE as usize + 1, "a further type is an `Extension`");
 const VOLATILE: u8 = 1 << 3;
 const EXPIRES: u8 = 1 << 4;
 const FORM: u32 = 5;
@@ -274,6 +276,7 @@ impl Record {
             Large::SortedSet(set) => Box::into_raw(set).cast(),
             Large::Hash(hash) => Box::into_raw(hash).cast(),
             Large::Stream(stream) => Box::into_raw(stream).cast(),
+            Large::Extension(boxed) => Box::into_raw(boxed).cast(),
         };
         // SAFETY: the field is there and aligned.
         unsafe { self.0.as_ptr().add(8).cast::<*mut u8>().write(pointer) };
@@ -535,6 +538,7 @@ impl Record {
                 ValueType::SortedSet => Boxed::Large(Large::SortedSet(Box::from_raw(pointer.cast()))),
                 ValueType::Hash => Boxed::Large(Large::Hash(Box::from_raw(pointer.cast()))),
                 ValueType::Stream => Boxed::Large(Large::Stream(Box::from_raw(pointer.cast()))),
+                ValueType::Extension => Boxed::Large(Large::Extension(Box::from_raw(pointer.cast()))),
             };
             field.write(null_mut());
             boxed
@@ -666,6 +670,7 @@ impl<'a> Entry<'a> {
                 ValueType::Set => ValueRef::Set(SetRef::from_compact(form, bytes)),
                 ValueType::SortedSet => ValueRef::SortedSet(SortedSetRef::from_compact(form, bytes)),
                 ValueType::Hash => ValueRef::Hash(HashRef::from_compact(form, bytes)),
+                ValueType::Extension => ValueRef::Extension(ExtensionRef::Compact(form, bytes)),
                 ValueType::String | ValueType::Stream => unreachable!("it has no compact form"),
             }
         }
@@ -684,6 +689,7 @@ impl<'a> Entry<'a> {
                 ValueType::SortedSet => ValueRef::SortedSet(SortedSetRef::Large(&*pointer.cast())),
                 ValueType::Hash => ValueRef::Hash(HashRef::Large(&*pointer.cast())),
                 ValueType::Stream => ValueRef::Stream(StreamRef::Large(&*pointer.cast())),
+                ValueType::Extension => ValueRef::Extension(ExtensionRef::Large(&*pointer.cast())),
                 ValueType::String => unreachable!("strings are read by `string`"),
             }
         }

@@ -18,7 +18,7 @@ const MOST_KEYS: usize = 10_000;
 #[derive(Debug, Default)]
 pub struct Sizes {
     /// The number of values by their database, their type, and the greatest power of two within their size; 0 for empty
-    /// strings. The size is in bytes for strings, and otherwise in elements. Streams are left out.
+    /// strings. The size is in bytes for strings, and otherwise in elements. Streams and further types are left out.
     counts: BTreeMap<(u16, u8, u64), u64>,
     /// Whether some counts come from a sample.
     pub is_estimated: bool,
@@ -32,7 +32,7 @@ fn class_of(entry: Entry<'_>) -> Option<(u8, u64)> {
         ValueRef::Set(set) => set.len(),
         ValueRef::SortedSet(set) => set.len(),
         ValueRef::Hash(hash) => hash.len(),
-        ValueRef::Stream(_) => return None,
+        ValueRef::Stream(_) | ValueRef::Extension(_) => return None,
     };
     Some((entry.value_type() as u8, size.checked_ilog2().map_or(0, |power| 1 << power)))
 }

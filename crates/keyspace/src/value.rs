@@ -6,6 +6,7 @@
 //! the record points to its large form.
 
 use datatypes::collection::{Collection, Large, Parts};
+use datatypes::extension::ExtensionRef;
 use datatypes::hash::HashRef;
 use datatypes::list::ListRef;
 use datatypes::set::SetRef;
@@ -59,6 +60,8 @@ pub enum ValueRef<'a> {
     Hash(HashRef<'a>),
     /// A stream.
     Stream(StreamRef<'a>),
+    /// A value of a further type.
+    Extension(ExtensionRef<'a>),
 }
 
 /// A value of one type as it is read.
@@ -88,6 +91,7 @@ readable! {
     SortedSet(SortedSetRef<'a>),
     Hash(HashRef<'a>),
     Stream(StreamRef<'a>),
+    Extension(ExtensionRef<'a>),
 }
 
 /// A string as it is read.
@@ -246,6 +250,7 @@ impl OwnedValue {
                 ValueType::Set => ValueRef::Set(SetRef::from_compact(*form, bytes)),
                 ValueType::SortedSet => ValueRef::SortedSet(SortedSetRef::from_compact(*form, bytes)),
                 ValueType::Hash => ValueRef::Hash(HashRef::from_compact(*form, bytes)),
+                ValueType::Extension => ValueRef::Extension(ExtensionRef::Compact(*form, bytes)),
                 ValueType::String | ValueType::Stream => unreachable!("it has no compact form"),
             },
             OwnedValue::Large(large) => match large {
@@ -254,6 +259,7 @@ impl OwnedValue {
                 Large::SortedSet(set) => ValueRef::SortedSet(SortedSetRef::Large(set)),
                 Large::Hash(hash) => ValueRef::Hash(HashRef::Large(hash)),
                 Large::Stream(stream) => ValueRef::Stream(StreamRef::Large(stream)),
+                Large::Extension(boxed) => ValueRef::Extension(ExtensionRef::Large(boxed)),
             },
         }
     }

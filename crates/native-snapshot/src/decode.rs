@@ -8,6 +8,7 @@
 //! Fields of a hash that have expired are read like all others, because only the caller knows the time.
 
 use crate::columns::Input;
+use crate::decode_extension::ExtensionDecoder;
 use crate::decode_stream::StreamDecoder;
 use crate::v1::{ArchivedKind, NONE};
 use crate::Corrupt;
@@ -26,12 +27,13 @@ const NEVER_EXPIRED: u64 = 0;
 
 /// A value of which some elements are read, and how many are left.
 pub(crate) enum Decoder {
-    Text { text: Vec<u8>, left: usize },
+    Text(LongText),
     List { list: Box<Quicklist>, left: u64 },
     Set { set: Set, left: u64 },
     SortedSet { set: SortedSet, left: u64 },
     Hash { hash: Hash, left: u64, expires: bool },
     Stream(Box<StreamDecoder>),
+    Extension(Box<ExtensionDecoder>),
 }
 
 impl Decoder {
@@ -39,10 +41,7 @@ impl Decoder {
     pub fn new(kind: ArchivedKind, count: u64, limits: &Limits) -> Result<Decoder, Corrupt> {
         let left = count;
         Ok(match kind {
-            ArchivedKind::LongString => {
-                let left = usize::try_from(count).ok().filter(|&length| length <= limits.string_bytes);
-                Decoder::Text { text: Vec::new(), left: left.ok_or(WrongValue::TooLong(count))? }
-            }
+            ArchivedKind::LongString => Decoder::Text(LongText::new(count, limits)?),
             ArchivedKind::List => Decoder::List { list: Box::default(), left },
             ArchivedKind::Set => Decoder::Set { set: Set::new(), left },
             ArchivedKind::SortedSet => {
@@ -54,6 +53,7 @@ impl Decoder {
             ArchivedKind::ExpiringHash => Decoder::Hash { hash: Hash::new(), left, expires: true },
             ArchivedKind::Stream => Decoder::Stream(Box::new(StreamDecoder::new(count, false))),
             ArchivedKind::StreamWithProducers => Decoder::Stream(Box::new(StreamDecoder::new(count, true))),
+            ArchivedKind::Extension => Decoder::Extension(Box::new(ExtensionDecoder::new(count)?)),
             _ => return Err(Corrupt::Columns),
         })
     }
@@ -67,6 +67,12 @@ impl Decoder {
         budget: &mut usize,
     ) -> Result<Option<Value>, Corrupt> {
         loop {
+            match self {
+                Decoder::Extension(value) if value.has_all() => {
+                    return Ok(value.build(budget)?.map(Value::Extension))
+                }
+                _ => {}
+            }
             if let Some(value) = self.finish(limits)? {
                 return Ok(Some(value));
             }
@@ -80,10 +86,15 @@ impl Decoder {
         }
     }
 
+    /// Returns whether work is left for which no input is needed.
+    pub fn is_building(&self) -> bool {
+        matches!(self, Decoder::Extension(value) if value.has_all())
+    }
+
     /// Returns the value if it is complete.
     fn finish(&mut self, limits: &Limits) -> Result<Option<Value>, Corrupt> {
         Ok(Some(match self {
-            Decoder::Text { text, left: 0 } => Value::String(std::mem::take(text)),
+            Decoder::Text(long) if long.is_complete() => Value::String(std::mem::take(&mut long.text)),
             Decoder::List { list, left: 0 } => {
                 let mut list = List::Large(std::mem::take(list));
                 list.choose_encoding(&limits.list);
@@ -104,19 +115,7 @@ impl Decoder {
     /// Reads one element.
     fn advance(&mut self, input: &mut Input<'_>, limits: &Limits) -> Result<(), Corrupt> {
         match self {
-            Decoder::Text { text, left } => {
-                let piece = input.text()?;
-                if piece.is_empty() || piece.len() > *left {
-                    return Err(Corrupt::Columns);
-                }
-                if text.capacity() - text.len() < piece.len() {
-                    // The announced length may be false. So no more is reserved than twice what has come.
-                    let more = (*left).min(text.len().max(piece.len()));
-                    text.try_reserve_exact(more).map_err(|_| WrongValue::TooLong(more as u64))?;
-                }
-                text.extend_from_slice(piece);
-                *left -= piece.len();
-            }
+            Decoder::Text(long) => long.push(input.text()?)?,
             Decoder::List { list, left } => {
                 let (kind, bytes) = (input.columns.kind()?, input.text()?);
                 match kind {
@@ -163,7 +162,40 @@ impl Decoder {
                 *left -= 1;
             }
             Decoder::Stream(stream) => stream.advance(input)?,
+            Decoder::Extension(value) => value.advance(input, limits)?,
         }
+        Ok(())
+    }
+}
+
+/// A string that comes in several texts.
+pub(crate) struct LongText {
+    pub text: Vec<u8>,
+    left: usize,
+}
+
+impl LongText {
+    pub fn new(length: u64, limits: &Limits) -> Result<LongText, Corrupt> {
+        let left = usize::try_from(length).ok().filter(|&length| length <= limits.string_bytes);
+        Ok(LongText { text: Vec::new(), left: left.ok_or(WrongValue::TooLong(length))? })
+    }
+
+    pub fn is_complete(&self) -> bool {
+        self.left == 0
+    }
+
+    pub fn push(&mut self, piece: &[u8]) -> Result<(), Corrupt> {
+        let LongText { text, left } = self;
+        if piece.is_empty() || piece.len() > *left {
+            return Err(Corrupt::Columns);
+        }
+        if text.capacity() - text.len() < piece.len() {
+            // The announced length may be false. So no more is reserved than twice what has come.
+            let more = (*left).min(text.len().max(piece.len()));
+            text.try_reserve_exact(more).map_err(|_| WrongValue::TooLong(more as u64))?;
+        }
+        text.extend_from_slice(piece);
+        *left -= piece.len();
         Ok(())
     }
 }

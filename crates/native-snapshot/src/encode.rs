@@ -13,6 +13,7 @@ use datatypes::hash::HashRef;
 use datatypes::list::{ListRef, NodeRef};
 use datatypes::set::SetRef;
 use datatypes::sorted_set::SortedSetRef;
+use rdb::module::{tag, ModulePart};
 use rdb::walk::{Sink, StreamPart, Walk};
 use rdb::ValueRef;
 
@@ -55,6 +56,7 @@ impl Encoder {
             ValueRef::Hash(_) => Kind::Hash,
             ValueRef::Stream(_) if value.has_producers() => Kind::StreamWithProducers,
             ValueRef::Stream(_) => Kind::Stream,
+            ValueRef::Extension(_) => Kind::Extension,
         };
         let (walk, count) = Walk::begin(value);
         frame.kind(kind);
@@ -132,6 +134,21 @@ impl Sink for Step<'_> {
         self.frame.text(value);
         if self.has_field_expiry {
             self.frame.number(expiry().unwrap_or(NONE));
+        }
+    }
+
+    fn module_part(&mut self, part: ModulePart<'_>) {
+        let (head, bytes): (&[u64], &[u8]) = match part {
+            ModulePart::Integer(number) => (&[tag::UNSIGNED, number], &[]),
+            ModulePart::Double(number) => (&[tag::DOUBLE, number.to_bits()], &[]),
+            ModulePart::String(bytes) => (&[tag::STRING, bytes.len() as u64], bytes),
+            ModulePart::LongString(length) => (&[tag::STRING, length as u64], &[]),
+            ModulePart::Piece(bytes) => (&[], bytes),
+            ModulePart::End => (&[tag::END], &[]),
+        };
+        head.iter().for_each(|&number| self.frame.number(number));
+        if !bytes.is_empty() {
+            self.frame.text(bytes);
         }
     }
 

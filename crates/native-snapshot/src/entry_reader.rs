@@ -191,7 +191,8 @@ impl EntryReader {
     /// frames are needed.
     pub(crate) fn find(&mut self, limits: &Limits, budget: &mut usize) -> Result<bool, Corrupt> {
         while *budget > 0 {
-            if self.columns.is_at_end() {
+            if self.columns.is_at_end() && !self.open.as_ref().is_some_and(|open| open.decoder.is_building())
+            {
                 if !self.next_run(budget)? {
                     return Ok(false);
                 }

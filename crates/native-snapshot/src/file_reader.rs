@@ -2,7 +2,7 @@
 
 use crate::frame::{Frame, Split};
 use crate::v1::{ArchivedContents, ArchivedEnd};
-use crate::{Corrupt, Facts, MAGIC, START, VERSION, WITH_PRODUCERS};
+use crate::{Corrupt, Facts, MAGIC, START, VERSION, WITH_EXTENSIONS};
 
 /// A piece of a file.
 pub enum Piece<'a> {
@@ -84,7 +84,7 @@ impl FileReader {
         }
         let Some(version) = self.bytes.get(MAGIC.len()..START) else { return Ok(false) };
         let version = u32::from_le_bytes(version.try_into().expect("it has four bytes"));
-        if !(VERSION..=WITH_PRODUCERS).contains(&version) {
+        if !(VERSION..=WITH_EXTENSIONS).contains(&version) {
             return Err(Corrupt::Version(version));
         }
         (self.at, self.is_begun) = (START, true);

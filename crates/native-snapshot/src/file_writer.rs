@@ -1,7 +1,8 @@
 //! Writing the beginning and the end of a file.
 
 use crate::frame::{self, Frame, Split};
-use crate::{v1, Corrupt, Facts, MAGIC, VERSION, WITH_PRODUCERS};
+use crate::{v1, Corrupt, Facts, MAGIC, VERSION, WITH_EXTENSIONS, WITH_PRODUCERS};
+use rdb::Newer;
 
 /// Writes the bytes before and after the parts, and counts what is in the parts.
 #[derive(Default)]
@@ -24,9 +25,14 @@ impl FileWriter {
         self.frames = 1;
     }
 
-    /// Returns the bytes that have to replace the first ones of a file in which a stream has producers.
-    pub fn start_with_producers() -> Vec<u8> {
-        [&MAGIC[..], &WITH_PRODUCERS.to_le_bytes()].concat()
+    /// Returns the bytes that have to replace the first ones of a file with such values, if it needs a newer version for them.
+    pub fn start_for(newer: Newer) -> Option<Vec<u8>> {
+        let version = match newer {
+            Newer { extensions: 1.., .. } => WITH_EXTENSIONS,
+            Newer { with_producers: 1.., .. } => WITH_PRODUCERS,
+            _ => return None,
+        };
+        Some([&MAGIC[..], &version.to_le_bytes()].concat())
     }
 
     /// Counts the frames and keys of a part, which the caller writes to the file unchanged. The time does not depend on

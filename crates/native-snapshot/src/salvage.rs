@@ -11,7 +11,7 @@
 
 use crate::frame::{Frame, Split};
 use crate::v1::{ArchivedContents, ArchivedEnd};
-use crate::{Corrupt, EntryReader, Facts, MAGIC, START, VERSION, WITH_PRODUCERS};
+use crate::{Corrupt, EntryReader, Facts, MAGIC, START, VERSION, WITH_EXTENSIONS};
 use rdb::file::Entry;
 use rdb::Limits;
 use std::ops::Range;
@@ -125,7 +125,7 @@ impl Salvager {
     fn begin(&mut self) -> bool {
         let Some(version) = self.bytes.get(MAGIC.len()..START) else { return false };
         let version = u32::from_le_bytes(version.try_into().expect("it has four bytes"));
-        if !(VERSION..=WITH_PRODUCERS).contains(&version) {
+        if !(VERSION..=WITH_EXTENSIONS).contains(&version) {
             self.begin_damage(Corrupt::Version(version));
         }
         (self.at, self.is_begun) = (START, true);

@@ -190,6 +190,11 @@ pub enum Kind {
     /// of the window, and the number of producers. For each producer its name and the number of its messages, and for each
     /// of these a text and the id of its entry. Then how many messages were ever added, and how many were duplicates.
     StreamWithProducers,
+
+    /// Since version 3: a value of a further type. The text key, and as a number the id that the type has in RDB. Then for each
+    /// field its tag in RDB and a number: the integer, the bits of the floating-point number, or the length of the string, which
+    /// texts follow that make up the string. Then the tag of the end.
+    Extension,
 }
 
 impl ArchivedKind {

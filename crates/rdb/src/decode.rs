@@ -9,6 +9,7 @@
 //!                   \--> Stream: decode_stream.rs --------------/
 //!                   \--> String: decode_string.rs --------------/
 //!                   \--> Template: decode_template.rs ----------/
+//!                   \--> Module: module/decode.rs ------------/
 //!                    \-> blob, read at once --------------------/
 //! ```
 //!
@@ -28,6 +29,7 @@ use crate::decode_hash::{earliest, hash_of_blob, HashDecoder};
 use crate::decode_stream::StreamDecoder;
 use crate::decode_string::LongString;
 use crate::decode_template::TemplateDecoder;
+use crate::module::ModuleDecoder;
 use crate::read::Reader;
 use crate::value::{kind, Value, NODE_LISTPACK, NODE_PLAIN};
 use crate::ziplist;
@@ -56,6 +58,7 @@ enum State {
     Hash(HashDecoder),
     Template(Box<TemplateDecoder>),
     Stream(Box<StreamDecoder>),
+    Module(Box<ModuleDecoder>),
 }
 
 impl Decoder {
@@ -146,6 +149,7 @@ impl Decoder {
             State::Hash(hash) => return Ok(hash.advance(input, limits)?.map(Value::Hash)),
             State::Template(hash) => return Ok(hash.advance(input, limits)?.map(Value::Hash)),
             State::Stream(stream) => return Ok(stream.advance(input)?.map(Value::Stream)),
+            State::Module(module) => return Ok(module.advance(input)?.map(Value::Extension)),
         }
         Ok(None)
     }
@@ -186,6 +190,7 @@ fn start(kind: u8, input: &mut Reader<'_>, limits: &Limits) -> Result<Begun, Cor
         kind::STREAM | kind::STREAM_2 | kind::STREAM_3 | kind::STREAM_4 | kind::STREAM_5 => {
             return Ok(Begun::More(State::Stream(Box::new(StreamDecoder::new(kind)))));
         }
+        kind::MODULE => return Ok(Begun::More(State::Module(Box::new(ModuleDecoder::start(input)?)))),
         kind::LIST_ZIPLIST => {
             let mut list = Box::<Quicklist>::default();
             ziplist::read(&input.string()?, |item| {

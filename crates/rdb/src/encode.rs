@@ -14,6 +14,7 @@
 use crate::dump::COMMON_VERSION;
 use crate::encode_hash::{self, Times};
 use crate::encode_stream;
+use crate::module::{tag, ModulePart};
 use crate::value::{kind, ValueRef, NODE_LISTPACK, NODE_PLAIN};
 use crate::walk::{Sink, StreamPart, Walk};
 use crate::write::{self, Until, Writer};
@@ -86,6 +87,7 @@ impl Encoder {
             ValueRef::Stream(_) if self.with_producers && value.has_producers() => kind::STREAM_4,
             ValueRef::Stream(_) if self.version > COMMON_VERSION => kind::STREAM_3,
             ValueRef::Stream(_) => kind::STREAM_2,
+            ValueRef::Extension(_) => kind::MODULE,
         }
     }
 
@@ -195,6 +197,28 @@ impl Sink for Step<'_> {
 
     fn has_producers(&self) -> bool {
         self.kind == kind::STREAM_4
+    }
+
+    fn module_part(&mut self, part: ModulePart<'_>) {
+        let into = &mut *self.into;
+        match part {
+            ModulePart::Integer(number) => {
+                [tag::UNSIGNED, number].into_iter().for_each(|n| write::length(n, into))
+            }
+            ModulePart::Double(number) => {
+                write::length(tag::DOUBLE, into);
+                write::binary_double(number, into);
+            }
+            ModulePart::String(bytes) => {
+                write::length(tag::STRING, into);
+                self.writer.string(bytes, into);
+            }
+            ModulePart::LongString(length) => {
+                [tag::STRING, length as u64].into_iter().for_each(|n| write::length(n, into))
+            }
+            ModulePart::Piece(bytes) => into.extend_from_slice(bytes),
+            ModulePart::End => write::length(tag::END, into),
+        }
     }
 
     fn stream_part(&mut self, part: StreamPart<'_>) {

@@ -3,7 +3,7 @@
 //! Clients get one of two texts, whatever the reason ([`Corrupt::in_footer`] tells which). The reason itself is for
 //! logs, for tests and for authors of programs that write such bytes.
 
-use crate::Lack;
+use crate::{Lack, ModuleId};
 
 /// Why a payload or a file was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -81,6 +81,9 @@ pub enum Corrupt {
     /// A stream is not valid; the text says why.
     #[error("stream: {0}")]
     Stream(&'static str),
+    /// The fields of a further type make no value; the text says why.
+    #[error("a value of the type '{0}': {1}")]
+    Module(ModuleId, &'static str),
 }
 
 impl Corrupt {

@@ -2,14 +2,16 @@
 
 use crate::read::Reader;
 use crate::value::kind;
-use crate::Corrupt;
+use crate::{Corrupt, ModuleId};
 use std::fmt;
 
 /// Something that this server does not have. Displayed, it is the part of a sentence that follows "the key".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lack {
-    /// The value belongs to a module.
+    /// The value belongs to a module that is not built in, or has a version of its format that is not known.
     Module(ModuleId),
+    /// The value has a type that is here, in a variant whose hash or layout is not known. The text names it.
+    Unconfirmed(&'static str),
     /// The value is a sparse array of Redis 8.8.
     Array,
     /// The value is a path hash of Valkey 9.2.
@@ -24,17 +26,14 @@ pub enum Lack {
     Metadata,
 }
 
-/// The number of a module's type: nine characters of six bits, and ten bits for the version of the format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ModuleId(pub u64);
-
-const MODULE_CHARACTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
 impl Lack {
     /// Returns what is missing for a value of this kind, whatever the value is. The `input` stands where the value begins.
     pub(crate) fn of_value(kind: u8, input: &mut Reader<'_>) -> Result<Option<Lack>, Corrupt> {
         Ok(Some(match kind {
-            kind::MODULE => Lack::Module(ModuleId(input.length()?)),
+            kind::MODULE => match ModuleId(input.length()?) {
+                id if id.find().is_some() => return Ok(None),
+                id => Lack::Module(id),
+            },
             kind::ARRAY => Lack::Array,
             kind::PATH_HASH => Lack::PathHash,
             kind::BITMAP => Lack::Bitmap,
@@ -48,10 +47,18 @@ impl Lack {
 impl fmt::Display for Lack {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let value = match self {
-            Lack::Module(id) => {
-                return write!(f, "needs a module with the type '{id}', and there are no modules here")
+            Lack::Module(id) if id.has_known_name() => {
+                return write!(
+                    f,
+                    "has the type '{id}' in version {}, which this server cannot read",
+                    id.version()
+                )
             }
-            Lack::Metadata => return f.write_str("has data of a module, and there are no modules here"),
+            Lack::Module(id) => {
+                return write!(f, "needs a module with the type '{id}', which this server does not have")
+            }
+            Lack::Unconfirmed(what) => return write!(f, "is {what}, which this server cannot read"),
+            Lack::Metadata => return f.write_str("has data of a module that this server does not have"),
             Lack::Array => "an array",
             Lack::PathHash => "a path hash",
             Lack::ExpiringMembers => "a set whose members expire",
@@ -59,14 +66,5 @@ impl fmt::Display for Lack {
             Lack::RateLimit => "a rate limit",
         };
         write!(f, "is {value}, which this server does not have")
-    }
-}
-
-impl fmt::Display for ModuleId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        (0..9).try_for_each(|index| {
-            let character = self.0 >> (58 - 6 * index) & 63;
-            write!(f, "{}", char::from(MODULE_CHARACTERS[character as usize]))
-        })
     }
 }

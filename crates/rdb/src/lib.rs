@@ -5,6 +5,7 @@
 //!     payload            DUMP and RESTORE: kind, value, footer
 //!     encode   decode    a value, in steps
 //!     walk               the order of a large value's elements, which native snapshots share
+//!     module             the values of further types, such as JSON
 //!     write    read      lengths, strings, doubles and times, the parts of values
 //!     dump     crc64     the footer of payloads, and its checksum
 //!     lzf                the compression of strings
@@ -33,6 +34,7 @@ pub mod file;
 mod lack;
 mod limits;
 pub mod lzf;
+pub mod module;
 mod narrow;
 mod payload;
 pub mod read;
@@ -46,7 +48,8 @@ pub use decode::Decoder;
 pub use encode::Encoder;
 pub use error::Corrupt;
 pub use family::{Family, FIRST_VALKEY_VERSION};
-pub use lack::{Lack, ModuleId};
+pub use lack::Lack;
 pub use limits::{Limits, MAX_STRING};
+pub use module::ModuleId;
 pub use payload::{dump, restore, Dump, Restore};
-pub use value::{kind, Value, ValueRef};
+pub use value::{kind, Newer, Value, ValueRef};

@@ -1,5 +1,6 @@
 //! A value of any type, owned or borrowed, and the numbers of the formats.
 
+use datatypes::extension::{Extension, ExtensionRef};
 use datatypes::hash::{Hash, HashRef};
 use datatypes::list::{List, ListRef};
 use datatypes::set::{Set, SetRef};
@@ -21,6 +22,8 @@ pub enum Value {
     Hash(Hash),
     /// A stream.
     Stream(Stream),
+    /// A value of a further type.
+    Extension(Extension),
 }
 
 /// A value to be written.
@@ -38,6 +41,8 @@ pub enum ValueRef<'a> {
     Hash(HashRef<'a>),
     /// A stream.
     Stream(StreamRef<'a>),
+    /// A value of a further type.
+    Extension(ExtensionRef<'a>),
 }
 
 impl Value {
@@ -50,6 +55,7 @@ impl Value {
             Value::SortedSet(set) => ValueRef::SortedSet(set.as_ref()),
             Value::Hash(hash) => ValueRef::Hash(hash.as_ref()),
             Value::Stream(stream) => ValueRef::Stream(stream.as_ref()),
+            Value::Extension(value) => ValueRef::Extension(value.as_ref()),
         }
     }
 }
@@ -58,6 +64,29 @@ impl ValueRef<'_> {
     /// Returns whether this is a stream that remembers its producers, which only newer formats can hold.
     pub fn has_producers(self) -> bool {
         matches!(self, ValueRef::Stream(stream) if stream.producers().is_some())
+    }
+}
+
+/// How many values there are for which a format may need a newer version.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Newer {
+    /// Streams with producers.
+    pub with_producers: u64,
+    /// Values of further types.
+    pub extensions: u64,
+}
+
+impl Newer {
+    /// Counts a value, if it is such a one.
+    pub fn count(&mut self, value: ValueRef<'_>) {
+        self.with_producers += u64::from(value.has_producers());
+        self.extensions += u64::from(matches!(value, ValueRef::Extension(_)));
+    }
+
+    /// Adds other counts.
+    pub fn add(&mut self, other: Newer) {
+        self.with_producers += other.with_producers;
+        self.extensions += other.extensions;
     }
 }
 

@@ -15,6 +15,7 @@
 //! Not here: compact encodings, which each format copies as a whole.
 
 use crate::decode_hash::NEVER_EXPIRED;
+use crate::module::{self, ModuleCursor, ModulePart};
 use crate::value::ValueRef;
 use datatypes::list::{ListRef, NodeRef};
 use datatypes::stream::{Consumer, Delivery, Group, Producer, Producers, StreamId, StreamLarge};
@@ -45,6 +46,8 @@ pub trait Sink {
     fn has_producers(&self) -> bool;
     /// Writes a part of a stream.
     fn stream_part(&mut self, part: StreamPart<'_>);
+    /// Writes a part of a further type's value.
+    fn module_part(&mut self, part: ModulePart<'_>);
 }
 
 /// The parts of a stream, in the order in which they first come.
@@ -86,6 +89,7 @@ enum Cursor {
     /// The elements of a sorted set from this rank on.
     Ranks(usize),
     Stream(StreamCursor),
+    Module(ModuleCursor),
 }
 
 /// How much of a stream is written. Groups and consumers are found by their number, and nodes and pending entries by the next id.
@@ -107,6 +111,7 @@ enum StreamCursor {
 
 impl Walk {
     /// Returns a walk at the beginning of a value, and the count that formats write first: of bytes, of nodes or of elements.
+    /// A further type has its id in that place.
     pub fn begin(value: ValueRef<'_>) -> (Walk, u64) {
         let (cursor, count) = match value {
             ValueRef::String(text) => (Cursor::Text(0), text.len()),
@@ -117,6 +122,9 @@ impl Walk {
             ValueRef::Hash(hash) => (Cursor::Scan(0), hash.len()),
             ValueRef::Stream(stream) => {
                 (Cursor::Stream(StreamCursor::Nodes(StreamId::MIN)), stream.get().nodes().len())
+            }
+            ValueRef::Extension(value) => {
+                return (Walk(Some(Cursor::Module(ModuleCursor::default()))), module::id_of(value).0)
             }
         };
         (Walk(Some(cursor)), count as u64)
@@ -170,6 +178,9 @@ impl Cursor {
             }
             (Cursor::Stream(cursor), ValueRef::Stream(stream)) => {
                 cursor.advance(stream.get(), sink).map(Cursor::Stream)
+            }
+            (Cursor::Module(cursor), ValueRef::Extension(value)) => {
+                cursor.advance(value, sink).map(Cursor::Module)
             }
             _ => unreachable!("{UNCHANGED}"),
         }

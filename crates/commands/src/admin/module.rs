@@ -1,9 +1,10 @@
-//! MODULE: this server has no modules. LIST says so, and the subcommands that would load or unload one are refused.
+//! MODULE: LIST names the modules of Redis that are built in. The subcommands that would load or unload one are refused.
 
 use crate::error::CommandError;
 use crate::framework::table::{Command, Flags, Run};
 use crate::framework::Exec;
 use crate::spec::help;
+use config::modules::BUILT_IN;
 use resp::{Args, Reply};
 
 type Result = std::result::Result<(), CommandError>;
@@ -29,7 +30,18 @@ pub const TABLE: &[Command] = &[Command::container(
 
 /// MODULE LIST
 fn list(_: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    reply.array(0);
+    reply.array(BUILT_IN.len());
+    for module in BUILT_IN {
+        reply.map(4);
+        reply.bulk(b"name");
+        reply.bulk(module.name.as_bytes());
+        reply.bulk(b"ver");
+        reply.integer(module.version.into());
+        reply.bulk(b"path");
+        reply.bulk(b"");
+        reply.bulk(b"args");
+        reply.array(0);
+    }
     Ok(())
 }
 
@@ -42,7 +54,7 @@ fn refuse(_: &mut Exec<'_>, _: Args<'_>, _: &mut Reply) -> Result {
 fn module_help(_: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     let lines = [
         "LIST",
-        "    An empty list: this server has no modules.",
+        "    The modules of Redis whose commands are built in.",
         "LOAD <path> [<arg> ...]",
         "    Is refused.",
         "LOADEX <path> [[CONFIG NAME VALUE] [CONFIG NAME VALUE]] [ARGS ...]",
@@ -59,9 +71,13 @@ mod tests {
     use crate::scenario::MiniNode;
 
     #[test]
-    fn there_are_no_modules_and_none_can_be_loaded() {
+    fn the_built_in_modules_are_listed_and_none_can_be_loaded() {
         let mut node = MiniNode::new(&[]);
-        assert_eq!(node.run("MODULE LIST"), "[]");
+        for (line, name) in
+            [("MODULE LIST", "\"ReJSON\""), ("MODULE LIST", "\"bf\""), ("INFO", "module:name=bf,ver=80000,")]
+        {
+            assert!(node.run(line).contains(name), "{line}");
+        }
         for line in ["MODULE LOAD x.so", "MODULE LOADEX x.so CONFIG a b", "MODULE UNLOAD x"] {
             assert_eq!(node.run(line), "-ERR MODULE command not allowed. This server cannot load modules.");
         }

@@ -17,6 +17,7 @@ mod value;
 use crate::data::scan::{collection, Filter};
 use crate::error::CommandError;
 use crate::framework::control::parse_slot;
+use crate::framework::extension::type_name;
 use crate::framework::table::{at, Categories, Command, EveryCore, Flags, Run, Trait};
 use crate::framework::visit::ScanStep;
 use crate::framework::{Exec, Gathered, Table, Visit};
@@ -177,7 +178,7 @@ fn write_key(entry: Entry<'_>, now_ms: u64, reply: &mut Reply) {
     reply.array(6);
     reply.bulk(&name[..name.len().min(LONGEST_NAME)]);
     reply.integer(name.len() as i64);
-    reply.bulk(entry.value_type().name().as_bytes());
+    reply.bulk(type_name(entry).as_bytes());
     reply.integer(entry.expiry().map_or(-1, |at| at.saturating_sub(now_ms) as i64));
     reply.integer(entry.memory() as i64);
     reply.integer(value::length(entry.value()) as i64);

@@ -194,8 +194,8 @@ fn docs_of(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
 /// Which names COMMAND LIST shows.
 enum Filter<'a> {
     All,
-    /// The commands of a module. There are no modules.
-    Module,
+    /// The commands of a module that is built in, by the beginnings of their names.
+    Module(&'static [&'static str]),
     Category(Categories),
     Pattern(&'a [u8]),
 }
@@ -211,7 +211,10 @@ impl<'a> Filter<'a> {
         }
         let value = args.get(4);
         match args.get(3).to_ascii_lowercase().as_slice() {
-            b"module" => Ok(Filter::Module),
+            b"module" => {
+                let module = config::modules::BUILT_IN.iter().find(|module| module.name.as_bytes() == value);
+                Ok(Filter::Module(module.map_or(&[], |module| module.prefixes)))
+            }
             b"pattern" => Ok(Filter::Pattern(value)),
             b"aclcat" => {
                 let names = Categories::NAMES.iter();
@@ -225,7 +228,7 @@ impl<'a> Filter<'a> {
     fn shows(&self, command: &Command) -> bool {
         match self {
             Filter::All => true,
-            Filter::Module => false,
+            Filter::Module(prefixes) => prefixes.iter().any(|prefix| command.name.starts_with(prefix)),
             Filter::Category(category) => command.categories.has(*category),
             Filter::Pattern(pattern) => config::glob::matches_ignoring_case(pattern, command.name.as_bytes()),
         }

@@ -64,6 +64,7 @@ const DEFAULT: &[&str] = &[
     "stats",
     "replication",
     "cpu",
+    "modules",
     "errorstats",
     "cluster",
     "keyspace",
@@ -160,6 +161,7 @@ fn sections(cx: &Exec<'_>, wanted: &Wanted, gathered: &Gathered) -> Report {
         ("replication", &replication),
         ("cpu", &cpu),
         ("cores", &cores),
+        ("modules", &modules),
         ("commandstats", &commandstats),
         ("errorstats", &errorstats),
         ("latencystats", &latencystats),
@@ -628,6 +630,16 @@ fn commandstats(report: &mut Report, _: &Exec<'_>, totals: &Totals) {
             ("failed_calls", counters.failed.into()),
         ];
         report.row("cmdstat_", command.name, columns);
+    }
+}
+
+fn modules(report: &mut Report, _: &Exec<'_>, _: &Totals) {
+    report.section("Modules");
+    for config::modules::BuiltIn { name, version, .. } in config::modules::BUILT_IN {
+        report.field(
+            "module",
+            format!("name={name},ver={version},api=1,filters=0,usedby=[],using=[],options=[]"),
+        );
     }
 }
 

@@ -10,6 +10,7 @@ mod object;
 mod tests;
 
 use crate::error::CommandError;
+use crate::framework::extension::type_name;
 use crate::framework::table::{
     at, through, Categories, Command, EveryCore, Flags, Joined, KeySpec, Run, Trait,
 };
@@ -161,7 +162,7 @@ fn touch(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 /// TYPE key
 fn type_of(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
-    reply.simple(cx.look(&key).map_or("none", |entry| entry.value_type().name()));
+    reply.simple(cx.look(&key).map_or("none", type_name));
     Ok(())
 }
 

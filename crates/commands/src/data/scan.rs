@@ -23,6 +23,7 @@ pub(crate) mod collection;
 mod stamp;
 
 use crate::error::CommandError;
+use crate::framework::extension::type_name;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait};
 use crate::framework::visit::ScanStep;
 use crate::framework::{Exec, Gathered, Visit};
@@ -306,7 +307,7 @@ impl<'a> Filter<'a> {
     }
 
     fn has_type(&self, entry: &Entry) -> bool {
-        self.type_name.is_none_or(|name| name.eq_ignore_ascii_case(entry.value_type().name().as_bytes()))
+        self.type_name.is_none_or(|name| name.eq_ignore_ascii_case(type_name(*entry).as_bytes()))
     }
 }
 

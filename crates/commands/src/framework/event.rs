@@ -3,6 +3,9 @@
 //! Handlers pass an event to [`Exec::changed`](crate::framework::Exec::changed) and its neighbours. The classes are those of
 //! `notify-keyspace-events` ([`config::events`]), and one more for changes that have no name there.
 
+mod json;
+mod sketch;
+
 use crate::framework::Removal;
 use config::events::{
     EVICTED, EXPIRED, GENERIC, HASH, KEY_MISS, LIST, NEW, OVERWRITTEN, SET, STREAM, STRING, TYPE_CHANGED,

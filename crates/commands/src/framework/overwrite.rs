@@ -3,9 +3,10 @@
 //! They come before the event of a command that stores a value (SET, SUNIONSTORE), and behind those of a command that puts
 //! another key in the place (RENAME, COPY, RESTORE). A value that is computed from the old one (INCR) overwrites nothing.
 
+use crate::framework::extension::type_name;
 use crate::framework::{Event, Exec};
 use config::events::{OVERWRITTEN, TYPE_CHANGED};
-use keyspace::{Entry, ExpiryChange, Key, NewValue, ValueType};
+use keyspace::{ExpiryChange, Key, NewValue};
 
 impl Exec<'_> {
     /// Stores a value in place of any other, and does the same as [`Exec::changed`].
@@ -42,24 +43,20 @@ impl Exec<'_> {
     }
 
     /// Returns the type of a key's value, if there is one and somebody wants to know of these events.
-    pub(crate) fn type_for_events(&mut self, db: u16, key: Key<'_>) -> Option<ValueType> {
+    pub(crate) fn type_for_events(&mut self, db: u16, key: Key<'_>) -> Option<&'static str> {
         if self.effects.listened & (OVERWRITTEN | TYPE_CHANGED) == 0 {
             return None;
         }
-        self.keys.in_db(db).peek(&key).map(Entry::value_type)
+        self.keys.in_db(db).peek(&key).map(type_name)
     }
 
     /// Notes the events of a key that has got a new value. `before` is what [`Exec::type_for_events`] has returned for the
     /// old one.
-    pub(crate) fn overwritten(&mut self, db: u16, key: Key<'_>, before: Option<ValueType>) {
+    pub(crate) fn overwritten(&mut self, db: u16, key: Key<'_>, before: Option<&'static str>) {
         let Some(before) = before else { return };
         self.happened_in(db, key, Event::OVERWRITTEN);
         // The new value may have expired already, so the view would hide it.
-        if self
-            .keys
-            .keyspace()
-            .find(db, key.place, key.bytes)
-            .is_some_and(|entry| entry.value_type() != before)
+        if self.keys.keyspace().find(db, key.place, key.bytes).is_some_and(|entry| type_name(entry) != before)
         {
             self.happened_in(db, key, Event::TYPE_CHANGED);
         }

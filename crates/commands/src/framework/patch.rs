@@ -10,6 +10,7 @@
 //!    which would come back in another encoding. Nor is there one if the key or a field has expired, and may be removed.
 
 use crate::framework::TypeLimits;
+use datatypes::extension::{Extension, ExtensionRef, Undo, Value};
 use datatypes::hash::{Hash, SetExpiry};
 use datatypes::list::{End, List, ListRef};
 use datatypes::set::Set;
@@ -32,6 +33,8 @@ pub enum Changes {
     ListEnds(fn(ListRef<'_>, Args<'_>, usize) -> Option<ListChange>),
     /// The ends of a stream: see [`datatypes::stream::StreamLarge::copy_ends`].
     StreamEnds(fn(&Call<'_>) -> Option<Option<Trimming>>),
+    /// What the function keeps of a further type's value, which may be of any kind. The command leaves the value on the heap.
+    Extension(fn(&dyn Value, &Call<'_>) -> Option<Box<dyn Undo>>),
     /// Nothing else, if the function says that the key outlives the command at this time.
     Expiry(fn(Args<'_>, u64) -> bool),
 }
@@ -72,6 +75,7 @@ enum Parts {
     /// The length of a list, and the elements that it loses at the front and at the back, each from the inside out.
     Removed(usize, [Vec<Bytes>; 2]),
     Stream(Ends),
+    Extension(Box<dyn Undo>),
 }
 
 /// What is needed to undo one command on one key.
@@ -133,6 +137,11 @@ impl Patch {
             (Changes::StreamEnds(trim), ValueRef::Stream(stream)) => {
                 Parts::Stream(stream.copy_ends(trim(call)?, |bytes| budget.spend(bytes))?)
             }
+            (Changes::Extension(keep), ValueRef::Extension(ExtensionRef::Large(boxed))) => {
+                let undo = keep(&**boxed, call)?;
+                budget.spend(undo.memory())?;
+                Parts::Extension(undo)
+            }
             (Changes::Expiry(outlives), _) if outlives(args, now_ms) => Parts::None,
             _ => return None,
         };
@@ -191,6 +200,10 @@ impl Patch {
                 assert_eq!(list.as_ref().len(), len, "the command has removed what its row says");
             }
             Parts::Stream(ends) => keys.edit::<Stream>(key).expect(KEPT).restore_ends(ends),
+            Parts::Extension(undo) => match &mut *keys.edit::<Extension>(key).expect(KEPT) {
+                Extension::Large(boxed) => undo.apply(&mut ***boxed),
+                _ => unreachable!("a command with a patch leaves its value on the heap"),
+            },
         }
         keyspace.set_expiry(db, key.place, key.bytes, self.expiry);
         keyspace.set_clock(db, key.place, key.bytes, self.clock);

@@ -21,11 +21,13 @@ mod generic;
 mod geo;
 mod hash;
 mod hyperloglog;
+mod json;
 mod list;
 mod pubsub;
 mod scripting;
 mod server;
 mod set;
+mod sketch;
 mod sorted_set;
 mod stream;
 mod string;
@@ -35,13 +37,17 @@ use resp::Reply;
 
 /// The published groups of commands, and their descriptions.
 const GROUPS: &[(&str, &[Doc])] = &[
+    ("bf", sketch::BLOOM),
     ("bitmap", bitmap::DOCS),
+    ("cf", sketch::CUCKOO),
     ("cluster", cluster::DOCS),
+    ("cms", sketch::COUNT_MIN),
     ("connection", connection::DOCS),
     ("generic", generic::DOCS),
     ("geo", geo::DOCS),
     ("hash", hash::DOCS),
     ("hyperloglog", hyperloglog::DOCS),
+    ("json", json::DOCS),
     ("list", list::DOCS),
     ("pubsub", pubsub::DOCS),
     ("scripting", scripting::DOCS),
@@ -50,6 +56,8 @@ const GROUPS: &[(&str, &[Doc])] = &[
     ("sorted-set", sorted_set::DOCS),
     ("stream", stream::DOCS),
     ("string", string::DOCS),
+    ("tdigest", sketch::T_DIGEST),
+    ("topk", sketch::TOP_K),
     ("transactions", transactions::DOCS),
 ];
 

@@ -157,6 +157,8 @@ pub struct CoreFacts {
     pub hot_keys: HotKeys,
     /// What the commands of each slot have used on this core, if `cluster-slot-stats-enabled` asks for it.
     pub slot_uses: SlotUses,
+    /// How many more bytes commands may reserve in this turn, if there is a `maxmemory`: what is free, or can be evicted.
+    pub room: Option<u64>,
     /// The script that takes long on this core, if one does.
     pub slow_script: Option<SlowScript>,
     /// Whether that script shall be killed (SCRIPT KILL, FUNCTION KILL).

@@ -66,8 +66,9 @@ pub fn write(facts: &Facts, keys: &[Key], writers: usize, budget: usize) -> Vec<
         });
     }
     file.end(&mut bytes);
-    if keys.iter().any(|key| key.value.as_ref().has_producers()) {
-        let start = FileWriter::start_with_producers();
+    let mut newer = rdb::Newer::default();
+    keys.iter().for_each(|key| newer.count(key.value.as_ref()));
+    if let Some(start) = FileWriter::start_for(newer) {
         bytes[..start.len()].copy_from_slice(&start);
     }
     bytes

@@ -25,7 +25,7 @@ pub enum Unreadable {
         what: String,
     },
     /// The file has data of a module that belongs to no key.
-    #[error("it has data of a module with the type '{0}', and there are no modules here")]
+    #[error("it has data of a module with the type '{0}', which this server does not have")]
     Module(ModuleId),
     /// The file is compressed as a whole, as Valkey 9.2 can do.
     #[error("the whole file is compressed: let the server write it with 'rdbcompression yes'")]

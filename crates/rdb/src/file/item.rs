@@ -1,7 +1,8 @@
 //! The items of a file: everything except the values. An item is read when it is complete.
 
-use super::skip::{module_value, UNSIGNED};
+use super::skip::module_value;
 use super::{opcode, slot_import};
+use crate::module::tag;
 use crate::read::Reader;
 use crate::{Corrupt, Family, Lack, ModuleId};
 use std::borrow::Cow;
@@ -90,13 +91,12 @@ pub(super) fn read<'a>(input: &mut Reader<'a>, family: Family) -> Result<Item<'a
             let id = ModuleId(input.length()?);
             // A number tells whether the data belongs before or behind the keys. Its type stands before it since the first
             // release that has such data. What preview versions wrote cannot be passed over.
-            if input.length()? != UNSIGNED {
+            if input.length()? != tag::UNSIGNED {
                 return Err(Corrupt::Lacking(Lack::Module(id)));
             }
             input.length()?;
             let values_at = input.position();
-            if input.length()? == 0 {
-                // Modules write this although they have nothing to save.
+            if is_empty_section(id, input)? {
                 Item::Hint
             } else {
                 input.set_position(values_at);
@@ -107,6 +107,19 @@ pub(super) fn read<'a>(input: &mut Reader<'a>, family: Family) -> Result<Item<'a
         opcode::END => Item::End,
         number @ ..=LAST_KIND => Item::Key { kind: family.kind(number), key: input.string()? },
         unknown => return Err(Corrupt::Type(unknown)),
+    })
+}
+
+/// Reads the values of a module that belong to no key, as far as they say that it has nothing to save. Returns whether they do.
+fn is_empty_section(id: ModuleId, input: &mut Reader<'_>) -> Result<bool, Corrupt> {
+    /// These count their indexes and dictionaries.
+    const COUNTING: [&str; 2] = ["ft_index0", "scdtype00"];
+    Ok(match input.length()? {
+        tag::END => true,
+        tag::UNSIGNED if COUNTING.iter().any(|name| id.is_named(name)) => {
+            input.length()? == 0 && input.length()? == tag::END
+        }
+        _ => false,
     })
 }
 

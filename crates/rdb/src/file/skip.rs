@@ -7,6 +7,7 @@
 
 use crate::blob;
 use crate::decode_template::{NAMES_IN_LISTPACK, NAMES_ONE_BY_ONE};
+use crate::module::tag;
 use crate::read::{Reader, StringForm};
 use crate::value::kind;
 use crate::Corrupt;
@@ -267,10 +268,6 @@ impl Skip {
     }
 }
 
-/// The types of integers among the values of a module.
-const SIGNED: u64 = 1;
-pub(super) const UNSIGNED: u64 = 2;
-
 /// Reads the prefix of a string. Returns how many bytes follow.
 fn string_bytes(input: &mut Reader<'_>) -> Result<usize, Corrupt> {
     Ok(match input.string_form()? {
@@ -282,15 +279,14 @@ fn string_bytes(input: &mut Reader<'_>) -> Result<usize, Corrupt> {
 /// no value any more.
 pub(super) fn module_value(input: &mut Reader<'_>) -> Result<Option<usize>, Corrupt> {
     Ok(Some(match input.length()? {
-        0 => return Ok(None),
-        SIGNED | UNSIGNED => {
+        tag::END => return Ok(None),
+        tag::SIGNED | tag::UNSIGNED => {
             input.length()?;
             0
         }
-        // Floating-point numbers of 4 and of 8 bytes.
-        3 => 4,
-        4 => 8,
-        5 => string_bytes(input)?,
+        tag::FLOAT => 4,
+        tag::DOUBLE => 8,
+        tag::STRING => string_bytes(input)?,
         other => return Err(Corrupt::Container(other)),
     }))
 }

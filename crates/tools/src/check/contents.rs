@@ -146,6 +146,7 @@ fn type_of(value: &Value) -> &'static str {
         Value::SortedSet(_) => "sorted sets",
         Value::Hash(_) => "hashes",
         Value::Stream(_) => "streams",
+        Value::Extension(value) => rdb::module::kind_of(value.as_ref()).name,
     }
 }
 

@@ -130,6 +130,7 @@ impl Draft<'_> {
             Value::SortedSet(set) => ("ZCARD", set.len()),
             Value::Hash(hash) => ("HLEN", hash.as_ref().len()),
             Value::Stream(stream) => ("XLEN", stream.as_ref().get().len() as usize),
+            Value::Extension(_) => ("EXISTS", 1),
         })
     }
 

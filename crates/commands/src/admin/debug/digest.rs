@@ -75,6 +75,11 @@ fn add_value(digest: &mut Digest, entry: Entry<'_>, now_ms: u64) {
                 }
             }
         }
+        ValueRef::Extension(value) => {
+            let mut fields = Sha1::new();
+            rdb::module::hash_fields(value, |bytes| fields.update(bytes));
+            mix(digest, &fields.finalize());
+        }
     }
     if entry.expiry().is_some() {
         xor(digest, b"!!expire!!");
@@ -101,6 +106,7 @@ fn number_of(value: ValueRef<'_>) -> u32 {
         ValueRef::Set(_) => 2,
         ValueRef::SortedSet(_) => 3,
         ValueRef::Hash(_) => 4,
+        ValueRef::Extension(_) => 5,
         ValueRef::Stream(_) => 6,
     }
 }

@@ -1,14 +1,16 @@
 //! BROWSE VALUE: the beginning of a value of any type, as rows of cells.
 //!
 //! A cell is the first bytes of an element, and the bytes of the whole element. No more than that is copied, so the work does not
-//! depend on the size of the value. A new type needs an arm in each of the three matches. One without rows is shown without a value.
+//! depend on the size of the value.
 
 use super::{database, index_of, write_key, Outcome, Reading};
 use crate::framework::Exec;
+use datatypes::extension::ExtensionRef;
 use datatypes::listpack::Item;
 use datatypes::sorted_set::format_score;
 use datatypes::stream::StreamId;
 use keyspace::ValueRef;
+use rdb::module::{compact_text, kind_of};
 use resp::{Args, Reply};
 
 const MOST_ROWS: usize = 100;
@@ -57,10 +59,11 @@ fn reader(value: ValueRef<'_>) -> &'static str {
         ValueRef::SortedSet(_) => "zrange",
         ValueRef::Hash(_) => "hgetall",
         ValueRef::Stream(_) => "xrange",
+        ValueRef::Extension(value) => kind_of(value).read_by,
     }
 }
 
-/// Returns the bytes of a string, or the elements of a collection.
+/// Returns the bytes of a string or a document, or the elements of a collection or a sketch.
 pub(super) fn length(value: ValueRef<'_>) -> u64 {
     match value {
         ValueRef::Str(string) => string.bytes().len() as u64,
@@ -69,6 +72,8 @@ pub(super) fn length(value: ValueRef<'_>) -> u64 {
         ValueRef::SortedSet(set) => set.len() as u64,
         ValueRef::Hash(hash) => hash.len() as u64,
         ValueRef::Stream(stream) => stream.get().len(),
+        ValueRef::Extension(ExtensionRef::Compact(form, bytes)) => compact_text(form, bytes).len() as u64,
+        ValueRef::Extension(ExtensionRef::Large(boxed)) => boxed.size(),
     }
 }
 
@@ -86,6 +91,16 @@ fn rows(value: ValueRef<'_>, now_ms: u64) -> Vec<Vec<Cell>> {
             let stored = hash.entries().take(MOST_FIELDS);
             let live = stored.filter(|entry| entry.expiry.is_none_or(|at| at >= now_ms));
             first_rows(live.map(|entry| vec![Cell::of(entry.field), Cell::of(entry.value)]))
+        }
+        ValueRef::Extension(ExtensionRef::Compact(form, bytes)) => {
+            vec![vec![Cell::cut(compact_text(form, bytes), LONGEST_STRING)]]
+        }
+        ValueRef::Extension(ExtensionRef::Large(boxed)) => {
+            let mut cell = Cell::cut(&boxed.preview(LONGEST_STRING), LONGEST_STRING);
+            if cell.length >= LONGEST_STRING {
+                cell.length = cell.length.max(boxed.size() as usize);
+            }
+            vec![vec![cell]]
         }
         // The newest entries come first. A row has the id, the number of fields, and the first fields with their values.
         ValueRef::Stream(stream) => {

@@ -16,13 +16,14 @@
 use super::{collection, write_keys, Filter, Found, Outcome};
 use crate::error::CommandError;
 use crate::framework::control::parse_slot;
+use crate::framework::extension::type_names;
 use crate::framework::table::{at, Categories, Command, EveryCore, Flags, Run, Trait};
 use crate::framework::visit::ScanStep;
 use crate::framework::{Exec, Gathered, Visit};
 use crate::spec::key_flags::NOT_KEY;
 use crate::state::facts::CoreFacts;
 use cluster::RoutingMap;
-use keyspace::{Cursor, ValueType};
+use keyspace::Cursor;
 use resp::{Args, Reply};
 use slot::{slot_of, Slot, SlotRange};
 
@@ -76,8 +77,7 @@ fn read_options(args: Args<'_>) -> Result<(Filter<'_>, Option<Slot>), CommandErr
     let (mut filter, mut slot) = (Filter::DEFAULT, None);
     for at in (2..args.len()).step_by(2) {
         let is = |name: &[u8]| args.get(at).eq_ignore_ascii_case(name);
-        let is_type =
-            |name: &[u8]| ValueType::ALL.iter().any(|one| name.eq_ignore_ascii_case(one.name().as_bytes()));
+        let is_type = |name: &[u8]| type_names().any(|one| name.eq_ignore_ascii_case(one.as_bytes()));
         match args.try_get(at + 1) {
             _ if is(b"novalues") => return Err(CommandError::option_of_other_scan("NOVALUES", "HSCAN")),
             _ if is(b"noscores") => return Err(CommandError::option_of_other_scan("NOSCORES", "ZSCAN")),

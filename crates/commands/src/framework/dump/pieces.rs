@@ -7,10 +7,12 @@
 //! 1. The key must not exist before. The commands set no expiry times, neither of the key nor of its fields.
 //! 2. The place is a number, a cursor or an id, so the value may be stored elsewhere between two steps. It must not change.
 //! 3. Commands cannot say when the consumers of a stream were seen, or how many messages its producers have sent.
+//! 4. No commands make a sketch exactly. So a value of a further type is one RESTORE, whose payload is written in steps.
 
 mod stream;
 
-use rdb::ValueRef;
+use rdb::dump::COMMON_VERSION;
+use rdb::{Dump, ValueRef};
 use stream::StreamPieces;
 
 /// About how many bytes a command has, and a step.
@@ -29,6 +31,7 @@ pub struct Pieces {
     /// Bytes of a string, elements of a list or a sorted set, or the cursor of a table.
     at: u64,
     stream: StreamPieces,
+    payload: Option<(Dump, Vec<u8>)>,
 }
 
 impl Pieces {
@@ -65,6 +68,15 @@ impl Pieces {
                 })
             }),
             ValueRef::Stream(stream) => self.stream.step(key, stream.get(), each),
+            ValueRef::Extension(_) => {
+                let (dump, payload) =
+                    self.payload.get_or_insert_with(|| (Dump::new(COMMON_VERSION), Vec::new()));
+                let is_complete = dump.step(value, PIECE, payload);
+                if is_complete {
+                    each(&[b"RESTORE", key, b"0", payload]);
+                }
+                is_complete
+            }
         }
     }
 

@@ -16,6 +16,7 @@ pub fn to_write(value: keyspace::ValueRef<'_>) -> ValueRef<'_> {
         keyspace::ValueRef::SortedSet(set) => ValueRef::SortedSet(set),
         keyspace::ValueRef::Hash(hash) => ValueRef::Hash(hash),
         keyspace::ValueRef::Stream(stream) => ValueRef::Stream(stream),
+        keyspace::ValueRef::Extension(value) => ValueRef::Extension(value),
     }
 }
 
@@ -29,6 +30,7 @@ pub fn to_store(value: Value) -> OwnedValue {
         Value::SortedSet(set) => OwnedValue::of(set),
         Value::Hash(hash) => OwnedValue::of(hash),
         Value::Stream(stream) => OwnedValue::of(stream),
+        Value::Extension(value) => OwnedValue::of(value),
     }
 }
 

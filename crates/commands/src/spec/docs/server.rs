@@ -195,9 +195,9 @@ pub(super) const DOCS: &[Doc] = &[
     doc("memory|stats", "4.0.0", "O(1)", "Tells what the memory is used for."),
     doc("memory|usage", "4.0.0", "O(1)", "Estimates the bytes that a key and its value take.")
         .args(&[key("key", 0), integer("count").token("SAMPLES").optional()]),
-    doc("module", "4.0.0", "O(1)", "Groups the commands about modules, which this server does not have."),
+    doc("module", "4.0.0", "O(1)", "Groups the commands about modules. This server loads none."),
     doc("module|help", "5.0.0", "O(1)", "Lists the subcommands."),
-    doc("module|list", "4.0.0", "O(1)", "Answers an empty list."),
+    doc("module|list", "4.0.0", "O(1)", "Lists the modules of Redis that are built in."),
     doc("module|load", "4.0.0", "O(1)", "Is refused.")
         .args(&[string("path"), string("arg").optional().multiple()]),
     doc("module|loadex", "7.0.0", "O(1)", "Is refused.").args(&[

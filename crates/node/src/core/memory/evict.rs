@@ -238,6 +238,7 @@ impl Core {
         let limit = self.engine.settings.maxmemory;
         self.fullness.is_evicting = false;
         self.engine.keyspace.follow_time();
+        self.engine.facts.room = (limit != 0).then(|| self.room_to_reserve(limit));
         if limit == 0 && !self.engine.gates.out_of_memory && !self.system_is_short {
             return;
         }
@@ -254,6 +255,12 @@ impl Core {
         }
         let is_full = limit != 0 && excess > 0 && !self.evict(excess, limit as i64);
         self.engine.gates.out_of_memory = self.system_is_short || is_full;
+    }
+
+    /// Returns how many bytes a command may take at once. Where keys are evicted, half of the limit can be made free.
+    fn room_to_reserve(&self, limit: u64) -> u64 {
+        let free = (limit as i64 - self.used_by_node()).max(0) as u64;
+        self.engine.settings.victims.map_or(free, |_| free.max(limit / 2))
     }
 
     /// Evicts keys that use so many bytes. Returns false if commands that need memory have to be refused.

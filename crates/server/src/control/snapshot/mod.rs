@@ -99,7 +99,7 @@ pub struct Snapshot {
     /// How many parts the cores have written.
     parts: u64,
     /// How many of the written keys are streams with producers.
-    with_producers: u64,
+    newer: rdb::Newer,
     /// How many changes the cores had counted at the cut.
     pub changes: u64,
     joiner: Joiner,
@@ -206,7 +206,7 @@ impl Snapshots {
             keys: 0,
             written: 0,
             parts: 0,
-            with_producers: 0,
+            newer: Default::default(),
             changes: 0,
             joiner,
             overflow: Rc::default(),
@@ -304,7 +304,7 @@ impl Snapshots {
             open.plan.writer.iter_mut().for_each(|writer| writer.part(&part.bytes));
             open.written += part.keys;
             open.parts += 1;
-            open.with_producers += part.with_producers;
+            open.newer.add(part.newer);
             let (keys, part) = (part.keys, Rc::new(Part::new(part, &open.overflow, &self.env)));
             if !matches!(open.plan.way, Way::File(_)) {
                 open.overflow.add(&part);
@@ -341,10 +341,8 @@ impl Snapshots {
     /// Sends the end of the snapshot, after every core has written all of its keys.
     fn end(&self) {
         let (mut open, mut end) = (self.open.borrow_mut(), Vec::new());
-        let Some(Snapshot { plan, with_producers, .. }) = &mut *open else { return };
-        if *with_producers > 0 {
-            self.handle_producers(plan, *with_producers);
-        }
+        let Some(Snapshot { plan, newer, .. }) = &mut *open else { return };
+        self.handle_newer(plan, *newer);
         plan.writer.take().into_iter().for_each(|writer| writer.end(&mut end));
         self.deliver(plan, Item::Bytes(Rc::new(end)));
         if let Way::Marked(mark) = &plan.way {
@@ -356,12 +354,15 @@ impl Snapshots {
         self.consider();
     }
 
-    /// Gives a snapshot in which some streams have producers its version, or warns that its format has lost them.
-    fn handle_producers(&self, plan: &Plan, streams: u64) {
-        if let Some(start) = plan.writer.as_ref().and_then(FileWriter::start_with_producers) {
+    /// Gives a snapshot the version that its values need, or warns that its format has lost the producers of streams.
+    fn handle_newer(&self, plan: &Plan, newer: rdb::Newer) {
+        let streams = newer.with_producers;
+        if let Some(start) = plan.writer.as_ref().and_then(|writer| writer.start_for(newer)) {
             self.deliver(plan, Item::Start(Rc::new(start)));
         }
-        if matches!(plan.entries, Some(SnapshotFormat::Rdb(version)) if !holds_producers(version)) {
+        if streams > 0
+            && matches!(plan.entries, Some(SnapshotFormat::Rdb(version)) if !holds_producers(version))
+        {
             let why = match plan.purpose {
                 Purpose::FullSync => {
                     "Its replicas do not tell that they know XADD with IDMP, and may miss such entries"

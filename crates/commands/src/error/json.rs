@@ -1,0 +1,1 @@
+//! The errors of the commands on JSON documents.

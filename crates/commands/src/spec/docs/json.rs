@@ -1,0 +1,5 @@
+//! The commands on JSON documents.
+
+use super::*;
+
+pub(super) const DOCS: &[Doc] = &[];

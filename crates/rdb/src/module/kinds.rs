@@ -1,0 +1,10 @@
+//! The list of the further types.
+
+use datatypes::extension::Kind;
+
+/// All further types. A value of any other module is refused by its name.
+pub static KINDS: &[&Kind] = &[
+    // The crate `json`.
+    //
+    // The crate `sketches`.
+];
