@@ -298,7 +298,7 @@ miri: compiler ## Look for undefined behaviour in unsafe code; some minutes
 bench: compiler redis $(if $(BENCH_ARGS),,node) ## Compare with every Redis and Valkey that is installed; `make peers` adds the newest [BENCH_ARGS]
 	cargo build --release --bin ringslot
 	export RINGSLOT_BIN="$(TARGET)/release/ringslot"
-	$(if $(BENCH_ARGS),benches/run $(BENCH_ARGS),for measurement in compare shipped jobs; do benches/run $$measurement; done)
+	$(if $(BENCH_ARGS),benches/run $(BENCH_ARGS),for measurement in compare shipped jobs further-types growth; do benches/run $$measurement; done)
 
 .PHONY: bench-cores
 bench-cores: ## Measure throughput and latency by the number of cores; for a large machine [BENCH_ARGS]

@@ -12,6 +12,7 @@ mod cost {
     pub mod command_cost;
     pub mod compare;
     pub mod core_ports;
+    pub mod further_types;
     pub mod growth;
     pub mod jobs;
     pub mod publish;
@@ -55,6 +56,7 @@ pub enum Measurement {
     Jobs(cost::jobs::Options),
     Scaling(cost::scaling::Options),
     Types(cost::types::Options),
+    FurtherTypes(cost::further_types::Options),
     CommandCost(cost::command_cost::Options),
     CorePorts(cost::core_ports::Options),
     Growth(cost::growth::Options),
@@ -88,6 +90,7 @@ impl Measurement {
             Measurement::Jobs(options) => cost::jobs::run(options),
             Measurement::Scaling(options) => cost::scaling::run(options),
             Measurement::Types(options) => cost::types::run(options),
+            Measurement::FurtherTypes(options) => cost::further_types::run(options),
             Measurement::CommandCost(options) => cost::command_cost::run(options),
             Measurement::CorePorts(options) => cost::core_ports::run(options),
             Measurement::Growth(options) => cost::growth::run(options),

@@ -84,7 +84,12 @@ fn commands(line: &str, times: usize) -> Vec<Vec<String>> {
             _ => text.extend((1..=times).map(|number| part.replace('#', &number.to_string()) + " ")),
         }
     }
-    let words = |command: &str| command.split_whitespace().map(|word| word.replace('~', " ")).collect();
+    let words = |command: &str| {
+        command
+            .split_whitespace()
+            .map(|word| word.replace('~', " ").replace('«', "[").replace('»', "]"))
+            .collect()
+    };
     text.split(';').map(words).collect()
 }
 

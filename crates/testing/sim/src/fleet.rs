@@ -23,6 +23,7 @@ mod disks;
 mod faults;
 mod foreign;
 mod forming;
+mod further_types;
 mod growing;
 mod guests;
 mod homes;
@@ -180,6 +181,13 @@ pub fn run_users(seed: u64, seconds: u64) -> Result<Summary, Failure> {
 /// Does the same as [`run_users`] with `config-cluster`, directives and libraries.
 pub fn run_settings(seed: u64, seconds: u64) -> Result<Summary, Failure> {
     Fleet::cluster(seed).run_scenario(|fleet| fleet.live_with_shared_settings(seconds))
+}
+
+/// Changes documents and sketches among faults and moves, and checks that all copies are equal.
+pub fn run_further_types(seed: u64) -> Result<Summary, Failure> {
+    let mut fleet = Fleet::cluster(seed);
+    fleet.shrink_limits();
+    fleet.run_scenario(|fleet| fleet.live_with_further_types(4))
 }
 
 /// Moves nodes between machines and zones, and checks that the cluster ends spread and then changes no role.

@@ -34,6 +34,8 @@ enum Part {
     Rollouts,
     /// Only clusters that share directives and libraries
     Settings,
+    /// Only clusters with JSON documents and sketches
+    Types,
     /// Only atomic slot migrations, each with a fault
     Moves,
     /// Only background jobs, which have to end under load
@@ -139,6 +141,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Spreading => fleet::run_spreading(seed).map(print),
         Part::Rollouts => fleet::run_rollout(seed).map(print),
         Part::Settings => fleet::run_settings(seed, options.length / SECRET_PART).map(print),
+        Part::Types => fleet::run_further_types(seed).map(print),
         Part::Small => fleet::run_small(seed).map(print),
         Part::Progress => fleet::run_progress(seed).map(print),
         Part::Moves => fleet::run_atomic_move(seed).map(print),
@@ -164,6 +167,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
             }
             if seed.is_multiple_of(5) {
                 fleet::run_growing(seed)?;
+                fleet::run_further_types(seed)?;
                 fleet::run_shrunk(seed, options.length / SECRET_PART)?;
                 fleet::run_secret(seed, options.length / SECRET_PART)?;
                 fleet::run_users(seed, options.length / SECRET_PART)?;

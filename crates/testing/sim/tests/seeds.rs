@@ -170,6 +170,15 @@ fn all_nodes_have_the_same_directives_and_libraries_after_faults() {
 }
 
 #[test]
+fn all_copies_of_documents_and_sketches_are_equal() {
+    let runs = run_all(0..4, fleet::run_further_types);
+    assert!(
+        runs.iter().all(|run| run.acknowledged > 100) && runs.iter().any(|run| run.moved > 0),
+        "{runs:#?}"
+    );
+}
+
+#[test]
 fn clusters_end_spread_and_then_change_no_role() {
     assert!(run_all(0..10, fleet::run_spreading).iter().any(|run| run.role_changes > 0));
 }

@@ -59,7 +59,8 @@ fn question(key: &str, kind: &str) -> String {
         "zset" => format!("ZRANGE {key} 0 -1 WITHSCORES"),
         "hash" => format!("HGETALL {key}"),
         "stream" => format!("XINFO STREAM {key} FULL"),
-        _ => panic!("{key} has the type {kind}"),
+        // Only Ringslot has the further types here.
+        _ => format!("DUMP {key}"),
     }
 }
 

@@ -5,7 +5,7 @@ use ringslot_tests::reply::Value;
 use ringslot_tests::values::{args, Args};
 
 /// The values that samples can name, each with the commands that make it.
-const VALUES: [(&str, &str); 14] = [
+const VALUES: [(&str, &str); 20] = [
     ("$text", "SET $text value"),
     ("$number", "SET $number 10"),
     ("$hll", "PFADD $hll a b c"),
@@ -18,6 +18,12 @@ const VALUES: [(&str, &str); 14] = [
     ("$places", "GEOADD $places 13.36 38.11 Palermo 15.08 37.5 Catania"),
     ("$weight", "SET $weight1 9; SET $weight2 5; SET $weight3 7"),
     ("$record", "HSET $record1 f 9; HSET $record2 f 5; HSET $record3 f 7"),
+    ("$document", r#"JSON.SET $document . {"n":2,"s":"a","b":true,"list":[1,2,3]}"#),
+    ("$bloom", "BF.INSERT $bloom CAPACITY 2 ITEMS a"),
+    ("$cuckoo", "CF.INSERT $cuckoo CAPACITY 4 ITEMS a"),
+    ("$counts", "CMS.INITBYDIM $counts 10 2; CMS.INCRBY $counts a 1"),
+    ("$top", "TOPK.RESERVE $top 2 2 1 0.9; TOPK.ADD $top a a a"),
+    ("$digest", "TDIGEST.CREATE $digest; TDIGEST.ADD $digest 1 2 3"),
     ("$library", "FUNCTION LOAD CODE"),
     (
         "$stream",
@@ -93,10 +99,23 @@ impl Run<'_> {
     }
 
     fn call(&self, client: &mut Client, command: &str) {
-        let words: Args = command.split(' ').map(|word| self.replace(client, word)).collect();
+        let mut words = Args::new();
+        for word in command.split(' ') {
+            match word.strip_suffix(".SCANDUMP") {
+                Some(family) => words.extend(self.first_chunk(client, family)),
+                None => words.push(self.replace(client, word)),
+            }
+        }
         let reply = client.call(&words);
         let has_failed = matches!(&reply, Value::Array(items) if items.iter().any(Value::is_error));
         assert!(!reply.is_error() && !has_failed, "{command}: {reply:?}");
+    }
+
+    /// Returns the place and the bytes of the first chunk of a filter.
+    fn first_chunk(&self, client: &mut Client, family: &str) -> Args {
+        self.call(client, &format!("{family}.ADD $scanned a"));
+        let chunk = client.call(&args(&format!("{family}.SCANDUMP {}{}:scanned 0", self.tag, self.name)));
+        vec![chunk.items()[0].integer().to_string().into(), chunk.items()[1].bytes().to_vec()]
     }
 
     fn replace(&self, client: &mut Client, word: &str) -> Vec<u8> {

@@ -137,7 +137,7 @@ impl Fleet {
     }
 
     /// Returns the keys of a slot in all databases.
-    fn keys_in(&mut self, host: usize, slot: &str) -> Result<Vec<String>, String> {
+    pub(super) fn keys_in(&mut self, host: usize, slot: &str) -> Result<Vec<String>, String> {
         let key = |key| if let Answer::Bulk(Some(key)) = key { key } else { panic!("{key:?} is no key") };
         let mut all = Vec::new();
         for database in 0..self.settings.databases {

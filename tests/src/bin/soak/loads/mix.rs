@@ -1,4 +1,4 @@
-//! The random commands of the differential tests, in two databases of their own. Some run in transactions or scripts.
+//! The random commands of the differential tests and those of JSON and the sketches, in two databases of their own. Some run in transactions or scripts.
 //!
 //! Any reply is right here. What the commands do to replicas, files and moves shows in the other checks.
 
@@ -18,6 +18,8 @@ use crate::soak::{lock, Outcome, Soak, Tally};
 const LEFT_OUT: &[&[u8]] = &[b"FLUSHALL", b"FLUSHDB", b"SWAPDB", b"CONFIG"];
 /// The pause for each command of a pipeline.
 const PAUSE: Duration = Duration::from_millis(3);
+/// How many commands of a pipeline are those of further types.
+const FURTHER: usize = 4;
 const SCRIPT: &str = "return redis.pcall(unpack(ARGV))";
 
 pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
@@ -38,6 +40,10 @@ pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
             for step in pipeline {
                 let args = arguments(step, &mut router)?.and_then(confined);
                 requests.extend(args.map(|args| wrapped(args, &mut random)));
+            }
+            for _ in 0..FURTHER {
+                let further = workloads::of_further_types("{t}", &mut |bound| random.next_u64() % bound);
+                requests.push(wrapped(further.into_iter().map(String::into_bytes).collect(), &mut random));
             }
             let answers = router.send(&requests)?;
             let done = answers.iter().filter(|answer| matches!(answer, Answer::Reply(_))).count();
