@@ -7,4 +7,9 @@ pub static KINDS: &[&Kind] = &[
     // The crate `json`.
     //
     // The crate `sketches`.
+    &sketches::bloom::KIND,
+    &sketches::cuckoo::KIND,
+    &sketches::count_min::KIND,
+    &sketches::top_k::KIND,
+    &sketches::t_digest::KIND,
 ];
