@@ -1,1 +1,57 @@
 //! JSON documents and the paths into them.
+//!
+//! ```text
+//!     text --parse--> a document: normalized text in the record (compact), or a tree of texts (tree)
+//!                          |
+//!                        Json, a view of either --Path::select--> values --> a reply
+//!                          |
+//!                        Write::plan --> Edits --apply--> the changed document
+//! ```
+//!
+//! 1. Normalized text has no white space, no name twice in an object, and one spelling of each string. Two strings are equal if
+//!    their texts are. That is not so for numbers: those of a file or of Valkey stay as they were written.
+//! 2. A write is planned on the unchanged document, and only planning can fail. So a write is all or nothing.
+//! 3. What a write does never depends on the form of the document. Its work does, so a replica has no limit on work.
+//!
+//! Not here: arguments, replies and keys, which `commands` has.
+
+mod compact;
+mod compare;
+mod document;
+mod edit;
+mod error;
+mod format;
+pub mod limits;
+mod number;
+mod parse;
+mod path;
+mod text;
+mod tree;
+mod view;
+mod write;
+
+#[cfg(test)]
+mod tests;
+
+pub use compare::position;
+pub use document::{parse_document, view, KIND};
+pub use edit::{Edits, Reversal};
+pub use error::Error;
+pub use format::Layout;
+pub use limits::Budget;
+pub use number::{Arithmetic, Number};
+pub use parse::Fragment;
+pub use path::{Item, Path};
+pub use text::{quote, unescape};
+pub use view::{Child, Json, Type};
+pub use write::{Condition, Outcome, Plan, Write};
+
+/// Whose definition of a write applies.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Dialect {
+    /// That of Redis 8.
+    #[default]
+    Redis,
+    /// That of valkey-json, for the stream of a Valkey primary.
+    Valkey,
+}

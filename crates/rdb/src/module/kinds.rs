@@ -5,7 +5,7 @@ use datatypes::extension::Kind;
 /// All further types. A value of any other module is refused by its name.
 pub static KINDS: &[&Kind] = &[
     // The crate `json`.
-    //
+    &json::KIND,
     // The crate `sketches`.
     &sketches::bloom::KIND,
     &sketches::cuckoo::KIND,

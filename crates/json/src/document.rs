@@ -1,0 +1,137 @@
+//! A document as the value of a key. In RDB it is one string: its text.
+
+use crate::compact::{self, TEXT_MAX};
+use crate::parse::{Parsed, Parser, Spelling};
+use crate::tree::Node;
+use crate::view::Form;
+use crate::{limits, Dialect, Error, Json};
+use datatypes::extension::{
+    Compact, Extension, ExtensionRef, Field, Fields, Format, Invalid, Kind, Loaded, Unfinished, Value,
+};
+use datatypes::gather::IsSparse;
+
+pub const FORM: u8 = 0;
+
+/// The type of JSON documents.
+pub static KIND: Kind = Kind {
+    name: "ReJSON-RL",
+    read_by: "json.get",
+    formats: &[Format { name: "ReJSON-RL", version: 3 }],
+    load,
+    compact: Some(Compact { form: FORM, text: |record| compact::open(record).0 }),
+};
+
+/// A document that is too large for a record.
+#[derive(Clone)]
+pub struct Document {
+    pub root: Node,
+    /// The number of edits so far, by which an undo sees whether its command has run.
+    pub edits: u64,
+}
+
+/// Returns the root of a value, if that is a document.
+#[inline]
+pub fn view(value: ExtensionRef<'_>) -> Option<Json<'_>> {
+    match value {
+        ExtensionRef::Compact(FORM, record) => {
+            let (text, groups) = compact::open(record);
+            Some(Json(Form::Text(text, groups)))
+        }
+        _ => value.downcast::<Document>().map(|document| document.root.json()),
+    }
+}
+
+/// Makes a document of a text. A small one is written into the memory of `spare`.
+pub fn parse_document(input: &[u8], dialect: Dialect, mut spare: Vec<u8>) -> Result<Extension, Error> {
+    spare.clear();
+    spare.reserve(compact::record_bytes(input.len().min(TEXT_MAX)));
+    let mut parser = Parser::new(dialect.into(), TEXT_MAX, spare);
+    parser.run(input, usize::MAX)?;
+    finish(&mut parser)
+}
+
+fn finish(parser: &mut Parser) -> Result<Extension, Error> {
+    match parser.finish() {
+        Parsed::Text(mut text) if text.len() <= TEXT_MAX => {
+            compact::seal(&mut text);
+            Ok(Extension::Compact(FORM, text))
+        }
+        parsed => {
+            // The text may have grown: 1e9 is written as 1000000000.0.
+            let root = Node::from(parsed);
+            if root.json().text_len() > limits::DOCUMENT_BYTES {
+                return Err(Error::TooLarge);
+            }
+            Ok(Extension::of(Document { root, edits: 0 }))
+        }
+    }
+}
+
+fn load(_: Format, fields: &mut Fields) -> Result<Loaded, Invalid> {
+    let input = fields.bytes()?;
+    let spare = Vec::with_capacity(compact::record_bytes(input.len().min(TEXT_MAX)));
+    let mut loading = Loading { parser: Parser::new(Spelling::AsWritten, TEXT_MAX, spare), input };
+    Ok(match loading.step(2 * TEXT_MAX)? {
+        Some(document) => Loaded::Value(document),
+        None => Loaded::Unfinished(Box::new(loading)),
+    })
+}
+
+struct Loading {
+    input: Vec<u8>,
+    parser: Parser,
+}
+
+impl Unfinished for Loading {
+    fn step(&mut self, budget: usize) -> Result<Option<Extension>, Invalid> {
+        let is_done = self.parser.run(&self.input, budget);
+        is_done.and_then(|is_done| is_done.then(|| finish(&mut self.parser)).transpose()).map_err(|error| {
+            match error {
+                Error::TooDeep => Invalid::Broken("a JSON document has too many levels"),
+                Error::TooLarge => Invalid::Broken("a JSON document is too large"),
+                _ => Invalid::Broken("the text of a JSON document is not valid"),
+            }
+        })
+    }
+}
+
+impl Value for Document {
+    fn kind(&self) -> &'static Kind {
+        &KIND
+    }
+
+    fn memory(&self) -> usize {
+        size_of::<Document>() + self.root.memory()
+    }
+
+    fn copy(&self) -> Box<dyn Value> {
+        Box::new(self.clone())
+    }
+
+    fn field(&self, index: usize) -> Option<Field<'_>> {
+        let root = self.root.json();
+        (index == 0).then(|| root.text().map_or(Field::Printed(root.text_len()), Field::Bytes))
+    }
+
+    fn print(&self, _index: usize, place: &mut Vec<usize>, budget: usize, into: &mut Vec<u8>) {
+        self.root.print(place, budget.max(1), into);
+    }
+
+    fn size(&self) -> u64 {
+        self.root.json().text_len() as u64
+    }
+
+    fn preview(&self, most: usize) -> Vec<u8> {
+        let mut text = Vec::new();
+        self.root.print(&mut Vec::new(), most, &mut text);
+        text
+    }
+
+    fn gather(&mut self, is_sparse: IsSparse) -> usize {
+        self.root.gather(is_sparse)
+    }
+
+    fn dismantle(&mut self, mut steps: usize) -> bool {
+        self.root.dismantle(&mut steps)
+    }
+}

@@ -1,0 +1,133 @@
+//! Numbers: integers of 64 bits, with or without a sign, and finite doubles.
+
+use crate::{Dialect, Error};
+use std::cmp::Ordering;
+
+/// A number of a document.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Number {
+    /// A number that is written without a fraction and an exponent, from `i64::MIN` to `u64::MAX`.
+    Integer(i128),
+    /// Any other number.
+    Float(f64),
+}
+
+/// An operation on two numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Arithmetic {
+    /// The sum.
+    Add,
+    /// The difference.
+    Subtract,
+    /// The product.
+    Multiply,
+    /// The quotient, which is never an integer.
+    Divide,
+    /// What the division leaves.
+    Remainder,
+    /// The first to the power of the second.
+    Power,
+}
+
+impl Number {
+    /// Reads a number whose syntax is that of JSON. The result is infinite if the number is too large.
+    pub(crate) fn read(text: &[u8]) -> Number {
+        let (sign, digits) = text.strip_prefix(b"-").map_or((1, text), |digits| (-1, digits));
+        if digits.len() <= 20 && digits.iter().all(u8::is_ascii_digit) && text != b"-0" {
+            let value = digits.iter().fold(0, |value, digit| value * 10 + i128::from(digit - b'0'));
+            if let Some(integer) = Number::integer(sign * value) {
+                return integer;
+            }
+        }
+        Number::Float(jiter::NumberFloat::from_bytes(text, false).map_or(f64::INFINITY, f64::from))
+    }
+
+    fn integer(value: i128) -> Option<Number> {
+        (i128::from(i64::MIN)..=i128::from(u64::MAX)).contains(&value).then_some(Number::Integer(value))
+    }
+
+    /// Returns the nearest double.
+    pub fn to_f64(self) -> f64 {
+        match self {
+            Number::Integer(integer) => integer as f64,
+            Number::Float(float) => float,
+        }
+    }
+
+    /// Returns the number if it is an integer with a sign.
+    pub fn to_i64(self) -> Option<i64> {
+        match self {
+            Number::Integer(integer) => integer.try_into().ok(),
+            Number::Float(_) => None,
+        }
+    }
+
+    /// Appends the shortest text that reads as this number.
+    pub fn print(self, into: &mut impl Extend<u8>) {
+        match self {
+            Number::Integer(integer) => into.extend(itoa::Buffer::new().format(integer).bytes()),
+            Number::Float(float) => {
+                // Redis writes 1e16 without a plus sign.
+                for part in zmij::Buffer::new().format_finite(float).split('+') {
+                    into.extend(part.bytes());
+                }
+            }
+        }
+    }
+
+    /// Compares by value, so that 1 equals 1.0.
+    pub(crate) fn compare(self, other: Number) -> Ordering {
+        match (self, other) {
+            (Number::Integer(left), Number::Integer(right)) => left.cmp(&right),
+            _ => self.to_f64().partial_cmp(&other.to_f64()).expect("numbers are finite"),
+        }
+    }
+}
+
+impl Arithmetic {
+    /// Computes the result, which is an integer if both numbers are. Fails if a document could not hold it.
+    pub(crate) fn of(self, left: Number, right: Number) -> Result<Number, Error> {
+        let (Number::Integer(a), Number::Integer(b)) = (left, right) else {
+            return self.of_floats(left, right).map(Number::Float);
+        };
+        let exact = match self {
+            Arithmetic::Add => a.checked_add(b),
+            Arithmetic::Subtract => a.checked_sub(b),
+            Arithmetic::Multiply => a.checked_mul(b),
+            Arithmetic::Remainder => a.checked_rem(b),
+            Arithmetic::Power if b >= 0 => u32::try_from(b).ok().and_then(|b| a.checked_pow(b)),
+            Arithmetic::Power | Arithmetic::Divide => return self.of_floats(left, right).map(Number::Float),
+        };
+        exact.and_then(Number::integer).ok_or(Error::Overflow)
+    }
+
+    fn of_floats(self, left: Number, right: Number) -> Result<f64, Error> {
+        let (a, b) = (left.to_f64(), right.to_f64());
+        let result = match self {
+            Arithmetic::Add => a + b,
+            Arithmetic::Subtract => a - b,
+            Arithmetic::Multiply => a * b,
+            Arithmetic::Divide => a / b,
+            Arithmetic::Remainder => a % b,
+            // The system's pow may round differently on a replica.
+            Arithmetic::Power => libm::pow(a, b),
+        };
+        result.is_finite().then_some(result).ok_or(Error::NotFinite)
+    }
+
+    /// Computes the result of a write.
+    pub(crate) fn in_dialect(self, dialect: Dialect, left: Number, right: Number) -> Result<Number, Error> {
+        if dialect == Dialect::Redis {
+            return self.of(left, right);
+        }
+        // Valkey adds integers exactly while they fit. All else is done with doubles, and a whole result has no fraction.
+        let sum = left.to_i64().zip(right.to_i64()).and_then(|(a, b)| a.checked_add(b));
+        if let (Arithmetic::Add, Some(sum)) = (self, sum) {
+            return Ok(Number::Integer(sum.into()));
+        }
+        let result = self.of_floats(left, right)?;
+        let bound = if self == Arithmetic::Add { (1u64 << 53) as f64 } else { i64::MAX as f64 };
+        let is_whole = result.fract() == 0.0 && result.abs() < bound;
+        Ok(if is_whole { Number::Integer(result as i128) } else { Number::Float(result) })
+    }
+}

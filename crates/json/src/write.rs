@@ -1,0 +1,325 @@
+//! What each writing command does to the values that its path selects.
+//!
+//! 1. A value that a path selects twice is changed once.
+//! 2. If a write replaces, removes or merges into a value, it passes over the matches within that value.
+//! 3. Where valkey-json defines a write differently, [`Dialect::Valkey`] follows it.
+
+mod merge;
+
+use crate::edit::{Bytes, Change, Edits, Place};
+use crate::path::{Located, Path};
+use crate::{limits, text, Arithmetic, Budget, Dialect, Error, Fragment, Json, Number, Type};
+use smallvec::SmallVec;
+
+/// When JSON.SET sets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Condition {
+    /// Without an option.
+    Always,
+    /// NX: if the path has no match.
+    IfAbsent,
+    /// XX: if the path has a match.
+    IfPresent,
+}
+
+/// A write, without its path.
+#[derive(Clone, Debug)]
+pub enum Write {
+    /// Replaces the values, or adds a member.
+    Set(Fragment, Condition),
+    /// Applies a merge patch (RFC 7396), or adds a member.
+    Merge(Fragment),
+    /// Removes the values. The root is left to the caller, who removes the key.
+    Delete,
+    /// Empties arrays and objects, and sets numbers to 0.
+    Clear,
+    /// Negates booleans.
+    Toggle,
+    /// Computes new numbers from the old ones and this one.
+    Compute(Arithmetic, Number),
+    /// Appends this string to strings.
+    AppendString(Fragment),
+    /// Inserts elements before an index, or at the end.
+    Insert(Option<i64>, Fragment),
+    /// Removes the element at an index, or the nearest.
+    Pop(i64),
+    /// Keeps the elements from one index to another, with both.
+    Trim(i64, i64),
+}
+
+/// What a write has done to one value.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Outcome {
+    /// Nothing, because the value has this type.
+    WrongType(Type),
+    /// The array or string has this length now.
+    Length(usize),
+    /// The new number.
+    Number(Number),
+    /// The new boolean.
+    Boolean(bool),
+    /// The text of the removed element, unless the array was empty.
+    Popped(Option<Vec<u8>>),
+}
+
+/// A write that is checked, and ready to be applied.
+#[derive(Debug)]
+pub struct Plan<'w> {
+    /// The changes.
+    pub edits: Edits<'w>,
+    /// How many values are changed.
+    pub changed: usize,
+    /// An outcome for each match, in the order of the path. Set, Merge, Delete and Clear have none.
+    pub outcomes: SmallVec<[Outcome; 1]>,
+}
+
+struct Planner<'w, 'b> {
+    plan: Plan<'w>,
+    dialect: Dialect,
+    budget: &'b mut Budget,
+}
+
+impl Write {
+    /// Works out what the write does to a document. Fails if it cannot be done to every match.
+    pub fn plan(
+        &self,
+        root: Json<'_>,
+        path: &Path<'_>,
+        dialect: Dialect,
+        budget: &mut Budget,
+    ) -> Result<Plan<'_>, Error> {
+        let plan = Plan { edits: Edits::new(root), changed: 0, outcomes: SmallVec::new() };
+        let matches = path.locate(root, dialect, budget)?;
+        let mut planner = Planner { plan, dialect, budget };
+        match self {
+            Write::Set(value, condition) => planner.set(root, path, matches, value, *condition)?,
+            Write::Merge(patch) if matches.is_empty() => planner.add_member(root, path, patch)?,
+            Write::Merge(patch) => {
+                planner.budget.allow(patch.text.len());
+                for found in outermost(matches) {
+                    check_depth(found.place.len(), patch)?;
+                    planner.merge(found.place, found.value, patch.json())?;
+                    planner.plan.changed += 1;
+                }
+            }
+            Write::Delete => outermost(matches).into_iter().try_for_each(|found| planner.delete(found))?,
+            Write::Clear => outermost(matches).into_iter().try_for_each(|found| planner.clear(found))?,
+            _ => planner.each(self, matches)?,
+        }
+        planner.plan.edits.sort();
+        Ok(planner.plan)
+    }
+}
+
+type Matches<'a> = SmallVec<[Located<'a>; 1]>;
+
+/// Applies rules 1 and 2.
+fn outermost(mut matches: Matches<'_>) -> Matches<'_> {
+    matches.sort_unstable_by(|a, b| a.place.cmp(&b.place));
+    matches.dedup_by(|later, earlier| later.place.starts_with(&earlier.place));
+    matches
+}
+
+fn check_depth(levels_above: usize, new: &Fragment) -> Result<(), Error> {
+    if levels_above + new.depth > limits::DEPTH {
+        return Err(Error::TooDeep);
+    }
+    Ok(())
+}
+
+fn removal(ranks: std::ops::Range<usize>) -> Change<'static> {
+    Change::Splice { ranks, items: Bytes::Borrowed(b"") }
+}
+
+impl<'w> Planner<'w, '_> {
+    fn change(&mut self, place: &Place, value: Json<'_>, change: Change<'w>) -> Result<(), Error> {
+        self.budget.spend(place.len())?;
+        self.plan.edits.push(place.clone(), value, change)
+    }
+
+    fn replace(&mut self, found: &Located<'_>, text: &'w [u8]) -> Result<(), Error> {
+        self.change(&found.place, found.value, Change::Replace(Bytes::Borrowed(text)))
+    }
+
+    fn count(&mut self, container: Json<'_>) -> Result<usize, Error> {
+        self.budget.read(container.scanned_bytes())?;
+        Ok(container.count())
+    }
+
+    fn set(
+        &mut self,
+        root: Json<'_>,
+        path: &Path<'_>,
+        matches: Matches<'_>,
+        value: &'w Fragment,
+        condition: Condition,
+    ) -> Result<(), Error> {
+        if condition == if matches.is_empty() { Condition::IfPresent } else { Condition::IfAbsent } {
+            return Ok(());
+        }
+        // Valkey adds the member wherever it is missing, also if other objects have it.
+        if matches.is_empty() || (self.dialect == Dialect::Valkey && !path.is_singular()) {
+            self.add_member(root, path, value)?;
+        }
+        for found in outermost(matches) {
+            check_depth(found.place.len(), value)?;
+            self.replace(&found, &value.text)?;
+            self.plan.changed += 1;
+        }
+        Ok(())
+    }
+
+    /// Adds the member that ends the path to the objects that lack it.
+    fn add_member(&mut self, root: Json<'_>, path: &Path<'_>, value: &Fragment) -> Result<(), Error> {
+        let Some((name, mut parents)) = path.locate_parents(root, self.dialect, self.budget)? else {
+            return Ok(());
+        };
+        parents.sort_unstable_by(|a, b| a.place.cmp(&b.place));
+        parents.dedup_by(|a, b| a.place == b.place);
+        for parent in
+            parents.iter().filter(|parent| parent.value.is_object() && parent.value.member(name).is_none())
+        {
+            check_depth(parent.place.len() + 1, value)?;
+            let len = self.count(parent.value)?;
+            let items = [b"\"", name, b"\":", &value.text].concat().into();
+            self.change(&parent.place, parent.value, Change::Splice { ranks: len..len, items })?;
+            self.plan.changed += 1;
+        }
+        Ok(())
+    }
+
+    fn delete(&mut self, Located { mut place, value }: Located<'_>) -> Result<(), Error> {
+        self.plan.changed += 1;
+        match place.pop() {
+            Some(rank) => self.change(&place, value, removal(rank as usize..rank as usize + 1)),
+            None => Ok(()),
+        }
+    }
+
+    fn clear(&mut self, found: Located<'_>) -> Result<(), Error> {
+        let is_valkey = self.dialect == Dialect::Valkey;
+        let cleared: &[u8] = match found.value.type_of() {
+            Type::Array => b"[]",
+            Type::Object => b"{}",
+            Type::Integer | Type::Number
+                if found.value.number().is_some_and(|number| number.to_f64() == 0.0) =>
+            {
+                return Ok(())
+            }
+            Type::Number if is_valkey => b"0.0",
+            Type::Integer | Type::Number => b"0",
+            Type::String if is_valkey => b"\"\"",
+            Type::Boolean if is_valkey => b"false",
+            _ => return Ok(()),
+        };
+        if found.value.text_len() == cleared.len() && found.value.text().is_none_or(|text| text == cleared) {
+            return Ok(());
+        }
+        self.plan.changed += 1;
+        self.replace(&found, cleared)
+    }
+
+    /// Plans a write that has an outcome for each match.
+    fn each(&mut self, write: &'w Write, matches: Matches<'_>) -> Result<(), Error> {
+        let mut order: SmallVec<[usize; 1]> = (0..matches.len()).collect();
+        order.sort_unstable_by_key(|&index| &matches[index].place);
+        self.plan.outcomes.resize(matches.len(), Outcome::Popped(None));
+        for same in order.chunk_by(|&a, &b| matches[a].place == matches[b].place) {
+            let found = &matches[same[0]];
+            let outcome = self.one(write, found, same.len())?;
+            self.plan.changed += usize::from(!matches!(outcome, None | Some(Outcome::Popped(None))));
+            let outcome = outcome.unwrap_or_else(|| Outcome::WrongType(found.value.type_of()));
+            same[1..].iter().for_each(|&index| self.plan.outcomes[index] = outcome.clone());
+            self.plan.outcomes[same[0]] = outcome;
+        }
+        Ok(())
+    }
+
+    /// Plans the write for a value that the path selects so many times. Returns nothing if it has the wrong type.
+    fn one(&mut self, write: &'w Write, found: &Located<'_>, times: usize) -> Result<Option<Outcome>, Error> {
+        let Located { place, value } = found;
+        Ok(Some(match write {
+            Write::Toggle => {
+                let Some(old) = value.boolean() else { return Ok(None) };
+                self.replace(found, if old { b"false" } else { b"true" })?;
+                Outcome::Boolean(!old)
+            }
+            Write::Compute(arithmetic, operand) => {
+                let Some(old) = value.number() else { return Ok(None) };
+                let (new, mut text) = (arithmetic.in_dialect(self.dialect, old, *operand)?, SmallVec::new());
+                new.print(&mut text);
+                self.change(place, *value, Change::Replace(Bytes::Made(text)))?;
+                Outcome::Number(new)
+            }
+            Write::AppendString(string) => {
+                let (Some(len), Some(added)) = (value.string_len(), string.json().escaped()) else {
+                    return Ok(None);
+                };
+                // Valkey ends both strings at a zero byte.
+                let has_zero = |escaped| memchr::memmem::find(escaped, b"\\u0000").is_some();
+                if self.dialect == Dialect::Valkey
+                    && (has_zero(added) || value.escaped().is_some_and(has_zero))
+                {
+                    return Err(Error::UnlikeValkey);
+                }
+                self.change(place, *value, Change::StringEnd { cut: 0, added: Bytes::Borrowed(added) })?;
+                Outcome::Length(len + text::unescaped_len(added))
+            }
+            _ if !value.is_array() => return Ok(None),
+            Write::Insert(index, elements) => self.insert(found, *index, elements)?,
+            Write::Pop(index) => self.pop(found, *index, times)?,
+            Write::Trim(start, stop) => self.trim(found, *start, *stop)?,
+            Write::Set(..) | Write::Merge(_) | Write::Delete | Write::Clear => {
+                unreachable!("these have no outcomes")
+            }
+        }))
+    }
+
+    fn insert(
+        &mut self,
+        array: &Located<'_>,
+        index: Option<i64>,
+        elements: &'w Fragment,
+    ) -> Result<Outcome, Error> {
+        check_depth(array.place.len() + 1, elements)?;
+        let len = self.count(array.value)?;
+        let rank = match index {
+            None => len as i64,
+            Some(..0) if len == 0 && self.dialect == Dialect::Valkey => 0,
+            Some(index @ ..0) => index + len as i64,
+            Some(index) => index,
+        };
+        let rank = usize::try_from(rank).ok().filter(|&rank| rank <= len).ok_or(Error::OutOfBounds)?;
+        let items = Bytes::Borrowed(&elements.text);
+        self.change(&array.place, array.value, Change::Splice { ranks: rank..rank, items })?;
+        Ok(Outcome::Length(len + elements.count))
+    }
+
+    fn pop(&mut self, array: &Located<'_>, index: i64, times: usize) -> Result<Outcome, Error> {
+        let len = self.count(array.value)? as i64;
+        let rank = if index < 0 { index + len } else { index }.min(len - 1).max(0) as usize;
+        let Some(element) = array.value.child(rank) else { return Ok(Outcome::Popped(None)) };
+        self.budget.reply(element.text_len() * times)?;
+        let mut text = Vec::with_capacity(element.text_len());
+        element.print(&mut text);
+        self.change(&array.place, array.value, removal(rank..rank + 1))?;
+        Ok(Outcome::Popped(Some(text)))
+    }
+
+    fn trim(&mut self, array: &Located<'_>, start: i64, stop: i64) -> Result<Outcome, Error> {
+        let len = self.count(array.value)?;
+        // Valkey does not count from the end.
+        let (start, stop) = match self.dialect {
+            Dialect::Valkey => (start.max(0), stop),
+            Dialect::Redis => {
+                [start, stop].map(|index| if index < 0 { (index + len as i64).max(0) } else { index }).into()
+            }
+        };
+        let stop = stop.min(len as i64 - 1);
+        let kept = if start > stop { 0..0 } else { start as usize..stop as usize + 1 };
+        for ranks in [0..kept.start, kept.end..len].into_iter().filter(|ranks| !ranks.is_empty()) {
+            self.change(&array.place, array.value, removal(ranks))?;
+        }
+        Ok(Outcome::Length(kept.len()))
+    }
+}
