@@ -29,6 +29,14 @@ impl Pattern {
             false => glob::matches(&self.text, name),
         }
     }
+
+    /// Whether the pattern matches the prefix, and ends with a star that takes whatever follows. A star behind a backslash or a
+    /// bracket may be none.
+    fn matches_all_with(&self, prefix: &[u8]) -> bool {
+        let is_open =
+            self.text.strip_suffix(b"*").is_some_and(|start| !start.iter().any(|byte| b"[\\".contains(byte)));
+        is_open && (self.text == b"*" || self.matches(prefix))
+    }
 }
 
 /// Whether a text has white space or a zero byte, and so cannot stand in an ACL file.
@@ -225,6 +233,13 @@ impl Selector {
     pub(crate) fn reads_all_keys(&self) -> bool {
         let is_for_all = |(pattern, access): &(Pattern, Access)| access.read && pattern.text == b"*";
         self.keys.as_ref().is_none_or(|keys| keys.iter().any(is_for_all))
+    }
+
+    /// Whether one pattern gives this access to every key that begins with the prefix.
+    pub(crate) fn has_prefix(&self, prefix: &[u8], wanted: Access) -> bool {
+        self.keys.as_ref().is_none_or(|keys| {
+            keys.iter().any(|(pattern, access)| access.covers(wanted) && pattern.matches_all_with(prefix))
+        })
     }
 
     pub(crate) fn has_all_channels(&self) -> bool {

@@ -205,6 +205,13 @@ impl User {
         self.all_selectors().any(|selector| selector.reads_all_keys() && selector.check(call).is_ok())
     }
 
+    /// Whether the command is allowed by a selector that has this access to every key with one of these prefixes.
+    pub fn has_prefixes_in(&self, call: &impl Call, prefixes: &[Vec<u8>], wanted: crate::Access) -> bool {
+        let has_all =
+            |selector: &&Selector| prefixes.iter().all(|prefix| selector.has_prefix(prefix, wanted));
+        self.all_selectors().filter(has_all).any(|selector| selector.check(call).is_ok())
+    }
+
     /// Whether the user may subscribe to a channel or a pattern.
     pub fn has_channel(&self, name: &[u8], is_pattern: bool) -> bool {
         self.all_selectors().any(|selector| selector.has_channel(name, is_pattern))

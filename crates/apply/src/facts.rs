@@ -21,6 +21,8 @@ pub struct Facts {
     pub offset: Option<u64>,
     /// The codes of libraries of functions.
     pub functions: Vec<Vec<u8>>,
+    /// The commands that define indexes, each an array of RESP.
+    pub indexes: Vec<Vec<u8>>,
     /// The atomic slot migrations to the server that were under way.
     pub imports: OpenImports,
 }
@@ -54,6 +56,9 @@ impl Facts {
         if let Some(import) = SlotImport::of_fact(name, value) {
             return self.imports.note_stored(import);
         }
+        if name == rdb::file::INDEX_FACT.as_bytes() {
+            return self.indexes.push(value.to_vec());
+        }
         let value = String::from_utf8_lossy(value);
         match name {
             b"redis-ver" | b"valkey-ver" => self.version = value.into_owned(),
@@ -78,6 +83,7 @@ impl From<native_snapshot::Facts> for Facts {
             offset: place.as_ref().map(|place| place.offset),
             replication_id: place.map(|place| place.id),
             functions: native.functions,
+            indexes: native.indexes,
             imports: OpenImports::default(),
         }
     }

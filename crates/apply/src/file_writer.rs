@@ -29,18 +29,20 @@ impl FileWriter {
         }
     }
 
-    /// Appends the bytes before the first part, with the codes of all libraries of functions. `databases` is how many the
-    /// node has.
+    /// Appends the bytes before the first part, with the codes of all libraries of functions and the commands that define
+    /// the indexes. `databases` is how many the node has.
     pub fn begin<'a>(
         &mut self,
         origin: &Origin<'_>,
         databases: u32,
         functions: impl Iterator<Item = &'a [u8]>,
+        indexes: Vec<Vec<u8>>,
         into: &mut Vec<u8>,
     ) {
         match self {
             FileWriter::Rdb(writer) => {
                 writer.begin(origin, into);
+                indexes.iter().for_each(|command| writer.index(command, into));
                 writer.functions(functions, into);
             }
             FileWriter::Native(writer) => {
@@ -54,6 +56,7 @@ impl FileWriter {
                     databases,
                     replication,
                     functions: functions.map(<[u8]>::to_vec).collect(),
+                    indexes,
                 };
                 writer.begin(&facts, into);
             }
@@ -70,7 +73,10 @@ impl FileWriter {
 
     /// Returns the bytes that have to replace the first ones of the file if it has such values.
     pub fn start_for(&self, newer: rdb::Newer) -> Option<Vec<u8>> {
-        native_snapshot::FileWriter::start_for(newer).filter(|_| matches!(self, FileWriter::Native(_)))
+        match self {
+            FileWriter::Rdb(_) => None,
+            FileWriter::Native(writer) => writer.start_for(newer),
+        }
     }
 
     /// Appends the bytes after the last part.

@@ -26,7 +26,7 @@ const FUNCTIONS: [&[u8]; 2] = [b"#!lua name=a\n", b"#!lua name=b\n"];
 /// All keys of a node as a payload.
 fn payload(node: &mut Node, format: SnapshotFormat) -> Vec<u8> {
     let (mut payload, mut frame) = (Vec::new(), FileWriter::new(format));
-    frame.begin(&ORIGIN, 16, FUNCTIONS.into_iter(), &mut payload);
+    frame.begin(&ORIGIN, 16, FUNCTIONS.into_iter(), Vec::new(), &mut payload);
     node.told.clear();
     node.control(0, FromControl::Cut(Cut { id: 1, keep_log: false, snapshot: Some(format), exported: None }));
     let mut joiner = Joiner::new(1, node.cores.len() as u8);
@@ -186,7 +186,7 @@ fn a_node_loads_what_another_wrote() {
 /// A file that has these keys.
 fn file(format: SnapshotFormat, keys: &[(u16, &str)]) -> Vec<u8> {
     let (mut payload, mut frame) = (Vec::new(), FileWriter::new(format));
-    frame.begin(&ORIGIN, 16, std::iter::empty(), &mut payload);
+    frame.begin(&ORIGIN, 16, std::iter::empty(), Vec::new(), &mut payload);
     let (start, value) = (payload.len(), ValueRef::String(b"v"));
     let (mut rdb, mut native) = (EntryWriter::new(10), native_snapshot::EntryWriter::new(0));
     for (db, key) in keys {

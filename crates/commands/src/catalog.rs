@@ -33,6 +33,7 @@ const FAMILIES: &[&[Command]] = &[
     data::geo::TABLE,
     data::json::TABLE,
     data::sketch::TABLE,
+    data::search::TABLE,
     data::sort::TABLE,
     data::keys::TABLE,
     data::expire::TABLE,

@@ -11,6 +11,7 @@ pub(crate) mod keys;
 pub(crate) mod list;
 pub mod migrate;
 pub(crate) mod scan;
+pub(crate) mod search;
 pub(crate) mod set;
 pub(crate) mod sketch;
 pub(crate) mod sort;

@@ -24,6 +24,7 @@ mod persistence;
 mod plain;
 mod replication;
 mod scan;
+mod search;
 mod server;
 mod set;
 mod sketch;

@@ -12,6 +12,7 @@ pub mod hand_over;
 mod key_filter;
 pub mod repeats;
 pub(crate) mod scripts;
+pub mod search;
 pub(crate) mod secrets;
 pub(crate) mod session;
 pub mod subscribers;

@@ -381,6 +381,8 @@ impl Config {
         busy_reply_threshold: u64 = BusyReplyThreshold;
         /// How many bytes the scripts and functions of a core may use.
         script_memory_limit: usize = ScriptMemoryLimit;
+        /// After how many milliseconds a query without TIMEOUT fails; 0 for never.
+        search_timeout: u64 = SearchTimeout;
         /// For how many items a Bloom filter is made if no command says it.
         bf_initial_size: u64 = BfInitialSize;
         /// By which factor such a filter grows; 0 if it does not.

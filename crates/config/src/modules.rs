@@ -23,6 +23,7 @@ pub struct BuiltIn {
 
 /// The modules that are built in.
 pub const BUILT_IN: &[BuiltIn] = &[
+    BuiltIn { name: "search", version: 80000, prefixes: &["ft."], files: &["redisearch", "search"] },
     BuiltIn {
         name: "ReJSON",
         version: 80000,

@@ -94,6 +94,9 @@ table! {
     CfExpansionFactor => integer("cf-expansion-factor", 0, 32768, 1).used(),
     CfMaxExpansions => integer("cf-max-expansions", 1, 65535, 32).used(),
 
+    // Search, likewise.
+    SearchTimeout => integer("search-timeout", 0, I64_MAX, 30_000).used(),
+
     // Yes or no.
     Rdbchecksum => yes_no("rdbchecksum", true).used().immutable(),
     Daemonize => yes_no("daemonize", false).immutable().used(),

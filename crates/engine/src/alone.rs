@@ -2,7 +2,7 @@
 //!
 //! | command | how it runs |
 //! |---|---|
-//! | DBSIZE, KEYS, FLUSHALL | this core has all keys of the node, and is visited alone |
+//! | DBSIZE, KEYS, FLUSHALL, FT.SEARCH | this core has all keys of the node, and is visited alone |
 //! | INFO of `server`, `replication` or `cluster` | this core is visited alone, and needs no keys |
 //! | other INFO, MEMORY STATS | this core has all keys, and the script waits for a tour that adds the counters of all cores |
 //! | LASTSAVE | from this core's copy of the facts |
@@ -68,6 +68,8 @@ impl Engine {
         args: Args<'_>,
         found: &Found,
     ) -> bool {
+        // The check may ask the rights of the user to this command.
+        session.last_command = found.row.map_or(session.last_command, |(index, _)| index);
         let Err(error) = self.with_exec(session, found, at_once(), |cx| (tour_of(found).check)(cx, args))
         else {
             return true;

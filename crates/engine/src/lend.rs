@@ -9,6 +9,7 @@
 
 use super::{Engine, Snapshot};
 use canary::{is_planted, Bug};
+use commands::indexing::LentIndexes;
 use keyspace::LentKeys;
 
 /// The messages for a snapshot that have come while it was lent.
@@ -20,10 +21,12 @@ pub(crate) struct Missed {
     pub is_ended: bool,
 }
 
-/// The keys of one core, with the snapshot that it is writing. They must come back to it.
+/// The keys of one core, with their indexes and the snapshot that it is writing. They must come back to it.
 #[must_use]
 pub struct LentCore {
     keys: LentKeys,
+    /// `None` while the borrower uses them.
+    indexes: Option<LentIndexes>,
     snapshot: Option<Box<Snapshot>>,
 }
 
@@ -44,27 +47,34 @@ impl Engine {
     pub fn lend_all(&mut self) -> LentCore {
         let snapshot = self.snapshot.take();
         self.lent_snapshot = snapshot.as_ref().map(|lent| Missed { id: lent.id, taken: 0, is_ended: false });
-        LentCore { keys: self.keyspace.lend_all(), snapshot }
+        let indexes = Some(self.facts.indexes.lend(self.keyspace.setup().core));
+        LentCore { keys: self.keyspace.lend_all(), indexes, snapshot }
     }
 
     /// Takes over all keys of another core, until [`Engine::return_all`].
     pub fn borrow_all(&mut self, lent: LentCore) {
-        let LentCore { keys, snapshot } = lent;
+        let LentCore { keys, indexes, snapshot } = lent;
+        indexes.into_iter().for_each(|indexes| self.facts.indexes.borrow(indexes));
         let hull = self.keyspace.borrow_all(keys);
-        self.guests.push(LentCore { keys: hull, snapshot });
+        self.guests.push(LentCore { keys: hull, indexes: None, snapshot });
     }
 
     /// Gives back what was borrowed from other cores.
     pub fn return_all(&mut self) -> Vec<LentCore> {
         let guests = std::mem::take(&mut self.guests);
-        let give_back =
-            |LentCore { keys, snapshot }| LentCore { keys: self.keyspace.return_all(keys), snapshot };
+        let give_back = |LentCore { keys, snapshot, .. }| {
+            let indexes = Some(self.facts.indexes.give_back(keys.home()));
+            LentCore { keys: self.keyspace.return_all(keys), indexes, snapshot }
+        };
         guests.into_iter().map(give_back).collect()
     }
 
     /// Takes this core's keys back.
     pub fn take_back_all(&mut self, lent: LentCore) {
         self.keyspace.take_back_all(lent.keys);
+        let (indexes, catalog) =
+            (lent.indexes.expect("they have come back"), self.facts.node.definitions.catalog());
+        self.facts.indexes.take_back(indexes, &catalog, &mut self.keyspace);
         self.snapshot = lent.snapshot;
         let Some(Missed { id, taken, is_ended }) = self.lent_snapshot.take() else { return };
         if is_ended {

@@ -784,7 +784,9 @@ impl Engine {
         self.stopwatch.begin();
         let Running { session, reply, .. } = running;
         let needs_counters = || {
-            let is_alone = row.categories.has(Categories::KEYSPACE) || row.flags.has(Flags::NOSCRIPT);
+            let is_alone = row.categories.has(Categories::KEYSPACE)
+                || row.flags.has(Flags::NOSCRIPT)
+                || row.asks.is_some();
             !is_alone && !commands::needs_no_counters(row, args)
         };
         match () {

@@ -20,7 +20,8 @@ use crate::expire::{ExpiryWalk, Gone};
 use crate::garbage::{Garbage, HUGE};
 use crate::lend::LentSlot;
 use crate::memory::{Memory, NodeMemory};
-use crate::notes::Notes;
+use crate::notes::{Noted, Notes};
+use crate::observer::{Change, Observer};
 use crate::pin::{Pin, Pinned, Pins};
 use crate::place::{hash, locate_in, Key, Place};
 use crate::record::{Boxed, Draft, Record, Unlinked};
@@ -153,6 +154,7 @@ pub struct Keyspace {
     pub(crate) scratch: Vec<u8>,
     pub(crate) watch: Watch,
     pub(crate) notes: Notes,
+    pub(crate) observer: Observer,
     pub(crate) pins: Pins,
     pub(crate) biggest: Biggest,
     /// The adaptive policy of eviction, while it is in force.
@@ -183,6 +185,7 @@ impl Keyspace {
             scratch: Vec::new(),
             watch: Watch::default(),
             notes: Notes::default(),
+            observer: Observer::default(),
             pins: Pins::default(),
             biggest: Biggest::default(),
             adaptive: None,
@@ -349,11 +352,14 @@ impl Keyspace {
         }
     }
 
-    /// Tells who waits for the key of a record, or watches it, that the record changes or is removed.
+    /// Tells who waits for the key of a record, watches or observes it, that the record changes or is removed.
     #[inline]
     pub(crate) fn touched(&mut self, db: u16, slot: Slot, record: Record, is_removed: bool) {
         if self.watch.is_on(slot) {
             self.watch.note(db, slot, record.key(), is_removed);
+        }
+        if self.observer.is_on(db) {
+            self.observer.note_key(slot, record.key());
         }
     }
 
@@ -556,6 +562,15 @@ impl Keyspace {
         self.remove_record(db, at, record);
     }
 
+    /// Removes a key that no command names, as eviction does, and notes it as deleted. Returns whether it was there.
+    pub fn remove_unnamed(&mut self, db: u16, key: &[u8]) -> bool {
+        let at = self.locate(key);
+        let Some(record) = self.find_record(db, at, key) else { return false };
+        self.remove_victim(db, at, record);
+        self.note(Noted::Emptied, db, key);
+        true
+    }
+
     /// Removes a record from its table.
     fn unlink(&mut self, db: u16, at: Place, record: Record) -> Unlinked {
         self.touched(db, at.slot, record, true);
@@ -720,6 +735,7 @@ impl Keyspace {
         self.replacements += 1;
         let LentSlot { parts, pins, .. } = self.detach(slot);
         self.pins.join(pins);
+        self.observer.note(0, Change::Slot(slot));
         parts
     }
 
@@ -727,6 +743,7 @@ impl Keyspace {
     pub fn flush_db(&mut self, db: u16) {
         self.keep_all_pinned(|of, _| of == db);
         self.tell_watchers(db, None, 0);
+        self.observer.note(db, Change::All);
         self.replacements += 1;
         if self.len(db) > 0 {
             self.note_flushed();
@@ -774,6 +791,7 @@ impl Keyspace {
         }
         self.tell_watchers(a, Some(b), now_ms);
         self.tell_watchers(b, Some(a), now_ms);
+        self.observer.note(a.min(b), Change::All);
         self.revisit_begun_tables();
         self.replacements += 1;
         self.databases.swap(usize::from(a), usize::from(b));

@@ -6,12 +6,13 @@
 //! ```
 //!
 //! Tables come and go by pointer (rule R5); their blocks stay in the pages of the core that made them (rule R11). Who
-//! waits for keys, or watches them, goes with them. A keyspace panics if it is given keys of another node.
+//! waits for keys, or watches them, goes with them, and so do their changes. A keyspace panics if it is given keys of another node.
 
 use crate::biggest::Listed;
 use crate::database::{Database, GROUP};
 use crate::keyspace::Keyspace;
 use crate::memory::MemoryId;
+use crate::observer::Change;
 use crate::pin;
 use crate::table::Table;
 use crate::watch::{Interest, Watch};
@@ -28,6 +29,7 @@ pub struct LentSlot {
     interest: Interest,
     pub(crate) pins: Vec<pin::Entry>,
     big: Vec<Listed>,
+    changes: Vec<Change>,
 }
 
 impl LentSlot {
@@ -47,6 +49,7 @@ pub struct LentKeys {
     /// Who waits for the keys or watches them, if anybody does.
     watch: Option<Box<Watch>>,
     big: Vec<Listed>,
+    changes: Vec<Change>,
     /// The borrower's [`Keyspace::replacements`] when the keys came, and whether there have been more since.
     replacements: u64,
     are_replaced: bool,
@@ -76,6 +79,7 @@ impl Keyspace {
             interest,
             pins,
             big: self.biggest.leave(|of| of == slot),
+            changes: self.observer.leave(|of| of == slot, false),
         }
     }
 
@@ -85,6 +89,7 @@ impl Keyspace {
         self.watch.join(lent.slot, lent.interest);
         self.pins.join(lent.pins);
         self.biggest.join(lent.big);
+        self.observer.join(lent.changes);
         for (db, table) in lent.parts {
             let before = self.database(db).exchange(lent.slot, table);
             assert!(before.keys == 0, "a slot is held by one core at a time");
@@ -103,6 +108,7 @@ impl Keyspace {
             watch: self.watch.split_off(SlotSet::full),
             databases: self.databases.iter_mut().map(Option::take).collect(),
             big: self.biggest.leave(|_| true),
+            changes: self.take_changes(),
             replacements: 0,
             are_replaced: false,
         }
@@ -114,6 +120,7 @@ impl Keyspace {
         self.memory.accept(lent.node);
         self.watch.merge(lent.watch.take());
         self.biggest.join(std::mem::take(&mut lent.big));
+        self.observer.join(std::mem::take(&mut lent.changes));
         lent.replacements = self.replacements;
         self.exchange_rows(&mut lent);
         lent
@@ -126,6 +133,7 @@ impl Keyspace {
         let is_theirs = |slot: Slot| slot::home_of(slot, cores) == home;
         lent.watch = self.watch.split_off(|| SlotSet::of_home(home, cores));
         lent.big = self.biggest.leave(is_theirs);
+        lent.changes = self.observer.leave(is_theirs, true);
         lent.are_replaced = lent.replacements != self.replacements;
         self.exchange_rows(&mut lent);
         lent
@@ -141,6 +149,7 @@ impl Keyspace {
             self.revisit_begun_tables();
         }
         self.biggest.join(lent.big);
+        self.observer.join(lent.changes);
         self.watch.merge(lent.watch);
     }
 

@@ -20,6 +20,7 @@ mod keyspace;
 mod lend;
 mod memory;
 mod notes;
+mod observer;
 mod pin;
 mod place;
 mod record;
@@ -53,6 +54,7 @@ pub use keyspace::{
 pub use lend::{LentKeys, LentSlot};
 pub use memory::NodeMemory;
 pub use notes::{Note, Noted};
+pub use observer::Change;
 pub use pin::{Pin, Pinned};
 pub use place::{are_equal, hash, locate_in, Key, Place};
 pub use removed::{Removed, RemovedKey, RemovedTable};

@@ -18,7 +18,7 @@ pub enum Noted {
     Expired,
     /// Fields of the hash were removed because their time had come.
     FieldsExpired,
-    /// The key was removed because no field was left.
+    /// The key was removed because no field was left, or with its index.
     Emptied,
     /// The key was removed to make room.
     Evicted,

@@ -14,6 +14,8 @@ pub struct Facts {
     pub replication: Option<Replication>,
     /// The codes of libraries of functions.
     pub functions: Vec<Vec<u8>>,
+    /// The commands that define indexes, each an array of RESP.
+    pub indexes: Vec<Vec<u8>>,
 }
 
 /// A place in the replication stream.
@@ -39,7 +41,7 @@ impl Facts {
             created_ms: self.created_ms,
             databases: self.databases,
             replication,
-            functions: self.functions.clone(),
+            functions: [&self.functions[..], &self.indexes].concat(),
         };
         frame::write(v1::Contents::Facts, &[], 0, &facts, into);
     }
@@ -47,6 +49,8 @@ impl Facts {
     /// Reads the facts from a frame.
     pub(crate) fn read(frame: &Frame<'_>) -> Result<Facts, Corrupt> {
         let facts = frame.open::<v1::ArchivedFacts>(v1::ArchivedContents::Facts)?;
+        let (indexes, functions) =
+            facts.functions.iter().map(|code| code.to_vec()).partition(|code| code.starts_with(b"*"));
         Ok(Facts {
             created_ms: facts.created_ms.to_native(),
             databases: facts.databases.to_native(),
@@ -55,7 +59,8 @@ impl Facts {
                 offset: place.offset.to_native(),
                 database: place.database.to_native(),
             }),
-            functions: facts.functions.iter().map(|code| code.to_vec()).collect(),
+            functions,
+            indexes,
         })
     }
 }

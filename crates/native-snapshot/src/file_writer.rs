@@ -7,6 +7,8 @@ use rdb::Newer;
 /// Writes the bytes before and after the parts, and counts what is in the parts.
 #[derive(Default)]
 pub struct FileWriter {
+    /// The version with which the file is begun.
+    version: u32,
     frames: u64,
     keys: u64,
 }
@@ -20,19 +22,20 @@ impl FileWriter {
     /// Appends the bytes before the first part.
     pub fn begin(&mut self, facts: &Facts, into: &mut Vec<u8>) {
         into.extend_from_slice(MAGIC);
-        into.extend_from_slice(&VERSION.to_le_bytes());
+        self.version = if facts.indexes.is_empty() { VERSION } else { WITH_EXTENSIONS };
+        into.extend_from_slice(&self.version.to_le_bytes());
         facts.write(into);
         self.frames = 1;
     }
 
     /// Returns the bytes that have to replace the first ones of a file with such values, if it needs a newer version for them.
-    pub fn start_for(newer: Newer) -> Option<Vec<u8>> {
+    pub fn start_for(&self, newer: Newer) -> Option<Vec<u8>> {
         let version = match newer {
             Newer { extensions: 1.., .. } => WITH_EXTENSIONS,
             Newer { with_producers: 1.., .. } => WITH_PRODUCERS,
             _ => return None,
         };
-        Some([&MAGIC[..], &version.to_le_bytes()].concat())
+        (version > self.version).then(|| [&MAGIC[..], &version.to_le_bytes()].concat())
     }
 
     /// Counts the frames and keys of a part, which the caller writes to the file unchanged. The time does not depend on

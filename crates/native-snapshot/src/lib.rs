@@ -16,7 +16,7 @@
 //!
 //! 1. The contents are [`v1`] types, archived by `rkyv`. The version of the file tells which module has its types.
 //!    These types never change: a new layout is a new module and a new version, and the old module stays for reading.
-//!    Versions 2 and 3 only add kinds of values. A file says the lowest version that has all its kinds, so older nodes read it if they can.
+//!    Versions 2 and 3 only add kinds of values, and indexes. A file says the lowest version that has all its kinds, so older nodes read it if they can.
 //! 2. A frame can be read alone, except that a large value may go on in later frames of the same writer. Frames of
 //!    other writers may come in between.
 //! 3. Checksums find accidents. The bytes may still be anything: they are read or refused ([`Corrupt`]), and never
@@ -58,7 +58,7 @@ pub const MAGIC: &[u8; 8] = b"RINGSLOT";
 const VERSION: u32 = 1;
 /// The version of a file that has a stream with producers.
 const WITH_PRODUCERS: u32 = 2;
-/// The version of a file that has a value of a further type, and the newest one.
+/// The version of a file that has a value of a further type or an index, and the newest one.
 const WITH_EXTENSIONS: u32 = 3;
 /// The length of the magic and the version.
 const START: usize = MAGIC.len() + size_of::<u32>();

@@ -67,7 +67,8 @@ pub struct Facts {
     pub databases: u32,
     /// The place in the replication stream whose state this is.
     pub replication: Option<Replication>,
-    /// The codes of libraries of functions.
+    /// The codes of libraries of functions, which begin with `#`. Since version 3 also the commands that define indexes, which
+    /// begin with `*`.
     pub functions: Vec<Vec<u8>>,
 }
 

@@ -21,6 +21,7 @@ mod output;
 mod plan;
 mod prefetch;
 mod pushes;
+mod searches;
 pub mod share;
 mod spare;
 mod stall;

@@ -64,6 +64,10 @@ pub enum Message {
     WritesDone(HeldBy, u64),
     /// To its home: a client has written this key to a replica, and it will expire.
     OwnKey(Box<OwnKey>),
+    /// To every core: a round of the query with this name.
+    Ask(u64, Box<commands::indexing::Ask>),
+    /// Answer, to the core of a query.
+    Told(Box<crate::searches::Answered>),
     /// Answer, to a client's own core: a key that it waits for is ready.
     Claim(Box<Claim>),
     /// Answer, to the home of the key that was claimed for.
@@ -143,6 +147,7 @@ impl Message {
             Message::Newcomer(newcomer) => Some(&mut newcomer.connection.highest),
             Message::Reopen(reopened) => Some(&mut reopened.highest),
             Message::Lent(lent) => Some(&mut lent.highest),
+            Message::Told(answered) => Some(&mut answered.highest),
             Message::Closed(_)
             | Message::Frees(_)
             | Message::Register(_)
@@ -153,6 +158,7 @@ impl Message {
             | Message::Read(_)
             | Message::HasRead(_)
             | Message::OwnKey(_)
+            | Message::Ask(..)
             | Message::SlowScript(_)
             | Message::Claim(_) => None,
         }

@@ -47,7 +47,7 @@ pub use item::read_functions;
 pub use left_out::{LeftOut, LeftOutKey};
 pub use reader::{FileReader, Piece};
 pub use slot_import::SlotImport;
-pub use writer::{header, write_function, FileWriter, Origin};
+pub use writer::{header, write_function, FileWriter, Origin, INDEX_FACT};
 
 /// The codes between entries, and before their kinds.
 mod opcode {

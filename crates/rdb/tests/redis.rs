@@ -39,6 +39,7 @@ fn kind_and_encoding(value: &Value) -> (&'static str, &'static str) {
         Value::Set(set) => ("set", set.as_ref().encoding()),
         Value::SortedSet(set) => ("zset", set.as_ref().encoding()),
         Value::Hash(hash) => ("hash", hash.as_ref().encoding()),
+        Value::Extension(_) => unreachable!("this Redis has no modules"),
         Value::Stream(stream) => ("stream", stream.as_ref().encoding()),
     }
 }

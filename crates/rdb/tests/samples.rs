@@ -123,6 +123,7 @@ fn item(item: Item<'_>) -> Json {
 /// Returns a value in the form of the samples.
 fn json(value: &Value) -> Json {
     match value {
+        Value::Extension(_) => unreachable!("no sample has a type that is built in"),
         Value::String(bytes) => Json::String(text(bytes)),
         Value::List(list) => list.as_ref().iter().map(item).collect(),
         Value::Set(set) => sorted(set.as_ref().iter().map(item).collect()),

@@ -32,6 +32,7 @@ fn shown(value: &Value) -> (Vec<String>, &'static str) {
         Value::Set(set) => set.as_ref().encoding(),
         Value::SortedSet(set) => set.as_ref().encoding(),
         Value::Hash(hash) => hash.as_ref().encoding(),
+        Value::Extension(_) => "raw",
         Value::Stream(stream) => stream.as_ref().encoding(),
     };
     (words, encoding)

@@ -237,6 +237,8 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         memory: Default::default(),
         scripts: Default::default(),
         audience: Arc::default(),
+        definitions: Default::default(),
+        cursors: Default::default(),
         functions: Default::default(),
         repeats: Arc::default(),
         last_client_id: Arc::default(),

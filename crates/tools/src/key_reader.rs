@@ -18,6 +18,8 @@ pub enum Found<'a> {
     Fact { name: &'a [u8], value: &'a [u8] },
     /// The code of a library of functions.
     Library(&'a [u8]),
+    /// A command that defines an index, as an array of RESP.
+    Index(&'a [u8]),
     /// A key with its value.
     Key(Entry<'a>),
     /// A key whose value cannot be read.
@@ -84,6 +86,9 @@ impl KeyReader {
         file.feed(bytes);
         while let Some(piece) = file.next_piece().map_err(Stop::Damaged)? {
             let visited = match piece {
+                Piece::Aux { name, value } if *name == *rdb::file::INDEX_FACT.as_bytes() => {
+                    visit(Found::Index(&value))
+                }
                 Piece::Aux { name, value } => {
                     let ranges = SlotImport::of_fact(&name, &value).map(|import| import.ranges);
                     for slot in ranges.into_iter().flatten().flatten().filter_map(Slot::new) {

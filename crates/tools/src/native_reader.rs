@@ -92,5 +92,6 @@ fn show_facts(facts: &Facts, visit: &mut Visit<'_>) -> Result<(), Box<dyn Error>
     for (name, value) in &pairs {
         visit(Found::Fact { name: name.as_bytes(), value: value.as_bytes() })?;
     }
+    facts.indexes.iter().try_for_each(|command| visit(Found::Index(command)))?;
     facts.functions.iter().try_for_each(|code| visit(Found::Library(code)))
 }

@@ -82,6 +82,10 @@ impl RdbWriter {
                     facts.note(name, &String::from_utf8_lossy(value));
                 }
             }
+            Found::Index(command) => {
+                self.begin();
+                self.frame.index(command, &mut self.buffer);
+            }
             Found::Library(code) => {
                 self.begin();
                 self.frame.functions(std::iter::once(code), &mut self.buffer);

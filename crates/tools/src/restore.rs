@@ -91,6 +91,7 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
             }
             Found::Key(entry) => writers.write(entry),
             Found::Library(code) => functions.load(code, &mut outcome),
+            Found::Index(command) => functions.define(command, &mut outcome),
             Found::DamagedKey { key, reason, .. } => {
                 outcome.fail(key, &reason.to_string());
                 Ok(())
@@ -128,7 +129,7 @@ fn write_strays(
     read.map(|()| outcome)
 }
 
-/// Writes libraries of functions to all nodes.
+/// Writes libraries of functions, and the definitions of indexes, to all nodes.
 struct Functions {
     nodes: Vec<(Primary, Client)>,
     existing: Existing,
@@ -137,6 +138,32 @@ struct Functions {
 }
 
 impl Functions {
+    /// Makes an index or an alias. An index of that name stays as it is, unless keys are replaced.
+    fn define(&mut self, stored: &[u8], outcome: &mut Outcome) -> Result<(), Box<dyn Error>> {
+        let words = commands::indexing::Catalog::read_command(stored)
+            .ok_or("the definition of an index is damaged")?;
+        let mut command: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
+        let (is_index, replaces) = (command[0] == b"FT.CREATE", self.existing == Existing::Replaced);
+        if !is_index && !replaces {
+            command[0] = b"FT.ALIASADD";
+        }
+        for (primary, client) in &mut self.nodes {
+            if is_index && replaces {
+                client.try_call(&[b"FT.DROPINDEX", command[1]])?;
+            }
+            match client.try_call(&command)? {
+                Response::Error(error)
+                    if self.existing == Existing::Kept && error.contains("already exists") => {}
+                Response::Error(error) => outcome.fail(
+                    format!("index {} on {}", command[1].escape_ascii(), primary.address).as_bytes(),
+                    &error,
+                ),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
     fn load(&mut self, code: &[u8], outcome: &mut Outcome) -> Result<(), Box<dyn Error>> {
         if !self.libraries.insert(code.to_vec()) {
             return Ok(());

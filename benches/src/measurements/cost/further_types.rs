@@ -4,7 +4,7 @@ use crate::memory::settled;
 use crate::options::positive;
 use crate::programs::{setting, Choice, Side};
 use crate::rounds::median;
-use crate::servers::{connect, cpu_us_of, send_all};
+use crate::servers::{connect, cpu_us_of, send_all, setup};
 use crate::table::{cells, figure, head, thousands};
 use crate::Outcome;
 use ringslot_tests::server::Server;
@@ -81,7 +81,7 @@ fn cost(server: &Server, round: impl Fn(usize) -> Vec<Vec<String>>) -> f64 {
 
 /// Returns the cells of a row: the CPU times of the lines, and the resident bytes of a key that the first one makes.
 fn of_documents(side: &Side, text: &str, lines: &[&str], options: &Options) -> String {
-    let server = side.setup().cores(1).start();
+    let server = setup(&side.program, 1).start();
     let fill = |keys: std::ops::Range<usize>| {
         send_all(&mut connect(&server), PIPELINE, keys.flat_map(|key| commands(lines[0], text, key..=key)));
         settled(&server) as f64
@@ -125,7 +125,7 @@ pub fn run(options: Options) -> Outcome {
         head("type", "add, µs | ask, µs | bytes")
     );
     for [name, make, add, ask] in SKETCHES {
-        let server = sides[0].setup().cores(1).start();
+        let server = setup(&sides[0].program, 1).start();
         send_all(&mut connect(&server), 1, commands(make, "", 0..1).into_iter());
         let items = |round: usize| {
             (round * options.requests..(round + 1) * options.requests).map(|at| at * 7919 % 1_000_003)

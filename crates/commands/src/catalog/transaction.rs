@@ -92,7 +92,8 @@ impl Transaction {
             Run::Slot(..) | Run::Script(_) | Run::EveryCore(_) | Run::Control(_) | Run::Replication(_) => {
                 self.elsewhere += 1;
                 let names_others = matches!(row.run, Run::Slot(..) | Run::Script(_));
-                self.needs_all_keys |= names_others || row.categories.has(Categories::KEYSPACE);
+                self.needs_all_keys |=
+                    names_others || row.categories.has(Categories::KEYSPACE) || row.asks.is_some();
             }
             Run::Cluster(_) => {
                 self.elsewhere += 1;

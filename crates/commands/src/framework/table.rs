@@ -37,6 +37,9 @@ pub type KeyFinder = fn(Args<'_>, &mut dyn FnMut(usize));
 /// them (SORT's patterns). The function runs on the core that holds the keys named by arguments, and changes nothing.
 pub type Reach = fn(&Exec<'_>, Args<'_>, &mut slot::SlotSet);
 
+/// Makes the query of a command that asks an index on every core. Returns `None` if this call asks none.
+pub type Asks = fn(&Exec<'_>, Args<'_>) -> Result<Option<crate::state::search::Query>, CommandError>;
+
 /// Where a command runs, and what runs there.
 #[derive(Clone, Copy)]
 pub enum Run {
@@ -133,6 +136,8 @@ pub struct Command {
     member: u8,
     /// Finds the slots of keys that the command reads although no argument names them.
     pub reach: Option<Reach>,
+    /// With [`Run::EveryCore`]: the cores are asked side by side and answer in steps, unless one core has all keys.
+    pub asks: Option<Asks>,
     /// What the command may change of a collection, if that is known to be a part of it.
     pub changes: Option<Changes>,
     /// Whether every call takes about the same short time, whatever the value. Calls in a row are then measured together.
@@ -184,6 +189,7 @@ impl Command {
             finder: None,
             member: 0,
             reach: None,
+            asks: None,
             changes: None,
             is_steady: false,
             steps: false,
@@ -248,6 +254,12 @@ impl Command {
     /// Says that the command reads keys that its arguments do not name.
     pub const fn reaching(mut self, reach: Reach) -> Command {
         self.reach = Some(reach);
+        self
+    }
+
+    /// Says that the command concerns the indexes of all cores.
+    pub const fn asking(mut self, asks: Asks) -> Command {
+        self.asks = Some(asks);
         self
     }
 

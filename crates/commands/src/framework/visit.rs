@@ -202,6 +202,8 @@ pub struct Gathered {
     pub slots: Vec<SlotFigures>,
     /// Where a client is that the command has named.
     pub seat: Option<Seat>,
+    /// A query with what the cores have told, or why a command on indexes fails.
+    pub query: Option<Result<crate::state::search::Query, crate::error::CommandError>>,
     /// The progress of SCAN.
     pub scan: Option<ScanStep>,
     /// The client ids of the links that the replication hub has to close before the reply is made (CLIENT KILL).

@@ -25,6 +25,7 @@ mod json;
 mod list;
 mod pubsub;
 mod scripting;
+mod search;
 mod server;
 mod set;
 mod sketch;
@@ -51,6 +52,7 @@ const GROUPS: &[(&str, &[Doc])] = &[
     ("list", list::DOCS),
     ("pubsub", pubsub::DOCS),
     ("scripting", scripting::DOCS),
+    ("search", search::DOCS),
     ("server", server::DOCS),
     ("set", set::DOCS),
     ("sorted-set", sorted_set::DOCS),

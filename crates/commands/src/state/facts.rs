@@ -65,6 +65,10 @@ pub struct NodeFacts {
     pub audience: Arc<crate::state::subscribers::Audience>,
     /// The libraries of functions.
     pub functions: Arc<crate::state::functions::Functions>,
+    /// The definitions of indexes.
+    pub definitions: Arc<crate::state::search::Definitions>,
+    /// The cursors of FT.AGGREGATE.
+    pub cursors: Arc<crate::state::search::Cursors>,
     /// The commands that took long, or had large requests or replies.
     pub command_logs: Arc<crate::state::command_log::CommandLogs>,
     /// The atomic slot migrations, open and past.
@@ -141,7 +145,7 @@ pub struct SlowScript {
 }
 
 /// The facts that a core knows of the node and of itself.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub struct CoreFacts {
     /// Facts of the node.
     pub node: Arc<NodeFacts>,
@@ -157,6 +161,8 @@ pub struct CoreFacts {
     pub hot_keys: HotKeys,
     /// What the commands of each slot have used on this core, if `cluster-slot-stats-enabled` asks for it.
     pub slot_uses: SlotUses,
+    /// The indexes of this core's keys.
+    pub indexes: crate::state::search::Indexes,
     /// How many more bytes commands may reserve in this turn, if there is a `maxmemory`: what is free, or can be evicted.
     pub room: Option<u64>,
     /// The script that takes long on this core, if one does.

@@ -65,12 +65,12 @@ pub fn write(facts: &Facts, keys: &[Key], writers: usize, budget: usize) -> Vec<
             !is_last
         });
     }
-    file.end(&mut bytes);
     let mut newer = rdb::Newer::default();
     keys.iter().for_each(|key| newer.count(key.value.as_ref()));
-    if let Some(start) = FileWriter::start_for(newer) {
+    if let Some(start) = file.start_for(newer) {
         bytes[..start.len()].copy_from_slice(&start);
     }
+    file.end(&mut bytes);
     bytes
 }
 
@@ -121,7 +121,7 @@ fn read_keys(reader: &mut EntryReader, budget: usize, keys: &mut Vec<Shown>) -> 
 /// Returns the form in which keys are compared.
 pub fn shown(database: u64, name: &[u8], expiry: Option<u64>, usage: Usage, value: &Value) -> Shown {
     let (encoding, groups) = match value {
-        Value::String(_) => ("", Vec::new()),
+        Value::String(_) | Value::Extension(_) => ("", Vec::new()),
         Value::List(list) => (list.as_ref().encoding(), Vec::new()),
         Value::Set(set) => (set.as_ref().encoding(), Vec::new()),
         Value::SortedSet(set) => (set.as_ref().encoding(), Vec::new()),
@@ -256,5 +256,6 @@ pub fn facts() -> Facts {
             database: 1,
         }),
         functions: vec![b"#!lua name=a\n".to_vec(), b"#!lua name=b\n".to_vec()],
+        indexes: Vec::new(),
     }
 }

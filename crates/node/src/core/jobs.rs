@@ -1,5 +1,5 @@
-//! Commands that take many turns: DUMP and RESTORE of huge values, and MIGRATE, which has a file of its own
-//! (`migrate.rs`; rule R13).
+//! Commands that take many turns: DUMP and RESTORE of huge values, queries (`crate::searches`), and MIGRATE, which has a file
+//! of its own (`migrate.rs`; rule R13).
 //!
 //! ```text
 //!     handler: Later::Steps --> Work::Begin --travels to the key's home--> job, a step a turn --> answered
@@ -15,10 +15,12 @@
 
 use super::Core;
 use crate::message::{Batch, Message, Work};
+use crate::searches::{Answered, Searches};
 use crate::wait::{Event, Queue, Wait};
 use commands::dump::value::limits_for;
+use commands::indexing::{Next, Query};
 use commands::later::{Dumping, Restoring};
-use commands::Steps;
+use commands::{Gathered, Steps};
 use engine::Reading;
 use keyspace::{Key, Pin, Pinned};
 
@@ -40,6 +42,71 @@ impl Core {
             self.run_ready();
         }
         self.parked.has(Queue::Step)
+    }
+
+    /// Asks all cores for the next round of a batch's query.
+    pub(super) fn begin_round(&mut self, batch: Box<Batch>, query: Query) {
+        let (name, here) = (self.next_name(), self.id);
+        for core in (0..self.cores).filter(|&core| core != here) {
+            self.send(core, Message::Ask(name, Box::new(query.ask.clone())));
+        }
+        self.searches.handle_ask(here, name, query.ask.clone(), here);
+        self.searches.begin_round(name, batch, query);
+    }
+
+    /// A core has answered a query of this one.
+    pub(super) fn take_answer(&mut self, answered: Answered) {
+        let Some((mut batch, mut query)) = self.searches.handle_answer(answered, self.cores) else { return };
+        match query.end_round() {
+            Next::Round => self.begin_round(batch, query),
+            Next::Reply => self.word_reply(batch, Gathered { query: Some(Ok(query)), ..Gathered::default() }),
+            Next::Again => self.departures.push_back(batch),
+            Next::Tour => {
+                batch.work = Some(Box::new(Work::AtOnce));
+                self.departures.push_back(batch);
+            }
+        }
+    }
+
+    /// Indexes what has changed, does a step for queries, and passes their answers on. Whether there is more to do now.
+    pub(super) fn search_some(&mut self) -> bool {
+        let has_closed = self.searches.has_closed;
+        self.searches.give_up(&self.engine);
+        let mut has_more = self.step_in_indexes();
+        let mut has_ready = has_closed && !self.searches.has_closed;
+        while let Some((core, answered)) = self.searches.poll_answer() {
+            match core == self.id {
+                true => self.take_answer(answered),
+                false => self.send(core, Message::Told(Box::new(answered))),
+            }
+            has_ready = true;
+        }
+        if has_ready {
+            self.run_ready();
+            // These commands may have changed keys, or begun queries.
+            has_more |= self.searches.has_jobs() || self.engine.keyspace.has_changes();
+        }
+        has_more
+    }
+
+    /// Does the work in indexes for which the core has to be open. Whether there is more to do now.
+    pub(super) fn step_in_indexes(&mut self) -> bool {
+        let is_open = !self.locks.exclusive();
+        let is_untidy = is_open && Searches::tidy(&mut self.engine);
+        let needs_slots =
+            |core: &Core| is_open && (core.searches.has_jobs() || core.engine.facts.indexes.is_scanning());
+        if needs_slots(self) {
+            self.searches.has_closed = true;
+            if !self.locks.close() {
+                return is_untidy;
+            }
+            self.searches.step(&mut self.engine);
+            self.pass_on(0);
+        }
+        if std::mem::take(&mut self.searches.has_closed) {
+            self.locks.open();
+        }
+        is_untidy || needs_slots(self)
     }
 
     /// Begins to read a value in steps: until the end of it, writes of its key wait. None if there is no such key,

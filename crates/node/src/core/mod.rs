@@ -54,6 +54,7 @@ use crate::message::{Batch, ConnId, Message};
 use crate::output::{Output, Replies};
 pub use crate::pushes::Post;
 use crate::pushes::Pushes;
+use crate::searches::Searches;
 use crate::spare::SpareBuffers;
 use crate::tours::Tours;
 use crate::wait::{Event, Parked, Queue};
@@ -119,6 +120,7 @@ pub struct Core {
     entries: divide::Entries,
     loans: Loans,
     tours: Tours,
+    searches: Searches,
     inquiries: inquiry::Inquiries,
     /// Counts the names that this core has given to loans, tours and waits.
     names: u64,
@@ -210,6 +212,7 @@ impl Core {
             entries: divide::Entries::default(),
             loans: Loans::default(),
             tours: Tours::default(),
+            searches: Searches::default(),
             inquiries: HashMap::default(),
             names: 0,
             departures: VecDeque::new(),
@@ -348,6 +351,7 @@ impl Core {
             ("claims", self.blocked.is_settled()),
             ("busy keys", self.busy.is_empty()),
             ("jobs", !self.parked.has(Queue::Step)),
+            ("queries", self.searches.is_empty()),
             ("migrations", self.migrations.is_empty() && !self.parked.has(Queue::Migration)),
             ("a script", !self.parked.has(Queue::Script)),
             ("connections that move", self.relocation.is_empty()),
@@ -490,6 +494,8 @@ impl Core {
             Message::Tried(tried) => self.blocked.end_trial(&tried.0, tried.1),
             Message::Look(look) => self.waiters.touch(look.0, look.1),
             Message::OwnKey(key) => drop(self.roles.own_keys.insert(*key)),
+            Message::Ask(name, ask) => self.searches.handle_ask(from, name, *ask, self.id),
+            Message::Told(answered) => self.take_answer(*answered),
             Message::Claim(claim) => self.claimed_by(from, *claim),
             Message::Claimed(claimed) => self.claim_answered(*claimed),
             Message::Read(number) => self.is_asked_to_read(from, number),

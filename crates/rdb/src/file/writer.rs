@@ -37,6 +37,9 @@ pub fn write_function(code: &[u8], into: &mut Vec<u8>) {
     Writer::new().string(code, into);
 }
 
+/// The name of a fact whose value is a command that defines an index. Other servers pass over it.
+pub const INDEX_FACT: &str = "ringslot-index-1";
+
 /// Writes the bytes before and after the parts.
 pub struct FileWriter {
     version: u16,
@@ -90,12 +93,21 @@ impl FileWriter {
         self.checksum.update(&into[start..]);
     }
 
+    /// Appends a command that defines an index.
+    pub fn index(&mut self, command: &[u8], into: &mut Vec<u8>) {
+        self.fact(INDEX_FACT.as_bytes(), command, into);
+    }
+
     /// Appends the fact that the file has only those keys of a damaged one that could be read. It stands before the first part.
     pub fn repaired(&mut self, into: &mut Vec<u8>) {
+        self.fact(b"repaired", b"1", into);
+    }
+
+    fn fact(&mut self, name: &[u8], value: &[u8], into: &mut Vec<u8>) {
         let (start, mut writer) = (into.len(), Writer::new());
         into.push(opcode::AUX);
-        writer.string(b"repaired", into);
-        writer.string(b"1", into);
+        writer.string(name, into);
+        writer.string(value, into);
         self.checksum.update(&into[start..]);
     }
 

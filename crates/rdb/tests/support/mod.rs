@@ -118,6 +118,11 @@ pub fn contents(value: ValueRef<'_>) -> (usize, Vec<u8>) {
             }
             items.sort();
         }
+        ValueRef::Extension(value) => {
+            let mut fields = Vec::new();
+            rdb::module::hash_fields(value, |bytes| fields.extend_from_slice(bytes));
+            items.push(vec![fields]);
+        }
         ValueRef::Stream(stream) => {
             for entry in stream.get().iter() {
                 let id = entry.id();

@@ -40,6 +40,7 @@ mod promises;
 mod request;
 mod rivals;
 mod rollouts;
+mod search;
 mod secrets;
 mod settings;
 mod shared_settings;
@@ -236,6 +237,14 @@ pub fn run_cache(seed: u64) -> Result<Summary, Failure> {
     let mut fleet = Fleet::new(seed, false);
     fleet.settings.appendfsync.get_or_insert("everysec");
     fleet.run_scenario(Fleet::serve_as_cache)
+}
+
+/// Changes the documents of a standalone node in many ways, and compares its queries with a scan of the keys.
+pub fn run_search(seed: u64) -> Result<Summary, Failure> {
+    let mut fleet = Fleet::new(seed, false);
+    fleet.settings.appendfsync.get_or_insert("everysec");
+    fleet.shrink_limits();
+    fleet.run_scenario(|fleet| fleet.search_beside_writes(10))
 }
 
 /// Runs background jobs with shrunk limits beside a load that never rests, and checks that each of them ends.

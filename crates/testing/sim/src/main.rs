@@ -36,6 +36,8 @@ enum Part {
     Settings,
     /// Only clusters with JSON documents and sketches
     Types,
+    /// Only a standalone node with an index, whose queries are compared with a scan
+    Search,
     /// Only atomic slot migrations, each with a fault
     Moves,
     /// Only background jobs, which have to end under load
@@ -132,6 +134,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
                 21..=30 => sim::listeners::run(seed),
                 31..=35 => fleet::run_light_load(seed).map(drop),
                 36 => fleet::run_cache(seed).map(drop),
+                37..=46 => fleet::run_search(seed).map(drop),
                 _ => Ok(()),
             })
         }
@@ -142,6 +145,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Rollouts => fleet::run_rollout(seed).map(print),
         Part::Settings => fleet::run_settings(seed, options.length / SECRET_PART).map(print),
         Part::Types => fleet::run_further_types(seed).map(print),
+        Part::Search => fleet::run_search(seed).map(drop),
         Part::Small => fleet::run_small(seed).map(print),
         Part::Progress => fleet::run_progress(seed).map(print),
         Part::Moves => fleet::run_atomic_move(seed).map(print),

@@ -49,6 +49,12 @@ in_chunks!(
 );
 
 #[test]
+fn queries_find_what_a_scan_finds() {
+    let runs = run_all(0..40, fleet::run_search);
+    assert!(runs.iter().any(|run| run.starts_with_cores > 1 && run.promises_checked > 20), "{runs:#?}");
+}
+
+#[test]
 fn a_full_cache_keeps_the_keys_in_use() {
     run_all(0..12, fleet::run_cache);
 }

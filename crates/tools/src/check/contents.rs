@@ -32,6 +32,8 @@ pub struct Contents {
     pub has_producers: bool,
     /// The names of the libraries of functions.
     pub libraries: Vec<String>,
+    /// The names of the indexes and of their aliases.
+    pub indexes: Vec<String>,
     /// How many keys have a damaged value, and the first ones with the reason.
     pub damaged: (u64, Vec<String>),
     /// What this server has no type for.
@@ -86,6 +88,10 @@ impl Contents {
                 self.facts.insert(name, value);
             }
             Found::Library(code) => self.libraries.push(library_name(code)),
+            Found::Index(command) => match commands::indexing::Catalog::read_command(command) {
+                Some(words) => self.indexes.push(words[1].escape_ascii().to_string()),
+                None => self.indexes.push("one that is damaged".into()),
+            },
             Found::Key(entry) => {
                 *self.types.entry(type_of(&entry.value)).or_default() += 1;
                 self.expiring += u64::from(entry.expiry.is_some());
@@ -118,6 +124,9 @@ impl Contents {
         lines.push(format!("keys: {}{types}, expiring: {}", self.keys(), self.expiring));
         if !self.left_out.is_empty() {
             lines.push(format!("a Ringslot node cannot load everything: {}", self.left_out));
+        }
+        if !self.indexes.is_empty() {
+            lines.push(format!("indexes and aliases: {}", self.indexes.join(", ")));
         }
         if !self.libraries.is_empty() {
             lines.push(format!("libraries of functions: {}", self.libraries.join(", ")));

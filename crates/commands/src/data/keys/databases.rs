@@ -120,6 +120,7 @@ pub(super) fn check_flush(_: &Exec, args: Args) -> Outcome {
 pub(super) fn flush_all_here(visit: &mut Visit, args: Args, _: &mut Gathered) {
     let removed = (0..visit.keyspace.setup().databases).map(|db| visit.keyspace.len(db) as u64).sum();
     visit.keyspace.flush_all();
+    crate::data::search::drop_all(visit);
     visit.facts.hot_keys.reset(visit.now.unix_us);
     visit.emptied = Some(true);
     changed_here(visit, args, removed);
@@ -128,6 +129,9 @@ pub(super) fn flush_all_here(visit: &mut Visit, args: Args, _: &mut Gathered) {
 pub(super) fn flush_db_here(visit: &mut Visit, args: Args, _: &mut Gathered) {
     let removed = visit.keyspace.len(visit.session.db) as u64;
     visit.keyspace.flush_db(visit.session.db);
+    if visit.session.db == 0 {
+        crate::data::search::drop_all(visit);
+    }
     visit.facts.hot_keys.retain(|db, _| db != visit.session.db);
     visit.emptied = Some(false);
     changed_here(visit, args, removed);

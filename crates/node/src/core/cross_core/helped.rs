@@ -45,6 +45,11 @@ pub(crate) struct Helped {
 }
 
 impl Helped {
+    /// Returns whether another thread runs the core.
+    pub fn is_under_way(&self) -> bool {
+        self.is_under_way
+    }
+
     /// Returns for how many steps eviction may go on in this turn, if a turn of the core's own thread has so many.
     pub fn eviction_steps(&self, steps: usize) -> usize {
         if self.is_under_way {
@@ -155,6 +160,7 @@ impl Core {
             && self.departures.is_empty()
             && self.loans.are_over()
             && self.tours.are_over()
+            && self.searches.is_empty()
             && self.blocked.is_settled()
             && !self.waiters.has_ready()
             && !self.order.has_late_commands()

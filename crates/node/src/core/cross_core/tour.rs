@@ -38,22 +38,32 @@ impl Core {
             self.park(batch, Wait::In(Queue::Room));
             return None;
         }
+        let has_asked = batch.work.take().is_some();
         let Batch { commands, session, reply, next, .. } = &mut *batch;
         let args = commands.args(*next);
         let found = self.engine.find(args);
-        if let Err(error) =
-            self.engine.with_exec(session, &found, How::default(), |cx| (tour.check)(cx, args))
-        {
-            self.engine.run_as(session, reply, args, &found, How::default(), |_, _| Err(error));
-            batch.pass_command();
-            return Some(batch);
-        }
-        // CLIENT LIST shows this command for the client that asks.
-        batch.session.last_command = found.row.map_or(commands::Table::NO_COMMAND, |(index, _)| index);
+        // CLIENT LIST shows this command for the client that asks, and the check may ask the rights of the user to it.
+        session.last_command = found.row.map_or(commands::Table::NO_COMMAND, |(index, _)| index);
+        let asks = found.row.and_then(|(_, row)| row.asks).filter(|_| !has_all_keys && !has_asked);
+        let checked = self.engine.with_exec(session, &found, How::default(), |cx| {
+            (tour.check)(cx, args).and_then(|()| asks.map_or(Ok(None), |asks| asks(cx, args)))
+        });
+        let query = match checked {
+            Ok(query) => query,
+            Err(error) => {
+                self.engine.run_as(session, reply, args, &found, How::default(), |_, _| Err(error));
+                batch.pass_command();
+                return Some(batch);
+            }
+        };
         if let Some(connection) = self.connections.get_mut(&batch.conn) {
             connection.take_session(batch.session.clone());
         }
         found.row.into_iter().for_each(|(_, row)| self.engine.note_any_shown(&mut batch.session, row));
+        if let Some(query) = query {
+            self.begin_round(batch, query);
+            return None;
+        }
         let writes = found.row.is_some_and(|(_, row)| row.flags.has(Flags::WRITE.or(Flags::MAY_REPLICATE)));
         let writes = writes && batch.session.stream.is_none();
         let begun = Tour::new(self.next_name(), Purpose::Command, is_locked, batch);
@@ -322,7 +332,7 @@ impl Core {
     }
 
     /// Words the reply of a tour, and the batch goes on.
-    fn word_reply(&mut self, mut batch: Box<Batch>, gathered: Gathered) {
+    pub(crate) fn word_reply(&mut self, mut batch: Box<Batch>, gathered: Gathered) {
         if batch.wants_report() {
             return self.finish_report(batch, gathered);
         }

@@ -77,6 +77,9 @@ impl Core {
             self.look_at_memory();
         }
         self.pay_for_eviction();
+        if self.has_indexing() {
+            self.step_in_indexes();
+        }
         if self.engine.keyspace.has_unnamed() {
             self.log_some_drops();
         }
@@ -123,6 +126,9 @@ impl Core {
         }
         self.engine.look_at_audience();
         self.engine.forget_flushed_scripts();
+        if self.id == 0 {
+            self.engine.facts.node.cursors.end_idle(now_ms);
+        }
         self.fullness.waits_for = None;
         self.count_operations(now_ms);
         self.look_at_system();
@@ -203,7 +209,22 @@ impl Core {
         }
         let loads = self.loading.is_some() && self.load_some();
         let drops = self.engine.keyspace.has_unnamed() && self.log_some_drops();
-        works || frees || loads || drops || self.fullness.is_evicting
+        // What indexing costs is not known before, so it is left to the core's own thread.
+        let indexes = self.has_indexing()
+            && if self.helped.is_under_way() {
+                self.engine.keyspace.has_changes()
+            } else {
+                self.search_some()
+            };
+        works || frees || loads || drops || indexes || self.fullness.is_evicting
+    }
+
+    /// Whether this core has indexes, or has to do with queries.
+    #[inline]
+    fn has_indexing(&self) -> bool {
+        !self.engine.facts.indexes.is_empty()
+            || !self.searches.is_empty()
+            || self.engine.keyspace.has_changes()
     }
 
     /// Keeps the table of tracked keys within its limit, which may have been lowered.

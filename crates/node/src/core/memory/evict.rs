@@ -162,7 +162,11 @@ impl Core {
 
     /// Returns how many bytes the core uses, as far as they count for `maxmemory`.
     pub fn used_memory(&self) -> i64 {
-        self.engine.keyspace.memory().used + self.client_memory().total - self.clients.excused + CORE_BYTES
+        let facts = &self.engine.facts;
+        let of_search = facts.indexes.memory() + if self.id == 0 { facts.node.cursors.memory() } else { 0 };
+        self.engine.keyspace.memory().used + of_search as i64 + self.client_memory().total
+            - self.clients.excused
+            + CORE_BYTES
     }
 
     /// Returns whether `maxmemory` is set, so that the cores have to know of each other.

@@ -266,7 +266,8 @@ impl Snapshots {
         let (mut header, functions) = (Vec::new(), self.env.node.functions.all().0);
         if let Some(writer) = &mut begun.plan.writer {
             let codes = functions.iter().map(|library| &*library.code);
-            writer.begin(&origin, self.env.config().usable_databases().into(), codes, &mut header);
+            let indexes = self.env.node.definitions.catalog().commands();
+            writer.begin(&origin, self.env.config().usable_databases().into(), codes, indexes, &mut header);
             if let (FileWriter::Rdb(writer), Purpose::FullSync) = (writer, begun.plan.purpose) {
                 writer.imports(&self.log.imports().for_file(), &mut header);
             }

@@ -16,6 +16,7 @@ use apply::imports::OpenImports;
 use apply::load::{Facts, Loader};
 use canary::{is_planted, Bug};
 use commands::facts::LoadFacts;
+use commands::indexing::Catalog;
 use config::Id;
 use futures_lite::future::try_zip;
 use node::{FromControl, KeysHere, Loaded, MAX_STRING};
@@ -238,6 +239,7 @@ impl Loading {
         self.counted_keys.set((loader.keys(), 0));
         self.with_load(|load| load.expired = loader.expired());
         self.load_functions(&loader.facts().functions, keys_here).await?;
+        self.load_indexes(&loader.facts().indexes, keys_here).await?;
         Ok(loader.facts().clone())
     }
 
@@ -256,6 +258,24 @@ impl Loading {
         seal(COMMON_VERSION, 0, &mut functions);
         let error = self.cores.run_everywhere(&[b"FUNCTION", b"RESTORE", &functions, policy]).await;
         error.map_or(Ok(()), Err)
+    }
+
+    /// Replaces all indexes by those of these commands. Where keys of the load come to those that are here, so do indexes.
+    async fn load_indexes(&self, stored: &[Vec<u8>], keys_here: KeysHere) -> Result<(), String> {
+        let stored: Option<Vec<_>> = stored.iter().map(|bytes| Catalog::read_command(bytes)).collect();
+        let stored = stored.ok_or("the definition of an index is damaged")?;
+        let removals = match keys_here {
+            KeysHere::None | KeysHere::Go => self.env.node.definitions.catalog().removals(&stored),
+            KeysHere::Stay | KeysHere::Yield => Vec::new(),
+        };
+        for command in removals.iter().chain(&stored) {
+            if let Some(error) =
+                self.cores.run_everywhere(&command.iter().map(Vec::as_slice).collect::<Vec<_>>()).await
+            {
+                return Err(format!("the index '{}' cannot be made: {error}", command[1].escape_ascii()));
+            }
+        }
+        Ok(())
     }
 
     /// Gives a block of the file to the cores. Fails if this block or an earlier one could not be loaded.

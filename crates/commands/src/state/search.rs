@@ -1,0 +1,19 @@
+//! Search on a node: the definitions that all cores share, and the indexes that each has of its own keys.
+//!
+//! ```text
+//!     FT.CREATE --tour--> Definitions --each core's visit--> Indexes <--changed keys-- the keyspace's observer
+//!     FT.SEARCH --> Query --an Ask for each core--> Job, in steps --Told--> Query --> the reply
+//! ```
+//!
+//! Not here: what is in an index, and the language of queries (the crate `search`); how asks reach the cores (`node`).
+
+mod cursors;
+mod definitions;
+mod indexes;
+mod query;
+
+pub(crate) use cursors::Cursor;
+pub use cursors::Cursors;
+pub use definitions::{Catalog, Defined, Definitions};
+pub use indexes::{Indexes, LentIndexes};
+pub use query::{Ask, Job, Next, Query, Task, Told};

@@ -1,0 +1,133 @@
+//! The definitions of a node's indexes, with their aliases.
+//!
+//! They change only while a tour has closed all cores, and each core follows them at its visit. So a change has one place among
+//! all writes, and no core lends a slot to one that observes other prefixes.
+
+use search::Definition;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// An index of the node.
+#[derive(Clone, Debug)]
+pub struct Defined {
+    /// A number that no other index of this process has had.
+    pub id: u64,
+    /// What FT.CREATE and FT.ALTER have said.
+    pub definition: Arc<Definition>,
+    /// Whether the keys that were there before it are indexed, too.
+    pub scans: bool,
+}
+
+/// All definitions at one moment.
+#[derive(Clone, Debug, Default)]
+pub struct Catalog {
+    indexes: BTreeMap<Vec<u8>, Defined>,
+    /// The name of the index for each alias.
+    aliases: BTreeMap<Vec<u8>, Vec<u8>>,
+    last_id: u64,
+}
+
+impl Catalog {
+    /// Returns the indexes, by name.
+    pub fn indexes(&self) -> impl ExactSizeIterator<Item = &Defined> {
+        self.indexes.values()
+    }
+
+    /// Returns the index of this name. An alias is none.
+    pub(crate) fn named(&self, name: &[u8]) -> Option<&Defined> {
+        self.indexes.get(name)
+    }
+
+    /// Returns the index of this name or alias.
+    pub(crate) fn find(&self, name: &[u8]) -> Option<&Defined> {
+        self.named(name).or_else(|| self.named(self.aliases.get(name)?))
+    }
+
+    pub(crate) fn aliases(&self) -> &BTreeMap<Vec<u8>, Vec<u8>> {
+        &self.aliases
+    }
+
+    /// Adds an index, or gives one another definition. An equal definition changes nothing.
+    pub(crate) fn put(&mut self, definition: Definition, scans: bool) {
+        if self.named(definition.name()).is_none_or(|old| *old.definition != definition) {
+            self.last_id += 1;
+            let name = definition.name().to_vec();
+            self.indexes.insert(name, Defined { id: self.last_id, definition: Arc::new(definition), scans });
+        }
+    }
+
+    /// Removes an index with its aliases.
+    pub(crate) fn remove(&mut self, name: &[u8]) {
+        self.indexes.remove(name);
+        self.aliases.retain(|_, of| of != name);
+    }
+
+    pub(crate) fn clear(&mut self) {
+        *self = Catalog { last_id: self.last_id, ..Catalog::default() };
+    }
+
+    /// Lets an alias stand for the index of this name, or for none.
+    pub(crate) fn set_alias(&mut self, alias: &[u8], name: Option<&[u8]>) {
+        match name {
+            Some(name) => self.aliases.insert(alias.to_vec(), name.to_vec()),
+            None => self.aliases.remove(alias),
+        };
+    }
+
+    /// Returns the commands that make these definitions on a node without any, each as an array of RESP. Files store them.
+    pub fn commands(&self) -> Vec<Vec<u8>> {
+        let created =
+            self.indexes().map(|index| [vec![b"FT.CREATE".to_vec()], index.definition.arguments()].concat());
+        let aliased = self
+            .aliases
+            .iter()
+            .map(|(alias, name)| vec![b"FT.ALIASUPDATE".to_vec(), alias.clone(), name.clone()]);
+        let written = |command: Vec<Vec<u8>>| {
+            let mut bytes = Vec::new();
+            resp::write_command(&mut bytes, &command);
+            bytes
+        };
+        created.chain(aliased).map(written).collect()
+    }
+
+    /// Reads one of these commands. Returns `None` for any other, since a file must not make a node run what it likes.
+    pub fn read_command(mut bytes: &[u8]) -> Option<Vec<Vec<u8>>> {
+        let resp::Response::Array(words) = resp::read_response(&mut bytes).ok()? else { return None };
+        let text = |word| if let resp::Response::Text(text) = word { Some(text) } else { None };
+        let words: Vec<Vec<u8>> = words.into_iter().map(text).collect::<Option<_>>()?;
+        (words.len() >= 3 && matches!(&words[0][..], b"FT.CREATE" | b"FT.ALIASUPDATE")).then_some(words)
+    }
+
+    /// Returns the commands that remove what the `stored` commands of a file do not have.
+    pub fn removals(&self, stored: &[Vec<Vec<u8>>]) -> Vec<Vec<Vec<u8>>> {
+        let lacks =
+            |command: &[u8], name: &[u8]| !stored.iter().any(|words| words[0] == command && words[1] == name);
+        let aliases = self
+            .aliases
+            .keys()
+            .filter(|alias| lacks(b"FT.ALIASUPDATE", alias))
+            .map(|alias| (&b"FT.ALIASDEL"[..], alias));
+        let indexes = self
+            .indexes
+            .keys()
+            .filter(|name| lacks(b"FT.CREATE", name))
+            .map(|name| (&b"FT.DROPINDEX"[..], name));
+        aliases.chain(indexes).map(|(command, name)| vec![command.to_vec(), name.clone()]).collect()
+    }
+}
+
+/// Keeps the catalog of a node.
+#[derive(Debug, Default)]
+pub struct Definitions(Mutex<Arc<Catalog>>);
+
+impl Definitions {
+    /// Returns the catalog.
+    pub fn catalog(&self) -> Arc<Catalog> {
+        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Changes the catalog. All cores have to be closed.
+    pub(crate) fn change<T>(&self, change: impl FnOnce(&mut Catalog) -> T) -> T {
+        change(Arc::make_mut(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner)))
+    }
+}

@@ -1,0 +1,217 @@
+//! Compares queries with a scan of the keys, on a node with several cores, shrunk limits and an AOF.
+//!
+//! Clients change documents in all ways that no command tells an index of: across cores, in scripts that begin again, by expiry,
+//! eviction and SWAPDB. The node is killed now and then.
+//!
+//! 1. A client finds the document that it has just written, also within a transaction or a script.
+//! 2. While others write, a query has each lasting document exactly once.
+//! 3. When they rest, a query has exactly the keys that a scan finds.
+
+use super::connection::Connection;
+use super::{Fleet, SECOND_US};
+use crate::model::Answer;
+use runtime::simulated::Crash;
+
+const CREATE: &str = "FT.CREATE i PREFIX 1 d: SCHEMA tag TAG n NUMERIC text TEXT";
+const CLIENTS: usize = 3;
+const LASTING: usize = 12;
+const TAGS: [&str; 3] = ["red", "green", "blue"];
+
+/// `&` is a document, `#` a number and `%` a tag. The scripts write a key that they name, and then one that they do not.
+const WRITES: [&str; 16] = [
+    "HSET & tag % n # text word",
+    "HSET & tag % n # text word",
+    "HSET & tag % n # text word",
+    "HINCRBY & n 1",
+    "HDEL & tag",
+    "DEL & &",
+    "SET & text",
+    "RENAME & &",
+    "COPY & & REPLACE",
+    "MOVE & 1",
+    "PEXPIRE & #",
+    "HPEXPIRE & # FIELDS 1 tag",
+    "PEXPIRE & 9000000",
+    "EVAL redis.pcall('hincrby',KEYS[1],'n',1)~return~redis.pcall('hset',ARGV[1],'tag',ARGV[2]) 1 & & %",
+    "EVAL redis.pcall('del',KEYS[1])~return~redis.pcall('rename',KEYS[2],ARGV[1]) 2 & & &",
+    "MULTI;HSET & tag %;HSET & tag %;EXEC",
+];
+
+fn words(line: &str) -> Vec<String> {
+    line.split(' ').map(|word| word.replace('~', " ")).collect()
+}
+
+/// Returns the keys of a reply with NOCONTENT, sorted. Fails unless it has as many as it counts.
+fn found(answer: &Answer) -> Result<Vec<String>, String> {
+    let key = |hit: &Answer| if let Answer::Bulk(Some(key)) = hit { Some(key.clone()) } else { None };
+    let keys = match answer {
+        Answer::Array(all) if all.first() == Some(&Answer::Integer(all.len() as i64 - 1)) => {
+            all[1..].iter().map(key).collect()
+        }
+        _ => None,
+    };
+    let mut keys: Vec<String> = keys.ok_or_else(|| format!("a query is answered with {answer:?}"))?;
+    keys.sort();
+    Ok(keys)
+}
+
+impl Fleet {
+    /// Runs rounds of writes, each followed by an event and the comparison.
+    pub(super) fn search_beside_writes(&mut self, rounds: u64) -> Result<(), String> {
+        self.start(0);
+        self.make_lasting()?;
+        self.line(CREATE)?;
+        for round in 0..rounds {
+            self.write_and_search(round)?;
+            self.disturb_index()?;
+            self.compare_with_scan()?;
+        }
+        Ok(())
+    }
+
+    fn line(&mut self, line: &str) -> Result<Answer, String> {
+        match self.ask(0, &words(line).iter().map(String::as_str).collect::<Vec<_>>())? {
+            Answer::Error(error) => Err(format!("{line} is answered with {error}")),
+            answer => Ok(answer),
+        }
+    }
+
+    fn make_lasting(&mut self) -> Result<(), String> {
+        (0..LASTING).try_for_each(|number| {
+            self.line(&format!("HSET d:lasting{number} tag lasting text rock")).map(drop)
+        })
+    }
+
+    fn random_write(&self) -> String {
+        let fill = |character| match character {
+            '&' => format!("d:{}", self.random(40)),
+            '#' => (1 + self.random(400)).to_string(),
+            '%' => TAGS[self.random(3) as usize].to_owned(),
+            other => other.to_string(),
+        };
+        WRITES[self.random(WRITES.len() as u64) as usize].chars().map(fill).collect()
+    }
+
+    /// Returns the commands that write a document of this client and look for it. The last reply has the hits.
+    fn write_and_find(&self, key: &str, number: u64) -> Vec<String> {
+        let (write, search) =
+            (format!("HSET {key} n {number}"), format!("FT.SEARCH i @n:[{number}~{number}] NOCONTENT"));
+        match self.random(8) {
+            0 => vec!["MULTI".into(), write, search, "EXEC".into()],
+            1 => vec![format!(
+                "EVAL redis.call('hset',KEYS[1],'n',{number})~return~redis.call('ft.search','i','@n:[{number}~{number}]','nocontent') 1 {key}"
+            )],
+            _ => vec![write, search],
+        }
+    }
+
+    fn write_and_search(&mut self, round: u64) -> Result<(), String> {
+        let mut lasting: Vec<String> = (0..LASTING).map(|number| format!("d:lasting{number}")).collect();
+        lasting.sort();
+        let mut clients = Vec::new();
+        for client in 0..CLIENTS as u64 {
+            // Each command, with the keys that its reply has to have.
+            let mut sent: Vec<(String, Option<Vec<String>>)> = Vec::new();
+            for step in 0..12 {
+                match self.random(6) {
+                    0 => {
+                        let query = ["@tag:{lasting}", "rock"][self.random(2) as usize];
+                        sent.push((
+                            format!("FT.SEARCH i {query} NOCONTENT LIMIT 0 100"),
+                            Some(lasting.clone()),
+                        ));
+                    }
+                    1 => {
+                        let (key, number) =
+                            (format!("d:own{client}"), 100_000 * (client + 1) + 100 * round + step);
+                        sent.extend(self.write_and_find(&key, number).into_iter().map(|line| (line, None)));
+                        sent.last_mut().expect("just added").1 = Some(vec![key]);
+                    }
+                    _ => sent.extend(self.random_write().split(';').map(|line| (line.to_owned(), None))),
+                }
+            }
+            let mut connection =
+                Connection::open(&self.world, None, self.hosts[0].address()).ok_or("no connection")?;
+            connection.send_all(
+                sent.iter().map(|(line, _)| words(line)).collect::<Vec<_>>().iter().map(Vec::as_slice),
+            );
+            clients.push((connection, sent));
+        }
+        for (mut connection, sent) in clients {
+            for (line, expected) in sent {
+                let answer = match self.await_answer(&mut connection, 0, &[&line])? {
+                    Answer::Array(mut replies) if line == "EXEC" => {
+                        replies.pop().ok_or("EXEC has no replies")?
+                    }
+                    answer => answer,
+                };
+                let Some(expected) = expected else { continue };
+                if found(&answer)? != expected {
+                    return Err(format!("{line} finds {answer:?}, and not {expected:?}"));
+                }
+                self.summary.acknowledged += 1;
+            }
+        }
+        Ok(())
+    }
+
+    fn disturb_index(&mut self) -> Result<(), String> {
+        let lines: &[&str] = match self.random(14) {
+            0 => &["SWAPDB 0 1"],
+            1 => &["FLUSHDB", CREATE],
+            2 => &["FT.DROPINDEX i", CREATE],
+            3 => &["BGSAVE SCHEDULE", "FT.DROPINDEX i DD", CREATE],
+            4 => &[
+                "CONFIG SET maxmemory-policy volatile-random maxmemory 1",
+                "DBSIZE",
+                "CONFIG SET maxmemory 0",
+            ],
+            5 => &["EVAL redis.call('swapdb',0,1)~return~redis.call('ft.search','i','*') 0"],
+            6 => &["FT.ALTER i SCHEMA ADD more TAG", "FT.DROPINDEX i", CREATE],
+            7 | 8 => {
+                // A rewrite that is under way refuses another one.
+                self.ask(0, &["BGREWRITEAOF"])?;
+                self.pass(self.random(SECOND_US))?;
+                self.end_process(0, Crash::Killed);
+                self.start(0);
+                self.pass(3 * SECOND_US)?;
+                &[]
+            }
+            _ => &[],
+        };
+        self.log(format!("{lines:?}"));
+        lines.iter().try_for_each(|line| self.line(line).map(drop))?;
+        // Another database may have had earlier versions of these.
+        self.line("DEL d:own0 d:own1 d:own2")?;
+        self.make_lasting()
+    }
+
+    fn compare_with_scan(&mut self) -> Result<(), String> {
+        // In half of the rounds, what has expired is still stored.
+        self.line(&format!("DEBUG SET-ACTIVE-EXPIRE {}", self.random(2)))?;
+        self.pass(SECOND_US / 2)?;
+        let mut answers = Vec::new();
+        for tag in TAGS {
+            answers.push(found(
+                &self.line(&format!("FT.SEARCH i @tag:{{{tag}}}~@n:[0~300] NOCONTENT LIMIT 0 100"))?,
+            )?);
+        }
+        let Answer::Array(keys) = self.line("KEYS d:*")? else { return Err("KEYS has no keys".into()) };
+        let mut scanned = TAGS.map(|_| Vec::new());
+        for key in keys {
+            let Answer::Bulk(Some(key)) = key else { return Err(format!("{key:?} is no key")) };
+            let Answer::Array(fields) = self.ask(0, &["HMGET", &key, "tag", "n"])? else { continue };
+            let [Answer::Bulk(Some(tag)), Answer::Bulk(Some(number))] = &fields[..] else { continue };
+            let at = TAGS
+                .iter()
+                .position(|one| one == tag)
+                .filter(|_| number.parse().is_ok_and(|number: u64| number <= 300));
+            at.into_iter().for_each(|at| scanned[at].push(key.clone()));
+        }
+        scanned.iter_mut().for_each(|keys| keys.sort());
+        self.summary.promises_checked += scanned.concat().len() as u64;
+        (answers == scanned)
+            .then_some(())
+            .ok_or_else(|| format!("queries find {answers:?}, and a scan {scanned:?}"))
+    }
+}

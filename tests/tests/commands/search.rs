@@ -1,0 +1,183 @@
+//! Indexes on a node: in files, backups and replicas, and beside users, cursors and `maxmemory`. The crate `search` tests the
+//! language, and the simulator compares queries with a scan.
+
+use ringslot_tests::client::Client;
+use ringslot_tests::replicas::{count, follow, wait_in_sync};
+use ringslot_tests::reply::Value;
+use ringslot_tests::server::Setup;
+use ringslot_tests::values::args;
+
+const CREATE: &str = "FT.CREATE books PREFIX 1 book: SCHEMA title TEXT shelf TAG year NUMERIC";
+
+fn call(client: &mut Client, line: &str) -> Value {
+    client.call(&args(line))
+}
+
+fn add_books(client: &mut Client, numbers: std::ops::Range<usize>) {
+    let words = ["rivers", "running", "stones", "night", "glass"];
+    let book = |at: usize| {
+        let title = format!("{},{},{}", words[at % 5], words[at % 3], "long,".repeat(at % 7));
+        args(&format!("HSET book:{at} title {title} shelf s{} year {}", at % 10, 1900 + at % 100))
+    };
+    assert!(!client.pipeline(&numbers.map(book).collect::<Vec<_>>()).iter().any(Value::is_error));
+}
+
+fn total(client: &mut Client, index: &str, query: &str) -> i64 {
+    call(client, &format!("FT.SEARCH {index} {query} LIMIT 0 0")).items()[0].integer()
+}
+
+#[test]
+fn answers_do_not_depend_on_the_number_of_cores() {
+    let [one, four] = [1, 4].map(|cores| {
+        let server = Setup::subject(cores).start();
+        let mut client = server.client();
+        add_books(&mut client, 0..300);
+        call(&mut client, CREATE).ok();
+        add_books(&mut client, 300..600);
+        [
+            "FT.SEARCH books run|glass WITHSCORES LIMIT 5 20",
+            "FT.SEARCH books @shelf:{s3} SORTBY year DESC RETURN 1 year",
+            "FT.AGGREGATE books night GROUPBY 1 @shelf REDUCE AVG 1 @year AS mean SORTBY 2 @shelf ASC",
+        ]
+        .map(|line| call(&mut client, line))
+    });
+    assert!(one.iter().all(|reply| reply.items().len() > 4), "{one:?}");
+    assert_eq!(one, four);
+}
+
+#[test]
+fn indexes_and_aliases_are_in_files_and_on_replicas() {
+    for format in ["rdb", "native"] {
+        let setup = Setup::subject(3).with("repl-diskless-sync-delay", "0").with("snapshot-format", format);
+        let (primary, replica) = (setup.with("appendonly", "yes").start(), Setup::subject(2).start());
+        let (mut client, mut copy) = (primary.client(), replica.client());
+        call(&mut copy, "FT.CREATE stale SCHEMA a TAG").ok();
+        call(&mut client, CREATE).ok();
+        call(&mut client, "FT.ALIASADD shop books").ok();
+        add_books(&mut client, 0..200);
+        follow(&mut copy, primary.port());
+        wait_in_sync(&mut client, &mut copy);
+        for line in [
+            "FT.ALTER books SCHEMA ADD language TAG",
+            "HSET book:1 language nl",
+            r#"JSON.SET note:1 $ {"tags":["a","b"]}"#,
+            "FT.CREATE notes ON JSON PREFIX 1 note: SCHEMA $.tags[*] AS tags TAG",
+            "FT.CREATE tens PREFIX 1 book:19 SCHEMA shelf TAG",
+            "FT.DROPINDEX tens DD",
+        ] {
+            assert!(!call(&mut client, line).is_error(), "{line}");
+        }
+        let check = |client: &mut Client| {
+            assert_eq!(
+                call(client, "FT._LIST").items().iter().map(Value::text).collect::<Vec<_>>(),
+                ["books", "notes"]
+            );
+            let totals = [("shop", "*"), ("shop", "@language:{nl}"), ("notes", "@tags:{b}")]
+                .map(|(index, query)| total(client, index, query));
+            assert_eq!((totals, call(client, "DBSIZE").integer()), ([189, 1, 1], 190), "{format}");
+        };
+        wait_in_sync(&mut client, &mut copy);
+        check(&mut client);
+        check(&mut copy);
+
+        let primary = primary.crash().start_again();
+        check(&mut primary.client());
+        call(&mut primary.client(), "SAVE").ok();
+        let primary = primary.stop().with("appendonly", "no").start_again();
+        let mut client = primary.client();
+        check(&mut client);
+        call(&mut client, "FLUSHALL").ok();
+        assert_eq!(call(&mut client, "FT.INFO shop"), Value::Error("Unknown index name".into()));
+    }
+}
+
+#[test]
+fn a_user_needs_every_key_that_an_index_may_have() {
+    let server = Setup::subject(2).start();
+    let mut admin = server.client();
+    call(&mut admin, CREATE).ok();
+    call(&mut admin, "FT.ALIASADD shop books").ok();
+    add_books(&mut admin, 0..3);
+    for (rules, reads, deletes) in [
+        ("~book:1*", false, false),
+        ("~book:", false, false),
+        ("~book:?*", false, false),
+        ("%W~book:*", false, false),
+        ("%R~b*", true, false),
+        ("~book:*", true, true),
+    ] {
+        call(&mut admin, &format!("ACL SETUSER app reset on nopass +@all {rules}")).ok();
+        let mut client = server.client();
+        call(&mut client, "AUTH app any").ok();
+        let script = "EVAL return(redis.call('ft.search','books','*')) 0";
+        for line in [
+            "FT.SEARCH shop *",
+            "FT.AGGREGATE books * LOAD *",
+            "FT.INFO books",
+            "FT.ALIASUPDATE shop books",
+            script,
+        ] {
+            assert_eq!(call(&mut client, line).is_error(), !reads, "{rules}: {line}");
+        }
+        let replies = client.pipeline(&["MULTI", "FT.SEARCH books *", "EXEC"].map(args));
+        assert_eq!(replies[2].items()[0].is_error(), !reads, "{rules}");
+        assert_eq!(call(&mut client, "FT.DROPINDEX books DD").is_error(), !deletes, "{rules}");
+        assert_eq!(call(&mut admin, "DBSIZE").integer(), if deletes { 0 } else { 3 });
+    }
+    assert!(format!(
+        "{:?}",
+        call(&mut admin, "ACL LOG 1").items()[0].items().iter().map(Value::text).collect::<Vec<_>>()
+    )
+    .contains("book:*"));
+}
+
+#[test]
+fn a_cursor_gives_each_row_once_to_its_user() {
+    let server = Setup::subject(3).start();
+    let (mut client, mut other) = (server.client(), server.client());
+    call(&mut client, CREATE).ok();
+    add_books(&mut client, 0..25);
+    call(&mut client, "ACL SETUSER other on nopass +@all ~*").ok();
+    call(&mut other, "AUTH other any").ok();
+    let (mut reply, mut years) =
+        (call(&mut client, "FT.AGGREGATE books * LOAD 1 @year WITHCURSOR COUNT 10"), Vec::new());
+    loop {
+        years.extend(reply.items()[0].items()[1..].iter().map(|row| row.items()[1].text()));
+        let read = match reply.items()[1].integer() {
+            0 => break,
+            id => format!("FT.CURSOR READ books {id}"),
+        };
+        assert_eq!(call(&mut other, &read), Value::Error("Cursor not found".into()));
+        reply = call(&mut server.client(), &read);
+    }
+    years.sort();
+    assert_eq!(years, (1900..1925).map(|year| year.to_string()).collect::<Vec<_>>());
+}
+
+#[test]
+fn an_index_counts_for_maxmemory_and_loses_evicted_keys() {
+    let server = Setup::subject(2).with("maxmemory-policy", "allkeys-random").start();
+    let mut client = server.client();
+    add_books(&mut client, 0..30_000);
+    let without = count(&mut client, "memory", "used_memory");
+    call(&mut client, CREATE).ok();
+    assert_eq!(total(&mut client, "books", "*"), 30_000, "a query waits for the scan");
+    assert!(count(&mut client, "memory", "used_memory") > without + 30_000 * 40);
+
+    call(&mut client, &format!("CONFIG SET maxmemory {without}")).ok();
+    add_books(&mut client, 0..2_000);
+    call(&mut client, "CONFIG SET maxmemory 0").ok();
+    let keys = call(&mut client, "DBSIZE").integer();
+    assert!((3_000..30_000).contains(&keys), "{keys} keys are left");
+    assert_eq!(total(&mut client, "books", "*"), keys);
+}
+
+#[test]
+fn a_cluster_refuses_an_index() {
+    let server = Setup::subject(1).cluster().start();
+    ringslot_tests::nodes::own_all_slots(&server);
+    assert_eq!(
+        call(&mut server.client(), CREATE),
+        Value::Error("ERR Ringslot has no search in cluster mode".into())
+    );
+}
