@@ -18,7 +18,6 @@ use crate::cursor::{Cursor, PREFIX_BITS};
 use crate::keyspace::{follow_swap, Keyspace};
 use crate::place::{hash, Place};
 use crate::record::Record;
-use crate::value::ValueType;
 use slot::{Slot, SLOTS};
 
 /// Keys that take at most so many bytes are never listed.
@@ -104,14 +103,14 @@ impl Biggest {
 }
 
 /// A big key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 pub struct BigKey<'a> {
     /// The database of the key.
     pub db: u16,
     /// The key itself.
     pub key: &'a [u8],
-    /// The type of its value.
-    pub value_type: ValueType,
+    /// The key with its value.
+    pub entry: crate::Entry<'a>,
     /// The bytes that the key and its value take.
     pub bytes: usize,
 }
@@ -146,8 +145,8 @@ impl Keyspace {
     pub fn biggest(&self) -> impl Iterator<Item = BigKey<'_>> {
         self.biggest.keys.iter().filter_map(|listed| {
             let entry = self.entry(self.record_at(listed.db, listed.place)?);
-            let (value_type, bytes) = (entry.value_type(), entry.memory());
-            self.biggest.keeps(bytes).then(|| BigKey { db: listed.db, key: entry.key(), value_type, bytes })
+            let bytes = entry.memory();
+            self.biggest.keeps(bytes).then(|| BigKey { db: listed.db, key: entry.key(), entry, bytes })
         })
     }
 

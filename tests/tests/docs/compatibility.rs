@@ -119,6 +119,14 @@ fn the_page_lists_the_commands_that_are_built() {
     ] {
         assert!(built.remove(own), "{own}");
     }
+    // The page of its module has such a command.
+    let pages = ["json", "sketches", "search", "vector-sets"]
+        .map(|page| read(&format!("docs/manual/{page}.md")))
+        .concat();
+    let of_modules: Vec<String> =
+        built.extract_if(.., |name| name.contains('.') || name.starts_with('V')).collect();
+    let is_named = |name: &&String| name.split(['.', ' ']).all(|part| pages.contains(part));
+    assert_eq!(of_modules.iter().find(|name| !is_named(name)), None, "no page names it");
     let mut published = published(&read("crates/commands/tests/commands.json"));
     let known: BTreeSet<String> = published.iter().map(|command| command.name.clone()).collect();
     assert!(built.is_subset(&known), "commands that no group has: {:?}", built.difference(&known));

@@ -4,6 +4,7 @@
 //! command looks at no other key.
 
 use crate::error::CommandError;
+use crate::framework::extension::type_name;
 use crate::framework::table::{Command, EveryCore, Flags, Run, Trait};
 use crate::framework::{Exec, Gathered, RankedKey, Visit};
 use crate::spec::help;
@@ -50,7 +51,7 @@ fn get_here(visit: &mut Visit<'_>, _: Args<'_>, gathered: &mut Gathered) {
         db: big.db,
         name: big.key.to_vec(),
         figure: big.bytes as u64,
-        value_type: big.value_type.name(),
+        value_type: type_name(big.entry),
     }));
 }
 

@@ -27,6 +27,13 @@ const KINDS: &[Kind] = &[
     Kind { name: "zset", unit: "member", reader: ("ZRANGE", &["0", "-1"]), columns: &["Member", "Score"] },
     Kind { name: "hash", unit: "field", reader: ("HGETALL", &[]), columns: &["Field", "Value"] },
     Kind { name: "stream", unit: "entry", reader: ("XRANGE", &["-", "+"]), columns: &["ID", "Fields"] },
+    Kind { name: "ReJSON-RL", unit: "byte", reader: ("JSON.GET", &[]), columns: &[] },
+    Kind { name: "MBbloom--", unit: "item", reader: ("BF.INFO", &[]), columns: &[] },
+    Kind { name: "MBbloomCF", unit: "item", reader: ("CF.INFO", &[]), columns: &[] },
+    Kind { name: "CMSk-TYPE", unit: "item", reader: ("CMS.INFO", &[]), columns: &[] },
+    Kind { name: "TopK-TYPE", unit: "item", reader: ("TOPK.INFO", &[]), columns: &[] },
+    Kind { name: "TDIS-TYPE", unit: "item", reader: ("TDIGEST.INFO", &[]), columns: &[] },
+    Kind { name: "vectorset", unit: "element", reader: ("VINFO", &[]), columns: &[] },
 ];
 
 /// A key without its value.
