@@ -87,6 +87,11 @@ impl TestNode {
         self.config = Arc::new(config);
     }
 
+    /// Leaves so many bytes below `maxmemory`, for commands that ask for room.
+    pub fn leave_room(&mut self, bytes: u64) {
+        self.facts.room = Some(bytes);
+    }
+
     /// Moves the clock forward.
     pub fn sleep(&mut self, ms: u64) {
         self.now.unix_us += ms * 1000;

@@ -65,14 +65,15 @@ fn between(low: f64, high: f64, part: f64, whole: f64) -> f64 {
 }
 
 impl TDigest {
-    /// Makes an empty digest, with a compression from 1 to [`MAX_COMPRESSION`]. Its memory is taken as it fills.
+    /// Makes an empty digest if there is room for a full one. Its memory is taken as it fills.
     pub fn new(compression: u32, room: Room<'_>) -> Result<TDigest, Refused> {
-        assert!((1..=MAX_COMPRESSION).contains(&compression));
         let digest = TDigest::empty(compression);
         room(digest.full() * size_of::<Centroid>()).then_some(digest).ok_or(Refused::NoMemory)
     }
 
-    fn empty(compression: u32) -> TDigest {
+    /// Makes an empty digest, with a compression from 1 to [`MAX_COMPRESSION`].
+    pub fn empty(compression: u32) -> TDigest {
+        assert!((1..=MAX_COMPRESSION).contains(&compression));
         let (centroids, unmerged) = (Vec::new(), Unmerged::default());
         TDigest {
             centroids,
@@ -149,11 +150,10 @@ impl TDigest {
     }
 
     /// Returns a copy with another compression, from 1 to [`MAX_COMPRESSION`]. All its centroids count as merged.
-    pub fn with_compression(&self, compression: u32, room: Room<'_>) -> Result<TDigest, Refused> {
-        let mut copy = TDigest { compressions: self.compressions, ..TDigest::new(compression, room)? };
-        copy.absorb(self)?;
-        copy.unmerged = Unmerged::default();
-        Ok(copy)
+    pub fn with_compression(&self, compression: u32) -> TDigest {
+        let mut copy = TDigest { compressions: self.compressions, ..TDigest::empty(compression) };
+        copy.absorb(self).expect("the copy was empty");
+        TDigest { unmerged: Unmerged::default(), ..copy }
     }
 
     /// Forgets all observations.

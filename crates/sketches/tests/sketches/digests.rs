@@ -55,7 +55,7 @@ proptest! {
             for each in &mut both {
                 match step {
                     0 => each.absorb(&digest(50, &values)).unwrap(),
-                    1 => *each = each.with_compression(values.len() as u32 + 1, &mut any).unwrap(),
+                    1 => *each = each.with_compression(values.len() as u32 + 1),
                     _ => each.add(&values).unwrap(),
                 }
             }
