@@ -25,7 +25,8 @@ pub struct Kind {
     pub read_by: &'static str,
     /// The formats that can be loaded.
     pub formats: &'static [Format],
-    /// Makes a value from the fields of one of these formats.
+    /// Makes a value from the fields of one of these formats. It is first called without fields: a kind that then returns
+    /// [`Loaded::Unfinished`] gets the fields as they come, and may have any number of them.
     pub load: fn(Format, &mut Fields) -> Result<Loaded, Invalid>,
     /// The compact form, if the type has one.
     pub compact: Option<Compact>,
@@ -67,6 +68,12 @@ pub trait Value: Any + Send + Sync {
 
     /// Returns the field with this index, or `None` behind the last.
     fn field(&self, index: usize) -> Option<Field<'_>>;
+
+    /// Returns the index of the field that follows this one. The first has the index 0. A value whose parts have different numbers
+    /// of fields leaves gaps, so that an index tells the part at once.
+    fn next_field(&self, index: usize) -> usize {
+        index + 1
+    }
 
     /// Appends about `budget` more bytes of a [`Field::Printed`], and at least one. `place` is empty at the beginning of the field,
     /// and the value keeps in it how far it has come.
@@ -136,6 +143,11 @@ impl Fields {
         self.0.len()
     }
 
+    /// Takes a field of any type.
+    pub fn any(&mut self) -> Option<ReadField> {
+        self.0.next()
+    }
+
     /// Takes an integer.
     pub fn integer(&mut self) -> Result<u64, Invalid> {
         match self.0.next() {
@@ -171,6 +183,11 @@ pub enum Loaded {
 
 /// A value that is built in steps.
 pub trait Unfinished: Send {
+    /// Takes the next field, if the kind gets its fields as they come ([`Kind::load`]). The steps follow the last field.
+    fn take(&mut self, _field: ReadField) -> Result<(), Invalid> {
+        Err(Invalid::Broken("it has too many fields"))
+    }
+
     /// Works through about `budget` bytes. Returns the value if it is complete.
     fn step(&mut self, budget: usize) -> Result<Option<Extension>, Invalid>;
 }

@@ -1,4 +1,5 @@
 //! Reading the value of a further type in steps: its fields are gathered, and then its kind makes the value of them.
+//! A kind whose values may have millions of fields takes them as they come.
 
 use super::{tag, ModuleId};
 use crate::decode_string::LongString;
@@ -6,7 +7,7 @@ use crate::read::Reader;
 use crate::{Corrupt, Lack};
 use datatypes::extension::{Extension, Fields, Format, Invalid, Kind, Loaded, ReadField, Unfinished};
 
-/// No type has more fields. The limit keeps a short payload from taking much memory.
+/// No type whose fields are gathered has more. The limit keeps a short payload from taking much memory.
 const MOST_FIELDS: usize = 1 << 21;
 
 /// A value whose fields are coming, from whichever format.
@@ -24,11 +25,18 @@ impl Assembly {
     /// Returns the state before the first field. Fails if this server does not have the type in this version.
     pub fn new(id: ModuleId) -> Result<Assembly, Corrupt> {
         let (kind, format) = id.find().ok_or(Corrupt::Lacking(Lack::Module(id)))?;
-        Ok(Assembly { kind, format, fields: Vec::new(), unfinished: None })
+        let unfinished = match (kind.load)(format, &mut Fields::from(Vec::new())) {
+            Ok(Loaded::Unfinished(unfinished)) => Some(unfinished),
+            _ => None,
+        };
+        Ok(Assembly { kind, format, fields: Vec::new(), unfinished })
     }
 
     /// Adds a field.
     pub fn push(&mut self, field: ReadField) -> Result<(), Corrupt> {
+        if let Some(unfinished) = &mut self.unfinished {
+            return unfinished.take(field).map_err(|why| self.refuse(why));
+        }
         if self.fields.len() == MOST_FIELDS {
             return Err(self.refuse(Invalid::Broken("it has too many fields")));
         }

@@ -83,7 +83,10 @@ impl ModuleCursor {
             self.written.unwrap_or(0) + if let ModulePart::Piece(piece) = part { piece.len() } else { 0 };
         self.written = (written < length).then_some(written);
         if self.written.is_none() {
-            self.field += 1;
+            self.field = match value {
+                ExtensionRef::Large(boxed) => boxed.next_field(self.field),
+                ExtensionRef::Compact(..) => self.field + 1,
+            };
             self.place.clear();
         }
         true
