@@ -45,6 +45,13 @@ pub(crate) fn bytes<const SIGNED: bool, const L2: bool>(a: &[u8], b: &[u8]) -> i
     portable_bytes::<SIGNED, L2>(a, b)
 }
 
+/// Returns how many bits differ. The lengths are multiples of eight.
+#[inline]
+pub(crate) fn differing_bits(a: &[u8], b: &[u8]) -> u32 {
+    prefer_avx2!(differing_bits(a, b));
+    portable_differing_bits(a, b)
+}
+
 /// Asks the processor to load these bytes into its cache.
 #[inline(always)]
 pub(crate) fn prefetch<T>(_items: &[T]) {
@@ -141,6 +148,15 @@ fn portable_bytes<const SIGNED: bool, const L2: bool>(a: &[u8], b: &[u8]) -> i64
         total += i64::from(sum);
     }
     total
+}
+
+#[inline(always)]
+fn portable_differing_bits(a: &[u8], b: &[u8]) -> u32 {
+    let mut count = 0u32;
+    for (a, b) in a.as_chunks().0.iter().zip(b.as_chunks().0) {
+        count = count.wrapping_add((u64::from_le_bytes(*a) ^ u64::from_le_bytes(*b)).count_ones());
+    }
+    count
 }
 
 #[cfg(test)]

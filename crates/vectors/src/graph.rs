@@ -13,12 +13,15 @@
 //!
 //! Not here: names of nodes. An owner keeps them in an array with the same positions.
 
+mod journal;
 mod link;
 mod search;
 
+pub(crate) use journal::Change;
 pub(crate) use search::Near;
 
-use crate::rows::Rows;
+use crate::rows::{copy_with_capacity, Rows};
+use datatypes::gather::{gather, IsSparse};
 use std::collections::BTreeSet;
 
 /// The highest level of a node.
@@ -37,10 +40,19 @@ pub(crate) trait Measure {
 }
 
 /// The links of a node.
-#[derive(Clone)]
 struct Node {
     base: Vec<u32>,
     upper: Box<[Vec<u32>]>,
+}
+
+impl Clone for Node {
+    /// Keeps the capacities, which are counted.
+    fn clone(&self) -> Node {
+        Node {
+            base: copy_with_capacity(&self.base),
+            upper: self.upper.iter().map(copy_with_capacity).collect(),
+        }
+    }
 }
 
 impl Node {
@@ -51,8 +63,9 @@ impl Node {
     }
 }
 
+#[derive(Clone)]
 pub(crate) struct Graph<D> {
-    measure: D,
+    pub measure: D,
     /// The most links that a node gets in an upper layer. In layer 0 it gets twice as many.
     m: usize,
     rows: Rows<u8>,
@@ -61,12 +74,14 @@ pub(crate) struct Graph<D> {
     raised: BTreeSet<(u8, u32)>,
     /// The sum of [`Node::memory`].
     link_bytes: usize,
+    /// The changes that were made, while the owner wants to be able to undo them.
+    pub journal: Option<Vec<Change>>,
 }
 
 impl<D: Measure> Graph<D> {
     pub fn new(measure: D, m: usize) -> Graph<D> {
         let (rows, m) = (Rows::new(measure.width()), m.clamp(2, M_MAX));
-        Graph { measure, m, rows, nodes: Rows::new(1), raised: BTreeSet::new(), link_bytes: 0 }
+        Graph { measure, m, rows, nodes: Rows::new(1), raised: BTreeSet::new(), link_bytes: 0, journal: None }
     }
 
     pub fn len(&self) -> usize {
@@ -121,6 +136,7 @@ impl<D: Measure> Graph<D> {
         self.link_bytes += node.memory();
         self.nodes.push(node);
         self.rows.push_row(row);
+        self.note(|_| Change::Pushed);
         at
     }
 
@@ -140,8 +156,15 @@ impl<D: Measure> Graph<D> {
                 *links.iter_mut().find(|link| **link == last).expect("links go both ways") = at;
             }
         }
+        self.note(|graph| Change::Removed { at, level: graph.level(at), row: graph.row(at).to_vec() });
         self.link_bytes -= self.nodes.swap_remove(at).memory();
         self.rows.swap_remove_row(at);
+    }
+
+    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
+    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
+        let links: usize = (0..self.len() as u32).map(|at| gather(&mut self.nodes[at].base, is_sparse)).sum();
+        links + self.rows.gather(is_sparse) + self.nodes.gather(is_sparse)
     }
 
     /// Frees about `steps` pieces of 4 KB. Returns whether nothing is left. The graph can only be dropped afterwards.
@@ -156,6 +179,7 @@ impl<D: Measure> Graph<D> {
 
     /// Returns the links of a node. Only [`Graph::link`] may make them more, since it counts their memory.
     pub fn links_mut(&mut self, at: u32, layer: usize) -> &mut Vec<u32> {
+        self.note(|graph| Change::Links { at, layer, old: graph.links(at, layer).to_vec() });
         match layer {
             0 => &mut self.nodes[at].base,
             _ => &mut self.nodes[at].upper[layer - 1],

@@ -3,6 +3,8 @@
 //! 1. Rows have the positions from 0 to `len`, without holes. A removal moves the last row into the hole.
 //! 2. A chunk has a power of two of rows. Only the last chunk is not full: it doubles and halves, and no other chunk is copied.
 
+use datatypes::gather::{gather, IsSparse};
+
 /// The most bytes of a chunk, unless a single row has more.
 const CHUNK_BYTES: usize = 64 << 10;
 
@@ -87,6 +89,17 @@ impl<T> Rows<T> {
         self.chunks.is_empty()
     }
 
+    /// Moves the chunks that lie in sparse pages. Returns how many bytes it has moved.
+    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
+        self.chunks.iter_mut().map(|chunk| gather(chunk, is_sparse)).sum()
+    }
+
+    /// Undoes [`Rows::swap_remove`].
+    pub fn swap_insert(&mut self, at: u32, item: T) {
+        let last = if at as usize == self.len { item } else { std::mem::replace(&mut self[at], item) };
+        self.push(last);
+    }
+
     /// Adds a row of one item.
     pub fn push(&mut self, item: T) {
         self.room().push(item);
@@ -116,6 +129,14 @@ impl Rows<u8> {
         self.room().extend_from_slice(row);
     }
 
+    /// Undoes [`Rows::swap_remove_row`].
+    pub fn swap_insert_row(&mut self, at: u32, row: &[u8]) {
+        let last = if at as usize == self.len { row } else { self.row(at) }.to_vec();
+        self.push_row(&last);
+        let (chunk, start) = self.locate(at);
+        self.chunks[chunk][start..start + self.width].copy_from_slice(row);
+    }
+
     /// Drops a row, and moves the last row there.
     pub fn swap_remove_row(&mut self, at: u32) {
         let ((to_chunk, to), (from_chunk, from)) = (self.locate(at), self.locate(self.len as u32 - 1));
@@ -128,15 +149,17 @@ impl Rows<u8> {
     }
 }
 
+/// Returns a copy that takes as much memory.
+pub(crate) fn copy_with_capacity<T: Clone>(items: &Vec<T>) -> Vec<T> {
+    let mut copy = Vec::with_capacity(items.capacity());
+    copy.extend_from_slice(items);
+    copy
+}
+
 impl<T: Clone> Clone for Rows<T> {
     /// Keeps the capacities, on which the growth of the last chunk relies.
     fn clone(&self) -> Rows<T> {
-        let copy = |chunk: &Vec<T>| {
-            let mut copy = Vec::with_capacity(chunk.capacity());
-            copy.extend_from_slice(chunk);
-            copy
-        };
-        Rows { chunks: self.chunks.iter().map(copy).collect(), ..*self }
+        Rows { chunks: self.chunks.iter().map(copy_with_capacity).collect(), ..*self }
     }
 }
 

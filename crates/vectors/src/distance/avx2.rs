@@ -4,7 +4,9 @@
 //! [`Avx2`] is the proof, to take an array for a vector of the same size or the reverse, and to prefetch.
 #![allow(unsafe_code)]
 
-use super::{add_rest, portable_bytes, portable_doubles, size_of_float, F16, F32, LANES};
+use super::{
+    add_rest, portable_bytes, portable_differing_bits, portable_doubles, size_of_float, F16, F32, LANES,
+};
 use std::arch::x86_64::*;
 use std::mem::transmute;
 
@@ -36,6 +38,12 @@ impl Avx2 {
     pub fn bytes<const SIGNED: bool, const L2: bool>(self, a: &[u8], b: &[u8]) -> i64 {
         // SAFETY: as in `floats`.
         unsafe { bytes::<SIGNED, L2>(a, b) }
+    }
+
+    #[inline(always)]
+    pub fn differing_bits(self, a: &[u8], b: &[u8]) -> u32 {
+        // SAFETY: as in `floats`.
+        unsafe { differing_bits(a, b) }
     }
 }
 
@@ -126,4 +134,9 @@ fn bytes<const SIGNED: bool, const L2: bool>(mut a: &[u8], mut b: &[u8]) -> i64 
         return sum;
     }
     sum + portable_bytes::<SIGNED, L2>(a, b)
+}
+
+#[target_feature(enable = "avx2,popcnt")]
+fn differing_bits(a: &[u8], b: &[u8]) -> u32 {
+    portable_differing_bits(a, b)
 }

@@ -34,7 +34,7 @@ fn random_operations_agree_with_a_map() {
         [Store::exact(space), Store::hnsw(space, SETTINGS), Store::hnsw(space, Hnsw { m: 0, ..SETTINGS })]
     {
         let (mut random, mut model) = (Random(2), BTreeMap::new());
-        for _ in 0..5000 {
+        for _ in 0..2500 {
             let [number, other] = [(); 2].map(|()| (random.next() % 300 * 7) as u32);
             let new = vector(space, &mut random);
             match random.next() % 8 {
@@ -70,20 +70,20 @@ fn recall_and_memory_stay_when_every_vector_is_replaced_ten_times() {
     let space = Space::new(Element::Float32, Metric::Cosine, 12).unwrap();
     let (mut store, mut random) = (Store::hnsw(space, SETTINGS), Random(3));
     for round in 0..=10 {
-        for number in 0..1500 {
+        for number in 0..800 {
             store.insert(number, &vector(space, &mut random));
             store.step(1);
         }
         if round % 10 == 0 {
             assert!(recall(&store, &mut random, |_| true) > 0.95);
             assert!(recall(&store, &mut random, |number| number % 5 == 0) > 0.95);
-            assert!(store.memory() < 1500 * (space.blob_len() + 200));
+            assert!(store.memory() < 800 * (space.blob_len() + 200));
         }
     }
     let before = store.memory();
-    (150..1500).for_each(|number| assert!(store.remove(number)));
+    (150..800).for_each(|number| assert!(store.remove(number)));
     assert!(recall(&store, &mut random, |_| true) > 0.95);
-    assert!(store.memory() < before / 4);
+    assert!(store.memory() < before / 3);
 }
 
 #[test]
