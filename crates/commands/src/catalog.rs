@@ -34,6 +34,7 @@ const FAMILIES: &[&[Command]] = &[
     data::json::TABLE,
     data::sketch::TABLE,
     data::search::TABLE,
+    data::vector_set::TABLE,
     data::sort::TABLE,
     data::keys::TABLE,
     data::expire::TABLE,

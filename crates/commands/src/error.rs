@@ -35,9 +35,11 @@ mod sorted_set;
 mod stream;
 mod string;
 mod tracking;
+mod vector_set;
 
 pub use access::{Denial, Way};
 pub use persistence::DiskFault;
+pub(crate) use vector_set::VectorError;
 
 use resp::{Args, Reply};
 use std::borrow::Cow;

@@ -36,6 +36,7 @@ pub const BUILT_IN: &[BuiltIn] = &[
         prefixes: &["bf.", "cf.", "cms.", "topk.", "tdigest."],
         files: &["redisbloom", "rebloom", "valkeybloom"],
     },
+    BuiltIn { name: "vectorset", version: 1, prefixes: &["v"], files: &["vset", "vectorsets"] },
 ];
 
 /// The beginnings of the names of modules' directives.

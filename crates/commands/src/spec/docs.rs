@@ -33,6 +33,7 @@ mod sorted_set;
 mod stream;
 mod string;
 mod transactions;
+mod vector_set;
 
 use resp::Reply;
 
@@ -61,6 +62,7 @@ const GROUPS: &[(&str, &[Doc])] = &[
     ("tdigest", sketch::T_DIGEST),
     ("topk", sketch::TOP_K),
     ("transactions", transactions::DOCS),
+    ("vector_set", vector_set::DOCS),
 ];
 
 /// The description of a command.

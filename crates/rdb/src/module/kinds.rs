@@ -12,4 +12,6 @@ pub static KINDS: &[&Kind] = &[
     &sketches::count_min::KIND,
     &sketches::top_k::KIND,
     &sketches::t_digest::KIND,
+    // The crate `vectors`.
+    &vectors::set::KIND,
 ];
