@@ -23,6 +23,8 @@ mod http_request;
 mod journal;
 #[path = "../../../crates/native-snapshot/tests/support/mod.rs"]
 mod native_snapshot;
+#[path = "../checks/query.rs"]
+mod query;
 #[path = "../checks/relay.rs"]
 mod relay;
 #[path = "../../../crates/resp/tests/support/mod.rs"]
@@ -50,6 +52,11 @@ fn resp_request() {
 #[test]
 fn http_request() {
     replay("http_request", http_request::check);
+}
+
+#[test]
+fn query() {
+    replay("query", query::check);
 }
 
 #[test]

@@ -1,0 +1,287 @@
+//! What FT.CREATE and FT.ALTER say.
+//!
+//! A definition is stored and replicated as arguments of FT.CREATE. Those that [`Definition::arguments`] returns name every
+//! setting, so they mean the same to a node with other defaults.
+
+mod field;
+
+pub(crate) use field::{Field, Kind};
+
+use crate::arguments::{keyword, Arguments};
+use crate::content::Root;
+use crate::error::{shown, Error, Result};
+use crate::limits::{DEFINITION_BYTES, FIELDS, PREFIXES, TEXT_FIELDS};
+use crate::pipeline::{Expression, Names};
+use crate::text::{self, Language, STOP_WORDS};
+use crate::value::Value;
+
+/// Options by which Redis saves memory and gives up features. They are kept, and have no effect.
+const FLAGS: [&str; 5] = ["MAXTEXTFIELDS", "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS"];
+
+/// The type of the keys of an index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// Hashes.
+    Hash,
+    /// JSON documents.
+    Json,
+}
+
+impl Source {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Source::Hash => "HASH",
+            Source::Json => "JSON",
+        }
+    }
+}
+
+/// What FT.CREATE says.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Definition {
+    name: Vec<u8>,
+    source: Source,
+    prefixes: Vec<Vec<u8>>,
+    skips_initial_scan: bool,
+    pub(crate) filter: Option<Filter>,
+    pub(crate) language: Language,
+    pub(crate) language_field: Option<Vec<u8>>,
+    pub(crate) score: f64,
+    pub(crate) score_field: Option<Vec<u8>>,
+    pub(crate) payload_field: Option<Vec<u8>>,
+    pub(crate) flags: Vec<&'static str>,
+    /// The stop words in order, unless they are the usual ones.
+    pub(crate) stop_words: Option<Vec<Vec<u8>>>,
+    pub(crate) fields: Vec<Field>,
+}
+
+/// The condition for keys to be indexed.
+#[derive(Clone, Debug)]
+pub(crate) struct Filter {
+    pub text: Vec<u8>,
+    expression: Expression,
+    /// The properties that the expression reads.
+    properties: Properties,
+}
+
+impl PartialEq for Filter {
+    fn eq(&self, other: &Filter) -> bool {
+        self.text == other.text
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+struct Properties(Vec<Vec<u8>>);
+
+impl Names for Properties {
+    fn column(&mut self, name: &[u8]) -> Result<usize> {
+        self.0.push(name.to_vec());
+        Ok(self.0.len() - 1)
+    }
+}
+
+impl Definition {
+    /// Parses the arguments of FT.CREATE.
+    pub fn parse<'a>(args: impl IntoIterator<Item = &'a [u8]>) -> Result<Definition> {
+        let mut args = Arguments::new(args)?;
+        DEFINITION_BYTES.check(args.rest().iter().map(|arg| arg.len()).sum())?;
+        let mut definition = Definition {
+            name: args.value("FT.CREATE")?.to_vec(),
+            source: Source::Hash,
+            prefixes: Vec::new(),
+            skips_initial_scan: false,
+            filter: None,
+            language: Language::ENGLISH,
+            language_field: None,
+            score: 1.0,
+            score_field: None,
+            payload_field: None,
+            flags: Vec::new(),
+            stop_words: None,
+            fields: Vec::new(),
+        };
+        while !args.take("SCHEMA") {
+            let option = args.next().ok_or_else(|| Error::new("No schema found"))?;
+            definition.read_option(option, &mut args)?;
+        }
+        if definition.prefixes.is_empty() {
+            definition.prefixes.push(Vec::new());
+        }
+        PREFIXES.check(definition.prefixes.len())?;
+        definition.with_fields(args)
+    }
+
+    fn read_option(&mut self, option: &[u8], args: &mut Arguments<'_>) -> Result<()> {
+        let name = keyword(option);
+        match name.as_str() {
+            "ON" => {
+                self.source = args.parsed("ON", |value| {
+                    [Source::Hash, Source::Json].into_iter().find(|source| source.name() == keyword(value))
+                })?;
+            }
+            "PREFIX" => {
+                self.prefixes.extend(args.list("PREFIX")?.rest().iter().map(|prefix| prefix.to_vec()))
+            }
+            "FILTER" => {
+                let (text, mut properties) = (args.value("FILTER")?.to_vec(), Properties::default());
+                self.filter =
+                    Some(Filter { expression: Expression::parse(&text, &mut properties)?, text, properties });
+            }
+            "LANGUAGE" => self.language = args.parsed("LANGUAGE", Language::parse)?,
+            "LANGUAGE_FIELD" => self.language_field = Some(args.value(&name)?.to_vec()),
+            "SCORE" => self.score = args.fraction("SCORE")?,
+            "SCORE_FIELD" => self.score_field = Some(args.value(&name)?.to_vec()),
+            "PAYLOAD_FIELD" => self.payload_field = Some(args.value(&name)?.to_vec()),
+            "SKIPINITIALSCAN" => self.skips_initial_scan = true,
+            "STOPWORDS" => {
+                let mut words: Vec<_> = args.list(&name)?.rest().iter().map(|word| word.to_vec()).collect();
+                words.iter_mut().for_each(text::lower);
+                words.sort();
+                words.dedup();
+                self.stop_words = Some(words);
+            }
+            "TEMPORARY" | "INDEXALL" | "ASYNC" => return Err(Error::unsupported(name)),
+            _ if FLAGS.contains(&name.as_str()) => {
+                self.flags =
+                    FLAGS.into_iter().filter(|flag| *flag == name || self.flags.contains(flag)).collect();
+            }
+            _ => return Err(Error::unknown_argument(option)),
+        }
+        Ok(())
+    }
+
+    fn with_fields(mut self, mut args: Arguments<'_>) -> Result<Definition> {
+        if args.rest().is_empty() {
+            return Err(Error::new("Fields arguments are missing"));
+        }
+        while !args.rest().is_empty() {
+            let text_fields = self.text_fields().count();
+            let field = Field::parse(&mut args, self.source, text_fields)?;
+            if self.field(&field.name).is_some() {
+                return Err(Error::new(format_args!("Duplicate field in schema - {}", shown(&field.name))));
+            }
+            self.fields.push(field);
+            FIELDS.check(self.fields.len())?;
+        }
+        TEXT_FIELDS.check(self.text_fields().count())?;
+        // What is stored has to be accepted again.
+        let stored = self.arguments();
+        DEFINITION_BYTES.check(stored.iter().map(Vec::len).sum())?;
+        crate::limits::ARGUMENTS.check(stored.len())?;
+        Ok(self)
+    }
+
+    /// Returns the definition after FT.ALTER with these arguments. It needs a new index.
+    pub fn altered<'a>(&self, args: impl IntoIterator<Item = &'a [u8]>) -> Result<Definition> {
+        let mut args = Arguments::new(args)?;
+        DEFINITION_BYTES.check(args.rest().iter().map(|arg| arg.len()).sum())?;
+        args.value("FT.ALTER")?;
+        if args.take("SKIPINITIALSCAN") {
+            return Err(Error::unsupported("SKIPINITIALSCAN in FT.ALTER"));
+        }
+        if !(args.take("SCHEMA") && args.take("ADD")) {
+            return Err(Error::new("ALTER must be followed by SCHEMA ADD"));
+        }
+        self.clone().with_fields(args)
+    }
+
+    /// Returns arguments that parse to an equal definition.
+    pub fn arguments(&self) -> Vec<Vec<u8>> {
+        let mut out = vec![self.name.clone(), "ON".into(), self.source.name().into()];
+        for (option, list) in [("PREFIX", Some(&self.prefixes)), ("STOPWORDS", self.stop_words.as_ref())] {
+            if let Some(list) = list {
+                out.extend([option.into(), list.len().to_string().into()]);
+                out.extend_from_slice(list);
+            }
+        }
+        let options = [
+            ("FILTER", self.filter.as_ref().map(|filter| filter.text.clone())),
+            ("LANGUAGE", Some(self.language.name().into())),
+            ("LANGUAGE_FIELD", self.language_field.clone()),
+            ("SCORE", Some(self.score.to_string().into())),
+            ("SCORE_FIELD", self.score_field.clone()),
+            ("PAYLOAD_FIELD", self.payload_field.clone()),
+        ];
+        out.extend(options.into_iter().filter_map(|(option, value)| Some([option.into(), value?])).flatten());
+        out.extend(self.flags.iter().map(|&flag| flag.into()));
+        out.extend(self.skips_initial_scan.then(|| "SKIPINITIALSCAN".into()));
+        out.push("SCHEMA".into());
+        self.fields.iter().for_each(|field| field.write_arguments(&mut out));
+        out
+    }
+
+    /// Returns the name of the index.
+    pub fn name(&self) -> &[u8] {
+        &self.name
+    }
+
+    /// Returns the prefixes: at least one, which may be empty.
+    pub fn prefixes(&self) -> &[Vec<u8>] {
+        &self.prefixes
+    }
+
+    /// Returns the type of the keys.
+    pub fn source(&self) -> Source {
+        self.source
+    }
+
+    /// Returns whether the key has one of the prefixes.
+    pub fn covers(&self, key: &[u8]) -> bool {
+        self.prefixes.iter().any(|prefix| key.starts_with(prefix))
+    }
+
+    /// Returns whether SKIPINITIALSCAN was given.
+    pub fn skips_initial_scan(&self) -> bool {
+        self.skips_initial_scan
+    }
+
+    /// Returns the length of what all prefixes begin with.
+    pub(crate) fn shared_prefix_len(&self) -> usize {
+        let shared =
+            |prefix: &Vec<u8>| prefix.iter().zip(&self.prefixes[0]).take_while(|(a, b)| a == b).count();
+        self.prefixes.iter().map(shared).min().unwrap_or(0)
+    }
+
+    /// Returns the field that queries call by this name, and its number.
+    pub(crate) fn field(&self, name: &[u8]) -> Option<(usize, &Field)> {
+        self.fields.iter().enumerate().find(|(_, field)| field.name == name)
+    }
+
+    /// Returns where a property lies in a document: the path of the field with this name, or else the name itself.
+    pub(crate) fn path_of<'a>(&'a self, name: &'a [u8]) -> &'a [u8] {
+        self.field(name).map_or(name, |(_, field)| &field.path)
+    }
+
+    pub(crate) fn text_fields(&self) -> impl Iterator<Item = &Field> {
+        self.fields.iter().filter(|field| matches!(field.kind, Kind::Text { .. }))
+    }
+
+    pub(crate) fn is_stop_word(&self, word: &[u8]) -> bool {
+        match &self.stop_words {
+            Some(words) => words.binary_search_by(|known| known[..].cmp(word)).is_ok(),
+            None => word.len() <= 5 && STOP_WORDS.iter().any(|known| known.as_bytes() == word),
+        }
+    }
+
+    /// Returns whether a document passes FILTER.
+    pub(crate) fn admits(&self, key: &[u8], root: Root<'_>) -> bool {
+        self.filter.as_ref().is_none_or(|filter| {
+            let read = |name: &Vec<u8>| match &name[..] {
+                b"__key" => Value::Text(key.to_vec()),
+                name => root.value(self.path_of(name)),
+            };
+            let values: Vec<_> = filter.properties.0.iter().map(read).collect();
+            filter.expression.evaluate(&values).is_ok_and(|value| value.is_true())
+        })
+    }
+
+    pub(crate) fn language_of(&self, root: Root<'_>) -> Language {
+        let named = self.language_field.as_ref().and_then(|path| root.text(path, false));
+        named.and_then(|name| Language::parse(&name)).unwrap_or(self.language)
+    }
+
+    /// Returns the number in SCORE_FIELD.
+    pub(crate) fn score_of(&self, root: Root<'_>) -> Option<f64> {
+        root.value(self.score_field.as_ref()?).number().filter(|score| score.is_finite())
+    }
+}

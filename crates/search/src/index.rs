@@ -1,0 +1,253 @@
+//! The documents of one definition on one core.
+//!
+//! ```text
+//!     table        key <-> number, and for each number its record: the terms and values of the document
+//!     words        term -> numbers, for all TEXT fields          columns      the same for each other field
+//! ```
+//!
+//! 1. Between two calls, the words and the columns say exactly what the records say. A change is the difference of two records.
+//! 2. So nothing that is removed stays behind, and there is nothing to compact. Only the documents of a removed slot wait for steps.
+//! 3. Words and columns only narrow a query down. A record alone can tell whether its document matches.
+
+mod dictionary;
+mod ordered;
+mod postings;
+mod reading;
+mod record;
+mod slab;
+mod table;
+mod update;
+
+pub(crate) use dictionary::{field_bit, Dictionary, Term};
+pub(crate) use ordered::{Entry, Ordered};
+pub(crate) use postings::{Postings, Union};
+pub(crate) use record::{Record, Section, GAP, SCORE};
+pub(crate) use table::Table;
+
+use crate::definition::{Definition, Kind};
+use crate::info::Figures;
+use slot::Slot;
+use std::sync::Arc;
+use vectors::{Hnsw, Store};
+
+/// The documents of one definition on one core.
+pub struct Index {
+    definition: Arc<Definition>,
+    /// Tells this index from the one that replaces it.
+    pub(crate) identity: Arc<()>,
+    seed: u64,
+    pub(crate) table: Table,
+    pub(crate) words: Dictionary,
+    pub(crate) columns: Vec<Column>,
+    /// The hashes in which a field has an expiry. Such a document can begin to match without a change.
+    pub(crate) with_expiring_fields: Postings,
+    column_bytes: usize,
+    /// The number at which the search for hidden documents goes on.
+    sweep: u32,
+    failures: u64,
+    /// The last key that could not be indexed, and why.
+    last_failure: Option<(Vec<u8>, String)>,
+}
+
+/// What an index has for one field.
+pub(crate) struct Column {
+    pub values: Values,
+    /// The documents without the field, if it has INDEXMISSING.
+    pub missing: Postings,
+}
+
+pub(crate) enum Values {
+    /// TEXT fields share one dictionary.
+    Words,
+    Tags(Box<Dictionary>),
+    /// Numbers, or geohashes.
+    Ranks(Ordered),
+    Vectors(Box<Store>),
+}
+
+impl Column {
+    fn new(kind: &Kind, seed: u64) -> Column {
+        let values = match kind {
+            Kind::Text { .. } => Values::Words,
+            Kind::Tag { .. } => Values::Tags(Box::default()),
+            Kind::Numeric | Kind::Geo => Values::Ranks(Ordered::default()),
+            Kind::Vector { space, graph: None } => Values::Vectors(Box::new(Store::exact(*space))),
+            Kind::Vector { space, graph: Some(graph) } => {
+                let settings = Hnsw { m: graph.m, ef_construction: graph.ef_construction, seed };
+                Values::Vectors(Box::new(Store::hnsw(*space, settings)))
+            }
+        };
+        Column { values, missing: Postings::Empty }
+    }
+
+    fn memory(&self) -> usize {
+        let values = match &self.values {
+            Values::Words => 0,
+            Values::Tags(tags) => size_of::<Dictionary>() + tags.memory(),
+            Values::Ranks(ranks) => ranks.memory(),
+            Values::Vectors(store) => size_of::<Store>() + store.memory(),
+        };
+        size_of::<Column>() + values + self.missing.memory()
+    }
+}
+
+/// Returns what the allocator takes for so many bytes, about.
+fn block(bytes: usize) -> usize {
+    bytes.next_multiple_of(8)
+}
+
+/// Returns the work of one distance.
+pub(crate) fn distance_cost(store: &Store) -> usize {
+    1 + store.space().blob_len() / 512
+}
+
+impl Index {
+    /// Returns an empty index. The seed is for hashes of values and for graphs.
+    pub fn new(definition: Arc<Definition>, seed: u64) -> Index {
+        let mut index = Index {
+            identity: Arc::new(()),
+            seed,
+            table: Table::new(definition.shared_prefix_len()),
+            words: Dictionary::default(),
+            columns: definition.fields.iter().map(|field| Column::new(&field.kind, seed)).collect(),
+            with_expiring_fields: Postings::Empty,
+            column_bytes: 0,
+            sweep: 0,
+            failures: 0,
+            last_failure: None,
+            definition,
+        };
+        index.measure();
+        index
+    }
+
+    /// Returns the definition.
+    pub fn definition(&self) -> &Arc<Definition> {
+        &self.definition
+    }
+
+    /// Returns the bytes that the index takes.
+    pub fn memory(&self) -> usize {
+        let parts = self.table.memory() + self.words.memory() + self.with_expiring_fields.memory();
+        size_of::<Index>() + parts + self.column_bytes
+    }
+
+    fn measure(&mut self) {
+        self.column_bytes = self.columns.iter().map(Column::memory).sum();
+    }
+
+    /// Returns about how much of [`Index::memory`] belongs to the documents of removed slots, which steps will free.
+    pub fn memory_to_be_freed(&self) -> usize {
+        let hidden = self.table.hidden();
+        self.memory() / (hidden + self.table.shown()).max(1) * hidden
+    }
+
+    /// Returns the figures for FT.INFO.
+    pub fn figures(&self) -> Figures {
+        let vectors = self.stores().map(|store| store.memory() as u64).sum();
+        Figures {
+            documents: self.table.shown() as u64,
+            memory: self.memory() as u64,
+            table_memory: self.table.memory() as u64,
+            vector_memory: vectors,
+            terms: self.words.len() as u64,
+            postings: self.words.postings() as u64,
+            words: self.table.words(),
+            failures: self.failures,
+            last_failure: self.last_failure.clone(),
+        }
+    }
+
+    /// Passes the keys among `most` numbers to `f`, from `cursor` on, which is 0 at first. Returns the next cursor, or `None` at the end.
+    pub fn keys(&self, cursor: u32, most: usize, f: &mut dyn FnMut(&[u8])) -> Option<u32> {
+        let end = (cursor as usize).saturating_add(most.max(1)).min(self.table.end() as usize) as u32;
+        for number in cursor..end {
+            if let Some(document) = self.table.get(number).filter(|_| !self.table.is_hidden(number)) {
+                f(document.record().key());
+            }
+        }
+        (end < self.table.end()).then_some(end)
+    }
+
+    /// Removes a key, if it is there.
+    pub fn remove(&mut self, key: &[u8]) {
+        if let Ok(number) = self.table.find(key) {
+            self.remove_number(number);
+        }
+    }
+
+    /// Hides the documents of a slot at once. Steps remove them.
+    pub fn remove_slot(&mut self, slot: Slot) {
+        self.table.hide(slot);
+    }
+
+    /// Returns whether [`Index::step`] has something to do.
+    pub fn has_work(&self) -> bool {
+        self.table.hidden() > 0 || self.stores().any(Store::has_work)
+    }
+
+    /// Removes hidden documents, and then links vectors.
+    pub fn step(&mut self, budget: usize) {
+        let mut work = 0;
+        while self.table.hidden() > 0 {
+            self.sweep = (self.sweep + 1) % self.table.end();
+            work += 1;
+            if self.table.get(self.sweep).is_some() && self.table.is_hidden(self.sweep) {
+                work += self.remove_number(self.sweep);
+            }
+            if work >= budget {
+                return;
+            }
+        }
+        for column in &mut self.columns {
+            let Values::Vectors(store) = &mut column.values else { continue };
+            if store.has_work() && work < budget.max(1) {
+                let cost = distance_cost(store);
+                work += cost * store.step(((budget - work) / cost).max(1));
+            }
+        }
+        self.measure();
+    }
+
+    /// Frees about `steps` pieces. Returns whether nothing large is left. The index is of no other use afterwards.
+    pub fn dismantle(&mut self, steps: usize) -> bool {
+        let steps = &mut steps.max(1);
+        self.table.dismantle(steps)
+            && self.words.dismantle(steps)
+            && self.columns.iter_mut().all(|column| match &mut column.values {
+                Values::Words => true,
+                Values::Tags(tags) => tags.dismantle(steps),
+                Values::Ranks(ranks) => ranks.dismantle(steps),
+                Values::Vectors(store) => store.dismantle((*steps).max(1)),
+            })
+    }
+
+    fn stores(&self) -> impl Iterator<Item = &Store> {
+        self.columns.iter().filter_map(|column| match &column.values {
+            Values::Vectors(store) => Some(&**store),
+            _ => None,
+        })
+    }
+
+    /// Returns the dictionary of a TEXT or TAG field.
+    pub(crate) fn tags(&self, field: usize) -> &Dictionary {
+        match &self.columns[field].values {
+            Values::Tags(tags) => tags,
+            _ => &self.words,
+        }
+    }
+
+    pub(crate) fn ranks(&self, field: usize) -> &Ordered {
+        match &self.columns[field].values {
+            Values::Ranks(ranks) => ranks,
+            _ => unreachable!("the parser has checked the type of the field"),
+        }
+    }
+
+    pub(crate) fn store(&self, field: usize) -> &Store {
+        match &self.columns[field].values {
+            Values::Vectors(store) => store,
+            _ => unreachable!("the parser has checked the type of the field"),
+        }
+    }
+}

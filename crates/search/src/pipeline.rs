@@ -1,0 +1,166 @@
+//! Rows, and the stages through which they go. FT.SEARCH is a pipeline too: a sort and a limit.
+//!
+//! Properties are columns, which the parser has numbered. GROUPBY begins new columns: its properties, and then its reducers.
+
+mod expression;
+mod functions;
+mod groups;
+mod reducer;
+
+pub use expression::{Expression, Names};
+pub use groups::{Group, Grouping, Groups};
+pub use reducer::{Moments, Reducer, State};
+
+use crate::error::Result;
+use crate::limits::RESULT_BYTES;
+use crate::text;
+use crate::value::Value;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Row {
+    /// The place of the row among the others.
+    pub rank: Vec<u8>,
+    pub key: Vec<u8>,
+    pub values: Vec<Value>,
+    /// What is only returned, and read by no stage.
+    pub fields: Pairs,
+}
+
+impl Row {
+    pub fn value(&self, column: usize) -> &Value {
+        self.values.get(column).unwrap_or(&Value::Null)
+    }
+
+    pub fn memory(&self) -> usize {
+        let bytes = self.rank.capacity() + self.key.capacity() + self.fields.0.capacity();
+        size_of::<Row>() + bytes + self.values.iter().map(Value::memory).sum::<usize>()
+    }
+}
+
+/// Names and values in one block, each behind its length.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Pairs(pub Vec<u8>);
+
+impl Pairs {
+    pub fn push(&mut self, name: &[u8], value: &[u8]) {
+        self.0.reserve((name.len() + value.len() + 8).max(128usize.saturating_sub(self.0.len())));
+        for text in [name, value] {
+            self.0.extend_from_slice(&(text.len() as u32).to_le_bytes());
+            self.0.extend_from_slice(text);
+        }
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&[u8], &[u8])> + Clone {
+        fn take<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+            let length = u32::from_le_bytes(*rest.split_off(..4)?.first_chunk()?);
+            rest.split_off(..length as usize)
+        }
+        let mut rest = &self.0[..];
+        std::iter::from_fn(move || Some((take(&mut rest)?, take(&mut rest)?)))
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct SortKey {
+    pub column: usize,
+    pub descending: bool,
+    pub in_lower_case: bool,
+}
+
+/// Appends what a row is sorted by.
+pub fn write_rank(order: &[SortKey], values: &[Value], rank: &mut Vec<u8>) {
+    for key in order {
+        match values.get(key.column).unwrap_or(&Value::Null) {
+            Value::Text(text) if key.in_lower_case => {
+                let mut text = text.clone();
+                text::lower(&mut text);
+                Value::Text(text).rank(key.descending, rank);
+            }
+            value => value.rank(key.descending, rank),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub enum Stage {
+    /// APPLY, with the column of the result.
+    Apply(Expression, usize),
+    Filter(Expression),
+    Group(Grouping),
+    /// A stable sort.
+    Sort(Vec<SortKey>),
+    Limit {
+        offset: usize,
+        count: usize,
+    },
+}
+
+impl Stage {
+    /// Returns whether the stage looks at one row at a time.
+    pub fn is_by_row(&self) -> bool {
+        matches!(self, Stage::Apply(..) | Stage::Filter(_))
+    }
+
+    /// Runs such a stage. Returns whether the row stays.
+    pub fn run_on(&self, values: &mut Vec<Value>) -> Result<bool> {
+        match self {
+            Stage::Apply(expression, column) => {
+                let value = expression.evaluate(values)?;
+                values.resize(values.len().max(column + 1), Value::Null);
+                values[*column] = value;
+                Ok(true)
+            }
+            Stage::Filter(expression) => Ok(expression.evaluate(values)?.is_true()),
+            _ => Ok(true),
+        }
+    }
+
+    /// Returns the work for one row.
+    pub fn cost(&self) -> usize {
+        match self {
+            Stage::Apply(expression, _) | Stage::Filter(expression) => expression.cost(),
+            Stage::Group(grouping) => 4 + 2 * grouping.reducers.len(),
+            Stage::Sort(_) | Stage::Limit { .. } => 0,
+        }
+    }
+
+    /// Runs the stage on all rows, which are in the order of their ranks, and stay so.
+    pub fn run(&self, mut rows: Vec<Row>) -> Result<Vec<Row>> {
+        let mut bytes = 0;
+        let mut count_memory = |row: &Row| {
+            bytes += row.memory();
+            RESULT_BYTES.check(bytes)
+        };
+        match self {
+            Stage::Apply(..) | Stage::Filter(_) => {
+                let mut kept = Vec::with_capacity(rows.len());
+                for mut row in rows {
+                    if self.run_on(&mut row.values)? {
+                        count_memory(&row)?;
+                        kept.push(row);
+                    }
+                }
+                return Ok(kept);
+            }
+            Stage::Group(grouping) => {
+                let mut groups = Groups::default();
+                rows.into_iter().try_for_each(|row| groups.add(grouping, &row))?;
+                return Ok(groups.into_rows(grouping));
+            }
+            Stage::Sort(order) => {
+                for (place, row) in rows.iter_mut().enumerate() {
+                    row.rank.clear();
+                    write_rank(order, &row.values, &mut row.rank);
+                    row.rank.extend_from_slice(&(place as u32).to_be_bytes());
+                    count_memory(row)?;
+                }
+                rows.sort_unstable_by(|a, b| a.rank.cmp(&b.rank));
+            }
+            Stage::Limit { offset, count } => {
+                rows.truncate(offset.saturating_add(*count));
+                rows.drain(..rows.len().min(*offset));
+            }
+        }
+        Ok(rows)
+    }
+}

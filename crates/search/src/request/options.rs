@@ -1,0 +1,100 @@
+//! The options that FT.SEARCH and FT.AGGREGATE share.
+
+use super::{Plan, Request, Returned};
+use crate::answer::Layout;
+use crate::arguments::{parse_count, Arguments};
+use crate::definition::Definition;
+use crate::error::{shown, Error, Result};
+use crate::limits::ROWS;
+use crate::pipeline::Stage;
+use crate::query::{Fields, Proximity, Query, Settings};
+use crate::run::Scorer;
+use crate::text::Language;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+pub struct Options<'a> {
+    pub text: &'a [u8],
+    pub settings: Settings<'a>,
+    pub scorer: Scorer,
+    timeout_ms: Option<u64>,
+}
+
+impl<'a> Options<'a> {
+    /// Takes the name of the index and the query.
+    pub fn begin(definition: &Definition, args: &mut Arguments<'a>) -> Result<Options<'a>> {
+        args.value("the index")?;
+        let settings = Settings {
+            dialect: 1,
+            parameters: BTreeMap::new(),
+            language: definition.language,
+            is_verbatim: false,
+            keeps_stop_words: false,
+            fields: Fields::MAX,
+            proximity: Proximity::default(),
+        };
+        Ok(Options { text: args.value("the query")?, settings, scorer: Scorer::Bm25, timeout_ms: None })
+    }
+
+    /// Reads an option that both commands have, and fails for any other. `name` is `option` in upper case.
+    pub fn read(&mut self, name: &str, option: &[u8], args: &mut Arguments<'a>) -> Result<()> {
+        let settings = &mut self.settings;
+        match name {
+            "DIALECT" => {
+                settings.dialect =
+                    args.parsed(name, |text| parse_count(text).filter(|n| (1..=4).contains(n)))?
+            }
+            "VERBATIM" => settings.is_verbatim = true,
+            "NOSTOPWORDS" => settings.keeps_stop_words = true,
+            "LANGUAGE" => settings.language = args.parsed(name, Language::parse)?,
+            "INORDER" => settings.proximity.in_order = true,
+            "SLOP" if args.take("-1") => settings.proximity.slop = None,
+            "SLOP" => settings.proximity.slop = Some(args.count(name)?),
+            "SCORER" => self.scorer = args.parsed(name, Scorer::named)?,
+            "TIMEOUT" => self.timeout_ms = Some(args.count(name)? as u64),
+            "PARAMS" => {
+                let mut pairs = args.list(name)?;
+                while let Some(parameter) = pairs.next() {
+                    if settings.parameters.insert(parameter, pairs.value(name)?).is_some() {
+                        return Err(Error::new(format_args!("Duplicate parameter `{}`", shown(parameter))));
+                    }
+                }
+            }
+            // The count is always exact.
+            "WITHCOUNT" | "WITHOUTCOUNT" => {}
+            "SUMMARIZE"
+            | "HIGHLIGHT"
+            | "EXPANDER"
+            | "PAYLOAD"
+            | "EXPLAINSCORE"
+            | "WITHSCHEMA"
+            | "FORMAT"
+            | "BM25STD_TANH_FACTOR" => return Err(Error::unsupported(name)),
+            _ => return Err(Error::unknown_argument(option)),
+        }
+        Ok(())
+    }
+
+    /// Returns a request that has no columns and no stages yet.
+    pub fn request(&self, definition: &Arc<Definition>, query: Query, layout: Layout) -> Request {
+        Request {
+            definition: definition.clone(),
+            query,
+            scorer: self.scorer,
+            timeout_ms: self.timeout_ms,
+            cursor: None,
+            origins: Vec::new(),
+            returned: Returned::default(),
+            stages: Vec::new(),
+            plan: Plan::default(),
+            layout: Arc::new(layout),
+        }
+    }
+}
+
+/// Takes the offset and the count of LIMIT. A count beyond the limit fails only if there are so many results.
+pub fn limit(args: &mut Arguments<'_>) -> Result<Stage> {
+    let (offset, count) = (args.count("LIMIT")?, args.count("LIMIT")?);
+    ROWS.check(offset)?;
+    Ok(Stage::Limit { offset: if count == 0 { 0 } else { offset }, count })
+}

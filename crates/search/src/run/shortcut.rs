@@ -1,0 +1,133 @@
+//! Finds the few documents that can be in the result without a look at every match.
+//!
+//! If many documents match, the first by key or by a number are met soon when the index is read in that order, and the bitmap has
+//! the count. The nearest are found in the graph. Each attempt has a bound, and the walk over all matches remains if it fails.
+
+use super::candidates::Found;
+use super::matcher::Matcher;
+use super::Chosen;
+use crate::index::Entry;
+use crate::pipeline::Stage;
+use crate::query::Nearest;
+use crate::request::Origin;
+use roaring::RoaringBitmap;
+
+/// So many entries can be tested against a bitmap in the time that the walk takes for one match.
+const ENTRIES_FOR_A_MATCH: usize = 4;
+/// The distances that a graph takes for each candidate of its search, about.
+const DISTANCES_FOR_A_CANDIDATE: usize = 24;
+/// A search of a graph cannot pause. With more distances than this it is given up.
+const GRAPH_DISTANCES_MAX: usize = 40_000;
+
+pub fn choose(found: &mut Found, matcher: &Matcher<'_>, budget: usize) -> Option<Chosen> {
+    let (numbers, total) = match &matcher.request.query.nearest {
+        Some(nearest) => (in_graph(found, matcher, nearest)?, None),
+        None => (in_order(found, matcher, budget)?, Some(found.numbers.len())),
+    };
+    Some(Chosen { numbers, total, version: matcher.index.table.version() })
+}
+
+fn in_graph(found: &Found, matcher: &Matcher<'_>, nearest: &Nearest) -> Option<RoaringBitmap> {
+    let probe = &matcher.request.query.probes[nearest.probe];
+    let (store, matches) = (matcher.index.store(probe.field), found.numbers.len() as usize);
+    let ef = nearest.ef?.max(nearest.k);
+    // The fewer documents pass the filter, the more of the graph is searched to find enough of them.
+    let expected = ef.saturating_mul(DISTANCES_FOR_A_CANDIDATE).saturating_mul(store.len()) / matches.max(1);
+    let most = matches.min(GRAPH_DISTANCES_MAX);
+    if expected + store.waiting() >= most {
+        return None;
+    }
+    let passes = |number| {
+        found.numbers.contains(number)
+            && matcher.accept(number, found.is_exact).is_some_and(|subject| subject.has_not_lost(probe.field))
+    };
+    let hits =
+        store.nearest(&probe.vector, nearest.k, ef, most, passes).filter(|hits| hits.len() == nearest.k)?;
+    Some(hits.iter().map(|hit| hit.number).collect())
+}
+
+fn in_order(found: &mut Found, matcher: &Matcher<'_>, budget: usize) -> Option<RoaringBitmap> {
+    let (request, table) = (matcher.request, &matcher.index.table);
+    let (plan, matches) = (&request.plan, found.numbers.len() as usize);
+    let filters = request.stages[..plan.by_row].iter().any(|stage| matches!(stage, Stage::Filter(_)));
+    let is_current = table.version() == matcher.began_at && table.hidden() == 0 && matcher.shows_all;
+    if !found.is_exact || !is_current || filters || request.normalizes() || plan.keep >= matches {
+        return None;
+    }
+    let most = matches.min(budget).saturating_mul(ENTRIES_FOR_A_MATCH);
+    if plan.keep.saturating_mul(table.shown()) / matches > most {
+        return None;
+    }
+    drop_expired(found, matcher, budget)?;
+    let matches = &found.numbers;
+    match plan.order[..] {
+        _ if plan.keep == 0 => Some(RoaringBitmap::new()),
+        [] => {
+            let numbers = table.by_key().iter().take(most).map(|entry| entry.number);
+            let first: RoaringBitmap =
+                numbers.filter(|&number| matches.contains(number)).take(plan.keep).collect();
+            (first.len() == plan.keep as u64).then_some(first)
+        }
+        [key] => {
+            let Origin::Number(field) = request.origins[key.column] else { return None };
+            if request.stages[..plan.by_row]
+                .iter()
+                .any(|stage| matches!(stage, Stage::Apply(_, at) if *at == key.column))
+            {
+                return None;
+            }
+            // A document with several numbers is sorted by its first.
+            let counts = |entry: Entry| {
+                let first = || table.get(entry.number)?.record().section(field)?.ranks().next();
+                matches.contains(entry.number) && first() == Some(entry.rank)
+            };
+            let entries = matcher.index.ranks(field).iter();
+            match key.descending {
+                true => first_with_ties(entries.rev().take(most), plan.keep, counts),
+                false => first_with_ties(entries.take(most), plan.keep, counts),
+            }
+        }
+        _ => None,
+    }
+}
+
+/// Returns the first `keep` documents that count, and all that have the same rank as the last, since their keys decide.
+fn first_with_ties(
+    entries: impl Iterator<Item = Entry>,
+    keep: usize,
+    counts: impl Fn(Entry) -> bool,
+) -> Option<RoaringBitmap> {
+    let (mut first, mut last_rank) = (Vec::new(), 0);
+    for entry in entries {
+        if first.len() >= keep && entry.rank != last_rank {
+            first.sort_unstable();
+            return Some(first.into_iter().collect());
+        }
+        if counts(entry) {
+            first.push(entry.number);
+            last_rank = entry.rank;
+        }
+    }
+    None
+}
+
+/// Takes the documents whose keys have expired from the candidates. Returns `None` if that is not all that has happened.
+fn drop_expired(found: &mut Found, matcher: &Matcher<'_>, budget: usize) -> Option<()> {
+    let table = &matcher.index.table;
+    let end = matcher.work.get() + budget / 2;
+    for range in table.due_ranges(matcher.now_ms) {
+        let due: Vec<_> =
+            found.numbers.range(range).filter(|&number| table.is_due(number, matcher.now_ms)).collect();
+        matcher.spend(4);
+        for number in due {
+            if matcher.note_expired(&mut matcher.subject(number)?).is_some() {
+                return None;
+            }
+            found.numbers.remove(number);
+        }
+        if matcher.work.get() > end {
+            return None;
+        }
+    }
+    Some(())
+}

@@ -1,0 +1,159 @@
+//! Takes the documents that match, and keeps the best rows or the groups.
+
+use super::matcher::{Matcher, Subject};
+use crate::answer::Part;
+use crate::error::Result;
+use crate::limits::{RESULT_BYTES, ROWS};
+use crate::pipeline::{write_rank, Groups, Row, Stage};
+use crate::request::Request;
+use crate::value::Value;
+use std::cmp::Ordering;
+use std::collections::BinaryHeap;
+
+/// If no more rows are kept, they are read at the end of a step. Most that were among the best for a while are never read then.
+const READ_LATE_MAX: usize = 32;
+/// The work of keeping a row.
+const KEEP_COST: usize = 8;
+
+#[derive(Default)]
+pub struct Sink {
+    total: u64,
+    best_score: f64,
+    /// The worst is on top.
+    kept: BinaryHeap<Kept>,
+    bytes: usize,
+    groups: Groups,
+    /// The row of the present document.
+    row: Row,
+    /// The work of the stages for one row.
+    stage_cost: usize,
+    /// The column of scores that the merge divides by the best.
+    normalized: Option<usize>,
+}
+
+struct Kept {
+    row: Row,
+    /// The number of the document, until what is returned of it has been read.
+    unread: Option<u32>,
+}
+
+impl Ord for Kept {
+    fn cmp(&self, other: &Kept) -> Ordering {
+        self.row.rank.cmp(&other.row.rank)
+    }
+}
+
+impl PartialOrd for Kept {
+    fn partial_cmp(&self, other: &Kept) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Kept {
+    fn eq(&self, other: &Kept) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Kept {}
+
+impl Sink {
+    pub fn new(request: &Request) -> Sink {
+        let stage_cost = request.stages[..request.plan.resume].iter().map(Stage::cost).sum();
+        let normalized = request.score_column().filter(|_| request.normalizes());
+        Sink { stage_cost, normalized, ..Sink::default() }
+    }
+
+    /// Takes a document that matches. Returns whether it counts: it may lack the vector, or fail a FILTER.
+    pub fn offer<'a>(&mut self, matcher: &Matcher<'a>, subject: &Subject<'a>) -> Result<bool> {
+        let (request, plan) = (matcher.request, &matcher.request.plan);
+        let reads_first = plan.resume > 0 || self.normalized.is_some();
+        matcher.spend(1 + self.stage_cost);
+        if reads_first {
+            matcher.read_columns(subject, &mut self.row.values)?;
+            for stage in &request.stages[..plan.by_row] {
+                if !stage.run_on(&mut self.row.values)? {
+                    return Ok(false);
+                }
+            }
+            let score = self.normalized.and_then(|column| self.row.value(column).number());
+            self.best_score = self.best_score.max(score.unwrap_or(0.0));
+        }
+        self.row.rank.clear();
+        match &request.query.nearest {
+            Some(nearest) => match matcher.distance(nearest.probe, subject) {
+                Some(distance) => Value::Number(distance).rank(false, &mut self.row.rank),
+                None => return Ok(false),
+            },
+            None => write_rank(&plan.order, &self.row.values, &mut self.row.rank),
+        }
+        self.total += 1;
+        // The key is seldom in the cache, and is needed only to break a tie.
+        if self.is_too_late(plan.keep) {
+            return Ok(true);
+        }
+        self.row.rank.extend_from_slice(subject.record.key());
+        if let Some(grouping) = request.grouping() {
+            self.row.fields = matcher.read_returned(subject)?;
+            self.groups.add(grouping, &self.row)?;
+        } else if !self.is_too_late(plan.keep) {
+            if !reads_first {
+                matcher.read_columns(subject, &mut self.row.values)?;
+            }
+            self.keep(matcher, subject)?;
+        }
+        Ok(true)
+    }
+
+    /// Returns whether a row whose rank begins like that of the present one cannot be among the best.
+    fn is_too_late(&self, keep: usize) -> bool {
+        self.kept.len() >= keep && self.kept.peek().is_none_or(|worst| self.row.rank > worst.row.rank)
+    }
+
+    fn keep<'a>(&mut self, matcher: &Matcher<'a>, subject: &Subject<'a>) -> Result<()> {
+        let keep = matcher.request.plan.keep;
+        matcher.spend(KEEP_COST);
+        // The row that drops out gives its memory to the next document.
+        let spare = if self.kept.len() >= keep { self.kept.pop().map(|worst| worst.row) } else { None };
+        self.bytes -= spare.as_ref().map_or(0, Row::memory);
+        let mut row = std::mem::replace(&mut self.row, spare.unwrap_or_default());
+        subject.record.key().clone_into(&mut row.key);
+        let unread = (keep <= READ_LATE_MAX).then_some(subject.number);
+        if unread.is_none() {
+            row.fields = matcher.read_returned(subject)?;
+        }
+        self.bytes += row.memory();
+        self.kept.push(Kept { row, unread });
+        ROWS.check(self.kept.len())?;
+        RESULT_BYTES.check(self.bytes)
+    }
+
+    /// Reads what is returned of the rows that this step has kept, before their documents can change.
+    pub fn end_step(&mut self, matcher: &Matcher<'_>) -> Result<()> {
+        if matcher.request.plan.keep > READ_LATE_MAX {
+            return Ok(());
+        }
+        let mut all = std::mem::take(&mut self.kept).into_vec();
+        for kept in &mut all {
+            if let Some(subject) = kept.unread.take().and_then(|number| matcher.subject(number)) {
+                self.bytes -= kept.row.memory();
+                kept.row.fields = matcher.read_returned(&subject)?;
+                self.bytes += kept.row.memory();
+                RESULT_BYTES.check(self.bytes)?;
+            }
+        }
+        self.kept = all.into();
+        Ok(())
+    }
+
+    /// Returns the part. `total` is the number of matches if the sink has not seen all.
+    pub fn into_part(self, total: Option<u64>) -> Part {
+        let rows = self.kept.into_iter().map(|kept| kept.row).collect();
+        Part {
+            total: total.unwrap_or(self.total),
+            best_score: self.best_score,
+            rows,
+            groups: self.groups.into_groups(),
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! How text becomes words and tags. Documents and queries go through the same functions.
+//!
+//! White space and punctuation separate words, except for `_` and a character behind a backslash. Chinese has no spaces, so there
+//! each ideograph is a word, and a query for several is a phrase.
+
+mod language;
+mod pattern;
+
+pub use language::Language;
+pub use pattern::Pattern;
+
+use unicode_properties::{GeneralCategoryGroup, UnicodeGeneralCategory};
+
+/// The stop words of an index that names none, in order.
+pub const STOP_WORDS: [&str; 33] = [
+    "a", "an", "and", "are", "as", "at", "be", "but", "by", "for", "if", "in", "into", "is", "it", "no",
+    "not", "of", "on", "or", "such", "that", "the", "their", "then", "there", "these", "they", "this", "to",
+    "was", "will", "with",
+];
+
+/// Returns the first character of a text, or `None` if the text does not begin with UTF-8.
+fn first_character(text: &[u8]) -> Option<char> {
+    text[..text.len().min(4)].utf8_chunks().next()?.valid().chars().next()
+}
+
+/// Returns the length of the first character of a text that is not empty, and whether that character belongs to words.
+#[inline]
+pub fn classify(text: &[u8]) -> (usize, bool) {
+    if text[0].is_ascii() {
+        return (1, text[0].is_ascii_alphanumeric() || text[0] == b'_');
+    }
+    first_character(text).map_or((1, true), |character| {
+        use GeneralCategoryGroup::{Punctuation, Separator};
+        (character.len_utf8(), !matches!(character.general_category_group(), Punctuation | Separator))
+    })
+}
+
+/// Returns whether a backslash before this byte makes it a part of a word.
+pub fn can_be_escaped(byte: u8) -> bool {
+    !byte.is_ascii_alphanumeric()
+}
+
+/// Appends the word at the beginning of a text, without the backslashes. Returns how many bytes of the text it took.
+pub fn take_word(text: &[u8], word: &mut Vec<u8>) -> usize {
+    let (mut at, mut copied) = (0, 0);
+    while at < text.len() {
+        match classify(&text[at..]) {
+            (length, true) => at += length,
+            _ if text[at] == b'\\' && text.get(at + 1).is_some_and(|&next| can_be_escaped(next)) => {
+                word.extend_from_slice(&text[copied..at]);
+                copied = at + 1;
+                at += 1 + classify(&text[at + 1..]).0;
+            }
+            _ => break,
+        }
+    }
+    word.extend_from_slice(&text[copied..at]);
+    at
+}
+
+/// Passes the words of a text to `f`, in lower case.
+pub fn for_each_word(mut text: &[u8], language: Language, mut f: impl FnMut(&[u8])) {
+    let mut word = Vec::new();
+    while !text.is_empty() {
+        word.clear();
+        match take_word(text, &mut word) {
+            0 => text = &text[classify(text).0..],
+            length => {
+                text = &text[length..];
+                lower(&mut word);
+                split_ideographs(&word, language, &mut f);
+            }
+        }
+    }
+}
+
+/// Passes a word to `f`: in pieces if it is Chinese.
+pub fn split_ideographs(word: &[u8], language: Language, f: &mut impl FnMut(&[u8])) {
+    let (mut start, mut at) = (0, 0);
+    while language == Language::CHINESE && at < word.len() {
+        let character = first_character(&word[at..]);
+        let end = at + character.map_or(1, char::len_utf8);
+        if matches!(
+            character,
+            Some('\u{3400}'..='\u{9fff}' | '\u{f900}'..='\u{faff}' | '\u{20000}'..='\u{3ffff}')
+        ) {
+            if start < at {
+                f(&word[start..at]);
+            }
+            f(&word[at..end]);
+            start = end;
+        }
+        at = end;
+    }
+    if start < word.len() {
+        f(&word[start..]);
+    }
+}
+
+/// Turns a text into lower case. Each character is taken alone, so that a prefix of a word stays one.
+pub fn lower(text: &mut Vec<u8>) {
+    if text.is_ascii() {
+        return text.make_ascii_lowercase();
+    }
+    let mut lowered = Vec::with_capacity(text.len());
+    for chunk in text.utf8_chunks() {
+        for character in chunk.valid().chars().flat_map(char::to_lowercase) {
+            let character = if character == 'ς' { 'σ' } else { character };
+            lowered.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
+        }
+        lowered.extend_from_slice(chunk.invalid());
+    }
+    *text = lowered;
+}
+
+/// Returns the tags of a value, without the white space around each.
+pub fn tags(value: &[u8], separator: Option<u8>) -> impl Iterator<Item = &[u8]> {
+    value.split(move |&byte| Some(byte) == separator).map(<[u8]>::trim_ascii)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn words(text: &str, language: Language) -> String {
+        let mut words = Vec::new();
+        for_each_word(text.as_bytes(), language, |word| {
+            words.push(String::from_utf8_lossy(word).into_owned())
+        });
+        words.join("|")
+    }
+
+    #[test]
+    fn punctuation_separates_unless_it_is_escaped() {
+        assert_eq!(
+            words("Foo-bar a\\-b_c,\n“ÄRGER”\u{a0}x\\y\\", Language::ENGLISH),
+            "foo|bar|a-b_c|ärger|x|y"
+        );
+    }
+
+    #[test]
+    fn only_chinese_is_split_into_ideographs() {
+        assert_eq!(words("我用redis编程。", Language::CHINESE), "我|用|redis|编|程");
+        assert_eq!(words("我用redis编程。", Language::ENGLISH), "我用redis编程");
+    }
+}
