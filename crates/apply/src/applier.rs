@@ -136,6 +136,8 @@ pub struct Applier {
     has_readers: bool,
     /// The slots of an import.
     imported: Option<Arc<SlotSet>>,
+    /// Whether the stream comes from Valkey. That of an import does, unless its source says otherwise.
+    is_of_valkey: bool,
     limits: Limits,
     /// Received and not wholly in windows that are over; the chunk begins at `front`.
     buffer: Vec<u8>,
@@ -181,6 +183,7 @@ impl Applier {
             renames: Arc::default(),
             has_readers: true,
             imported: None,
+            is_of_valkey: false,
             limits: Limits { max_bulk: usize::MAX / 2, max_query: usize::MAX, ..Limits::default() },
             buffer: Vec::new(),
             front: 0,
@@ -216,7 +219,8 @@ impl Applier {
     /// bytes. Its errands have tickets above `first_ticket`.
     pub fn of_import(rules: Rules, slots: Arc<SlotSet>, max_bulk: usize, first_ticket: u64) -> Applier {
         let limits = Limits { max_bulk, max_query: UNIT, ..Limits::default() };
-        Applier { imported: Some(slots), limits, next_ticket: first_ticket, ..Applier::of_stored(rules) }
+        let stored = Applier::of_stored(rules).with_valkey(true);
+        Applier { imported: Some(slots), limits, next_ticket: first_ticket, ..stored }
     }
 
     /// Sets whether later commands that cannot be applied are left out.
@@ -308,6 +312,11 @@ impl Applier {
     /// Lets the stream have the names of `rename-command`, too: Redis writes a command as its client has named it.
     pub fn with_renames(self, renames: &Arc<Renames>) -> Applier {
         Applier { renames: Arc::clone(renames), ..self }
+    }
+
+    /// Sets whether the stream comes from Valkey. A write that has another effect here then fails.
+    pub fn with_valkey(self, is_of_valkey: bool) -> Applier {
+        Applier { is_of_valkey, ..self }
     }
 
     /// Returns the next thing to do.
@@ -514,7 +523,9 @@ impl Applier {
             return Place::Nowhere;
         }
         if migration::Step::is_one(args) {
-            self.steps.push_back(Step::Import(migration::Step::parse(args).ok()));
+            let step = migration::Step::parse(args).ok();
+            self.is_of_valkey &= self.imported.is_none() || step != Some(migration::Step::of_ringslot());
+            self.steps.push_back(Step::Import(step));
             return Place::Nowhere;
         }
         let Some((_, row)) = Table::standard().find(args) else {
@@ -628,7 +639,8 @@ impl Applier {
         let (ticket, stops_at_error) = (self.next_ticket, !self.rules.skips);
         // Nothing comes between the commands of an errand that has all keys.
         let (atomic, is_import) = (atomic && !alone, self.imported.is_some());
-        let errand = Errand { ticket, db, commands, atomic, alone, stops_at_error, is_import };
+        let is_of_valkey = self.is_of_valkey;
+        let errand = Errand { ticket, db, commands, atomic, alone, stops_at_error, is_import, is_of_valkey };
         self.steps.push_back(Step::Run(core, errand));
     }
 }

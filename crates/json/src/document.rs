@@ -4,7 +4,7 @@ use crate::compact::{self, TEXT_MAX};
 use crate::parse::{Parsed, Parser, Spelling};
 use crate::tree::Node;
 use crate::view::Form;
-use crate::{limits, Dialect, Error, Json};
+use crate::{limits, Error, Json};
 use datatypes::extension::{
     Compact, Extension, ExtensionRef, Field, Fields, Format, Invalid, Kind, Loaded, Unfinished, Value,
 };
@@ -41,13 +41,20 @@ pub fn view(value: ExtensionRef<'_>) -> Option<Json<'_>> {
     }
 }
 
-/// Makes a document of a text. A small one is written into the memory of `spare`.
-pub fn parse_document(input: &[u8], dialect: Dialect, mut spare: Vec<u8>) -> Result<Extension, Error> {
-    spare.clear();
-    spare.reserve(compact::record_bytes(input.len().min(TEXT_MAX)));
-    let mut parser = Parser::new(dialect.into(), TEXT_MAX, spare);
+/// Does the same for a value on the heap.
+pub fn view_large(value: &dyn Value) -> Option<Json<'_>> {
+    value.downcast::<Document>().map(|document| document.root.json())
+}
+
+/// Makes a document of a text.
+pub fn parse_document(input: &[u8]) -> Result<Extension, Error> {
+    let mut parser = parser_for(input, Spelling::Shortest);
     parser.run(input, usize::MAX)?;
     finish(&mut parser)
+}
+
+fn parser_for(input: &[u8], spelling: Spelling) -> Parser {
+    Parser::new(spelling, TEXT_MAX, Vec::with_capacity(compact::record_bytes(input.len().min(TEXT_MAX))))
 }
 
 fn finish(parser: &mut Parser) -> Result<Extension, Error> {
@@ -69,8 +76,7 @@ fn finish(parser: &mut Parser) -> Result<Extension, Error> {
 
 fn load(_: Format, fields: &mut Fields) -> Result<Loaded, Invalid> {
     let input = fields.bytes()?;
-    let spare = Vec::with_capacity(compact::record_bytes(input.len().min(TEXT_MAX)));
-    let mut loading = Loading { parser: Parser::new(Spelling::AsWritten, TEXT_MAX, spare), input };
+    let mut loading = Loading { parser: parser_for(&input, Spelling::AsWritten), input };
     Ok(match loading.step(2 * TEXT_MAX)? {
         Some(document) => Loaded::Value(document),
         None => Loaded::Unfinished(Box::new(loading)),

@@ -8,7 +8,7 @@ use crate::compact::{self, Cursor, Groups, TEXT_MAX};
 use crate::document::{view, Document, FORM};
 use crate::tree::Node;
 use crate::{limits, text, Error, Json};
-use datatypes::extension::{Extension, ExtensionRef, Undo, Value};
+use datatypes::extension::{Extension, Undo, Value};
 use smallvec::SmallVec;
 use std::borrow::Cow;
 use std::ops::Range;
@@ -262,7 +262,7 @@ impl<'a> Edits<'a> {
 
     /// Returns what undoes the edits, before they are applied. There is none for more than one edit, if it needs more than
     /// `most` bytes, or if the document may leave the heap.
-    pub fn undo(&self, document: ExtensionRef<'_>, most: usize) -> Option<Box<dyn Undo>> {
+    pub fn undo(&self, document: &dyn Value, most: usize) -> Option<Box<dyn Undo>> {
         let tree = document.downcast::<Document>()?;
         let root = tree.root.json();
         let inverse = match &self.edits[..] {

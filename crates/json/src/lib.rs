@@ -9,7 +9,7 @@
 //! ```
 //!
 //! 1. Normalized text has no white space, no name twice in an object, and one spelling of each string. Two strings are equal if
-//!    their texts are. That is not so for numbers: those of a file or of Valkey stay as they were written.
+//!    their texts are. That is not so for numbers: those of a file stay as they were written.
 //! 2. A write is planned on the unchanged document, and only planning can fail. So a write is all or nothing.
 //! 3. What a write does never depends on the form of the document. Its work does, so a replica has no limit on work.
 //!
@@ -34,7 +34,7 @@ mod write;
 mod tests;
 
 pub use compare::position;
-pub use document::{parse_document, view, KIND};
+pub use document::{parse_document, view, view_large, KIND};
 pub use edit::{Edits, Reversal};
 pub use error::Error;
 pub use format::Layout;
@@ -46,12 +46,12 @@ pub use text::{quote, unescape};
 pub use view::{Child, Json, Type};
 pub use write::{Condition, Outcome, Plan, Write};
 
-/// Whose definition of a write applies.
+/// Where a write comes from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Dialect {
-    /// That of Redis 8.
+pub enum Origin {
+    /// A client, or a server that defines writes as Redis 8 does.
     #[default]
     Redis,
-    /// That of valkey-json, for the stream of a Valkey primary.
+    /// Valkey. The write fails if it may have had another effect there.
     Valkey,
 }

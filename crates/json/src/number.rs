@@ -1,6 +1,6 @@
 //! Numbers: integers of 64 bits, with or without a sign, and finite doubles.
 
-use crate::{Dialect, Error};
+use crate::Error;
 use std::cmp::Ordering;
 
 /// A number of a document.
@@ -115,19 +115,11 @@ impl Arithmetic {
         result.is_finite().then_some(result).ok_or(Error::NotFinite)
     }
 
-    /// Computes the result of a write.
-    pub(crate) fn in_dialect(self, dialect: Dialect, left: Number, right: Number) -> Result<Number, Error> {
-        if dialect == Dialect::Redis {
-            return self.of(left, right);
-        }
-        // Valkey adds integers exactly while they fit. All else is done with doubles, and a whole result has no fraction.
-        let sum = left.to_i64().zip(right.to_i64()).and_then(|(a, b)| a.checked_add(b));
-        if let (Arithmetic::Add, Some(sum)) = (self, sum) {
-            return Ok(Number::Integer(sum.into()));
-        }
-        let result = self.of_floats(left, right)?;
-        let bound = if self == Arithmetic::Add { (1u64 << 53) as f64 } else { i64::MAX as f64 };
-        let is_whole = result.fract() == 0.0 && result.abs() < bound;
-        Ok(if is_whole { Number::Integer(result as i128) } else { Number::Float(result) })
+    /// Returns whether valkey-json gets a result of the same value. It uses doubles for all but sums that fit into an `i64`.
+    pub(crate) fn is_like_valkey(self, left: Number, right: Number, result: Number) -> bool {
+        let Number::Integer(exact) = result else { return true };
+        let all_fit = [left, right, result].iter().all(|number| number.to_i64().is_some());
+        (self == Arithmetic::Add && all_fit)
+            || self.of_floats(left, right).is_ok_and(|float| float as i128 == exact)
     }
 }

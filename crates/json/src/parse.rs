@@ -9,7 +9,7 @@
 //! 2. Of two members with one name, the first gives the place and the last gives the value.
 
 use crate::tree::{Container, Node, ITEM_MAX};
-use crate::{limits, text, Dialect, Error, Json, Number};
+use crate::{limits, text, Error, Json, Number};
 use jiter::{Jiter, JiterError, Peek};
 use smallvec::SmallVec;
 use std::ops::Range;
@@ -19,15 +19,6 @@ use std::ops::Range;
 pub enum Spelling {
     Shortest,
     AsWritten,
-}
-
-impl From<Dialect> for Spelling {
-    fn from(dialect: Dialect) -> Spelling {
-        match dialect {
-            Dialect::Redis => Spelling::Shortest,
-            Dialect::Valkey => Spelling::AsWritten,
-        }
-    }
 }
 
 /// A longer number is never kept as it was written, so that reading one takes no time.
@@ -43,20 +34,17 @@ pub struct Fragment {
 
 impl Fragment {
     /// Parses one value.
-    pub fn parse(input: &[u8], dialect: Dialect) -> Result<Fragment, Error> {
-        let mut parser = Parser::new(dialect.into(), usize::MAX, Vec::with_capacity(input.len()));
+    pub fn parse(input: &[u8]) -> Result<Fragment, Error> {
+        let mut parser = Parser::new(Spelling::Shortest, usize::MAX, Vec::with_capacity(input.len()));
         parser.run(input, usize::MAX)?;
         Ok(Fragment { text: parser.out, depth: parser.deepest, count: 1 })
     }
 
     /// Parses the new elements of an array.
-    pub fn parse_all<'a>(
-        inputs: impl Iterator<Item = &'a [u8]>,
-        dialect: Dialect,
-    ) -> Result<Fragment, Error> {
+    pub fn parse_all<'a>(inputs: impl Iterator<Item = &'a [u8]>) -> Result<Fragment, Error> {
         let mut all = Fragment::default();
         for input in inputs {
-            let one = Fragment::parse(input, dialect)?;
+            let one = Fragment::parse(input)?;
             if all.count == 0 {
                 all = one;
                 continue;
@@ -108,9 +96,8 @@ pub struct Parser {
 }
 
 impl Parser {
-    /// Returns a parser that writes into the memory of `out`.
-    pub fn new(spelling: Spelling, text_max: usize, mut out: Vec<u8>) -> Parser {
-        out.clear();
+    /// Returns a parser that writes into `out`, which is empty.
+    pub fn new(spelling: Spelling, text_max: usize, out: Vec<u8>) -> Parser {
         let (wide, open, labels) = Default::default();
         Parser { spelling, text_max, read: 0, deepest: 0, wide, out, open, labels, root: None }
     }

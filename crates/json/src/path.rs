@@ -19,7 +19,7 @@ mod syntax;
 mod valkey;
 
 use crate::edit::Place;
-use crate::{limits, Budget, Dialect, Error, Json};
+use crate::{limits, Budget, Error, Json, Origin};
 use select::Search;
 use smallvec::SmallVec;
 use syntax::{Expression, Segment, Segments, Selector};
@@ -66,9 +66,9 @@ impl<'p> Path<'p> {
         self.segments.is_empty() && self.projection.is_none()
     }
 
-    /// Returns whether the path has only single names and indexes, so that it selects at most one value.
-    pub fn is_singular(&self) -> bool {
-        self.projection.is_none() && self.segments.iter().all(Segment::is_singular)
+    /// Returns whether the path has a recursive descent.
+    pub(crate) fn descends(&self) -> bool {
+        self.segments.iter().any(|segment| segment.descends)
     }
 
     /// Returns the values that a query selects. Fails for a projection.
@@ -94,10 +94,10 @@ impl<'p> Path<'p> {
     pub(crate) fn locate<'a>(
         &self,
         root: Json<'a>,
-        dialect: Dialect,
+        origin: Origin,
         budget: &mut Budget,
     ) -> Result<AllLocated<'a>, Error> {
-        if dialect == Dialect::Valkey {
+        if origin == Origin::Valkey {
             valkey::check(self.query()?, root, budget)?;
         }
         Search::new(root, budget).locate(self.query()?)
@@ -107,7 +107,6 @@ impl<'p> Path<'p> {
     pub(crate) fn locate_parents<'a>(
         &self,
         root: Json<'a>,
-        dialect: Dialect,
         budget: &mut Budget,
     ) -> Result<Option<(&[u8], AllLocated<'a>)>, Error> {
         let Some((Segment { descends: false, selector: Selector::Name(name) }, rest)) =
@@ -115,14 +114,6 @@ impl<'p> Path<'p> {
         else {
             return Ok(None);
         };
-        // Valkey adds nothing during a recursive descent.
-        if dialect == Dialect::Valkey && rest.iter().any(|segment| segment.descends) {
-            return Ok(None);
-        }
-        // Valkey takes these characters in a new name for those of a JSON Pointer.
-        if dialect == Dialect::Valkey && name.iter().any(|byte| b"/~".contains(byte)) {
-            return Err(Error::UnlikeValkey);
-        }
         Ok(Some((name, Search::new(root, budget).locate(rest)?)))
     }
 

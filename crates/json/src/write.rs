@@ -2,13 +2,14 @@
 //!
 //! 1. A value that a path selects twice is changed once.
 //! 2. If a write replaces, removes or merges into a value, it passes over the matches within that value.
-//! 3. Where valkey-json defines a write differently, [`Dialect::Valkey`] follows it.
+//! 3. A write from Valkey fails if it has had another effect there. To follow Valkey instead would be wrong later: the AOF and
+//!    further replicas get the same command, and do not know where it came from.
 
 mod merge;
 
 use crate::edit::{Bytes, Change, Edits, Place};
 use crate::path::{Located, Path};
-use crate::{limits, text, Arithmetic, Budget, Dialect, Error, Fragment, Json, Number, Type};
+use crate::{limits, text, Arithmetic, Budget, Error, Fragment, Json, Number, Origin, Type};
 use smallvec::SmallVec;
 
 /// When JSON.SET sets.
@@ -29,7 +30,7 @@ pub enum Write {
     Set(Fragment, Condition),
     /// Applies a merge patch (RFC 7396), or adds a member.
     Merge(Fragment),
-    /// Removes the values. The root is left to the caller, who removes the key.
+    /// Removes the values. The caller removes the key if the path is the root, or leaves it empty.
     Delete,
     /// Empties arrays and objects, and sets numbers to 0.
     Clear,
@@ -75,7 +76,7 @@ pub struct Plan<'w> {
 
 struct Planner<'w, 'b> {
     plan: Plan<'w>,
-    dialect: Dialect,
+    origin: Origin,
     budget: &'b mut Budget,
 }
 
@@ -85,12 +86,12 @@ impl Write {
         &self,
         root: Json<'_>,
         path: &Path<'_>,
-        dialect: Dialect,
+        origin: Origin,
         budget: &mut Budget,
     ) -> Result<Plan<'_>, Error> {
         let plan = Plan { edits: Edits::new(root), changed: 0, outcomes: SmallVec::new() };
-        let matches = path.locate(root, dialect, budget)?;
-        let mut planner = Planner { plan, dialect, budget };
+        let matches = path.locate(root, origin, budget)?;
+        let mut planner = Planner { plan, origin, budget };
         match self {
             Write::Set(value, condition) => planner.set(root, path, matches, value, *condition)?,
             Write::Merge(patch) if matches.is_empty() => planner.add_member(root, path, patch)?,
@@ -102,7 +103,13 @@ impl Write {
                     planner.plan.changed += 1;
                 }
             }
-            Write::Delete => outermost(matches).into_iter().try_for_each(|found| planner.delete(found))?,
+            Write::Delete => {
+                let matches = outermost(matches);
+                // Valkey keeps the key of a document that has become empty.
+                let children = || matches.iter().filter(|found| found.place.len() == 1).count();
+                planner.unlike_valkey_if(|| children() > 0 && children() == root.count())?;
+                matches.into_iter().try_for_each(|found| planner.delete(found))?;
+            }
             Write::Clear => outermost(matches).into_iter().try_for_each(|found| planner.clear(found))?,
             _ => planner.each(self, matches)?,
         }
@@ -141,6 +148,14 @@ impl<'w> Planner<'w, '_> {
         self.change(&found.place, found.value, Change::Replace(Bytes::Borrowed(text)))
     }
 
+    /// Applies rule 3.
+    fn unlike_valkey_if(&self, differs: impl FnOnce() -> bool) -> Result<(), Error> {
+        if self.origin == Origin::Valkey && differs() {
+            return Err(Error::UnlikeValkey);
+        }
+        Ok(())
+    }
+
     fn count(&mut self, container: Json<'_>) -> Result<usize, Error> {
         self.budget.read(container.scanned_bytes())?;
         Ok(container.count())
@@ -157,9 +172,15 @@ impl<'w> Planner<'w, '_> {
         if condition == if matches.is_empty() { Condition::IfPresent } else { Condition::IfAbsent } {
             return Ok(());
         }
-        // Valkey adds the member wherever it is missing, also if other objects have it.
-        if matches.is_empty() || (self.dialect == Dialect::Valkey && !path.is_singular()) {
+        if matches.is_empty() {
             self.add_member(root, path, value)?;
+            // Valkey adds nothing during a recursive descent.
+            return self.unlike_valkey_if(|| self.plan.changed > 0 && path.descends());
+        }
+        if self.origin == Origin::Valkey && !path.descends() {
+            // Valkey also adds the member to the objects that lack it.
+            self.add_member(root, path, value)?;
+            self.unlike_valkey_if(|| self.plan.changed > 0)?;
         }
         for found in outermost(matches) {
             check_depth(found.place.len(), value)?;
@@ -171,7 +192,7 @@ impl<'w> Planner<'w, '_> {
 
     /// Adds the member that ends the path to the objects that lack it.
     fn add_member(&mut self, root: Json<'_>, path: &Path<'_>, value: &Fragment) -> Result<(), Error> {
-        let Some((name, mut parents)) = path.locate_parents(root, self.dialect, self.budget)? else {
+        let Some((name, mut parents)) = path.locate_parents(root, self.budget)? else {
             return Ok(());
         };
         parents.sort_unstable_by(|a, b| a.place.cmp(&b.place));
@@ -180,6 +201,8 @@ impl<'w> Planner<'w, '_> {
             parents.iter().filter(|parent| parent.value.is_object() && parent.value.member(name).is_none())
         {
             check_depth(parent.place.len() + 1, value)?;
+            // Valkey takes these characters in a new name for those of a JSON Pointer.
+            self.unlike_valkey_if(|| name.iter().any(|byte| b"/~".contains(byte)))?;
             let len = self.count(parent.value)?;
             let items = [b"\"", name, b"\":", &value.text].concat().into();
             self.change(&parent.place, parent.value, Change::Splice { ranks: len..len, items })?;
@@ -197,24 +220,17 @@ impl<'w> Planner<'w, '_> {
     }
 
     fn clear(&mut self, found: Located<'_>) -> Result<(), Error> {
-        let is_valkey = self.dialect == Dialect::Valkey;
-        let cleared: &[u8] = match found.value.type_of() {
-            Type::Array => b"[]",
-            Type::Object => b"{}",
-            Type::Integer | Type::Number
-                if found.value.number().is_some_and(|number| number.to_f64() == 0.0) =>
-            {
-                return Ok(())
-            }
-            Type::Number if is_valkey => b"0.0",
-            Type::Integer | Type::Number => b"0",
-            Type::String if is_valkey => b"\"\"",
-            Type::Boolean if is_valkey => b"false",
+        let value = found.value;
+        // Valkey also empties strings, and sets booleans to false.
+        self.unlike_valkey_if(|| {
+            value.string_len().is_some_and(|len| len > 0) || value.boolean() == Some(true)
+        })?;
+        let cleared: &[u8] = match value.type_of() {
+            Type::Array if value.text_len() > 2 => b"[]",
+            Type::Object if value.text_len() > 2 => b"{}",
+            _ if value.number().is_some_and(|number| number.to_f64() != 0.0) => b"0",
             _ => return Ok(()),
         };
-        if found.value.text_len() == cleared.len() && found.value.text().is_none_or(|text| text == cleared) {
-            return Ok(());
-        }
         self.plan.changed += 1;
         self.replace(&found, cleared)
     }
@@ -246,7 +262,8 @@ impl<'w> Planner<'w, '_> {
             }
             Write::Compute(arithmetic, operand) => {
                 let Some(old) = value.number() else { return Ok(None) };
-                let (new, mut text) = (arithmetic.in_dialect(self.dialect, old, *operand)?, SmallVec::new());
+                let (new, mut text) = (arithmetic.of(old, *operand)?, SmallVec::new());
+                self.unlike_valkey_if(|| !arithmetic.is_like_valkey(old, *operand, new))?;
                 new.print(&mut text);
                 self.change(place, *value, Change::Replace(Bytes::Made(text)))?;
                 Outcome::Number(new)
@@ -257,11 +274,7 @@ impl<'w> Planner<'w, '_> {
                 };
                 // Valkey ends both strings at a zero byte.
                 let has_zero = |escaped| memchr::memmem::find(escaped, b"\\u0000").is_some();
-                if self.dialect == Dialect::Valkey
-                    && (has_zero(added) || value.escaped().is_some_and(has_zero))
-                {
-                    return Err(Error::UnlikeValkey);
-                }
+                self.unlike_valkey_if(|| has_zero(added) || value.escaped().is_some_and(has_zero))?;
                 self.change(place, *value, Change::StringEnd { cut: 0, added: Bytes::Borrowed(added) })?;
                 Outcome::Length(len + text::unescaped_len(added))
             }
@@ -285,7 +298,7 @@ impl<'w> Planner<'w, '_> {
         let len = self.count(array.value)?;
         let rank = match index {
             None => len as i64,
-            Some(..0) if len == 0 && self.dialect == Dialect::Valkey => 0,
+
             Some(index @ ..0) => index + len as i64,
             Some(index) => index,
         };
@@ -308,15 +321,14 @@ impl<'w> Planner<'w, '_> {
 
     fn trim(&mut self, array: &Located<'_>, start: i64, stop: i64) -> Result<Outcome, Error> {
         let len = self.count(array.value)?;
-        // Valkey does not count from the end.
-        let (start, stop) = match self.dialect {
-            Dialect::Valkey => (start.max(0), stop),
-            Dialect::Redis => {
-                [start, stop].map(|index| if index < 0 { (index + len as i64).max(0) } else { index }).into()
-            }
+        let between = |start: i64, stop: i64| match (start.max(0), stop.min(len as i64 - 1)) {
+            (start, stop) if start > stop => 0..0,
+            (start, stop) => start as usize..stop as usize + 1,
         };
-        let stop = stop.min(len as i64 - 1);
-        let kept = if start > stop { 0..0 } else { start as usize..stop as usize + 1 };
+        let from_start = |index: i64| if index < 0 { (index + len as i64).max(0) } else { index };
+        let kept = between(from_start(start), from_start(stop));
+        // Valkey does not count from the end.
+        self.unlike_valkey_if(|| between(start, stop) != kept)?;
         for ranks in [0..kept.start, kept.end..len].into_iter().filter(|ranks| !ranks.is_empty()) {
             self.change(&array.place, array.value, removal(ranks))?;
         }

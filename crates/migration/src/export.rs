@@ -323,6 +323,7 @@ impl Export {
             }
             (_, true) => {
                 self.send(&Step::Ack);
+                self.send(&Step::of_ringslot());
                 let loads = std::mem::take(&mut self.loads);
                 self.send_bytes(loads);
                 self.job.set_state(State::WaitingToSnapshot, now_ms);

@@ -73,6 +73,11 @@ impl Step {
         is(0, b"cluster") && is(1, b"syncslots")
     }
 
+    /// Returns the step by which a source says that it is not Valkey.
+    pub fn of_ringslot() -> Step {
+        Step::Capa(vec!["ringslot".to_string()])
+    }
+
     /// Returns the last step of an end that gives up. It is a CAPA, so that servers which do not know it pass it over.
     pub fn failure(why: &str) -> Step {
         Step::Capa(vec![format!("{FAILED}{why}")])

@@ -103,7 +103,7 @@ enum AwaitedReply {
     Auth,
     Identity,
     Optional(&'static str),
-    Any,
+    Version,
 }
 
 #[derive(Debug)]
@@ -132,6 +132,7 @@ pub struct Link {
     /// A line that is not complete yet. In a payload, bytes that were held back and are not the mark.
     line: Vec<u8>,
     output: Vec<u8>,
+    is_to_valkey: bool,
 }
 
 /// Returns the command REPLCONF ACK, which says that everything up to this offset has been applied, and up to which offset
@@ -152,12 +153,18 @@ impl Link {
         let mut output = Vec::new();
         write_command(&mut output, ["PING"]);
         let stage = LinkStage::Greeting(VecDeque::from([AwaitedReply::Ping]));
-        Link { greeting, stage, line: Vec::new(), output }
+        Link { greeting, stage, line: Vec::new(), output, is_to_valkey: false }
     }
 
     /// Takes the bytes that are to be sent now.
     pub fn take_output(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.output)
+    }
+
+    /// Returns whether the primary is Valkey, once the handshake is over. Redis refuses REPLCONF version, and Ringslot
+    /// answers with its name.
+    pub fn is_to_valkey(&self) -> bool {
+        self.is_to_valkey
     }
 
     /// Returns whether the handshake is still under way.
@@ -244,6 +251,7 @@ impl Link {
                 let this = asked.pop_front().expect("the stage ends with the last reply");
                 let last = asked.is_empty();
                 let event = reply_to(this, &line)?;
+                self.is_to_valkey |= this == AwaitedReply::Version && line == b"+OK";
                 match this {
                     AwaitedReply::Ping => self.send_greeting(),
                     _ if last => self.send_psync(),
@@ -283,7 +291,7 @@ impl Link {
         }
         // A Valkey primary sends hashes whose fields expire to replicas of Valkey 9 only. Others refuse the option.
         write_command(into, ["REPLCONF", "version", VALKEY_VERSION]);
-        asked.push_back(AwaitedReply::Any);
+        asked.push_back(AwaitedReply::Version);
         // The last two are Ringslot's own: they tell which types snapshots may contain. Other primaries ignore what they
         // do not know.
         write_command(into, ["REPLCONF", "capa", "eof", "capa", "psync2", "capa", "rdb12", "capa", "rdb13"]);
@@ -362,7 +370,7 @@ fn reply_to(asked: AwaitedReply, line: &[u8]) -> Result<Option<Event<'static>>, 
         // Other servers do not know the option, and give another error.
         AwaitedReply::Identity if line.starts_with(b"-WRONGNODE") => Err(LinkError::AnotherNode),
         AwaitedReply::Optional(what) if is_error => Ok(Some(Event::Refused { what, reply: text(line) })),
-        AwaitedReply::Auth | AwaitedReply::Identity | AwaitedReply::Optional(_) | AwaitedReply::Any => {
+        AwaitedReply::Auth | AwaitedReply::Identity | AwaitedReply::Optional(_) | AwaitedReply::Version => {
             Ok(None)
         }
     }

@@ -121,7 +121,12 @@ fn replconf(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
             _ => return Err(CommandError::unknown_replconf_option(option)),
         }
     }
-    reply.simple("OK");
+    // By this a replica of Ringslot knows that its primary is not Valkey. Valkey only looks whether the reply is an error.
+    reply.simple(if args.try_get(1).is_some_and(|option| is(option, "version")) {
+        "OK Ringslot"
+    } else {
+        "OK"
+    });
     Ok(())
 }
 

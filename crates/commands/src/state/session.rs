@@ -141,6 +141,8 @@ pub struct StreamErrors {
     pub stops: bool,
     /// Whether the stream is that of an atomic slot migration to this node.
     pub is_import: bool,
+    /// Whether the stream comes from Valkey, which defines some writes to JSON documents differently.
+    pub is_of_valkey: bool,
 }
 
 impl Session {

@@ -7,7 +7,7 @@
 use super::functions::Function;
 use super::scan::Scanner;
 use super::syntax::{Expression, RELATIONS};
-use crate::{Arithmetic, Dialect, Error, Fragment};
+use crate::{Arithmetic, Error, Fragment};
 
 type Parsed<'p> = Result<Expression<'p>, Error>;
 
@@ -145,7 +145,7 @@ impl<'p> Scanner<'p> {
         self.at = start;
         let mut text = Vec::new();
         self.literal(&mut text)?;
-        let literal = Fragment::parse(&text, Dialect::Redis).map_err(|_| Error::Path(start + 1))?;
+        let literal = Fragment::parse(&text).map_err(|_| Error::Path(start + 1))?;
         Ok(Expression::Literal(literal.text))
     }
 

@@ -40,7 +40,7 @@ type Event = (fn(&mut Export), &'static str);
 const COURSE: [Event; 12] = [
     (|export| export.handle_connected(0, Some(&Login::new(None, b"secret"))), "AUTH"),
     (|export| export.handle_bytes(0, b"+OK\r\n"), "ESTABLISH"),
-    (|export| export.handle_bytes(0, b"+OK\r\n"), "ACK Snapshot"),
+    (|export| export.handle_bytes(0, b"+OK\r\n"), "ACK CAPA Snapshot"),
     (|export| export.handle_cut(0), ""),
     (|export| export.handle_writes(0, WRITE), ""),
     (|export| export.handle_snapshot_end(0), "SNAPSHOT-EOF INCR"),

@@ -35,6 +35,8 @@ pub struct Errand {
     pub stops_at_error: bool,
     /// Whether the commands come from the source of an atomic slot migration. They wait and are refused as writes of clients are.
     pub is_import: bool,
+    /// Whether the commands come from Valkey.
+    pub is_of_valkey: bool,
 }
 
 /// The result of an errand.
@@ -90,9 +92,13 @@ impl Core {
     }
 
     pub(crate) fn errand_batch(&self, errand: Errand) -> Box<Batch> {
-        let Errand { ticket, db, commands, atomic, stops_at_error, is_import, .. } = errand;
-        let stream =
-            Some(Box::new(StreamErrors { stops: stops_at_error, is_import, ..StreamErrors::default() }));
+        let Errand { ticket, db, commands, atomic, stops_at_error, is_import, is_of_valkey, .. } = errand;
+        let stream = Some(Box::new(StreamErrors {
+            stops: stops_at_error,
+            is_import,
+            is_of_valkey,
+            ..StreamErrors::default()
+        }));
         let session = Session { db, reply_mode: ReplyMode::Off, stream, ..Session::nobody() };
         let reply = Reply::new(session.protocol);
         Box::new(Batch {

@@ -144,6 +144,8 @@ impl Replication {
             while let Some(event) = link.next(&mut input).map_err(|error| self.refused(&error))? {
                 self.handle_event(event, &mut payload).await?;
             }
+            // PSYNC is sent only after this, when all replies of the greeting are read.
+            self.with_primary(|primary| primary.is_valkey = link.is_to_valkey());
         }
     }
 
@@ -239,7 +241,7 @@ impl Replication {
         let applier = Applier::new(self.loading.replay_rules(), self.log.offset(), self.upstream.borrow().db);
         let applier = applier.with_renames(self.env.config().renames());
         self.with_primary(|primary| {
-            (primary.applier, primary.counted) = (Some(applier), (0, 0));
+            (primary.applier, primary.counted) = (Some(applier.with_valkey(primary.is_valkey)), (0, 0));
             primary.link = LinkState::Connected;
             (primary.down_since_ms, primary.takes_over, primary.useless) = (None, false, 0);
         });

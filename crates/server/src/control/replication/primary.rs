@@ -46,6 +46,8 @@ pub struct Primary {
     pub sync: SyncLink,
     /// Whether the primary has asked this node to come back later, in sync commit.
     pub retries_soon: bool,
+    /// Whether the primary is Valkey, by the last handshake.
+    pub is_valkey: bool,
     /// The queue of the task that writes to the primary.
     pub outgoing: Option<Sender<Vec<u8>>>,
     /// The task that keeps the link. The link ends when the task is dropped.

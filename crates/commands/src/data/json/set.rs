@@ -1,0 +1,213 @@
+//! The writes that can make or remove a key: JSON.SET, JSON.MSET, JSON.MERGE and JSON.DEL.
+//!
+//! A new root takes the place of the old document, which is freed in steps. The key keeps its expiry.
+
+use super::change::{apply, Request};
+use super::{budget, is, last_path, origin, Outcome};
+use crate::error::CommandError;
+use crate::framework::{Event, Exec};
+use datatypes::collection::{Collection, Parts};
+use datatypes::extension::Extension;
+use json::{Budget, Condition, Fragment, Origin, Path, Reversal, Write};
+use keyspace::{Entry, ExpiryChange, Key, NewValue, Spot, ValueRef, ValueType};
+use resp::{Args, Reply};
+use std::collections::BTreeMap;
+
+/// JSON.SET key path value [NX | XX]: OK, or null if nothing was set.
+pub(super) fn set(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
+    let (path, key) = (Path::parse(args.get(2))?, cx.key(args, 1));
+    let is_set = if path.is_root() {
+        set_root(cx, key, args.get(3), condition(args)?, Event::JSON_SET)?
+    } else {
+        let write = setting(args)?.1;
+        let plan = apply(cx, key, (&path, &write), Event::JSON_SET)?;
+        match plan {
+            None if condition(args)? == Condition::IfPresent => false,
+            _ => plan.ok_or_else(CommandError::not_at_root)?.changed > 0,
+        }
+    };
+    write_ok(is_set, reply);
+    Ok(())
+}
+
+pub(super) fn setting(args: Args<'_>) -> Request<'_> {
+    let condition = condition(args)?;
+    Ok((args.get(2), Write::Set(Fragment::parse(args.get(3))?, condition)))
+}
+
+fn condition(args: Args<'_>) -> Result<Condition, CommandError> {
+    let mut condition = Condition::Always;
+    for option in args.from(4).iter() {
+        condition = match condition {
+            Condition::Always if is(option, "nx") => Condition::IfAbsent,
+            Condition::Always if is(option, "xx") => Condition::IfPresent,
+            _ => return Err(unknown_option(option)),
+        };
+    }
+    Ok(condition)
+}
+
+fn unknown_option(option: &[u8]) -> CommandError {
+    let known = ["FPHA", "FORMAT"].into_iter().find(|name| is(option, name));
+    known.map_or(CommandError::Syntax, CommandError::unsupported_json_option)
+}
+
+fn write_ok(is_done: bool, reply: &mut Reply) {
+    if is_done {
+        reply.ok();
+    } else {
+        reply.null();
+    }
+}
+
+/// Returns whether there is a key. Fails if it has no document.
+fn has_document(entry: Option<Entry<'_>>) -> Result<bool, CommandError> {
+    match entry.map(|entry| entry.value()) {
+        None => Ok(false),
+        Some(ValueRef::Extension(value)) if json::view(value).is_some() => Ok(true),
+        Some(_) => Err(CommandError::WrongType),
+    }
+}
+
+/// Gives a key a new document if the condition holds, and returns whether it does.
+fn set_root(
+    cx: &mut Exec,
+    key: Key<'_>,
+    text: &[u8],
+    condition: Condition,
+    event: Event,
+) -> Result<bool, CommandError> {
+    let document = json::parse_document(text)?;
+    let spot = cx.keys.open(&key);
+    if condition == if has_document(spot.entry())? { Condition::IfAbsent } else { Condition::IfPresent } {
+        return Ok(false);
+    }
+    store(spot, document);
+    cx.changed(key, event, 1);
+    Ok(true)
+}
+
+fn store(spot: Spot<'_>, document: Extension) {
+    match document.into_parts() {
+        Parts::Compact(form, bytes) => {
+            spot.set(NewValue::Compact(ValueType::Extension, form, &bytes), ExpiryChange::Keep)
+        }
+        Parts::Large(large) => spot.set(NewValue::Large(large), ExpiryChange::Keep),
+    };
+}
+
+/// JSON.MERGE key path patch: OK, or null if the path neither matches nor can be made.
+pub(super) fn merge(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
+    let ((path, write), key) = (merging(args)?, cx.key(args, 1));
+    let path = Path::parse(path)?;
+    let is_merged = match apply(cx, key, (&path, &write), Event::JSON_MERGE)? {
+        Some(plan) => plan.changed > 0,
+        None if path.is_root() => set_root(cx, key, args.get(3), Condition::Always, Event::JSON_MERGE)?,
+        None => return Err(CommandError::not_at_root()),
+    };
+    write_ok(is_merged, reply);
+    Ok(())
+}
+
+pub(super) fn merging(args: Args<'_>) -> Request<'_> {
+    match args.try_get(4) {
+        Some(option) => Err(unknown_option(option)),
+        None => Ok((args.get(2), Write::Merge(Fragment::parse(args.get(3))?))),
+    }
+}
+
+/// JSON.DEL key [path]: how many values were removed.
+pub(super) fn del(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
+    let ((path, write), key) = (deleting(args)?, cx.key(args, 1));
+    let path = Path::parse(path)?;
+    let removed = if path.is_root() {
+        let spot = cx.keys.open(&key);
+        let removed = has_document(spot.entry())? && spot.remove();
+        cx.shrunk(key, Event::JSON_DEL, removed.into(), true);
+        removed.into()
+    } else {
+        apply(cx, key, (&path, &write), Event::JSON_DEL)?.map_or(0, |plan| plan.changed)
+    };
+    reply.integer(removed as i64);
+    Ok(())
+}
+
+pub(super) fn deleting(args: Args<'_>) -> Request<'_> {
+    Ok((last_path(args, 2)?, Write::Delete))
+}
+
+/// JSON.MSET key path value [key path value ...]. Each triple sees the earlier ones, and either all are set or none.
+pub(super) fn mset(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
+    if args.len() % 3 != 1 {
+        return Err(CommandError::WrongArity("json.mset"));
+    }
+    let is_copy = cx.session.stream.is_some();
+    let mut all = ManySets {
+        origin: origin(cx),
+        is_copy,
+        budget: budget(is_copy),
+        roots: BTreeMap::new(),
+        edited: Vec::new(),
+    };
+    let triples = || (1..args.len()).step_by(3);
+    if let Err(error) = triples().try_for_each(|at| all.set(cx, args, at)) {
+        for (key, reversal) in all.edited.into_iter().rev() {
+            reversal.apply(&mut cx.keys.edit::<Extension>(&key).expect("the key has a document"));
+        }
+        return Err(error);
+    }
+    for at in triples() {
+        let key = cx.key(args, at);
+        if let Some(document) = all.roots.remove(key.bytes) {
+            store(cx.keys.open(&key), document);
+        }
+        cx.changed(key, Event::JSON_MSET, 1);
+    }
+    reply.ok();
+    Ok(())
+}
+
+/// A JSON.MSET that may still fail.
+struct ManySets<'a> {
+    origin: Origin,
+    is_copy: bool,
+    budget: Budget,
+    /// The new documents, which are stored at the end.
+    roots: BTreeMap<&'a [u8], Extension>,
+    /// The changes that were made in stored documents, oldest first.
+    edited: Vec<(Key<'a>, Reversal)>,
+}
+
+impl<'a> ManySets<'a> {
+    /// Applies the triple whose key is the argument `at`.
+    fn set(&mut self, cx: &mut Exec, args: Args<'a>, at: usize) -> Outcome {
+        let (key, name, text) = (cx.key(args, at), args.get(at + 1), args.get(at + 2));
+        let path = Path::parse(name)?;
+        let is_stored = has_document(cx.keys.find_for_write(&key))?;
+        if path.is_root() {
+            self.roots.insert(key.bytes, json::parse_document(text)?);
+            return Ok(());
+        }
+        let write = Write::Set(Fragment::parse(text)?, Condition::Always);
+        let mut plan = |document: &Extension| {
+            let root = json::view(document.as_ref()).expect("the type is checked");
+            self.budget.allow(root.text_len());
+            let plan = write.plan(root, &path, self.origin, &mut self.budget)?;
+            // Redis and Valkey pass over a triple that an earlier one has left without a match.
+            match plan.changed {
+                0 if !self.is_copy => Err(CommandError::no_such_path(name)),
+                _ => Ok(plan.edits),
+            }
+        };
+        if let Some(document) = self.roots.get_mut(key.bytes) {
+            plan(document)?.apply(document);
+        } else if is_stored {
+            let mut document = cx.keys.edit::<Extension>(&key)?;
+            let edits = plan(&document)?;
+            self.edited.push((key, edits.apply_reversibly(&mut document)));
+        } else {
+            return Err(CommandError::not_at_root());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,247 @@
+//! The replies are those of Redis 8's documentation, and of the tests of its clients.
+
+use crate::testing::TestNode;
+
+const DOCUMENT: &str = r#"JSON.SET d $ '{"a":[1,2,3],"s":"é","n":2,"b":true,"o":{"a":"x","n":1.5}}'"#;
+const NO_KEY: &str = "-ERR could not perform this operation on a key that doesn't exist";
+
+/// Returns a reply that is one string.
+fn bulk(text: &str) -> String {
+    format!("${} {text}", text.len())
+}
+
+/// Runs cases on a node that has [`DOCUMENT`]. A reply that begins with `=` is a string.
+#[track_caller]
+fn check(mut node: TestNode, cases: &[(&str, &str)]) {
+    node.check(DOCUMENT, "+OK");
+    for (line, reply) in cases {
+        node.check(line, &reply.strip_prefix('=').map_or(reply.to_string(), bulk));
+    }
+}
+
+#[test]
+fn values_are_read() {
+    check(
+        TestNode::new(),
+        &[
+            ("TYPE d", "+ReJSON-RL"),
+            ("JSON.GET d .o", r#"={"a":"x","n":1.5}"#),
+            ("JSON.GET d NOESCAPE $..a", r#"=[[1,2,3],"x"]"#),
+            ("JSON.GET d ..n", "=2"),
+            ("JSON.GET d $.none", "=[]"),
+            ("JSON.GET d .none", "-ERR Path '.none' does not exist"),
+            ("JSON.GET d .n s .n", r#"={".n":2,"s":"é"}"#),
+            ("JSON.GET d .none $.n", r#"={".none":[],"$.n":[2]}"#),
+            ("JSON.GET d '$.a.sum() * 2'", "=[12]"),
+            ("JSON.GET d INDENT _ NEWLINE / SPACE + $.o", r#"=[/_{/__"a":+"x",/__"n":+1.5/_}/]"#),
+            ("JSON.GET d $.none NEWLINE /", "=[]"),
+            ("JSON.GET d INDENT", "-ERR syntax error"),
+            ("JSON.GET d $[", "-ERR invalid JSONPath at position 3"),
+            ("JSON.GET none", "$-1"),
+            ("SET string v", "+OK"),
+            ("JSON.MGET d none string $.n", "*3 $3 [2] $-1 $-1"),
+            ("JSON.MGET d .none", "*1 $-1"),
+            ("JSON.RESP d .o", "*5 +{ $1 a $1 x $1 n $3 1.5"),
+        ],
+    );
+}
+
+#[test]
+fn facts_are_told_for_each_match() {
+    check(
+        TestNode::new(),
+        &[
+            (r#"JSON.RESP d '$["a","b"]'"#, "*2 *4 +[ :1 :2 :3 +true"),
+            ("JSON.TYPE d $..n", "*2 $7 integer $6 number"),
+            ("JSON.TYPE d", "=object"),
+            ("JSON.TYPE d .none", "$-1"),
+            ("JSON.ARRLEN d $..a", "*2 :3 $-1"),
+            ("JSON.ARRLEN d", "-WRONGTYPE wrong type of path value - expected array but found object"),
+            ("JSON.ARRLEN none", "$-1"),
+            ("JSON.ARRLEN none $", NO_KEY),
+            ("JSON.ARRLEN d .a more", "-ERR syntax error"),
+            ("JSON.STRLEN d s", ":2"),
+            ("JSON.OBJLEN d", ":5"),
+            ("JSON.OBJLEN d .none", "$-1"),
+            ("JSON.OBJKEYS d $.o", "*1 *2 $1 a $1 n"),
+            ("JSON.ARRINDEX d $..a 3", "*2 :2 $-1"),
+            ("JSON.ARRINDEX d a 3.0", ":-1"),
+            ("JSON.ARRINDEX d a 3 0 -1", ":-1"),
+            ("JSON.ARRINDEX d a 3 -1 0", ":2"),
+            ("JSON.DEBUG MEMORY d $.a", "*1 :7"),
+            ("JSON.DEBUG MEMORY none", ":0"),
+            ("COMMAND GETKEYS JSON.DEBUG MEMORY d $", "*1 $1 d"),
+            ("COMMAND GETKEYS JSON.MGET a b $", "*2 $1 a $1 b"),
+            ("COMMAND GETKEYS JSON.MSET a $ 1 b $ 2", "*2 $1 a $1 b"),
+        ],
+    );
+}
+
+#[test]
+fn values_are_set_merged_and_removed() {
+    check(
+        TestNode::new(),
+        &[
+            ("JSON.SET d $ 1 NX", "$-1"),
+            ("JSON.SET none $ 1 XX", "$-1"),
+            ("JSON.SET none $.a 1", "-ERR new objects must be created at the root"),
+            ("JSON.SET d $ 1 NX XX", "-ERR syntax error"),
+            ("JSON.SET d $ [1.5] FPHA FP32", "-ERR the option FPHA of JSON commands is not supported"),
+            ("JSON.SET d $ [1,", "-ERR EOF while parsing a value at line 1 column 3"),
+            ("JSON.SET d $.n 1 NX", "$-1"),
+            ("JSON.SET d $.new 1 XX", "$-1"),
+            ("JSON.SET d $.x.y 1", "$-1"),
+            ("JSON.SET d $.a[3] 1", "$-1"),
+            ("JSON.SET d $.o.new {} NX", "+OK"),
+            ("JSON.SET d $..a 0", "+OK"),
+            (r#"JSON.MERGE d $ '{"s":null,"o":{"new":{"x":1,"y":null}},"b":[null]}'"#, "+OK"),
+            ("JSON.MERGE d $.m 8", "+OK"),
+            ("JSON.GET d", r#"={"a":0,"n":2,"b":[null],"o":{"a":0,"n":1.5,"new":{"x":1}},"m":8}"#),
+            ("JSON.CLEAR d $.*", ":4"),
+            ("JSON.GET d", r#"={"a":0,"n":0,"b":[],"o":{},"m":0}"#),
+            ("JSON.FORGET d $.none", ":0"),
+            ("JSON.DEL d .a", ":1"),
+            ("JSON.DEL d $..*", ":4"),
+            ("EXISTS d", ":0"),
+            ("JSON.DEL d", ":0"),
+            ("JSON.CLEAR d", NO_KEY),
+            ("JSON.MERGE d $ {}", "+OK"),
+            ("JSON.DEL d $.none", ":0"),
+            ("JSON.DEL d", ":1"),
+        ],
+    );
+}
+
+#[test]
+fn values_are_changed_in_place() {
+    check(
+        TestNode::new(),
+        &[
+            ("JSON.NUMINCRBY d $..n 1", "=[3,2.5]"),
+            ("JSON.NUMMULTBY d ..n 2", "=5.0"),
+            ("JSON.NUMPOWBY d $.* 2", "=[null,null,36,null,null]"),
+            (
+                "JSON.NUMINCRBY d .s 1",
+                "-WRONGTYPE wrong type of path value - expected a number but found string",
+            ),
+            (
+                "JSON.NUMINCRBY d .n true",
+                "-WRONGTYPE wrong type of path value - expected a number but found boolean",
+            ),
+            ("JSON.NUMPOWBY d $..n 99", "-ERR numeric overflow"),
+            ("JSON.NUMMULTBY d $..n 1e308", "-ERR result is not a number"),
+            ("JSON.NUMINCRBY d $.a[0,0] 1", "=[2,2]"),
+            ("JSON.TOGGLE d $.b", "*1 :0"),
+            ("JSON.TOGGLE d .b", "=true"),
+            (r#"JSON.STRAPPEND d $..* '"\n"'"#, "*10 $-1 :3 $-1 $-1 $-1 $-1 $-1 $-1 :2 $-1"),
+            ("JSON.ARRAPPEND d $..a 4 [5]", "*2 :5 $-1"),
+            ("JSON.ARRINSERT d .a -1 0", ":6"),
+            ("JSON.ARRINSERT d $..* 2 0", "-ERR index out of bounds"),
+            ("JSON.ARRPOP d .a", "=[5]"),
+            ("JSON.ARRPOP d $.a -99", "*1 $1 2"),
+            ("JSON.ARRTRIM d .a 1 -2", ":2"),
+            ("JSON.GET d", r#"={"a":[3,4],"s":"é\n","n":36,"b":true,"o":{"a":"x\n","n":5.0}}"#),
+            ("JSON.ARRTRIM d .a 2 1", ":0"),
+            ("JSON.ARRPOP d .a", "$-1"),
+            ("JSON.ARRPOP d .none", "-ERR Path '.none' does not exist"),
+            ("JSON.ARRPOP none", NO_KEY),
+        ],
+    );
+}
+
+#[test]
+fn resp3_has_numbers_and_nested_types() {
+    check(
+        TestNode::resp3(),
+        &[
+            ("JSON.NUMINCRBY d $..n 1", "*2 :3 ,2.5"),
+            ("JSON.NUMINCRBY d .n 1", "*1 :4"),
+            ("JSON.TYPE d $.n", "*1 *1 $7 integer"),
+            ("JSON.TYPE d .n", "*1 $7 integer"),
+            ("JSON.TYPE none", "*1 _"),
+            ("JSON.RESP d .o.n", ",2.5"),
+            ("JSON.ARRLEN d $..a", "*2 :3 _"),
+        ],
+    );
+}
+
+#[test]
+fn mset_sets_all_or_nothing() {
+    check(
+        TestNode::new(),
+        &[
+            ("JSON.MSET d $.n 1 d", "-ERR wrong number of arguments for 'json.mset' command"),
+            ("JSON.MSET d $.o 7 e $ {} d $.new 1 d $.o.n 1", "-ERR Path '$.o.n' does not exist"),
+            ("JSON.MSET d $ 7 e $.a 1", "-ERR new objects must be created at the root"),
+            ("JSON.MGET d e .", r#"*2 $59 {"a":[1,2,3],"s":"é","n":2,"b":true,"o":{"a":"x","n":1.5}} $-1"#),
+            ("JSON.MSET d $.n 7 e $ {} e $.a [] d $.o 1", "+OK"),
+            (r#"JSON.MGET d e '$["n","o","a"]'"#, "*2 $13 [7,1,[1,2,3]] $4 [[]]"),
+        ],
+    );
+}
+
+#[test]
+fn other_types_are_refused() {
+    let mut node = TestNode::new();
+    node.check("SET k v", "+OK");
+    for line in [
+        "JSON.SET k $ 1",
+        "JSON.MSET k $ 1",
+        "JSON.MERGE k $ 1",
+        "JSON.DEL k",
+        "JSON.GET k",
+        "JSON.TOGGLE k $",
+    ] {
+        node.check(line, "-WRONGTYPE Operation against a key holding the wrong kind of value");
+    }
+}
+
+#[test]
+fn a_key_keeps_its_expiry_in_every_form() {
+    let mut node = TestNode::new();
+    let long = format!("'\"{}\"'", "x".repeat(20_000));
+    node.check(DOCUMENT, "+OK");
+    node.check("EXPIRE d 100", ":1");
+    for line in [
+        "SET d $.s LONG",
+        "DEL d $.s",
+        "SET d $ LONG",
+        "SET d $ LONG",
+        "MSET d $ {}",
+        "MERGE d $ LONG",
+        "MERGE d $ 1",
+    ] {
+        assert!(!node.run(&format!("JSON.{}", line.replace("LONG", &long))).starts_with('-'), "{line}");
+        node.check("TTL d", ":100");
+    }
+}
+
+#[test]
+fn only_a_change_is_logged_and_has_an_event() {
+    let mut node = TestNode::new();
+    for (line, expected) in [
+        (DOCUMENT, "new json.set"),
+        ("JSON.SET d $.n 1 NX", ""),
+        ("JSON.TOGGLE d $.n", ""),
+        ("JSON.TOGGLE d $.b", "json.toggle"),
+        ("JSON.MSET d $.n 1 e $ [1]", "json.mset new json.mset"),
+        ("JSON.ARRPOP e", "json.arrpop"),
+        ("JSON.ARRPOP e", ""),
+        ("JSON.DEL e", "json.del del"),
+        ("JSON.DEL d $.*", "json.del del"),
+    ] {
+        let (dirty, events) = node.events(line);
+        let names: Vec<_> = events.iter().map(|one| one.event.name()).collect();
+        assert_eq!((names.join(" ").as_str(), dirty > 0), (expected, !expected.is_empty()), "{line}");
+    }
+}
+
+#[test]
+fn a_replica_has_no_limit_on_work() {
+    let mut node = TestNode::new();
+    node.check(&format!("JSON.SET d $ {}0{}", "[".repeat(60), "]".repeat(60)), "+OK");
+    let line = "JSON.DEL d $..[?$..[?$..[?@..x]]]";
+    node.check(line, "-ERR the path needs too much work for a document of this size");
+    node.follow_a_primary();
+    node.check(line, ":0");
+}
