@@ -21,6 +21,8 @@ mod dump_payload;
 mod http_request;
 #[path = "../../../crates/aof/tests/support/mod.rs"]
 mod journal;
+#[path = "../checks/json.rs"]
+mod json;
 #[path = "../../../crates/native-snapshot/tests/support/mod.rs"]
 mod native_snapshot;
 #[path = "../checks/query.rs"]
@@ -112,6 +114,11 @@ fn journal() {
 #[test]
 fn script() {
     replay("script", scripts::check);
+}
+
+#[test]
+fn json() {
+    replay("json", json::check);
 }
 
 #[test]
