@@ -75,7 +75,11 @@ struct Properties(Vec<Vec<u8>>);
 
 impl Names for Properties {
     fn column(&mut self, name: &[u8]) -> Result<usize> {
+        if let Some(column) = self.0.iter().position(|known| known == name) {
+            return Ok(column);
+        }
         self.0.push(name.to_vec());
+        crate::limits::COLUMNS.check(self.0.len())?;
         Ok(self.0.len() - 1)
     }
 }

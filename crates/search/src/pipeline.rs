@@ -16,6 +16,9 @@ use crate::limits::RESULT_BYTES;
 use crate::text;
 use crate::value::Value;
 
+/// A row is measured while stages add to it only if they add a value of more bytes.
+const LARGE_VALUE: usize = 4096;
+
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Row {
     /// The place of the row among the others.
@@ -107,7 +110,11 @@ impl Stage {
             Stage::Apply(expression, column) => {
                 let value = expression.evaluate(values)?;
                 values.resize(values.len().max(column + 1), Value::Null);
+                let is_large = value.memory() > LARGE_VALUE;
                 values[*column] = value;
+                if is_large {
+                    RESULT_BYTES.check(values.iter().map(Value::memory).sum())?;
+                }
                 Ok(true)
             }
             Stage::Filter(expression) => Ok(expression.evaluate(values)?.is_true()),

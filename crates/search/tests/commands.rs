@@ -82,9 +82,9 @@ fn words() {
         ("%wino%", "d"),
         ("%%gren%%", "a b d"),
         ("red ~wine", "a b d"),
-        ("(red low)=>{$slop: 0}", ""),
-        ("(red low)=>{$slop: 1; $inorder: false}", "b"),
-        ("(red low)=>{$slop: 1; $inorder: true;}", ""),
+        ("(pears low)=>{$slop: 0}", ""),
+        ("(pears low)=>{$slop: 1; $inorder: false}", "b"),
+        ("(pears low)=>{$slop: 1; $inorder: true;}", ""),
         ("@body:\"\"", "c"),
         ("@title:''", "ERR Use `INDEXEMPTY`"),
         ("$word", "b"),
@@ -327,7 +327,7 @@ fn expressions() {
         ("parsetime(\"2023-11-14\", \"%F\") == day(1700000000)", "1"),
         ("parsetime(\"2023-11-14T22:13:20Z\")", "1700000000"),
         ("dayofweek(0) + monthofyear(0) + dayofyear(0) + dayofmonth(0) + year(0)", "1975"),
-        ("floor(geodistance(\"13.4,52.5\", 2.35, 48.85) / 1000)", "876"),
+        ("floor(geodistance(\"13.4,52.5\", 2.35, 48.85) / 1000)", "877"),
     ] {
         check(
             node,

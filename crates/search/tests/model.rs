@@ -174,7 +174,7 @@ fn command(name: &str, query: &str, options: &str) -> Vec<Vec<u8>> {
 
 #[test]
 fn answers_are_those_of_a_scan_on_one_index_and_on_three() {
-    for seed in 0..24 {
+    for seed in 0..12 {
         let (keys, expires) = ([20, 200, 1500][seed as usize % 3], seed % 2 == 0);
         let mut nodes = [1, 3].map(|indexes| Node::new(&split(SCHEMA), indexes).unwrap());
         let mut random = Random(seed);

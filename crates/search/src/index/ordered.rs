@@ -42,6 +42,17 @@ pub fn abbreviation(text: &[u8]) -> u64 {
     }
 }
 
+/// Returns how many entries of a chunk have a lower rank. A chunk is seldom in the cache. A binary search would wait for one cache
+/// line after the other, but the loads of each of these two rounds overlap.
+#[inline]
+fn count_below(entries: &[Entry], rank: u64) -> usize {
+    const STRIDE: usize = 16;
+    let strides =
+        entries.as_chunks::<STRIDE>().0.iter().filter(|stride| stride[STRIDE - 1].rank < rank).count();
+    let rest = &entries[strides * STRIDE..];
+    strides * STRIDE + rest[..rest.len().min(STRIDE)].iter().filter(|entry| entry.rank < rank).count()
+}
+
 fn bytes_of(chunk: &Vec<Entry>) -> usize {
     block(chunk.capacity() * size_of::<Entry>())
 }
@@ -54,16 +65,16 @@ impl Ordered {
     /// Returns the place before the first entry that has at least this rank, and is not `before` among those of this rank.
     #[inline]
     pub fn seek(&self, rank: u64, before: impl Fn(u32) -> bool) -> Place {
-        let find = |entries: &[Entry]| {
-            let first = entries.partition_point(|entry| entry.rank < rank);
+        let among_ties = |entries: &[Entry], first: usize| {
             let is_before = |entry: &Entry| entry.rank == rank && before(entry.number);
             match entries.get(first).is_some_and(is_before) {
                 true => first + 1 + entries[first + 1..].partition_point(is_before),
                 false => first,
             }
         };
-        let chunk = find(&self.lasts);
-        Place { chunk, at: self.chunks.get(chunk).map_or(0, |entries| find(entries)) }
+        let chunk = among_ties(&self.lasts, self.lasts.partition_point(|entry| entry.rank < rank));
+        let at = self.chunks.get(chunk).map_or(0, |entries| among_ties(entries, count_below(entries, rank)));
+        Place { chunk, at }
     }
 
     /// Returns the place of an entry in a list whose ties are sorted by number.

@@ -13,8 +13,8 @@ use slot::Slot;
 use smallvec::SmallVec;
 
 /// The work for a document, and for each term or value that it gains or loses.
-const DOCUMENT_COST: usize = 10;
-const VALUE_COST: usize = 6;
+const DOCUMENT_COST: usize = 25;
+const VALUE_COST: usize = 12;
 /// The distances that it takes to remove a vector from a graph, about.
 const UNLINKING: usize = 256;
 /// So much of a key that has failed is kept for FT.INFO.

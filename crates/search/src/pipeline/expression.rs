@@ -2,7 +2,7 @@
 
 use super::functions::Function;
 use crate::error::{shown, Error, Result};
-use crate::limits::{EXPRESSION_BYTES, NESTING};
+use crate::limits::{EXPRESSION_BYTES, NESTING, RESULT_BYTES};
 use crate::text;
 use crate::value::{parse_number, Value};
 use std::borrow::Cow;
@@ -112,8 +112,14 @@ impl Expression {
                 left
             }
             Expression::Call(function, args) => {
-                let args: Vec<_> = args.iter().map(|arg| arg.borrow(columns)).collect::<Result<_>>()?;
-                Cow::Owned(function.call(&args)?)
+                let (mut values, mut bytes) = (Vec::with_capacity(args.len()), 0);
+                for arg in args {
+                    let value = arg.borrow(columns)?;
+                    bytes += if let Cow::Owned(made) = &value { made.memory() } else { 0 };
+                    RESULT_BYTES.check(bytes)?;
+                    values.push(value);
+                }
+                Cow::Owned(function.call(&values)?)
             }
         })
     }

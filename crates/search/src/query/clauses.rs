@@ -76,6 +76,7 @@ impl<'a> Parser<'a> {
         while self.take("|") {
             self.take("@");
             named.push(self.field_name()?);
+            crate::limits::TEXT_FIELDS.check(named.len())?;
         }
         let has_colon = self.take(":");
         self.skip_spaces();

@@ -28,7 +28,7 @@ pub fn cost(node: &Node, request: &Request, index: &Index) -> usize {
     match node {
         Node::Words { pattern, .. } => index.words.estimate(pattern.prefix()),
         Node::TagPattern { field, pattern } => index.tags(*field).estimate(pattern.prefix()),
-        Node::Range { field, .. } | Node::Circle { field, .. } => ranks(*field).sum::<usize>() / 2,
+        Node::Range { field, .. } | Node::Circle { field, .. } => ranks(*field).sum(),
         Node::Near { probe, .. } => distance_cost(index.store(request.query.probes[*probe].field)),
         _ => 0,
     }
@@ -187,14 +187,12 @@ impl Scan {
         let ranks = index.ranks(field);
         for &(low, high) in &ranges[self.done..] {
             let first = self.next_entry.take().unwrap_or(Entry { rank: low, number: 0 });
-            for (nth, entry) in
-                ranks.from(ranks.place_of(first)).take_while(|entry| entry.rank <= high).enumerate()
-            {
+            for entry in ranks.from(ranks.place_of(first)).take_while(|entry| entry.rank <= high) {
                 if meter.go_on().is_none() {
                     self.next_entry = Some(entry);
                     return None;
                 }
-                *meter.work += nth % 2;
+                *meter.work += 1;
                 self.union.push(entry.number);
             }
             self.done += 1;

@@ -11,7 +11,7 @@ use crate::request::Request;
 use std::cell::{Cell, OnceCell};
 
 /// The work of finding a key in the keyspace.
-const CONTENT_COST: usize = 6;
+const CONTENT_COST: usize = 14;
 /// How far apart the strings of an array count, as in Redis, and how far two fields.
 const ARRAY_GAP: u64 = 100;
 const FIELD_GAP: u32 = 40;

@@ -13,7 +13,8 @@ const BYTES_A_UNIT: usize = 128;
 const MATCHED_TERMS_MAX: usize = 100;
 
 impl<'a> Matcher<'a> {
-    pub fn read_columns(&self, subject: &Subject<'a>, values: &mut Vec<Value>) -> Result<()> {
+    /// Reads the columns, and returns their bytes.
+    pub fn read_columns(&self, subject: &Subject<'a>, values: &mut Vec<Value>) -> Result<usize> {
         values.clear();
         let mut bytes = 0;
         for origin in &self.request.origins {
@@ -23,7 +24,7 @@ impl<'a> Matcher<'a> {
             values.push(value);
         }
         self.spend(values.len() + bytes / BYTES_A_UNIT);
-        Ok(())
+        Ok(bytes)
     }
 
     fn value(&self, origin: &Origin, subject: &Subject<'a>) -> Option<Value> {

@@ -14,6 +14,8 @@ use std::collections::BinaryHeap;
 const READ_LATE_MAX: usize = 32;
 /// The work of keeping a row.
 const KEEP_COST: usize = 8;
+/// The stages count once more for so many bytes of a row.
+const STAGE_BYTES: usize = 1024;
 
 #[derive(Default)]
 pub struct Sink {
@@ -68,9 +70,10 @@ impl Sink {
     pub fn offer<'a>(&mut self, matcher: &Matcher<'a>, subject: &Subject<'a>) -> Result<bool> {
         let (request, plan) = (matcher.request, &matcher.request.plan);
         let reads_first = plan.resume > 0 || self.normalized.is_some();
-        matcher.spend(1 + self.stage_cost);
+        matcher.spend(1);
         if reads_first {
-            matcher.read_columns(subject, &mut self.row.values)?;
+            let bytes = matcher.read_columns(subject, &mut self.row.values)?;
+            matcher.spend(self.stage_cost * (1 + bytes / STAGE_BYTES));
             for stage in &request.stages[..plan.by_row] {
                 if !stage.run_on(&mut self.row.values)? {
                     return Ok(false);

@@ -40,7 +40,7 @@ impl Pattern {
             Pattern::Prefix(_) | Pattern::Suffix(_) => 0,
             Pattern::Infix(_) => term.len() / 64,
             Pattern::Wildcard(pattern) => term.len() * pattern.len() / 128,
-            Pattern::Fuzzy(word, _) => word.len() * word.len() / 32,
+            Pattern::Fuzzy(word, _) => 3 + word.len() * word.len() / 32,
         }
     }
 

@@ -72,7 +72,11 @@ pub fn split(line: &str) -> Vec<Vec<u8>> {
     while !rest.is_empty() {
         let (arg, after) = match rest.strip_prefix('\'') {
             Some(quoted) => {
-                quoted.split_once("' ").unwrap_or((quoted.strip_suffix('\'').unwrap_or(quoted), ""))
+                // Quotes within come in pairs.
+                let mut ends = quoted.match_indices('\'').step_by(2).map(|(at, _)| at);
+                let end = ends.find(|&at| matches!(quoted.as_bytes().get(at + 1), None | Some(b' ')));
+                let (arg, after) = quoted.split_at(end.expect("the quote is closed"));
+                (arg, &after[1..])
             }
             None => rest.split_once(' ').unwrap_or((rest, "")),
         };
