@@ -26,7 +26,7 @@ impl Stored {
     }
 
     pub fn json(text: &[u8]) -> Option<Stored> {
-        json::parse_document(text, json::Dialect::Redis, Vec::new()).ok().map(Stored::Json)
+        json::parse_document(text).ok().map(Stored::Json)
     }
 
     pub fn content(&self, now_ms: u64) -> Content<'_> {
