@@ -33,6 +33,8 @@ mod relay;
 mod resp_request;
 #[path = "../checks/script.rs"]
 mod scripts;
+#[path = "../../../crates/sketches/tests/sketches/support.rs"]
+mod sketch;
 
 fn replay(target: &str, check: fn(&[u8])) {
     let folder = format!("{}/seeds/{target}", env!("CARGO_MANIFEST_DIR"));
@@ -109,6 +111,11 @@ fn native_snapshot() {
 #[test]
 fn journal() {
     replay("journal", journal::check);
+}
+
+#[test]
+fn sketch() {
+    replay("sketch", |input| _ = sketch::check(input));
 }
 
 #[test]

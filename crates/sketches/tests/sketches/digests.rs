@@ -1,6 +1,6 @@
 //! The t-digest.
 
-use crate::support::{any, fields, reloaded, uniform};
+use crate::support::{any, check_estimates, fields, reloaded, uniform};
 use datatypes::extension::Value;
 use proptest::collection::vec;
 use proptest::prelude::{prop_assert, prop_assert_eq, prop_oneof, proptest, Just, Strategy};
@@ -10,19 +10,6 @@ pub fn digest(compression: u32, values: &[f64]) -> TDigest {
     let mut digest = TDigest::new(compression, &mut any).unwrap();
     digest.add(values).unwrap();
     digest
-}
-
-/// Checks that all estimates are numbers in their range, and rise with their argument.
-pub fn check_estimates(digest: &TDigest) {
-    let Some((min, max)) = digest.range() else { return assert_eq!(digest.quantile(0.5), None) };
-    let values: Vec<f64> = (0..=20).map(|step| digest.quantile(f64::from(step) / 20.0).unwrap()).collect();
-    assert!(values.is_sorted() && (values[0], values[20]) == (min, max), "{values:?}");
-    let shares: Vec<f64> = values.iter().map(|&value| digest.cdf(value).unwrap()).collect();
-    assert!(shares.is_sorted() && shares[0] >= 0.0 && shares[20] <= 1.0, "{shares:?}");
-    assert!((0.0..=1.0).contains(&digest.cdf(0.0).unwrap()));
-    for (low, high) in [(0.0, 1.0), (0.0, 1e-300), (0.3, 0.6), (1.0 - f64::EPSILON, 1.0)] {
-        assert!((min..=max).contains(&digest.trimmed_mean(low, high).unwrap()));
-    }
 }
 
 fn observation() -> impl Strategy<Value = f64> {

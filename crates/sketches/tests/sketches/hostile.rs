@@ -1,11 +1,11 @@
 //! Fields that no server writes are refused, or make a value on which every operation works.
 
 use crate::counts::top_k;
-use crate::digests::{check_estimates, digest};
+use crate::digests::digest;
 use crate::filters::{bloom, cuckoo};
-use crate::support::{any, fields, item, load, reloaded};
+use crate::support::{any, check, fields, load, operate};
 use datatypes::extension::{Extension, ReadField, Value};
-use sketches::{Bloom, CountMin, Cuckoo, TDigest, TopK};
+use sketches::CountMin;
 
 /// Returns values of each format that have some items.
 fn values() -> Vec<Box<dyn Value>> {
@@ -18,38 +18,12 @@ fn values() -> Vec<Box<dyn Value>> {
         Extension::of(digest(5, &[])),
         Extension::of(digest(5, &[1.0])),
     ];
-    values[..6].iter_mut().for_each(|value| operate(value, 0));
+    values[..6].iter_mut().for_each(|value| operate(value, &(0..30).collect::<Vec<_>>()));
     let copy = |value| match value {
         Extension::Large(boxed) => boxed.copy(),
         _ => unreachable!("a sketch has no compact form"),
     };
     values.map(copy).into()
-}
-
-/// Uses a value in every way. Afterwards it can still be stored and loaded.
-fn operate(value: &mut Extension, first: u32) {
-    let room = &mut |bytes| bytes < 1 << 20;
-    let items = (first..first + 30).map(item);
-    if let Some(filter) = value.downcast_mut::<Bloom>() {
-        items.for_each(|item| assert!(filter.add(&item, room).is_err() || filter.contains(&item)));
-        reloaded(filter).preview(100);
-    } else if let Some(filter) = value.downcast_mut::<Cuckoo>() {
-        items.for_each(|item| assert!(filter.add(&item, 9, room).is_err() || filter.count(&item) > 0));
-        filter.delete(&item(first));
-        filter.compact();
-        reloaded(filter).preview(100);
-    } else if let Some(sketch) = value.downcast_mut::<CountMin>() {
-        items.for_each(|item| assert!(sketch.increment(&item, 2) >= 2));
-        _ = CountMin::merged(&[(sketch, 3)], room);
-        reloaded(sketch).preview(100);
-    } else if let Some(sketch) = value.downcast_mut::<TopK>() {
-        items.zip([1, 100_000].into_iter().cycle()).for_each(|(item, times)| _ = sketch.add(&item, times));
-        reloaded(sketch).preview(100);
-    } else if let Some(digest) = value.downcast_mut::<TDigest>() {
-        digest.preview(100);
-        (0..30).for_each(|number| _ = digest.add(&[number.into()]));
-        check_estimates(&reloaded(digest));
-    }
 }
 
 fn replacements(field: &ReadField) -> Vec<ReadField> {
@@ -82,7 +56,7 @@ fn any_field_may_be_wrong_or_missing() {
                 let mut changed = stored.clone();
                 changed[index] = replacement;
                 if let Ok(mut loaded) = load(value.kind(), value.format(), changed) {
-                    operate(&mut loaded, 100);
+                    operate(&mut loaded, &(100..130).collect::<Vec<_>>());
                 }
             }
         }
@@ -97,5 +71,20 @@ fn a_value_can_be_moved_and_freed_in_steps() {
         assert!(value.gather(|_| true) > 0);
         assert_eq!((fields(&*value), value.memory()), (stored, memory));
         assert!((0..10).any(|_| value.dismantle(1)));
+    }
+}
+
+#[test]
+fn the_seeds_of_the_fuzz_target_are_loaded_and_may_have_any_byte_wrong() {
+    let seeds =
+        std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fuzz/seeds/sketch")).unwrap();
+    for path in seeds.map(|entry| entry.unwrap().path()) {
+        let seed = std::fs::read(&path).unwrap();
+        assert!(check(&seed), "{}", path.display());
+        for (at, flip) in (0..seed.len()).flat_map(|at| [1, 8, 64, 128, 255].map(|flip| (at, flip))) {
+            let mut changed = seed.clone();
+            changed[at] ^= flip;
+            check(&changed);
+        }
     }
 }
