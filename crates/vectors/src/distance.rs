@@ -198,6 +198,8 @@ mod tests {
             let [a, b] = pair(Element::Float64);
             assert_eq!(doubles::<true>(&a, &b), portable_doubles::<true>(&a, &b));
         }
+        assert_eq!(differing_bits(&[0x0f; 72], &[0x1e; 72]), 144);
+        assert_eq!(portable_differing_bits(&[0x0f; 72], &[0x1e; 72]), 144);
         same_bytes(&[255; 65_536], &[255; 65_536]);
         same_bytes(&[127; 65_536], &[128; 65_536]);
     }

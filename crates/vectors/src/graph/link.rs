@@ -31,9 +31,8 @@ impl<D: Measure> Graph<D> {
     /// Links a new node with some of the candidates, which are sorted.
     fn connect(&mut self, new: u32, candidates: &[Near], layer: usize, budget: &mut usize) {
         let mut chosen: Vec<Near> = Vec::with_capacity(self.m);
-        let wanted = self.most_links(layer) * 3 / 4;
         for &candidate in candidates {
-            if self.links(new, layer).len() >= wanted || (*budget == 0 && !chosen.is_empty()) {
+            if self.links(new, layer).len() >= self.m || (*budget == 0 && !chosen.is_empty()) {
                 break;
             }
             let is_behind = |other: &Near| {

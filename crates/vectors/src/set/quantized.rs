@@ -63,7 +63,10 @@ impl Quantizer {
     /// Returns the row of finite values.
     pub fn row(&self, values: &[f32]) -> Vec<u8> {
         assert_eq!(values.len(), self.dimensions);
-        let mut length = f64::from(values.iter().map(|value| value * value).sum::<f32>().sqrt());
+        // Summed in fours, the squares give the very bits that Redis 8.8 stores on x86-64.
+        let (fours, rest) = values.as_chunks::<4>();
+        let fours = fours.iter().map(|four| four.iter().map(|value| value * value).sum::<f32>());
+        let mut length = f64::from(fours.chain(rest.iter().map(|value| value * value)).sum::<f32>().sqrt());
         if !(1e-15..1e19).contains(&length) {
             length = values.iter().map(|&value| f64::from(value) * f64::from(value)).sum::<f64>().sqrt();
         }

@@ -22,7 +22,7 @@ pub struct Query<'a> {
     pub epsilon: Option<f64>,
     /// What the attributes of a result must satisfy.
     pub filter: Option<&'a Filter<'a>>,
-    /// About how many nodes a search with a filter may expand.
+    /// About how many nodes a search with a filter may visit.
     pub filter_effort: usize,
     /// Whether every element is compared.
     pub is_exact: bool,
@@ -64,10 +64,11 @@ impl VectorSet {
             None => true,
         };
         let ef = query.ef.max(query.count);
-        let effort = query.filter.map_or(usize::MAX, |_| query.filter_effort.max(ef));
+        // The first unit of effort goes to the node at which the search begins.
+        let effort = query.filter.map_or(usize::MAX, |_| query.filter_effort.saturating_sub(1));
         let most = effort.saturating_mul(DISTANCES_PER_EFFORT).min(DISTANCES_MAX);
         // A search would visit all of a small set.
-        let is_exact = query.is_exact || self.len() <= ef.saturating_mul(4).min(DISTANCES_MAX);
+        let is_exact = query.is_exact || self.len() <= ef.saturating_mul(4).min(most);
         let mut found =
             if is_exact { Vec::new() } else { self.graph.search(row, ef, &mut { most }, &mut passes) };
         if is_exact || (found.len() < query.count && self.len() <= most) {

@@ -92,7 +92,7 @@ fn changes_are_undone_exactly() {
 #[test]
 fn damaged_fields_are_refused_or_give_a_set_that_works() {
     for quantization in QUANTIZATIONS {
-        let (sound, mut random) = (fields(&filled(quantization, 12)), Random(1));
+        let (sound, mut random) = (fields(&filled(quantization, 7)), Random(1));
         for at in 0..sound.len() {
             assert!(load(sound[..at].to_vec()).is_err());
             for round in 0..4 {

@@ -81,9 +81,9 @@ fn recall_and_memory_stay_when_every_vector_is_replaced_ten_times() {
         }
     }
     let before = store.memory();
-    (150..800).for_each(|number| assert!(store.remove(number)));
+    (80..800).for_each(|number| assert!(store.remove(number)));
     assert!(recall(&store, &mut random, |_| true) > 0.95);
-    assert!(store.memory() < before / 3);
+    assert!(store.memory() < before / 4);
 }
 
 #[test]
