@@ -33,8 +33,13 @@ mod relay;
 mod resp_request;
 #[path = "../checks/script.rs"]
 mod scripts;
+<<<<<<< HEAD
 #[path = "../../../crates/sketches/tests/sketches/support.rs"]
 mod sketch;
+=======
+#[path = "../checks/vector_set.rs"]
+mod vector_set;
+>>>>>>> 18fc2eb1 (tests: compare vector sets with Redis 8.8, fuzz their fields and filters, and describe them)
 
 fn replay(target: &str, check: fn(&[u8])) {
     let folder = format!("{}/seeds/{target}", env!("CARGO_MANIFEST_DIR"));
@@ -132,4 +137,9 @@ fn json() {
 fn confined() {
     replay("confined", |text| _ = confined::check(text));
     assert_eq!(confined::check(include_bytes!("../seeds/confined/limiter")), Some(2), "it is run");
+}
+
+#[test]
+fn vector_set() {
+    replay("vector_set", vector_set::check);
 }

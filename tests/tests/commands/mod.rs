@@ -19,4 +19,5 @@ mod script_writes;
 mod scripting;
 mod search;
 mod transactions;
+mod vector_sets;
 mod watch;
