@@ -292,6 +292,7 @@ fn pipelines() {
     let node = &mut shop();
     for (steps, expected) in [
         ("FILTER @price>4 SORTBY 2 @price DESC MAX 1", "[2 [price 20]]"),
+        ("LOAD 1 * GROUPBY 0 REDUCE COLLECT 5 FIELDS * LIMIT 3 1 AS c", "[1 [c [[title red wine body a\\-b run price 20]]]]"),
         ("LIMIT 1 1 SORTBY 1 @price", "[4 [price 3]]"),
         ("LOAD * FILTER @price==20", "[1 [price 20 title red wine body a\\-b run]]"),
         ("GROUPBY 1 @code REDUCE COUNT 0", "[3 [code Ab __generated_aliascount 1] [code ab __generated_aliascount 1] [code nil __generated_aliascount 2]]"),

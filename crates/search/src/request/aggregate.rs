@@ -83,7 +83,10 @@ impl<'a> Aggregate<'a> {
             ("COUNT", Some(cursor)) => cursor.count = args.parsed(&name, count)?,
             ("MAXIDLE", Some(cursor)) => cursor.max_idle_ms = Some(args.parsed(&name, count)? as u64),
             ("LOAD", _) if args.take("*") => self.loads_all = true,
-            ("LOAD", _) => self.steps.push(Step::Load(args.list(&name)?)),
+            ("LOAD", _) => match args.list(&name)? {
+                list if list.rest() == [b"*"] => self.loads_all = true,
+                list => self.steps.push(Step::Load(list)),
+            },
             ("APPLY" | "FILTER", _) => {
                 let text = args.value(&name)?;
                 self.expression_bytes += text.len();
