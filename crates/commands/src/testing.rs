@@ -107,6 +107,11 @@ impl TestNode {
         self.session.stream = Some(Box::default());
     }
 
+    /// Lets the next commands come from the stream of a Valkey primary.
+    pub fn follow_valkey(&mut self) {
+        self.session.stream.get_or_insert_default().is_of_valkey = true;
+    }
+
     /// Makes the node a replica. Its client stays an ordinary one.
     pub fn become_replica(&mut self) {
         Arc::make_mut(&mut self.facts.replication).is_replica = true;

@@ -441,6 +441,17 @@ mod tests {
     }
 
     #[test]
+    fn it_knows_valkey_by_the_reply_to_its_version() {
+        for (reply, is_valkey) in
+            [("+OK", true), ("+OK Ringslot", false), ("-ERR Unrecognized option", false)]
+        {
+            let mut link = Link::new(Greeting::default());
+            talk(&mut link, &[b"+PONG\r\n+OK\r\n", reply.as_bytes(), b"\r\n+OK\r\n"]).expect("it goes on");
+            assert_eq!(link.is_to_valkey(), is_valkey, "{reply}");
+        }
+    }
+
+    #[test]
     fn it_introduces_itself_and_asks() {
         let greeting = Greeting {
             login: Some(Login::new(Some(b"replica"), b"secret")),

@@ -13,7 +13,7 @@ use ringslot_tests::scripts::{ioredis, redis_py, run_checks};
 use ringslot_tests::server::TempDir;
 
 /// The examples, each with the lines that it prints. A line may go on after its text here. The order is free.
-const EXAMPLES: [(&str, &[&str]); 6] = [
+const EXAMPLES: [(&str, &[&str]); 7] = [
     (
         "cache",
         &[
@@ -22,6 +22,7 @@ const EXAMPLES: [(&str, &[&str]); 6] = [
         ],
     ),
     ("chat", &["Bob reads in the history: <ada> Is anybody here?", "Bob receives: <ada> Hello, Bob!"]),
+    ("documents", &["Total: 3800 cents", "Above 1000 cents: kettle"]),
     (
         "jobs",
         &[

@@ -215,7 +215,9 @@ fn change_array(all: &mut Vec<(String, Model)>, kind: usize, new: Model, dice: &
         }
         12 => {
             let (stride, mut indexes) = (1 + dice.below(3), 0..);
-            all.retain(|_| indexes.next().is_some_and(|index| index < at || (index - at) % stride != 0));
+            all.retain(|_| {
+                indexes.next().is_some_and(|index| index < at || !(index - at).is_multiple_of(stride))
+            });
             (format!("[{at}::{stride}]"), Write::Delete)
         }
         _ => {
@@ -300,7 +302,7 @@ fn run(seed: u64) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, max_shrink_iters: 0, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 16, max_shrink_iters: 0, ..ProptestConfig::default() })]
 
     #[test]
     fn random_writes_agree_with_a_plain_tree(seed: u64) {

@@ -245,3 +245,14 @@ fn a_replica_has_no_limit_on_work() {
     node.follow_a_primary();
     node.check(line, ":0");
 }
+
+#[test]
+fn a_write_that_differs_in_valkey_fails_only_in_its_stream() {
+    let mut node = TestNode::new();
+    node.check(DOCUMENT, "+OK");
+    node.follow_valkey();
+    node.check("JSON.ARRTRIM d .a 0 1", ":2");
+    assert!(node.run("JSON.ARRTRIM d .a 1 -1").contains("another effect on the Valkey primary"));
+    node.follow_a_primary();
+    node.check("JSON.ARRTRIM d .a 1 -1", ":1");
+}
