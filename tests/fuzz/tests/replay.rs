@@ -33,13 +33,10 @@ mod relay;
 mod resp_request;
 #[path = "../checks/script.rs"]
 mod scripts;
-<<<<<<< HEAD
 #[path = "../../../crates/sketches/tests/sketches/support.rs"]
 mod sketch;
-=======
 #[path = "../checks/vector_set.rs"]
 mod vector_set;
->>>>>>> 18fc2eb1 (tests: compare vector sets with Redis 8.8, fuzz their fields and filters, and describe them)
 
 fn replay(target: &str, check: fn(&[u8])) {
     let folder = format!("{}/seeds/{target}", env!("CARGO_MANIFEST_DIR"));
