@@ -25,8 +25,11 @@ impl CommandError {
     }
 
     /// The payload of RESTORE is damaged. Redis's texts do not tell more than this about the
-    /// damage.
+    /// damage. A value of a module that cannot be read here is refused by its name, too.
     pub fn bad_payload(corrupt: Corrupt) -> CommandError {
+        if let Corrupt::Lacking(rdb::Lack::Module(_) | rdb::Lack::Unconfirmed(_)) = corrupt {
+            return CommandError::Bytes(format!("ERR Bad data format: {corrupt}").into_bytes());
+        }
         fixed(if corrupt.in_footer() {
             "ERR DUMP payload version or checksum are wrong"
         } else {

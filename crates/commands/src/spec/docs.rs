@@ -406,7 +406,11 @@ mod tests {
     #[test]
     fn arguments_arities_and_versions_are_those_of_redis() {
         let facts = facts();
-        for row in Table::standard().rows() {
+        let modules = config::modules::BUILT_IN.iter().flat_map(|module| module.prefixes);
+        // The facts have no commands of modules.
+        for row in
+            Table::standard().rows().filter(|row| !modules.clone().any(|prefix| row.name.starts_with(prefix)))
+        {
             let name = row.name;
             let fact = facts.get(name).unwrap_or_else(|| panic!("{name} is not in the facts"));
             let (group, doc) = find(name).expect("described");

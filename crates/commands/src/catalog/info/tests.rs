@@ -27,6 +27,7 @@ fn sections_are_those_asked_for_in_their_own_order() {
         "Stats",
         "Replication",
         "CPU",
+        "Modules",
         "Errorstats",
         "Cluster",
         "Keyspace",
