@@ -132,3 +132,33 @@ fn the_lines_of_modules_are_taken_and_written_back() {
     call(&mut client, "JSON.SET document $ 1").ok();
     assert!(call(&mut client, "BF.ADD filter b").text().contains("NOPERM"));
 }
+
+/// Files like these are on the disks of users: version 3 of the native snapshot, and RDB with our own names and an index.
+#[test]
+fn stored_files_are_read_as_ever() {
+    let files: [&[u8]; 2] = [
+        include_bytes!("../../../crates/native-snapshot/tests/data/version_3.ringslot"),
+        include_bytes!("../../../crates/rdb/tests/data/extensions.rdb"),
+    ];
+    for file in files {
+        let stopped = Setup::subject(3).start().stop();
+        std::fs::write(stopped.dir().join("dump.rdb"), file).expect("the folder is ours");
+        let server = stopped.start_again();
+        let mut client = server.client();
+        for (line, expected) in [
+            ("BF.EXISTS bloom ada", 1),
+            ("BF.EXISTS bloom bob", 0),
+            ("BF.EXISTS fixed ada", 1),
+            ("CF.COUNT cuckoo ada", 2),
+            ("VCARD vectors", 2),
+        ] {
+            assert_eq!(call(&mut client, line).integer(), expected, "{line}");
+        }
+        assert_eq!(call(&mut client, "JSON.GET doc:1").text(), r#"{"tag":"red","n":[1,2.5,null]}"#);
+        assert_eq!(call(&mut client, "CMS.QUERY counts ada").items()[0].integer(), 7);
+        assert_eq!(call(&mut client, "TOPK.LIST top").items()[0].text(), "bob");
+        assert_eq!(call(&mut client, "TDIGEST.MAX digest").text(), "9");
+        assert_eq!(call(&mut client, "VSIM vectors VALUES 2 0.1 1 COUNT 1").items()[0].text(), "north");
+        assert_eq!(call(&mut client, "FT.SEARCH docs @tag:{red} NOCONTENT").items()[1].text(), "doc:1");
+    }
+}
