@@ -215,10 +215,10 @@ impl Applier {
         Applier { has_readers: false, ..Applier::new(rules, 0, 0) }
     }
 
-    /// Returns an applier for the link of an import of these slots, whose keys no client sees. Arguments may have `max_bulk`
-    /// bytes. Its errands have tickets above `first_ticket`.
-    pub fn of_import(rules: Rules, slots: Arc<SlotSet>, max_bulk: usize, first_ticket: u64) -> Applier {
-        let limits = Limits { max_bulk, max_query: UNIT, ..Limits::default() };
+    /// Returns an applier for the link of an import of these slots, whose keys no client sees. A document or a sketch comes as one
+    /// argument, so the limit of clients does not hold. Its errands have tickets above `first_ticket`.
+    pub fn of_import(rules: Rules, slots: Arc<SlotSet>, first_ticket: u64) -> Applier {
+        let limits = Limits { max_bulk: UNIT, max_query: UNIT, ..Limits::default() };
         let stored = Applier::of_stored(rules).with_valkey(true);
         Applier { imported: Some(slots), limits, next_ticket: first_ticket, ..stored }
     }

@@ -92,6 +92,10 @@ fn names_and_defaults_are_those_of_redis() {
                        admin-show-values no\ncluster-replace-lost-shards no\ncluster-spread yes\ncluster-stale-failover yes\n\
                        config-cluster no\nshutdown-keeps-last-copy no\n\
                        sync-commit no\nsync-commit-lease -1\nmin-sync-replicas 0\n\
+                       bf-error-rate 0.01\nbf-expansion-factor 2\nbf-initial-size 100\n\
+                       bf.bloom-capacity 100\nbf.bloom-expansion 2\nbf.bloom-fp-rate 0.01\n\
+                       cf-bucket-size 2\ncf-expansion-factor 1\ncf-initial-size 1024\n\
+                       cf-max-expansions 32\ncf-max-iterations 20\nsearch-timeout 30000\n\
                        admin-port 0\nadmin-bind 127.0.0.1 -::1\nadmin-hosts\nadmin-tls auto\n";
     // Directives that 7.0 shows and later versions hide.
     const HIDDEN_SINCE: [&str; 1] = ["aof-disable-auto-gc"];

@@ -214,6 +214,11 @@ impl<'a> Edits<'a> {
         self.edits.sort_unstable_by(|a, b| b.order().cmp(&a.order()));
     }
 
+    /// Returns by how many bytes the text of this root grows at most, if several edits make that more than the command has brought.
+    pub fn multiplied_growth(&self, root: Json<'_>) -> Option<usize> {
+        Some(self.most_bytes - root.text_len()).filter(|&bytes| self.edits.len() > 1 && bytes > TEXT_MAX)
+    }
+
     /// Returns whether the write changes nothing.
     pub fn is_empty(&self) -> bool {
         self.edits.is_empty()

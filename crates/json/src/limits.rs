@@ -14,7 +14,7 @@ pub const PATH_BYTES: usize = 64 << 10;
 pub const PATH_NESTING: usize = 32;
 /// The most values that a path, or a beginning of it, selects. Each takes about 100 bytes while the command runs.
 pub const MATCHES: usize = 2_000_000;
-/// The steps that a command may take, beside one for each byte of its documents. A step visits a value or reads 16 bytes.
+/// The steps that a command may take, beside one for each of the first [`DOCUMENT_BYTES`] of its documents. A step visits a value or reads 16 bytes.
 pub const WORK: usize = 4_000_000;
 /// The most bytes of a regular expression.
 pub const PATTERN_BYTES: usize = 1 << 10;
@@ -27,6 +27,8 @@ const BYTES_A_STEP: usize = 16;
 #[derive(Debug)]
 pub struct Budget {
     steps: usize,
+    /// The steps that documents may still add.
+    allowance: usize,
     matches: usize,
     reply_bytes: usize,
 }
@@ -34,17 +36,19 @@ pub struct Budget {
 impl Budget {
     /// Returns the budget of a client's command.
     pub fn limited() -> Budget {
-        Budget { steps: WORK, matches: MATCHES, reply_bytes: REPLY_BYTES }
+        Budget { steps: WORK, allowance: DOCUMENT_BYTES, matches: MATCHES, reply_bytes: REPLY_BYTES }
     }
 
     /// Returns the budget of a command that a primary has already accepted.
     pub fn unlimited() -> Budget {
-        Budget { steps: usize::MAX, matches: usize::MAX, reply_bytes: usize::MAX }
+        Budget { steps: usize::MAX, allowance: 0, matches: usize::MAX, reply_bytes: usize::MAX }
     }
 
     /// Adds the steps for a text of so many bytes that the command works on.
     pub fn allow(&mut self, bytes: usize) {
-        self.steps = self.steps.saturating_add(bytes);
+        let added = bytes.min(self.allowance);
+        self.allowance -= added;
+        self.steps += added;
     }
 
     /// Pays for so many bytes of the reply.

@@ -205,6 +205,8 @@ fn a_write_of_valkey_fails_where_it_differs() {
         ("$.list[*].new", set(), true),
         ("$..x.new", set(), false),
         ("$['a/b']", set(), false),
+        ("$.new", Write::Merge(fragment(r#"{"a":[null]}"#)), true),
+        ("$.new", Write::Merge(fragment(r#"{"a":{"b":null}}"#)), false),
         ("$..n", times(3), true),
         ("$.big", times(3), false),
         ("$.big", Write::Compute(Arithmetic::Add, Number::Integer(2)), true),

@@ -94,7 +94,10 @@ impl Write {
         let mut planner = Planner { plan, origin, budget };
         match self {
             Write::Set(value, condition) => planner.set(root, path, matches, value, *condition)?,
-            Write::Merge(patch) if matches.is_empty() => planner.add_member(root, path, patch)?,
+            Write::Merge(patch) if matches.is_empty() => {
+                planner.add_member(root, path, patch)?;
+                planner.unlike_valkey_if(|| planner.plan.changed > 0 && patch.removes())?;
+            }
             Write::Merge(patch) => {
                 planner.budget.allow(patch.text.len());
                 for found in outermost(matches) {

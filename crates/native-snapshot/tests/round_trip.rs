@@ -199,6 +199,6 @@ fn a_file_that_is_cut_or_lacks_a_frame_is_refused() {
 fn other_files_are_refused() {
     let file = write(&facts(), &[], 1, 1);
     assert_eq!(read(b"REDIS0011", 1, 1, 1), Err(Corrupt::Magic));
-    let newer = [&file[..8], &3u32.to_le_bytes(), &file[12..]].concat();
-    assert_eq!(read(&newer, 5, 1, 1), Err(Corrupt::Version(3)));
+    let newer = [&file[..8], &4u32.to_le_bytes(), &file[12..]].concat();
+    assert_eq!(read(&newer, 5, 1, 1), Err(Corrupt::Version(4)));
 }

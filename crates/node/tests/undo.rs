@@ -99,10 +99,33 @@ fn random_changes_are_undone() {
     }
 }
 
+fn of_further_types(state: &mut u64) -> Vec<String> {
+    workloads::of_further_types("{t}", &mut |bound| random(state, bound as usize) as u64)
+}
+
+#[test]
+fn random_changes_of_further_types_are_undone() {
+    let mut nodes = [1, 2].map(|cores| Node::started_with(cores, None, &["--enable-debug-command", "yes"]));
+    let state = &mut 1;
+    for _ in 0..1000 {
+        let call = |words: Vec<String>| format!("redis.pcall([=[{}]=])\n", words.join("]=], [=["));
+        let calls: String = (0..=random(state, 8)).map(|_| call(of_further_types(state))).collect();
+        let script = format!("{calls}return redis.call('dbsize')");
+        let [once, twice] = nodes.each_mut().map(|node| {
+            assert!(eval(node, 0, &script, &["1", "{t}"]).starts_with(b":"), "{script}");
+            node.run(0, &[b"DEBUG", b"DIGEST"])
+        });
+        assert!(!once.starts_with(b"-") && once == twice, "{script}");
+    }
+}
+
 #[test]
 fn each_command_that_has_a_patch_is_among_the_random_ones() {
+    let state = &mut 1;
+    let further: Vec<String> = (0..3000).map(|_| of_further_types(state)[0].to_lowercase()).collect();
+    let lines = || CHANGES.split("; ").chain(further.iter().map(String::as_str));
     for row in Table::standard().rows().filter(|row| row.changes.is_some()) {
-        assert!(CHANGES.split("; ").any(|line| line.split(' ').next() == Some(row.name)), "{}", row.name);
+        assert!(lines().any(|line| line.split(' ').next() == Some(row.name)), "{}", row.name);
     }
 }
 

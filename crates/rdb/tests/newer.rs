@@ -96,7 +96,7 @@ fn values_that_are_not_here_are_named() {
     );
     assert_eq!(
         module().to_string(),
-        "needs a module with the type 'testmodul', and there are no modules here"
+        "needs a module with the type 'testmodul', which this server does not have"
     );
 }
 

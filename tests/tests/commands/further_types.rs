@@ -103,6 +103,13 @@ fn a_reservation_beyond_maxmemory_is_refused_and_evicts_nothing() {
         assert!(call(&mut client, line).text().contains("OOM"), "{line}");
     }
     assert_eq!(call(&mut client, "DBSIZE").integer(), 1);
+    // So is a value that a path multiplies.
+    let (zeros, value) = (format!("[{}0]", "0,".repeat(300)), format!("\"{}\"", "v".repeat(200_000)));
+    call(&mut client, &format!("JSON.SET d $ {zeros}")).ok();
+    for line in [format!("JSON.SET d $[*] {value}"), format!("JSON.MSET d $[0] 1 d $[*] {value}")] {
+        assert!(call(&mut client, &line).text().contains("OOM"));
+        assert_eq!(call(&mut client, "JSON.GET d").text(), zeros);
+    }
     // Smaller ones take the place of each other.
     for number in 0..40 {
         call(&mut client, &format!("BF.RESERVE k{number} 0.01 2000000")).ok();

@@ -37,7 +37,7 @@ fn answers_do_not_depend_on_the_number_of_cores() {
         [
             "FT.SEARCH books run|glass WITHSCORES LIMIT 5 20",
             "FT.SEARCH books @shelf:{s3} SORTBY year DESC RETURN 1 year",
-            "FT.AGGREGATE books night GROUPBY 1 @shelf REDUCE AVG 1 @year AS mean SORTBY 2 @shelf ASC",
+            "FT.AGGREGATE books rivers GROUPBY 1 @shelf REDUCE AVG 1 @year AS mean SORTBY 2 @shelf ASC",
         ]
         .map(|line| call(&mut client, line))
     });

@@ -256,3 +256,16 @@ fn a_replica_synchronizes_during_an_import_and_ends_it_when_it_takes_over(theirs
         is_over.then_some(()).ok_or(jobs)
     });
 }
+
+#[test]
+fn a_sketch_moves_although_no_client_could_send_it() {
+    let (source, target) = two_primaries(&Program::subject());
+    call(&mut target.client(), "CONFIG SET proto-max-bulk-len 1mb").ok();
+    call(&mut source.client(), &format!("BF.RESERVE {FIRST} 0.01 3000000")).ok();
+    let mut adding = args(&format!("BF.MADD {FIRST}"));
+    adding.extend((0..200_000).map(|item| item.to_string().into_bytes()));
+    assert!(!source.client().call(&adding).is_error());
+    assert!(call(&mut source.client(), &format!("DUMP {FIRST}")).bytes().len() > 1 << 20);
+    move_slot(&source, &target);
+    assert_eq!(call(&mut target.client(), &format!("BF.EXISTS {FIRST} 77")).integer(), 1);
+}

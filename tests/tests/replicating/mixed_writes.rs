@@ -285,7 +285,9 @@ fn the_mix_has_all_write_commands() {
     assert!(missing.len() > 100);
     missing.retain(|name| {
         let name = name.split('|').next().expect("a name");
-        !drawn.contains(name) && !ELSEWHERE.contains(&name)
+        // The peers have no modules. `commands/further_types.rs` and `commands/search.rs` compare the copies of these.
+        let is_of_module = name.contains('.') || name.starts_with('v');
+        !drawn.contains(name) && !is_of_module && !ELSEWHERE.contains(&name)
     });
     assert!(missing.is_empty(), "never drawn: {missing:?}");
 }

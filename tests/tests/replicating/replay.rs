@@ -16,12 +16,17 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const INCREMENT: &str = "appendonly.aof.1.incr.aof";
 
 /// Commands that cannot be applied, and what the operator is told of the last of each.
-const IMPOSSIBLE: [(&[&str], &str, &str); 5] = [
+const IMPOSSIBLE: [(&[&str], &str, &str); 6] = [
     (&["NOSUCH a"], "NOSUCH", "is unknown to this version"),
     (&["SET a new NOSUCH old"], "SET", "fails with 'ERR syntax error'"),
     (&["RESTORE b 0 damaged"], "RESTORE", "fails with 'ERR DUMP payload version or checksum are wrong'"),
     (&["LPUSH a x"], "LPUSH", "fails with 'WRONGTYPE"),
     (&["SELECT 20", "SET a 20"], "SET", "is for database 20, and this node has 16"),
+    (
+        &["BF.RESERVE f 0.0001 1 NONSCALING", "BF.MADD f a b"],
+        "BF.MADD",
+        "fails with 'ERR non scaling filter is full",
+    ),
 ];
 
 fn replicate(primary: &mut Client, command: &str) {

@@ -2,7 +2,7 @@
 
 use super::{removal, Planner};
 use crate::edit::{Change, Place};
-use crate::{text, Error, Json, Type};
+use crate::{text, Error, Fragment, Json, Type};
 use std::borrow::Cow;
 
 impl<'w> Planner<'w, '_> {
@@ -37,6 +37,13 @@ impl<'w> Planner<'w, '_> {
         }
         let len = self.count(target)?;
         self.change(&place, target, Change::Splice { ranks: len..len, items: added.into() })
+    }
+}
+
+impl Fragment {
+    /// Returns whether this patch has members that are null. Where it becomes a new value, Valkey leaves them out.
+    pub fn removes(&self) -> bool {
+        without_nulls(self.json()).len() != self.text.len()
     }
 }
 

@@ -159,7 +159,7 @@ mod tests {
         let module = says(&file("0010", b"\xfe\x00\x07\x01k\x81\xb5\xeb\x2d\xff\xfa\xdd\x6c\x01\x00"));
         assert_eq!(
             module,
-            "the key 'k' in database 0 needs a module with the type 'test__rdb', and there are no modules here"
+            "the key 'k' in database 0 needs a module with the type 'test__rdb', which this server does not have"
         );
         let unknown = says(&file("0010", b"\xfe\x03\x08\x01k\x01v"));
         assert_eq!(unknown, "the key 'k' in database 3 has a type (8) that this server does not know");

@@ -33,6 +33,11 @@ pub(super) fn apply<'w>(
     if plan.edits.is_empty() {
         return Ok(Some(plan));
     }
+    if let Some(bytes) = plan.edits.multiplied_growth(root) {
+        drop(document);
+        cx.room_for(bytes)?;
+        document = cx.keys.edit::<Extension>(&key)?;
+    }
     plan.edits.apply(&mut document);
     // As in Redis, the key goes with the last member or element that JSON.DEL takes from the root.
     let is_empty = |root: json::Json<'_>| root.text_len() == 2;

@@ -8,7 +8,7 @@ use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::collection::{Collection, Parts};
 use datatypes::extension::Extension;
-use json::{Budget, Condition, Fragment, Origin, Path, Reversal, Write};
+use json::{Budget, Condition, Fragment, Json, Origin, Path, Reversal, Write};
 use keyspace::{Entry, ExpiryChange, Key, NewValue, Spot, ValueRef, ValueType};
 use resp::{Args, Reply};
 use std::collections::BTreeMap;
@@ -102,6 +102,9 @@ pub(super) fn merge(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let path = Path::parse(path)?;
     let is_merged = match apply(cx, key, (&path, &write), Event::JSON_MERGE)? {
         Some(plan) => plan.changed > 0,
+        None if origin(cx) == Origin::Valkey && matches!(&write, Write::Merge(patch) if patch.removes()) => {
+            return Err(json::Error::UnlikeValkey.into());
+        }
         None if path.is_root() => set_root(cx, key, args.get(3), Condition::Always, Event::JSON_MERGE)?,
         None => return Err(CommandError::not_at_root()),
     };
@@ -189,24 +192,28 @@ impl<'a> ManySets<'a> {
             return Ok(());
         }
         let write = Write::Set(Fragment::parse(text)?, Condition::Always);
-        let mut plan = |document: &Extension| {
-            let root = json::view(document.as_ref()).expect("the type is checked");
+        let mut plan = |root: Json<'_>| {
             self.budget.allow(root.text_len());
             let plan = write.plan(root, &path, self.origin, &mut self.budget)?;
             // Redis and Valkey pass over a triple that an earlier one has left without a match.
             match plan.changed {
                 0 if !self.is_copy => Err(CommandError::no_such_path(name)),
-                _ => Ok(plan.edits),
+                _ => Ok((plan.edits.multiplied_growth(root), plan.edits)),
             }
         };
-        if let Some(document) = self.roots.get_mut(key.bytes) {
-            plan(document)?.apply(document);
-        } else if is_stored {
-            let mut document = cx.keys.edit::<Extension>(&key)?;
-            let edits = plan(&document)?;
-            self.edited.push((key, edits.apply_reversibly(&mut document)));
-        } else {
-            return Err(CommandError::not_at_root());
+        let new = self.roots.get_mut(key.bytes);
+        let (growth, edits) = match &new {
+            Some(document) => plan(json::view((**document).as_ref()).expect("it was parsed"))?,
+            None if is_stored => {
+                let document = cx.keys.edit::<Extension>(&key)?;
+                plan(json::view(document.as_ref()).expect("the type is checked"))?
+            }
+            None => return Err(CommandError::not_at_root()),
+        };
+        growth.map_or(Ok(()), |bytes| cx.room_for(bytes))?;
+        match new {
+            Some(document) => edits.apply(document),
+            None => self.edited.push((key, edits.apply_reversibly(&mut *cx.keys.edit::<Extension>(&key)?))),
         }
         Ok(())
     }

@@ -71,12 +71,12 @@ pub(super) fn add_items<T: Filter>(
                     added.push(next);
                 }
                 tell(outcome.map_err(|why| {
-                    refusal = Some(why);
-                    match (why, &answer) {
+                    let error = match (why, &answer) {
                         (Refused::Full, _) => filter.full(),
                         (_, Some(Err(error))) => error.clone(),
                         _ => why.into(),
-                    }
+                    };
+                    refusal.insert(error).clone()
                 }));
                 next += 1;
             }
@@ -95,11 +95,8 @@ pub(super) fn add_items<T: Filter>(
         let taken = added.iter().map(|&at| args.get(at));
         cx.log(&[command, key.bytes].into_iter().chain(word).chain(taken).collect::<Vec<_>>());
     }
-    // An error inside the reply would leave a replica without the item in silence.
-    match refusal == Some(Refused::NoMemory) && cx.session.stream.is_some() {
-        true => Err(CommandError::NoMemory),
-        false => Ok(()),
-    }
+    // An error inside the reply would leave a replica without the item in silence. Redis may have had room for it.
+    refusal.filter(|_| cx.session.stream.is_some()).map_or(Ok(()), Err)
 }
 
 /// Reads options up to the word ITEMS. `option` gets a name and the next argument, and returns how many arguments it has used.

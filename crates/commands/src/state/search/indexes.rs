@@ -155,6 +155,14 @@ impl Indexes {
         self.measure(keyspace);
     }
 
+    /// Does the same for an index for which a query waits.
+    pub(super) fn scan_one(&mut self, home: u8, id: u64, keyspace: &Keyspace, budget: usize) {
+        if let Some(local) = self.get(home, id).filter(|local| local.scan.is_some()) {
+            local.scan_some(home, keyspace, budget);
+            self.measure(keyspace);
+        }
+    }
+
     /// Frees, compacts and links, for about this budget.
     pub fn tidy(&mut self, keyspace: &Keyspace, budget: usize) {
         if self.dropped.last_mut().is_some_and(|index| index.dismantle(FREE_STEPS)) {
@@ -235,7 +243,7 @@ impl Local {
         self.scan.map(|cursor| cursor.slot().map_or(0.0, |slot| f64::from(slot.get()) / SLOTS as f64))
     }
 
-    pub fn scan_some(&mut self, home: u8, keyspace: &Keyspace, budget: usize) {
+    fn scan_some(&mut self, home: u8, keyspace: &Keyspace, budget: usize) {
         let (mut work, cores) = (0, keyspace.setup().cores);
         while let Some(cursor) = self.scan.filter(|_| work < budget) {
             let next = keyspace.scan(0, cursor, 0..SLOTS as u16, SCANNED, |entry| {

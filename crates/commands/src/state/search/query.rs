@@ -153,11 +153,11 @@ impl Job {
         deleted: &mut dyn FnMut(&[u8]),
     ) -> Option<Told> {
         indexes.catch_up(keyspace);
+        indexes.scan_one(self.home, self.ask.index, keyspace, budget);
         let Some(local) = indexes.get(self.home, self.ask.index) else { return Some(Told::Gone) };
         if std::mem::replace(&mut self.generation, local.generation) != local.generation {
             (self.run, self.cursor) = (None, 0);
         }
-        local.scan_some(self.home, keyspace, budget);
         match &self.ask.task {
             Task::Figures => Some(Told::Figures(Box::new(local.index.figures()), local.progress())),
             _ if local.scan.is_some() => None,

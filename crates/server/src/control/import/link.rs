@@ -78,7 +78,7 @@ impl Imports {
         let config = self.env.config();
         let rules =
             Rules { cores: self.env.outbox.cores(), databases: config.usable_databases(), skips: false };
-        Applier::of_import(rules, Arc::clone(slots), config.proto_max_bulk_len() as usize, first_ticket)
+        Applier::of_import(rules, Arc::clone(slots), first_ticket)
     }
 
     /// Takes the connection of the source, applies what comes, and takes the slots. Fails with the message for operators.

@@ -101,8 +101,11 @@ impl Host {
                     if entry.key().starts_with(BALLAST.as_bytes()) {
                         return;
                     }
-                    let keyspace::ValueRef::Str(value) = entry.value() else {
-                        panic!("writers write strings")
+                    let value = match entry.value() {
+                        keyspace::ValueRef::Str(value) => value,
+                        // `further_types.rs` compares these.
+                        keyspace::ValueRef::Extension(_) => return,
+                        _ => panic!("writers write strings"),
                     };
                     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
                     let key = text(entry.key());
