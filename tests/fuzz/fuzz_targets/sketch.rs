@@ -7,4 +7,6 @@ use libfuzzer_sys::fuzz_target;
 #[path = "../../../crates/sketches/tests/sketches/support.rs"]
 mod support;
 
-fuzz_target!(|input: &[u8]| _ = support::check(input));
+fuzz_target!(|input: &[u8]| {
+    support::check(input);
+});

@@ -289,7 +289,10 @@ fn categories_have_the_same_commands(peer: &Program) {
     let servers = [Setup::subject(1).start(), Setup::of(peer).start()];
     let [mut ours, mut theirs] = [servers[0].client(), servers[1].client()];
     let known: Vec<String> = rows(&mut theirs).into_iter().map(|row| row.name).collect();
-    for category in same(&mut ours, &mut theirs, &[line(&["ACL", "CAT"], &[])])[0].items() {
+    let [all, older] = [&mut ours, &mut theirs].map(|client| client.call(&["ACL", "CAT"]));
+    // Those of modules follow.
+    assert!(all.items().starts_with(older.items()), "{all:?}");
+    for category in older.items() {
         let [got, wanted] = [&mut ours, &mut theirs].map(|client| {
             let mut names: Vec<String> =
                 client.call(&["ACL", "CAT", &category.text()]).items().iter().map(Value::text).collect();

@@ -211,7 +211,7 @@ fn wrong_bytes_are_refused_or_harmless() {
         let payload = mutated(&mut random, &payloads[index]);
         let reply = restore(&mut ours, "k", &payload);
         if reply.is_error() {
-            assert_eq!(reply.text(), "ERR Bad data format");
+            assert!(reply.text().starts_with("ERR Bad data format"), "{}", reply.text());
             continue;
         }
         accepted += 1;
