@@ -13,6 +13,9 @@ PYTHON_PACKAGES := redis==7.4.1 rq==3.1.0 celery[redis]==5.7.0 django==5.2.20
 NODE_PACKAGES := ioredis@5.11.1 bullmq@6.7.12 redlock@4.2.0 socket.io@4.8.4 socket.io-client@4.8.4 \
     @socket.io/redis-adapter@8.3.0 playwright-core@1.64.1
 PYTHON_LINTERS := ruff==0.17.7 mypy==2.4.1
+# For the clients in benches/python. SciPy is there for its docstrings, which make the text long enough for 100,000 embeddings.
+BENCH_PACKAGES := $(filter redis==%,$(PYTHON_PACKAGES)) hiredis==3.5.0 numpy==2.4.6 onnxruntime==1.32.0 tokenizers==1.0.1 \
+    huggingface_hub==2.8.0 scipy==1.17.1
 # Programs from conda-forge: the name by which the tests know one, and its package.
 PINNED_PYTHON := python:python=3.11
 PINNED_NODE := node:nodejs=22
@@ -295,10 +298,16 @@ miri: compiler ## Look for undefined behaviour in unsafe code; some minutes
 	cargo +nightly miri test -p ringslot-runtime --lib -- spsc:: data::buffers:: data::outgoing::
 
 .PHONY: bench
-bench: compiler redis $(if $(BENCH_ARGS),,node) ## Compare with every Redis and Valkey that is installed; `make peers` adds the newest [BENCH_ARGS]
+bench: compiler redis $(if $(BENCH_ARGS),,node) $(if $(filter vectors search,$(or $(BENCH_ARGS),vectors)),bench-python)
+bench: ## Compare with every Redis and Valkey that is installed; `make peers` adds the newest [BENCH_ARGS]
 	cargo build --release --bin ringslot
 	export RINGSLOT_BIN="$(TARGET)/release/ringslot"
-	$(if $(BENCH_ARGS),benches/run $(BENCH_ARGS),for measurement in compare shipped jobs further-types growth; do benches/run $$measurement; done)
+	$(if $(BENCH_ARGS),benches/run $(BENCH_ARGS),for measurement in compare shipped jobs further-types vectors search growth; do benches/run $$measurement; done)
+
+.PHONY: bench-python
+bench-python:
+	@folder="$$(scripts/install/interpreter.sh "$(RINGSLOT_PEERS)" $(PINNED_PYTHON) python3:python3)"
+	scripts/install/python.sh "$$folder/python3" "$(abspath target/bench-python)" $(BENCH_PACKAGES)
 
 .PHONY: bench-cores
 bench-cores: ## Measure throughput and latency by the number of cores; for a large machine [BENCH_ARGS]

@@ -19,3 +19,5 @@ mypy=("$linters/bin/mypy" --cache-dir="$linters/mypy" --python-executable="$pyth
 "${mypy[@]}" examples/python tests/deploy tests/kubernetes
 # Celery comes without types.
 "${mypy[@]}" --ignore-missing-imports tests/clients/soak
+# Only `make bench` installs NumPy and what runs the model.
+"${mypy[@]}" --ignore-missing-imports benches/python

@@ -5,4 +5,5 @@ pub mod loads;
 pub mod mixed;
 pub mod open_loop;
 pub mod prober;
+pub mod python;
 pub mod redis_benchmark;

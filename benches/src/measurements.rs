@@ -17,8 +17,10 @@ mod cost {
     pub mod jobs;
     pub mod publish;
     pub mod scaling;
+    pub mod search;
     pub mod shipped;
     pub mod types;
+    pub mod vectors;
 }
 mod latency {
     pub mod fixed_rates;
@@ -57,6 +59,8 @@ pub enum Measurement {
     Scaling(cost::scaling::Options),
     Types(cost::types::Options),
     FurtherTypes(cost::further_types::Options),
+    Vectors(cost::vectors::Options),
+    Search(cost::search::Options),
     CommandCost(cost::command_cost::Options),
     CorePorts(cost::core_ports::Options),
     Growth(cost::growth::Options),
@@ -91,6 +95,8 @@ impl Measurement {
             Measurement::Scaling(options) => cost::scaling::run(options),
             Measurement::Types(options) => cost::types::run(options),
             Measurement::FurtherTypes(options) => cost::further_types::run(options),
+            Measurement::Vectors(options) => cost::vectors::run(options),
+            Measurement::Search(options) => cost::search::run(options),
             Measurement::CommandCost(options) => cost::command_cost::run(options),
             Measurement::CorePorts(options) => cost::core_ports::run(options),
             Measurement::Growth(options) => cost::growth::run(options),
