@@ -132,6 +132,10 @@ impl Answer {
         let count = count.min(self.rows.len());
         self.write_first(count, reply);
         self.bytes -= self.rows.drain(..count).map(|row| row.memory()).sum::<usize>();
+        if self.rows.is_empty() {
+            // A batch behind the last row counts nothing.
+            self.total = 0;
+        }
     }
 
     fn write_first(&self, count: usize, reply: &mut Reply) {

@@ -155,6 +155,18 @@ fn a_cursor_gives_each_row_once_to_its_user() {
 }
 
 #[test]
+fn a_cursor_outlives_a_full_batch_with_the_last_rows() {
+    let server = Setup::subject(2).start();
+    let mut client = server.client();
+    call(&mut client, CREATE).ok();
+    add_books(&mut client, 0..2);
+    let id = call(&mut client, "FT.AGGREGATE books * WITHCURSOR COUNT 2").items()[1].integer();
+    let last = call(&mut client, &format!("FT.CURSOR READ books {id}"));
+    let rows = last.items()[0].items();
+    assert_eq!((rows.len(), rows[0].integer(), last.items()[1].integer()), (1, 0, 0));
+}
+
+#[test]
 fn an_index_counts_for_maxmemory_and_loses_evicted_keys() {
     let server = Setup::subject(2).with("maxmemory-policy", "allkeys-random").start();
     let mut client = server.client();

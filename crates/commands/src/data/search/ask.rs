@@ -87,7 +87,7 @@ fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply)
         answer.write(reply);
         return Ok(());
     };
-    if answer.rows_left() > options.count && !cx.facts.node.cursors.has_room_for(&answer) {
+    if answer.rows_left() >= options.count && !cx.facts.node.cursors.has_room_for(&answer) {
         return Err(CommandError::too_many_cursors());
     }
     let idle_ms = options.max_idle_ms.map_or(LONGEST_IDLE_MS, |asked| asked.min(LONGEST_IDLE_MS));
@@ -102,11 +102,13 @@ fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply)
     Ok(())
 }
 
-/// Replies with the next rows and the id of the cursor, which is 0 after the last rows.
+/// Replies with the next rows and the id of the cursor, which is 0 after a batch that is not full. Clients expect a
+/// further read after a full one, also if that has the last rows.
 fn read_on(cx: &Exec<'_>, id: u64, mut cursor: Cursor, reply: &mut Reply) {
     reply.array(2);
+    let is_last = cursor.answer.rows_left() < cursor.count;
     cursor.answer.write_batch(cursor.count, reply);
-    if cursor.answer.rows_left() == 0 {
+    if is_last {
         return reply.integer(0);
     }
     reply.integer(id as i64);
