@@ -96,6 +96,11 @@ impl TDigest {
         6 * u64::from(self.compression) + 10
     }
 
+    /// Returns the size that TDIGEST.INFO tells. As in Redis, it counts the whole capacity.
+    pub fn nominal_size(&self) -> u64 {
+        8 + self.capacity() * size_of::<Centroid>() as u64
+    }
+
     /// Returns the number of centroids.
     pub fn centroids(&self) -> usize {
         self.centroids.len()

@@ -192,7 +192,7 @@ pub(super) fn info(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         ("Unmerged weight", unmerged.weight),
         ("Observations", digest.observations()),
         ("Total compressions", digest.compressions()),
-        ("Memory usage", digest.memory() as u64),
+        ("Memory usage", digest.nominal_size()),
     ];
     write_info(reply, &pairs);
     Ok(())

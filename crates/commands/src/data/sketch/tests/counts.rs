@@ -97,7 +97,7 @@ fn a_t_digest_estimates_and_no_read_changes_it() {
         TDIGEST.TRIMMED_MEAN t 0.1 0.6 -> $2 40
         TDIGEST.TRIMMED_MEAN t 0.6 0.6 -> -ERR T-Digest: the low cut..
         TDIGEST.INFO t -> *18 +Compression :100 +Capacity :610 +Merged nodes :0 +Unmerged nodes :10 +Merged weight :0 \
-            +Unmerged weight :10 +Observations :10 +Total compressions :0 +Memory usage ..",
+            +Unmerged weight :10 +Observations :10 +Total compressions :0 +Memory usage :9768",
     );
     assert_eq!(payload(&mut node, "t"), before);
     check(&mut node, "TDIGEST.RESET t -> +OK\nTDIGEST.MAX t -> $3 nan");
