@@ -44,6 +44,9 @@ pub enum Error {
     /// The result of integers has more than 64 bits.
     #[error("numeric overflow")]
     Overflow,
+    /// A number does not fit into the type that FPHA names.
+    #[error("value out of range")]
+    OutOfRange,
     /// The result is infinite or undefined.
     #[error("result is not a number")]
     NotFinite,

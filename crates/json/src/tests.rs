@@ -220,3 +220,23 @@ fn a_write_of_valkey_fails_where_it_differs() {
         assert_eq!(result, if is_same { expected } else { Err(Error::UnlikeValkey) }, "{path} {change:?}");
     }
 }
+
+#[test]
+fn arrays_of_floats_have_to_fit_into_their_type() {
+    let parse = |name: &str, input: &str| {
+        let value = crate::FloatType::named(name.as_bytes()).expect("a type").parse(input.as_bytes())?;
+        Ok(text_of(value.json()))
+    };
+    assert_eq!(parse("FP16", "[[1, -2, 4e3], [6.1]]"), Ok("[[1.0,-2.0,4000.0],[6.1]]".into()));
+    let others = r#"{"\"[1,2.5]":[1,99999],"a":[1,99999.5,true],"b":[1,0.5,[]],"c":1e99}"#;
+    assert_eq!(parse("fp16", others), Ok(others.into()));
+    for (name, fits, overflows) in [
+        ("fp16", "[65519.9]", "[0.5,-65520]"),
+        ("bf16", "[3.39e38]", "[3.4e38]"),
+        ("fp32", "[3.4028235e38]", "[3.4028236e38]"),
+    ] {
+        assert_eq!(parse(name, fits), Ok(fits.into()));
+        assert_eq!(parse(name, overflows), Err(Error::OutOfRange));
+        assert!(parse("fp64", overflows).is_ok());
+    }
+}

@@ -29,6 +29,12 @@ impl CommandError {
         CommandError::Text(Cow::Owned(format!("ERR Path '{path}' does not exist")))
     }
 
+    /// An old path of JSON.TOGGLE selects no boolean. Clients look for the last three words.
+    pub fn not_a_bool(path: &[u8]) -> CommandError {
+        let path = String::from_utf8_lossy(first_bytes(path, QUOTED));
+        CommandError::Text(Cow::Owned(format!("ERR Path '{path}' is not a bool")))
+    }
+
     /// A value of a document, or an argument, has another type than the command needs.
     pub fn wrong_json_type(expected: &str, found: ::json::Type) -> CommandError {
         let found = found.name();

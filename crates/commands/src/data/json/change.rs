@@ -83,6 +83,9 @@ fn change(
     if path.is_legacy() {
         let last = match all.iter().rfind(|done| !matches!(done, Done::WrongType(_))).or(all.first()) {
             None => return Err(CommandError::no_such_path(name)),
+            Some(Done::WrongType(_)) if matches!(write, Write::Toggle) => {
+                return Err(CommandError::not_a_bool(name))
+            }
             Some(Done::WrongType(found)) => return Err(CommandError::wrong_json_type(expected, *found)),
             Some(last) => last,
         };

@@ -8,21 +8,24 @@ use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::collection::{Collection, Parts};
 use datatypes::extension::Extension;
-use json::{Budget, Condition, Fragment, Json, Origin, Path, Reversal, Write};
+use json::{Budget, Condition, FloatType, Fragment, Json, Origin, Path, Reversal, Write};
 use keyspace::{Entry, ExpiryChange, Key, NewValue, Spot, ValueRef, ValueType};
 use resp::{Args, Reply};
 use std::collections::BTreeMap;
 
-/// JSON.SET key path value [NX | XX]: OK, or null if nothing was set.
+/// JSON.SET key path value [NX | XX] [FPHA type]: OK, or null if nothing was set.
 pub(super) fn set(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (path, key) = (Path::parse(args.get(2))?, cx.key(args, 1));
     let is_set = if path.is_root() {
-        set_root(cx, key, args.get(3), condition(args)?, Event::JSON_SET)?
+        let (condition, floats) = options(args)?;
+        let value = floats.map(|floats| floats.parse(args.get(3))).transpose()?;
+        let text = value.as_ref().and_then(|value| value.json().text()).unwrap_or(args.get(3));
+        set_root(cx, key, text, condition, Event::JSON_SET)?
     } else {
         let write = setting(args)?.1;
         let plan = apply(cx, key, (&path, &write), Event::JSON_SET)?;
         match plan {
-            None if condition(args)? == Condition::IfPresent => false,
+            None if options(args)?.0 == Condition::IfPresent => false,
             _ => plan.ok_or_else(CommandError::not_at_root)?.changed > 0,
         }
     };
@@ -31,25 +34,32 @@ pub(super) fn set(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 }
 
 pub(super) fn setting(args: Args<'_>) -> Request<'_> {
-    let condition = condition(args)?;
-    Ok((args.get(2), Write::Set(Fragment::parse(args.get(3))?, condition)))
+    let (condition, floats) = options(args)?;
+    let value = floats.map_or_else(|| Fragment::parse(args.get(3)), |floats| floats.parse(args.get(3)))?;
+    Ok((args.get(2), Write::Set(value, condition)))
 }
 
-fn condition(args: Args<'_>) -> Result<Condition, CommandError> {
-    let mut condition = Condition::Always;
-    for option in args.from(4).iter() {
-        condition = match condition {
-            Condition::Always if is(option, "nx") => Condition::IfAbsent,
-            Condition::Always if is(option, "xx") => Condition::IfPresent,
+fn options(args: Args<'_>) -> Result<(Condition, Option<FloatType>), CommandError> {
+    let (mut condition, mut floats) = (Condition::Always, None);
+    let mut rest = args.from(4).iter();
+    while let Some(option) = rest.next() {
+        match condition {
+            Condition::Always if is(option, "nx") => condition = Condition::IfAbsent,
+            Condition::Always if is(option, "xx") => condition = Condition::IfPresent,
+            _ if is(option, "fpha") && floats.is_none() => {
+                floats = Some(rest.next().and_then(FloatType::named).ok_or(CommandError::Syntax)?);
+            }
             _ => return Err(unknown_option(option)),
-        };
+        }
     }
-    Ok(condition)
+    Ok((condition, floats))
 }
 
 fn unknown_option(option: &[u8]) -> CommandError {
-    let known = ["FPHA", "FORMAT"].into_iter().find(|name| is(option, name));
-    known.map_or(CommandError::Syntax, CommandError::unsupported_json_option)
+    match is(option, "format") {
+        true => CommandError::unsupported_json_option("FORMAT"),
+        false => CommandError::Syntax,
+    }
 }
 
 fn write_ok(is_done: bool, reply: &mut Reply) {

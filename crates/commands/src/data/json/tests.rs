@@ -86,7 +86,7 @@ fn values_are_set_merged_and_removed() {
             ("JSON.SET none $ 1 XX", "$-1"),
             ("JSON.SET none $.a 1", "-ERR new objects must be created at the root"),
             ("JSON.SET d $ 1 NX XX", "-ERR syntax error"),
-            ("JSON.SET d $ [1.5] FPHA FP32", "-ERR the option FPHA of JSON commands is not supported"),
+            ("JSON.SET d $ [1.5] FORMAT JSON", "-ERR the option FORMAT of JSON commands is not supported"),
             ("JSON.SET d $ [1,", "-ERR EOF while parsing a value at line 1 column 3"),
             ("JSON.SET d $.n 1 NX", "$-1"),
             ("JSON.SET d $.new 1 XX", "$-1"),
@@ -113,6 +113,23 @@ fn values_are_set_merged_and_removed() {
 }
 
 #[test]
+fn fpha_makes_arrays_of_floats() {
+    check(
+        TestNode::new(),
+        &[
+            ("JSON.SET f $ [[1,4e3],[5,6.0]] NX FPHA FP16", "+OK"),
+            ("JSON.SET f $ [1.5] FPHA FP64 NX", "$-1"),
+            ("JSON.SET f $[1] [7,0.5] fpha bf16 XX", "+OK"),
+            ("JSON.SET f $ [1e5] FPHA FP16", "-ERR value out of range"),
+            ("JSON.SET f $[0] [1e39] FPHA FP32", "-ERR value out of range"),
+            ("JSON.SET f $ [1.5] FPHA FP8", "-ERR syntax error"),
+            ("JSON.SET f $ [1.5] FPHA", "-ERR syntax error"),
+            ("JSON.GET f", "=[[1.0,4000.0],[7.0,0.5]]"),
+        ],
+    );
+}
+
+#[test]
 fn values_are_changed_in_place() {
     check(
         TestNode::new(),
@@ -133,6 +150,7 @@ fn values_are_changed_in_place() {
             ("JSON.NUMINCRBY d $.a[0,0] 1", "=[2,2]"),
             ("JSON.TOGGLE d $.b", "*1 :0"),
             ("JSON.TOGGLE d .b", "=true"),
+            ("JSON.TOGGLE d .s", "-ERR Path '.s' is not a bool"),
             (r#"JSON.STRAPPEND d $..* '"\n"'"#, "*10 $-1 :3 $-1 $-1 $-1 $-1 $-1 $-1 :2 $-1"),
             ("JSON.ARRAPPEND d $..a 4 [5]", "*2 :5 $-1"),
             ("JSON.ARRINSERT d .a -1 0", ":6"),

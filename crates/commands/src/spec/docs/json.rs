@@ -88,6 +88,12 @@ pub(super) const DOCS: &[Doc] = &[
         PATH,
         VALUE,
         one_of("condition", &[token("nx", "NX"), token("xx", "XX")]).optional(),
+        one_of(
+            "float-type",
+            &[token("fp16", "FP16"), token("bf16", "BF16"), token("fp32", "FP32"), token("fp64", "FP64")],
+        )
+        .token("FPHA")
+        .optional(),
     ]),
     doc("json.strappend", "1.0.0", WITH_VALUES, "Appends a string to the strings at a path.").args(&[
         KEY,
