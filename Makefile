@@ -10,6 +10,9 @@ SHELL := bash
 
 # The one place for versions of what is installed from outside of Cargo.lock.
 PYTHON_PACKAGES := redis==7.4.1 rq==3.1.0 celery[redis]==5.7.0 django==5.2.20
+# The libraries that search have an environment of their own: they bring hiredis, which changes how redis-py reads replies.
+SEARCH_PACKAGES := $(filter redis==%,$(PYTHON_PACKAGES)) redisvl==0.30.0 redis-om==1.2.0 langgraph==1.3.6 \
+    langgraph-checkpoint==4.4.2 langgraph-checkpoint-redis==0.5.2
 NODE_PACKAGES := ioredis@5.11.1 bullmq@6.7.12 redlock@4.2.0 socket.io@4.8.4 socket.io-client@4.8.4 \
     @socket.io/redis-adapter@8.3.0 playwright-core@1.64.1
 PYTHON_LINTERS := ruff==0.17.7 mypy==2.4.1
@@ -70,6 +73,8 @@ EPOLL_SUITES := clients half_closed listening cluster resources
 SUDO ?=
 # A copy of the folder test/dumps of https://github.com/redis/librdb, for `make test-samples`.
 RINGSLOT_RDB_SAMPLES ?=
+# A folder with recorded answers to queries, for `make test-recorded`. crates/search/tests/recorded.rs describes its files.
+RINGSLOT_SEARCH_SAMPLES ?=
 # How long each fuzz target runs.
 FUZZ_SECONDS ?= 60
 # Which runs of the simulator: one seed, or how many, or for how many hours.
@@ -95,6 +100,7 @@ BENCH_ARGS ?=
 TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
 TOOLS := $(abspath target/tools)
 PYTHON := $(abspath target/python)
+SEARCH_PYTHON := $(abspath target/python-search)
 LINTERS := $(abspath target/linters)
 NODE := $(abspath target/node)
 ROOTS := $(abspath target/packages)
@@ -109,11 +115,12 @@ TESTS := $(if $(CRATE),--manifest-path $(MANIFEST) --tests,--workspace $(if $(SU
 FILTERS := $(if $(SUITE),$(addsuffix ::$(ONLY),$(SUITE)),$(ONLY))
 IS_PART := $(CRATE)$(SUITE)$(ONLY)
 # Ignored tests that have a target or a command of their own.
-ELSEWHERE := --skip moments::every_cell --skip samples:: --skip speed_compared_with_redis
+ELSEWHERE := --skip moments::every_cell --skip samples:: --skip recorded:: --skip speed_compared_with_redis
 
 # Tools that this file installs are found first.
 export PATH := $(TOOLS)/bin:$(PATH)
 export RINGSLOT_PYTHON := $(PYTHON)/bin/python
+export RINGSLOT_SEARCH_PYTHON := $(SEARCH_PYTHON)/bin/python
 export RINGSLOT_NODE_MODULES := $(NODE)/node_modules
 export RINGSLOT_PEERS := $(abspath target/peers)
 ifdef ENGINE
@@ -188,13 +195,15 @@ test: test-build $(if $(IS_PART),,model) ## Run the tests that need nothing but 
 
 .PHONY: test-all
 test-all: test test-programs $(if $(IS_PART),,test-epoll $(if $(RINGSLOT_RDB_SAMPLES),test-samples))
+test-all: $(if $(IS_PART),,$(if $(RINGSLOT_SEARCH_SAMPLES),test-recorded))
 test-all: ## Add the tests that need other programs, namespaces or many open files [CRATE SUITE ONLY ENGINE SUDO]
 ifeq ($(IS_PART),)
-	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )test-moments, test-packages, test-kubernetes and soak (see make help)"
+	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )$(if $(RINGSLOT_SEARCH_SAMPLES),,test-recorded, )test-moments, test-packages, test-kubernetes and soak (see make help)"
 endif
 
 .PHONY: test-programs
 test-programs: reference peers $(if $(CRATE),,python node prometheus balancer) namespaces
+test-programs: $(if $(CRATE),,$(if $(filter applications,$(or $(SUITE),applications)),python-search))
 test-programs: $(if $(CRATE),,$(if $(filter console operations,$(or $(SUITE),console)),browser)) test-build
 	@scripts/run-tests.sh $(TESTS) -- --ignored $(ELSEWHERE) $(FILTERS)
 
@@ -254,6 +263,16 @@ test-samples: compiler ## Read the RDB files of redis/librdb, test/dumps [RINGSL
 	fi
 	export RINGSLOT_RDB_SAMPLES="$(abspath $(RINGSLOT_RDB_SAMPLES))"
 	scripts/run-tests.sh --workspace --tests -- --ignored samples::
+
+.PHONY: test-recorded
+test-recorded: compiler ## Compare the answers to queries with recorded ones of Redis [RINGSLOT_SEARCH_SAMPLES]
+	@if [ ! -d "$(RINGSLOT_SEARCH_SAMPLES)" ]; then
+	    echo "Set RINGSLOT_SEARCH_SAMPLES to a folder with text.jsonl.xz, aggregate.jsonl.xz and libraries.txt." >&2
+	    exit 1
+	fi
+	scripts/install/apt.sh xz:xz-utils
+	export RINGSLOT_SEARCH_SAMPLES="$(abspath $(RINGSLOT_SEARCH_SAMPLES))"
+	scripts/run-tests.sh --workspace --tests -- --ignored recorded::
 
 .PHONY: check
 check: lint ## What a commit has to pass: format, lints, unit tests
@@ -351,10 +370,11 @@ kubernetes:
 	@scripts/install/peers.sh "$(RINGSLOT_PEERS)" $(KUBERNETES)
 	scripts/install/apt.sh openssl:openssl git:git
 
-.PHONY: python linters
+.PHONY: python python-search linters
 python: ENVIRONMENT := "$(PYTHON)" $(PYTHON_PACKAGES)
+python-search: ENVIRONMENT := "$(SEARCH_PYTHON)" $(SEARCH_PACKAGES)
 linters: ENVIRONMENT := "$(LINTERS)" $(PYTHON_LINTERS)
-python linters:
+python python-search linters:
 	@folder="$$(scripts/install/interpreter.sh "$(RINGSLOT_PEERS)" $(PINNED_PYTHON) python3:python3)"
 	scripts/install/python.sh "$$folder/python3" $(ENVIRONMENT)
 

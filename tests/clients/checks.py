@@ -42,6 +42,11 @@ def check(ok: bool, what: str) -> None:
                 print("FAILED:", what)
 
 
+def check_equal(found: object, expected: object, what: str) -> None:
+    """Counts a check that two values are equal."""
+    check(found == expected, f"{what}: {found!r} instead of {expected!r}")
+
+
 def finish() -> NoReturn:
     """Prints the summary and ends the program."""
     print(f"{_passed} passed, {_failed} failed")

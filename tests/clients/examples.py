@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 import jobs
 from cache import Cache
 from chat import HISTORY_LENGTH, Member, Room
-from checks import check, finish
+from checks import check, check_equal, finish
 from connection import connect
 from leaderboard import Leaderboard
 from rate_limiter import RateLimiter
@@ -25,10 +25,6 @@ HOUR_MS = 3_600_000
 cluster = connect()
 # The jobs that fail here do so on purpose.
 logging.disable()
-
-
-def check_equal(found, expected, what):
-    check(found == expected, f"{what}: {found} instead of {expected}")
 
 
 def until(done):

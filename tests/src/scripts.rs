@@ -2,6 +2,7 @@
 //!
 //! The Makefile installs the clients (`PYTHON_PACKAGES`, `NODE_PACKAGES`). `RINGSLOT_PYTHON` is a Python that has the former,
 //! and `RINGSLOT_NODE_MODULES` a node_modules directory with the latter. The defaults are in `target/python` and `target/node`.
+//! `RINGSLOT_SEARCH_PYTHON` is a Python that has `SEARCH_PACKAGES`, by default that in `target/python-search`.
 
 use std::env;
 use std::io::{BufRead, BufReader, Write};
@@ -41,6 +42,15 @@ pub fn python() -> PathBuf {
 #[track_caller]
 pub fn redis_py(script: &str) -> Command {
     let mut command = Command::new(python());
+    command.arg(manifest_dir().join("clients").join(script));
+    command
+}
+
+/// Returns the command for a script that uses redisvl, LangGraph or redis-om.
+#[track_caller]
+pub fn search_library(script: &str) -> Command {
+    beyond_the_build("Python");
+    let mut command = Command::new(environment("RINGSLOT_SEARCH_PYTHON", "target/python-search/bin/python"));
     command.arg(manifest_dir().join("clients").join(script));
     command
 }

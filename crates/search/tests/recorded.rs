@@ -1,7 +1,7 @@
 //! Answers of Redis Stack that valkey-search has recorded, and commands that libraries have sent. They are not part of this project:
 //! the variable `RINGSLOT_SEARCH_SAMPLES` names their folder. So the tests run only when they are asked for:
 //!
-//!     RINGSLOT_SEARCH_SAMPLES=/path/to/folder cargo test -p ringslot-search --test main recorded -- --ignored --nocapture
+//!     RINGSLOT_SEARCH_SAMPLES=/path/to/folder make test-recorded
 //!
 //! In `text.jsonl.xz` and `aggregate.jsonl.xz`, a line has the commands of a `setup`, or a `command` with its `reply` or `error`.
 
@@ -85,7 +85,7 @@ fn rows(command: &[Vec<u8>], reply: &Response) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "needs the recorded answers: RINGSLOT_SEARCH_SAMPLES"]
+#[ignore = "needs the recorded answers: make test-recorded"]
 fn answers_agree_with_redis() {
     // For each kind of answer, how many agree and how many there are.
     let mut counts = BTreeMap::<&str, (usize, usize)>::new();
@@ -124,7 +124,7 @@ fn answers_agree_with_redis() {
 }
 
 #[test]
-#[ignore = "needs the recorded commands: RINGSLOT_SEARCH_SAMPLES"]
+#[ignore = "needs the recorded commands: make test-recorded"]
 fn the_commands_of_libraries_run() {
     let text = std::fs::read_to_string(format!("{}/libraries.txt", folder())).expect("the file can be read");
     let mut nodes = BTreeMap::new();

@@ -2,11 +2,12 @@
 //!
 //! The programs are in `clients/`. They stand on transactions and Lua scripts, mostly through the packages bullmq,
 //! redlock and redis-py. Each program runs on a single node with two cores, and on a local cluster of three nodes.
+//! Further programs search, through redisvl, LangGraph and redis-om.
 
 use std::process::Command;
 
 use ringslot_tests::launcher::Launcher;
-use ringslot_tests::scripts::{ioredis, redis_py, run_checks};
+use ringslot_tests::scripts::{ioredis, redis_py, run_checks, search_library};
 use ringslot_tests::server::{Server, Setup, TempDir};
 
 /// Runs a program on `count` single nodes that do not know each other.
@@ -86,4 +87,22 @@ fn transactions_of_redis_py_lose_no_money_on_a_node() {
 #[ignore = "needs Python: make test-all"]
 fn transactions_of_redis_py_lose_no_money_on_a_cluster() {
     on_cluster(900, redis_py("redis_py_transfers.py"));
+}
+
+#[test]
+#[ignore = "needs Python: make test-all"]
+fn the_semantic_cache_of_redisvl_finds_similar_prompts_on_a_node() {
+    on_nodes(1, 56, search_library("redisvl_cache.py"));
+}
+
+#[test]
+#[ignore = "needs Python: make test-all"]
+fn langgraph_resumes_threads_and_finds_memories_on_a_node() {
+    on_nodes(1, 50, search_library("langgraph_agent.py"));
+}
+
+#[test]
+#[ignore = "needs Python: make test-all"]
+fn redis_om_finds_hashes_and_documents_on_a_node() {
+    on_nodes(1, 48, search_library("redis_om_models.py"));
 }
