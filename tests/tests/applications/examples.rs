@@ -13,7 +13,7 @@ use ringslot_tests::scripts::{ioredis, redis_py, run_checks};
 use ringslot_tests::server::TempDir;
 
 /// The examples, each with the lines that it prints. A line may go on after its text here. The order is free.
-const EXAMPLES: [(&str, &[&str]); 8] = [
+const EXAMPLES: [(&str, &[&str]); 9] = [
     (
         "cache",
         &[
@@ -41,6 +41,15 @@ const EXAMPLES: [(&str, &[&str]); 8] = [
             "Request 3: allowed, 0 left",
             "Request 4: refused, try again in ",
             "Request 5: refused, try again in ",
+        ],
+    ),
+    (
+        "semantic_cache",
+        &[
+            "What is the capital of France? Answer 1",
+            "The capital of France is what city? Answer 1",
+            "How do I brew tea? Answer 2",
+            "Another tenant asks the first question: Answer 3",
         ],
     ),
     ("sessions", &["After the login: ada", "With a wrong token: nobody", "After the logout: nobody"]),
