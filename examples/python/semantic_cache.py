@@ -11,12 +11,13 @@ An entry is a hash with the vector of its question. One query finds the nearest 
 
 import hashlib
 import itertools
+import os
 import re
 import struct
 from collections.abc import Callable
 
-from connection import Cluster, connect
-from redis import ResponseError
+from connection import NODE_OPTIONS
+from redis import Redis, ResponseError
 
 INDEX = "answers"
 PREFIX = "answer:"
@@ -45,7 +46,7 @@ def embed(text: str) -> bytes:
 
 
 class SemanticCache:
-    def __init__(self, cluster: Cluster, ask_model: Callable[[str], str]) -> None:
+    def __init__(self, cluster: Redis, ask_model: Callable[[str], str]) -> None:
         self.cluster = cluster
         self.ask_model = ask_model
         try:
@@ -78,6 +79,11 @@ class SemanticCache:
 
 def digest(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:32]
+
+
+def connect() -> Redis:
+    """Connects to the node in RINGSLOT_ADDRESS. A cluster refuses FT.CREATE."""
+    return Redis.from_url(f"redis://{os.environ.get('RINGSLOT_ADDRESS', '127.0.0.1:6379')}", **NODE_OPTIONS)
 
 
 def main() -> None:
