@@ -246,7 +246,7 @@ impl Local {
     fn scan_some(&mut self, home: u8, keyspace: &Keyspace, budget: usize) {
         let (mut work, cores) = (0, keyspace.setup().cores);
         while let Some(cursor) = self.scan.filter(|_| work < budget) {
-            let next = keyspace.scan(0, cursor, 0..SLOTS as u16, SCANNED, |entry| {
+            let next = keyspace.scan(0, cursor, 0..SLOTS, SCANNED, |entry| {
                 let (key, slot) = (entry.key(), slot::slot_of(entry.key()));
                 work += 1;
                 if home_of(slot, cores) == home && self.index.definition().covers(key) {
