@@ -38,6 +38,10 @@ class Customer(HashModel, index=True):
 class Address(EmbeddedJsonModel, index=True):
     city: str = Field(index=True)
 
+    class Meta:
+        database = DATABASE
+        embedded = True
+
 
 class Shop(JsonModel, index=True):
     name: str = Field(index=True)
