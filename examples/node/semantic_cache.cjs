@@ -9,7 +9,7 @@
 // - A failover can lose the last entries, which are then misses. An entry expires after an hour, and leaves the index.
 
 const { createHash } = require("node:crypto");
-const { Redis } = require("ioredis");
+const { connect } = require("./connection.cjs");
 
 const INDEX = "answers";
 const PREFIX = "answer:";
@@ -82,8 +82,7 @@ class SemanticCache {
 }
 
 async function main() {
-  // RINGSLOT_ADDRESS is that of a single node. A cluster refuses FT.CREATE.
-  const cluster = new Redis(process.env.RINGSLOT_ADDRESS ?? "127.0.0.1:6379", { password: process.env.RINGSLOT_PASSWORD });
+  const cluster = await connect();
   let calls = 0;
   const cache = new SemanticCache(cluster, async () => `Answer ${++calls}`);
   await cache.setUp();

@@ -11,13 +11,12 @@ An entry is a hash with the vector of its question. One query finds the nearest 
 
 import hashlib
 import itertools
-import os
 import re
 import struct
 from collections.abc import Callable
 
-from connection import NODE_OPTIONS
-from redis import Redis, ResponseError
+from connection import Cluster, connect
+from redis import ResponseError
 
 INDEX = "answers"
 PREFIX = "answer:"
@@ -46,7 +45,7 @@ def embed(text: str) -> bytes:
 
 
 class SemanticCache:
-    def __init__(self, cluster: Redis, ask_model: Callable[[str], str]) -> None:
+    def __init__(self, cluster: Cluster, ask_model: Callable[[str], str]) -> None:
         self.cluster = cluster
         self.ask_model = ask_model
         try:
@@ -79,11 +78,6 @@ class SemanticCache:
 
 def digest(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:32]
-
-
-def connect() -> Redis:
-    """Connects to the node in RINGSLOT_ADDRESS. A cluster refuses FT.CREATE."""
-    return Redis.from_url(f"redis://{os.environ.get('RINGSLOT_ADDRESS', '127.0.0.1:6379')}", **NODE_OPTIONS)
 
 
 def main() -> None:

@@ -78,6 +78,11 @@ def main() -> None:
 
     for number, job in enumerate(plain):
         check_result(job, number + 1000, f"job {number}")
+    # RQ tries only once to queue a job whose dependencies are done, and a hand-over ends its WATCH. This is what the worker's
+    # maintenance does about that, every ten minutes.
+    while total.get_status() not in FINAL:
+        queue.ready_job_registry.cleanup()
+        time.sleep(0.1)
     check_result(total, sum(range(JOBS)) + 1000 * JOBS, "the sum of all jobs")
     check_result(retried, 3, "a job that is retried at once")
     check_result(later, 3, "a job that is retried after a second")

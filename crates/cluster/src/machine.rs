@@ -471,6 +471,7 @@ impl Cluster {
                 | Output::SlotsMove(_)
                 | Output::Users { .. }
                 | Output::Settings { .. }
+                | Output::Indexes { .. }
                 | Output::FindKeys(_)
                 | Output::AwaitOffset(_)
                 | Output::Export(..)

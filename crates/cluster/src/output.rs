@@ -124,6 +124,13 @@ pub enum Output {
         /// What it says.
         payload: Vec<u8>,
     },
+    /// Another node has sent a message about the definitions of indexes.
+    Indexes {
+        /// The sender.
+        from: crate::NodeId,
+        /// What the ledger reads.
+        payload: Vec<u8>,
+    },
     /// Another node has sent a message about directives and libraries (`config-cluster`).
     Settings {
         /// The sender.

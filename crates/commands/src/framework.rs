@@ -23,6 +23,7 @@ pub(crate) mod removal;
 pub mod rights;
 pub mod table;
 pub(crate) mod visit;
+pub(crate) mod words;
 
 pub use blocking::Wait;
 pub use control::{

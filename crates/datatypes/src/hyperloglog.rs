@@ -23,7 +23,6 @@
 
 pub mod dense;
 mod estimate;
-mod murmur;
 mod self_test;
 mod sparse;
 
@@ -84,7 +83,7 @@ impl Encoding {
 /// Returns the register of an element and the length of its pattern: the number of zeros in the remaining
 /// hash, from the lowest bit up to the first one, plus one.
 pub fn pattern(element: &[u8]) -> (usize, u8) {
-    let hash = murmur::hash(element, SEED);
+    let hash = crate::murmur::hash(element, SEED);
     let rest = hash >> INDEX_BITS | 1 << (LONGEST - 1);
     (hash as usize & (REGISTERS - 1), rest.trailing_zeros() as u8 + 1)
 }

@@ -26,6 +26,7 @@ pub mod intset;
 pub mod list;
 pub mod listpack;
 pub mod long_double;
+pub mod murmur;
 pub mod set;
 pub mod sorted_set;
 pub mod stream;

@@ -9,6 +9,7 @@
 //! 2. Only nodes that send digests get entries.
 //! 3. A node asks one other node in a second, so that a new node does not get each library from all of them.
 //! 4. Users are small, and their format has no summary: a digest that differs is answered with all of them.
+//! 5. A cluster without indexes sends nothing about them. So their entries go to all nodes, and their owner says when a digest is due.
 
 use crate::{Book, Contents, Entry, Ledger};
 use std::collections::BTreeMap;
@@ -66,11 +67,23 @@ impl<N: Clone + Ord> Exchange<N> {
         !self.peers.is_empty() && self.peers.values().all(|peer| peer.digest == self.ledger.digest())
     }
 
+    /// Returns whether these nodes have been heard, and all that were heard last had this ledger.
+    pub fn is_agreed_by(&self, nodes: &[N]) -> bool {
+        nodes.iter().all(|node| self.peers.contains_key(node)) && (self.peers.is_empty() || self.is_agreed())
+    }
+
     /// A second has passed.
     pub fn handle_tick(&mut self) {
         self.has_asked = false;
         self.peers.values_mut().for_each(|peer| peer.silent += 1);
         self.peers.retain(|_, peer| peer.silent <= SILENCE);
+        if self.ledger.book != Book::Indexes {
+            self.send_digest();
+        }
+    }
+
+    /// Sends the digest to all nodes.
+    pub fn send_digest(&mut self) {
         self.messages.push(Message { to: None, text: self.ledger.book.write_digest(self.ledger.digest()) });
     }
 
@@ -83,7 +96,7 @@ impl<N: Clone + Ord> Exchange<N> {
             let is_lacking =
                 |entry: &&Arc<Entry>| summary.get(&entry.key()).is_none_or(|rank| entry.rank() > *rank);
             let lacking: Vec<Arc<Entry>> = self.ledger.entries().filter(is_lacking).cloned().collect();
-            self.send(vec![from], &lacking);
+            self.send(Some(vec![from]), &lacking);
         }
         self.ledger.merge(contents.entries)
     }
@@ -96,7 +109,7 @@ impl<N: Clone + Ord> Exchange<N> {
 
     /// Sends entries to the other nodes.
     pub fn send_to_all(&mut self, entries: &[Arc<Entry>]) {
-        self.send(self.peers.keys().cloned().collect(), entries);
+        self.send((self.ledger.book != Book::Indexes).then(|| self.peers.keys().cloned().collect()), entries);
     }
 
     /// Returns the messages to be sent.
@@ -117,22 +130,21 @@ impl<N: Clone + Ord> Exchange<N> {
             Book::Users => {
                 peer.patience = PATIENCE;
                 let all: Vec<Arc<Entry>> = self.ledger.entries().cloned().collect();
-                self.send(vec![from], &all);
+                self.send(Some(vec![from]), &all);
             }
-            Book::Settings if self.has_asked => {}
-            Book::Settings => {
+            _ if self.has_asked => {}
+            book => {
                 // Every other node has its turn before this one is asked again.
                 let others = self.peers.values().filter(|peer| peer.patience == 0).count() as u32;
                 self.peers.insert(from.clone(), Peer { silent: 0, patience: PATIENCE.max(others), digest });
                 self.has_asked = true;
-                self.messages
-                    .push(Message { to: Some(vec![from]), text: Book::Settings.write_summary(&self.ledger) });
+                self.messages.push(Message { to: Some(vec![from]), text: book.write_summary(&self.ledger) });
             }
         }
     }
 
-    fn send(&mut self, to: Vec<N>, mut entries: &[Arc<Entry>]) {
-        while !entries.is_empty() && !to.is_empty() {
+    fn send(&mut self, to: Option<Vec<N>>, mut entries: &[Arc<Entry>]) {
+        while !entries.is_empty() && !to.as_ref().is_some_and(Vec::is_empty) {
             let mut bytes = 0;
             let is_full = |entry: &Arc<Entry>| {
                 bytes += entry.len();
@@ -140,7 +152,7 @@ impl<N: Clone + Ord> Exchange<N> {
             };
             let count = entries.iter().position(is_full).map_or(entries.len(), |last| last + 1);
             let (these, rest) = entries.split_at(count);
-            self.messages.push(Message { to: Some(to.clone()), text: self.ledger.book.write(these) });
+            self.messages.push(Message { to: to.clone(), text: self.ledger.book.write(these) });
             entries = rest;
         }
     }

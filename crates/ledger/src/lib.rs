@@ -1,4 +1,4 @@
-//! What all nodes of a cluster have in common beside their keys: users, directives and libraries of functions.
+//! What all nodes of a cluster have in common beside their keys: users, directives, libraries of functions, and indexes.
 //!
 //! Each node has a [`Ledger`] with the last change of each thing. Of two changes the later one wins, so ledgers that have got the
 //! same changes are equal, whatever the order was. An [`Exchange`] brings the changes to the other nodes.
@@ -8,7 +8,7 @@
 //! 3. The newest [`MOST_DELETIONS`] deletions are kept.
 //! 4. Entries of unknown kinds are kept and passed on, for the nodes of later versions.
 //!
-//! Not here: what an entry means; the bus, which must be authenticated and encrypted; files.
+//! Not here: what an entry means; the bus, which must be authenticated and encrypted for all but indexes; files.
 
 mod exchange;
 #[cfg(test)]

@@ -26,6 +26,8 @@ pub enum Book {
     Users,
     /// `config-cluster`.
     Settings,
+    /// The definitions of indexes, which every cluster shares.
+    Indexes,
 }
 
 /// Why a text is not read.
@@ -69,6 +71,7 @@ impl Book {
         match self {
             Book::Users => "ringslot-users 1",
             Book::Settings => "ringslot-settings 1",
+            Book::Indexes => "ringslot-indexes 1",
         }
     }
 
@@ -119,15 +122,17 @@ impl Book {
         let stamp = || text(1)?.parse().ok().filter(|stamp| *stamp <= LAST_STAMP);
         let (kind, name, thing) = match (self, text(0)?, words.get(2..)?) {
             (_, "digest", []) => return hash(1).map(|digest| contents.digest = Some(digest)),
-            (Book::Settings, "lacks", []) => {
+            (Book::Settings | Book::Indexes, "lacks", []) => {
                 return contents.summary.replace(BTreeMap::new()).is_none().then_some(())
             }
-            (Book::Settings, "has", [_, _, name]) => {
+            (Book::Settings | Book::Indexes, "has", [_, _, name]) => {
                 contents.summary.as_mut()?.insert(key(text(3)?, name), (stamp()?, hash(2)?));
                 return Some(());
             }
             (Book::Users, "gone", [name]) => (USER, name, None),
-            (Book::Settings, word, [name]) if word.starts_with("gone-") => (&word[5..], name, None),
+            (Book::Settings | Book::Indexes, word, [name]) if word.starts_with("gone-") => {
+                (&word[5..], name, None)
+            }
             (_, kind, [name, thing @ ..]) => (kind, name, Some(thing.to_vec())),
             _ => return None,
         };

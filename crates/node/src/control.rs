@@ -33,6 +33,30 @@ pub struct ControlRequest {
     pub highest: u64,
 }
 
+/// A command that asks another node for its part of a query.
+#[derive(Debug)]
+pub struct PartRequest {
+    /// The name of the query.
+    pub query: u64,
+    /// The node.
+    pub node: cluster::NodeId,
+    /// The command.
+    pub command: Vec<Vec<u8>>,
+    /// For how long the reply is of use, in milliseconds.
+    pub timeout_ms: u64,
+}
+
+/// The result of a [`PartRequest`].
+#[derive(Debug)]
+pub struct PartReply {
+    /// The name of the query.
+    pub query: u64,
+    /// The node.
+    pub node: cluster::NodeId,
+    /// Its reply, or why there is none.
+    pub reply: Result<resp::Response, String>,
+}
+
 /// From the control plane to a core.
 pub enum FromControl {
     /// The answer to a [`ControlRequest`].
@@ -53,6 +77,10 @@ pub enum FromControl {
     Process(ProcessFacts),
     /// The ledger of `config-cluster` has the changes of libraries up to this version.
     LibrariesShared(u64),
+    /// The other nodes have the changes of indexes up to this version, or have had their time.
+    DefinitionsShared(u64),
+    /// The answer to a [`PartRequest`].
+    Part(Box<PartReply>),
     /// How many connections to other servers are kept for MIGRATE.
     MigrateConnections(usize),
     /// Another node has these slots under a newer epoch: their keys go. A routing map without them came
@@ -121,6 +149,8 @@ pub enum ToAdmin {
     ChunkNeeded,
     /// A client has changed libraries, and its reply waits for [`FromControl::LibrariesShared`].
     LibrariesChanged,
+    /// A client has changed indexes, and its reply waits for [`FromControl::DefinitionsShared`].
+    DefinitionsChanged,
 }
 
 /// From a core to the cluster.
@@ -130,6 +160,8 @@ pub enum ToCluster {
     Request(Box<ControlRequest>),
     /// This routing map is in force here (rule R3).
     RoutingApplied(u64),
+    /// Another node is to be asked for its part of a query.
+    AskForPart(Box<PartRequest>),
     /// Clients have published these.
     Publish(Vec<Published>),
     /// Writes are held back here.

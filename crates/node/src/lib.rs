@@ -31,7 +31,8 @@ mod wait;
 pub mod waiters;
 
 pub use crate::control::{
-    ControlRequest, FromControl, HeldBy, ToAdmin, ToCluster, ToControl, ToReplication, WritesHeld,
+    ControlRequest, FromControl, HeldBy, PartReply, PartRequest, ToAdmin, ToCluster, ToControl,
+    ToReplication, WritesHeld,
 };
 pub use crate::core::{
     Answer, ClientMemory, Core, Elsewhere, Errand, Inquiry, KeysHere, Leaver, LoadError, LoadFormat,

@@ -8,11 +8,13 @@
 //!    from its beginning to its end.
 //! 2. A step needs all slots of its core. A core that has lent some lends no more until they are back and the step is done.
 //! 3. A connection has one query at most, so asks go by the ring that always has room.
+//! 4. In a cluster, MIGRATE deletes no key while a job that has begun may still come to it. No further job begins meanwhile.
 //!
 //! Not here: what a job does (`commands::indexing`); the core's part (`core/jobs.rs`).
 
+use crate::control::PartReply;
 use crate::message::Batch;
-use commands::indexing::{Ask, Job, Query, Task, Told};
+use commands::indexing::{Ask, Gaps, Job, Owners, Query, Step, Task, Told};
 use commands::CommandError;
 use engine::Engine;
 use std::collections::{HashMap, VecDeque};
@@ -21,6 +23,8 @@ use std::collections::{HashMap, VecDeque};
 const STEP: usize = 20_000;
 /// So many jobs end in a turn at most.
 const JOBS: usize = 16;
+/// For how long a query rests before it asks again by the same routing map.
+const REST_MS: u64 = 20;
 
 /// The answer of a core to a query.
 pub struct Answered {
@@ -28,6 +32,8 @@ pub struct Answered {
     pub query: u64,
     /// The answer.
     pub told: Told,
+    /// What it leaves to other nodes.
+    pub gaps: Gaps,
     /// No change that it shows has a higher log number.
     pub highest: u64,
 }
@@ -35,7 +41,13 @@ pub struct Answered {
 /// The queries and jobs of a core.
 #[derive(Default)]
 pub(crate) struct Searches {
-    queries: HashMap<u64, (Box<Batch>, Query)>,
+    /// Each with the number of answers that its wave lacks.
+    queries: HashMap<u64, (Box<Batch>, Query, usize)>,
+    /// Each with the end of its rest, and the version of the routing map at the beginning.
+    resting: VecDeque<(Box<Batch>, Query, u64, Option<u64>)>,
+    owners: Owners,
+    /// Whether a MIGRATE waits for jobs (rule 4).
+    keys_wait: bool,
     /// Each with the core and the name of its query.
     jobs: VecDeque<(u8, u64, Job)>,
     ended: VecDeque<(u8, Answered)>,
@@ -47,7 +59,12 @@ impl Searches {
     /// Whether nothing is under way.
     #[inline]
     pub fn is_empty(&self) -> bool {
-        self.jobs.is_empty() && self.ended.is_empty() && self.queries.is_empty() && !self.has_closed
+        self.jobs.is_empty()
+            && self.ended.is_empty()
+            && self.queries.is_empty()
+            && self.resting.is_empty()
+            && !self.has_closed
+            && !self.keys_wait
     }
 
     /// Whether jobs wait for their next steps.
@@ -55,21 +72,83 @@ impl Searches {
         !self.jobs.is_empty()
     }
 
-    /// Keeps a query until all cores have answered its round.
-    pub fn begin_round(&mut self, name: u64, batch: Box<Batch>, query: Query) {
-        self.queries.insert(name, (batch, query));
+    /// Returns the slots of each node, in a cluster.
+    pub fn owners(&mut self, engine: &Engine) -> &Owners {
+        engine.facts.routing.iter().for_each(|routing| self.owners.follow(routing));
+        &self.owners
+    }
+
+    /// Keeps a query until its wave has so many answers. Returns it if that is none.
+    pub fn begin_wave(
+        &mut self,
+        name: u64,
+        batch: Box<Batch>,
+        query: Query,
+        awaited: usize,
+    ) -> Option<(Box<Batch>, Query)> {
+        if awaited == 0 {
+            return Some((batch, query));
+        }
+        self.queries.insert(name, (batch, query, awaited));
+        None
     }
 
     pub fn handle_ask(&mut self, from: u8, name: u64, ask: Ask, here: u8) {
         self.jobs.push_back((from, name, Job::new(ask, here)));
     }
 
-    /// Returns the query if this was the last answer to its round.
-    pub fn handle_answer(&mut self, answered: Answered, cores: u8) -> Option<(Box<Batch>, Query)> {
-        let (batch, query) = self.queries.get_mut(&answered.query).expect("it waits for all cores");
-        batch.highest = batch.highest.max(answered.highest);
-        query.told.push(answered.told);
-        (query.told.len() == usize::from(cores)).then(|| self.queries.remove(&answered.query))?
+    /// Returns the query if this was the last answer to its wave.
+    pub fn handle_answer(&mut self, answered: Answered) -> Option<(Box<Batch>, Query)> {
+        self.count_answer(answered.query, |batch, query| {
+            batch.highest = batch.highest.max(answered.highest);
+            query.handle_answer(answered.told, answered.gaps);
+        })
+    }
+
+    /// Does the same for the answer of another node.
+    pub fn handle_part(&mut self, part: PartReply) -> Option<(Box<Batch>, Query)> {
+        self.count_answer(part.query, |_, query| query.handle_reply(part.node, part.reply))
+    }
+
+    fn count_answer(
+        &mut self,
+        name: u64,
+        take: impl FnOnce(&mut Batch, &mut Query),
+    ) -> Option<(Box<Batch>, Query)> {
+        let (batch, query, awaited) = self.queries.get_mut(&name).expect("it waits for all answers");
+        take(batch, query);
+        *awaited -= 1;
+        (*awaited == 0).then(|| self.queries.remove(&name))?.map(|(batch, query, _)| (batch, query))
+    }
+
+    /// Keeps a query between two waves.
+    pub fn rest(&mut self, batch: Box<Batch>, query: Query, engine: &Engine) {
+        self.resting.push_back((batch, query, engine.now.unix_ms() + REST_MS, routing_version(engine)));
+    }
+
+    /// Returns a query whose rest has ended. A clock that has jumped back ends it, too.
+    pub fn poll_rested(&mut self, engine: &Engine) -> Option<(Box<Batch>, Query)> {
+        let rested = self.resting.pop_front_if(|(.., until_ms, version)| {
+            !(1..=REST_MS).contains(&until_ms.saturating_sub(engine.now.unix_ms()))
+                || *version != routing_version(engine)
+        });
+        rested.map(|(batch, query, ..)| (batch, query))
+    }
+
+    /// Returns whether MIGRATE may delete keys. If not, it has to wait for [`Searches::end_wait_of_keys`] (rule 4).
+    pub fn lets_keys_leave(&mut self) -> bool {
+        let is_free = !self.keeps_keys();
+        self.keys_wait |= !is_free;
+        is_free
+    }
+
+    /// Returns whether a MIGRATE has waited, and may go on now.
+    pub fn end_wait_of_keys(&mut self) -> bool {
+        self.keys_wait && !self.keeps_keys() && std::mem::take(&mut self.keys_wait)
+    }
+
+    fn keeps_keys(&self) -> bool {
+        self.jobs.iter().any(|(.., job)| job.keeps_keys())
     }
 
     /// Ends the jobs whose time is over, and all of them if a script has the core for long.
@@ -81,7 +160,10 @@ impl Searches {
                 None if job.ask.until_ms < now_ms => CommandError::query_timeout(),
                 None => return true,
             };
-            ended.push_back((from, Answered { query, told: Told::Failed(error), highest: 0 }));
+            ended.push_back((
+                from,
+                Answered { query, told: Told::Failed(error), gaps: Gaps::default(), highest: 0 },
+            ));
             false
         });
     }
@@ -93,9 +175,13 @@ impl Searches {
             return engine.facts.indexes.scan_some(&engine.keyspace, budget);
         }
         for _ in 0..JOBS {
-            let Some((from, query, mut job)) = self.jobs.pop_front() else { break };
+            let next = self.jobs.iter().position(|(.., job)| !self.keys_wait || job.keeps_keys());
+            let Some((from, query, mut job)) = next.and_then(|at| self.jobs.remove(at)) else { break };
             match step_of(&mut job, engine, budget) {
-                Some(told) => self.ended.push_back((from, Answered { query, told, highest: 0 })),
+                Some(told) => {
+                    let gaps = job.into_gaps(engine.keyspace.setup().cores);
+                    self.ended.push_back((from, Answered { query, told, gaps, highest: 0 }));
+                }
                 None => return self.jobs.push_back((from, query, job)),
             }
         }
@@ -117,24 +203,30 @@ impl Searches {
     }
 }
 
+fn routing_version(engine: &Engine) -> Option<u64> {
+    engine.facts.routing.as_ref().map(|routing| routing.version)
+}
+
 fn step_of(job: &mut Job, engine: &mut Engine, budget: usize) -> Option<Told> {
     let deletes = matches!(job.ask.task, Task::Delete);
-    if deletes && !engine.may_expire() {
+    if deletes && (!engine.may_expire() || engine.gates.slots_held) {
         // The tour behind this job waits or is refused, as a write has to.
-        return Some(Told::Deleted);
+        return Some(job.leave_undone());
     }
     if deletes {
         engine.look_at_audience();
         engine.before_removals();
     }
     let Engine { facts, keyspace, log, now, .. } = engine;
-    let told = job.step(&mut facts.indexes, keyspace, now.unix_ms(), budget, &mut |key| {
+    let deleted = &mut |key: &[u8]| {
         facts.totals.dirty += 1;
         log.append_in(log.keeps_slot_numbers().then(|| slot::slot_of(key)), 0, |bytes| {
             commands::write_command(bytes, [b"UNLINK", key]);
             1
         });
-    });
+    };
+    let (indexes, routing) = (&mut facts.indexes, facts.routing.as_deref());
+    let told = job.step(&mut Step { indexes, keyspace, routing, now_ms: now.unix_ms(), deleted }, budget);
     if deletes {
         engine.after_removals();
     }

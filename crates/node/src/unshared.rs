@@ -1,4 +1,4 @@
-//! With `config-cluster`: the connections whose replies wait until the ledger has their changes of libraries.
+//! The connections whose replies wait until a ledger has their changes: of libraries with `config-cluster`, and of indexes.
 
 use crate::connection::Connection;
 use crate::message::ConnId;
@@ -6,8 +6,9 @@ use std::collections::HashSet;
 
 #[derive(Debug, Default)]
 pub(crate) struct Unshared {
-    /// The version of the libraries that the ledger has.
-    shared: u64,
+    /// The versions that the ledgers have.
+    pub libraries: u64,
+    pub definitions: u64,
     waiting: Vec<ConnId>,
     known: HashSet<ConnId>,
 }
@@ -16,16 +17,17 @@ impl Unshared {
     /// Returns whether the replies of a connection have to wait, and remembers it then.
     #[inline]
     pub fn holds(&mut self, connection: &Connection) -> bool {
-        let holds = connection.session.awaited_libraries > self.shared;
+        let session = &connection.session;
+        let holds =
+            session.awaited_libraries > self.libraries || session.awaited_definitions > self.definitions;
         if holds && self.known.insert(connection.id) {
             self.waiting.push(connection.id);
         }
         holds
     }
 
-    /// Notes that the ledger has this version. Returns the connections that may be able to reply now.
-    pub fn release(&mut self, version: u64) -> Vec<ConnId> {
-        self.shared = version;
+    /// Returns the connections that may be able to reply, after a version has risen.
+    pub fn release(&mut self) -> Vec<ConnId> {
         self.known.clear();
         std::mem::take(&mut self.waiting)
     }

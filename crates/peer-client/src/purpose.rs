@@ -14,6 +14,8 @@ pub enum Purpose {
     Ask,
     /// A node relays a client of its plain port to the primary.
     Relay,
+    /// A node asks another shard for its part of a query.
+    Search,
     /// MIGRATE sends keys.
     Migrate,
     /// The console collects figures.
@@ -48,6 +50,7 @@ impl Purpose {
             Purpose::Export => (TlsRule::Replication, "+cluster|syncslots"),
             Purpose::Relay => (TlsRule::Replication, "+relay"),
             Purpose::Ask => (TlsRule::Either, "+cluster|failover +cluster|nodes +cluster|migrateslots"),
+            Purpose::Search => (TlsRule::Either, "+ft._part +ft._purge ~*"),
             // This logs in as the user that the command names. As in Redis, the rule also holds outside of a cluster.
             Purpose::Migrate => (TlsRule::Cluster, "+select +restore +restore-asking"),
             // This logs in as the user who looks at the console, and leaves out what that user may not run.
@@ -99,6 +102,7 @@ mod tests {
             ("a replica (`masteruser`)", &[Replication][..]),
             ("a node of a cluster (`masteruser`)", &[Replication, Export, Ask]),
             ("a node with a [plain port](one-address.md), beyond that", &[Relay]),
+            ("a node of a cluster with [indexes](search.md#in-a-cluster), beyond that", &[Search]),
             ("the user in MIGRATE, at the target", &[Migrate]),
         ] {
             let cell = last_cell(USERS_PAGE, who);
@@ -115,6 +119,7 @@ mod tests {
             ("atomic slot migration", Export),
             ("a node's CLUSTER FAILOVER, NODES or MIGRATESLOTS to another", Ask),
             ("relayed clients of a plain port", Relay),
+            ("queries of indexes to other shards", Search),
             ("MIGRATE", Migrate),
             ("the console's commands to other nodes", Console),
         ] {

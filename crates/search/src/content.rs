@@ -7,7 +7,7 @@ use datatypes::extension::ExtensionRef;
 use datatypes::geo::Position;
 use datatypes::hash::HashRef;
 use json::{Budget, Json, Path, Type};
-use slot::Slot;
+use slot::{Slot, SlotSet};
 use smallvec::SmallVec;
 
 /// The value of a key.
@@ -24,11 +24,11 @@ pub trait Documents {
     /// Returns the value of a key, or `None` if the key is missing or has expired.
     fn content(&self, key: &[u8]) -> Option<Content<'_>>;
 
-    /// Returns whether queries show the documents of this slot.
-    fn is_visible(&self, slot: Slot) -> bool;
+    /// Returns whether the query shows this document. Unless all are shown, it is asked for each document that is counted.
+    fn is_visible(&self, slot: Slot, key: &[u8]) -> bool;
 
-    /// Returns whether every slot that has keys is visible. Matches are then counted without a look at each.
-    fn shows_all(&self) -> bool;
+    /// Returns whether all documents of these slots are visible. Matches are then counted without a look at each.
+    fn shows_all(&self, slots: &SlotSet) -> bool;
 }
 
 /// A value that has the type of its index.

@@ -176,6 +176,11 @@ impl Index {
         }
     }
 
+    /// Returns the slots that have documents.
+    pub fn slots(&self) -> &slot::SlotSet {
+        self.table.filled()
+    }
+
     /// Hides the documents of a slot at once. Steps remove them.
     pub fn remove_slot(&mut self, slot: Slot) {
         self.table.hide(slot);

@@ -113,7 +113,7 @@ impl Run {
             index,
             documents,
             now_ms,
-            shows_all: documents.shows_all(),
+            shows_all: documents.shows_all(index.slots()),
             began_at: progress.began_at,
             known: progress.candidates.known(),
             scoring: &progress.scoring,

@@ -135,15 +135,16 @@ fn text(bytes: &[u8]) -> String {
 /// Returns the documents that match, by a scan of the keys.
 fn scan(node: &Node, query: &Query) -> BTreeMap<String, Fields> {
     use search::{Content, Documents};
-    let read = |key: &Vec<u8>| match node.keys.content(key).filter(|_| node.keys.is_visible(slot_of(key)))? {
-        Content::Hash(hash, now_ms) => Some((
-            text(key),
-            hash.iter(now_ms)
-                .map(|(name, value)| (text(&name.to_bytes()), text(&value.to_bytes())))
-                .collect(),
-        )),
-        Content::Json(_) => None,
-    };
+    let read =
+        |key: &Vec<u8>| match node.keys.content(key).filter(|_| node.keys.is_visible(slot_of(key), key))? {
+            Content::Hash(hash, now_ms) => Some((
+                text(key),
+                hash.iter(now_ms)
+                    .map(|(name, value)| (text(&name.to_bytes()), text(&value.to_bytes())))
+                    .collect(),
+            )),
+            Content::Json(_) => None,
+        };
     node.keys
         .values
         .keys()

@@ -99,6 +99,7 @@ pub fn assemble(
 ) -> Result<(ControlPlane, Vec<MakeApp>), Box<dyn Error>> {
     let (config, stored_users) = admin::load_users_at_start(config)?;
     let shared_settings = admin::SharedSettings::load(&config)?;
+    let shared_indexes = admin::SharedIndexes::load(&config)?;
     let (config, cores) = (&Arc::new(config), bells.len());
     let engine = if facts.uses_epoll { Engine::Epoll } else { Engine::Uring };
     let unix_path = config.unixsocket().map(|path| String::from_utf8_lossy(path).into_owned());
@@ -163,6 +164,7 @@ pub fn assemble(
         published: Arc::clone(&published),
         stored_users,
         shared_settings,
+        shared_indexes,
         config_file,
         facts: Arc::clone(&facts),
         cores: core_boxes.clone(),

@@ -62,7 +62,7 @@ pub enum ToAdmin {
     },
     /// The cluster's executor uses the configuration with this number.
     BusConfigApplied(u64),
-    /// With `acl-cluster` or `config-cluster`: the node's place in its cluster has changed.
+    /// The node's place in its cluster has changed.
     Membership(Membership),
     /// The node now follows the primary with this host and port, or none. The directive `replicaof` has to show it.
     Follows(Option<(String, u16)>),
@@ -79,6 +79,10 @@ pub enum ToAdmin {
     Settings(cluster::NodeId, Vec<u8>),
     /// The answer to [`ToHub::ChangeLibraries`]: the first error, if there was one.
     LibrariesChanged(Option<String>),
+    /// Another node has sent this message about the definitions of indexes.
+    Indexes(cluster::NodeId, Vec<u8>),
+    /// The answer to [`ToHub::ChangeIndexes`]: the first error, if there was one.
+    IndexesChanged(Option<String>),
     /// The stored data is loaded.
     Restored,
     /// A second has passed.
@@ -138,6 +142,8 @@ pub enum ToHub {
     Cluster(ForCluster),
     /// These commands give the node the cluster's libraries. They have to run if it is a primary.
     ChangeLibraries(resp::OwnedBatch),
+    /// These do the same for the cluster's indexes.
+    ChangeIndexes(resp::OwnedBatch),
     /// The cluster tells the exports of slots this.
     Exports(ForExports),
     /// The cluster tells the import with this number this.
@@ -174,6 +180,8 @@ pub enum ToBus {
     Users(ledger::Message<cluster::NodeId>),
     /// This message about directives and libraries has to be sent (`config-cluster`).
     Settings(ledger::Message<cluster::NodeId>),
+    /// This message about the definitions of indexes has to be sent.
+    Indexes(ledger::Message<cluster::NodeId>),
     /// Something has happened on a link of the bus.
     Link(LinkEvent),
     /// The replica at this address did not accept CLUSTER FAILOVER.

@@ -1,28 +1,13 @@
 //! Austin Appleby's MurmurHash2, in the two widths that Redis's sketches use. Words are little-endian on every machine.
 
-/// The multiplier of [`hash64`].
-pub(crate) const M64: u64 = 0xc6a4_a793_5bd1_e995;
+pub(crate) use datatypes::murmur::{hash as hash64, M as M64};
+
 const M32: u32 = 0x5bd1_e995;
 
 /// Returns up to eight bytes as a little-endian number.
 #[inline]
 fn short_word(bytes: &[u8]) -> u64 {
     bytes.iter().rev().fold(0, |word, &byte| word << 8 | u64::from(byte))
-}
-
-/// Returns MurmurHash64A.
-#[inline]
-pub(crate) fn hash64(bytes: &[u8], seed: u64) -> u64 {
-    let stir = |word: u64| (word ^ word >> 47).wrapping_mul(M64);
-    let (words, tail) = bytes.as_chunks();
-    let mut hash = words.iter().fold(seed ^ (bytes.len() as u64).wrapping_mul(M64), |hash, word| {
-        (hash ^ stir(u64::from_le_bytes(*word).wrapping_mul(M64))).wrapping_mul(M64)
-    });
-    if !tail.is_empty() {
-        hash = (hash ^ short_word(tail)).wrapping_mul(M64);
-    }
-    hash = stir(hash);
-    hash ^ hash >> 47
 }
 
 /// Returns the MurmurHash2 of 32 bits.

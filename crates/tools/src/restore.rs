@@ -79,7 +79,8 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
         limits: Limits::of_all(nodes.iter_mut().map(|(_, node)| node))?,
     };
     let mut writers = Writers::start(target.clone(), options.connections);
-    let mut functions = Functions { nodes, existing, libraries: BTreeSet::new() };
+    let mut functions =
+        Functions { nodes, existing, libraries: BTreeSet::new(), definitions: BTreeSet::new() };
     let (mut outcome, mut with_strays) = (Outcome::default(), Vec::new());
     let read = files.iter().try_for_each(|file| {
         outcome.add_left_out(&file.left_out);
@@ -129,17 +130,22 @@ fn write_strays(
     read.map(|()| outcome)
 }
 
-/// Writes libraries of functions, and the definitions of indexes, to all nodes.
+/// Writes libraries of functions to all nodes, and the definitions of indexes to one, which shares them.
 struct Functions {
     nodes: Vec<(Primary, Client)>,
     existing: Existing,
     /// The codes that were written. The nodes of a cluster have the same libraries.
     libraries: BTreeSet<Vec<u8>>,
+    /// The same for definitions.
+    definitions: BTreeSet<Vec<u8>>,
 }
 
 impl Functions {
     /// Makes an index or an alias. An index of that name stays as it is, unless keys are replaced.
     fn define(&mut self, stored: &[u8], outcome: &mut Outcome) -> Result<(), Box<dyn Error>> {
+        if !self.definitions.insert(stored.to_vec()) {
+            return Ok(());
+        }
         let words = commands::indexing::Catalog::read_command(stored)
             .ok_or("the definition of an index is damaged")?;
         let mut command: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
@@ -147,19 +153,18 @@ impl Functions {
         if !is_index && !replaces {
             command[0] = b"FT.ALIASADD";
         }
-        for (primary, client) in &mut self.nodes {
-            if is_index && replaces {
-                client.try_call(&[b"FT.DROPINDEX", command[1]])?;
+        let (primary, client) = self.nodes.first_mut().ok_or("the target has no primary")?;
+        if is_index && replaces {
+            client.try_call(&[b"FT.DROPINDEX", command[1]])?;
+        }
+        match client.try_call(&command)? {
+            Response::Error(error) if self.existing == Existing::Kept && error.contains("already exists") => {
             }
-            match client.try_call(&command)? {
-                Response::Error(error)
-                    if self.existing == Existing::Kept && error.contains("already exists") => {}
-                Response::Error(error) => outcome.fail(
-                    format!("index {} on {}", command[1].escape_ascii(), primary.address).as_bytes(),
-                    &error,
-                ),
-                _ => {}
-            }
+            Response::Error(error) => outcome.fail(
+                format!("index {} on {}", command[1].escape_ascii(), primary.address).as_bytes(),
+                &error,
+            ),
+            _ => {}
         }
         Ok(())
     }

@@ -238,6 +238,7 @@ impl World {
                 | Output::Resolve(_)
                 | Output::Users { .. }
                 | Output::Settings { .. }
+                | Output::Indexes { .. }
                 | Output::Export(..)
                 | Output::Handover(..)
                 | Output::Takeover(..)

@@ -10,7 +10,7 @@ use std::process::Command;
 
 use ringslot_tests::launcher::Launcher;
 use ringslot_tests::scripts::{ioredis, redis_py, run_checks};
-use ringslot_tests::server::{Setup, TempDir};
+use ringslot_tests::server::TempDir;
 
 /// The examples, each with the lines that it prints. A line may go on after its text here. The order is free.
 const EXAMPLES: [(&str, &[&str]); 9] = [
@@ -94,13 +94,7 @@ impl Language {
             Language::Python => "py",
             Language::Node => "cjs",
         });
-        let mut command = self.command(&file.to_string_lossy(), cluster);
-        // A cluster refuses FT.CREATE.
-        let node = (name == "semantic_cache").then(|| Setup::subject(2).start());
-        if let Some(node) = &node {
-            command.env("RINGSLOT_ADDRESS", format!("127.0.0.1:{}", node.port()));
-        }
-        let output = command.output().expect("the interpreter starts");
+        let output = self.command(&file.to_string_lossy(), cluster).output().expect("the interpreter starts");
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{name}: {}\n{errors}", output.status);
         String::from_utf8_lossy(&output.stdout).into_owned()

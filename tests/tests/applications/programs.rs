@@ -97,8 +97,20 @@ fn the_semantic_cache_of_redisvl_finds_similar_prompts_on_a_node() {
 
 #[test]
 #[ignore = "needs Python: make test-all"]
+fn the_semantic_cache_of_redisvl_finds_similar_prompts_on_a_cluster() {
+    on_cluster(56, search_library("redisvl_cache.py"));
+}
+
+#[test]
+#[ignore = "needs Python: make test-all"]
 fn langgraph_resumes_threads_and_finds_memories_on_a_node() {
     on_nodes(1, 50, search_library("langgraph_agent.py"));
+}
+
+#[test]
+#[ignore = "needs Python: make test-all"]
+fn langgraph_resumes_threads_and_finds_memories_on_a_cluster() {
+    on_cluster(50, search_library("langgraph_agent.py"));
 }
 
 #[test]

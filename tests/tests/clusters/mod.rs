@@ -11,6 +11,7 @@ mod one_address;
 mod pods;
 mod restart;
 mod safe_shutdown;
+mod search;
 mod small;
 mod stopping;
 mod whole_stops;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::access::acl::say;
 use ringslot_tests::server::{free_port, Server, Setup};
-use ringslot_tests::{nodes, process, wait};
+use ringslot_tests::{nodes, process, replicas, wait};
 
 const PATIENCE: Duration = Duration::from_secs(90);
 
@@ -83,6 +83,7 @@ fn roles_move_back_after_a_restart_and_not_after_a_failover_of_an_operator() {
     primary.await_log("This replica takes its primary's place, to spread the cluster: zone");
     await_info(&primary, "cluster_state:ok");
     assert_eq!(primary.client().call(&["GET", &key]).text(), "old");
+    wait::until(PATIENCE, || (!is_primary(&replica)).then_some(())).expect("the other node hears of it");
 
     wait::until_ok("the failover of an operator", PATIENCE, || {
         let answer = say(&mut replica.client(), "CLUSTER FAILOVER").text();
@@ -133,10 +134,13 @@ fn a_replica_that_has_missed_writes_leads_only_by_force() {
     let (primary, replica, key) = take_shard(&mut servers);
     let (id, replica) = (nodes::my_id(&mut replica.client()), replica.crash());
     primary.client().call(&["SET", &key, &"new".repeat(100)]).ok();
-    let knows = |server: &Server| {
-        std::fs::read_to_string(server.dir().join("nodes.conf"))
-            .is_ok_and(|text| text.contains(&format!("missed1 {id}:")))
+    let written = replicas::count(&mut primary.client(), "replication", "master_repl_offset");
+    // The first heartbeat after the crash may have an offset from before the write.
+    let noted = |server: &Server| {
+        let text = std::fs::read_to_string(server.dir().join("nodes.conf")).ok()?;
+        text.split_once(&format!("missed1 {id}:"))?.1.split_whitespace().next()?.parse().ok()
     };
+    let knows = |server: &Server| noted(server) >= Some(written);
     wait::until(PATIENCE, || servers.iter().all(knows).then_some(())).expect("all note the missed writes");
     let (_primary, replica) = (primary.crash(), replica.start_again());
     servers

@@ -17,7 +17,7 @@ mod pushes;
 mod queues;
 mod script_writes;
 mod scripting;
-mod search;
+pub mod search;
 mod transactions;
 mod vector_sets;
 mod watch;

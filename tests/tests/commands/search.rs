@@ -7,22 +7,24 @@ use ringslot_tests::reply::Value;
 use ringslot_tests::server::Setup;
 use ringslot_tests::values::args;
 
-const CREATE: &str = "FT.CREATE books PREFIX 1 book: SCHEMA title TEXT shelf TAG year NUMERIC";
+pub const CREATE: &str = "FT.CREATE books PREFIX 1 book: SCHEMA title TEXT shelf TAG year NUMERIC";
 
-fn call(client: &mut Client, line: &str) -> Value {
+pub fn call(client: &mut Client, line: &str) -> Value {
     client.call(&args(line))
 }
 
-fn add_books(client: &mut Client, numbers: std::ops::Range<usize>) {
+/// Returns the command that writes a book.
+pub fn book(at: usize) -> Vec<Vec<u8>> {
     let words = ["rivers", "running", "stones", "night", "glass"];
-    let book = |at: usize| {
-        let title = format!("{},{},{}", words[at % 5], words[at % 3], "long,".repeat(at % 7));
-        args(&format!("HSET book:{at} title {title} shelf s{} year {}", at % 10, 1900 + at % 100))
-    };
+    let title = format!("{},{},{}", words[at % 5], words[at % 3], "long,".repeat(at % 7));
+    args(&format!("HSET book:{at} title {title} shelf s{} year {}", at % 10, 1900 + at % 100))
+}
+
+fn add_books(client: &mut Client, numbers: std::ops::Range<usize>) {
     assert!(!client.pipeline(&numbers.map(book).collect::<Vec<_>>()).iter().any(Value::is_error));
 }
 
-fn total(client: &mut Client, index: &str, query: &str) -> i64 {
+pub fn total(client: &mut Client, index: &str, query: &str) -> i64 {
     call(client, &format!("FT.SEARCH {index} {query} LIMIT 0 0")).items()[0].integer()
 }
 
@@ -182,14 +184,4 @@ fn an_index_counts_for_maxmemory_and_loses_evicted_keys() {
     let keys = call(&mut client, "DBSIZE").integer();
     assert!((3_000..30_000).contains(&keys), "{keys} keys are left");
     assert_eq!(total(&mut client, "books", "*"), keys);
-}
-
-#[test]
-fn a_cluster_refuses_an_index() {
-    let server = Setup::subject(1).cluster().start();
-    ringslot_tests::nodes::own_all_slots(&server);
-    assert_eq!(
-        call(&mut server.client(), CREATE),
-        Value::Error("ERR Ringslot has no search in cluster mode".into())
-    );
 }

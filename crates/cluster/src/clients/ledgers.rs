@@ -1,6 +1,6 @@
-//! Carries the messages of `acl-cluster` and `config-cluster` between nodes, in MODULE messages that other servers ignore.
+//! Carries the messages of `acl-cluster`, `config-cluster` and indexes between nodes, in MODULE messages that other servers ignore.
 //!
-//! Not here: what they say (`ledger`). The shell sends and takes them only while its bus is authenticated and encrypted.
+//! Not here: what they say (`ledger`). The shell sends and takes the first two only while its bus is authenticated and encrypted.
 
 use crate::machine::Cluster;
 use crate::wire::protocols::ModuleMessage;
@@ -25,6 +25,11 @@ impl Cluster {
     /// Does the same with a message about directives and libraries.
     pub fn send_settings(&mut self, now_ms: u64, to: Option<&[NodeId]>, payload: Vec<u8>) {
         self.send_of_ledger(now_ms, to, ModuleMessage::Settings(payload));
+    }
+
+    /// Does the same with a message about the definitions of indexes.
+    pub fn send_indexes(&mut self, now_ms: u64, to: Option<&[NodeId]>, payload: Vec<u8>) {
+        self.send_of_ledger(now_ms, to, ModuleMessage::Indexes(payload));
     }
 
     fn send_of_ledger(&mut self, now_ms: u64, to: Option<&[NodeId]>, message: ModuleMessage) {

@@ -22,6 +22,13 @@ impl Cluster {
         Some((node.ip.clone(), self.settings.asking_port(node)))
     }
 
+    /// Returns whether a node is known, and is not taken for down.
+    pub fn is_reachable(&self, id: &NodeId) -> bool {
+        self.nodes
+            .find(id)
+            .is_some_and(|key| !self.nodes[key].is_suspected() && !self.nodes[key].has_failed())
+    }
+
     /// Returns the number of the last change of this node's claim that its replicas have to hear of. The reply to the
     /// command that has made it waits until [`Cluster::confirmed_claim_version`] is there.
     pub fn claim_version(&self) -> u64 {

@@ -124,6 +124,9 @@ impl Cluster {
             (ModuleMessage::Settings(payload), Some(sender)) => {
                 self.stage(Output::Settings { from: self.nodes[sender].id, payload })
             }
+            (ModuleMessage::Indexes(payload), Some(sender)) => {
+                self.stage(Output::Indexes { from: self.nodes[sender].id, payload })
+            }
             (ModuleMessage::Status(status), Some(sender)) => {
                 self.step(|parts, cx| parts.forming.receive_status(cx, sender, status))
             }

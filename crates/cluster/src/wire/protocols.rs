@@ -35,11 +35,13 @@ pub enum Protocol {
     Report,
     /// The directives and libraries of `config-cluster`.
     Settings,
+    /// The definitions of indexes.
+    Indexes,
 }
 
 impl Protocol {
     /// All protocols.
-    pub const ALL: [Protocol; 12] = {
+    pub const ALL: [Protocol; 13] = {
         use Protocol::*;
         [
             Notice,
@@ -54,6 +56,7 @@ impl Protocol {
             Voters,
             Report,
             Settings,
+            Indexes,
         ]
     };
 
@@ -72,6 +75,7 @@ impl Protocol {
             Protocol::Voters => b"RINGVOTE",
             Protocol::Report => b"RINGSELF",
             Protocol::Settings => b"RINGCONF",
+            Protocol::Indexes => b"RINGINDX",
         }
     }
 }
@@ -83,9 +87,10 @@ pub(crate) enum ModuleMessage {
     OpenSlots(open_slots::Moves),
     AtomicSlots(Box<atomic_slots::Message>),
     CorePorts(CorePorts),
-    /// Only the shell can read these two.
+    /// Only the shell can read these three.
     Users(Vec<u8>),
     Settings(Vec<u8>),
+    Indexes(Vec<u8>),
     Status(forming::Status),
     Growth(forming::GrowthMessage),
     Sync(sync::Message),
@@ -103,6 +108,7 @@ impl ModuleMessage {
             Protocol::CorePorts => Self::CorePorts(CorePorts::decode(&payload)),
             Protocol::Users => Self::Users(payload),
             Protocol::Settings => Self::Settings(payload),
+            Protocol::Indexes => Self::Indexes(payload),
             Protocol::Status => Self::Status(forming::Status::decode(&payload)?),
             Protocol::Growth => Self::Growth(forming::GrowthMessage::decode(&payload)?),
             Protocol::Sync => Self::Sync(sync::Message::decode(&payload)?),
@@ -120,6 +126,7 @@ impl ModuleMessage {
             Self::CorePorts(ports) => (Protocol::CorePorts, ports.encode()),
             Self::Users(payload) => (Protocol::Users, payload),
             Self::Settings(payload) => (Protocol::Settings, payload),
+            Self::Indexes(payload) => (Protocol::Indexes, payload),
             Self::Status(status) => (Protocol::Status, status.encode()),
             Self::Growth(message) => (Protocol::Growth, message.encode()),
             Self::Sync(message) => (Protocol::Sync, message.encode()),

@@ -171,7 +171,9 @@ impl World {
                 Output::Handover(_, news) => self.members[index].handover = Some(news),
                 Output::Takeover(_, news) => self.members[index].takeover = Some(news),
                 Output::Sync(orders) => self.obey(index, orders),
-                Output::Users { .. } | Output::Settings { .. } => unreachable!("no member shares users"),
+                Output::Users { .. } | Output::Settings { .. } | Output::Indexes { .. } => {
+                    unreachable!("no member has a ledger")
+                }
                 Output::SlotsMove(notice) => self.members[index].notices.push(notice),
                 Output::Publish { shard, channel, message } => {
                     let text = |bytes| String::from_utf8(bytes).expect("tests publish text");

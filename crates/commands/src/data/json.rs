@@ -18,6 +18,7 @@ mod tests;
 use crate::error::CommandError;
 use crate::framework::patch::Changes;
 use crate::framework::table::{at, through, Categories, Command, Flags, Handler, KeySpec, Run};
+use crate::framework::words::is;
 use crate::framework::Exec;
 use crate::spec::key_flags::{ACCESS, DELETE, RO, RW, UPDATE};
 use change::undo;
@@ -128,8 +129,4 @@ fn last_path<'a>(args: Args<'a>, at: usize) -> Result<&'a [u8], CommandError> {
 
 fn integer(arg: &[u8]) -> Result<i64, CommandError> {
     parse_integer(arg).ok_or(CommandError::NotInteger)
-}
-
-fn is(arg: &[u8], name: &str) -> bool {
-    arg.eq_ignore_ascii_case(name.as_bytes())
 }

@@ -4,6 +4,7 @@
 
 mod ask;
 mod define;
+mod part;
 
 pub(super) use define::drop_all;
 
@@ -28,6 +29,11 @@ const fn reading(name: &'static str, arity: i16, run: Run) -> Command {
     Command::running(name, run).arity(arity).flags(&[Flags::READONLY]).acl(Categories::SEARCH)
 }
 
+const fn of_nodes(name: &'static str, flag: Flags) -> Command {
+    let command = Command::running(name, Run::EveryCore(part::PART)).arity(-11).asking(part::query);
+    command.flags(&[flag, Flags::ADMIN, Flags::NOSCRIPT]).acl(Categories::SEARCH)
+}
+
 pub(crate) const TABLE: &[Command] = &[
     defining("ft.create", -5, define::CREATE).flags(&[Flags::DENYOOM]),
     defining("ft.alter", -6, define::ALTER).flags(&[Flags::DENYOOM]),
@@ -39,6 +45,8 @@ pub(crate) const TABLE: &[Command] = &[
     reading("ft.aggregate", -3, Run::EveryCore(ask::AT_ONCE)).asking(ask::query),
     reading("ft.info", 2, Run::EveryCore(ask::AT_ONCE)).asking(ask::query),
     reading("ft._list", 1, Run::Here(ask::list)),
+    of_nodes("ft._part", Flags::READONLY),
+    of_nodes("ft._purge", Flags::WRITE),
     Command::container(
         "ft.cursor",
         &[

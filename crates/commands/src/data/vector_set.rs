@@ -20,10 +20,11 @@ mod write;
 use crate::error::{CommandError, VectorError};
 use crate::framework::patch::Changes;
 use crate::framework::table::{at, Command, Flags, KeySpec};
+use crate::framework::words::{is, write_double};
 use crate::framework::Exec;
 use crate::spec::key_flags::{ACCESS, DELETE, RO, RW, UPDATE};
 use datatypes::extension::ExtensionRef;
-use datatypes::sorted_set::{format_score, parse_score};
+use datatypes::sorted_set::parse_score;
 use resp::{parse_integer, Args, Reply};
 use std::ops::RangeInclusive;
 use vectors::set::{VectorSet, DIMENSIONS_MAX};
@@ -81,10 +82,6 @@ fn as_set(value: Option<ExtensionRef<'_>>) -> Result<Option<&VectorSet>, Command
     value.map(|value| value.downcast().ok_or(CommandError::WrongType)).transpose()
 }
 
-fn is(arg: &[u8], word: &str) -> bool {
-    arg.eq_ignore_ascii_case(word.as_bytes())
-}
-
 fn number_in(text: &[u8], range: RangeInclusive<usize>) -> Option<usize> {
     usize::try_from(parse_integer(text)?).ok().filter(|number| range.contains(number))
 }
@@ -105,10 +102,6 @@ fn parse_vector(args: Args<'_>, at: usize) -> Option<(Vec<f32>, usize)> {
 
 fn check_finite(values: &[f32]) -> Result<(), VectorError> {
     values.iter().all(|value| value.is_finite()).then_some(()).ok_or(VectorError::Vector)
-}
-
-fn write_double(reply: &mut Reply, number: impl Into<f64>) {
-    reply.double(|text| format_score(number.into(), text));
 }
 
 fn write_optional(reply: &mut Reply, text: Option<&[u8]>) {

@@ -39,9 +39,42 @@ impl CommandError {
         fixed("Cannot create index on db != 0")
     }
 
-    /// FT.CREATE in a cluster.
-    pub fn index_in_cluster() -> CommandError {
-        fixed("ERR Ringslot has no search in cluster mode")
+    /// A query in a transaction or a script, on a node that does not serve all slots.
+    pub fn query_needs_other_shards() -> CommandError {
+        fixed("ERR a transaction or a script can search only on a primary that serves all slots")
+    }
+
+    /// Some slots of a cluster have no answer to a query.
+    pub fn shard_missing(why: &str) -> CommandError {
+        CommandError::Bytes(format!("CLUSTERDOWN The query lacks a shard: {why}").into())
+    }
+
+    /// A node will not give its part of a query, for a reason that lasts.
+    pub fn shard_refuses(node: cluster::NodeId, why: &str) -> CommandError {
+        // The error for an unknown command goes on with its arguments, which are not text.
+        let why = why.split(", with args").next().unwrap_or(why);
+        let text = format!("ERR node {node} refuses its part of the query. All primaries need search, and masteruser needs +ft._part +ft._purge ~*: {why}");
+        CommandError::Bytes(text.into())
+    }
+
+    /// Another node asks for an index that this one lacks, or defines otherwise.
+    pub fn other_definition() -> CommandError {
+        fixed("TRYAGAIN it does not have this definition of the index")
+    }
+
+    /// The arguments of FT._PART or FT._PURGE cannot be read.
+    pub fn unknown_order() -> CommandError {
+        fixed("ERR this version cannot read the request")
+    }
+
+    /// A node's part of a query is too large for the link.
+    pub fn part_too_large() -> CommandError {
+        fixed("ERR the part of a shard in the result has more than 60 MB")
+    }
+
+    /// Too many keys would have to be told apart between the two ends of a move.
+    pub fn too_many_moving_matches() -> CommandError {
+        fixed("TRYAGAIN The query has more than 100000 candidates in slots that move key by key")
     }
 
     /// A query has not ended within its TIMEOUT, or within `search-timeout`.

@@ -185,6 +185,8 @@ pub struct CoreFacts {
     pub changes_replication_id: bool,
     /// Whether a client has changed libraries, and the control plane has to hear of it (`config-cluster`).
     pub has_changed_libraries: bool,
+    /// Whether a client has changed the definitions of indexes in a cluster, and the control plane has to hear of it.
+    pub has_changed_definitions: bool,
     /// The node's replication: its primary and its replicas.
     pub replication: Arc<ReplicationFacts>,
     /// Cluster facts for INFO and the gates; `None` in standalone mode.

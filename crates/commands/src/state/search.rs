@@ -10,10 +10,20 @@
 mod cursors;
 mod definitions;
 mod indexes;
+mod job;
+pub(crate) mod part;
 mod query;
+mod scope;
+mod things;
+mod waves;
 
 pub(crate) use cursors::Cursor;
 pub use cursors::Cursors;
 pub use definitions::{Catalog, Defined, Definitions};
 pub use indexes::{Indexes, LentIndexes};
-pub use query::{Ask, Job, Next, Query, Task, Told};
+pub use job::{Job, Step};
+pub use query::{Ask, Next, Query, Task, Told, Wave};
+pub(crate) use scope::has_all_slots;
+pub use scope::{Gaps, Scope};
+pub use things::{Changes, Kind, Thing};
+pub use waves::Owners;

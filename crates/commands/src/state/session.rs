@@ -118,6 +118,8 @@ pub struct Session {
     pub shown: Shown,
     /// With `config-cluster`: the version of the libraries that the ledger must have before the client's replies leave.
     pub awaited_libraries: u64,
+    /// In a cluster, the version of the definitions of indexes for which its replies wait.
+    pub awaited_definitions: u64,
     /// The facts that the client has sent by REPLCONF, if it may be a replica.
     pub replica: Option<Arc<replication::ReplicaFacts>>,
     /// Set if the commands come from the primary's stream. The primary has already accepted them, so no gate of
@@ -222,6 +224,7 @@ impl Session {
             watched: None,
             may_publish: false,
             awaited_libraries: 0,
+            awaited_definitions: 0,
             in_exec: false,
             in_script: false,
             shown: Shown::default(),

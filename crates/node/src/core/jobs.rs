@@ -14,11 +14,12 @@
 //! 3. A value that is made from a payload is made apart, and stored at once when it is whole: its key is not busy.
 
 use super::Core;
+use crate::control::{PartReply, PartRequest, ToCluster};
 use crate::message::{Batch, Message, Work};
 use crate::searches::{Answered, Searches};
 use crate::wait::{Event, Queue, Wait};
 use commands::dump::value::limits_for;
-use commands::indexing::{Next, Query};
+use commands::indexing::{Next, Query, Wave};
 use commands::later::{Dumping, Restoring};
 use commands::{Gathered, Steps};
 use engine::Reading;
@@ -44,21 +45,50 @@ impl Core {
         self.parked.has(Queue::Step)
     }
 
-    /// Asks all cores for the next round of a batch's query.
-    pub(super) fn begin_round(&mut self, batch: Box<Batch>, query: Query) {
-        let (name, here) = (self.next_name(), self.id);
-        for core in (0..self.cores).filter(|&core| core != here) {
-            self.send(core, Message::Ask(name, Box::new(query.ask.clone())));
+    /// Asks the cores and the nodes of the next wave of a batch's query.
+    pub(super) fn begin_wave(&mut self, batch: Box<Batch>, mut query: Query) {
+        let (name, now_ms) = (self.next_name(), self.engine.now.unix_ms());
+        let owners = self.searches.owners(&self.engine);
+        let Wave { here, others } = query.begin_wave(owners, batch.commands.args(batch.next), now_ms);
+        let awaited = others.len() + here.as_ref().map_or(0, |_| usize::from(self.cores));
+        let timeout_ms = query.ask.until_ms.saturating_sub(now_ms);
+        for (node, command) in others {
+            self.tell(ToCluster::AskForPart(Box::new(PartRequest {
+                query: name,
+                node,
+                command,
+                timeout_ms,
+            })));
         }
-        self.searches.handle_ask(here, name, query.ask.clone(), here);
-        self.searches.begin_round(name, batch, query);
+        if let Some(ask) = here {
+            let id = self.id;
+            for core in (0..self.cores).filter(|&core| core != id) {
+                self.send(core, Message::Ask(name, Box::new(ask.clone())));
+            }
+            self.searches.handle_ask(id, name, ask, id);
+        }
+        let ended = self.searches.begin_wave(name, batch, query, awaited);
+        self.end_wave(ended);
     }
 
     /// A core has answered a query of this one.
     pub(super) fn take_answer(&mut self, answered: Answered) {
-        let Some((mut batch, mut query)) = self.searches.handle_answer(answered, self.cores) else { return };
-        match query.end_round() {
-            Next::Round => self.begin_round(batch, query),
+        let ended = self.searches.handle_answer(answered);
+        self.end_wave(ended);
+    }
+
+    /// Another node has answered a query of this core, or will not.
+    pub(super) fn take_part(&mut self, part: PartReply) {
+        let ended = self.searches.handle_part(part);
+        self.end_wave(ended);
+    }
+
+    /// Goes on with a query whose wave has ended, if there is one.
+    fn end_wave(&mut self, ended: Option<(Box<Batch>, Query)>) {
+        let Some((mut batch, mut query)) = ended else { return };
+        match query.end_wave(&self.engine.facts.node.definitions.catalog(), self.engine.now.unix_ms()) {
+            Next::Wave => self.begin_wave(batch, query),
+            Next::Rest => self.searches.rest(batch, query, &self.engine),
             Next::Reply => self.word_reply(batch, Gathered { query: Some(Ok(query)), ..Gathered::default() }),
             Next::Again => self.departures.push_back(batch),
             Next::Tour => {
@@ -72,8 +102,17 @@ impl Core {
     pub(super) fn search_some(&mut self) -> bool {
         let has_closed = self.searches.has_closed;
         self.searches.give_up(&self.engine);
+        let mut has_ready = false;
+        while let Some((batch, query)) = self.searches.poll_rested(&self.engine) {
+            self.begin_wave(batch, query);
+            has_ready = true;
+        }
         let mut has_more = self.step_in_indexes();
-        let mut has_ready = has_closed && !self.searches.has_closed;
+        has_ready |= has_closed && !self.searches.has_closed;
+        if self.searches.end_wait_of_keys() {
+            self.wake(Event::GateOpened);
+            has_ready = true;
+        }
         while let Some((core, answered)) = self.searches.poll_answer() {
             match core == self.id {
                 true => self.take_answer(answered),

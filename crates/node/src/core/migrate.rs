@@ -11,7 +11,8 @@
 //!    holds locks waits for no held key (`lease.rs`).
 //! 2. Nothing is deleted that the target has not confirmed. If this process ends in between, a key is at both.
 //! 3. The deletion is a write of this moment: it waits while writes are held back, and a node that has become a
-//!    replica meanwhile leaves it to its primary. Then the key is at both, and the client is told.
+//!    replica meanwhile leaves it to its primary. Then the key is at both, and the client is told. It also waits for
+//!    the queries that are under way (`crate::searches`).
 //! 4. Payloads are kept until the target has confirmed them. Who would make them more than [`MOST_KEPT`] on a core waits
 //!    before it holds any key. Each ends at the core where it has entered: the home of its last key.
 //! 5. Keys of one core go at once. In a cluster those are all; elsewhere some may be gone a moment before others.
@@ -366,6 +367,10 @@ impl Core {
             match self.reach(batch, moving, home, slot) {
                 Some(parts) => (batch, moving) = parts,
                 None => return,
+            }
+            if deletes && !self.searches.lets_keys_leave() {
+                batch.work = Some(Box::new(Work::Migrate(moving)));
+                return self.park(batch, Wait::In(Queue::Gate));
             }
             let may_write = !self.engine.facts.replication.is_replica;
             if deletes && !may_write {

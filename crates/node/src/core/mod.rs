@@ -531,7 +531,15 @@ impl Core {
             FromControl::Routing(map) => {
                 self.roles.pending.routing = Some(map);
             }
-            FromControl::LibrariesShared(version) => self.replying.extend(self.unshared.release(version)),
+            FromControl::LibrariesShared(version) => {
+                self.unshared.libraries = version;
+                self.replying.extend(self.unshared.release());
+            }
+            FromControl::DefinitionsShared(version) => {
+                self.unshared.definitions = version;
+                self.replying.extend(self.unshared.release());
+            }
+            FromControl::Part(part) => self.take_part(*part),
             FromControl::Chunk(chunk) => self.engine.keyspace.supply_chunk(chunk),
             FromControl::Process(process) => {
                 self.engine.facts.process = process;

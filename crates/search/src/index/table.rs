@@ -9,7 +9,7 @@ use super::ordered::{abbreviation, Entry, Ordered, Place};
 use super::postings::Postings;
 use super::record::Record;
 use super::slab::{Slab, PAGE};
-use slot::Slot;
+use slot::{Slot, SlotSet};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -60,6 +60,8 @@ pub struct Table {
     all: Postings,
     /// The slots that have ever had a document, in order.
     counts: Vec<SlotCount>,
+    /// The slots that have documents which are not hidden.
+    filled: Box<SlotSet>,
     hidden: usize,
     words: u64,
     version: u64,
@@ -85,6 +87,10 @@ impl Table {
         self.words
     }
 
+    pub fn filled(&self) -> &SlotSet {
+        &self.filled
+    }
+
     pub fn version(&self) -> u64 {
         self.version
     }
@@ -104,7 +110,9 @@ impl Table {
 
     pub fn memory(&self) -> usize {
         let pages = self.pages.capacity() * size_of::<Page>() + self.due_pages.len() * (PAGE * 8 + 32);
-        let slots = self.slots.capacity() * 2 + self.counts.capacity() * size_of::<SlotCount>();
+        let slots = self.slots.capacity() * 2
+            + self.counts.capacity() * size_of::<SlotCount>()
+            + size_of::<SlotSet>();
         self.documents.memory() + self.record_bytes + self.by_key.memory() + self.all.memory() + pages + slots
     }
 
@@ -185,6 +193,7 @@ impl Table {
             at
         });
         self.counts[at].documents += 1;
+        self.filled.insert(slot);
         number
     }
 
@@ -203,6 +212,9 @@ impl Table {
         let count = &mut self.counts[at];
         count.documents = count.documents.wrapping_add_signed(more_documents);
         count.words = count.words.wrapping_add_signed(more_words);
+        if count.documents == 0 {
+            self.filled.remove(count.slot);
+        }
         self.words = self.words.wrapping_add_signed(more_words);
     }
 
@@ -254,6 +266,7 @@ impl Table {
         let empty = SlotCount { slot, documents: 0, words: 0, removed_at: self.version };
         let count = std::mem::replace(&mut self.counts[at], empty);
         self.hidden += count.documents as usize;
+        self.filled.remove(slot);
         self.words -= count.words;
     }
 

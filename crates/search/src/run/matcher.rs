@@ -76,7 +76,8 @@ impl<'a> Matcher<'a> {
     pub fn accept(&self, number: u32, is_exact: bool) -> Option<Subject<'a>> {
         self.spend(1);
         let (table, mut subject) = (&self.index.table, self.subject(number)?);
-        if table.is_hidden(number) || !(self.shows_all || self.documents.is_visible(table.slot(number))) {
+        let is_visible = || self.documents.is_visible(table.slot(number), subject.record.key());
+        if table.is_hidden(number) || !(self.shows_all || is_visible()) {
             return None;
         }
         if table.is_due(number, self.now_ms) {

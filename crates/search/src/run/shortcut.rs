@@ -27,6 +27,12 @@ pub fn choose(found: &mut Found, matcher: &Matcher<'_>, budget: usize) -> Option
     Some(Chosen { numbers, total, version: matcher.index.table.version() })
 }
 
+/// Returns whether all documents are shown, and as they were when the run began.
+fn is_current(matcher: &Matcher<'_>) -> bool {
+    let table = &matcher.index.table;
+    table.version() == matcher.began_at && table.hidden() == 0 && matcher.shows_all
+}
+
 fn in_graph(found: &Found, matcher: &Matcher<'_>, nearest: &Nearest) -> Option<RoaringBitmap> {
     let probe = &matcher.request.query.probes[nearest.probe];
     let (store, matches) = (matcher.index.store(probe.field), found.numbers.len() as usize);
@@ -37,10 +43,13 @@ fn in_graph(found: &Found, matcher: &Matcher<'_>, nearest: &Nearest) -> Option<R
     if expected + store.waiting() >= most {
         return None;
     }
-    let passes = |number| {
-        found.numbers.contains(number)
-            && matcher.accept(number, found.is_exact).is_some_and(|subject| subject.has_not_lost(probe.field))
-    };
+    // A look at a document misses the cache, and costs about as much as its distance.
+    let is_sure = found.is_exact
+        && is_current(matcher)
+        && matcher.index.table.due_ranges(matcher.now_ms).next().is_none();
+    let is_accepted =
+        |number| matcher.accept(number, found.is_exact).is_some_and(|it| it.has_not_lost(probe.field));
+    let passes = |number| found.numbers.contains(number) && (is_sure || is_accepted(number));
     let hits =
         store.nearest(&probe.vector, nearest.k, ef, most, passes).filter(|hits| hits.len() == nearest.k)?;
     Some(hits.iter().map(|hit| hit.number).collect())
@@ -50,8 +59,7 @@ fn in_order(found: &mut Found, matcher: &Matcher<'_>, budget: usize) -> Option<R
     let (request, table) = (matcher.request, &matcher.index.table);
     let (plan, matches) = (&request.plan, found.numbers.len() as usize);
     let filters = request.stages[..plan.by_row].iter().any(|stage| matches!(stage, Stage::Filter(_)));
-    let is_current = table.version() == matcher.began_at && table.hidden() == 0 && matcher.shows_all;
-    if !found.is_exact || !is_current || filters || request.normalizes() || plan.keep >= matches {
+    if !found.is_exact || !is_current(matcher) || filters || request.normalizes() || plan.keep >= matches {
         return None;
     }
     let most = matches.min(budget).saturating_mul(ENTRIES_FOR_A_MATCH);

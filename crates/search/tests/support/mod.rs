@@ -51,12 +51,12 @@ impl Documents for Keys {
         expiry.is_none_or(|expiry| expiry > self.now_ms).then(|| value.content(self.now_ms))
     }
 
-    fn is_visible(&self, slot: Slot) -> bool {
+    fn is_visible(&self, slot: Slot, _: &[u8]) -> bool {
         self.invisible != Some(slot)
     }
 
-    fn shows_all(&self) -> bool {
-        self.invisible.is_none()
+    fn shows_all(&self, slots: &slot::SlotSet) -> bool {
+        self.invisible.is_none_or(|slot| !slots.contains(slot))
     }
 }
 

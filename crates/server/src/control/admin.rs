@@ -12,10 +12,13 @@
 //! 4. New chunks of memory are populated on a thread of this executor, because that would delay a data core.
 
 mod ending;
+mod indexes;
+mod ledger_file;
 mod published;
 mod settings;
 mod users;
 
+pub use indexes::SharedIndexes;
 pub use published::Published;
 pub use settings::{lay_over as lay_cluster_settings_over, SharedSettings};
 pub use users::load_at_start as load_users_at_start;
@@ -69,6 +72,8 @@ pub struct Parts {
     pub stored_users: users::StoredUsers,
     /// The ledger of `config-cluster`.
     pub shared_settings: Option<SharedSettings>,
+    /// The ledger of indexes, in cluster mode.
+    pub shared_indexes: Option<SharedIndexes>,
     /// The file that CONFIG REWRITE writes.
     pub config_file: Option<PathBuf>,
     /// Facts of the node that do not change.
@@ -106,6 +111,7 @@ struct Admin {
     published: Arc<Published>,
     shared_users: Option<users::SharedUsers>,
     shared_settings: Option<SharedSettings>,
+    shared_indexes: Option<SharedIndexes>,
     /// What the ACL file said when it was last read or written.
     filed_users: acl::Filed,
     config_file: Option<PathBuf>,
@@ -167,6 +173,7 @@ async fn run(cx: Ctx, parts: Parts) {
         published: parts.published,
         shared_users: parts.stored_users.shared,
         shared_settings: parts.shared_settings,
+        shared_indexes: parts.shared_indexes,
         filed_users: parts.stored_users.filed,
         config_file,
         facts,
@@ -237,7 +244,15 @@ async fn run(cx: Ctx, parts: Parts) {
                 admin.share_libraries(&cx).await
             }
             ToAdmin::LibrariesChanged(error) => admin.end_change_of_libraries(&cx, error).await,
+            ToAdmin::Core { message: node::ToAdmin::DefinitionsChanged, .. } => {
+                admin.share_indexes(&cx, indexes::Event::Changed).await
+            }
+            ToAdmin::Indexes(from, text) => {
+                admin.share_indexes(&cx, indexes::Event::Message(from, text)).await
+            }
+            ToAdmin::IndexesChanged(error) => admin.share_indexes(&cx, indexes::Event::Ended(error)).await,
             ToAdmin::Membership(membership) => {
+                admin.share_indexes(&cx, indexes::Event::Place(membership)).await;
                 admin.note_membership(membership);
                 admin.note_place_for_settings(&cx, membership).await;
             }
@@ -248,6 +263,7 @@ async fn run(cx: Ctx, parts: Parts) {
             ToAdmin::Second => {
                 admin.compare_users(&cx).await;
                 admin.compare_settings(&cx).await;
+                admin.share_indexes(&cx, indexes::Event::Second).await;
                 carrier.close_idle().await;
                 seconds += 1;
                 if seconds.is_multiple_of(READ_LIMITS_EVERY_S) {
@@ -304,6 +320,9 @@ async fn run(cx: Ctx, parts: Parts) {
     }
     admin.store_users(&cx).await;
     drop(admin.store_settings(&cx).await);
+    if let Some(indexes) = &mut admin.shared_indexes {
+        indexes.store(&cx).await;
+    }
     admin.stop_cores().await;
 }
 

@@ -19,6 +19,7 @@ mod keys;
 mod links;
 mod messages;
 mod opener;
+mod parts;
 mod protection;
 mod replication;
 mod requests;
@@ -39,6 +40,7 @@ use links::Link;
 use messages::Arrived;
 use node::{FromControl, ToCluster};
 use opener::Opener;
+use parts::PartLinks;
 use protection::Demands;
 use requests::Requests;
 use runtime::control::{
@@ -212,6 +214,7 @@ struct Driver {
     /// The version of the routing that each core uses.
     applied: Vec<u64>,
     requests: Requests,
+    part_links: Rc<PartLinks>,
     holds: Holds,
     arrived: Arrived,
     watch: Watch,
@@ -260,6 +263,7 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
         connecting: HashSet::new(),
         next_inbound: 0,
         requests: Requests::default(),
+        part_links: Rc::default(),
         holds: Holds::default(),
         arrived: Arrived::default(),
         watch: Watch::new(lines),
@@ -300,17 +304,15 @@ async fn resolve(events: Sender<ToBus>, name: String) {
 }
 
 impl Driver {
-    /// With a ledger: tells the admin executor this node's place in its cluster, if that is not what it was `told` last.
+    /// Tells the admin executor this node's place in its cluster, if that is not what it was `told` last.
     fn tell_membership(&self, told: &mut Option<Membership>) {
-        if self.config.acl_cluster() || self.config.config_cluster() {
-            let now = Membership {
-                knows_others: self.cluster.knows_others(),
-                has_slots: self.cluster.leads(),
-                may_change_data: self.cluster.may_change_data(),
-            };
-            if *told != Some(now) && self.admin.try_push(ToAdmin::Membership(now)).is_ok() {
-                *told = Some(now);
-            }
+        let now = Membership {
+            knows_others: self.cluster.knows_others(),
+            has_slots: self.cluster.leads(),
+            may_change_data: self.cluster.may_change_data(),
+        };
+        if *told != Some(now) && self.admin.try_push(ToAdmin::Membership(now)).is_ok() {
+            *told = Some(now);
         }
     }
 
@@ -324,12 +326,14 @@ impl Driver {
                 self.cluster
                     .set_memory(Memory { used: self.watch.used_memory(), limit: self.config.maxmemory() });
                 self.cluster.handle_tick(now_ms);
+                self.part_links.handle_tick(|node| self.cluster.is_reachable(node));
             }
             ToBus::Config(number, config) => {
                 // This comes first: the state machine relies on the protection that its settings name.
                 self.protect_links(now_ms, &config);
                 let next = settings(&config, self.cluster.settings().bus_port, self.facts.core_ports);
                 self.cluster.set_settings(next, now_ms);
+                self.part_links.follow(&self.config, &config);
                 self.config = config;
                 let _ = self.admin.push(ToAdmin::BusConfigApplied(number)).await;
             }
@@ -344,6 +348,10 @@ impl Driver {
                     self.cluster.publish(now_ms, shard, channel, text);
                 }
             }
+            ToBus::Core { core, message: ToCluster::AskForPart(request) } => {
+                self.ask_for_part(core, *request)
+            }
+            ToBus::Indexes(message) => self.cluster.send_indexes(now_ms, message.to.as_deref(), message.text),
             ToBus::Users(message) => self.cluster.send_users(now_ms, message.to.as_deref(), message.text),
             ToBus::Settings(message) => {
                 self.cluster.send_settings(now_ms, message.to.as_deref(), message.text)
@@ -439,6 +447,9 @@ impl Driver {
                 }
                 Output::Settings { from, payload } if self.config.config_cluster() => {
                     let _ = self.admin.try_push(ToAdmin::Settings(from, payload));
+                }
+                Output::Indexes { from, payload } => {
+                    drop(self.admin.try_push(ToAdmin::Indexes(from, payload)))
                 }
                 Output::Users { .. } | Output::Settings { .. } => {}
                 Output::Log { level, text } => match level {

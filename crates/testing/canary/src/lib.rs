@@ -108,6 +108,8 @@ pub enum Bug {
     SpreadsWhileDown,
     /// Roles change for the spread although that improves nothing.
     SpreadNeverEnds,
+    /// The target of a move shows the keys that its source has shown.
+    MovedKeysCountTwice,
 }
 
 thread_local! {

@@ -41,6 +41,7 @@ mod request;
 mod rivals;
 mod rollouts;
 mod search;
+mod search_in_cluster;
 mod secrets;
 mod settings;
 mod shared_settings;
@@ -245,6 +246,13 @@ pub fn run_search(seed: u64) -> Result<Summary, Failure> {
     fleet.settings.appendfsync.get_or_insert("everysec");
     fleet.shrink_limits();
     fleet.run_scenario(|fleet| fleet.search_beside_writes(10))
+}
+
+/// Queries a cluster while slots move and primaries change, and compares with a scan of the keys.
+pub fn run_search_in_cluster(seed: u64) -> Result<Summary, Failure> {
+    let mut fleet = Fleet::cluster(seed);
+    fleet.shrink_limits();
+    fleet.run_scenario(|fleet| fleet.search_among_moves_and_failovers(5))
 }
 
 /// Runs background jobs with shrunk limits beside a load that never rests, and checks that each of them ends.

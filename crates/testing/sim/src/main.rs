@@ -36,7 +36,7 @@ enum Part {
     Settings,
     /// Only clusters with JSON documents and sketches
     Types,
-    /// Only a standalone node with an index, whose queries are compared with a scan
+    /// Only a node and a cluster with indexes, whose queries are compared with a scan
     Search,
     /// Only atomic slot migrations, each with a fault
     Moves,
@@ -145,7 +145,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Rollouts => fleet::run_rollout(seed).map(print),
         Part::Settings => fleet::run_settings(seed, options.length / SECRET_PART).map(print),
         Part::Types => fleet::run_further_types(seed).map(print),
-        Part::Search => fleet::run_search(seed).map(drop),
+        Part::Search => fleet::run_search(seed).and_then(|_| fleet::run_search_in_cluster(seed)).map(print),
         Part::Small => fleet::run_small(seed).map(print),
         Part::Progress => fleet::run_progress(seed).map(print),
         Part::Moves => fleet::run_atomic_move(seed).map(print),

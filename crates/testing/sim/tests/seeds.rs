@@ -55,6 +55,12 @@ fn queries_find_what_a_scan_finds() {
 }
 
 #[test]
+fn a_cluster_finds_each_document_once() {
+    let runs = run_all(0..10, fleet::run_search_in_cluster);
+    assert!(runs.iter().any(|run| run.moved > 0) && runs.iter().any(|run| run.failovers > 0), "{runs:#?}");
+}
+
+#[test]
 fn a_full_cache_keeps_the_keys_in_use() {
     run_all(0..12, fleet::run_cache);
 }
@@ -325,6 +331,16 @@ mod canary {
         println!("seed {seed}: {first}");
         assert!(signs.iter().any(|sign| first.contains(sign)), "seed {seed}: {what}");
         run_all([seed], run);
+    }
+
+    #[test]
+    fn a_moved_document_that_counts_twice_is_noticed() {
+        assert_found(
+            Bug::MovedKeysCountTwice,
+            0..20,
+            fleet::run_search_in_cluster,
+            &["not each document once"],
+        );
     }
 
     #[test]

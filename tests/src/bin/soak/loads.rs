@@ -24,7 +24,7 @@ pub const LOADS: &[Load] = &[
     Load { name: "cache", settings: EVERYWHERE, prepare: cache::fill, work: cache::work },
     Load { name: "mix", settings: EVERYWHERE, prepare: |_| Ok(()), work: mix::work },
     Load { name: "spare", settings: EVERYWHERE, prepare: |_| Ok(()), work: spare::work },
-    Load { name: "search", settings: &[Setting::Standalone], prepare: search::fill, work: search::work },
+    Load { name: "search", settings: EVERYWHERE, prepare: search::fill, work: search::work },
     Load { name: "BullMQ", settings: EVERYWHERE, prepare: |_| Ok(()), work: queues::bullmq },
     Load { name: "Celery", settings: ONE_ADDRESS, prepare: |_| Ok(()), work: queues::celery },
     Load { name: "RQ", settings: ONE_ADDRESS, prepare: |_| Ok(()), work: queues::rq },

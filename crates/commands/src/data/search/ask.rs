@@ -7,7 +7,7 @@ use super::{index_of, Outcome};
 use crate::error::CommandError;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
-use crate::state::search::{Ask, Cursor, Defined, Query, Task, Told};
+use crate::state::search::{has_all_slots, Cursor, Defined, Query, Step, Task, Told};
 use resp::{parse_integer, Args, Reply};
 use search::{Figures, Request};
 use std::sync::Arc;
@@ -17,22 +17,29 @@ const LONGEST_IDLE_MS: u64 = 300_000;
 
 pub(super) const AT_ONCE: EveryCore = EveryCore {
     locked: false,
-    check: |cx, args| index_of(cx, args, 1).map(drop),
+    check: |cx, args| index_of(cx, args, 1).and_then(|_| check_alone(cx)),
     visit: answer_here,
     finish,
 };
 
-/// Returns the query of a command whose user may ask the index.
-pub(super) fn query(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
-    plan(&index_of(cx, args, 1)?, args, cx.config, cx.now.unix_ms()).map(Some)
+/// Checks that a transaction or a script, which cannot wait for other nodes, needs none.
+pub(super) fn check_alone(cx: &Exec<'_>) -> Outcome {
+    has_all_slots(cx.facts.routing.as_deref())
+        .then_some(())
+        .ok_or_else(CommandError::query_needs_other_shards)
 }
 
-fn plan(index: &Defined, args: Args<'_>, config: &config::Config, now_ms: u64) -> Outcome<Query> {
-    let (is, definition) =
-        (|name: &[u8]| args.get(0).eq_ignore_ascii_case(name), Arc::clone(&index.definition));
+/// Returns the query of a command whose user may ask the index.
+pub(super) fn query(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
+    let query = plan(&index_of(cx, args, 1)?, args, cx.config, cx.now.unix_ms())?;
+    Ok(Some(query.of_all_shards(cx.facts.routing.as_deref())))
+}
+
+pub(super) fn plan(index: &Defined, args: Args<'_>, config: &config::Config, now_ms: u64) -> Outcome<Query> {
+    let (is, definition) = (|name: &[u8]| args.get(0).eq_ignore_ascii_case(name), &index.definition);
     let request = match () {
-        () if is(b"ft.search") => Some(Request::search(&definition, args.from(1).iter())?),
-        () if is(b"ft.aggregate") => Some(Request::aggregate(&definition, args.from(1).iter())?),
+        () if is(b"ft.search") => Some(Request::search(definition, args.from(1).iter())?),
+        () if is(b"ft.aggregate") => Some(Request::aggregate(definition, args.from(1).iter())?),
         () => None,
     };
     let until_ms = match request.as_ref().and_then(Request::timeout_ms).unwrap_or(config.search_timeout()) {
@@ -44,7 +51,7 @@ fn plan(index: &Defined, args: Args<'_>, config: &config::Config, now_ms: u64) -
         Some(request) => Task::Run(request, None),
         None => Task::Figures,
     };
-    Ok(Query { ask: Ask { index: index.id, task, until_ms }, definition, told: Vec::new() })
+    Ok(Query::new(index, task, until_ms))
 }
 
 /// Answers the query on the core that has all keys.
@@ -56,13 +63,14 @@ fn answer_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
     let index = catalog.find(args.get(1)).ok_or_else(CommandError::unknown_index);
     let mut query = index.and_then(|index| plan(index, args, visit.config, now_ms));
     if let Ok(query) = &mut query {
-        query.run_at_once(&mut visit.facts.indexes, visit.keyspace, now_ms, &mut |_| ());
+        let (indexes, keyspace) = (&mut visit.facts.indexes, &mut *visit.keyspace);
+        query.run_at_once(Step { indexes, keyspace, routing: None, now_ms, deleted: &mut |_| () });
     }
     gathered.query = Some(query);
 }
 
 fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply) -> Outcome {
-    let Query { ask, definition, told } = gathered.query.expect("a core has answered")?;
+    let Query { ask, index, told, .. } = gathered.query.expect("a core has answered")?;
     let (cores, mut scanned) = (told.len() as f64, None);
     let (mut parts, mut sum) = (Vec::new(), Figures::default());
     for told in told {
@@ -74,12 +82,11 @@ fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply)
                     progress.map(|progress| scanned.unwrap_or(1.0) - (1.0 - progress) / cores).or(scanned);
             }
             Told::Failed(error) => return Err(error),
-            // Beside these stands the failure of another core.
-            Told::Statistics(_) | Told::Deleted | Told::Gone => {}
+            Told::Statistics(_) | Told::Deleted | Told::Gone => unreachable!("the query goes on"),
         }
     }
     let Task::Run(request, _) = ask.task else {
-        search::write_info(&definition, &sum, scanned, reply);
+        search::write_info(&index.definition, &sum, scanned, reply);
         return Ok(());
     };
     let answer = request.merge(parts)?;

@@ -5,15 +5,17 @@
 //!    commands state a result, whatever is there: FT.CREATE replaces, and what is missing is not missed. FT.ALTER is logged as
 //!    FT.CREATE.
 //! 3. FT.DROPINDEX DD first has the cores delete the keys in steps. The tour deletes those that have come meanwhile.
+//! 4. In a cluster, the change of a client is noted for the ledger, and its reply waits until the other nodes have it.
 
-use super::{denial, index_of, permit, Outcome};
+use super::{ask, denial, index_of, permit, Outcome};
 use crate::error::CommandError;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
-use crate::state::search::{Ask, Catalog, Defined, Query, Task};
+use crate::state::search::{has_all_slots, Catalog, Defined, Query, Step, Task, Told};
+use cluster::{ClusterState, RoutingMap};
 use resp::{Args, Reply};
 use search::Definition;
-use std::sync::Arc;
+use slot::SlotSet;
 
 /// The most indexes of a node, the most aliases, and the most bytes of an alias.
 const MOST: usize = 1024;
@@ -40,7 +42,7 @@ type Change = fn(&Visit<'_>, &mut Catalog, Args<'_>) -> Outcome<Vec<Vec<u8>>>;
 
 fn change(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered, change: Change) {
     if visit.logs {
-        match visit.facts.node.definitions.change(|catalog| change(visit, catalog, args)) {
+        match visit.facts.node.definitions.change(shared(visit), |catalog| change(visit, catalog, args)) {
             Ok(command) => {
                 visit.effects.dirty += 1;
                 visit.effects.log(&command.iter().map(Vec::as_slice).collect::<Vec<_>>());
@@ -56,16 +58,43 @@ fn follow(visit: &mut Visit<'_>) {
     visit.facts.indexes.follow(&catalog, visit.keyspace);
 }
 
-fn finish(_: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply) -> Outcome {
-    gathered.query.transpose().map(|_| reply.ok())
+fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply) -> Outcome {
+    if let Some(Told::Failed(error)) = gathered.query.transpose()?.and_then(|mut query| query.told.pop()) {
+        return Err(error);
+    }
+    if cx.config.cluster_enabled() && cx.session.stream.is_none() {
+        cx.facts.has_changed_definitions = true;
+        cx.session.awaited_definitions = cx.facts.node.definitions.version();
+    }
+    reply.ok();
+    Ok(())
 }
 
-/// Drops all indexes with the database 0, as Redis does.
+/// Drops all indexes with the database 0, as Redis does. They stay if they are those of other shards, too. A replica cannot tell
+/// that, so in a cluster each removal is logged.
 pub(crate) fn drop_all(visit: &mut Visit<'_>) {
-    if visit.logs {
-        visit.facts.node.definitions.change(Catalog::clear);
+    let definitions = &visit.facts.node.definitions;
+    let catalog = definitions.catalog();
+    let is_only_shard = shared(visit).is_some_and(|routing| routing.mine == SlotSet::full());
+    if visit.logs && catalog.indexes().len() > 0 && (is_only_shard || !visit.config.cluster_enabled()) {
+        definitions.change(shared(visit), Catalog::clear);
+        for index in catalog.indexes().filter(|_| is_only_shard) {
+            visit.effects.log(&[b"FT.DROPINDEX", index.definition.name()]);
+            visit.facts.has_changed_definitions = true;
+        }
     }
     follow(visit);
+}
+
+/// Returns the map of the cluster that has to get this change.
+fn shared<'a>(visit: &'a Visit<'_>) -> Option<&'a RoutingMap> {
+    visit.facts.routing.as_deref().filter(|_| !is_stream(visit))
+}
+
+/// Refuses a client's change while the cluster is down: it might override a later one.
+fn check_cluster(cx: &Exec<'_>) -> Outcome {
+    let is_down = cx.facts.routing.as_ref().is_some_and(|routing| routing.state != ClusterState::Ok);
+    (!is_down || cx.session.stream.is_some()).then_some(()).ok_or(CommandError::ClusterDown)
 }
 
 fn is_stream(visit: &Visit<'_>) -> bool {
@@ -78,15 +107,16 @@ fn as_sent(args: Args<'_>) -> Vec<Vec<u8>> {
 
 /// Checks the rights of a client to the index that an argument names.
 fn check_index(cx: &Exec<'_>, args: Args<'_>, at: usize) -> Outcome {
+    check_cluster(cx)?;
     cx.session.stream.as_ref().map_or_else(|| index_of(cx, args, at).map(drop), |_| Ok(()))
 }
 
 /// FT.CREATE index [options] SCHEMA field ...
 fn check_create(cx: &Exec<'_>, args: Args<'_>) -> Outcome {
-    match () {
-        () if cx.config.cluster_enabled() => Err(CommandError::index_in_cluster()),
-        () if cx.session.db != 0 => Err(CommandError::index_outside_of_first_database()),
-        () => permit(cx, args, Definition::parse(args.from(1).iter())?.prefixes(), false),
+    check_cluster(cx)?;
+    match cx.session.db {
+        0 => permit(cx, args, Definition::parse(args.from(1).iter())?.prefixes(), false),
+        _ => Err(CommandError::index_outside_of_first_database()),
     }
 }
 
@@ -162,14 +192,18 @@ pub(super) fn deletion(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> 
     if cx.session.stream.is_some() {
         return Ok(None);
     }
+    check_cluster(cx)?;
     let index = index_of(cx, args, 1)?;
     let deletes = args.len() == 3;
-    permit(cx, args, index.definition.prefixes(), deletes).map(|()| deletes.then(|| deletion_of(&index)))
+    if deletes && (cx.session.in_exec || cx.session.in_script) {
+        ask::check_alone(cx)?;
+    }
+    permit(cx, args, index.definition.prefixes(), deletes)?;
+    Ok(deletes.then(|| deletion_of(&index).of_all_shards(cx.facts.routing.as_deref())))
 }
 
 fn deletion_of(index: &Defined) -> Query {
-    let ask = Ask { index: index.id, task: Task::Delete, until_ms: u64::MAX };
-    Query { ask, definition: Arc::clone(&index.definition), told: Vec::new() }
+    Query::new(index, Task::Delete, u64::MAX)
 }
 
 /// Whether the user has the rights to this index. Since the check, another one may have taken its name.
@@ -183,25 +217,37 @@ fn drop_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
         gathered.query = match found {
             Some(index) if !may_drop(visit, args, &index) => Some(Err(CommandError::unknown_index())),
             Some(index) => {
-                visit.facts.node.definitions.change(|catalog| catalog.remove(index.definition.name()));
+                visit
+                    .facts
+                    .node
+                    .definitions
+                    .change(shared(visit), |catalog| catalog.remove(index.definition.name()));
                 Some(Ok(deletion_of(&index)))
             }
             None if is_stream(visit) => None,
             None => Some(Err(CommandError::unknown_index())),
         };
         let name = match &gathered.query {
-            Some(Ok(query)) => Some(query.definition.name()),
+            Some(Ok(query)) => Some(query.index.definition.name()),
             Some(Err(_)) => None,
             None => Some(args.get(1)),
         };
         visit.effects.dirty += u64::from(name.is_some());
         name.into_iter().for_each(|name| visit.effects.log(&[b"FT.DROPINDEX", name]));
     }
-    if let (Some(Ok(query)), 3) = (&mut gathered.query, args.len()) {
+    let deletes = args.len() == 3 && has_all_slots(visit.facts.routing.as_deref());
+    if let (Some(Ok(query)), true) = (&mut gathered.query, deletes) {
         let Visit { facts, keyspace, effects, now, .. } = visit;
-        query.run_at_once(&mut facts.indexes, keyspace, now.unix_ms(), &mut |key| {
+        let deleted = &mut |key: &[u8]| {
             effects.dirty += 1;
             effects.log(&[b"UNLINK", key]);
+        };
+        query.run_at_once(Step {
+            indexes: &mut facts.indexes,
+            keyspace,
+            routing: None,
+            now_ms: now.unix_ms(),
+            deleted,
         });
         visit.logs = true;
     }

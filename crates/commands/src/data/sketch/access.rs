@@ -2,11 +2,12 @@
 
 use super::Outcome;
 use crate::error::CommandError;
+pub(super) use crate::framework::words::write_double;
 use crate::framework::Exec;
 use datatypes::collection::{Collection, Parts};
 use datatypes::extension::{Extension, ExtensionRef, Value};
 use datatypes::parse_i64;
-use datatypes::sorted_set::{format_score, parse_score};
+use datatypes::sorted_set::parse_score;
 use keyspace::{Entry, ExpiryChange, Key, NewValue, ValueRef};
 use resp::{Args, Reply};
 use sketches::{Refused, Room};
@@ -137,10 +138,6 @@ pub(super) fn increments<'a>(
         return Err(invalid());
     }
     Ok(items.map(move |item| (args.get(item), by(item).expect("it was checked"))))
-}
-
-pub(super) fn write_double(reply: &mut Reply, number: f64) {
-    reply.double(|text| format_score(number, text));
 }
 
 /// Writes names and numbers, as the pairs of a map that is begun.

@@ -12,6 +12,10 @@ const BY_MATCHES: &str = "O(N) for N documents that may match.";
 
 pub(super) const DOCS: &[Doc] = &[
     doc("ft._list", "2.0.0", "O(N) for N indexes.", "Lists the indexes."),
+    doc("ft._part", "2.0.0", BY_MATCHES, "Returns a node's part of a query to another node.")
+        .args(&[OPTIONS]),
+    doc("ft._purge", "2.0.0", "O(N) for N documents.", "Deletes a node's documents for another node.")
+        .args(&[OPTIONS]),
     doc("ft.aggregate", "1.1.0", BY_MATCHES, "Groups, computes and sorts the documents that match a query.")
         .args(QUERY),
     doc("ft.aliasadd", "1.0.0", "O(1)", "Gives an index another name.").args(ALIAS),

@@ -3,9 +3,11 @@
 //! They change only while a tour has closed all cores, and each core follows them at its visit. So a change has one place among
 //! all writes, and no core lends a slot to one that observes other prefixes.
 
+use super::things::Changes;
+use cluster::RoutingMap;
 use search::Definition;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// An index of the node.
 #[derive(Clone, Debug)]
@@ -14,6 +16,8 @@ pub struct Defined {
     pub id: u64,
     /// What FT.CREATE and FT.ALTER have said.
     pub definition: Arc<Definition>,
+    /// A number that is equal on nodes with this definition.
+    pub fingerprint: u64,
     /// Whether the keys that were there before it are indexed, too.
     pub scans: bool,
 }
@@ -52,7 +56,10 @@ impl Catalog {
         if self.named(definition.name()).is_none_or(|old| *old.definition != definition) {
             self.last_id += 1;
             let name = definition.name().to_vec();
-            self.indexes.insert(name, Defined { id: self.last_id, definition: Arc::new(definition), scans });
+            let mut command = Vec::new();
+            resp::write_command(&mut command, &definition.arguments());
+            let (id, fingerprint) = (self.last_id, xxhash_rust::xxh3::xxh3_64(&command));
+            self.indexes.insert(name, Defined { id, definition: Arc::new(definition), fingerprint, scans });
         }
     }
 
@@ -116,18 +123,38 @@ impl Catalog {
     }
 }
 
-/// Keeps the catalog of a node.
+/// Keeps the catalog of a node, and in a cluster the changes of clients that the ledger lacks.
 #[derive(Debug, Default)]
-pub struct Definitions(Mutex<Arc<Catalog>>);
+pub struct Definitions(Mutex<(Arc<Catalog>, Changes)>);
 
 impl Definitions {
-    /// Returns the catalog.
-    pub fn catalog(&self) -> Arc<Catalog> {
-        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    fn lock(&self) -> MutexGuard<'_, (Arc<Catalog>, Changes)> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Changes the catalog. All cores have to be closed.
-    pub(crate) fn change<T>(&self, change: impl FnOnce(&mut Catalog) -> T) -> T {
-        change(Arc::make_mut(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner)))
+    /// Returns the catalog.
+    pub fn catalog(&self) -> Arc<Catalog> {
+        Arc::clone(&self.lock().0)
+    }
+
+    /// Changes the catalog, and notes that for the ledger of the cluster in which it is `shared`. All cores have to be closed.
+    pub(crate) fn change<T>(&self, shared: Option<&RoutingMap>, change: impl FnOnce(&mut Catalog) -> T) -> T {
+        let (catalog, changes) = &mut *self.lock();
+        let before = shared.map(|routing| (Arc::clone(catalog), routing));
+        let result = change(Arc::make_mut(catalog));
+        before.into_iter().for_each(|(before, routing)| changes.note(&before, catalog, routing));
+        result
+    }
+
+    /// Returns the version of the last change that was noted.
+    pub(crate) fn version(&self) -> u64 {
+        self.lock().1.version
+    }
+
+    /// Returns the changes that were noted since the last call, with the catalog that has them.
+    pub fn take_changes(&self) -> (Changes, Arc<Catalog>) {
+        let (catalog, changes) = &mut *self.lock();
+        let left = Changes { version: changes.version, ..Changes::default() };
+        (std::mem::replace(changes, left), Arc::clone(catalog))
     }
 }

@@ -9,10 +9,11 @@
 //! 3. A scan and a query look at keys, so none of the core's slots may be lent during their steps.
 //! 4. A core that borrows all keys of another one borrows its indexes, too.
 
+use super::scope::Sight;
 use super::Catalog;
 use keyspace::{Change, Cursor, Entry, Keyspace, ValueRef};
 use search::{Content, Documents, Index};
-use slot::{home_of, Slot, SLOTS};
+use slot::{home_of, Slot, SlotSet, SLOTS};
 use std::sync::Arc;
 
 /// Keys that the scan lists at once.
@@ -40,7 +41,7 @@ pub struct LentIndexes {
 /// The indexes that a core has at the moment.
 #[derive(Default)]
 pub struct Indexes {
-    /// Those of this core unless they are lent, and those that it has borrowed. Cores without an index are left out.
+    /// This core's indexes, unless they are lent, and the borrowed ones. A core without an index has no part.
     parts: Vec<LentIndexes>,
     borrowed: Vec<u8>,
     is_lent: bool,
@@ -281,6 +282,8 @@ fn content_of(entry: Entry<'_>, now_ms: u64) -> Option<Content<'_>> {
 pub(super) struct Keys<'a> {
     pub keyspace: &'a Keyspace,
     pub now_ms: u64,
+    /// In a cluster, which of them it shows.
+    pub sight: Option<&'a Sight>,
 }
 
 impl Documents for Keys<'_> {
@@ -297,11 +300,11 @@ impl Documents for Keys<'_> {
         }
     }
 
-    fn is_visible(&self, _: Slot) -> bool {
-        true
+    fn is_visible(&self, slot: Slot, key: &[u8]) -> bool {
+        self.sight.is_none_or(|sight| sight.shows(slot, key))
     }
 
-    fn shows_all(&self) -> bool {
-        true
+    fn shows_all(&self, slots: &SlotSet) -> bool {
+        self.sight.is_none_or(|sight| sight.shows_all(slots))
     }
 }

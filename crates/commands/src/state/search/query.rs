@@ -7,15 +7,17 @@
 //! ```
 //!
 //! The statistics of all cores are added before any scores a document, so that scores do not depend on the number of cores.
+//! A round is one wave of asks. In a cluster it may take more (`waves.rs`).
 
-use super::indexes::{Indexes, Keys};
+use super::job::{Job, Step};
+use super::scope::{Gaps, Scope};
+use super::waves::{After, Owners, Waves};
+use super::{part, Catalog, Defined};
 use crate::error::CommandError;
-use keyspace::Keyspace;
-use search::{Figures, Part, Request, Run, Statistics};
+use cluster::{NodeId, RoutingMap};
+use resp::{Args, Response};
+use search::{Figures, Part, Request, Statistics};
 use std::sync::Arc;
-
-/// What the deletion of a key costs, in units of [`search::STEP`].
-const DELETION: usize = 40;
 
 /// What each core is to do with its index.
 #[derive(Clone, Debug)]
@@ -39,6 +41,8 @@ pub struct Ask {
     pub task: Task,
     /// When the command fails if it has not ended, in unix milliseconds.
     pub until_ms: u64,
+    /// In a cluster, the slots for which it is.
+    pub scope: Option<Arc<Scope>>,
 }
 
 /// The answer of a core.
@@ -50,7 +54,7 @@ pub enum Told {
     Statistics(Statistics),
     /// Its part of the answer.
     Part(Box<Part>),
-    /// It has deleted what it may.
+    /// The deletion has ended.
     Deleted,
     /// The index was dropped or altered meanwhile.
     Gone,
@@ -63,17 +67,32 @@ pub enum Told {
 pub struct Query {
     /// The current round.
     pub ask: Ask,
-    /// The definition of the index.
-    pub(crate) definition: Arc<search::Definition>,
-    /// What the cores have told in this round.
-    pub told: Vec<Told>,
+    /// The index.
+    pub(crate) index: Defined,
+    /// What has been told in this round.
+    pub(crate) told: Vec<Told>,
+    /// What this node leaves of the scope that another node has asked for.
+    pub(crate) gaps: Gaps,
+    /// In a cluster, on the node of the client: the id of that node, and how far the round is.
+    waves: Option<(NodeId, Box<Waves>)>,
 }
 
-/// What follows a round.
+/// Who is asked next.
+#[derive(Debug, Default)]
+pub struct Wave {
+    /// The ask for the cores of this node.
+    pub here: Option<Ask>,
+    /// Other nodes, each with its command.
+    pub others: Vec<(NodeId, Vec<Vec<u8>>)>,
+}
+
+/// What follows a wave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// All cores are asked again.
-    Round,
+    /// Another wave.
+    Wave,
+    /// Another wave, when the routing map has changed or a moment has passed.
+    Rest,
     /// The command is answered.
     Reply,
     /// The command begins anew.
@@ -83,11 +102,85 @@ pub enum Next {
 }
 
 impl Query {
-    /// Ends a round, to which all cores have answered.
-    pub fn end_round(&mut self) -> Next {
+    /// Returns a query that this node answers alone.
+    pub(crate) fn new(index: &Defined, task: Task, until_ms: u64) -> Query {
+        let ask = Ask { index: index.id, task, until_ms, scope: None };
+        Query { ask, index: index.clone(), told: Vec::new(), gaps: Gaps::default(), waves: None }
+    }
+
+    /// Has all shards answer it, if the node is in a cluster.
+    pub(crate) fn of_all_shards(self, routing: Option<&RoutingMap>) -> Query {
+        Query { waves: routing.map(|routing| (routing.nodes[0].id, Box::new(Waves::new()))), ..self }
+    }
+
+    /// Begins a wave of the client's command.
+    pub fn begin_wave(&mut self, owners: &Owners, args: Args<'_>, now_ms: u64) -> Wave {
+        let Some((myself, waves)) = &mut self.waves else {
+            return Wave { here: Some(self.ask.clone()), others: Vec::new() };
+        };
+        let mut scopes = waves.begin(owners);
+        let here =
+            scopes.remove(myself).map(|scope| Ask { scope: Some(Arc::new(scope)), ..self.ask.clone() });
+        // An alias may stand for another index there.
+        let command: Vec<&[u8]> =
+            [args.get(0), self.index.definition.name()].into_iter().chain(args.iter().skip(2)).collect();
+        let request = |scope| part::request(&self.ask, self.index.fingerprint, &scope, &command, now_ms);
+        Wave { here, others: scopes.into_iter().map(|(node, scope)| (node, request(scope))).collect() }
+    }
+
+    /// Takes the answer of a core of this node.
+    pub fn handle_answer(&mut self, told: Told, gaps: Gaps) {
+        match &mut self.waves {
+            Some((myself, waves)) => waves.handle_answer(*myself, [told], gaps),
+            None => {
+                self.told.push(told);
+                self.gaps.add(gaps);
+            }
+        }
+    }
+
+    /// Takes the reply of another node, or the reason why there is none.
+    pub fn handle_reply(&mut self, node: NodeId, reply: Result<Response, String>) {
+        let (_, waves) = self.waves.as_mut().expect("it has asked that node");
+        let lasts =
+            |error: &str| ["ERR ", "NOPERM ", "NOAUTH ", "WRONGPASS "].iter().any(|it| error.starts_with(it));
+        let refusal =
+            |why: &str| (vec![Told::Failed(CommandError::shard_refuses(node, why))], Gaps::default());
+        let (told, gaps) = match reply {
+            Ok(Response::Error(error)) if lasts(&error) => refusal(&error),
+            Ok(Response::Error(why)) | Err(why) => return waves.handle_silence(node, &why),
+            Ok(reply) => {
+                part::read_reply(&reply, &self.ask.task).unwrap_or_else(|| refusal("its reply is damaged"))
+            }
+        };
+        waves.handle_answer(node, told, gaps);
+    }
+
+    /// Ends a wave, to which all have answered.
+    pub fn end_wave(&mut self, catalog: &Catalog, now_ms: u64) -> Next {
+        let Some((_, waves)) = &mut self.waves else { return self.end_round() };
+        let is_current = catalog.named(self.index.definition.name()).is_some_and(|it| it.id == self.index.id);
+        self.told = match waves.end(matches!(self.ask.task, Task::Figures | Task::Statistics(_)), now_ms) {
+            After::End(told) => told,
+            _ if now_ms > self.ask.until_ms => vec![Told::Failed(CommandError::query_timeout())],
+            _ if !is_current => return Next::Again,
+            After::Wave => return Next::Wave,
+            After::Rest => return Next::Rest,
+        };
+        **waves = Waves::new();
+        self.end_round()
+    }
+
+    fn end_round(&mut self) -> Next {
+        let has_failed = self.told.iter().any(|told| matches!(told, Told::Failed(_)));
+        if has_failed {
+            self.told.retain(|told| matches!(told, Told::Failed(_)));
+        }
         match &self.ask.task {
-            _ if self.told.iter().any(|told| matches!(told, Told::Failed(_))) => Next::Reply,
+            _ if has_failed => Next::Reply,
             _ if self.told.iter().any(|told| matches!(told, Told::Gone)) => Next::Again,
+            // The node that has asked leads the rounds.
+            _ if self.ask.scope.is_some() => Next::Reply,
             Task::Statistics(request) => {
                 let mut sum = Statistics::default();
                 for told in self.told.drain(..) {
@@ -95,88 +188,24 @@ impl Query {
                     sum.add(&statistics);
                 }
                 self.ask.task = Task::Run(Arc::clone(request), Some(Arc::new(sum)));
-                Next::Round
+                Next::Wave
             }
             Task::Delete => Next::Tour,
             Task::Figures | Task::Run(..) => Next::Reply,
         }
     }
 
-    /// Does all rounds at once, with the indexes that are here. `deleted` gets the keys that are deleted.
-    pub(crate) fn run_at_once(
-        &mut self,
-        indexes: &mut Indexes,
-        keyspace: &mut Keyspace,
-        now_ms: u64,
-        deleted: &mut dyn FnMut(&[u8]),
-    ) {
+    /// Does all rounds at once, with the indexes that are here.
+    pub(crate) fn run_at_once(&mut self, mut step: Step<'_>) {
         loop {
-            for home in indexes.homes() {
+            for home in step.indexes.homes() {
                 let mut job = Job::new(self.ask.clone(), home);
-                let mut steps =
-                    std::iter::repeat_with(|| job.step(indexes, keyspace, now_ms, search::STEP, deleted));
-                self.told.extend(steps.find_map(|told| told));
+                self.told.extend(
+                    std::iter::repeat_with(|| job.step(&mut step, search::STEP)).find_map(|told| told),
+                );
             }
-            if self.end_round() != Next::Round {
+            if self.end_round() != Next::Wave {
                 return;
-            }
-        }
-    }
-}
-
-/// An ask at work on the index of one core.
-pub struct Job {
-    /// What it is to do.
-    pub ask: Ask,
-    home: u8,
-    /// The generation of the index with which the work has begun.
-    generation: u64,
-    run: Option<Run>,
-    /// Where the deletion goes on.
-    cursor: u32,
-}
-
-impl Job {
-    /// Returns the job before its first step.
-    pub fn new(ask: Ask, home: u8) -> Job {
-        Job { ask, home, generation: 0, run: None, cursor: 0 }
-    }
-
-    /// Does a step. Returns the answer if it was the last. All slots of the home have to be here. `deleted` gets the keys that are
-    /// deleted.
-    pub fn step(
-        &mut self,
-        indexes: &mut Indexes,
-        keyspace: &mut Keyspace,
-        now_ms: u64,
-        budget: usize,
-        deleted: &mut dyn FnMut(&[u8]),
-    ) -> Option<Told> {
-        indexes.catch_up(keyspace);
-        indexes.scan_one(self.home, self.ask.index, keyspace, budget);
-        let Some(local) = indexes.get(self.home, self.ask.index) else { return Some(Told::Gone) };
-        if std::mem::replace(&mut self.generation, local.generation) != local.generation {
-            (self.run, self.cursor) = (None, 0);
-        }
-        match &self.ask.task {
-            Task::Figures => Some(Told::Figures(Box::new(local.index.figures()), local.progress())),
-            _ if local.scan.is_some() => None,
-            Task::Statistics(request) => Some(Told::Statistics(local.index.statistics(request))),
-            Task::Run(request, statistics) => {
-                let run = self.run.get_or_insert_with(|| Run::new(Arc::clone(request), statistics.clone()));
-                match run.step(&local.index, &Keys { keyspace, now_ms }, now_ms, budget) {
-                    Ok(part) => part.map(|part| Told::Part(Box::new(part))),
-                    Err(error) => Some(Told::Failed(error.into())),
-                }
-            }
-            Task::Delete => {
-                let next = local.index.keys(self.cursor, budget.div_ceil(DELETION), &mut |key| {
-                    if keyspace.remove_unnamed(0, key) {
-                        deleted(key);
-                    }
-                });
-                self.cursor = next.unwrap_or(0);
-                next.is_none().then_some(Told::Deleted)
             }
         }
     }

@@ -46,7 +46,10 @@ impl Core {
         session.last_command = found.row.map_or(commands::Table::NO_COMMAND, |(index, _)| index);
         let asks = found.row.and_then(|(_, row)| row.asks).filter(|_| !has_all_keys && !has_asked);
         let checked = self.engine.with_exec(session, &found, How::default(), |cx| {
-            (tour.check)(cx, args).and_then(|()| asks.map_or(Ok(None), |asks| asks(cx, args)))
+            match asks.map_or(Ok(None), |asks| asks(cx, args))? {
+                None => (tour.check)(cx, args).map(|()| None),
+                query => Ok(query),
+            }
         });
         let query = match checked {
             Ok(query) => query,
@@ -61,7 +64,7 @@ impl Core {
         }
         found.row.into_iter().for_each(|(_, row)| self.engine.note_any_shown(&mut batch.session, row));
         if let Some(query) = query {
-            self.begin_round(batch, query);
+            self.begin_wave(batch, query);
             return None;
         }
         let writes = found.row.is_some_and(|(_, row)| row.flags.has(Flags::WRITE.or(Flags::MAY_REPLICATE)));

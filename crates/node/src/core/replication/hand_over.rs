@@ -61,6 +61,9 @@ impl Core {
         if std::mem::take(&mut self.engine.facts.has_changed_libraries) {
             self.tell(crate::control::ToAdmin::LibrariesChanged);
         }
+        if std::mem::take(&mut self.engine.facts.has_changed_definitions) {
+            self.tell(crate::control::ToAdmin::DefinitionsChanged);
+        }
         if std::mem::take(&mut self.engine.facts.changes_replication_id) {
             self.tell(ToReplication::ChangeReplicationId);
         }

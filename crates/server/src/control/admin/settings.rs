@@ -12,8 +12,8 @@
 
 mod libraries;
 
+use super::ledger_file::LedgerFile;
 use super::Admin;
-use crate::control::storage::places::beside_nodes_conf;
 use crate::messages::{Inbound, Membership, ToBus, ToHub};
 use cluster::NodeId;
 use commands::{reason, CommandError};
@@ -23,10 +23,9 @@ use libraries::Libraries;
 use node::FromControl;
 use resp::OwnedBatch;
 use runtime::clock::unix_ms;
-use runtime::control::{read_file, replace_secret_file, unless_missing, Ctx};
+use runtime::control::Ctx;
 use std::collections::BTreeSet;
 use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The kind of the entries of directives. Their only word is the value.
@@ -39,7 +38,7 @@ const QUIET_S: u64 = 60;
 /// This node's part in `config-cluster`.
 pub struct SharedSettings {
     exchange: Exchange<NodeId>,
-    file: PathBuf,
+    file: LedgerFile,
     /// Whether the file lacks something of the ledger.
     is_unsaved: bool,
     membership: Option<Membership>,
@@ -51,19 +50,8 @@ pub struct SharedSettings {
     told: BTreeSet<String>,
 }
 
-fn read_ledger(config: &Config) -> Result<(Ledger, PathBuf), String> {
-    let file = beside_nodes_conf(config, b".settings");
-    let read = |text: Option<Vec<u8>>| match text {
-        Some(text) => Ledger::from_text(Book::Settings, &text).map_err(|damage| damage.to_string()),
-        None => Ok(Ledger::new(Book::Settings)),
-    };
-    match unless_missing(read_file(&file)).map_err(|error| reason(&error)).and_then(read) {
-        Ok(ledger) => Ok((ledger, file)),
-        Err(why) => Err(format!(
-            "The cluster's settings cannot be read from {}: {why}. Without this file the node gets them from the other nodes.",
-            file.display()
-        )),
-    }
+fn read_ledger(config: &Config) -> Result<(Ledger, LedgerFile), String> {
+    LedgerFile::read(config, Book::Settings, "settings")
 }
 
 /// Returns the directive of an entry, if this version has it and shares it.
@@ -286,8 +274,7 @@ impl Admin {
         let Some(shared) = self.shared_settings.as_mut().filter(|shared| shared.is_unsaved) else {
             return Ok(());
         };
-        let (file, ledger) = (shared.file.clone(), shared.exchange.ledger().clone());
-        let result = cx.spawn_io(move || replace_secret_file(&file, &ledger.to_text())).await;
+        let result = shared.file.write(cx, shared.exchange.ledger()).await;
         shared.is_unsaved = result.is_err();
         result.inspect_err(|error| {
             shared.complain(format!(

@@ -263,13 +263,8 @@ impl Hub {
                 }
             }
             ToHub::Cluster(request) => self.replication.handle_cluster(request),
-            ToHub::ChangeLibraries(commands) => {
-                let hub = Rc::clone(self);
-                self.env.cx.spawn_kept(async move {
-                    let error = hub.cores.run_as_writes(commands).await;
-                    drop(hub.env.admin.push(ToAdmin::LibrariesChanged(error)).await)
-                })
-            }
+            ToHub::ChangeLibraries(commands) => self.follow_ledger(commands, ToAdmin::LibrariesChanged),
+            ToHub::ChangeIndexes(commands) => self.follow_ledger(commands, ToAdmin::IndexesChanged),
             ToHub::Exports(message) => self.exports.handle_cluster(message),
             ToHub::Import(number, news) => self.imports.handle_cluster(number, news),
             ToHub::CancelImports(name) => self.imports.cancel(name.as_deref()),
@@ -282,6 +277,15 @@ impl Hub {
             }
             ToHub::AbortStop => self.abort_stop(),
         }
+    }
+
+    /// Runs the commands of a ledger, and tells the admin executor their first error.
+    fn follow_ledger(self: &Rc<Self>, commands: resp::OwnedBatch, answer: fn(Option<String>) -> ToAdmin) {
+        let hub = Rc::clone(self);
+        self.env.cx.spawn_kept(async move {
+            let error = hub.cores.run_as_writes(commands).await;
+            drop(hub.env.admin.push(answer(error)).await)
+        })
     }
 
     fn handle_core(self: &Rc<Self>, core: u8, message: ToReplication) {

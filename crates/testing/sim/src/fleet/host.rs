@@ -98,7 +98,8 @@ impl Host {
         let add = |core: &node::Core| {
             for db in core.keyspace().databases_with_keys() {
                 core.keyspace().scan(db, keyspace::Cursor::START, 0..slot::SLOTS, usize::MAX, |entry| {
-                    if entry.key().starts_with(BALLAST.as_bytes()) {
+                    // `search_in_cluster.rs` compares its documents.
+                    if entry.key().starts_with(BALLAST.as_bytes()) || entry.key().starts_with(b"d:") {
                         return;
                     }
                     let value = match entry.value() {

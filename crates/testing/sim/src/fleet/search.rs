@@ -12,10 +12,10 @@ use super::{Fleet, SECOND_US};
 use crate::model::Answer;
 use runtime::simulated::Crash;
 
-const CREATE: &str = "FT.CREATE i PREFIX 1 d: SCHEMA tag TAG n NUMERIC text TEXT";
+pub(super) const CREATE: &str = "FT.CREATE i PREFIX 1 d: SCHEMA tag TAG n NUMERIC text TEXT";
 const CLIENTS: usize = 3;
 const LASTING: usize = 12;
-const TAGS: [&str; 3] = ["red", "green", "blue"];
+pub(super) const TAGS: [&str; 3] = ["red", "green", "blue"];
 
 /// `&` is a document, `#` a number and `%` a tag. The scripts write a key that they name, and then one that they do not.
 const WRITES: [&str; 16] = [
@@ -37,12 +37,12 @@ const WRITES: [&str; 16] = [
     "MULTI;HSET & tag %;HSET & tag %;EXEC",
 ];
 
-fn words(line: &str) -> Vec<String> {
+pub(super) fn words(line: &str) -> Vec<String> {
     line.split(' ').map(|word| word.replace('~', " ")).collect()
 }
 
 /// Returns the keys of a reply with NOCONTENT, sorted. Fails unless it has as many as it counts.
-fn found(answer: &Answer) -> Result<Vec<String>, String> {
+pub(super) fn found(answer: &Answer) -> Result<Vec<String>, String> {
     let key = |hit: &Answer| if let Answer::Bulk(Some(key)) = hit { Some(key.clone()) } else { None };
     let keys = match answer {
         Answer::Array(all) if all.first() == Some(&Answer::Integer(all.len() as i64 - 1)) => {
@@ -70,7 +70,12 @@ impl Fleet {
     }
 
     fn line(&mut self, line: &str) -> Result<Answer, String> {
-        match self.ask(0, &words(line).iter().map(String::as_str).collect::<Vec<_>>())? {
+        self.line_at(0, line)
+    }
+
+    /// Fails if the answer is an error.
+    pub(super) fn line_at(&mut self, host: usize, line: &str) -> Result<Answer, String> {
+        match self.ask(host, &words(line).iter().map(String::as_str).collect::<Vec<_>>())? {
             Answer::Error(error) => Err(format!("{line} is answered with {error}")),
             answer => Ok(answer),
         }
@@ -82,9 +87,10 @@ impl Fleet {
         })
     }
 
-    fn random_write(&self) -> String {
+    /// Returns commands with `;` between them, for keys that begin with `prefix`.
+    pub(super) fn random_write(&self, prefix: &str) -> String {
         let fill = |character| match character {
-            '&' => format!("d:{}", self.random(40)),
+            '&' => format!("{prefix}{}", self.random(40)),
             '#' => (1 + self.random(400)).to_string(),
             '%' => TAGS[self.random(3) as usize].to_owned(),
             other => other.to_string(),
@@ -127,7 +133,7 @@ impl Fleet {
                         sent.extend(self.write_and_find(&key, number).into_iter().map(|line| (line, None)));
                         sent.last_mut().expect("just added").1 = Some(vec![key]);
                     }
-                    _ => sent.extend(self.random_write().split(';').map(|line| (line.to_owned(), None))),
+                    _ => sent.extend(self.random_write("d:").split(';').map(|line| (line.to_owned(), None))),
                 }
             }
             let mut connection =
@@ -190,23 +196,35 @@ impl Fleet {
         // In half of the rounds, what has expired is still stored.
         self.line(&format!("DEBUG SET-ACTIVE-EXPIRE {}", self.random(2)))?;
         self.pass(SECOND_US / 2)?;
+        self.compare_with_scan_of(0, &[0])
+    }
+
+    /// Compares the queries of a host with the keys of these primaries.
+    pub(super) fn compare_with_scan_of(&mut self, asked: usize, primaries: &[usize]) -> Result<(), String> {
         let mut answers = Vec::new();
         for tag in TAGS {
             answers.push(found(
-                &self.line(&format!("FT.SEARCH i @tag:{{{tag}}}~@n:[0~300] NOCONTENT LIMIT 0 100"))?,
+                &self.line_at(
+                    asked,
+                    &format!("FT.SEARCH i @tag:{{{tag}}}~@n:[0~300] NOCONTENT LIMIT 0 100"),
+                )?,
             )?);
         }
-        let Answer::Array(keys) = self.line("KEYS d:*")? else { return Err("KEYS has no keys".into()) };
         let mut scanned = TAGS.map(|_| Vec::new());
-        for key in keys {
-            let Answer::Bulk(Some(key)) = key else { return Err(format!("{key:?} is no key")) };
-            let Answer::Array(fields) = self.ask(0, &["HMGET", &key, "tag", "n"])? else { continue };
-            let [Answer::Bulk(Some(tag)), Answer::Bulk(Some(number))] = &fields[..] else { continue };
-            let at = TAGS
-                .iter()
-                .position(|one| one == tag)
-                .filter(|_| number.parse().is_ok_and(|number: u64| number <= 300));
-            at.into_iter().for_each(|at| scanned[at].push(key.clone()));
+        for &host in primaries {
+            let Answer::Array(keys) = self.line_at(host, "KEYS d:*")? else {
+                return Err("KEYS has no keys".into());
+            };
+            for key in keys {
+                let Answer::Bulk(Some(key)) = key else { return Err(format!("{key:?} is no key")) };
+                let Answer::Array(fields) = self.ask(host, &["HMGET", &key, "tag", "n"])? else { continue };
+                let [Answer::Bulk(Some(tag)), Answer::Bulk(Some(number))] = &fields[..] else { continue };
+                let at = TAGS
+                    .iter()
+                    .position(|one| one == tag)
+                    .filter(|_| number.parse().is_ok_and(|number: u64| number <= 300));
+                at.into_iter().for_each(|at| scanned[at].push(key.clone()));
+            }
         }
         scanned.iter_mut().for_each(|keys| keys.sort());
         self.summary.promises_checked += scanned.concat().len() as u64;

@@ -37,7 +37,7 @@ pub fn fill(soak: &Soak) -> Outcome {
 pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
     let (mut router, mut random) = (Router::new(soak, 0), Random::new(soak.options.seed));
     lock(tally).awaits = "the replies to its queries".into();
-    for stamp in (1..).take_while(|_| soak.goes_on()) {
+    for stamp in (1_u64..).take_while(|_| soak.goes_on()) {
         let (start, item) = (Instant::now(), random.below(ITEMS));
         let nearest = [
             args("FT.SEARCH items *=>[KNN~5~@vector~$v] NOCONTENT DIALECT 2 PARAMS 2 v"),
@@ -49,18 +49,21 @@ pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
             args(&format!("FT.SEARCH items @shelf:{{s{}}}~stock LIMIT 0 1", item % 10)),
             nearest,
         ];
-        let mut requests = vec![write(item, stamp, &mut random)];
-        for mut query in queries {
+        let queries = queries.map(|mut query| {
             query[2].iter_mut().filter(|byte| **byte == b'~').for_each(|byte| *byte = b' ');
-            requests.push(Request::of(query));
-        }
-        let replies = router.send(&requests)?.into_iter().map(|answer| match answer {
+            // Any shard is asked.
+            Request::at(&stamp.to_le_bytes(), vec![query])
+        });
+        let mut answers = router.send(&[write(item, stamp, &mut random)])?;
+        answers.extend(router.send(&queries)?);
+        let replies = answers.into_iter().map(|answer| match answer {
             Answer::Reply(reply) => Some(reply),
             Answer::Refused(_) | Answer::Unknown => None,
         });
         if let Some(replies) = replies.collect::<Option<Vec<Value>>>() {
             let total = |reply: &Value| (!reply.is_error()).then(|| reply.items()[0].integer());
-            if replies[1..].iter().map(total).ne([1, ITEMS as i64 / 10, 5].map(Some)) {
+            let is_lost = total(&replies[1]) == Some(0) && soak.may_be_lost(start..=Instant::now());
+            if replies[1..].iter().map(total).ne([i64::from(!is_lost), ITEMS as i64 / 10, 5].map(Some)) {
                 return Err(format!(
                     "after a write to item:{item}, the queries are answered with {replies:?}"
                 ));

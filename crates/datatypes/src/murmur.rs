@@ -1,13 +1,15 @@
-//! MurmurHash64A, Austin Appleby's MurmurHash2 for 64-bit machines: the hash of HyperLogLogs.
+//! MurmurHash64A, Austin Appleby's MurmurHash2 for 64-bit machines: the hash of HyperLogLogs and of filters.
 //!
 //! Words are read in little-endian order on every machine, so that values can be moved between
 //! machines.
 
-const M: u64 = 0xc6a4_a793_5bd1_e995;
+/// The multiplier.
+pub const M: u64 = 0xc6a4_a793_5bd1_e995;
 const R: u32 = 47;
 
 /// Returns the hash of some bytes under a seed.
-pub(super) fn hash(bytes: &[u8], seed: u64) -> u64 {
+#[inline]
+pub fn hash(bytes: &[u8], seed: u64) -> u64 {
     let mut hash = seed ^ (bytes.len() as u64).wrapping_mul(M);
     let (words, tail) = bytes.as_chunks::<8>();
     for word in words {

@@ -1,0 +1,48 @@
+//! FT._PART and FT._PURGE, by which another node asks for this node's part of a query, or of FT.DROPINDEX DD.
+
+use super::{ask, permit, Outcome};
+use crate::error::CommandError;
+use crate::framework::table::EveryCore;
+use crate::framework::Exec;
+use crate::state::search::part::{read_order, write_reply, COMMAND_AT};
+use crate::state::search::{Query, Task};
+use resp::Args;
+use std::sync::Arc;
+
+/// Only a transaction or a script would make a tour.
+pub(super) const PART: EveryCore = EveryCore {
+    locked: false,
+    check: |_, _| Err(CommandError::query_needs_other_shards()),
+    visit: |_, _, _| {},
+    finish: |_, _, gathered, reply| {
+        let query = gathered.query.expect("the cores have answered")?;
+        write_reply(&query.told, &query.gaps, reply);
+        Ok(())
+    },
+};
+
+/// Returns the round that is asked for. The user needs the rights that the client's user needs.
+pub(super) fn query(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
+    if cx.facts.routing.is_none() {
+        return Err(CommandError::not_a_cluster());
+    }
+    let (order, command) = (read_order(args).ok_or_else(CommandError::unknown_order)?, args.from(COMMAND_AT));
+    let (catalog, deletes) =
+        (cx.facts.node.definitions.catalog(), args.get(0).eq_ignore_ascii_case(b"ft._purge"));
+    let index =
+        catalog.named(command.get(1)).filter(|it| it.fingerprint == order.fingerprint && cx.session.db == 0);
+    let index = index.ok_or_else(CommandError::other_definition)?;
+    permit(cx, args, index.definition.prefixes(), deletes)?;
+    let now_ms = cx.now.unix_ms();
+    let mut query = match deletes {
+        true => Query::new(index, Task::Delete, u64::MAX),
+        false => ask::plan(index, command, cx.config, now_ms)?,
+    };
+    if let (Task::Statistics(request), false) = (&query.ask.task, order.counts) {
+        query.ask.task = Task::Run(Arc::clone(request), order.statistics.map(Arc::new));
+    }
+    query.ask.until_ms =
+        if order.timeout_ms == 0 { u64::MAX } else { now_ms.saturating_add(order.timeout_ms) };
+    query.ask.scope = Some(Arc::new(order.scope));
+    Ok(Some(query))
+}

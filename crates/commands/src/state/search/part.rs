@@ -1,0 +1,224 @@
+//! The command by which a node asks another one for its part of a query, and the reply.
+//!
+//! ```text
+//!     FT._PART or FT._PURGE  version  task  fingerprint  timeout  slots  coming  seen  statistics  command index argument ...
+//!     the reply:             missed  moving  seen  answer ...
+//! ```
+//!
+//! Slots are pairs of first and last, of two bytes each. `moving` has a slot and a node id for each. A key in `seen` has its length
+//! before it, in four bytes. Numbers are little-endian. An answer is a letter and what `search` has encoded.
+
+use super::query::{Ask, Task, Told};
+use super::scope::{Gaps, Scope, MOST_SEEN};
+use crate::error::CommandError;
+use cluster::NodeId;
+use resp::{Args, Reply, Response};
+use search::{Figures, Part, Statistics};
+use slot::{Slot, SlotRange, SlotSet};
+
+const VERSION: &[u8] = b"1";
+/// The argument at which the client's command begins.
+pub(crate) const COMMAND_AT: usize = 9;
+/// The most bytes of a reply. The reader of replies takes 64 MB.
+const MOST_BYTES: usize = 60 << 20;
+
+/// What the arguments before the client's command say.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Order {
+    /// Whether the terms are to be counted, and no request answered.
+    pub counts: bool,
+    pub fingerprint: u64,
+    /// 0 if there is none.
+    pub timeout_ms: u64,
+    pub scope: Scope,
+    pub statistics: Option<Statistics>,
+}
+
+/// Returns the command that asks for a scope. `command` is that of the client, with the name of the index.
+pub(super) fn request(
+    ask: &Ask,
+    fingerprint: u64,
+    scope: &Scope,
+    command: &[&[u8]],
+    now_ms: u64,
+) -> Vec<Vec<u8>> {
+    let name: &[u8] = if matches!(ask.task, Task::Delete) { b"FT._PURGE" } else { b"FT._PART" };
+    let task: &[u8] = if matches!(ask.task, Task::Statistics(_)) { b"count" } else { b"run" };
+    let timeout_ms = if ask.until_ms == u64::MAX { 0 } else { ask.until_ms.saturating_sub(now_ms).max(1) };
+    let mut statistics = Vec::new();
+    if let Task::Run(_, Some(summed)) = &ask.task {
+        summed.encode(&mut statistics);
+    }
+    let [fingerprint, timeout_ms] = [fingerprint, timeout_ms].map(|number| number.to_string().into_bytes());
+    let (slots, coming, seen) = (of_slots(&scope.slots), of_slots(&scope.coming), of_keys(&scope.seen));
+    let own =
+        [name.into(), VERSION.into(), task.into(), fingerprint, timeout_ms, slots, coming, seen, statistics];
+    own.into_iter().chain(command.iter().map(|word| word.to_vec())).collect()
+}
+
+/// Reads what [`request`] has written. Returns `None` for anything else.
+pub(crate) fn read_order(args: Args<'_>) -> Option<Order> {
+    let number = |at| std::str::from_utf8(args.get(at)).ok()?.parse().ok();
+    let counts = [&b"run"[..], b"count"].iter().position(|task| *task == args.get(2))? == 1;
+    let scope = Scope {
+        slots: read_slots(args.get(5))?,
+        coming: read_slots(args.get(6))?,
+        seen: read_keys(args.get(7))?.into_iter().collect(),
+    };
+    let statistics = if args.get(8).is_empty() { None } else { Some(Statistics::decode(args.get(8))?) };
+    let order = Order { counts, fingerprint: number(3)?, timeout_ms: number(4)?, scope, statistics };
+    (args.get(1) == VERSION && order.scope.coming.is_subset(&order.scope.slots)).then_some(order)
+}
+
+/// Writes the answers of a node's cores. A failure of the query is an answer, too: an error would mean to try again.
+pub(crate) fn write_reply(told: &[Told], gaps: &Gaps, reply: &mut Reply) {
+    if gaps.seen.len() > MOST_SEEN {
+        return write_reply(
+            &[Told::Failed(CommandError::too_many_moving_matches())],
+            &Gaps::default(),
+            reply,
+        );
+    }
+    let mut missed = SlotSet::new();
+    gaps.missed.iter().for_each(|&slot| _ = missed.insert(slot));
+    let moving =
+        gaps.moving.iter().flat_map(|(slot, node)| [&slot.get().to_le_bytes()[..], node.as_bytes()].concat());
+    let mut texts = vec![of_slots(&missed), moving.collect(), of_keys(&gaps.seen)];
+    texts.extend(told.iter().map(of_told));
+    if texts.iter().map(Vec::len).sum::<usize>() > MOST_BYTES {
+        return write_reply(&[Told::Failed(CommandError::part_too_large())], &Gaps::default(), reply);
+    }
+    reply.array(texts.len());
+    texts.iter().for_each(|text| reply.bulk(text));
+}
+
+/// Reads what [`write_reply`] has written for this task. Returns `None` for anything else.
+pub(super) fn read_reply(reply: &Response, task: &Task) -> Option<(Vec<Told>, Gaps)> {
+    let Response::Array(texts) = reply else { return None };
+    let texts = texts.iter().map(|text| if let Response::Text(text) = text { Some(&text[..]) } else { None });
+    let texts: Vec<&[u8]> = texts.collect::<Option<_>>()?;
+    let ([missed, moving, seen], told @ [_, ..]) = texts.split_first_chunk()? else { return None };
+    let read_move = |bytes: &[u8]| Some((read_slot(bytes)?, NodeId::parse(bytes.get(2..)?)?));
+    let gaps = Gaps {
+        missed: read_slots(missed)?.iter().collect(),
+        moving: moving.chunks(2 + NodeId::LEN).map(read_move).collect::<Option<_>>()?,
+        seen: read_keys(seen)?,
+    };
+    Some((told.iter().map(|bytes| read_told(bytes, task)).collect::<Option<_>>()?, gaps))
+}
+
+fn of_told(told: &Told) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    match told {
+        Told::Figures(figures, progress) => {
+            bytes.push(b'F');
+            bytes.extend(progress.unwrap_or(-1.0).to_le_bytes());
+            figures.encode(&mut bytes);
+        }
+        Told::Statistics(statistics) => {
+            bytes.push(b'S');
+            statistics.encode(&mut bytes);
+        }
+        Told::Part(part) => {
+            bytes.push(b'P');
+            part.encode(&mut bytes);
+        }
+        Told::Deleted => bytes.push(b'D'),
+        Told::Failed(error) => bytes.extend([b"E", &*error.text()].concat()),
+        Told::Gone => unreachable!("the command begins anew"),
+    }
+    bytes
+}
+
+fn read_told(bytes: &[u8], task: &Task) -> Option<Told> {
+    Some(match (bytes.split_first()?, task) {
+        ((b'F', rest), Task::Figures) => {
+            let (progress, figures) = rest.split_first_chunk()?;
+            let progress = Some(f64::from_le_bytes(*progress)).filter(|it| (0.0..=1.0).contains(it));
+            Told::Figures(Box::new(Figures::decode(figures)?), progress)
+        }
+        ((b'S', rest), Task::Statistics(_)) => Told::Statistics(Statistics::decode(rest)?),
+        ((b'P', rest), Task::Run(..)) => Told::Part(Box::new(Part::decode(rest)?)),
+        ((b'D', []), Task::Delete) => Told::Deleted,
+        ((b'E', text), _) => Told::Failed(CommandError::Bytes(text.to_vec())),
+        _ => return None,
+    })
+}
+
+fn of_slots(slots: &SlotSet) -> Vec<u8> {
+    slots.ranges().flat_map(|(first, last)| [first, last]).flat_map(|slot| slot.get().to_le_bytes()).collect()
+}
+
+fn read_slot(bytes: &[u8]) -> Option<Slot> {
+    Slot::new(u16::from_le_bytes(*bytes.first_chunk()?))
+}
+
+/// The ranges have to be in order, which bounds the work.
+fn read_slots(bytes: &[u8]) -> Option<SlotSet> {
+    let (mut slots, mut before) = (SlotSet::new(), None);
+    for pair in bytes.chunks(4) {
+        let (first, last) = (read_slot(pair)?, read_slot(pair.get(2..)?)?);
+        slots.insert_range(SlotRange::new(first, last).filter(|_| before.replace(last) < Some(first))?);
+    }
+    Some(slots)
+}
+
+fn of_keys<'a>(keys: impl IntoIterator<Item = &'a Vec<u8>>) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for key in keys {
+        bytes.extend((key.len() as u32).to_le_bytes());
+        bytes.extend(key);
+    }
+    bytes
+}
+
+fn read_keys(mut bytes: &[u8]) -> Option<Vec<Vec<u8>>> {
+    let mut keys = Vec::new();
+    while !bytes.is_empty() {
+        let length = u32::from_le_bytes(*bytes.split_off(..4)?.first_chunk()?);
+        keys.push(bytes.split_off(..length as usize).filter(|_| keys.len() < MOST_SEEN)?.to_vec());
+    }
+    Some(keys)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use resp::OwnedBatch;
+
+    /// Nodes of other releases send and expect these bytes.
+    #[test]
+    fn version_1_is_kept() {
+        let slot = |number| Slot::new(number).expect("a slot");
+        let mut scope = Scope { seen: [b"k".to_vec()].into(), ..Scope::default() };
+        scope.slots.insert_range(SlotRange::new(slot(1), slot(258)).expect("a range"));
+        scope.coming.insert(slot(2));
+        let ask = Ask { index: 1, task: Task::Delete, until_ms: 1_500, scope: None };
+        let words = request(&ask, 77, &scope, &[b"FT.DROPINDEX", b"i"], 1_000);
+        let sample = b"FT._PURGE 1 run 77 500 \x01\0\x02\x01 \x02\0\x02\0 \x01\0\0\0k  FT.DROPINDEX i";
+        assert_eq!(words.join(&b' '), sample);
+        let order = Order { counts: false, fingerprint: 77, timeout_ms: 500, scope, statistics: None };
+        assert_eq!(read_order(OwnedBatch::of(&words).args(0)), Some(order));
+
+        let id = "a".repeat(40);
+        let moving = vec![(slot(2), NodeId::parse(id.as_bytes()).expect("an id"))];
+        let (gaps, mut reply) =
+            (Gaps { missed: vec![slot(3)], moving, seen: vec![b"k".into()] }, Reply::default());
+        write_reply(&[Told::Deleted], &gaps, &mut reply);
+        let sample =
+            format!("*4\r\n$4\r\n\x03\0\x03\0\r\n$42\r\n\x02\0{id}\r\n$5\r\n\x01\0\0\0k\r\n$1\r\nD\r\n");
+        assert_eq!(reply.as_bytes(), Some(sample.as_bytes()));
+        let response = resp::read_response(&mut sample.as_bytes()).expect("a reply");
+        assert_eq!(read_reply(&response, &Task::Delete).expect("it is read").1, gaps);
+        assert!(read_reply(&response, &Task::Figures).is_none());
+    }
+
+    #[test]
+    fn damaged_slots_and_keys_are_refused() {
+        for bytes in [&b"\x01"[..], b"\x01\0\x02", b"\x02\0\x01\0", b"\0\0\0\x40", b"\0\0\x05\0\x05\0\x06\0"]
+        {
+            assert_eq!(read_slots(bytes), None);
+        }
+        assert_eq!([read_keys(b"\x01\0"), read_keys(b"\x02\0\0\0k")], [None, None]);
+    }
+}

@@ -1,0 +1,98 @@
+//! A catalog as the ledger of a cluster has it: things with a kind, a name and words.
+
+use super::Catalog;
+use cluster::{NodeId, RoutingMap};
+use search::Definition;
+use std::collections::BTreeMap;
+
+/// What a thing is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    /// Its words are the arguments of FT.CREATE.
+    Index,
+    /// Its only word is the name of the index.
+    Alias,
+}
+
+impl Kind {
+    /// Returns the name of the kind in the ledger.
+    pub fn name(self) -> &'static str {
+        match self {
+            Kind::Index => "index",
+            Kind::Alias => "alias",
+        }
+    }
+}
+
+/// The kind and the name of a thing.
+pub type Thing = (Kind, Vec<u8>);
+
+/// What clients have changed.
+#[derive(Debug, Default)]
+pub struct Changes {
+    /// Rises with each of their commands.
+    pub version: u64,
+    /// The other nodes that had slots at the last one.
+    pub owners: Vec<NodeId>,
+    /// The words of each changed thing, or `None` if it is removed.
+    pub things: BTreeMap<Thing, Option<Vec<Vec<u8>>>>,
+}
+
+impl Changes {
+    pub(super) fn note(&mut self, before: &Catalog, after: &Catalog, routing: &RoutingMap) {
+        self.version += 1;
+        self.owners = routing.nodes.iter().filter(|node| !node.is_myself).map(|node| node.id).collect();
+        let differs = |(kind, name): &Thing| match kind {
+            Kind::Index => before.named(name).map(|it| it.id) != after.named(name).map(|it| it.id),
+            Kind::Alias => before.aliases().get(name) != after.aliases().get(name),
+        };
+        for thing in before.things().chain(after.things()).filter(differs) {
+            let words = after.words_of(&thing);
+            self.things.insert(thing, words);
+        }
+    }
+}
+
+impl Catalog {
+    /// Returns all indexes, and then all aliases.
+    pub fn things(&self) -> impl Iterator<Item = Thing> + '_ {
+        let indexes = self.indexes().map(|index| (Kind::Index, index.definition.name().to_vec()));
+        indexes.chain(self.aliases().keys().map(|alias| (Kind::Alias, alias.clone())))
+    }
+
+    /// Returns the words of a thing, if the catalog has it.
+    pub fn words_of(&self, (kind, name): &Thing) -> Option<Vec<Vec<u8>>> {
+        match kind {
+            Kind::Index => self.named(name).map(|index| index.definition.arguments()),
+            Kind::Alias => self.aliases().get(name).map(|index| vec![index.clone()]),
+        }
+    }
+
+    /// Returns the command of a stream that gives a thing these words, unless it has them. An alias waits for its index. Fails if
+    /// this version cannot read the words.
+    pub fn command_for(
+        &self,
+        thing: &Thing,
+        words: Option<&[Vec<u8>]>,
+    ) -> Result<Option<Vec<Vec<u8>>>, String> {
+        let (kind, name) = (thing.0, thing.1.clone());
+        Ok(match (kind, words) {
+            _ if self.words_of(thing).as_deref() == words => None,
+            (Kind::Index, None) => Some(vec![b"FT.DROPINDEX".into(), name]),
+            (Kind::Alias, None) => Some(vec![b"FT.ALIASDEL".into(), name]),
+            (Kind::Index, Some(words)) => {
+                let wanted =
+                    Definition::parse(words.iter().map(Vec::as_slice)).map_err(|it| it.text().to_owned())?;
+                if wanted.name() != name {
+                    return Err("it has two names".to_owned());
+                }
+                let is_new = self.named(&name).is_none_or(|index| *index.definition != wanted);
+                is_new.then(|| [&[b"FT.CREATE".into()], words].concat())
+            }
+            (Kind::Alias, Some([index])) => {
+                self.named(index).map(|_| vec![b"FT.ALIASUPDATE".into(), name, index.clone()])
+            }
+            (Kind::Alias, Some(_)) => return Err("it does not name one index".to_owned()),
+        })
+    }
+}
