@@ -22,7 +22,7 @@ pub use script::ScriptRights;
 use crate::Engine;
 use commands::error::Way;
 use commands::rights::permit;
-use commands::table::Flags;
+use commands::table::{Categories, Flags};
 use commands::{Command, CommandError, Row, Run, Session};
 use gates::Gate;
 use resp::Args;
@@ -100,6 +100,7 @@ impl Engine {
         // This is how most commands find a node.
         let is_open = self.gates == Gates::OPEN
             && session.subscriptions.is_none()
+            && !(session.is_import() && self.is_demoted())
             && slot.map_or(!matches!(row.run, Run::Cluster(_)), |slot| self.serves(row, args, slot));
         let passes = is_open
             && match caller {
@@ -209,6 +210,10 @@ impl<'a> Request<'a> {
                 flags.without(Flags::WRITE.or(Flags::DENYOOM))
             }
             (Caller::Script(rights), _) if rights.allows_oom => flags.without(Flags::DENYOOM),
+            // A primary without the cluster's definition of an index would fail the queries of all shards.
+            _ if session.is_import() && self.row.categories.has(Categories::SEARCH) => {
+                flags.without(Flags::DENYOOM)
+            }
             _ => flags,
         }
     }

@@ -38,6 +38,8 @@ pub struct ControlRequest {
 pub struct PartRequest {
     /// The name of the query.
     pub query: u64,
+    /// The id of its index.
+    pub index: u64,
     /// The node.
     pub node: cluster::NodeId,
     /// The command.

@@ -142,6 +142,17 @@ fn nodes_that_were_down_or_are_new_get_the_definitions() {
 }
 
 #[test]
+fn a_full_primary_takes_a_definition_and_stores_it() {
+    let [a, b] = two_shards(&node());
+    add_books(&[&a, &b], 50);
+    call(&mut b.client(), "CONFIG SET maxmemory 1").ok();
+    call(&mut a.client(), CREATE).ok();
+    assert_eq!(total(&mut a.client(), "books", "*"), 50);
+    let is_stored = || std::fs::read_to_string(b.dir().join("nodes.conf.indexes")).ok();
+    assert!(wait::until(PATIENCE, is_stored).is_some_and(|text| text.contains("\"books\"")));
+}
+
+#[test]
 fn each_document_counts_once_while_slots_move() {
     const BOOKS: i64 = 12_000;
     let [a, b] = two_shards(&node());

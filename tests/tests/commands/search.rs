@@ -134,6 +134,23 @@ fn a_user_needs_every_key_that_an_index_may_have() {
 }
 
 #[test]
+fn an_alias_is_not_taken_from_an_index_of_other_keys() {
+    let server = Setup::subject(1).start();
+    let mut client = server.client();
+    for line in [
+        CREATE,
+        "FT.ALIASADD shop books",
+        "ACL SETUSER app on nopass +@search ~own:*",
+        "AUTH app any",
+        "FT.CREATE own PREFIX 1 own: SCHEMA a TAG",
+    ] {
+        call(&mut client, line).ok();
+    }
+    assert!(call(&mut client, "FT.ALIASUPDATE shop own").text().starts_with("NOPERM"));
+    assert!(call(&mut client, "FT._PURGE 1 run 0 0 a a a a FT.DROPINDEX own").text().starts_with("NOPERM"));
+}
+
+#[test]
 fn a_cursor_gives_each_row_once_to_its_user() {
     let server = Setup::subject(3).start();
     let (mut client, mut other) = (server.client(), server.client());

@@ -31,7 +31,7 @@ const fn reading(name: &'static str, arity: i16, run: Run) -> Command {
 
 const fn of_nodes(name: &'static str, flag: Flags) -> Command {
     let command = Command::running(name, Run::EveryCore(part::PART)).arity(-11).asking(part::query);
-    command.flags(&[flag, Flags::ADMIN, Flags::NOSCRIPT]).acl(Categories::SEARCH)
+    command.flags(&[flag, Flags::ADMIN, Flags::NOSCRIPT])
 }
 
 pub(crate) const TABLE: &[Command] = &[

@@ -370,7 +370,7 @@ impl Engine {
     }
 
     /// Whether this node is a replica, or about to be one. The cluster knows that before it lets held writes go on.
-    fn is_demoted(&self) -> bool {
+    pub(super) fn is_demoted(&self) -> bool {
         self.facts.replication.is_replica || self.facts.routing.as_ref().is_some_and(|map| map.is_replica)
     }
 

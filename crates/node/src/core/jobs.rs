@@ -55,6 +55,7 @@ impl Core {
         for (node, command) in others {
             self.tell(ToCluster::AskForPart(Box::new(PartRequest {
                 query: name,
+                index: query.ask.index,
                 node,
                 command,
                 timeout_ms,

@@ -56,7 +56,8 @@ fn queries_find_what_a_scan_finds() {
 
 #[test]
 fn a_cluster_finds_each_document_once() {
-    let runs = run_all(0..10, fleet::run_search_in_cluster);
+    // In seed 247 a node follows the ledger in the moment in which it becomes a replica.
+    let runs = run_all((0..10).chain([247]), fleet::run_search_in_cluster);
     assert!(runs.iter().any(|run| run.moved > 0) && runs.iter().any(|run| run.failovers > 0), "{runs:#?}");
 }
 

@@ -32,7 +32,7 @@ pub(super) const CREATE: EveryCore =
 pub(super) const ALTER: EveryCore =
     tour(|cx, args| check_index(cx, args, 1), |visit, args, gathered| change(visit, args, gathered, alter));
 pub(super) const ALIAS: EveryCore =
-    tour(|cx, args| check_index(cx, args, 2), |visit, args, gathered| change(visit, args, gathered, alias));
+    tour(check_alias, |visit, args, gathered| change(visit, args, gathered, alias));
 pub(super) const UNALIAS: EveryCore =
     tour(check_unalias, |visit, args, gathered| change(visit, args, gathered, unalias));
 pub(super) const DROP: EveryCore = tour(|cx, args| deletion(cx, args).map(drop), drop_here);
@@ -144,7 +144,14 @@ fn alter(_: &Visit<'_>, catalog: &mut Catalog, args: Args<'_>) -> Outcome<Vec<Ve
     Ok(logged)
 }
 
-/// FT.ALIASADD and FT.ALIASUPDATE alias index
+/// FT.ALIASADD and FT.ALIASUPDATE alias index. An alias that exists belongs to the users of its index.
+fn check_alias(cx: &Exec<'_>, args: Args<'_>) -> Outcome {
+    if cx.facts.node.definitions.catalog().aliases().contains_key(args.get(1)) {
+        check_index(cx, args, 1)?;
+    }
+    check_index(cx, args, 2)
+}
+
 fn alias(visit: &Visit<'_>, catalog: &mut Catalog, args: Args<'_>) -> Outcome<Vec<Vec<u8>>> {
     let (alias, name) = (args.get(1), args.get(2));
     let (exists, is_known) = (catalog.named(name).is_some(), catalog.aliases().contains_key(alias));

@@ -149,8 +149,10 @@ impl Waves {
         match self.open.iter().chain(self.moving.keys().copied()).next() {
             None => After::End(std::mem::take(&mut self.told).into_values().flatten().collect()),
             Some(slot) if now_ms >= self.least_left.1 + PATIENCE_MS => {
-                let why =
-                    self.trouble.take().unwrap_or_else(|| format!("no node serves slot {}", slot.get()));
+                let why = self
+                    .trouble
+                    .take()
+                    .unwrap_or_else(|| format!("slot {} has no owner, or its move is half done", slot.get()));
                 After::End(vec![Told::Failed(CommandError::shard_missing(&why))])
             }
             Some(_) if self.open.is_empty() => After::Wave,

@@ -1,8 +1,8 @@
 //! The ledger of a cluster's indexes: its file, and its way to the cores and the other nodes. `indexes/sharing.rs` decides.
 //!
 //! ```text
-//!     FT.CREATE:       the catalog --> ledger --> the other nodes --their digests--> the ledger's file --> the reply
-//!     another node:    ledger --> as commands on a primary --> the digest; the file within a second
+//!     FT.CREATE:       the catalog --> ledger, its file --> the other nodes --their digests--> the reply
+//!     another node:    ledger --> as commands on a primary --> the ledger's file --> the digest
 //! ```
 
 mod sharing;
@@ -57,7 +57,7 @@ impl SharedIndexes {
         }))
     }
 
-    /// Writes the file if it lacks something.
+    /// Writes the file if it lacks something. The change holds even if that fails.
     pub async fn store(&mut self, cx: &Ctx) {
         let ledger = self.sharing.ledger();
         if ledger.digest() != self.stored {
@@ -100,14 +100,14 @@ impl Admin {
         if let Some(commands) = (!self.is_loading).then(|| sharing.follow(catalog)).flatten() {
             let _ = self.hub.push(ToHub::ChangeIndexes(commands)).await;
         }
-        for message in sharing.take_messages() {
-            let _ = bus.push(ToBus::Indexes(message)).await;
-        }
-        let (released, problems) = (sharing.take_released(), std::mem::take(&mut sharing.problems));
-        problems.iter().for_each(|problem| shared.complain(problem));
-        if is_second || released.is_some() {
-            // The reply is written already. The other nodes have the change, and the log tells of a failure.
+        let (messages, released) = (sharing.take_messages(), sharing.take_released());
+        std::mem::take(&mut sharing.problems).iter().for_each(|problem| shared.complain(problem));
+        if !messages.is_empty() || released.is_some() || is_second {
+            // A digest confirms a change, and an older file would undo it after a crash.
             shared.store(cx).await;
+        }
+        for message in messages {
+            let _ = bus.push(ToBus::Indexes(message)).await;
         }
         if let Some(version) = released {
             for core in &self.cores {

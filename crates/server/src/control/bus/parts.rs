@@ -4,7 +4,8 @@
 //!     core --AskForPart--> a new task: take an idle link, or connect and log in; send the command --Part--> core
 //! ```
 //!
-//! 1. A link serves one request at a time. A node gets [`MOST_LINKS`] at most, and further requests wait.
+//! 1. A link serves one request at a time. A node gets [`MOST_LINKS`] for one index, and further requests wait. So an index that is
+//!    being built holds up no other. As many idle links are kept.
 //! 2. The other node may have closed an idle link. So a request that fails on one is sent again.
 //! 3. A request is given up when its node is taken for down, so that the query can ask the successor.
 
@@ -21,7 +22,7 @@ use peer_client::{login_of_node, Client, Patience, Purpose};
 use resp::{Login, Response};
 use runtime::clock::mono_us;
 use runtime::control::Ctx;
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::rc::Rc;
@@ -43,7 +44,8 @@ const MOST_BYTES: usize = 64 << 20;
 struct Links {
     /// Each with the time of its last use, on the monotonic clock.
     idle: RefCell<Vec<(Stream, u64)>>,
-    in_use: Cell<usize>,
+    /// How many are in use for each index.
+    in_use: RefCell<BTreeMap<u64, usize>>,
     /// Given when a link is no longer in use.
     freed: Signal,
     /// Given at each tick at which the node is taken for down.
@@ -77,13 +79,27 @@ impl PartLinks {
     }
 }
 
-/// A place among the links that are in use.
-struct Place<'a>(&'a Links);
+/// A place among the links that are in use for an index.
+struct Place<'a>(&'a Links, u64);
+
+impl Links {
+    async fn place_for(&self, index: u64) -> Place<'_> {
+        while self.in_use.borrow().get(&index) == Some(&MOST_LINKS) {
+            self.freed.changed().await;
+        }
+        *self.in_use.borrow_mut().entry(index).or_default() += 1;
+        Place(self, index)
+    }
+}
 
 impl Drop for Place<'_> {
     fn drop(&mut self) {
-        self.0.in_use.set(self.0.in_use.get() - 1);
-        self.0.freed.notify();
+        let Place(links, index) = *self;
+        let mut in_use = links.in_use.borrow_mut();
+        if let Some(count @ 2..) = in_use.remove(&index) {
+            in_use.insert(index, count - 1);
+        }
+        links.freed.notify();
     }
 }
 
@@ -99,7 +115,7 @@ struct Errand {
 impl Driver {
     /// Starts a task that asks a node, and gives the result to a core.
     pub(super) fn ask_for_part(&self, core: u8, request: PartRequest) {
-        let PartRequest { query, node, command, timeout_ms } = request;
+        let PartRequest { query, index, node, command, timeout_ms } = request;
         let errand = Errand {
             cx: self.cx.clone(),
             dialer: Dialer::new(Purpose::Search, &self.cx, &self.config, &self.tls),
@@ -114,7 +130,7 @@ impl Driver {
                 Err(down())
             };
             let time = Duration::from_millis(timeout_ms.min(LONGEST_MS) + 1);
-            let reply = errand.cx.timeout(time, or(errand.ask(&command), given_up)).await;
+            let reply = errand.cx.timeout(time, or(errand.ask(index, &command), given_up)).await;
             let reply =
                 reply.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())).map_err(|it| it.to_string());
             drop(
@@ -129,13 +145,9 @@ fn down() -> io::Error {
 }
 
 impl Errand {
-    async fn ask(&self, command: &[Vec<u8>]) -> io::Result<Response> {
+    async fn ask(&self, index: u64, command: &[Vec<u8>]) -> io::Result<Response> {
         let ((ip, port), links) = (self.address.as_ref().ok_or_else(down)?, &*self.links);
-        while links.in_use.get() == MOST_LINKS {
-            links.freed.changed().await;
-        }
-        links.in_use.set(links.in_use.get() + 1);
-        let _place = Place(links);
+        let _place = links.place_for(index).await;
         let idle =
             links.idle.borrow_mut().pop().filter(|(it, _)| it.is_encrypted() == self.dialer.tls.is_some());
         if let Some((stream, _)) = idle {
@@ -160,7 +172,7 @@ impl Errand {
         let mut exchange = Exchange::new(&self.cx, &mut stream, Patience::Unlimited, MOST_BYTES);
         exchange.client.request(command);
         let reply = exchange.call(Client::poll_replies).await?.pop().expect("there was one request");
-        if !matches!(reply, Response::Error(_)) {
+        if !matches!(reply, Response::Error(_)) && self.links.idle.borrow().len() < MOST_LINKS {
             self.links.idle.borrow_mut().push((stream, mono_us()));
         }
         Ok(reply)
