@@ -66,6 +66,9 @@ impl Number {
     pub fn print(self, into: &mut impl Extend<u8>) {
         match self {
             Number::Integer(integer) => into.extend(itoa::Buffer::new().format(integer).bytes()),
+            Number::Float(float) if float.abs() < 1e15 => {
+                into.extend(zmij::Buffer::new().format_finite(float).bytes())
+            }
             Number::Float(float) => {
                 // Redis writes 1e16 without a plus sign.
                 for part in zmij::Buffer::new().format_finite(float).split('+') {

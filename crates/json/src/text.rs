@@ -30,8 +30,10 @@ pub fn value_end(text: &[u8], start: usize) -> usize {
         b'"' => string_end(text, start),
         b'[' | b'{' => container_end(text, start),
         _ => {
-            let len = text[start..].iter().position(|byte| matches!(byte, b',' | b']' | b'}'));
-            len.map_or(text.len(), |len| start + len)
+            // Only a long number pays for a vector search.
+            let rest = &text[start..];
+            let near = rest.iter().take(6).position(|byte| matches!(byte, b',' | b']' | b'}'));
+            near.or_else(|| memchr::memchr3(b',', b']', b'}', rest)).map_or(text.len(), |len| start + len)
         }
     }
 }
