@@ -94,7 +94,8 @@ fn each_node_answers_as_a_single_node_does() {
     assert_eq!(total(&mut b.client(), "books", "*"), call(&mut a.client(), "DBSIZE").integer());
     call(&mut b.client(), "FT.DROPINDEX shop DD").ok();
     await_names(&[&a, &b, &replica], &[]);
-    assert_eq!(call(&mut a.client(), "DBSIZE").integer(), 0);
+    wait_in_sync(&mut a.client(), &mut replica.client());
+    assert_eq!([&a, &replica].map(|server| call(&mut server.client(), "DBSIZE").integer()), [0, 0]);
 }
 
 #[test]

@@ -34,6 +34,8 @@ const TAGS: [&str; 7] = ["{b}", "{f}", "{j}", "{n}", "{s}", "{w}", "{h12860}"];
 #[test]
 fn each_command_that_can_propagate_has_a_sample() {
     let rows = Table::standard().rows().filter(|row| row.flags.has(Flags::WRITE.or(Flags::MAY_REPLICATE)));
+    // Only a node can make its arguments. `clusters::search` has it delete keys, also on a replica.
+    let rows = rows.filter(|row| row.name != "ft._purge");
     assert_have_samples(rows.map(|row| row.name.to_owned()), &samples::all());
 }
 
