@@ -117,6 +117,20 @@ fn the_only_shard_of_a_cluster_searches_in_transactions_and_drops_indexes_with_i
 }
 
 #[test]
+fn a_flush_of_all_shards_drops_the_indexes() {
+    let [a, b] = two_shards(&node());
+    for _ in 0..3 {
+        call(&mut a.client(), CREATE).ok();
+        call(&mut a.client(), "FT.ALIASADD shop books").ok();
+        await_names(&[&a, &b], &["books"]);
+        call(&mut a.client(), "FLUSHALL").ok();
+        assert_eq!([names(&a), names(&b)], [["books"]; 2]);
+        call(&mut b.client(), "FLUSHDB").ok();
+        await_names(&[&a, &b], &[]);
+    }
+}
+
+#[test]
 fn nodes_that_were_down_or_are_new_get_the_definitions() {
     let patient = node().with("cluster-node-timeout", "600000").with("cluster-fast-failover", "no");
     let [a, b] = two_shards(&patient.with("appendonly", "yes"));

@@ -17,7 +17,7 @@ use crate::framework::table::{
 use crate::framework::{Event, Exec, Removal};
 use crate::spec::key_flags::{ACCESS, DELETE, INSERT, OW, RM, RO, RW, UPDATE};
 use databases::{
-    check_flush, check_swap, count_here, flush_all_here, flush_db_here, no_check, ok, pick_random,
+    check_flush, check_swap, count_here, flush_all_here, flush_db_here, flushed, no_check, ok, pick_random,
     random_here, sum, swap_here,
 };
 pub(crate) use object::encoding_name;
@@ -68,7 +68,12 @@ pub const TABLE: &[Command] = &[
         .tips(SUMMED),
     Command::running(
         "flushall",
-        Run::EveryCore(EveryCore { locked: true, check: check_flush, visit: flush_all_here, finish: ok }),
+        Run::EveryCore(EveryCore {
+            locked: true,
+            check: check_flush,
+            visit: flush_all_here,
+            finish: flushed,
+        }),
     )
     .arity(-1)
     .flags(&[WRITE])
@@ -76,7 +81,7 @@ pub const TABLE: &[Command] = &[
     .tips(EVERYWHERE),
     Command::running(
         "flushdb",
-        Run::EveryCore(EveryCore { locked: true, check: check_flush, visit: flush_db_here, finish: ok }),
+        Run::EveryCore(EveryCore { locked: true, check: check_flush, visit: flush_db_here, finish: flushed }),
     )
     .arity(-1)
     .flags(&[WRITE])

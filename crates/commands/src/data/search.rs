@@ -6,7 +6,7 @@ mod ask;
 mod define;
 mod part;
 
-pub(super) use define::drop_all;
+pub(super) use define::{confirm, drop_all};
 
 use crate::error::{CommandError, Denial, Way};
 use crate::framework::rights::{log_denial, Call};

@@ -28,6 +28,10 @@ pub(super) fn ok(_: &mut Exec, _: Args, _: Gathered, reply: &mut Reply) -> Outco
     Ok(())
 }
 
+pub(super) fn flushed(cx: &mut Exec, _: Args, _: Gathered, reply: &mut Reply) -> Outcome {
+    crate::data::search::confirm(cx, reply)
+}
+
 /// DBSIZE on one core. Adds the number of its keys.
 pub(super) fn count_here(visit: &mut Visit, _: Args, gathered: &mut Gathered) {
     if visit.wants_this_core() {

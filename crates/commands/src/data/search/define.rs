@@ -62,6 +62,11 @@ fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply)
     if let Some(Told::Failed(error)) = gathered.query.transpose()?.and_then(|mut query| query.told.pop()) {
         return Err(error);
     }
+    confirm(cx, reply)
+}
+
+/// Answers a command that may have changed definitions (rule 4).
+pub(crate) fn confirm(cx: &mut Exec<'_>, reply: &mut Reply) -> Outcome {
     if cx.config.cluster_enabled() && cx.session.stream.is_none() {
         cx.facts.has_changed_definitions = true;
         cx.session.awaited_definitions = cx.facts.node.definitions.version();
@@ -70,18 +75,22 @@ fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply)
     Ok(())
 }
 
-/// Drops all indexes with the database 0, as Redis does. They stay if they are those of other shards, too. A replica cannot tell
-/// that, so in a cluster each removal is logged.
+/// Drops all indexes with the database 0, as Redis does. In a cluster that needs the flush of all slots: the only shard logs each
+/// removal for its replicas, and one of several tells the ledger of its flush.
 pub(crate) fn drop_all(visit: &mut Visit<'_>) {
     let definitions = &visit.facts.node.definitions;
     let catalog = definitions.catalog();
-    let is_only_shard = shared(visit).is_some_and(|routing| routing.mine == SlotSet::full());
-    if visit.logs && catalog.indexes().len() > 0 && (is_only_shard || !visit.config.cluster_enabled()) {
-        definitions.change(shared(visit), Catalog::clear);
-        for index in catalog.indexes().filter(|_| is_only_shard) {
-            visit.effects.log(&[b"FT.DROPINDEX", index.definition.name()]);
-            visit.facts.has_changed_definitions = true;
+    match shared(visit) {
+        _ if !visit.logs || catalog.indexes().len() == 0 => {}
+        None if visit.config.cluster_enabled() => {}
+        None => definitions.change(None, Catalog::clear),
+        Some(routing) if routing.mine == SlotSet::full() => {
+            definitions.change(Some(routing), Catalog::clear);
+            catalog
+                .indexes()
+                .for_each(|index| visit.effects.log(&[b"FT.DROPINDEX", index.definition.name()]));
         }
+        Some(routing) => definitions.note_flush(routing),
     }
     follow(visit);
 }

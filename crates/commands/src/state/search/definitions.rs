@@ -146,6 +146,13 @@ impl Definitions {
         result
     }
 
+    /// Notes for the ledger that a client has flushed the slots of this node.
+    pub(crate) fn note_flush(&self, routing: &RoutingMap) {
+        let (catalog, changes) = &mut *self.lock();
+        changes.note(catalog, catalog, routing);
+        changes.flushed.union_with(&routing.mine);
+    }
+
     /// Returns the version of the last change that was noted.
     pub(crate) fn version(&self) -> u64 {
         self.lock().1.version

@@ -34,6 +34,8 @@ pub struct Changes {
     pub version: u64,
     /// The other nodes that had slots at the last one.
     pub owners: Vec<NodeId>,
+    /// The slots whose keys they have flushed.
+    pub flushed: slot::SlotSet,
     /// The words of each changed thing, or `None` if it is removed.
     pub things: BTreeMap<Thing, Option<Vec<Vec<u8>>>>,
 }

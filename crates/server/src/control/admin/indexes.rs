@@ -5,6 +5,7 @@
 //!     another node:    ledger --> as commands on a primary --> the ledger's file --> the digest
 //! ```
 
+mod flushes;
 mod sharing;
 
 use super::ledger_file::LedgerFile;

@@ -199,7 +199,12 @@ impl Fleet {
 
     fn delete_with_index(&mut self) -> Result<(), String> {
         let primary = self.some_primary();
-        self.line_at(primary, "FT.DROPINDEX i DD")?;
+        match self.random(2) {
+            0 => self.line_at(primary, "FT.DROPINDEX i DD").map(drop)?,
+            _ => {
+                self.primaries().into_iter().try_for_each(|host| self.line_at(host, "FLUSHALL").map(drop))?
+            }
+        }
         for host in self.primaries() {
             if self.line_at(host, "KEYS d:*lasting*")? != Answer::Array(Vec::new())
                 || self.line_at(host, "FT.INFO i").is_ok()

@@ -8,6 +8,7 @@
 //!    all others that are heard, or for [`PATIENCE_S`]. So the client can use its index at any primary.
 //! 4. A node that is alone forgets the ledger.
 
+use super::flushes;
 use crate::messages::Membership;
 use cluster::NodeId;
 use commands::indexing::{Catalog, Changes, Kind, Thing};
@@ -87,7 +88,9 @@ impl Sharing {
             self.owners = changes.owners;
             let stamp = self.ledger().next_stamp(now_ms);
             let entry = |((kind, name), words): (Thing, _)| Entry::new(kind.name(), stamp, &name, words);
-            self.exchange.publish(&changes.things.into_iter().map(entry).collect::<Vec<_>>());
+            let entries =
+                changes.things.into_iter().map(entry).chain(flushes::entry(&changes.flushed, stamp));
+            self.exchange.publish(&entries.collect::<Vec<_>>());
         }
     }
 
@@ -105,6 +108,7 @@ impl Sharing {
         if is_settled || self.is_running || self.rests || !place.may_change_data {
             return None;
         }
+        self.exchange.publish(&flushes::deletions(self.ledger()));
         let mut unknown: Vec<Thing> = catalog.things().collect();
         unknown.retain(|(kind, name)| self.ledger().find(kind.name(), name).is_none());
         if place.has_slots {
