@@ -32,6 +32,8 @@ enum Step<'a> {
 struct Aggregate<'a> {
     steps: Vec<Step<'a>>,
     loads_all: bool,
+    /// `LOAD *` puts all fields into the reply. `LOAD 1 *`, which redis-py sends, only lets the steps use them.
+    returns_all: bool,
     adds_scores: bool,
     cursor: Option<CursorOptions>,
     expression_bytes: usize,
@@ -64,8 +66,8 @@ impl Request {
             _ => None,
         });
         let collects_all = |reducer: &Reducer| matches!(reducer, Reducer::Collect { with_fields: true, .. });
-        let all = aggregate.loads_all
-            && first_grouping.is_none_or(|grouping| grouping.reducers.iter().any(collects_all));
+        let all = first_grouping
+            .map_or(aggregate.returns_all, |it| aggregate.loads_all && it.reducers.iter().any(collects_all));
         let returned = Returned { listed: Vec::new(), all, as_arrays: options.settings.dialect > 2 };
         let Columns { origins, properties, .. } = columns;
         let request = options.request(definition, query, Layout::Rows(properties));
@@ -82,7 +84,7 @@ impl<'a> Aggregate<'a> {
             ("WITHCURSOR", cursor) => *cursor = Some(CursorOptions { count: CURSOR_ROWS, max_idle_ms: None }),
             ("COUNT", Some(cursor)) => cursor.count = args.parsed(&name, count)?,
             ("MAXIDLE", Some(cursor)) => cursor.max_idle_ms = Some(args.parsed(&name, count)? as u64),
-            ("LOAD", _) if args.take("*") => self.loads_all = true,
+            ("LOAD", _) if args.take("*") => (self.loads_all, self.returns_all) = (true, true),
             ("LOAD", _) => match args.list(&name)? {
                 list if list.rest() == [b"*"] => self.loads_all = true,
                 list => self.steps.push(Step::Load(list)),

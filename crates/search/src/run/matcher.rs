@@ -12,9 +12,8 @@ use std::cell::{Cell, OnceCell};
 
 /// The work of finding a key in the keyspace.
 const CONTENT_COST: usize = 14;
-/// How far apart the strings of an array count, as in Redis, and how far two fields.
+/// How far apart the strings of an array count, as in Redis.
 const ARRAY_GAP: u64 = 100;
-const FIELD_GAP: u32 = 40;
 
 /// What a step of a run works with.
 pub struct Matcher<'a> {
@@ -274,18 +273,24 @@ impl<'a> Matcher<'a> {
         if proximity == Proximity::default() {
             return true;
         }
+        // Places go on from field to field, with a free one between them. So a slop reaches across, and a phrase does not.
+        let length = |text: Text<'a>| {
+            1 + text.words.terms().map(|term| if term == GAP { ARRAY_GAP } else { 1 }).sum::<u64>()
+        };
+        let start_of = |nth| self.texts(subject).filter(|text| text.nth < nth).map(length).sum::<u64>();
         let positions_of = |&child: &Id| {
             let mut positions = Vec::new();
-            // The field and the place up to which gaps are counted, and their number.
-            let (mut nth, mut counted, mut gaps) = (0, 0, 0);
+            // The field, its first place, the place in it up to which gaps are counted, and their number.
+            let (mut nth, mut start, mut counted, mut gaps) = (0, 0, 0, 0);
             self.find_within(child, subject, &mut |text, at| {
                 if text.nth != nth || at < counted {
-                    (nth, counted, gaps) = (text.nth, 0, 0);
+                    (nth, start, counted, gaps) = (text.nth, start_of(text.nth), 0, 0);
+                    self.spend(start as usize / 16);
                 }
                 gaps +=
                     Section(&text.words.0[counted..at]).terms().filter(|&term| term == GAP).count() as u64;
                 counted = at;
-                positions.push(((nth as u64) << FIELD_GAP) + at as u64 + gaps * (ARRAY_GAP - 1));
+                positions.push(start + at as u64 + gaps * (ARRAY_GAP - 1));
             });
             self.spend(2 + positions.len());
             positions.sort_unstable();
