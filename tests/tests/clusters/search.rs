@@ -168,6 +168,7 @@ fn a_full_primary_takes_a_definition_and_stores_it() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn each_document_counts_once_while_slots_move() {
     const BOOKS: i64 = 12_000;
     let [a, b] = two_shards(&node());
@@ -206,14 +207,18 @@ fn each_document_counts_once_while_slots_move() {
 }
 
 #[test]
-fn a_shard_that_is_silent_or_has_no_search_is_an_error() {
+fn a_silent_shard_is_an_error() {
     let [a, b] = two_shards(&node());
     call(&mut a.client(), CREATE).ok();
     process::freeze(b.pid());
     assert_eq!(refusal(&a, "FT.SEARCH books * TIMEOUT 100"), "Timeout limit was reached");
     process::thaw(b.pid());
     assert_eq!(total(&mut a.client(), "books", "*"), 0);
+}
 
+#[test]
+#[ignore = "needs Redis: make test-all"]
+fn a_shard_without_search_is_an_error() {
     let (ours, redis) = (node().start(), Setup::of(&Program::reference()).cluster().start());
     join_halves(&ours, &redis);
     call(&mut ours.client(), CREATE).ok();

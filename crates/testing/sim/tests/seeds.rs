@@ -346,7 +346,8 @@ mod canary {
 
     #[test]
     fn a_primary_that_serves_without_the_voters_is_noticed() {
-        assert_found(Bug::MinorityServes, 0..40, fleet::run_small, &["serves without a majority"]);
+        let signs = ["serves without a majority", "acknowledges a write behind a firewall"];
+        assert_found(Bug::MinorityServes, 0..40, fleet::run_small, &signs);
     }
 
     #[test]
