@@ -57,7 +57,7 @@ impl Catalog {
             self.last_id += 1;
             let name = definition.name().to_vec();
             let mut command = Vec::new();
-            resp::write_command(&mut command, &definition.arguments());
+            resp::write_command(&mut command, definition.arguments());
             let (id, fingerprint) = (self.last_id, xxhash_rust::xxh3::xxh3_64(&command));
             self.indexes.insert(name, Defined { id, definition: Arc::new(definition), fingerprint, scans });
         }
