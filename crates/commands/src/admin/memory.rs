@@ -19,10 +19,10 @@ pub(crate) mod figures;
 use crate::admin::totals;
 use crate::error::CommandError;
 use crate::framework::table::{at, Command, EveryCore, Flags, Run, Trait};
+use crate::framework::words::write_double;
 use crate::framework::{Exec, Gathered, Visit};
 use crate::spec::help;
 use crate::spec::key_flags::RO;
-use datatypes::sorted_set::format_score;
 use figures::{bytes, Figures};
 use resp::{parse_integer, Args, Reply};
 use std::fmt::Write;
@@ -93,7 +93,7 @@ fn stats(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply) 
         reply.bulk(name.as_bytes());
         match figure {
             Figure::Bytes(bytes) => reply.integer(bytes),
-            Figure::Ratio(ratio) => reply.double(|text| format_score(ratio, text)),
+            Figure::Ratio(ratio) => write_double(reply, ratio),
             Figure::Tables(bytes) => {
                 // Expiries are in the records, and each slot has its own table.
                 let parts = [("main", bytes), ("expires", 0), ("slot-to-keys", 0)];

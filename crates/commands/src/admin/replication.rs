@@ -11,6 +11,7 @@
 
 use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, Flags, Run, Trait};
+use crate::framework::words::is;
 use crate::framework::{blocking, Exec, ReplicationAction, ReplicationExec};
 use crate::state::facts::FailoverState;
 use rdb::file::{FIELD_EXPIRY, PRODUCERS};
@@ -64,10 +65,6 @@ pub const TABLE: &[Command] = &[
 
 /// The longest address that a replica may announce, in bytes.
 const ADDRESS: usize = 255;
-
-fn is(arg: &[u8], name: &str) -> bool {
-    arg.eq_ignore_ascii_case(name.as_bytes())
-}
 
 fn integer(arg: &[u8]) -> std::result::Result<i64, CommandError> {
     parse_integer(arg).ok_or(CommandError::NotInteger)

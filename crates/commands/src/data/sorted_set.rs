@@ -25,6 +25,7 @@ use crate::data::scan::collection::{self, Options};
 use crate::error::CommandError;
 use crate::framework::patch::Changes;
 use crate::framework::table::{at, through, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec};
+use crate::framework::words::write_double;
 use crate::framework::{Event, Exec, Removal};
 use crate::spec::key_flags::{ACCESS, DELETE, OW, RO, RW, UPDATE};
 use datatypes::listpack::Item;
@@ -264,7 +265,7 @@ fn add(cx: &mut Exec, args: Args, reply: &mut Reply, mut increment: bool) -> Out
     set.store();
     cx.changed(key, if increment { Event::ZINCR } else { Event::ZADD }, added + updated);
     match (increment, last.score()) {
-        (true, Some(score)) => write_score(reply, score),
+        (true, Some(score)) => write_double(reply, score),
         (true, None) => reply.null(),
         (false, _) if says_changes => reply.integer((added + updated) as i64),
         (false, _) => reply.integer(added as i64),
@@ -320,7 +321,7 @@ fn zmscore(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 
 fn write_score_of(reply: &mut Reply, set: Option<SortedSetRef>, member: &[u8]) {
     match set.and_then(|set| set.score(member)) {
-        Some(score) => write_score(reply, score),
+        Some(score) => write_double(reply, score),
         None => reply.null(),
     }
 }
@@ -358,7 +359,7 @@ fn rank(
             }
             reply.integer(counted(rank, len) as i64);
             if with_score {
-                write_score(reply, score);
+                write_double(reply, score);
             }
         }
         None if with_score => reply.null_array(),
@@ -446,13 +447,8 @@ fn write_element(reply: &mut Reply, (member, score): (Item, f64), with_scores: b
     }
     write_member(reply, member);
     if with_scores {
-        write_score(reply, score);
+        write_double(reply, score);
     }
-}
-
-/// Writes a score.
-fn write_score(reply: &mut Reply, score: f64) {
-    reply.double(|text| format_score(score, text));
 }
 
 fn write_member(reply: &mut Reply, member: Item) {

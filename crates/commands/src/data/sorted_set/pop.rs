@@ -11,7 +11,7 @@
 //! The replies differ: ZPOPMIN gives a flat array, or pairs in RESP3 if it has a count. ZMPOP always gives pairs.
 //! BZPOPMIN gives key, member and score.
 
-use super::{write_member, write_score, Outcome};
+use super::{write_double, write_member, Outcome};
 use crate::error::CommandError;
 use crate::framework::blocking::{until_of_seconds, Timeout};
 use crate::framework::patch::Changes;
@@ -231,7 +231,7 @@ fn take(
             reply.array(2);
         }
         write_member(reply, member);
-        write_score(reply, score);
+        write_double(reply, score);
     };
     if taken == len {
         match end {

@@ -8,10 +8,11 @@
 //!
 //! Not here: what is sent when, and which change wins (`acl::sharing`); what ACL LOAD keeps (`acl::Filed`).
 
+use super::ledger_file::LedgerFile;
 use super::Admin;
 use crate::control::storage::places::{beside_nodes_conf, path};
 use crate::messages::{Membership, ToBus};
-use acl::sharing::{self, Book, Change, Ledger, Sharing};
+use acl::sharing::{self, Book, Change, Sharing};
 use acl::Filed;
 use cluster::NodeId;
 use commands::{acl_catalog, reason, CommandError};
@@ -39,7 +40,7 @@ pub struct StoredUsers {
 /// This node's part in `acl-cluster`.
 pub struct SharedUsers {
     sharing: Sharing<NodeId>,
-    file: PathBuf,
+    file: LedgerFile,
     /// Where the node keeps the lines that it last knew of its `aclfile`.
     lines_file: PathBuf,
     /// The lines of the `aclfile` that `lines_file` does not have yet.
@@ -83,18 +84,7 @@ fn contradicts(config: &Config, filed: &Filed, shared: Option<&SharedUsers>) -> 
 
 /// Reads the stored ledger, and lays its users over those of the configuration.
 fn load_ledger(config: &mut Config, filed: &mut Filed) -> Result<SharedUsers, String> {
-    let file = beside_nodes_conf(config, b".users");
-    let ledger = match unless_missing(read_file(&file)).map_err(|error| reason(&error)) {
-        Ok(Some(text)) => Ledger::from_text(Book::Users, &text).map_err(|damage| damage.to_string()),
-        Ok(None) => Ok(Ledger::new(Book::Users)),
-        Err(why) => Err(why),
-    };
-    let ledger = ledger.map_err(|why| {
-        format!(
-            "The cluster's users cannot be read from {}: {why}. Without this file the node gets them from the other nodes.",
-            file.display()
-        )
-    })?;
+    let (ledger, file) = LedgerFile::read(config, Book::Users, "users")?;
     let own = config.users().clone();
     apply(ledger.entries(), config, u64::MAX);
     for user in own.iter().filter(|user| config.users().find(user.name()).is_none_or(|(_, now)| now != *user))
@@ -176,8 +166,7 @@ fn apply<'a>(
 impl SharedUsers {
     async fn save(&mut self, cx: &Ctx) -> io::Result<()> {
         self.save_lines(cx).await;
-        let (file, ledger) = (self.file.clone(), self.sharing.ledger().clone());
-        let result = cx.spawn_io(move || replace_secret_file(&file, &ledger.to_text())).await;
+        let result = self.file.write(cx, self.sharing.ledger()).await;
         self.is_unsaved = result.is_err();
         result
     }
