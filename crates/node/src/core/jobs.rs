@@ -87,7 +87,7 @@ impl Core {
     /// Goes on with a query whose wave has ended, if there is one.
     fn end_wave(&mut self, ended: Option<(Box<Batch>, Query)>) {
         let Some((mut batch, mut query)) = ended else { return };
-        match query.end_wave(&self.engine.facts.node.definitions.catalog(), self.engine.now.unix_ms()) {
+        match query.end_wave(&self.engine.facts.node.definitions, self.engine.now.unix_ms()) {
             Next::Wave => self.begin_wave(batch, query),
             Next::Rest => self.searches.rest(batch, query, &self.engine),
             Next::Reply => self.word_reply(batch, Gathered { query: Some(Ok(query)), ..Gathered::default() }),

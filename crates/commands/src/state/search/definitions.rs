@@ -148,8 +148,8 @@ impl Definitions {
 
     /// Notes for the ledger that a client has flushed the slots of this node.
     pub(crate) fn note_flush(&self, routing: &RoutingMap) {
-        let (catalog, changes) = &mut *self.lock();
-        changes.note(catalog, catalog, routing);
+        let (_, changes) = &mut *self.lock();
+        changes.note_command(routing);
         changes.flushed.union_with(&routing.mine);
     }
 

@@ -79,8 +79,7 @@ pub(crate) fn write_reply(told: &[Told], gaps: &Gaps, reply: &mut Reply) {
             reply,
         );
     }
-    let mut missed = SlotSet::new();
-    gaps.missed.iter().for_each(|&slot| _ = missed.insert(slot));
+    let missed: SlotSet = gaps.missed.iter().copied().collect();
     let moving =
         gaps.moving.iter().flat_map(|(slot, node)| [&slot.get().to_le_bytes()[..], node.as_bytes()].concat());
     let mut texts = vec![of_slots(&missed), moving.collect(), of_keys(&gaps.seen)];

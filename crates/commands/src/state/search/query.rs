@@ -12,7 +12,7 @@
 use super::job::{Job, Step};
 use super::scope::{Gaps, Scope};
 use super::waves::{After, Owners, Waves};
-use super::{part, Catalog, Defined};
+use super::{part, Defined, Definitions};
 use crate::error::CommandError;
 use cluster::{NodeId, RoutingMap};
 use resp::{Args, Response};
@@ -41,7 +41,7 @@ pub struct Ask {
     pub task: Task,
     /// When the command fails if it has not ended, in unix milliseconds.
     pub until_ms: u64,
-    /// In a cluster, the slots for which it is.
+    /// In a cluster, the slots for which the core is asked.
     pub scope: Option<Arc<Scope>>,
 }
 
@@ -77,7 +77,7 @@ pub struct Query {
     waves: Option<(NodeId, Box<Waves>)>,
 }
 
-/// Who is asked next.
+/// The asks of one wave of a query.
 #[derive(Debug, Default)]
 pub struct Wave {
     /// The ask for the cores of this node.
@@ -157,13 +157,15 @@ impl Query {
     }
 
     /// Ends a wave, to which all have answered.
-    pub fn end_wave(&mut self, catalog: &Catalog, now_ms: u64) -> Next {
+    pub fn end_wave(&mut self, definitions: &Definitions, now_ms: u64) -> Next {
         let Some((_, waves)) = &mut self.waves else { return self.end_round() };
-        let is_current = catalog.named(self.index.definition.name()).is_some_and(|it| it.id == self.index.id);
+        let is_current = || {
+            definitions.catalog().named(self.index.definition.name()).is_some_and(|it| it.id == self.index.id)
+        };
         self.told = match waves.end(matches!(self.ask.task, Task::Figures | Task::Statistics(_)), now_ms) {
             After::End(told) => told,
             _ if now_ms > self.ask.until_ms => vec![Told::Failed(CommandError::query_timeout())],
-            _ if !is_current => return Next::Again,
+            _ if !is_current() => return Next::Again,
             After::Wave => return Next::Wave,
             After::Rest => return Next::Rest,
         };

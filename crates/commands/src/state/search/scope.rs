@@ -18,9 +18,9 @@ pub(super) const MOST_SEEN: usize = 100_000;
 /// What a node is asked for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scope {
-    /// All slots.
+    /// All slots for which the node is asked.
     pub slots: SlotSet,
-    /// Those of them whose source has answered, and moves them to this node.
+    /// The part of `slots` that moves to this node key by key. The source of these slots has answered already.
     pub coming: SlotSet,
     /// The keys that another answer covers.
     pub seen: BTreeSet<Vec<u8>>,

@@ -41,9 +41,15 @@ pub struct Changes {
 }
 
 impl Changes {
-    pub(super) fn note(&mut self, before: &Catalog, after: &Catalog, routing: &RoutingMap) {
+    /// Begins the next version, in the cluster with this map.
+    pub(super) fn note_command(&mut self, routing: &RoutingMap) {
         self.version += 1;
         self.owners = routing.nodes.iter().filter(|node| !node.is_myself).map(|node| node.id).collect();
+    }
+
+    /// Notes a command that has made one catalog of the other.
+    pub(super) fn note(&mut self, before: &Catalog, after: &Catalog, routing: &RoutingMap) {
+        self.note_command(routing);
         let differs = |(kind, name): &Thing| match kind {
             Kind::Index => before.named(name).map(|it| it.id) != after.named(name).map(|it| it.id),
             Kind::Alias => before.aliases().get(name) != after.aliases().get(name),

@@ -46,9 +46,9 @@ struct Links {
     idle: RefCell<Vec<(Stream, u64)>>,
     /// How many are in use for each index.
     in_use: RefCell<BTreeMap<u64, usize>>,
-    /// Given when a link is no longer in use.
+    /// Wakes the requests that wait for a link, when another request ends.
     freed: Signal,
-    /// Given at each tick at which the node is taken for down.
+    /// Ends the requests to the node, at each tick at which it is taken for down.
     down: Signal,
 }
 
