@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from release import Release, kubectl
+from release import Release, delete
 from sandbox import until
 from upgrades import grow
 
@@ -13,11 +13,11 @@ def crashes(release: Release) -> None:
     assert all(release.client.ask(pod, "INFO")["multiplexing_api"] == "epoll" for pod in release.pods)
     assert not release.client.accepts(release.pods[0], {}), "a client without a password is refused"
     release.crash(*release.pods)
-    kubectl("delete", "pods", "--all")
+    delete("pods", "--all")
     release.conditions.held.clear()
     release.settle()
     release.crash(primary := release.shards()[0][0])
-    kubectl("delete", f"pvc/data-{primary.name}", f"pod/{primary.name}")
+    delete(f"pvc/data-{primary.name}", f"pod/{primary.name}")
     release.conditions.held.clear()
     release.settle()
 
@@ -29,7 +29,7 @@ def cache(release: Release) -> None:
     )
     victim = release.pods[1]
     tags = {tag for tag, owner in release.client.owners.items() if owner == victim.name}
-    kubectl("delete", "pod", victim.name)
+    delete("pod", victim.name)
     assert set(release.client.lost()) == tags
     release.client.forget(tags)
     release.settle()
@@ -42,12 +42,12 @@ def cache(release: Release) -> None:
 def whole_shard_without_volumes(release: Release) -> None:
     """Both pods of a shard are deleted at once, which loses nothing. Then both crash, and new pods serve the slots."""
     release.install("persistence.enabled=false")
-    kubectl("delete", "pod", *(pod.name for pod in release.shards()[0]), "--timeout=10m")
+    delete("pod", *(pod.name for pod in release.shards()[0]))
     release.settle()
     shard = release.shards()[0]
     tags = {tag for tag, owner in release.client.owners.items() if owner == shard[0].name}
     release.crash(*shard)
-    kubectl("delete", "pod", *(pod.name for pod in shard))
+    delete("pod", *(pod.name for pod in shard))
     release.conditions.held.clear()
     release.client.forget(tags)
     release.settle()
@@ -79,7 +79,7 @@ def lost_host_after_restart(release: Release) -> None:
     await_spread(release)
     # Which roles a rollout leaves depends on the scheduler. So this brings about the worst.
     pairs = [(one, other) for one in release.shards() for other in release.shards() if one[0].host == other[1].host]
-    kubectl("delete", "pod", pairs[0][1][0].name)
+    delete("pod", pairs[0][1][0].name)
     release.settle()
     await_spread(release)
     outlast_worst_host(release)

@@ -1,6 +1,7 @@
 """What a situation acts on: a release of the chart in a Kubernetes of its own, with a client that keeps account."""
 
 import base64
+import json
 import os
 import signal
 import subprocess
@@ -36,6 +37,21 @@ def released_chart() -> Path:
 def kubectl(*arguments: str | Path) -> str:
     print("      $ kubectl", *arguments, flush=True)
     return run(KUBECTL, *arguments)
+
+
+def delete(*arguments: str) -> None:
+    """Runs `kubectl delete`, and waits until those objects are gone.
+
+    kubectl's own wait watches for a name. It never ends if a StatefulSet uses the name again before the watch begins.
+    """
+
+    def uids(*objects: str) -> set[str]:
+        listed = json.loads(run(KUBECTL, "get", *objects, "--output=json"))
+        return {one["metadata"]["uid"] for one in listed.get("items", [listed])}
+
+    doomed = uids(*(one for one in arguments if not one.startswith("--")))
+    kubectl("delete", *arguments, "--wait=false")
+    until("they are deleted", lambda: doomed & uids("pods,pvc"))
 
 
 class Release:

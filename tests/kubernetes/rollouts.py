@@ -3,7 +3,7 @@
 from control_plane import KUBECTL
 from helm import RELEASE
 from pod import Pod
-from release import Release, kubectl
+from release import Release, delete, kubectl
 from sandbox import failure_of, until
 
 
@@ -39,7 +39,7 @@ def pod_down_without_volumes(release: Release) -> None:
     await_stop_signal(release, last)
     release.client.assert_nothing_is_lost()
     # The pod that is down is repaired by the new revision, though the rollout has not reached it.
-    kubectl("delete", "pod", partner.name)
+    delete("pod", partner.name)
     release.conditions.held.clear()
     labels = release.successor(partner).document["metadata"]["labels"]
     assert labels["controller-revision-hash"] == release.stateful_set()["status"]["updateRevision"]
@@ -86,7 +86,7 @@ def last_copy_stopped_by_force(release: Release) -> None:
     release.restart()
     await_stop_signal(release, last)
     release.conditions.held.add(last.name)
-    kubectl("delete", "pod", last.name, "--grace-period=1", "--timeout=10m")
+    delete("pod", last.name, "--grace-period=1")
     release.conditions.held.remove(partner.name)
     until("the stale pod runs", lambda: not partner.is_running)
     release.let_time_pass(4)
@@ -99,7 +99,7 @@ def voter_down(release: Release) -> None:
     release.install("oneAddress=true", "persistence.enabled=false")
     first, _, last = release.pods
     release.crash(first)
-    kubectl("delete", "pod", first.name)
+    delete("pod", first.name)
     release.client.await_writes()
     release.restart()
     await_stop_signal(release, last)

@@ -12,6 +12,9 @@ from catalog import SITUATIONS
 from release import Release
 from sandbox import main
 
+# This ends a situation that hangs, and shows where. None comes near it, even on a busy machine.
+LIMIT_S = 900
+
 
 def test(program: Path) -> None:
     def on_failure(failure: threading.ExceptHookArgs) -> None:
@@ -21,6 +24,11 @@ def test(program: Path) -> None:
     def fail(_number: int, _frame: FrameType | None) -> None:
         raise AssertionError("a thread of the stand-ins or of the client has failed")
 
+    def give_up(_number: int, _frame: FrameType | None) -> None:
+        raise AssertionError(f"the situation has not ended within {LIMIT_S} s")
+
+    signal.signal(signal.SIGALRM, give_up)
+    signal.alarm(LIMIT_S)
     threading.excepthook = on_failure
     signal.signal(signal.SIGUSR1, fail)
     release = Release(program)

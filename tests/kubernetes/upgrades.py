@@ -3,7 +3,7 @@
 from api import CORE
 from client import TAGS
 from helm import RELEASE, options
-from release import NAME, WAIT, Release, kubectl, released_chart
+from release import NAME, WAIT, Release, delete, kubectl, released_chart
 from sandbox import until
 
 
@@ -125,7 +125,7 @@ def other_volumes(release: Release) -> None:
     release.follow_steps(release.refusal(*values))
     release.upgrade(*values)
     for pod in release.pods:
-        kubectl("delete", f"pvc/data-{pod.name}", f"pod/{pod.name}")
+        delete(f"pvc/data-{pod.name}", f"pod/{pod.name}")
         release.settle()
     assert claims(release) == {("1Gi", "fast")}
     release.follow_steps(release.refusal("persistence.enabled=false"))
