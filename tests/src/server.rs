@@ -406,14 +406,7 @@ impl Stopped {
     /// Starts the server again with the same settings, port and directory. If it does not answer, panics with its log.
     #[track_caller]
     pub fn start_again(self) -> Server {
-        let server = launch(&self.setup, self.port, self.dir);
-        let server = server.unwrap_or_else(|log| panic!("did not start again: {log}"));
-        // One core may answer PING before another has heard that the load is over. The control plane answers the first INFO
-        // when it has told all cores, and the second visits each of them.
-        if let Ok(mut client) = Client::connect(&server.address()) {
-            (0..2).for_each(|_| drop(client.try_call(&["INFO", "persistence"])));
-        }
-        server
+        launch(&self.setup, self.port, self.dir).unwrap_or_else(|log| panic!("did not start again: {log}"))
     }
 
     /// Starts the server again, and does not wait until it has loaded its data.

@@ -1,6 +1,6 @@
 //! Clients of a replica that loads its primary's data: they wait for a short load, and are refused in a long one.
 
-use crate::harness::Node;
+use crate::harness::{key_of, Node};
 use commands::facts::ReplicationFacts;
 use node::FromControl;
 use std::sync::Arc;
@@ -42,4 +42,29 @@ fn commands_that_may_run_during_a_load_do_not_wait() {
     let mut replica = Node::new(1);
     tell(&mut replica, 0, true);
     assert_eq!(replica.exchange(0, "CONFIG GET port\r\n"), "*2\r\n$4\r\nport\r\n$4\r\n6379\r\n");
+}
+
+/// Core 0 knows that a long load is over, and core 1 does not. Then both do, and core 0 opens first.
+#[test]
+fn no_client_is_refused_after_another_has_seen_the_end_of_a_load() {
+    let mut node = Node::new(2);
+    let tell = |node: &mut Node, core: u8, loading: bool, load_is_ending: bool| {
+        node.pass_ms(300);
+        let facts = ReplicationFacts { loading, load_is_ending, ..Default::default() };
+        node.control(core, FromControl::Role(node.now_us, Arc::new(facts)));
+    };
+    [0, 0, 1, 1].into_iter().for_each(|core| tell(&mut node, core, true, false));
+    tell(&mut node, 0, false, true);
+    let (here, there) = (key_of(0, "k"), key_of(1, "k"));
+    assert_eq!(node.exchange(0, &format!("MGET {here} {there}\r\n")), "");
+    assert_eq!(node.exchange(2, "CONFIG GET port\r\n"), "", "even what may run during a load waits");
+    assert!(node.exchange(1, "PING\r\n").starts_with("-LOADING"));
+    tell(&mut node, 1, false, true);
+    tell(&mut node, 0, false, false);
+    assert_eq!(node.exchange(1, "PING\r\n"), "");
+    tell(&mut node, 1, false, false);
+    node.settle();
+    assert_eq!(node.text(0), "*2\r\n$-1\r\n$-1\r\n");
+    assert!(node.text(2).contains("6379"));
+    assert_eq!(node.text(1), "+PONG\r\n");
 }

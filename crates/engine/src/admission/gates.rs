@@ -89,6 +89,9 @@ pub enum Loading {
     Since(u64),
     /// For so long that commands are refused.
     Long,
+    /// The load is over, and another core may not know that yet. All commands wait, so that no client sees the end of a load
+    /// before another one is refused.
+    Over,
 }
 
 /// What sync commit does to commands with data.
@@ -247,6 +250,11 @@ impl Engine {
             Gate::ReadOnly if gates.read_only && writes => CommandError::ReadOnly,
             Gate::ReadOnly if session.is_import() && self.is_demoted() => CommandError::ReadOnly,
             Gate::Stale if gates.stale && !flags.has(Flags::STALE) => CommandError::MasterDown,
+            // A share comes from a core that has opened already.
+            Gate::Loading if gates.loading == Loading::Over => match caller {
+                Caller::Share => return Ok(()),
+                _ => return Err(Shut::Paused),
+            },
             Gate::Loading if gates.loading != Loading::No && !flags.has(Flags::LOADING) => {
                 match gates.loading {
                     // A command of the order cannot wait for the end of a load.

@@ -13,6 +13,8 @@ pub struct ReplicationFacts {
     pub is_replica: bool,
     /// Whether data is being loaded, from a file of this node or from its primary.
     pub loading: bool,
+    /// Whether a load is over, and not all cores have confirmed that they know it.
+    pub load_is_ending: bool,
     /// The progress of loading.
     pub load: LoadFacts,
     /// Whether the link to the primary is up.

@@ -161,8 +161,9 @@ impl Core {
             redirects: facts.is_replica && !self.engine.config.cluster_enabled(),
             stale: facts.is_replica && !facts.link_up && !settings.serve_stale_data,
             loading: match before.loading {
+                _ if !facts.loading && facts.load_is_ending => Loading::Over,
                 _ if !facts.loading => Loading::No,
-                Loading::No => Loading::Since(now_ms),
+                Loading::No | Loading::Over => Loading::Since(now_ms),
                 // A clock that is set back ends the wait as well.
                 Loading::Since(since) if now_ms.checked_sub(since).is_some_and(|ms| ms < SHORT_LOAD_MS) => {
                     Loading::Since(since)
@@ -177,8 +178,8 @@ impl Core {
             ..before
         };
         self.roles.takes_own_keys = facts.is_replica && !is_read_only;
-        let waited_for_load =
-            matches!(before.loading, Loading::Since(_)) && before.loading != self.engine.gates.loading;
+        let waited_for_load = matches!(before.loading, Loading::Since(_) | Loading::Over)
+            && before.loading != self.engine.gates.loading;
         let waited_for_sync = before.sync.lets_wait() && sync != before.sync;
         let has_opened =
             before.writes_held && !self.engine.gates.writes_held || before.plain != self.engine.gates.plain;

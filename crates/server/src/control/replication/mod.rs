@@ -179,6 +179,7 @@ impl Replication {
         ReplicationFacts {
             is_replica: self.is_replica(),
             loading: self.loading.is_under_way(),
+            load_is_ending: self.loading.is_ending(),
             load: self.loading.facts(),
             link_up: up.primary.as_ref().is_some_and(|primary| primary.link == LinkState::Connected),
             good_replicas: down.replicas.values().filter(good).count() as u32,

@@ -62,18 +62,21 @@ pub struct Loading {
     /// How many keys the last file had that was loaded, and how many of them had expired and are removed by this node.
     counted_keys: Cell<(u64, u64)>,
     has_whole_data: Cell<bool>,
+    /// How many loads are over, of whose end some core may not know yet.
+    ending: Rc<Cell<usize>>,
     /// Whether a load has left something out, until that is asked.
     pub(super) has_skipped: Cell<bool>,
 }
 
 impl Loading {
     pub fn new(env: &Rc<Env>, cores: &Rc<Cores>) -> Loading {
-        let (load, counted_keys) = Default::default();
+        let (load, counted_keys, ending) = Default::default();
         Loading {
             env: Rc::clone(env),
             cores: Rc::clone(cores),
             load,
             counted_keys,
+            ending,
             has_whole_data: true.into(),
             has_skipped: false.into(),
         }
@@ -82,6 +85,11 @@ impl Loading {
     /// Returns whether a load is under way.
     pub fn is_under_way(&self) -> bool {
         self.load.borrow().is_some()
+    }
+
+    /// Returns whether a load is over, and some core may not know that yet.
+    pub fn is_ending(&self) -> bool {
+        self.ending.get() > 0
     }
 
     /// Returns whether this node has a complete data set, of any age. That is false until its stored keys, or a primary's, are
@@ -129,10 +137,16 @@ impl Loading {
         self.cores.applied(self.cores.tell()).await;
     }
 
-    /// Lets clients in again.
+    /// Lets clients in again, as soon as no core refuses them any more.
     pub fn end(&self) {
         self.load.take();
-        self.cores.tell();
+        self.ending.update(|loads| loads + 1);
+        let (cores, ending, version) = (Rc::clone(&self.cores), Rc::clone(&self.ending), self.cores.tell());
+        self.env.cx.spawn_kept(async move {
+            cores.applied(version).await;
+            ending.update(|loads| loads - 1);
+            cores.tell();
+        });
         self.env.changed.notify();
     }
 
