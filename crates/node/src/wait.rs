@@ -9,7 +9,7 @@
 //! | [`Wait::Core`] | `Locks` | the tour or script is done with the core, or [`Event::ScriptIsStuck`] |
 //! | [`Wait::BusyKey`] | `Busy` | [`Event::KeyReleased`], [`Event::KeysChangeHands`] |
 //! | [`Wait::Loan`] | `Loans` | all homes have answered: it runs with the borrowed slots |
-//! | [`Wait::Subscribers`] | `Hearing` | [`Event::Heard`] |
+//! | [`Wait::Subscribers`], [`Wait::Eviction`] | `Hearing` | [`Event::Heard`] |
 //! | [`Wait::ControlPlane`] | its connection, or `Inquiries` | the control plane answers |
 //! | [`Wait::Data`] | its connection | the home of a key claims it, or its time is over |
 //! | [`Queue::Gate`] | [`Parked`] | [`Event::GateOpened`], [`Event::ScriptIsStuck`] |
@@ -40,6 +40,8 @@ pub enum Wait {
     Loan(Box<Wanted>),
     /// All cores have read what clients had sent to them: the command publishes, and some may have subscribed.
     Subscribers,
+    /// All other cores have had a turn, in which they evict keys. The batch has no command left.
+    Eviction,
     /// The answer of the control plane.
     ControlPlane,
     /// Data in one of its keys, as BLPOP does.
@@ -85,7 +87,7 @@ pub enum Event {
     KeysAtHome,
     /// A script has passed `busy-reply-threshold`: commands that wait for it are refused.
     ScriptIsStuck,
-    /// These batches may publish.
+    /// The other cores have had the turn for which these batches have waited.
     Heard(VecDeque<Box<Batch>>),
 }
 

@@ -241,3 +241,29 @@ fn a_monitor_is_not_closed_for_being_idle() {
     assert_eq!(node.cores[0].connections(), 1, "the other client is closed");
     assert!(node.say(0, &[b"PING"]).starts_with("+PONG"));
 }
+
+/// Whichever cores have the client, the large value and the only key that may be evicted.
+#[test]
+fn a_cache_hears_of_what_its_write_has_evicted_between_that_reply_and_the_next() {
+    for case in 0..8 {
+        let bit = |at: u8| case >> at & 1;
+        let limit =
+            ["--cluster-enabled", "no", "--maxmemory", "3mb", "--maxmemory-policy", "volatile-random"];
+        let mut node = Node::started_with(2, None, &limit);
+        node.shares_memory = true;
+        let (client, large, volatile) = (bit(0), key_of(bit(1), "large"), key_of(bit(2), "v"));
+        for line in
+            ["HELLO 3", "CLIENT TRACKING ON", &format!("SETEX {volatile} 100 x"), &format!("GET {volatile}")]
+        {
+            say(&mut node, client, line);
+        }
+        node.receive(client, format!("SETBIT {large} 16000000 0\r\n").as_bytes());
+        let mut heard = node.text(client);
+        while heard.is_empty() && node.step() {
+            heard = node.text(client);
+        }
+        heard += &say(&mut node, client, &format!("GETBIT {large} 0"));
+        let invalidation = format!(">2 $10 invalidate *1 ${} {volatile}", volatile.len());
+        assert_eq!(brief(heard.as_bytes()), format!(":0 {invalidation} :0"), "case {case}");
+    }
+}

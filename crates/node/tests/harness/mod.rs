@@ -65,6 +65,8 @@ pub struct Node {
     pub now_us: u64,
     /// The cores that have not read all that clients have sent, one bit each.
     pub unread: u64,
+    /// Whether a core learns at the beginning of each turn how much memory the others use.
+    pub shares_memory: bool,
     /// Whether clients read. Otherwise no send ends, and none is kept.
     pub reads: bool,
     /// How many bytes a client has sent, and how many it has taken, for a core that asks its socket.
@@ -107,6 +109,7 @@ impl Node {
             outputs: Vec::new(),
             now_us: 1_700_000_000_000_000,
             unread: 0,
+            shares_memory: false,
             reads: true,
             moved: (0, 0),
             messages: VecDeque::new(),
@@ -332,8 +335,20 @@ impl Node {
         });
     }
 
+    /// Tells a core how much memory the others use.
+    fn share_memory(&mut self, number: u8) {
+        let others = || self.cores.iter().filter(|core| core.id() != number);
+        let merit = others().filter(|core| core.has_victims()).map(Core::merit_of_victims).max();
+        let used = others().map(Core::used_memory).sum();
+        let elsewhere = node::Elsewhere { used, has_victims: merit.is_some(), merit: merit.unwrap_or(0) };
+        self.cores[usize::from(number)].set_elsewhere(elsewhere);
+    }
+
     /// One turn of a core. Returns whether it has more to do.
     pub fn turn(&mut self, number: u8, input: impl FnOnce(&mut Core)) -> bool {
+        if self.shares_memory {
+            self.share_memory(number);
+        }
         let core = &mut self.cores[usize::from(number)];
         self.now_us += 1;
         core.begin_turn(Now { unix_us: self.now_us });

@@ -687,6 +687,10 @@ impl CoreApp for App {
         }
         self.state.taken = taken;
         if self.core.wants_to_publish() {
+            if self.core.has_memory_limit() {
+                // The cores that are asked to evict keys have to know what this turn has stored.
+                self.exchange_memory();
+            }
             let unread = self.unread(io);
             self.core.set_unread(unread);
         }

@@ -11,6 +11,7 @@
 //! 1. Where there are several cores, PUBLISH waits until each has read what clients had sent to it, and so does EXEC if it
 //!    publishes. Mostly everything has been read, and the command runs in the same turn.
 //! 2. A core that is busy for longer than [`PATIENCE_MS`] holds up nobody.
+//! 3. A client with a cache waits in the same way for the other cores to evict keys ([`Core::awaits_eviction`]).
 
 use crate::core::Core;
 use crate::message::{Batch, Message};
@@ -36,6 +37,8 @@ pub(crate) struct Hearing {
     new: VecDeque<Box<Batch>>,
     /// The cores that had not read everything when the shell looked, one bit each.
     unread: u64,
+    /// Whether one of the new commands waits for all other cores, whatever they have read.
+    asks_all: bool,
     rounds: Vec<Round>,
     next_round: u64,
     /// The cores that wait for this one, with the numbers of their rounds, and the turn in which they have asked.
@@ -50,6 +53,12 @@ impl Hearing {
     /// Keeps a batch whose next command publishes.
     pub fn wait(&mut self, batch: Box<Batch>) {
         self.new.push_back(batch);
+    }
+
+    /// Keeps a batch until all other cores have had a turn.
+    pub fn wait_for_all(&mut self, batch: Box<Batch>) {
+        self.asks_all = true;
+        self.wait(batch);
     }
 
     /// Whether the next turn has something to do for it.
@@ -84,7 +93,10 @@ impl Core {
             return;
         }
         let batches = std::mem::take(&mut self.hearing.new);
-        let unread = std::mem::take(&mut self.hearing.unread);
+        let mut unread = std::mem::take(&mut self.hearing.unread);
+        if std::mem::take(&mut self.hearing.asks_all) {
+            unread |= u64::MAX >> (64 - self.cores) & !(1 << self.id);
+        }
         if unread == 0 {
             return self.publish_all(batches);
         }

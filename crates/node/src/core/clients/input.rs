@@ -298,6 +298,10 @@ impl Core {
                 return;
             }
         }
+        if self.awaits_eviction(&connection.session) {
+            let no_commands = self.depart(connection, resp::OwnedBatch::new());
+            self.departures.push_back(no_commands);
+        }
     }
 
     /// Finds the rows of all commands and the places of their first keys, whose tables it prefetches. What is as in the

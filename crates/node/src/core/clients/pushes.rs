@@ -11,11 +11,11 @@
 //!    subscription. A client whose command runs here gets them behind its reply, as in Redis.
 //! 3. Caches are told at once that a key has changed (CLIENT TRACKING): no later reply may show the change before. A client
 //!    whose commands are under way is told twice, before their replies and behind them, since one of these may still have
-//!    the old value.
+//!    the old value. Far above `maxmemory`, an evicted key is only told behind them: they may be its cause.
 //! 4. What a slow reader has not taken is kept by reference, so however many clients do not read, a message is in memory
 //!    once. It counts for `client-output-buffer-limit` as if each had a copy.
 
-use crate::connection::Connection;
+use crate::connection::{Connection, Whereabouts};
 use crate::control::ToCluster;
 use crate::core::Core;
 use crate::message::ConnId;
@@ -131,6 +131,7 @@ impl Core {
         let mut shown = self.engine.shown_by_push();
         // The term may have ended while the pushes came from another core.
         pushes.iter().filter(|push| push.period != 0).for_each(|push| shown.add(Shown::news(push.period)));
+        let is_far = of_eviction > 0 && self.is_far_above_limit();
         for &conn in pushes[0].to.on(self.id) {
             let conn = ConnId(conn);
             let Some(connection) = self.connections.get_mut(&conn) else {
@@ -153,7 +154,9 @@ impl Core {
                 wanted.for_each(|push| push.notice.write(&mut connection.out));
             }
             if is_under_way {
-                let urgent = pushes.iter().filter(|push| concerns_reader(push));
+                let may_wait = is_far && matches!(connection.whereabouts, Whereabouts::Away);
+                let urgent =
+                    pushes.iter().filter(|push| concerns_reader(push) && !(may_wait && push.is_of_eviction));
                 urgent.for_each(|push| push.notice.write(&mut connection.out));
             }
             self.pushes.note(connection);

@@ -211,8 +211,8 @@ impl Core {
     /// Returns whether a helped turn that is sealed has left something for the core's own thread.
     pub fn needs_own_turn(&self) -> bool {
         let sends = !self.replying.is_empty() || !self.outputs.is_empty() || self.has_pushes();
-        let goes_on =
-            self.is_due_in_order() || !self.runnable.is_empty() || self.helped.has_more || self.has_leavers();
+        let has_more = self.helped.has_more || self.hearing.has_more();
+        let goes_on = self.is_due_in_order() || !self.runnable.is_empty() || has_more || self.has_leavers();
         !is_planted(Bug::SleepsOnWork) && (sends || goes_on || self.fullness.needs_others)
             || !is_planted(Bug::SleepsOnSend) && self.helped.has_delivered
     }

@@ -63,6 +63,9 @@ impl Core {
                 }
             }
             if batch.is_over() {
+                if self.awaits_eviction(&batch.session) {
+                    return self.park(batch, Wait::Eviction);
+                }
                 break;
             }
             if batch.work.as_ref().is_some_and(|work| work.is_under_way()) {

@@ -23,7 +23,7 @@ use super::background::may_remove;
 use super::background::CORE_BYTES;
 use super::waste::PROCESS_BYTES;
 use crate::core::Core;
-use commands::{write_command, LatencyEvent, Removal};
+use commands::{write_command, LatencyEvent, Removal, Session};
 use engine::Engine;
 use keyspace::{Demand, Victims, Worth};
 
@@ -231,6 +231,22 @@ impl Core {
         (self.used_by_node() + self.fullness.unused - self.engine.settings.maxmemory as i64).max(0) as usize
     }
 
+    /// Returns whether the node is so far above its limit that eviction takes precedence over commands.
+    pub(crate) fn is_far_above_limit(&self) -> bool {
+        self.excess_memory() as i64 > self.engine.settings.maxmemory as i64 / FAR_ABOVE
+    }
+
+    /// Returns whether a client's next command has to wait until the other cores have had a turn to evict keys. As in Redis, a cache
+    /// then hears of the keys that its large write has displaced before it gets a later reply.
+    #[inline]
+    pub(crate) fn awaits_eviction(&self, session: &Session) -> bool {
+        session.tracker.is_some()
+            && !session.may_publish
+            && self.fullness.elsewhere.has_victims
+            && !self.is_replica()
+            && self.is_far_above_limit()
+    }
+
     /// Sets what the other cores use.
     pub fn set_elsewhere(&mut self, elsewhere: Elsewhere) {
         self.fullness.elsewhere = elsewhere;
@@ -253,7 +269,7 @@ impl Core {
             self.look_at_victims();
         }
         if excess <= 0 {
-            (self.fullness.least_used, self.fullness.left_at) = (None, None);
+            (self.fullness.least_used, self.fullness.left_at, self.fullness.waits_for) = (None, None, None);
             // Keys that come from here on may be such that can go.
             self.fullness.has_no_victims = false;
         }
