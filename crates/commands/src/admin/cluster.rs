@@ -650,6 +650,8 @@ const HELP: &[&str] = &[
     "    What the keys and the commands of each slot use.",
     "SLOT-STATS ORDERBY <metric> [LIMIT <limit>] [ASC|DESC]",
     "    The same for the slots that use most, or least.",
+    "SYNC (ACCEPT-LOSS|OFF [FORCE])",
+    "    Lets a shard with sync commit go on without lost copies, or without that mode.",
     "SLOTS",
     "    The ranges of slots, each with the nodes that serve it.",
 ];
