@@ -5,7 +5,7 @@
 //!     all pages              links lead to files, headings and names (`plan.rs::plan`) that exist
 //!                            no dates, and no words that tell history
 //!                            no command is called missing that docs/manual/compatibility.md lists as built
-//!     README.md              names every page
+//!     docs/README.md         names every page
 //!     test files             cargo builds and runs each of them
 //!     crates/commands        its folders import each other without a cycle, and never through the root of the crate
 //!
@@ -541,13 +541,13 @@ fn no_page_calls_a_command_missing_that_is_built() {
 }
 
 #[test]
-fn the_readme_names_every_page() {
-    let readme = read(&root().join("README.md"));
-    let named: BTreeSet<PathBuf> = links(&readme).iter().map(|(_, target)| root().join(target)).collect();
-    let is_named = |path: &PathBuf| path.ancestors().any(|above| named.contains(above));
+fn the_list_of_pages_names_every_page() {
+    let (docs, list) = (root().join("docs"), root().join("docs/README.md"));
+    let named: BTreeSet<PathBuf> = links(&read(&list)).iter().map(|(_, target)| docs.join(target)).collect();
+    let is_named = |path: &PathBuf| *path == list || path.ancestors().any(|above| named.contains(above));
     let missing: Vec<PathBuf> =
-        pages().into_iter().filter(|path| path.starts_with(root().join("docs")) && !is_named(path)).collect();
-    assert!(missing.is_empty(), "README.md has no link to {missing:?}");
+        pages().into_iter().filter(|path| path.starts_with(&docs) && !is_named(path)).collect();
+    assert!(missing.is_empty(), "docs/README.md has no link to {missing:?}");
 }
 
 /// Returns whether a source file defines an item with this name.
