@@ -30,6 +30,8 @@ KUBERNETES := kubernetes:kubernetes-server=1.34 kubectl:kubernetes-client=1.34 e
 DEBIAN := bookworm
 COMPOSE := compose:docker-compose
 CARGO_FUZZ := cargo-fuzz@0.13.2
+# The last release of Ringslot, from which users upgrade.
+RELEASED := 7d93983e2e06e2a1e989cbe24a0d3ad8a30cf3e7
 
 # The local cluster: primaries, replicas of each, the first port, data cores of each node, the nodes' directory.
 # With PLAIN_PORT, it is one primary with two replicas, which have plain ports from that one on.
@@ -54,12 +56,14 @@ DESTDIR ?=
 DIST ?= target/dist
 BINARY ?=
 # The parts of `make test-packages`.
-PARTS ?= lintian service cluster image compose
+PARTS ?= lintian service cluster image compose cargo
 # `make test-kubernetes`: its situations (by default all), how many run at a time, and the program of the last release for
-# the upgrades from its chart (by default the same as for the rest).
+# the upgrades from its chart (by default the same as for the rest). Without that program, `make test-upgrade` builds it.
 SITUATIONS ?=
 JOBS ?= 2
 OLD_BINARY ?=
+# The steps of `make release-check`, as patterns such as `sim-*`. By default, all that have not passed yet.
+STEPS ?=
 # A part of `make test` or `make test-all`: the tests of a crate, or of files in tests/tests/. ONLY keeps the tests of the crate
 # that have this text in their names, or those of the suite whose names begin with it.
 CRATE ?=
@@ -81,6 +85,8 @@ FUZZ_SECONDS ?= 60
 SEED ?=
 SEEDS ?= 1000
 HOURS ?=
+# The part of the simulator, as `sim --help` names them. By default, the main ones.
+PART ?=
 # How many failovers `make test-failovers` forces, with sync commit and again without.
 FAILOVERS ?= 100
 # `make test-moments` runs only the cells that have this text in their names, or one of several with `;` between them.
@@ -115,7 +121,7 @@ TESTS := $(if $(CRATE),--manifest-path $(MANIFEST) --tests,--workspace $(if $(SU
 FILTERS := $(if $(SUITE),$(addsuffix ::$(ONLY),$(SUITE)),$(ONLY))
 IS_PART := $(CRATE)$(SUITE)$(ONLY)
 # Ignored tests that have a target or a command of their own.
-ELSEWHERE := --skip moments::every_cell --skip samples:: --skip recorded:: --skip speed_compared_with_redis
+ELSEWHERE := --skip moments::every_cell --skip rolling_upgrade:: --skip samples:: --skip recorded:: --skip speed_compared_with_redis
 
 # Tools that this file installs are found first.
 export PATH := $(TOOLS)/bin:$(PATH)
@@ -177,7 +183,7 @@ pgo: compiler ## Build the server with profile-guided optimisation: target/pgo/r
 	deploy/pgo.sh
 
 # These targets test the server that `test-build` has built, unless RINGSLOT_BIN names another.
-test test-programs test-epoll test-peers test-moments test-stops test-failovers: export RINGSLOT_BIN ?= $(TARGET)/debug/ringslot
+test test-programs test-epoll test-peers test-moments test-stops test-failovers test-upgrade: export RINGSLOT_BIN ?= $(TARGET)/debug/ringslot
 
 # The server is built together with tests. Alone, it would get other features of some dependencies, and a second build.
 .PHONY: test-build
@@ -198,7 +204,7 @@ test-all: test test-programs $(if $(IS_PART),,test-epoll $(if $(RINGSLOT_RDB_SAM
 test-all: $(if $(IS_PART),,$(if $(RINGSLOT_SEARCH_SAMPLES),test-recorded))
 test-all: ## Add the tests that need other programs, namespaces or many open files [CRATE SUITE ONLY ENGINE SUDO]
 ifeq ($(IS_PART),)
-	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )$(if $(RINGSLOT_SEARCH_SAMPLES),,test-recorded, )test-moments, test-packages, test-kubernetes and soak (see make help)"
+	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )$(if $(RINGSLOT_SEARCH_SAMPLES),,test-recorded, )test-moments, test-upgrade, test-packages, test-kubernetes and soak (see make help)"
 endif
 
 .PHONY: test-programs
@@ -230,6 +236,19 @@ test-failovers: reference balancer namespaces test-build ## Count lost writes in
 	@export RINGSLOT_FAILOVERS="$(FAILOVERS)" RINGSLOT_SEED="$(or $(SEED),1)"
 	cargo test --workspace --test suites -- --nocapture --include-ignored sync_failovers::
 
+.PHONY: test-upgrade
+test-upgrade: reference test-build $(if $(OLD_BINARY),,released) ## Upgrade a cluster from the last release under writes, and go back [OLD_BINARY ENGINE]
+	@export RINGSLOT_OLD_BINARY="$(abspath $(or $(OLD_BINARY),$(TARGET)/released/ringslot))"
+	cargo test --workspace --test suites -- --nocapture --ignored rolling_upgrade::
+
+.PHONY: released
+released: compiler
+	@scripts/build-commit.sh $(RELEASED) "$(TARGET)/released"
+
+.PHONY: release-check
+release-check: ## Run all long checks on the program that `make dist` packs; some hours, needs root [STEPS]
+	@scripts/release-check.sh "$(TARGET)" $(foreach pattern,$(STEPS),'$(pattern)')
+
 .PHONY: soak
 soak: compiler python node $(if $(BINARY),,build) ## Run real applications beside snapshots, moves and crashes [SETTING TOGETHER MINUTES MEGABYTES SEED EVENTS BINARY ENGINE]
 	@cargo build --workspace --test suites --bin soak
@@ -239,20 +258,21 @@ soak: compiler python node $(if $(BINARY),,build) ## Run real applications besid
 
 # It needs root, and some minutes, so CI does not run it. All that it starts is in namespaces and cgroups of its own.
 .PHONY: test-packages
-test-packages: $(if $(BINARY),,build) ## Run the Debian package under systemd, and the image under Podman; needs root [BINARY PARTS]
+test-packages: $(if $(BINARY),,build) ## Run the Debian package, the tarball, the image and the program of `cargo install`; needs root [BINARY PARTS]
 	@scripts/install/apt.sh python3:python3 debootstrap:debootstrap systemd-nspawn:systemd-container lintian:lintian \
 	    dpkg-shlibdeps:dpkg-dev podman:podman crun:crun /usr/lib/podman/netavark:netavark iptables:iptables \
 	    /usr/lib/podman/aardvark-dns:aardvark-dns catatonit:catatonit ip:iproute2 redis-cli:redis-tools
 	$(if $(filter compose,$(PARTS)),$(MAKE) --no-print-directory peers PEERS=$(COMPOSE))
+	$(if $(filter cargo,$(PARTS)),cargo install --locked --git "file://$(CURDIR)" --root "$(TARGET)/cargo-install" ringslot)
 	scripts/install/debian.sh "$(ROOTS)/image" $(DEBIAN)
 	scripts/install/debian.sh "$(ROOTS)/machine" $(DEBIAN) systemd,systemd-sysv,dbus,redis-tools
 	scripts/as-root.sh python3 -B tests/deploy/installed.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" "$(ROOTS)" \
-	    "$(RINGSLOT_PEERS)/compose/bin/docker-compose" $(PARTS)
+	    "$(RINGSLOT_PEERS)/compose/bin/docker-compose" "$(TARGET)/cargo-install/bin/ringslot" $(PARTS)
 
 # All situations take about 25 minutes, so CI runs only three.
 .PHONY: test-kubernetes
 test-kubernetes: kubernetes python namespaces $(if $(BINARY),,build) ## Run the Helm chart under Kubernetes's control plane [SITUATIONS JOBS BINARY OLD_BINARY]
-	@export PYTHONPATH=tests/deploy RINGSLOT_OLD_BINARY="$(abspath $(OLD_BINARY))"
+	@export PYTHONPATH=tests/deploy RINGSLOT_RELEASED=$(RELEASED) RINGSLOT_OLD_BINARY="$(abspath $(OLD_BINARY))"
 	"$(RINGSLOT_PYTHON)" -B tests/kubernetes/run.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" $(JOBS) $(SITUATIONS)
 
 .PHONY: test-samples
@@ -283,8 +303,8 @@ lint: compiler c++ linters python ## Check format and lints, of Rust and of Pyth
 	@scripts/lint.sh "$(LINTERS)" "$(RINGSLOT_PYTHON)"
 
 .PHONY: sim
-sim: compiler ## Run the simulator over SEEDS seeds, one, or new ones for hours [SEED SEEDS HOURS]
-	cargo run --profile fast -p ringslot-sim --bin sim -- \
+sim: compiler ## Run the simulator over SEEDS seeds, one, or new ones for hours [SEED SEEDS HOURS PART]
+	cargo run --profile fast -p ringslot-sim --bin sim -- $(PART) \
 	    $(if $(SEED),--seed $(SEED),$(if $(HOURS),--hours $(HOURS) --from "$$(date +%s)",--seeds $(SEEDS)))
 
 # `make test` runs these, too.

@@ -1,10 +1,10 @@
 """Runs the packages under a real systemd, and the image under Podman. `make test-packages` runs this as root:
 
-    python3 installed.py RINGSLOT ROOTS DOCKER_COMPOSE PART...
+    python3 installed.py RINGSLOT ROOTS DOCKER_COMPOSE INSTALLED PART...
 
-ROOTS has two installations of Debian, `image` and `machine`, which are only read. The program makes a child of each
-cgroup that it is in. It runs itself again in those, and in new namespaces whose network has no way out. So all its
-processes end with it, and so do its files, which are in memory.
+ROOTS has two installations of Debian, `image` and `machine`, which are only read. INSTALLED is the program that
+`cargo install` has made. This program makes a child of each cgroup that it is in. It runs itself again in those, and in
+new namespaces whose network has no way out. So all its processes end with it, and so do its files, which are in memory.
 """
 
 import os
@@ -15,6 +15,7 @@ import time
 from pathlib import Path
 
 import containers
+import packages
 import replacement
 import units
 from sandbox import SOURCE, WORK, run
@@ -84,7 +85,7 @@ def mount_anew() -> None:
     WORK.mkdir()
 
 
-def test(program: Path, roots: Path, compose: Path, names: list[str]) -> None:
+def test(program: Path, roots: Path, compose: Path, installed: Path, names: list[str]) -> None:
     run(SOURCE / "deploy/dist.sh", program, WORK / "dist")
     (package,) = WORK.glob("dist/*.deb")
 
@@ -105,6 +106,7 @@ def test(program: Path, roots: Path, compose: Path, names: list[str]) -> None:
         "cluster": lambda: units.first_cluster(roots / "machine"),
         "image": image,
         "compose": compose_files,
+        "cargo": lambda: packages.run_local_cluster("cargo-install", installed),
     }
     assert names and set(names) <= set(parts), f"the parts are: {' '.join(parts)}"
     for name in names:
@@ -116,15 +118,15 @@ def test(program: Path, roots: Path, compose: Path, names: list[str]) -> None:
 
 
 def main() -> None:
-    if os.geteuid() != 0 or len(sys.argv) < 5:
+    if os.geteuid() != 0 or len(sys.argv) < 6:
         sys.exit(__doc__)
     if sys.argv[1] != INSIDE:
         sys.exit(run_inside())
     assert os.getppid() == 1 and os.getpid() == 2, "these are not new namespaces"
-    program, roots, compose = (Path(name).resolve() for name in sys.argv[2:5])
+    program, roots, compose, installed = (Path(name).resolve() for name in sys.argv[2:6])
     mount_anew()
     try:
-        test(program, roots, compose, sys.argv[5:])
+        test(program, roots, compose, installed, sys.argv[6:])
     except BaseException:
         containers.save_logs()
         for log in sorted(WORK.glob("*.log")):

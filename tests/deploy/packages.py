@@ -17,6 +17,11 @@ def assert_cluster_serves(program: Path, ports: range) -> None:
         assert run("redis-cli", "-c", "-p", str(ports[1]), "get", key).strip() == "kept"
 
 
+def run_local_cluster(name: str, program: Path) -> None:
+    start(name, program, "cluster", "--port", "7000")
+    assert_cluster_serves(program, range(7000, 7003))
+
+
 def assert_links_lead_somewhere(folder: Path) -> None:
     pages = list(folder.rglob("*.md"))
     links = [(page, to) for page in pages for to in re.findall(r"\]\((?!\w+:)([^)#\s]+)", page.read_text())]
@@ -33,8 +38,7 @@ def run_tarball(tarball: Path) -> None:
     for file in ["config/ringslot.conf", "deploy/ringslot.service", "deploy/helm/ringslot/Chart.yaml", "LICENSE-MIT"]:
         assert (folder / file).is_file(), file
     assert_links_lead_somewhere(folder)
-    start("tarball", folder / "bin/ringslot", "cluster", "--port", "7000")
-    assert_cluster_serves(folder / "bin/ringslot", range(7000, 7003))
+    run_local_cluster("tarball", folder / "bin/ringslot")
 
 
 def run_debian_package(package: Path) -> None:

@@ -19,7 +19,7 @@ from sandbox import SOURCE, WORK, failure_of, run, until
 
 NAME = f"{RELEASE}-ringslot"
 # The last release of Ringslot, whose chart users upgrade from.
-RELEASED = "7d93983e2e06e2a1e989cbe24a0d3ad8a30cf3e7"
+RELEASED = os.environ["RINGSLOT_RELEASED"]
 WAIT = ["--wait", "--timeout=10m"]
 # The chart's node timeout. A test that shows that something does not happen waits for some of these.
 NODE_TIMEOUT_S = 5

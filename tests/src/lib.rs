@@ -60,3 +60,4 @@ pub mod together;
 pub mod tools;
 pub mod values;
 pub mod wait;
+pub mod writes;

@@ -247,3 +247,13 @@ pub fn await_in_sync_set(server: &Server, members: usize) {
         lines.iter().all(|line| info.contains(line)).then_some(()).ok_or(info)
     });
 }
+
+/// Waits until the nodes agree, and each replica has the data of its primary.
+#[track_caller]
+pub fn await_cluster(nodes: &[Server]) {
+    wait::until_ok("all agree", 4 * AGREE, || agree(&nodes.iter().collect::<Vec<_>>()));
+    wait::until_ok("the replicas follow", 4 * AGREE, || {
+        let mut infos = nodes.iter().map(|node| node.client().call(&["INFO", "replication"]).text());
+        infos.find(|info| info.contains("master_link_status:down")).map_or(Ok(()), Err)
+    });
+}

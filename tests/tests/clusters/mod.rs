@@ -10,6 +10,7 @@ mod local_cluster;
 mod one_address;
 mod pods;
 mod restart;
+mod rolling_upgrade;
 mod safe_shutdown;
 mod search;
 mod small;

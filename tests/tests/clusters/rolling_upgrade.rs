@@ -1,0 +1,192 @@
+//! Upgrades a cluster of the last release node by node, as docs/manual/upgrading.md says, and goes back the same way.
+//!
+//! Meanwhile clients send random commands that the last release knows, and keep account of further writes. No acknowledged write
+//! may be lost, and each replica has to equal its primary, also while the two have different versions. `RINGSLOT_OLD_BINARY` is
+//! the program of the last release.
+
+use std::collections::HashMap;
+use std::path::Path;
+use std::sync::mpsc::{self, Receiver, TryRecvError};
+use std::time::Duration;
+
+use ringslot_tests::client::{Address, Client};
+use ringslot_tests::generator::{Family, Generator, Group, Step};
+use ringslot_tests::nodes::{
+    add_replica, await_cluster, await_in_sync_set, await_synchronization, create, moved_to,
+};
+use ringslot_tests::program::Program;
+use ringslot_tests::replicas::{differences, info, is_forgotten};
+use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::wait;
+use ringslot_tests::writes::Writes;
+
+const PATIENCE: Duration = Duration::from_secs(120);
+/// After this time a manual failover is called off.
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
+/// Commands that would remove the writes of the account, or change a connection or a node.
+const LEFT_OUT: [&str; 8] = ["FLUSHALL", "FLUSHDB", "SWAPDB", "SELECT", "CONFIG", "CLIENT", "HELLO", "RESET"];
+const LIBRARY: &str = "#!lua name=kept\nredis.register_function('one', function() return 1 end)";
+
+#[test]
+#[ignore = "needs the last release: make test-upgrade"]
+fn with_rdb_files() {
+    upgrade_and_go_back(&[("save", "3600 1")]);
+}
+
+#[test]
+#[ignore = "needs the last release: make test-upgrade"]
+fn with_an_aof_native_snapshots_a_secret_and_shared_users() {
+    let secret = ("cluster-secret", "a-secret-that-is-long-enough-for-the-bus");
+    upgrade_and_go_back(&[
+        ("appendonly", "yes"),
+        ("snapshot-format", "native"),
+        secret,
+        ("acl-cluster", "yes"),
+    ]);
+}
+
+#[test]
+#[ignore = "needs the last release: make test-upgrade"]
+fn with_sync_commit() {
+    upgrade_and_go_back(&[("appendonly", "yes"), ("sync-commit", "yes")]);
+}
+
+fn upgrade_and_go_back(directives: &[(&str, &str)]) {
+    let old = std::env::var_os("RINGSLOT_OLD_BINARY").expect("`make test-upgrade` sets RINGSLOT_OLD_BINARY");
+    let old = Program::at(Path::new(&old));
+    let setup = Setup::of(&old).cores(2).cluster().with("repl-diskless-sync-delay", "0");
+    let setup = directives.iter().fold(setup, |setup, (name, value)| setup.with(name, value));
+    let mut cluster = Cluster::start(&setup, directives.contains(&("sync-commit", "yes")));
+    let mut writes = Writes::to(&cluster.nodes);
+    for program in [Program::subject(), old] {
+        let steps: [&dyn Fn(&mut Cluster); 3] = [
+            &|cluster| cluster.restart_replicas(&program),
+            &|cluster| cluster.promote_replicas(),
+            &|cluster| cluster.restart_replicas(&program),
+        ];
+        for step in steps {
+            let seed = writes.count() as u64;
+            writes.go_on_during(|| cluster.under_random_commands(seed, step));
+            writes.assert_none_is_lost();
+            cluster.assert_copies_are_equal();
+        }
+        assert!(cluster.nodes.iter().all(|node| node.program().path == program.path));
+        println!("all nodes run {program}, and have all {} writes", writes.count());
+    }
+}
+
+/// Three shards of two nodes.
+struct Cluster {
+    nodes: Vec<Server>,
+    has_sync_commit: bool,
+}
+
+impl Cluster {
+    fn start(setup: &Setup, has_sync_commit: bool) -> Cluster {
+        let nodes: Vec<Server> = (0..6).map(|_| setup.clone().start()).collect();
+        create(&nodes[..3].iter().collect::<Vec<_>>());
+        (3..6).for_each(|replica| add_replica(&nodes[replica], &nodes[replica - 3]));
+        nodes[3..].iter().for_each(await_synchronization);
+        let cluster = Cluster { nodes, has_sync_commit };
+        cluster.settle();
+        for primary in &cluster.nodes[..3] {
+            assert_eq!(primary.client().call(&["FUNCTION", "LOAD", LIBRARY]).text(), "kept");
+        }
+        cluster
+    }
+
+    fn settle(&self) {
+        await_cluster(&self.nodes);
+        self.nodes.iter().filter(|_| self.has_sync_commit).for_each(|node| await_in_sync_set(node, 2));
+    }
+
+    /// Returns the places of the replicas among the nodes.
+    fn replicas(&self) -> Vec<usize> {
+        let replicas: Vec<usize> = (0..self.nodes.len()).filter(|&at| !is_primary(&self.nodes[at])).collect();
+        assert_eq!(replicas.len(), 3);
+        replicas
+    }
+
+    fn restart_replicas(&mut self, program: &Program) {
+        for at in self.replicas() {
+            let stopped = self.nodes.remove(at).stop();
+            assert!(stopped.status.success(), "{}", stopped.status);
+            self.nodes.insert(at, stopped.replaced_by(program).start_again());
+            self.settle();
+        }
+    }
+
+    fn promote_replicas(&self) {
+        for replica in self.replicas().into_iter().map(|at| &self.nodes[at]) {
+            wait::until_ok("the replica is promoted", PATIENCE, || {
+                let reply = replica.client().call(&["CLUSTER", "FAILOVER"]);
+                wait::until(FAILOVER_TIMEOUT, || is_primary(replica).then_some(())).ok_or(reply.text())
+            });
+            self.settle();
+        }
+    }
+
+    fn under_random_commands(&mut self, seed: u64, task: impl FnOnce(&mut Cluster)) {
+        let ports: Vec<u16> = self.nodes.iter().map(Server::port).collect();
+        let (goes_on, end) = mpsc::channel();
+        let sender = std::thread::spawn(move || send_random_commands(seed, &ports, &end));
+        task(self);
+        drop(goes_on);
+        println!("seed {seed}: {} random commands have succeeded", sender.join().expect("it does not panic"));
+    }
+
+    /// With sync commit, replicas serve no keys. So they are compared by the digest of all their data.
+    fn assert_copies_are_equal(&self) {
+        for replica in self.replicas().into_iter().map(|at| &self.nodes[at]) {
+            let port = info(&mut replica.client(), "replication", "master_port").parse().expect("a port");
+            let (mut primary, mut replica) = (Client::to_port(port), replica.client());
+            if self.has_sync_commit {
+                wait::until_ok("the digests are equal", PATIENCE, || {
+                    let [one, other] =
+                        [&mut primary, &mut replica].map(|node| node.call(&["DEBUG", "DIGEST"]));
+                    (one == other && !one.is_error()).then_some(()).ok_or(format!("{one:?} and {other:?}"))
+                });
+            } else if let Some(first) = differences(&mut primary, &mut replica).first() {
+                panic!("{}: {}", first.key.escape_ascii(), first.what);
+            }
+            assert_eq!(primary.call(&["FCALL", "one", "0"]).integer(), 1);
+        }
+    }
+}
+
+fn is_primary(node: &Server) -> bool {
+    node.client().call(&["ROLE"]).items()[0].text() == "master"
+}
+
+/// Sends commands until the sender of `end` is dropped, and at least one sequence. Returns how many had no error.
+fn send_random_commands(seed: u64, ports: &[u16], end: &Receiver<()>) -> usize {
+    use Group::*;
+    let newer = [Family::Valkey, Family::Redis].into_iter().flat_map(Family::groups);
+    let groups: Vec<Group> =
+        [Generic, Bits, List, Hash, Set, SortedSet, Stream, Geo, Sort].into_iter().chain(newer).collect();
+    let (mut generator, mut clients, mut succeeded) =
+        (Generator::new(seed, true, &groups), HashMap::new(), 0);
+    loop {
+        for (number, step) in generator.sequence(200).into_iter().flatten().enumerate() {
+            let Step::Command { args, .. } = step else { continue };
+            if is_forgotten(&args)
+                || LEFT_OUT.iter().any(|name| args[0].eq_ignore_ascii_case(name.as_bytes()))
+            {
+                continue;
+            }
+            let mut ask = |port: u16| {
+                let mut client =
+                    clients.remove(&port).or_else(|| Client::connect(&Address::Port(port)).ok())?;
+                let reply = client.try_call(&args).ok()?;
+                clients.insert(port, client);
+                Some(reply)
+            };
+            let reply =
+                ask(ports[number % ports.len()]).and_then(|reply| moved_to(&reply).map_or(Some(reply), ask));
+            succeeded += usize::from(reply.is_some_and(|reply| !reply.is_error()));
+        }
+        if end.try_recv() == Err(TryRecvError::Disconnected) {
+            return succeeded;
+        }
+    }
+}
