@@ -33,7 +33,7 @@ use commands::{
     script_name, Command, CommandError, Gathered, Later, Now, ReplyMode, Run, ScriptStop, Session, Table,
     Told,
 };
-use config::Announcement;
+use config::{Announcement, Config};
 use keyspace::ExpiredKey;
 use resp::{Args, OwnedBatch, Protocol, Reply};
 use script::{Answer, LogLevel, Scripting, Sha, Wish};
@@ -535,12 +535,7 @@ impl Engine {
                 Wish::Permission(args) => {
                     let translated = self.translate([args].into_iter());
                     let args = translated.as_ref().map_or(args, |command| command.args(0));
-                    let is_known = Table::standard().find_name(args.get(0)).is_some();
-                    let row = Table::standard().find(args);
-                    let may = row.is_none_or(|row| {
-                        permit(&self.config, &running.session, row, args, Way::Script).is_ok()
-                    });
-                    Next::Permission(is_known.then_some(may))
+                    Next::Permission(permission(&self.config, &running.session, args))
                 }
                 Wish::Command { args, protocol } => {
                     running.work += 1;
@@ -828,6 +823,17 @@ impl Engine {
         let is_busy = |busy: &BusyKey| busy.stops(running.session.db, row, args);
         is_here && row.reach.is_none() && !self.scripts.busy.iter().any(is_busy)
     }
+}
+
+/// Answers `redis.acl_check_cmd`: whether the client may run a command, or `None` if there is no such command.
+fn permission(config: &Config, session: &Session, args: Args<'_>) -> Option<bool> {
+    let row = Table::standard().find_named(args)?;
+    let mut words: Vec<&[u8]> = args.iter().collect();
+    if !row.1.takes(words.len()) {
+        // Redis 7.2 checks the command and the keys that are there. Keys can be sought only if the arity fits.
+        words.resize(row.1.arity.unsigned_abs().into(), b"");
+    }
+    Some(permit(config, session, row, OwnedBatch::of(&words).args(0), Way::Script).is_ok())
 }
 
 /// Whether a command may change its keys. PFCOUNT may write its count, whose logging is undone with the script.

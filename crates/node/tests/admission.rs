@@ -132,6 +132,24 @@ fn a_command_of_a_script_is_refused() {
 }
 
 #[test]
+fn a_script_is_told_of_no_further_rights_for_a_wrong_arity() {
+    let mut node = Node::new(1);
+    node.configure(0, &changed(&Config::default(), "default", "resetkeys ~k -incr -config"));
+    for (words, answer) in [
+        ("'incr'", "$-1"),
+        ("'incr', 'k', 'more'", "$-1"),
+        ("'set', 'other'", "$-1"),
+        ("'set', 'k'", ":1"),
+        ("'config'", "$-1"),
+        ("'config', 'set'", "$-1"),
+        ("'config', 'nosuch'", "-ERR Invalid command"),
+    ] {
+        let reply = node.ask(0, &["EVAL", &format!("return redis.acl_check_cmd({words})"), "0"]);
+        assert!(reply.starts_with(answer), "{words}: {reply}");
+    }
+}
+
+#[test]
 fn a_client_that_is_woken_is_refused() {
     let (mut node, here, there) = node();
     // The client is served on its own core, on another one, and with the slots of both.

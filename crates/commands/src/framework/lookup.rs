@@ -110,6 +110,15 @@ impl Table {
         CommandError::WrongArity(row.1.name)
     }
 
+    /// Returns the command or subcommand that these arguments name, however many they are.
+    pub fn find_named(&self, args: Args<'_>) -> Option<Row> {
+        let row = self.find_name(args.get(0))?;
+        match args.try_get(1).filter(|_| !row.1.subcommands.is_empty()) {
+            Some(sub) => self.find_sub(row, sub),
+            None => Some(row),
+        }
+    }
+
     /// Returns the command of this name, in any case of letters. Subcommands are not found.
     pub fn find_name(&self, name: &[u8]) -> Option<Row> {
         self.probe(name).map(|(found, command)| (found.index, command))
