@@ -92,6 +92,21 @@ fn the_answer_is_that_of_redis() {
 }
 
 #[test]
+fn commands_behind_a_wait_that_has_not_ended_do_not_run() {
+    let server = Setup::subject(1).start();
+    let mut client = server.client();
+    for (wait, behind) in [("WAIT 1 0", 0), ("WAITAOF 0 1 0", 0), ("WAIT 0 0", 1)] {
+        answer(&server, format!("SET before 1\r\n{wait}\r\nSET behind 1\r\n").as_bytes());
+        // The control plane answers in order. The second round is for commands that the core runs in a later turn.
+        for _ in 0..2 {
+            client.call(&["WAIT", "0", "0"]);
+        }
+        let deleted = ["before", "behind"].map(|key| client.call(&["DEL", key]).integer());
+        assert_eq!(deleted, [1, behind], "{wait}");
+    }
+}
+
+#[test]
 fn a_client_that_reads_nothing_is_closed_and_all_its_commands_have_run() {
     let server = Setup::subject(2).start();
     let value = "x".repeat(100_000);

@@ -60,7 +60,8 @@ impl Core {
     #[cold]
     pub(crate) fn count_lingering(&mut self, connection: &mut Connection) {
         if connection.gone {
-            self.control.extend(end_of_wait(connection, false));
+            // The error tells `Core::control_replied` that a WAIT has not reached its end.
+            self.control.extend(end_of_wait(connection, true));
         }
         // A half-closed client with unsent replies may only be a slow reader, and holds nobody up.
         let lingers = connection.gone || connection.output_bytes() == 0;
