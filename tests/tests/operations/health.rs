@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use ringslot_tests::certificates::Authority;
 use ringslot_tests::reply::encode;
 use ringslot_tests::server::{free_port, Server, Setup, TempDir};
 use ringslot_tests::{http, nodes, process, replicas, tools, wait};
+use rustix::process::{getrlimit, prlimit, Pid, Resource, Rlimit};
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -74,6 +75,19 @@ fn a_probe_needs_no_password_no_certificate_and_no_place_among_the_clients() {
     client.call(&["CONFIG", "SET", "maxclients", "1"]).ok();
     await_state(server.port(), PRIMARY);
     assert_state_by_http(admin_port, PRIMARY);
+}
+
+#[test]
+fn a_node_that_is_out_of_descriptors_is_alive() {
+    let server = Setup::subject(1).start();
+    let most = process::open_files(server.pid()) + 10;
+    let limit = Rlimit { current: Some(most as u64), ..getrlimit(Resource::Nofile) };
+    prlimit(Pid::from_raw(server.pid() as i32), Resource::Nofile, limit).expect("the node is ours");
+    let connect = |_| TcpStream::connect(("127.0.0.1", server.port())).expect("the kernel takes it");
+    let _clients: Vec<TcpStream> = (0..30).map(connect).collect();
+    let is_full = || (process::open_files(server.pid()) >= most).then_some(());
+    wait::until(DEADLINE, is_full).expect("the clients take all descriptors");
+    await_state(server.port(), PRIMARY);
 }
 
 #[test]

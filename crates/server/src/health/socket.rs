@@ -5,12 +5,14 @@
 //!
 //! 1. The node writes one line to a connection, its [`Verdict`](super::Verdict), and closes the connection.
 //! 2. One question is with the cores at a time. While a core hangs, probes wait in the kernel's backlog until they give up.
+//! 3. The thread keeps [`SPARE_FILES`]. A node that is out of descriptors still serves its clients, and is alive.
 
 use super::{ask, PAUSE};
 use crate::messages::Inbound;
 use config::Config;
 use runtime::mailbox::Sender;
 use rustix::event::{poll, PollFd, PollFlags};
+use rustix::io::Errno;
 use std::io::{self, Write};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::fs::MetadataExt;
@@ -20,6 +22,8 @@ use std::{fmt, fs, thread};
 
 /// How many probes of one socket share an answer. Each takes one of the files that the node has besides its clients.
 const PROBES_AT_ONCE: usize = 8;
+/// Descriptors that are closed to make room for probes. There are several, because another thread may take one that is free.
+const SPARE_FILES: usize = 4;
 
 /// What a probe knows of the node that it asks.
 #[derive(Debug)]
@@ -65,7 +69,9 @@ pub fn start(config: &Config, cores: Vec<Sender<Inbound>>) -> io::Result<()> {
     };
     let names = ports.map(Name::Port).chain([Name::Directory(std::env::current_dir()?)]);
     let listeners: Vec<UnixListener> = names.filter_map(open).collect();
-    thread::Builder::new().name("health".into()).spawn(move || answer(&listeners, &cores)).map(drop)
+    let mut spare = Vec::new();
+    refill(&mut spare, &listeners);
+    thread::Builder::new().name("health".into()).spawn(move || answer(&listeners, spare, &cores)).map(drop)
 }
 
 fn listen(name: &Name) -> io::Result<UnixListener> {
@@ -75,22 +81,45 @@ fn listen(name: &Name) -> io::Result<UnixListener> {
 }
 
 /// Answers probes until a core has ended.
-fn answer(listeners: &[UnixListener], cores: &[Sender<Inbound>]) {
+fn answer(listeners: &[UnixListener], mut spare: Vec<UnixListener>, cores: &[Sender<Inbound>]) {
     loop {
-        let probes = await_probes(listeners);
+        let probes = await_probes(listeners, &mut spare);
         let Some(verdict) = futures_lite::future::block_on(ask(cores)) else { return };
         let line = format!("{verdict}\n");
         for mut probe in probes {
             // The line fits into an empty socket, so this does not wait. The probe may have given up.
             let _ = probe.write_all(line.as_bytes());
         }
+        refill(&mut spare, listeners);
         thread::sleep(PAUSE);
     }
 }
 
 /// Waits for connections, and returns them. After an error there may be none.
-fn await_probes(listeners: &[UnixListener]) -> Vec<UnixStream> {
+fn await_probes(listeners: &[UnixListener], spare: &mut Vec<UnixListener>) -> Vec<UnixStream> {
     let mut awaited: Vec<PollFd> = listeners.iter().map(|one| PollFd::new(one, PollFlags::IN)).collect();
     let _ = poll(&mut awaited, None);
-    listeners.iter().flat_map(|one| one.incoming().map_while(Result::ok).take(PROBES_AT_ONCE)).collect()
+    let mut probes = Vec::new();
+    for (listener, _) in listeners.iter().zip(&awaited).filter(|(_, awaited)| !awaited.revents().is_empty()) {
+        let before = probes.len();
+        for probe in listener.incoming().take(PROBES_AT_ONCE) {
+            match probe {
+                Ok(probe) => probes.push(probe),
+                // The kernel says this also if nobody connects, so only the first probe gets a spare descriptor.
+                Err(error)
+                    if Errno::from_io_error(&error) == Some(Errno::MFILE) && probes.len() == before =>
+                {
+                    spare.pop();
+                }
+                Err(_) => break,
+            }
+        }
+    }
+    probes
+}
+
+/// Takes spare descriptors, as far as there are any.
+fn refill(spare: &mut Vec<UnixListener>, listeners: &[UnixListener]) {
+    let copies = std::iter::from_fn(|| listeners.first()?.try_clone().ok());
+    spare.extend(copies.take(SPARE_FILES - spare.len()));
 }
