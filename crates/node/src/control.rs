@@ -46,6 +46,8 @@ pub struct PartRequest {
     pub command: Vec<Vec<u8>>,
     /// For how long the reply is of use, in milliseconds.
     pub timeout_ms: u64,
+    /// Tells that the reply is of no use any more.
+    pub cancel: commands::indexing::Cancel,
 }
 
 /// The result of a [`PartRequest`].

@@ -9,11 +9,12 @@
 //! 2. A step needs all slots of its core. A core that has lent some lends no more until they are back and the step is done.
 //! 3. A connection has one query at most, so asks go by the ring that always has room.
 //! 4. In a cluster, MIGRATE deletes no key while a job that has begun may still come to it. No further job begins meanwhile.
+//! 5. Queries of clients that have closed are cancelled before they keep new clients out (`half_closed.rs`). Deletions are not.
 //!
 //! Not here: what a job does (`commands::indexing`); the core's part (`core/jobs.rs`).
 
 use crate::control::PartReply;
-use crate::message::Batch;
+use crate::message::{Batch, ConnId};
 use commands::indexing::{Ask, Gaps, Job, Owners, Query, Step, Task, Told};
 use commands::CommandError;
 use engine::Engine;
@@ -151,13 +152,22 @@ impl Searches {
         self.jobs.iter().any(|(.., job)| job.keeps_keys())
     }
 
+    /// Cancels the queries of clients that have closed (rule 5). They fail as at their timeout.
+    pub fn cancel(&self, has_closed: impl Fn(ConnId) -> bool) {
+        for (batch, query, _) in self.queries.values() {
+            if has_closed(batch.conn) && !matches!(query.ask.task, Task::Delete) {
+                query.ask.cancel.set();
+            }
+        }
+    }
+
     /// Ends the jobs whose time is over, and all of them if a script has the core for long.
     pub fn give_up(&mut self, engine: &Engine) {
         let (now_ms, ended) = (engine.now.unix_ms(), &mut self.ended);
         self.jobs.retain(|&(from, query, ref job)| {
             let error = match engine.gates.busy_script {
                 Some(is_function) => CommandError::busy_script(is_function),
-                None if job.ask.until_ms < now_ms => CommandError::query_timeout(),
+                None if job.ask.is_over(now_ms) => CommandError::query_timeout(),
                 None => return true,
             };
             ended.push_back((

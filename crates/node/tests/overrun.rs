@@ -42,3 +42,25 @@ fn work_that_gone_clients_left_behind_holds_new_ones_back() {
     assert_eq!((node.cores[0].connections(), node.cores[0].is_settled()), (others, true));
     assert_eq!(node.cores[1].keys(), 1);
 }
+
+#[test]
+fn queries_of_closed_clients_are_cancelled_before_they_hold_new_ones_back() {
+    for (closed, are_cancelled) in [(10, false), (CLIENTS, true)] {
+        let mut node = Node::new(2);
+        assert_eq!(node.say(0, &[b"FT.CREATE", b"i", b"SCHEMA", b"t", b"TAG"]), "+OK");
+        let query = b"FT.SEARCH i * TIMEOUT 0\r\n";
+        node.turn(0, |core| {
+            core.handle_received(ConnId(0), query);
+            for conn in (1_000..).map(ConnId).take(closed) {
+                core.handle_accepted(conn, "test:1".into(), "test:1".into(), true, None);
+                core.handle_received(conn, query);
+                core.handle_half_closed(conn);
+            }
+        });
+        node.settle();
+        assert_eq!(node.text(0), "*1\r\n:0\r\n", "a client that is still there gets its answer");
+        let failed = node.sends.iter().filter(|send| send.bytes.starts_with(b"-Timeout limit")).count();
+        assert_eq!((node.sends.len(), failed > closed / 2), (closed, are_cancelled));
+        assert_ne!(accepting(&mut node).last(), Some(&false));
+    }
+}

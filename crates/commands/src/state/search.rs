@@ -22,7 +22,7 @@ pub use cursors::Cursors;
 pub use definitions::{Catalog, Defined, Definitions};
 pub use indexes::{Indexes, LentIndexes};
 pub use job::{Job, Step};
-pub use query::{Ask, Next, Query, Task, Told, Wave};
+pub use query::{Ask, Cancel, Next, Query, Task, Told, Wave};
 pub(crate) use scope::has_all_slots;
 pub use scope::{Gaps, Scope};
 pub use things::{Changes, Kind, Thing};

@@ -59,6 +59,7 @@ impl Core {
                 node,
                 command,
                 timeout_ms,
+                cancel: query.ask.cancel.clone(),
             })));
         }
         if let Some(ask) = here {
@@ -102,6 +103,9 @@ impl Core {
     /// Indexes what has changed, does a step for queries, and passes their answers on. Whether there is more to do now.
     pub(super) fn search_some(&mut self) -> bool {
         let has_closed = self.searches.has_closed;
+        if self.accept_paused {
+            self.searches.cancel(|conn| self.connections.get(&conn).is_some_and(|it| it.lingers));
+        }
         self.searches.give_up(&self.engine);
         let mut has_ready = false;
         while let Some((batch, query)) = self.searches.poll_rested(&self.engine) {

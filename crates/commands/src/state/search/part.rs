@@ -192,7 +192,8 @@ mod tests {
         let mut scope = Scope { seen: [b"k".to_vec()].into(), ..Scope::default() };
         scope.slots.insert_range(SlotRange::new(slot(1), slot(258)).expect("a range"));
         scope.coming.insert(slot(2));
-        let ask = Ask { index: 1, task: Task::Delete, until_ms: 1_500, scope: None };
+        let ask =
+            Ask { index: 1, task: Task::Delete, until_ms: 1_500, scope: None, cancel: Default::default() };
         let words = request(&ask, 77, &scope, &[b"FT.DROPINDEX", b"i"], 1_000);
         let sample = b"FT._PURGE 1 run 77 500 \x01\0\x02\x01 \x02\0\x02\0 \x01\0\0\0k  FT.DROPINDEX i";
         assert_eq!(words.join(&b' '), sample);

@@ -17,6 +17,7 @@ use crate::error::CommandError;
 use cluster::{NodeId, RoutingMap};
 use resp::{Args, Response};
 use search::{Figures, Part, Request, Statistics};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
 /// What each core is to do with its index.
@@ -43,6 +44,31 @@ pub struct Ask {
     pub until_ms: u64,
     /// In a cluster, the slots for which the core is asked.
     pub scope: Option<Arc<Scope>>,
+    /// Ends the command before its time.
+    pub cancel: Cancel,
+}
+
+impl Ask {
+    /// Returns whether the command has to fail, because its time is over or it is cancelled.
+    pub fn is_over(&self, now_ms: u64) -> bool {
+        self.until_ms < now_ms || self.cancel.is_set()
+    }
+}
+
+/// Tells all that work for a query that it is cancelled. Clones share the flag.
+#[derive(Clone, Debug, Default)]
+pub struct Cancel(Arc<AtomicBool>);
+
+impl Cancel {
+    /// Returns whether the query is cancelled.
+    pub fn is_set(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Cancels the query.
+    pub fn set(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
 }
 
 /// The answer of a core.
@@ -104,7 +130,7 @@ pub enum Next {
 impl Query {
     /// Returns a query that this node answers alone.
     pub(crate) fn new(index: &Defined, task: Task, until_ms: u64) -> Query {
-        let ask = Ask { index: index.id, task, until_ms, scope: None };
+        let ask = Ask { index: index.id, task, until_ms, scope: None, cancel: Cancel::default() };
         Query { ask, index: index.clone(), told: Vec::new(), gaps: Gaps::default(), waves: None }
     }
 
@@ -164,7 +190,7 @@ impl Query {
         };
         self.told = match waves.end(matches!(self.ask.task, Task::Figures | Task::Statistics(_)), now_ms) {
             After::End(told) => told,
-            _ if now_ms > self.ask.until_ms => vec![Told::Failed(CommandError::query_timeout())],
+            _ if self.ask.is_over(now_ms) => vec![Told::Failed(CommandError::query_timeout())],
             _ if !is_current() => return Next::Again,
             After::Wave => return Next::Wave,
             After::Rest => return Next::Rest,

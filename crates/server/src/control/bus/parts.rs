@@ -7,7 +7,8 @@
 //! 1. A link serves one request at a time. A node gets [`MOST_LINKS`] for one index, and further requests wait. So an index that is
 //!    being built holds up no other. As many idle links are kept.
 //! 2. The other node may have closed an idle link. So a request that fails on one is sent again.
-//! 3. A request is given up when its node is taken for down, so that the query can ask the successor.
+//! 3. A request is given up when its node is taken for down, so that the query can ask the successor, and when its query is
+//!    cancelled.
 
 use super::Driver;
 use crate::control::dial::{Dialer, Exchange};
@@ -50,6 +51,8 @@ struct Links {
     freed: Signal,
     /// Ends the requests to the node, at each tick at which it is taken for down.
     down: Signal,
+    /// Has the requests look whether they are cancelled.
+    tick: Signal,
 }
 
 /// The links to all nodes that have lately been asked.
@@ -67,6 +70,7 @@ impl PartLinks {
             if !is_reachable {
                 links.down.notify();
             }
+            links.tick.notify();
             !idle.is_empty() || Rc::strong_count(links) > 1
         });
     }
@@ -115,7 +119,7 @@ struct Errand {
 impl Driver {
     /// Starts a task that asks a node, and gives the result to a core.
     pub(super) fn ask_for_part(&self, core: u8, request: PartRequest) {
-        let PartRequest { query, index, node, command, timeout_ms } = request;
+        let PartRequest { query, index, node, command, timeout_ms, cancel } = request;
         let errand = Errand {
             cx: self.cx.clone(),
             dialer: Dialer::new(Purpose::Search, &self.cx, &self.config, &self.tls),
@@ -129,8 +133,15 @@ impl Driver {
                 errand.links.down.changed().await;
                 Err(down())
             };
+            let cancelled = async {
+                while !cancel.is_set() {
+                    errand.links.tick.changed().await;
+                }
+                Err(io::ErrorKind::TimedOut.into())
+            };
             let time = Duration::from_millis(timeout_ms.min(LONGEST_MS) + 1);
-            let reply = errand.cx.timeout(time, or(errand.ask(index, &command), given_up)).await;
+            let reply =
+                errand.cx.timeout(time, or(errand.ask(index, &command), or(given_up, cancelled))).await;
             let reply =
                 reply.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())).map_err(|it| it.to_string());
             drop(
