@@ -5,6 +5,7 @@
 //! `RINGSLOT_SEARCH_PYTHON` is a Python that has `SEARCH_PACKAGES`, by default that in `target/python-search`.
 
 use std::env;
+use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
@@ -13,6 +14,7 @@ use std::time::Duration;
 
 use crate::certificates::Credentials;
 use crate::needs::{beyond_the_build, installed};
+use crate::server::TempDir;
 
 fn manifest_dir() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -68,12 +70,17 @@ pub fn ioredis(script: &str) -> Command {
 /// Runs a script whose last line is `N passed, N failed`. At least `least` checks have to pass, and none may fail.
 #[track_caller]
 pub fn run_checks(least: u64, script: &mut Command) {
-    let output = script.output().unwrap_or_else(|e| panic!("{script:?}: {e}"));
-    let text =
-        format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    // A pipe would have no end while a worker lives that the script has left behind.
+    let dir = TempDir::new("checks");
+    let paths = ["stdout", "stderr"].map(|name| dir.path().join(name));
+    let [stdout, stderr] = paths.each_ref().map(|path| File::create(path).expect("the directory is new"));
+    let status = script.stdin(Stdio::null()).stdout(stdout).stderr(stderr).status();
+    let status = status.unwrap_or_else(|e| panic!("{script:?}: {e}"));
+    let output = paths.map(|path| fs::read(path).expect("it was made above")).concat();
+    let text = String::from_utf8_lossy(&output);
     let last = text.lines().rev().find(|l| l.ends_with(" failed")).unwrap_or("no summary");
     println!("{last}");
-    assert!(output.status.success() && last.ends_with(", 0 failed"), "{}\n{text}", output.status);
+    assert!(status.success() && last.ends_with(", 0 failed"), "{status}\n{text}");
     let passed: u64 = last.split(' ').next().and_then(|n| n.parse().ok()).unwrap_or(0);
     assert!(passed >= least, "only {passed} checks passed\n{text}");
 }
@@ -195,6 +202,14 @@ fn tally(client: &'static str, line: &str) -> Option<Tally> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn checks_end_before_a_worker_that_their_script_has_left_behind() {
+        let dir = TempDir::new("worker");
+        // The worker ends when the directory is gone.
+        let script = r#"while [ -d "$0" ]; do sleep 0.1; done & echo '1 passed, 0 failed'"#;
+        run_checks(1, Command::new("sh").args(["-c", script]).arg(dir.path()));
+    }
 
     #[test]
     fn reads_what_a_load_answers() {
