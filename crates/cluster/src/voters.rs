@@ -224,8 +224,10 @@ impl Voters {
         if is_between && self.settled != Some(stamp_of(known)) {
             return Some(known.clone());
         }
+        // A broken node may have told a record that nothing can follow, such as an ending one with the highest name.
         let next = |stage, voters: &BTreeSet<NodeId>, next_voters| {
             Some(Record { stage, voters: voters.clone(), next_voters, ..known.clone() })
+                .filter(Record::is_whole)
         };
         if is_between {
             return next(Stage::Voters, &known.next_voters, BTreeSet::new());
@@ -354,5 +356,25 @@ fn role_of(node: &Node) -> &'static str {
         () if node.is_witness => "witness",
         () if node.is_replica() => "replica",
         () => "primary",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::step::fixture::{id, Fixture};
+    use crate::Settings;
+
+    #[test]
+    fn an_ending_record_with_the_highest_name_is_followed_by_none_that_cannot_be_loaded() {
+        let (mut cluster, mut voters) = (Fixture::new('a', Settings::default()), Voters::default());
+        let text = format!("{}:{a}:5.{a}:ending::{a}::slots.", u64::MAX, a = id('a'));
+        let ending = Record::parse(&text).expect("a record");
+        let next = cluster.step(|cx| {
+            voters.learn(cx, ending.clone());
+            voters.settle(cx, &ending);
+            voters.next_record(cx)
+        });
+        assert_eq!(next, None);
     }
 }

@@ -116,13 +116,17 @@ impl Record {
             next_voters: parse_list(next, MAX_VOTERS, parse_node)?,
             holdings: Arc::new(Holdings::parse(holdings)?),
         };
-        let is_whole = match record.stage {
-            Stage::Draft | Stage::Voters => record.members.is_empty() && !record.voters.is_empty(),
-            Stage::On => !record.members.is_empty() && !record.voters.is_empty(),
-            Stage::Ending => !record.voters.is_empty(),
+        record.is_whole().then_some(record)
+    }
+
+    /// Returns whether the record has the lists that its stage needs. No node reads any other, also not in its own nodes.conf.
+    pub fn is_whole(&self) -> bool {
+        match self.stage {
+            Stage::Draft | Stage::Voters => self.members.is_empty() && !self.voters.is_empty(),
+            Stage::On => !self.members.is_empty() && !self.voters.is_empty(),
+            Stage::Ending => !self.voters.is_empty(),
             Stage::Ended => true,
-        };
-        is_whole.then_some(record)
+        }
     }
 }
 
