@@ -98,13 +98,14 @@ struct Member {
     sharing: Sharing<usize>,
     users: Users,
     is_alone: bool,
+    knows_others: bool,
 }
 
 impl Member {
     fn with(ledger: Ledger) -> Member {
         let mut users = Users::default();
         assert!(sharing::apply(ledger.entries(), &mut users, context()).is_empty());
-        Member { sharing: Sharing::new(ledger), users, is_alone: false }
+        Member { sharing: Sharing::new(ledger), users, is_alone: false, knows_others: true }
     }
 
     /// Sets a user to these rules, or deletes it.
@@ -114,8 +115,9 @@ impl Member {
             Some(rules) => self.users.put(user(name, rules)).expect("room"),
             None => drop(self.users.remove(name.as_bytes())),
         }
+        let (is_alone, knows_others) = (self.is_alone, self.knows_others);
         let change =
-            Change { now_ms, before: &before, after: &self.users, is_alone: self.is_alone, is_load: false };
+            Change { now_ms, before: &before, after: &self.users, is_alone, knows_others, is_load: false };
         self.sharing.publish(&[Arc::from(name.as_bytes())], change);
     }
 }
@@ -196,6 +198,24 @@ fn nopass_of_a_node_that_did_not_know_the_password_leaves_it() {
     members[1].change(NOW_MS + 3, "a", Some(&["on", "nopass", "+get"]));
     second(&mut members, &mut || true);
     assert!(members.iter().all(|member| member.users.log_in(b"a", b"any").is_some()));
+}
+
+#[test]
+fn a_node_that_has_removed_its_own_password_opens_no_cluster_that_it_joins() {
+    let mut members = [Member::with(Ledger::new(Book::Users)), Member::with(Ledger::new(Book::Users))];
+    members[0].change(NOW_MS, "shared", Some(&["on", ">pw"]));
+    members[0].users.put(user("configured", &["on", ">pw"])).expect("room");
+    // The node has slots, so its changes are not provisional.
+    members[1].knows_others = false;
+    for name in ["shared", "configured"] {
+        members[1].change(NOW_MS + 1, name, Some(&["on", ">own"]));
+        members[1].change(NOW_MS + 2, name, Some(&["on", "nopass"]));
+    }
+    (0..5).for_each(|_| second(&mut members, &mut || true));
+    for name in [&b"shared"[..], b"configured"] {
+        let admits = |password: &[u8]| members[0].users.log_in(name, password).is_some();
+        assert!(admits(b"pw") && !admits(b"any"), "{}", name.escape_ascii());
+    }
 }
 
 #[test]

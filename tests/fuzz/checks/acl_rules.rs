@@ -25,7 +25,14 @@ pub fn check(text: &[u8]) {
     let mut node = Sharing::new(Ledger::new(Book::Users));
     node.publish(
         &names,
-        Change { now_ms: 1, before: &users, after: &users, is_alone: false, is_load: false },
+        Change {
+            now_ms: 1,
+            before: &users,
+            after: &users,
+            is_alone: false,
+            knows_others: true,
+            is_load: false,
+        },
     );
     let (sent, mut received) =
         (Ledger::from_text(Book::Users, &node.ledger().to_text()).expect("our own text"), Users::default());

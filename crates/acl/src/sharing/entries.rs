@@ -1,7 +1,8 @@
 //! Users as entries of the ledger: the name, and the rules as words.
 //!
 //! 1. The stamps up to [`UNCHANGED`] are no times. They are for entries that must lose against every change in a cluster.
-//! 2. Rules that begin with `resetpass` and have `nopass` say that a password was removed on purpose.
+//! 2. Rules that begin with `resetpass` and have `nopass` say that a password was removed on purpose. Only a node that knows
+//!    others says that: any other one would open the cluster that it joins.
 
 use crate::{User, Users};
 use ledger::{Entry, Ledger};
@@ -31,6 +32,8 @@ pub struct Change<'a> {
     pub after: &'a Users,
     /// Whether the node knows no other node and has no slots.
     pub is_alone: bool,
+    /// Whether the node knows another node.
+    pub knows_others: bool,
     /// Whether the change is an ACL LOAD, which also names users that it leaves as they are.
     pub is_load: bool,
 }
@@ -57,7 +60,7 @@ impl Change<'_> {
         };
         let was_closed = before.is_some_and(|user| !user.takes_any_password() || !user.is_on())
             || old.is_some_and(|old| !is_open(old) || is_meant_to_open(old));
-        let first = (opens && was_closed).then(|| ON_PURPOSE.to_vec());
+        let first = (opens && was_closed && self.knows_others).then(|| ON_PURPOSE.to_vec());
         Some(Entry::new(USER, stamp, name, after.map(|user| first.into_iter().chain(user.rules()).collect())))
     }
 }

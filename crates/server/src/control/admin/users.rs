@@ -51,6 +51,8 @@ pub struct SharedUsers {
     quiet_s: u32,
     /// Whether the node knows no other node and has no slots.
     is_alone: bool,
+    /// Whether the node knows another node.
+    knows_others: bool,
 }
 
 /// Returns the configuration with the users of `aclfile` and of the stored ledger. Fails if one of the two cannot be read, or if
@@ -114,6 +116,7 @@ fn load_ledger(config: &mut Config, filed: &mut Filed) -> Result<SharedUsers, St
         is_unsaved: false,
         quiet_s: 0,
         is_alone: false,
+        knows_others: true,
     })
 }
 
@@ -257,7 +260,7 @@ impl Admin {
     /// Takes what the cluster's executor tells of this node.
     pub(super) fn note_membership(&mut self, membership: Membership) {
         let Some(shared) = &mut self.shared_users else { return };
-        shared.is_alone = membership.is_alone();
+        (shared.is_alone, shared.knows_others) = (membership.is_alone(), membership.knows_others);
         if membership.has_slots {
             shared.sharing.handle_slots(unix_ms());
         }
@@ -274,9 +277,10 @@ impl Admin {
     ) -> Result<(), CommandError> {
         let Some(shared) = &mut self.shared_users else { return Ok(()) };
         let (before, after) = (self.config.users(), next.users());
+        let (is_alone, knows_others) = (shared.is_alone, shared.knows_others);
         shared
             .sharing
-            .publish(names, Change { now_ms: unix_ms(), before, after, is_alone: shared.is_alone, is_load });
+            .publish(names, Change { now_ms: unix_ms(), before, after, is_alone, knows_others, is_load });
         let saved = shared.save(cx).await;
         self.send_users().await;
         saved.map_err(|error| CommandError::not_stored(&reason(&error)))
