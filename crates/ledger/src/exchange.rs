@@ -72,6 +72,11 @@ impl<N: Clone + Ord> Exchange<N> {
         nodes.iter().all(|node| self.peers.contains_key(node)) && (self.peers.is_empty() || self.is_agreed())
     }
 
+    /// Returns whether some other node last had this ledger.
+    pub fn has_copy(&self) -> bool {
+        self.peers.values().any(|peer| peer.digest == self.ledger.digest())
+    }
+
     /// A second has passed.
     pub fn handle_tick(&mut self) {
         self.has_asked = false;

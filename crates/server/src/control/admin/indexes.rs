@@ -101,7 +101,9 @@ impl Admin {
         if let Some(commands) = (!self.is_loading).then(|| sharing.follow(catalog)).flatten() {
             let _ = self.hub.push(ToHub::ChangeIndexes(commands)).await;
         }
-        let (messages, released) = (sharing.take_messages(), sharing.take_released());
+        let node_timeout_s =
+            self.config.sync_commit().then(|| self.config.cluster_node_timeout().div_ceil(1000));
+        let (messages, released) = (sharing.take_messages(), sharing.take_released(node_timeout_s));
         std::mem::take(&mut sharing.problems).iter().for_each(|problem| shared.complain(problem));
         if !messages.is_empty() || released.is_some() || is_second {
             // A digest confirms a change, and an older file would undo it after a crash.

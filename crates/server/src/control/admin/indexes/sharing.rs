@@ -7,6 +7,8 @@
 //! 3. A node sends its digest when it has followed the ledger. A client's reply waits for the digests of all nodes with slots and
 //!    all others that are heard, or for [`PATIENCE_S`]. So the client can use its index at any primary.
 //! 4. A node that is alone forgets the ledger.
+//! 5. A failover undoes a change that no other ledger has. So with sync commit, a reply waits until one has it, or until the node
+//!    has served for a node timeout more: then the cluster does not need the silent nodes, or they are of an older version.
 
 use super::flushes;
 use crate::messages::Membership;
@@ -146,10 +148,15 @@ impl Sharing {
         self.exchange.take_messages()
     }
 
-    /// Returns the version up to which replies may leave once the ledger is stored, if that has risen (rule 3).
-    pub fn take_released(&mut self) -> Option<u64> {
+    /// Returns the version up to which replies may leave once the ledger is stored, if that has risen (rule 3). With sync commit,
+    /// the caller gives the `node_timeout_s` (rule 5).
+    pub fn take_released(&mut self, node_timeout_s: Option<u64>) -> Option<u64> {
         let is_agreed = !self.is_running && self.exchange.is_agreed_by(&self.owners);
-        let is_due = |(_, tick): &mut (u64, u64)| is_agreed || self.ticks >= *tick + PATIENCE_S;
+        let lacks_copy = self.membership.filter(|place| place.knows_others && !self.exchange.has_copy());
+        let is_due = |(_, tick): &mut (u64, u64)| match node_timeout_s.zip(lacks_copy) {
+            Some((timeout_s, place)) => place.may_change_data && self.ticks >= *tick + PATIENCE_S + timeout_s,
+            None => is_agreed || self.ticks >= *tick + PATIENCE_S,
+        };
         std::iter::from_fn(|| self.waiting.pop_front_if(is_due)).last().map(|(version, _)| version)
     }
 }
@@ -199,12 +206,32 @@ mod tests {
         sharing.handle_changes(Changes { version: 1, owners: vec![other], ..Changes::default() }, 0);
         for released in [None, None, Some(1)] {
             sharing.handle_tick();
-            assert_eq!(sharing.take_released(), released);
+            assert_eq!(sharing.take_released(None), released);
         }
         sharing.handle_changes(Changes { version: 2, owners: vec![other], ..Changes::default() }, 0);
-        assert_eq!(sharing.take_released(), None);
+        assert_eq!(sharing.take_released(None), None);
         let digest = with_sample(PRIMARY).take_messages().remove(0).text;
         sharing.handle_message(other, Book::Indexes.read(&digest).expect("a digest"));
-        assert_eq!(sharing.take_released(), Some(2));
+        assert_eq!(sharing.take_released(None), Some(2));
+    }
+
+    #[test]
+    fn with_sync_commit_a_reply_waits_until_another_node_has_the_change() {
+        let other = NodeId::parse(&[b'a'; NodeId::LEN]).expect("an id");
+        let mut sharing = with_sample(PRIMARY);
+        sharing.handle_changes(Changes { version: 1, ..Changes::default() }, 0);
+        for tick in 0..20 {
+            sharing.membership = Some(Membership { may_change_data: tick <= 5, ..PRIMARY });
+            assert_eq!(sharing.take_released(Some(5)), None);
+            sharing.handle_tick();
+        }
+        let digest = with_sample(PRIMARY).take_messages().remove(0).text;
+        sharing.handle_message(other, Book::Indexes.read(&digest).expect("a digest"));
+        assert_eq!(sharing.take_released(Some(5)), Some(1));
+
+        let mut serving = with_sample(PRIMARY);
+        serving.handle_changes(Changes { version: 1, ..Changes::default() }, 0);
+        (0..PATIENCE_S + 5).for_each(|_| serving.handle_tick());
+        assert_eq!(serving.take_released(Some(5)), Some(1));
     }
 }
