@@ -155,6 +155,8 @@ impl Functions {
         }
         let (primary, client) = self.nodes.first_mut().ok_or("the target has no primary")?;
         if is_index && replaces {
+            // If the name is an alias by now, FT.DROPINDEX would drop another index.
+            client.try_call(&[b"FT.ALIASDEL", command[1]])?;
             client.try_call(&[b"FT.DROPINDEX", command[1]])?;
         }
         match client.try_call(&command)? {

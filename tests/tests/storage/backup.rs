@@ -63,6 +63,20 @@ fn text(path: &Path) -> &str {
     path.to_str().expect("our own name")
 }
 
+#[test]
+fn an_index_stays_if_the_backup_has_another_under_the_name_of_its_alias() {
+    let (server, dir) = (Setup::subject(1).start(), TempDir::new("backup"));
+    let (mut client, backup) = (server.client(), dir.path().join("backup"));
+    client.call(&["FT.CREATE", "books", "SCHEMA", "shelf", "TAG"]).ok();
+    run_ok(&["backup", "--from", &address(&server), "--to", text(&backup)]);
+    client.call(&["FT.DROPINDEX", "books"]).ok();
+    client.call(&["FT.CREATE", "later", "SCHEMA", "shelf", "TAG"]).ok();
+    client.call(&["FT.ALIASADD", "books", "later"]).ok();
+    run_ok(&["restore", "--from", text(&backup), "--to", &address(&server), "--replace"]);
+    let names: Vec<String> = client.call(&["FT._LIST"]).items().iter().map(Value::text).collect();
+    assert_eq!(names, ["books", "later"]);
+}
+
 /// Returns which of the keys are on any of the servers. Panics if a server has a key twice or one that is not its own.
 fn present(servers: &[Server], keys: usize) -> Vec<bool> {
     let mut found = vec![false; keys];
