@@ -798,6 +798,20 @@ fn reloading_changes_nothing() {
 }
 
 #[test]
+fn a_reload_that_keeps_the_data_refuses_a_library_that_is_there_unless_it_merges() {
+    let server = Setup::subject(2).start();
+    let mut client = server.client();
+    client.call(&[
+        "FUNCTION",
+        "LOAD",
+        "#!lua name=one\nredis.register_function('one', function() return 1 end)",
+    ]);
+    assert!(client.call(&args("DEBUG RELOAD NOFLUSH")).text().contains("Error trying to load the RDB"));
+    client.call(&args("DEBUG RELOAD NOFLUSH MERGE")).ok();
+    assert_eq!(client.call(&args("FCALL one 0")).integer(), 1);
+}
+
+#[test]
 fn a_journal_that_ends_and_begins_at_once_has_all_keys() {
     let server = with_journal(2, "always").in_config_file().start();
     let mut client = server.client();

@@ -259,8 +259,16 @@ impl Loading {
 
     /// Replaces all libraries of functions by these. Where keys of the load come to those that are here, so do functions.
     async fn load_functions(&self, codes: &[Vec<u8>], keys_here: KeysHere) -> Result<(), String> {
-        if codes.is_empty() && self.env.node.functions.all().0.is_empty() {
+        let (here, _) = self.env.node.functions.all();
+        if codes.is_empty() && here.is_empty() {
             return Ok(());
+        }
+        // The cores take a load as they take a primary's stream, whose libraries always replace theirs.
+        let is_in_file = |code: &[u8]| codes.iter().any(|other| other == code);
+        if let Some(twice) =
+            here.iter().find(|library| keys_here == KeysHere::Stay && is_in_file(&library.code))
+        {
+            return Err(format!("the library '{}' is there already", twice.name));
         }
         let policy: &[u8] = match keys_here {
             KeysHere::None | KeysHere::Go => b"FLUSH",
