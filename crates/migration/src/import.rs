@@ -17,6 +17,8 @@ use std::collections::VecDeque;
 
 /// The time between two ACKs.
 const ACK_EVERY_MS: u64 = 1000;
+/// After this time without a byte, the source may be lost. It sends an ACK once a second.
+const SUSPECTED_MS: u64 = 3000;
 /// How long the source's clients wait for the replicas of the target.
 const PAUSED_WAIT_MS: u64 = 2000;
 
@@ -87,6 +89,11 @@ impl Import {
             State::WaitingForPaused => self.secured_by_ms.is_none(),
             _ => false,
         }
+    }
+
+    /// Returns whether the source has been silent for so long that it may be lost.
+    pub fn is_source_silent(&self, now_ms: u64) -> bool {
+        now_ms > self.heard_ms + SUSPECTED_MS.min(self.timeout_ms)
     }
 
     /// Notes that bytes have come, or that they are not read because the node is behind.
@@ -188,6 +195,14 @@ mod tests {
         import.handle_step(10, &Step::Paused);
         assert_eq!(outputs(&mut import), [Output::Secure { has_time: false }]);
         import
+    }
+
+    #[test]
+    fn a_source_counts_as_silent_after_a_few_acks_or_the_timeout() {
+        let mut import = Import::new(0, 60_000);
+        import.handle_heard(5);
+        assert!(!import.is_source_silent(5 + SUSPECTED_MS) && import.is_source_silent(6 + SUSPECTED_MS));
+        assert!(Import::new(0, 1000).is_source_silent(1001));
     }
 
     #[test]

@@ -7,6 +7,7 @@ use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::values::args;
 use ringslot_tests::{wait, with_peers};
+use std::fs;
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -91,6 +92,31 @@ fn the_keys_of_an_import_are_hidden_and_go_when_it_fails() {
         });
         assert!(!text(&call(&target, "INFO keyspace")).contains("keys="), "{commands}");
     }
+}
+
+#[test]
+fn the_keys_of_an_import_are_saved_if_the_source_may_be_lost() {
+    let (source, target) = source_and_target();
+    let files_after = |message: &str| {
+        await_text(&target, "CLUSTER GETSLOTMIGRATIONS", message);
+        assert!(!text(&call(&target, "INFO keyspace")).contains("keys="), "{message}");
+        let paths =
+            fs::read_dir(target.dir()).expect("it is there").map(|entry| entry.expect("an entry").path());
+        let files = paths.filter(|path| path.to_string_lossy().contains("stray-keys-"));
+        files
+            .filter(|file| String::from_utf8_lossy(&fs::read(file).expect("a file")).contains("{b}list"))
+            .count()
+    };
+    drop(begin(&source, &target, 1));
+    assert_eq!(files_after("Connection lost to source"), 1);
+
+    let mut link = begin(&source, &target, 2);
+    send(&mut link, "CLUSTER SYNCSLOTS CAPA failed=reason");
+    assert_eq!(files_after("The source has ended the job"), 1, "this source has the keys");
+
+    call(&target, "CONFIG SET repl-timeout 5").ok();
+    let _silent = begin(&source, &target, 3);
+    assert_eq!(files_after("no interaction"), 2);
 }
 
 #[test]

@@ -223,6 +223,10 @@ impl Cluster {
         for slot in given {
             match (self.slots.owner(slot).is_some(), adding) {
                 (true, true) => return Err(ClusterError::SlotBusy(slot.get())),
+                // An import that has failed is about to delete the keys of its slots.
+                (false, true) if self.moves.imports.has_slot(slot) => {
+                    return Err(ClusterError::SlotBusy(slot.get()))
+                }
                 (false, false) => return Err(ClusterError::SlotUnassigned(slot.get())),
                 _ => {}
             }

@@ -1,7 +1,7 @@
 //! Atomic migrations without sync commit, whose target takes the slot although its replica has replaced it.
 
 use crate::world::{World, NODE_TIMEOUT};
-use cluster::{Handover, ImportError, Settings, Takeover};
+use cluster::{ClusterError, Handover, ImportError, Settings, Takeover};
 use slot::{Slot, SlotSet};
 
 const JOB: &str = "0123456789abcdef0123456789abcdef01234567";
@@ -55,4 +55,16 @@ fn a_replaced_target_that_has_taken_the_slot_follows_its_successor() {
             world.node(0).routing_map().served().contains(MOVED) && !world.members[0].dropped.contains(MOVED)
         );
     }
+}
+
+#[test]
+fn a_slot_cannot_be_added_until_its_import_has_deleted_the_keys() {
+    let mut world = granted(0);
+    let source = world.id(0);
+    world.with_node(1, |cluster, now| {
+        cluster.forget(now, source.as_bytes()).unwrap();
+        assert_eq!(cluster.add_slots(now, &[MOVED]), Err(ClusterError::SlotBusy(MOVED.get())));
+        cluster.end_import(1);
+        cluster.add_slots(now, &[MOVED]).unwrap();
+    });
 }

@@ -154,6 +154,7 @@ impl Imports {
                 import.handle_secured(now_ms());
             }
             import.handle_time(now_ms());
+            open.is_source_silent.set(import.is_source_silent(now_ms()));
             self.env.node.migrations.update(&open.name, |job| {
                 job.set_state(import.state(), unix_ms());
                 job.progress.bytes_done = received;
@@ -189,6 +190,7 @@ impl Imports {
             match step {
                 Step::Run(core, errand) => {
                     import.handle_write();
+                    open.has_keys.set(true);
                     open.errands.update(|errands| errands + 1);
                     self.env.outbox.send(core, FromControl::Run(Box::new(errand)));
                 }

@@ -9,6 +9,8 @@
 //!    need nothing but the two steps, which Valkey replicas want.
 //! 2. The cluster keeps the slots for an import until it hears of its end. So no other import meets keys that are being deleted.
 //! 3. A node that has become a replica deletes and appends nothing: its new primary does.
+//! 4. If the source has failed, is silent, or has left without a reason, no other node may have the keys. They are deleted only
+//!    when they are in a file.
 //!
 //! The decisions are those of [`migration::import`] and of the cluster's `moves/imports.rs`.
 
@@ -38,10 +40,13 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The tickets of an import's errands are this number, and the import's number times [`TICKETS_EACH`], and more.
 const FIRST_TICKET: u64 = 1 << 61;
 const TICKETS_EACH: u64 = 1 << 32;
+/// The pause after the keys of an import could not be written to a file.
+const SAVE_AGAIN: Duration = Duration::from_secs(10);
 
 const LINK_LOST: &str =
     "Connection lost to source. Check CLUSTER GETSLOTMIGRATIONS on the source node for more information.";
@@ -75,6 +80,10 @@ struct Open {
     applier: RefCell<Applier>,
     /// How many errands are out.
     errands: Cell<usize>,
+    /// Whether the cores have been given a write of the source.
+    has_keys: Cell<bool>,
+    /// Whether the source has sent nothing for some seconds.
+    is_source_silent: Cell<bool>,
     /// How many replicas must have the keys, once the cluster has opened the import.
     replicas: Cell<Option<usize>>,
     /// The cluster's last word: it has taken the slots, or never will.
@@ -156,6 +165,8 @@ impl Imports {
             target: Cell::new(None),
             applier: RefCell::new(applier),
             errands: Cell::new(0),
+            has_keys: Cell::new(false),
+            is_source_silent: Cell::new(false),
             replicas: Cell::new(None),
             outcome: Cell::new(None),
             has_asked: Cell::new(false),
@@ -282,6 +293,8 @@ impl Imports {
         self.append(open, Step::Establish { source, name: name.clone(), ranges }).await;
         let result = self.receive(open).await;
         self.replication.list_import(&open.link, false);
+        let is_source_lost =
+            open.is_source_silent.get() || result.as_ref().is_err_and(|why| why == LINK_LOST);
         let result = match result {
             Err(why) if open.has_asked.get() => self.await_decision(open, why).await,
             result => result,
@@ -290,9 +303,7 @@ impl Imports {
             tracing::warn!("The import {name} has failed: {why}");
             self.env.node.migrations.update(&name, |job| job.set_state(State::CleaningUp, unix_ms()));
             self.env.until(|| open.errands.get() == 0).await;
-            if self.may_delete(open).await {
-                self.clear(open).await;
-            }
+            self.discard(open, is_source_lost).await;
         }
         let (has_succeeded, message) = (result.is_ok(), result.err().unwrap_or_default());
         self.append(open, Step::Finish { name: name.clone(), has_succeeded, message: message.clone() }).await;
@@ -323,19 +334,26 @@ impl Imports {
         open.outcome.get().expect("just awaited").map_err(|_| why)
     }
 
-    /// Returns whether the keys of an import that has failed may go. If its source was lost at the hand-over, they may be the
-    /// only copy, and are saved to a file first.
-    async fn may_delete(&self, open: &Open) -> bool {
-        match open.outcome.get() {
-            Some(Err(ImportError::Undecided)) => false,
-            Some(Err(ImportError::SourceFailed)) if open.has_asked.get() => {
-                let (slots, are_saved) = (Box::new(SlotSet::clone(&open.slots)), Rc::new(Cell::new(None)));
-                self.env.operations.push(operations::Operation::SaveImport(slots, Rc::clone(&are_saved)));
-                self.env.until(|| are_saved.get().is_some()).await;
-                are_saved.get() == Some(true)
-            }
-            _ => true,
+    /// Deletes the keys of an import that has failed, unless the record may have its slots. Keeps rule 4.
+    async fn discard(&self, open: &Open, is_source_lost: bool) {
+        let may_be_only_copy = match open.outcome.get() {
+            Some(Err(ImportError::Undecided)) => return,
+            Some(Err(ImportError::SourceFailed)) => true,
+            _ => is_source_lost,
+        };
+        let must_save = may_be_only_copy && open.has_keys.get();
+        while must_save && self.may_write(open).await && !self.save(open).await {
+            self.env.cx.sleep(SAVE_AGAIN).await;
         }
+        self.clear(open).await;
+    }
+
+    /// Writes the keys of the slots to a file of stray keys. Returns whether that is on the disk.
+    async fn save(&self, open: &Open) -> bool {
+        let (slots, are_saved) = (Box::new(SlotSet::clone(&open.slots)), Rc::new(Cell::new(None)));
+        self.env.operations.push(operations::Operation::SaveImport(slots, Rc::clone(&are_saved)));
+        self.env.until(|| are_saved.get().is_some()).await;
+        are_saved.get() == Some(true)
     }
 
     /// Deletes the keys of the slots, and waits until the stream has that.
