@@ -158,6 +158,11 @@ impl CoreLog {
         self.clear_transaction();
     }
 
+    /// Returns whether a transaction runs. Its changes get a number only when it has ended.
+    pub fn has_transaction(&self) -> bool {
+        self.in_transaction
+    }
+
     /// Returns how many bytes the changes of the transaction that runs have so far.
     pub fn transaction_len(&self) -> usize {
         self.transaction_bytes.len()

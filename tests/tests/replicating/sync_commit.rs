@@ -133,6 +133,25 @@ fn a_reply_waits_for_the_replica_only_if_it_shows_a_change_that_the_replica_lack
 }
 
 #[test]
+fn the_pushes_of_a_transaction_that_takes_many_turns_wait_for_the_replica() {
+    let (primary, replica) = shard(setup(NEVER).cores(1).with("notify-keyspace-events", "K$"));
+    served(&primary, &["SET", "a", "old"]);
+    let mut subscribers = ["__keyspace@0__:a", "news"].map(|channel| {
+        let mut subscriber = primary.client();
+        subscriber.call(&["SUBSCRIBE", channel]);
+        subscriber
+    });
+    freeze(replica.pid());
+    let long = ["EVAL", "for i = 1, 20000000 do end", "0"];
+    let _writer =
+        sent(&primary, &[&["MULTI"], &["SET", "a", "new"], &["PUBLISH", "news", "sent"], &long, &["EXEC"]]);
+    await_info(&primary, &["cmdstat_eval:calls=1,"]);
+    subscribers = subscribers.map(waits);
+    thaw(replica.pid());
+    assert_eq!(subscribers.each_mut().map(|subscriber| next(subscriber).items()[2].text()), ["set", "sent"]);
+}
+
+#[test]
 fn a_change_of_all_keys_is_not_shown_on_any_core_before_the_replica_has_it() {
     let (primary, replica) = shard(setup(NEVER));
     // These keys are on different cores.

@@ -14,6 +14,8 @@
 //!    the old value. Far above `maxmemory`, an evicted key is only told behind them: they may be its cause.
 //! 4. What a slow reader has not taken is kept by reference, so however many clients do not read, a message is in memory
 //!    once. It counts for `client-output-buffer-limit` as if each had a copy.
+//! 5. The pushes of a transaction wait for its end. Before that its changes have no number, so neither the AOF nor sync commit
+//!    could hold them back.
 
 use crate::connection::{Connection, Whereabouts};
 use crate::control::ToCluster;
@@ -59,6 +61,10 @@ impl Core {
     #[cold]
     fn pass_on_news(&mut self, by: u64) {
         self.engine.tell_all(by);
+        if self.engine.log.has_transaction() {
+            // Rule 5.
+            return;
+        }
         self.pushes.add_published(&mut self.engine.effects.published);
         let periods = self.engine.facts.replication.sync.periods;
         for mut push in std::mem::take(&mut self.engine.effects.pushes) {

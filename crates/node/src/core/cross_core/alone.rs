@@ -132,6 +132,7 @@ impl Core {
     /// A batch is done with all keys. The next one that needs them has them, unless others have waited for long, or a client
     /// waits for a key that was touched.
     fn hand_on_keys(&mut self, mut batch: Box<Batch>) {
+        self.end_log_transaction(batch.session.id);
         let is_heard = !self.engine.keyspace.has_touched() && !self.waiters.has_ready();
         if !is_heard || !self.tours.may_hand_on_keys(&self.engine.stopwatch) {
             self.give_all_keys_back();
@@ -139,15 +140,11 @@ impl Core {
             return self.departures.push_back(batch);
         }
         if self.next_needs_all_keys(&batch) {
-            self.engine.log.end_transaction();
             self.need_all_keys(&mut batch);
             return self.has_all_keys(batch);
         }
         match self.parked.pop(Queue::AllKeys) {
-            Some(next) => {
-                self.engine.log.end_transaction();
-                self.has_all_keys(next);
-            }
+            Some(next) => self.has_all_keys(next),
             None => self.give_all_keys_back(),
         }
         self.departures.push_back(batch);
@@ -273,9 +270,14 @@ impl Core {
         }
     }
 
-    /// Gives all other cores their keys back, and opens this one.
-    fn give_all_keys_back(&mut self) {
+    /// Ends the log's transaction, and passes on the pushes that have waited for that. `by` is the id of its client.
+    fn end_log_transaction(&mut self, by: u64) {
         self.engine.log.end_transaction();
+        self.pass_on(by);
+    }
+
+    /// Gives all other cores their keys back, and opens this one. The log has no transaction.
+    fn give_all_keys_back(&mut self) {
         self.return_keys();
         self.reopen_here();
         self.tours.give_up_all_keys();
@@ -327,6 +329,8 @@ impl Core {
         let Whereabouts::Waiting(batch) = &mut connection.whereabouts else { unreachable!("just seen") };
         let running = batch.transaction.as_mut().expect("it has all keys");
         running.has_all_keys = false;
+        let by = batch.session.id;
+        self.end_log_transaction(by);
         self.give_all_keys_back();
     }
 }
