@@ -248,6 +248,7 @@ impl MiniNode {
                     config: &self.config,
                     node: &self.cores[0].facts.node,
                     now: self.now,
+                    cluster_ms: self.now.unix_ms(),
                     counted: None,
                     to_count: None,
                     after_routing: None,

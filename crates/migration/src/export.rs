@@ -274,7 +274,7 @@ impl Export {
         if now_ms.saturating_sub(self.job.acked_ms) > limits.silence_ms {
             self.fail(now_ms, "Timed out after too long with no interaction");
         }
-        if self.held_since_ms.is_some_and(|since| now_ms.saturating_sub(since) > limits.pause_ms) {
+        if self.held_since_ms.is_some_and(|since| now_ms.abs_diff(since) > limits.pause_ms) {
             self.fail(now_ms, "Timed out before streaming completed");
         }
         self.look_at_unsent(now_ms);

@@ -1,12 +1,26 @@
 //! Tests clusters with fewer than three shards, in which replicas and witnesses vote.
 
 use crate::access::acl::say;
+use ringslot_tests::one_address::Shard;
 use ringslot_tests::reply::Value;
-use ringslot_tests::server::{Server, Setup};
-use ringslot_tests::{nodes, wait};
+use ringslot_tests::server::{Server, Setup, TempDir};
+use ringslot_tests::{nodes, preload, process, wait};
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
+
+/// While the file `back` is there, the wall clock is an hour behind.
+const CLOCK: &str = r#"
+#define _GNU_SOURCE
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+int clock_gettime(clockid_t clock, struct timespec *time) {
+    int result = syscall(SYS_clock_gettime, clock, time);
+    if (clock == CLOCK_REALTIME && access(FOLDER "/back", F_OK) == 0) time->tv_sec -= 3600;
+    return result;
+}
+"#;
 
 fn is_primary(server: &Server) -> bool {
     say(&mut server.client(), "ROLE").items()[0].text() == "master"
@@ -87,4 +101,19 @@ fn the_last_of_two_voters_of_sync_commit_goes_on_when_the_other_is_forgotten() {
     kept.client().call(&["CLUSTER", "FORGET", &id]).ok();
     await_field(&kept, "INFO replication", "sync_commit_voters:1");
     served(&[kept], "SET b 1").ok();
+}
+
+#[test]
+fn a_silent_primary_is_replaced_after_the_clocks_were_set_back() {
+    let dir = TempDir::new("clock");
+    let library = preload::compile(&format!("#define FOLDER {:?}{CLOCK}", dir.path()), dir.path());
+    let shard =
+        Shard::start(&Setup::subject(1).with("cluster-node-timeout", "2000").env("LD_PRELOAD", &library), 3);
+    let mut client = shard.client(0);
+    std::fs::write(dir.path().join("back"), "").expect("our own directory");
+    say(&mut client, "SET key 1").ok();
+    assert_eq!(say(&mut client, "WAIT 2 0").integer(), 2);
+    process::freeze(shard.servers[0].pid());
+    assert_eq!(served(&shard.servers[1..], "INCR key").integer(), 2);
+    process::thaw(shard.servers[0].pid());
 }

@@ -170,41 +170,41 @@ fn changed(
 /// CLUSTER ADDSLOTS slot [slot ...]
 fn addslots(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let slots = parse_slots(args)?;
-    let routing = cx.cluster.add_slots(cx.now.unix_ms(), &slots);
+    let routing = cx.cluster.add_slots(cx.cluster_ms, &slots);
     changed(cx, routing, reply)
 }
 
 /// CLUSTER ADDSLOTSRANGE start end [start end ...]
 fn addslotsrange(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let ranges = parse_ranges(cx, args, "cluster|addslotsrange", true)?;
-    let routing = cx.cluster.add_slots_ranges(cx.now.unix_ms(), &ranges);
+    let routing = cx.cluster.add_slots_ranges(cx.cluster_ms, &ranges);
     changed(cx, routing, reply)
 }
 
 /// CLUSTER DELSLOTS slot [slot ...]
 fn delslots(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let slots = parse_slots(args)?;
-    let routing = cx.cluster.del_slots(cx.now.unix_ms(), &slots);
+    let routing = cx.cluster.del_slots(cx.cluster_ms, &slots);
     changed(cx, routing, reply)
 }
 
 /// CLUSTER DELSLOTSRANGE start end [start end ...]
 fn delslotsrange(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let ranges = parse_ranges(cx, args, "cluster|delslotsrange", false)?;
-    let routing = cx.cluster.del_slots_ranges(cx.now.unix_ms(), &ranges);
+    let routing = cx.cluster.del_slots_ranges(cx.cluster_ms, &ranges);
     changed(cx, routing, reply)
 }
 
 /// CLUSTER FLUSHSLOTS
 fn flushslots(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     let Some(has_keys) = cx.has_keys(ToCount::All) else { return Ok(()) };
-    let routing = cx.cluster.flush_slots(cx.now.unix_ms(), has_keys);
+    let routing = cx.cluster.flush_slots(cx.cluster_ms, has_keys);
     changed(cx, routing, reply)
 }
 
 /// CLUSTER SETSLOT slot MIGRATING node-id | IMPORTING node-id | NODE node-id | STABLE, and TIMEOUT milliseconds
 fn setslot(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
-    let now_ms = cx.now.unix_ms();
+    let now_ms = cx.cluster_ms;
     cx.cluster.may_set_slots().map_err(|error| CommandError::cluster(&error))?;
     check_no_job(cx)?;
     let slot = parse_slot(args.get(2))?;
@@ -257,7 +257,7 @@ fn meet(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
         Some(port) => Some(parse_integer(port).ok_or_else(|| CommandError::bad_bus_port(port))?),
         None => None,
     };
-    let met = cx.cluster.meet(cx.now.unix_ms(), ip, port, bus_port);
+    let met = cx.cluster.meet(cx.cluster_ms, ip, port, bus_port);
     met.map_err(|error| CommandError::cluster(&error))?;
     let host = String::from_utf8_lossy(ip).into_owned();
     if host.parse::<std::net::IpAddr>().is_err() {
@@ -270,7 +270,7 @@ fn meet(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
 
 /// CLUSTER FORGET node-id
 fn forget(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
-    let routing = cx.cluster.forget(cx.now.unix_ms(), args.get(2));
+    let routing = cx.cluster.forget(cx.cluster_ms, args.get(2));
     changed(cx, routing, reply)
 }
 
@@ -284,7 +284,7 @@ fn reset(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result 
         Some(_) => return Err(CommandError::Syntax),
     };
     let Some(has_keys) = cx.has_keys(ToCount::All) else { return Ok(()) };
-    let routing = cx.cluster.reset(cx.now.unix_ms(), hard, has_keys);
+    let routing = cx.cluster.reset(cx.cluster_ms, hard, has_keys);
     if routing.is_ok() {
         // The keys of a replica are deleted. Later commands of a transaction find none.
         cx.counted = Some(SlotSet::new());
@@ -308,7 +308,7 @@ fn replicate(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Res
             has_keys
         }
     };
-    let routing = cx.cluster.replicate(cx.now.unix_ms(), args.get(2), has_keys);
+    let routing = cx.cluster.replicate(cx.cluster_ms, args.get(2), has_keys);
     changed(cx, routing, reply)
 }
 
@@ -318,7 +318,7 @@ fn replicate_no_one(cx: &mut ClusterExec<'_>, reply: &mut Reply) -> Result {
         cx.counted = Some(SlotSet::new());
         cx.after_promotion = true;
     }
-    let routing = cx.cluster.replicate_no_one(cx.now.unix_ms());
+    let routing = cx.cluster.replicate_no_one(cx.cluster_ms);
     changed(cx, Ok(routing), reply)
 }
 
@@ -331,7 +331,7 @@ fn failover(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Resu
         Some(option) if option.eq_ignore_ascii_case(b"takeover") => FailoverKind::TakeOver,
         Some(_) => return Err(CommandError::Syntax),
     };
-    cx.cluster.failover(cx.now.unix_ms(), kind).map_err(|error| CommandError::cluster(&error))?;
+    cx.cluster.failover(cx.cluster_ms, kind).map_err(|error| CommandError::cluster(&error))?;
     cx.after_promotion = true;
     cx.after_save = true;
     reply.ok();
@@ -342,9 +342,9 @@ fn failover(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Resu
 fn sync(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let is = |at: usize, word: &[u8]| args.get(at).eq_ignore_ascii_case(word);
     let begun = match args.len() {
-        3 if is(2, b"accept-loss") => cx.cluster.accept_loss(cx.now.unix_ms()),
-        3 if is(2, b"off") => cx.cluster.end_sync(cx.now.unix_ms(), false),
-        4 if is(2, b"off") && is(3, b"force") => cx.cluster.end_sync(cx.now.unix_ms(), true),
+        3 if is(2, b"accept-loss") => cx.cluster.accept_loss(cx.cluster_ms),
+        3 if is(2, b"off") => cx.cluster.end_sync(cx.cluster_ms, false),
+        4 if is(2, b"off") && is(3, b"force") => cx.cluster.end_sync(cx.cluster_ms, true),
         _ => return Err(CommandError::Syntax),
     };
     let routing = begun.map(|()| cx.cluster.routing_version());
@@ -353,7 +353,7 @@ fn sync(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
 
 /// CLUSTER BUMPEPOCH
 fn bumpepoch(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    let (bumped, epoch) = cx.cluster.bump_epoch(cx.now.unix_ms());
+    let (bumped, epoch) = cx.cluster.bump_epoch(cx.cluster_ms);
     cx.after_save = true;
     reply.simple(&format!("{} {epoch}", if bumped { "BUMPED" } else { "STILL" }));
     Ok(())
@@ -362,7 +362,7 @@ fn bumpepoch(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result
 /// CLUSTER SET-CONFIG-EPOCH config-epoch
 fn set_config_epoch(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let epoch = parse_integer(args.get(2)).ok_or(CommandError::NotInteger)?;
-    let set = cx.cluster.set_config_epoch(cx.now.unix_ms(), epoch);
+    let set = cx.cluster.set_config_epoch(cx.cluster_ms, epoch);
     set.map_err(|error| CommandError::cluster(&error))?;
     cx.after_save = true;
     reply.ok();
@@ -371,7 +371,7 @@ fn set_config_epoch(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply)
 
 /// CLUSTER SAVECONFIG. The only reply is `+OK`, because a save that fails ends the process.
 fn saveconfig(cx: &mut ClusterExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    cx.cluster.save_config(cx.now.unix_ms());
+    cx.cluster.save_config(cx.cluster_ms);
     cx.after_save = true;
     reply.ok();
     Ok(())
@@ -406,7 +406,7 @@ fn replicas(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Resu
 
 /// CLUSTER COUNT-FAILURE-REPORTS node-id
 fn count_failure_reports(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
-    let count = cx.cluster.count_failure_reports(cx.now.unix_ms(), args.get(2));
+    let count = cx.cluster.count_failure_reports(cx.cluster_ms, args.get(2));
     reply.integer(count.map_err(|error| CommandError::cluster(&error))? as i64);
     Ok(())
 }

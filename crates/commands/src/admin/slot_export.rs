@@ -45,7 +45,14 @@ pub(super) fn migrateslots(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut
         at += 2;
     }
     for (ranges, target) in groups {
-        cx.exports.extend(begin_export(cx.cluster, cx.node, cx.config, cx.now, ranges, target));
+        cx.exports.extend(begin_export(
+            cx.cluster,
+            cx.node,
+            cx.config,
+            (cx.now, cx.cluster_ms),
+            ranges,
+            target,
+        ));
     }
     reply.ok();
     Ok(())
@@ -57,7 +64,7 @@ pub fn begin_export(
     cluster: &mut Cluster,
     node: &NodeFacts,
     config: &Config,
-    now: Now,
+    (now, cluster_ms): (Now, u64),
     ranges: SlotRanges,
     target: NodeId,
 ) -> Option<ExportOrder> {
@@ -65,7 +72,7 @@ pub fn begin_export(
     let name = ReplicationId::random(|| (node.shell.secret_bits)().unwrap_or(now.unix_us)).to_string();
     let mut job = Job::new(name, Operation::Export, ranges, State::Connecting, now.unix_ms());
     (job.source, job.target) = (Some(cluster.my_id().to_string()), Some(target.to_string()));
-    let is_offered = cluster.offer_slots(now.unix_ms(), &job.name, &job.ranges.set(), target);
+    let is_offered = cluster.offer_slots(cluster_ms, &job.name, &job.ranges.set(), target);
     if !is_offered {
         (job.state, job.message) =
             (State::Failed, "An earlier migration of these slots has not been settled".into());

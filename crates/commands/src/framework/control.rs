@@ -24,6 +24,8 @@ pub struct ClusterExec<'a> {
     pub node: &'a crate::state::facts::NodeFacts,
     /// The time.
     pub now: Now,
+    /// The time for the cluster, which is ahead of `now` once the wall clock has been set back.
+    pub cluster_ms: u64,
     /// The slots that have keys, if the command has asked and runs again: see [`ClusterExec::has_keys`].
     pub counted: Option<SlotSet>,
     /// The keys that the command wants to have counted.

@@ -11,6 +11,7 @@
 //! nodes.conf is saved, and until the replicas know of new slots.
 
 mod ask;
+mod clock;
 mod exports;
 mod handshakes;
 mod holds;
@@ -29,6 +30,7 @@ mod watch;
 
 use crate::core::lines::Lines;
 use crate::messages::{ForCluster, ForExports, Inbound, Membership, ToAdmin, ToBus, ToHub};
+use clock::Clock;
 use cluster::balance::Memory;
 use cluster::{Cluster, LinkId, LogLevel, Output, RoutingMap};
 use commands::facts::NodeFacts;
@@ -195,6 +197,7 @@ fn save_at_start(
 /// The executor's state.
 struct Driver {
     cx: Ctx,
+    clock: Clock,
     cluster: Box<Cluster>,
     /// Outputs of the start that are not carried out yet.
     later: VecDeque<Output>,
@@ -223,7 +226,7 @@ struct Driver {
     pause: Option<Question>,
     /// The questions for slots with keys that some core has not answered.
     searches: Vec<(Question, Purpose)>,
-    /// While the process waits for a successor to end, the time when it ends without one; unix milliseconds.
+    /// While the process waits for a successor to end, the time of the [`Clock`] when it ends without one.
     ends_by_ms: Option<u64>,
     /// When this node last was a primary with slots, on the monotonic clock.
     led_us: Option<u64>,
@@ -248,6 +251,7 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
     let mut driver = Driver {
         applied: vec![version; cores.len()],
         cx,
+        clock: Clock::default(),
         cluster,
         later,
         file,
@@ -317,7 +321,7 @@ impl Driver {
     }
 
     async fn handle(&mut self, event: ToBus) {
-        let now_ms = runtime::clock::unix_ms();
+        let now_ms = self.clock.now_ms();
         match event {
             ToBus::Tick => {
                 let waiting = self.links.values().map(Link::queued_bytes).sum();
@@ -370,7 +374,10 @@ impl Driver {
                 self.cluster.keep_last_copy(now_ms, false);
                 self.cluster.stay(now_ms);
             }
-            ToBus::Replication(replication) => self.cluster.set_replication(now_ms, replication),
+            ToBus::Replication(mut replication) => {
+                replication.last_heard_ms = self.clock.of_wall(replication.last_heard_ms);
+                self.cluster.set_replication(now_ms, replication)
+            }
             ToBus::Sync(report) => self.cluster.set_sync_report(now_ms, report),
             ToBus::SlotOfPrimary(slot, state) => self.cluster.handle_slot_of_primary(slot, state),
             ToBus::GrantSlots(slots) => self.cluster.grant_slots(now_ms, &slots),

@@ -16,9 +16,10 @@ impl Driver {
 
     /// Begins an export that no operator has asked for.
     pub(super) async fn begin_export(&mut self, slots: &SlotSet, target: NodeId) {
-        let (now, ranges) = (crate::core::commands_now(), SlotRanges::from_set(slots));
+        let (times, ranges) =
+            ((crate::core::commands_now(), self.clock.now_ms()), SlotRanges::from_set(slots));
         if let Some(order) =
-            commands::begin_export(&mut self.cluster, &self.facts, &self.config, now, ranges, target)
+            commands::begin_export(&mut self.cluster, &self.facts, &self.config, times, ranges, target)
         {
             self.tell_exports(ForExports::Order(order)).await;
         }

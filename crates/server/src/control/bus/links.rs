@@ -144,7 +144,7 @@ impl Driver {
         if open.queue.try_push(bytes).is_err() {
             tracing::warn!("a cluster link took no messages for too long and is closed");
             self.links.remove(&link);
-            self.cluster.handle_link_closed(runtime::clock::unix_ms(), link);
+            self.cluster.handle_link_closed(self.clock.now_ms(), link);
             return;
         }
         open.queued_bytes += len;

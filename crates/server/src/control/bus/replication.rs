@@ -45,8 +45,8 @@ impl Driver {
     /// With `shutdown-keeps-last-copy`: begins a hand-over when that may let the node stop.
     pub(super) async fn try_to_stop(&mut self) {
         if self.cluster.poll_stop() {
-            self.hand_over(runtime::clock::unix_ms(), self.config.shutdown_timeout().max(LEAST_TIMEOUT_S))
-                .await;
+            let now_ms = self.clock.now_ms();
+            self.hand_over(now_ms, self.config.shutdown_timeout().max(LEAST_TIMEOUT_S)).await;
         }
     }
 
@@ -65,10 +65,10 @@ impl Driver {
             && self.cluster.applied_routing_version() >= self.cluster.routing_version();
         let is_alone = self.cluster.leads() && !self.cluster.awaits_successor();
         let is_over = (is_replaced || is_alone) && !self.cluster.awaits_drop() && self.saves.are_done();
-        if is_over || runtime::clock::unix_ms() >= by_ms {
+        if is_over || self.clock.now_ms() >= by_ms {
             self.ends_by_ms = None;
             if self.cluster.stop_waits_for().is_some() {
-                return self.cluster.stay(runtime::clock::unix_ms());
+                return self.cluster.stay(self.clock.now_ms());
             }
             let _ = self
                 .admin

@@ -100,6 +100,7 @@ impl Driver {
             config: &self.config,
             node: &self.facts,
             now: crate::core::commands_now(),
+            cluster_ms: self.clock.now_ms(),
             counted,
             to_count: None,
             after_routing: None,

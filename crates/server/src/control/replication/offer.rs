@@ -37,7 +37,7 @@ impl Policy {
         let may_wait = self.is_diskless
             && waiting.iter().all(|replica| replica.facts.eof && replica.facts.copy.is_none());
         let are_enough = self.enough > 0 && waiting.len() >= self.enough;
-        !may_wait || are_enough || now_ms.saturating_sub(first_ms) >= self.delay_ms
+        !may_wait || are_enough || now_ms.abs_diff(first_ms) >= self.delay_ms
     }
 
     /// Returns the snapshot for the first replica, and for all that can share it.

@@ -40,7 +40,8 @@ impl Timers {
 }
 
 fn poll_period(last_ms: &mut u64, period_ms: u64, now_ms: u64) -> bool {
-    let is_over = now_ms.saturating_sub(*last_ms) >= period_ms;
+    // A clock that is set back must not stop pings and acknowledgements.
+    let is_over = now_ms.abs_diff(*last_ms) >= period_ms;
     *last_ms = if is_over { now_ms } else { *last_ms };
     is_over
 }
@@ -61,6 +62,12 @@ mod tests {
         let mut timers = Timers { pinged_ms: 500, ..Timers::default() };
         let due = [10_499, 10_550, 10_650, 20_549, 20_550].map(|now_ms| timers.poll_ping(10_000, now_ms));
         assert_eq!(due, [false, true, false, false, true]);
+    }
+
+    #[test]
+    fn pings_go_on_when_the_clock_is_set_back() {
+        let mut timers = Timers { pinged_ms: 3_600_000, ..Timers::default() };
+        assert_eq!([0, 9_999, 10_000].map(|now_ms| timers.poll_ping(10_000, now_ms)), [true, false, true]);
     }
 
     #[test]

@@ -21,7 +21,7 @@ use slot::{SLOTS, SLOT_COUNT};
 const LAYOUTS: [(usize, usize, bool); 5] =
     [(1, 2, false), (1, 1, true), (2, 1, false), (2, 1, true), (1, 4, false)];
 const PLOTS: usize = 3;
-/// How long a failover may take, microseconds. A wall clock that was set back by ten seconds suspects a node so much later.
+/// How long a failover may take, microseconds.
 const FAILOVER_US: u64 = 18 * SECOND_US;
 
 /// Runs a seed, and returns its numbers.
