@@ -231,6 +231,29 @@ fn a_change_of_a_large_value_is_undone_when_the_script_begins_again() {
     assert_eq!(node.say(1, &[b"EVAL", script, b"1", KEY]), ":150");
 }
 
+/// The count is a change that the log loses with the first run. So the second run has to make it again.
+#[test]
+fn the_count_that_pfcount_caches_is_undone_when_the_script_begins_again() {
+    let script = b"local old = redis.call('get', KEYS[1]) redis.call('pfcount', KEYS[1]) redis.call('dbsize') return old";
+    let alone: &[&[&[u8]]] = &[&[b"EVAL", script, b"1", KEY]];
+    let trial: &[&[&[u8]]] = &[
+        &[b"MULTI"],
+        &[b"GET", KEY],
+        &[b"PFCOUNT", KEY],
+        &[b"EVAL", b"return redis.call('dbsize')", b"1", KEY],
+        &[b"EXEC"],
+    ];
+    for commands in [alone, trial] {
+        let mut node = Node::new(2);
+        node.run(1, &[b"PFADD", KEY, b"x"]);
+        let old = node.run(1, &[b"GET", KEY]);
+        node.send(1, commands);
+        node.settle();
+        assert!(node.replies(1).windows(old.len()).any(|reply| reply == old), "{} commands", commands.len());
+        assert_ne!(node.run(1, &[b"GET", KEY]), old);
+    }
+}
+
 #[test]
 fn commands_without_keys_are_refused_on_every_core() {
     let mut node = Node::new(2);
