@@ -29,6 +29,8 @@
 //!    epoch, we take the next one at once. If the votes are split, rule 4 applies.
 //! 9. In a small cluster, candidates are voters (`voters.rs`). One that votes for a sibling gives up its own attempt, or both could win,
 //!    one epoch after the other. One that learns of another list of voters begins anew, in a later epoch.
+//! 10. A primary that seems to have crashed and still feeds us is behind a firewall, and may acknowledge writes until its node
+//!     timeout. We stand when its stream has ended, or when that time is over.
 
 use crate::failover::manual_failover::ManualFailover;
 use crate::failover::replication::{Promotion, Replication};
@@ -169,6 +171,9 @@ impl Cluster {
                 "This replica has missed writes of its master. CLUSTER FAILOVER FORCE gives them up.";
             return self.log_obstacle(now_ms, reason);
         }
+        if !is_manual && self.may_primary_still_write(now_ms, primary) {
+            return self.log_obstacle(now_ms, "The master still sends its replication stream.");
+        }
         let timeout = self.election_timeout_ms();
         if self.election.start_ms == 0 || now_ms > self.election.start_ms.saturating_add(timeout * 2) {
             self.schedule_election(now_ms, is_manual);
@@ -247,6 +252,17 @@ impl Cluster {
             && self.lacks_data().is_none()
             && !self.is_data_too_old(now_ms)
             && now_ms.saturating_sub(since_ms) < self.election_timeout_ms()
+    }
+
+    /// Rule 10. With sync commit, the primary acknowledges nothing that its successor lacks.
+    fn may_primary_still_write(&self, now_ms: u64, primary: NodeKey) -> bool {
+        let Health::Failed { since_ms } = self.nodes[primary].health else { return false };
+        // The primary's own timeout begins with its next ping, which may be half a timeout away.
+        let until_ms = since_ms.saturating_add(self.settings.node_timeout_ms.saturating_mul(3) / 2);
+        self.crashes.has_crashed(primary)
+            && self.replication.is_linked
+            && !self.sync.is_on()
+            && now_ms < until_ms
     }
 
     fn election_timeout_ms(&self) -> u64 {

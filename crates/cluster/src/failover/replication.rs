@@ -88,6 +88,7 @@ impl Cluster {
     pub fn set_replication(&mut self, now_ms: u64, replication: Replication) {
         self.replication_orders.has_foreign_keys &=
             !(replication.is_linked && self.replication_orders.following.is_some());
+        let has_lost_link = self.replication.is_linked && !replication.is_linked;
         self.replication = match self.replication_orders.has_foreign_keys {
             true => Replication { is_linked: replication.is_linked, ..Replication::default() },
             false => replication,
@@ -98,6 +99,9 @@ impl Cluster {
             self.election.primary_is_empty = false;
         }
         self.step_manual_failover(now_ms);
+        if has_lost_link {
+            self.stand_for_election(now_ms);
+        }
         self.finish_turn(now_ms);
     }
 

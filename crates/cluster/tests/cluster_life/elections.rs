@@ -35,6 +35,19 @@ fn a_crashed_primary_is_replaced_within_the_node_timeout_and_half_a_second() {
 }
 
 #[test]
+fn a_primary_that_refuses_the_bus_is_replaced_at_once_unless_it_still_feeds_its_replica() {
+    for still_feeds in [false, true] {
+        let mut world = World::with_replicas_seeded(1, 3, 1, |_| Settings {
+            notices_crashes: true,
+            ..Settings::default()
+        });
+        world.members[3].data.stays_linked = still_feeds;
+        let (_, took) = replaced(&mut world, 0, &[3]);
+        assert_eq!(took > NODE_TIMEOUT, still_feeds, "after {took} ms");
+    }
+}
+
+#[test]
 fn the_old_primary_follows_its_successor_when_it_returns() {
     let mut world = World::with_replicas(3, 1);
     world.members[0].data.is_persistent = true;

@@ -52,6 +52,8 @@ pub struct Data {
     accepts_empty: bool,
     last_heard_ms: u64,
     is_linked: bool,
+    /// Whether the link to the primary stays up, whatever has become of that one's bus.
+    pub stays_linked: bool,
     is_paused: bool,
     /// Whether the member has stopped copying, for whatever reason.
     pub is_stopped: bool,
@@ -234,6 +236,7 @@ impl World {
             mine.accepts_empty = false;
             true
         });
+        let is_linked = is_linked || self.members[index].data.stays_linked;
         self.members[index].data.is_linked = is_linked;
         let data = &self.members[index].data;
         let replication = Replication { offset: data.offset(), last_heard_ms: data.last_heard_ms, is_linked };

@@ -498,7 +498,7 @@ impl World {
             }
             Event::DialFailed { to, incarnation, link } => {
                 if self.runs(to, incarnation) {
-                    self.with_node(to, |cluster, now| cluster.handle_connect_failed(now, link));
+                    self.with_node(to, |cluster, now| cluster.handle_connect_refused(now, link));
                 }
             }
             Event::Connected { wire } => {

@@ -77,6 +77,8 @@ impl Replication {
                 primary.note_link_lost()
             });
             self.cores.tell();
+            // The election after a crash waits for this.
+            self.tell_cluster();
             match end {
                 End::Link(why) => {
                     tracing::warn!("Connection with master lost: {why}");
