@@ -117,6 +117,15 @@ fn the_keys_of_an_import_are_saved_if_the_source_may_be_lost() {
     call(&target, "CONFIG SET repl-timeout 5").ok();
     let _silent = begin(&source, &target, 3);
     assert_eq!(files_after("no interaction"), 2);
+
+    for job in 4..7 {
+        drop(begin(&source, &target, job));
+        wait::until_ok("the import has ended", PATIENCE, || {
+            let jobs = text(&call(&target, "CLUSTER GETSLOTMIGRATIONS"));
+            (jobs.matches("Connection lost to source").count() == job - 2).then_some(()).ok_or(jobs)
+        });
+    }
+    assert_eq!(files_after("Connection lost to source"), 3, "a link that breaks each time fills no disk");
 }
 
 #[test]

@@ -10,7 +10,7 @@
 //! 2. The cluster keeps the slots for an import until it hears of its end. So no other import meets keys that are being deleted.
 //! 3. A node that has become a replica deletes and appends nothing: its new primary does.
 //! 4. If the source has failed, is silent, or has left without a reason, no other node may have the keys. They are deleted only
-//!    when they are in a file.
+//!    when they are in a file (but see [`MOST_DOUBTFUL_FILES`]).
 //!
 //! The decisions are those of [`migration::import`] and of the cluster's `moves/imports.rs`.
 
@@ -47,6 +47,8 @@ const FIRST_TICKET: u64 = 1 << 61;
 const TICKETS_EACH: u64 = 1 << 32;
 /// The pause after the keys of an import could not be written to a file.
 const SAVE_AGAIN: Duration = Duration::from_secs(10);
+/// A source that begins one migration after the other is not lost. If its link breaks each time, files must not fill the disk.
+const MOST_DOUBTFUL_FILES: u32 = 3;
 
 const LINK_LOST: &str =
     "Connection lost to source. Check CLUSTER GETSLOTMIGRATIONS on the source node for more information.";
@@ -60,6 +62,8 @@ pub struct Imports {
     replication: Rc<Replication>,
     open: RefCell<BTreeMap<u64, Rc<Open>>>,
     last_number: Cell<u64>,
+    /// How many files were written for sources that only may have been lost, since an import has last succeeded.
+    doubtful_files: Cell<u32>,
 }
 
 /// What the task of an import shares with the hub's own task.
@@ -116,6 +120,7 @@ impl Imports {
             replication: Rc::clone(replication),
             open: RefCell::default(),
             last_number: Cell::new(0),
+            doubtful_files: Cell::new(0),
         }
     }
 
@@ -305,6 +310,9 @@ impl Imports {
             self.env.until(|| open.errands.get() == 0).await;
             self.discard(open, is_source_lost).await;
         }
+        if result.is_ok() {
+            self.doubtful_files.set(0);
+        }
         let (has_succeeded, message) = (result.is_ok(), result.err().unwrap_or_default());
         self.append(open, Step::Finish { name: name.clone(), has_succeeded, message: message.clone() }).await;
         self.tell_cluster(open, FromImport::End).await;
@@ -339,7 +347,11 @@ impl Imports {
         let may_be_only_copy = match open.outcome.get() {
             Some(Err(ImportError::Undecided)) => return,
             Some(Err(ImportError::SourceFailed)) => true,
-            _ => is_source_lost,
+            _ if is_source_lost && open.has_keys.get() => {
+                self.doubtful_files.update(|files| files.saturating_add(1));
+                self.doubtful_files.get() <= MOST_DOUBTFUL_FILES
+            }
+            _ => false,
         };
         let must_save = may_be_only_copy && open.has_keys.get();
         while must_save && self.may_write(open).await && !self.save(open).await {
