@@ -188,16 +188,14 @@ impl Core {
         let args = batch.commands.args(batch.next);
         let has = |what: Trait| self.engine.find(args).row.is_some_and(|(_, row)| row.has(what));
         let ends_transaction = has(Trait::EndsTransaction);
-        let wait_fails = |error: &[u8]| {
-            has(Trait::WaitsForReplicas) && answer.as_bytes().is_some_and(|bytes| bytes.starts_with(error))
-        };
+        let fails_with = |error: &[u8]| answer.as_bytes().is_some_and(|bytes| bytes.starts_with(error));
         let is_gone = || self.connections.get(&conn).is_some_and(|connection| connection.gone);
-        if wait_fails(b"-UNBLOCKED") && batch.transaction.is_none() && is_gone() {
-            // The commands behind it were to run only after the wait.
+        if fails_with(b"-UNBLOCKED") && batch.transaction.is_none() && is_gone() {
+            // The commands behind it were to run only after the WAIT or WAITAOF.
             (batch.work, batch.session.close) = (None, true);
             return self.travel(batch);
         }
-        if batch.session.is_plain && wait_fails(b"-UNBLOCKED force") {
+        if batch.session.is_plain && has(Trait::WaitsForReplicas) && fails_with(b"-UNBLOCKED force") {
             // The client takes its command to the successor.
             batch.work = None;
             return self.travel(batch);
