@@ -192,6 +192,10 @@ fn a_node_that_joins_with_users_of_its_own_takes_no_password() {
 fn requirepass_holds_in_a_cluster_that_shares_default_without_a_password() {
     let (member, new) = (node().start(), node().with("requirepass", "pw").start());
     say(&mut member.client(), "CLUSTER ADDSLOTSRANGE 0 16383").ok();
+    // Only a node that knows others removes a password for the cluster.
+    let other = node().start();
+    join(&other, &member);
+    wait::until_ok("they know each other", PATIENCE, || nodes::agree(&[&member, &other]));
     for line in ["ACL SETUSER default >old", "ACL SETUSER default nopass"] {
         let mut admin = member.client();
         say(&mut admin, "AUTH default old").ok();

@@ -172,8 +172,8 @@ impl Fleet {
     }
 
     fn search_beside_a_failover(&mut self) -> Result<(), String> {
-        let host = self.any_host();
-        if !self.is_primary(host) {
+        let (first, hosts) = (self.any_host(), self.hosts.len());
+        if let Some(host) = (first..first + hosts).map(|at| at % hosts).find(|&host| !self.is_primary(host)) {
             self.log(format!("host {host} takes its primary's place"));
             self.expect_ok(host, &["CLUSTER", "FAILOVER"])?;
             for _ in 0..10 {
