@@ -267,3 +267,12 @@ fn a_cache_hears_of_what_its_write_has_evicted_between_that_reply_and_the_next()
         assert_eq!(brief(heard.as_bytes()), format!(":0 {invalidation} :0"), "case {case}");
     }
 }
+
+#[test]
+fn a_cache_that_has_sent_half_a_command_waits_for_no_eviction() {
+    let limit = ["--cluster-enabled", "no", "--maxmemory", "1mb", "--maxmemory-policy", "allkeys-random"];
+    let mut node = Node::started_with(2, None, &limit);
+    node.cores[0].set_elsewhere(node::Elsewhere { used: 10 << 20, has_victims: true, merit: 0 });
+    say(&mut node, 0, "CLIENT TRACKING ON");
+    assert!(node.exchange(0, "*1\r\nXX\r\n").starts_with("-ERR Protocol error"));
+}

@@ -298,7 +298,7 @@ impl Core {
                 return;
             }
         }
-        if self.awaits_eviction(&connection.session) {
+        if self.awaits_eviction(&connection.session) && !scratch.found.is_empty() {
             let no_commands = self.depart(connection, resp::OwnedBatch::new());
             self.departures.push_back(no_commands);
         }
