@@ -10,7 +10,7 @@
 //! 2. The cluster keeps the slots for an import until it hears of its end. So no other import meets keys that are being deleted.
 //! 3. A node that has become a replica deletes and appends nothing: its new primary does.
 //! 4. If the source has failed, is silent, or has left without a reason, no other node may have the keys. They are deleted only
-//!    when they are in a file (but see [`MOST_DOUBTFUL_FILES`]).
+//!    when they are in a file (but see [`Imports::save_in_doubt`]).
 //!
 //! The decisions are those of [`migration::import`] and of the cluster's `moves/imports.rs`.
 
@@ -47,8 +47,9 @@ const FIRST_TICKET: u64 = 1 << 61;
 const TICKETS_EACH: u64 = 1 << 32;
 /// The pause after the keys of an import could not be written to a file.
 const SAVE_AGAIN: Duration = Duration::from_secs(10);
-/// A source that begins one migration after the other is not lost. If its link breaks each time, files must not fill the disk.
+/// How many files a row of broken links leaves. The row ends with a success, or after so long without another such link.
 const MOST_DOUBTFUL_FILES: u32 = 3;
+const DOUBTS_LAST_MS: u64 = 3_600_000;
 
 const LINK_LOST: &str =
     "Connection lost to source. Check CLUSTER GETSLOTMIGRATIONS on the source node for more information.";
@@ -62,8 +63,8 @@ pub struct Imports {
     replication: Rc<Replication>,
     open: RefCell<BTreeMap<u64, Rc<Open>>>,
     last_number: Cell<u64>,
-    /// How many files were written for sources that only may have been lost, since an import has last succeeded.
-    doubtful_files: Cell<u32>,
+    /// How many files were written in a row for sources that only may have been lost, and when the last such import has ended.
+    doubtful_files: Cell<(u32, u64)>,
 }
 
 /// What the task of an import shares with the hub's own task.
@@ -120,7 +121,7 @@ impl Imports {
             replication: Rc::clone(replication),
             open: RefCell::default(),
             last_number: Cell::new(0),
-            doubtful_files: Cell::new(0),
+            doubtful_files: Cell::default(),
         }
     }
 
@@ -311,7 +312,7 @@ impl Imports {
             self.discard(open, is_source_lost).await;
         }
         if result.is_ok() {
-            self.doubtful_files.set(0);
+            self.doubtful_files.take();
         }
         let (has_succeeded, message) = (result.is_ok(), result.err().unwrap_or_default());
         self.append(open, Step::Finish { name: name.clone(), has_succeeded, message: message.clone() }).await;
@@ -344,20 +345,33 @@ impl Imports {
 
     /// Deletes the keys of an import that has failed, unless the record may have its slots. Keeps rule 4.
     async fn discard(&self, open: &Open, is_source_lost: bool) {
-        let may_be_only_copy = match open.outcome.get() {
+        match open.outcome.get() {
             Some(Err(ImportError::Undecided)) => return,
-            Some(Err(ImportError::SourceFailed)) => true,
-            _ if is_source_lost && open.has_keys.get() => {
-                self.doubtful_files.update(|files| files.saturating_add(1));
-                self.doubtful_files.get() <= MOST_DOUBTFUL_FILES
+            _ if !open.has_keys.get() => {}
+            Some(Err(ImportError::SourceFailed)) => {
+                while self.may_write(open).await && !self.save(open).await {
+                    self.env.cx.sleep(SAVE_AGAIN).await;
+                }
             }
-            _ => false,
-        };
-        let must_save = may_be_only_copy && open.has_keys.get();
-        while must_save && self.may_write(open).await && !self.save(open).await {
-            self.env.cx.sleep(SAVE_AGAIN).await;
+            _ if is_source_lost && self.may_write(open).await => self.save_in_doubt(open).await,
+            _ => {}
         }
         self.clear(open).await;
+    }
+
+    /// Saves the keys of a source that most likely has them still. So neither a full disk may keep its next migration from
+    /// beginning, nor may a link that breaks each time fill the disk.
+    async fn save_in_doubt(&self, open: &Open) {
+        let (files, last_ms) = self.doubtful_files.get();
+        let files = if unix_ms().saturating_sub(last_ms) < DOUBTS_LAST_MS { files } else { 0 };
+        let is_saved = files < MOST_DOUBTFUL_FILES && self.save(open).await;
+        self.doubtful_files.set((files + u32::from(is_saved), unix_ms()));
+        if !is_saved {
+            tracing::warn!(
+                "The keys of the import {} are deleted without a file. Its source had all of them",
+                open.name
+            );
+        }
     }
 
     /// Writes the keys of the slots to a file of stray keys. Returns whether that is on the disk.
