@@ -18,7 +18,8 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{ include "ringslot.selector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+{{- /* Flux adds a digest behind a plus sign, which no label may have, and which is no reason to restart the pods. */}}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name (.Chart.Version | splitList "+" | first) | trunc 63 | trimSuffix "-" }}
 {{- end }}
 
 {{/* Is not empty if the pods have an admin port. The values of `helm upgrade --reuse-values` may lack both keys. */}}
