@@ -1,7 +1,5 @@
 //! The commands and categories that rules can name.
 
-use std::ops::Range;
-
 /// A command or a subcommand.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry {
@@ -18,6 +16,8 @@ pub struct Entry {
 pub struct Catalog {
     entries: Vec<Entry>,
     categories: Vec<(&'static str, u32)>,
+    /// Pairs of indexes: a rule that allows or forbids the first command does the same to the second.
+    companions: Vec<(usize, usize)>,
 }
 
 impl Catalog {
@@ -26,13 +26,21 @@ impl Catalog {
 
     /// A catalog without commands and categories. Only `+@all` and `-@all` can be said of it.
     pub const fn empty() -> Catalog {
-        Catalog { entries: Vec::new(), categories: Vec::new() }
+        Catalog { entries: Vec::new(), categories: Vec::new(), companions: Vec::new() }
     }
 
     /// Makes a catalog. Each category has its name and its bit.
     pub fn new(entries: Vec<Entry>, categories: Vec<(&'static str, u32)>) -> Catalog {
         assert!(entries.len() <= Catalog::MOST, "a selector has a bit for each command");
-        Catalog { entries, categories }
+        Catalog { entries, categories, companions: Vec::new() }
+    }
+
+    /// Lets each rule that allows or forbids one command do the same to others. All of them have to be in the catalog.
+    pub fn with_companions(mut self, leader: &str, others: &[&str]) -> Catalog {
+        let index = |name: &str| self.find(name.as_bytes()).expect("the catalog has the command");
+        let pairs: Vec<_> = others.iter().map(|other| (index(leader), index(other))).collect();
+        self.companions.extend(pairs);
+        self
     }
 
     /// Returns the index of the command or subcommand with this name, in any case of letters.
@@ -44,9 +52,12 @@ impl Catalog {
         &self.entries[index]
     }
 
-    /// Returns the indexes of a command and of its subcommands.
-    pub(crate) fn family(&self, index: usize) -> Range<usize> {
-        index..index + 1 + self.entries[index].subcommands
+    /// Returns the indexes of a command, of its subcommands, and of their companions.
+    pub(crate) fn family(&self, index: usize) -> impl Iterator<Item = usize> + '_ {
+        let own = index..index + 1 + self.entries[index].subcommands;
+        let companions = self.companions.iter();
+        own.clone()
+            .chain(companions.filter_map(move |(leader, other)| own.contains(leader).then_some(*other)))
     }
 
     /// Returns the indexes of the entries in the category with this name, or `None` if there is no such category.

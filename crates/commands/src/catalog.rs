@@ -82,7 +82,9 @@ pub fn acl_catalog() -> &'static acl::Catalog {
             subcommands: row.subcommands.len(),
         };
         let categories = Categories::NAMES.iter().map(|(category, name)| (*name, category.0));
+        // Version 0.6 does not start with a rule that names these two, and may share the users of nodes with this one.
         acl::Catalog::new(TABLE.rows().map(entry).collect(), categories.collect())
+            .with_companions("cluster|syncslots", &["ft._part", "ft._purge"])
     });
     &CATALOG
 }

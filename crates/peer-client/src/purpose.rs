@@ -50,7 +50,7 @@ impl Purpose {
             Purpose::Export => (TlsRule::Replication, "+cluster|syncslots"),
             Purpose::Relay => (TlsRule::Replication, "+relay"),
             Purpose::Ask => (TlsRule::Either, "+cluster|failover +cluster|nodes +cluster|migrateslots"),
-            Purpose::Search => (TlsRule::Either, "+ft._part +ft._purge ~*"),
+            Purpose::Search => (TlsRule::Either, "+cluster|syncslots ~*"),
             // This logs in as the user that the command names. As in Redis, the rule also holds outside of a cluster.
             Purpose::Migrate => (TlsRule::Cluster, "+select +restore +restore-asking"),
             // This logs in as the user who looks at the console, and leaves out what that user may not run.
@@ -102,7 +102,7 @@ mod tests {
             ("a replica (`masteruser`)", &[Replication][..]),
             ("a node of a cluster (`masteruser`)", &[Replication, Export, Ask]),
             ("a node with a [plain port](one-address.md), beyond that", &[Relay]),
-            ("a node of a cluster with [indexes](search.md#in-a-cluster), beyond that", &[Search]),
+            ("a node that asks others for its [indexes](search.md#in-a-cluster)", &[Search]),
             ("the user in MIGRATE, at the target", &[Migrate]),
         ] {
             let cell = last_cell(USERS_PAGE, who);

@@ -232,7 +232,7 @@ fn nodes_ask_each_other_by_tls_and_with_the_rights_of_masteruser() {
     let [a, b] = two_shards(&setup);
     add_books(&[&a, &b], 50);
     let everywhere = |line: &str| [&a, &b].iter().for_each(|server| call(&mut server.client(), line).ok());
-    everywhere("ACL SETUSER node on >secret +ft._part +ft._purge ~other:*");
+    everywhere("ACL SETUSER node on >secret +cluster|syncslots ~other:*");
     everywhere("CONFIG SET masteruser node masterauth wrong");
     call(&mut a.client(), CREATE).ok();
     assert!(refusal(&a, "FT.SEARCH books *").contains("WRONGPASS"));
@@ -242,4 +242,8 @@ fn nodes_ask_each_other_by_tls_and_with_the_rights_of_masteruser() {
     assert_eq!(total(&mut a.client(), "books", "*"), 50);
     assert!(refusal(&a, "FT.DROPINDEX books DD").contains("NOPERM"));
     assert_eq!(names(&a), ["books"]);
+    for rules in ["-ft._part", "+cluster|syncslots -cluster"] {
+        everywhere(&format!("ACL SETUSER node {rules}"));
+        assert!(refusal(&a, "FT.SEARCH books *").contains("NOPERM"), "{rules}");
+    }
 }

@@ -11,7 +11,7 @@
 {{- $password := .Values.auth.password | default (get $old "password" | b64dec) | default (randAlphaNum 48) }}
 {{- $lines := list
   (printf "cluster-secret %s" $clusterSecret)
-  (printf "user ringslot-node on #%s +psync +replconf +ping +cluster|failover +cluster|nodes +cluster|syncslots +cluster|migrateslots +ft._part +ft._purge ~*%s" (sha256sum $nodePassword) (ternary " +relay" "" (default false .Values.oneAddress)))
+  (printf "user ringslot-node on #%s +psync +replconf +ping +cluster|failover +cluster|nodes +cluster|syncslots +cluster|migrateslots ~*%s" (sha256sum $nodePassword) (ternary " +relay" "" (default false .Values.oneAddress)))
   (printf "user ringslot-monitor on #%s +info +cluster|info +slowlog|len +latency|histogram" (sha256sum $monitorPassword))
   "masteruser ringslot-node"
   (printf "masterauth %s" $nodePassword) }}

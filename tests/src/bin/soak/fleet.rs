@@ -23,8 +23,7 @@ const APPLICATION: Login = ("shop", "password-of-the-shop");
 const USERS: &str = "user default off\n\
     user operator on >password-of-the-operator ~* &* +@all\n\
     user shop on >password-of-the-shop ~* &* +@all -@admin -flushall -flushdb -swapdb\n\
-    user node on >password-of-the-nodes +psync +replconf +ping +cluster|failover +cluster|nodes +cluster|syncslots +relay \
-    +ft._part +ft._purge ~*\n";
+    user node on >password-of-the-nodes +psync +replconf +ping +cluster|failover +cluster|nodes +cluster|syncslots +relay ~*\n";
 /// The queues behind the gateway log in as nobody.
 const OPEN_DEFAULT: &str = "user default on nopass ~* &* +@all -@admin";
 
