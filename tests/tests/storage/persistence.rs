@@ -812,6 +812,23 @@ fn a_reload_that_keeps_the_data_refuses_a_library_that_is_there_unless_it_merges
 }
 
 #[test]
+fn a_huge_value_is_saved_once_although_a_command_names_its_key_twice() {
+    for line in ["LMOVE list list LEFT RIGHT", "DEL list list", "SORT list ALPHA STORE list"] {
+        let server = Setup::subject(1).with("rdb-key-save-delay", "100000000").start();
+        let mut client = server.client();
+        client.pipeline(&vec![vec!["RPUSH", "list", &"v".repeat(1_000)]; 1_000]);
+        let expected = digest(&server);
+        client.call(&["BGSAVE"]);
+        let is_saving = |client: &mut Client| info(client, "persistence", "rdb_bgsave_in_progress") == "1";
+        wait::until(PATIENCE, || is_saving(&mut client).then_some(())).expect("the snapshot begins");
+        assert!(!client.call(&args(line)).is_error());
+        client.call(&args("CONFIG SET rdb-key-save-delay 0")).ok();
+        wait::until(PATIENCE, || (!is_saving(&mut client)).then_some(())).expect("the snapshot ends");
+        assert_eq!(digest(&server.crash().start_again()), expected, "{line}");
+    }
+}
+
+#[test]
 fn a_journal_that_ends_and_begins_at_once_has_all_keys() {
     let server = with_journal(2, "always").in_config_file().start();
     let mut client = server.client();

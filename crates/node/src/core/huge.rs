@@ -43,7 +43,10 @@ impl Core {
         });
         let mut reads = false;
         for key in found {
-            reads |= self.read_huge(db, key);
+            // The command may name a key twice.
+            if self.engine.lacks_huge(db, &Key { bytes: &key, place: self.engine.keyspace.locate(&key) }) {
+                reads |= self.read_huge(db, key);
+            }
         }
         reads
     }
