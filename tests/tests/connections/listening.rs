@@ -94,6 +94,8 @@ fn clients_change_the_port_at_once() {
     let server = Setup::subject(2).start();
     let ports = [server.port(), free_port(), free_port()].map(|port| port.to_string());
     let mut clients = ports.each_ref().map(|_| server.client());
+    // A connection that has not been accepted yet would end with its listener.
+    clients.iter_mut().for_each(|client| assert_eq!(client.call(&["PING"]).text(), "PONG"));
     std::thread::scope(|scope| {
         for (first, client) in clients.iter_mut().enumerate() {
             let ports = ports.iter().cycle().skip(first).take(60);

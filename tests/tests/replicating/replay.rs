@@ -15,7 +15,8 @@ use std::time::Duration;
 const PATIENCE: Duration = Duration::from_secs(60);
 const INCREMENT: &str = "appendonly.aof.1.incr.aof";
 
-/// Commands that cannot be applied, and what the operator is told of the last of each.
+/// Commands that cannot be applied, and what the operator is told of the last of each. On another core than that of the key
+/// `a`, a later write of it could pass them.
 const IMPOSSIBLE: [(&[&str], &str, &str); 6] = [
     (&["NOSUCH a"], "NOSUCH", "is unknown to this version"),
     (&["SET a new NOSUCH old"], "SET", "fails with 'ERR syntax error'"),
@@ -23,7 +24,7 @@ const IMPOSSIBLE: [(&[&str], &str, &str); 6] = [
     (&["LPUSH a x"], "LPUSH", "fails with 'WRONGTYPE"),
     (&["SELECT 20", "SET a 20"], "SET", "is for database 20, and this node has 16"),
     (
-        &["BF.RESERVE f 0.0001 1 NONSCALING", "BF.MADD f a b"],
+        &["BF.RESERVE {a}f 0.0001 1 NONSCALING", "BF.MADD {a}f a b"],
         "BF.MADD",
         "fails with 'ERR non scaling filter is full",
     ),
