@@ -248,6 +248,11 @@ pub fn await_in_sync_set(server: &Server, members: usize) {
     });
 }
 
+/// Returns whether ROLE says that the node is a primary.
+pub fn is_primary(server: &Server) -> bool {
+    server.client().call(&["ROLE"]).items()[0].text() == "master"
+}
+
 /// Waits until the nodes agree, and each replica has the data of its primary.
 #[track_caller]
 pub fn await_cluster(nodes: &[Server]) {

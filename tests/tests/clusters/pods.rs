@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::access::acl::say;
+use ringslot_tests::nodes::is_primary;
 use ringslot_tests::server::{free_port, Server, Setup};
 use ringslot_tests::{nodes, process, replicas, wait};
 
@@ -39,10 +40,6 @@ fn await_whole(servers: &[Server], shards: usize) {
         let replicas = servers.iter().filter(follows).count();
         (replicas + shards == servers.len()).then_some(()).ok_or(format!("{replicas} replicas follow"))
     });
-}
-
-fn is_primary(server: &Server) -> bool {
-    say(&mut server.client(), "ROLE").items()[0].text() == "master"
 }
 
 #[track_caller]

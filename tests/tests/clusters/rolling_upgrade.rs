@@ -12,7 +12,7 @@ use std::time::Duration;
 use ringslot_tests::client::{Address, Client};
 use ringslot_tests::generator::{Family, Generator, Group, Step};
 use ringslot_tests::nodes::{
-    add_replica, await_cluster, await_in_sync_set, await_synchronization, create, moved_to,
+    add_replica, await_cluster, await_in_sync_set, await_synchronization, create, is_primary, moved_to,
 };
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{differences, info, is_forgotten};
@@ -152,10 +152,6 @@ impl Cluster {
             assert_eq!(primary.call(&["FCALL", "one", "0"]).integer(), 1);
         }
     }
-}
-
-fn is_primary(node: &Server) -> bool {
-    node.client().call(&["ROLE"]).items()[0].text() == "master"
 }
 
 /// Sends commands until the sender of `end` is dropped, and at least one sequence. Returns how many had no error.

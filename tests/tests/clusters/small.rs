@@ -1,6 +1,7 @@
 //! Tests clusters with fewer than three shards, in which replicas and witnesses vote.
 
 use crate::access::acl::say;
+use ringslot_tests::nodes::is_primary;
 use ringslot_tests::one_address::Shard;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup, TempDir};
@@ -21,10 +22,6 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
     return result;
 }
 "#;
-
-fn is_primary(server: &Server) -> bool {
-    say(&mut server.client(), "ROLE").items()[0].text() == "master"
-}
 
 /// Waits until one of the nodes runs a command, and returns the reply.
 #[track_caller]

@@ -7,6 +7,7 @@ use std::process::Command;
 use ringslot_tests::nodes::{await_in_sync_set, own_all_slots};
 use ringslot_tests::program::Program;
 use ringslot_tests::server::{Setup, TempDir};
+use ringslot_tests::values::args;
 use ringslot_tests::wait;
 
 const COMPATIBILITY: &str = include_str!("../../../docs/manual/compatibility.md");
@@ -46,7 +47,7 @@ fn the_files_are_those_of_a_node_with_all_features() {
     own_all_slots(&server);
     await_in_sync_set(&server, 1);
     for line in ["SET k v", "FT.CREATE i SCHEMA a TEXT", "ACL SETUSER u", "CONFIG SET timeout 9000", "SAVE"] {
-        server.client().call(&line.split(' ').collect::<Vec<_>>()).ok();
+        server.client().call(&args(line)).ok();
     }
 
     let rows = between(COMPATIBILITY, "## Files\n\n", "\n\n").lines();
