@@ -50,7 +50,17 @@ fn payload(node: &mut Node, format: SnapshotFormat) -> Vec<u8> {
 
 /// Loads a payload that comes in pieces.
 fn load(node: &mut Node, number: u64, payload: &[u8], piece: usize) -> Result<Facts, LoadError> {
-    let mut loader = Loader::new(number, node.cores.len() as u8, KeysHere::Stay);
+    load_beside(KeysHere::Stay, node, number, payload, piece)
+}
+
+fn load_beside(
+    here: KeysHere,
+    node: &mut Node,
+    number: u64,
+    payload: &[u8],
+    piece: usize,
+) -> Result<Facts, LoadError> {
+    let mut loader = Loader::new(number, node.cores.len() as u8, here);
     let (mut pieces, mut result) = (payload.chunks(piece), Ok(()));
     while !loader.is_over() {
         if !loader.is_full() && !loader.is_read() && result.is_ok() {
@@ -185,17 +195,25 @@ fn a_node_loads_what_another_wrote() {
 
 /// A file that has these keys.
 fn file(format: SnapshotFormat, keys: &[(u16, &str)]) -> Vec<u8> {
+    file_of(format, keys.iter().map(|&(db, key)| (db, key, "v", None)))
+}
+
+/// A file that has these keys, with their strings and expiry times.
+fn file_of<'a>(
+    format: SnapshotFormat,
+    keys: impl IntoIterator<Item = (u16, &'a str, &'a str, Option<u64>)>,
+) -> Vec<u8> {
     let (mut payload, mut frame) = (Vec::new(), FileWriter::new(format));
     frame.begin(&ORIGIN, 16, std::iter::empty(), Vec::new(), &mut payload);
-    let (start, value) = (payload.len(), ValueRef::String(b"v"));
+    let start = payload.len();
     let (mut rdb, mut native) = (EntryWriter::new(10), native_snapshot::EntryWriter::new(0));
-    for (db, key) in keys {
-        let key = key.as_bytes();
+    for (db, key, value, expiry) in keys {
+        let (key, value) = (key.as_bytes(), ValueRef::String(value.as_bytes()));
         if format == SnapshotFormat::Native {
-            native.begin(*db, key, None, Usage::Unknown, value, &mut payload);
+            native.begin(db, key, expiry, Usage::Unknown, value, &mut payload);
             native.step(value, usize::MAX, &mut payload);
         } else {
-            rdb.begin(*db, key, None, Usage::Unknown, value, &mut payload);
+            rdb.begin(db, key, expiry, Usage::Unknown, value, &mut payload);
             rdb.step(value, usize::MAX, &mut payload);
         }
     }
@@ -203,6 +221,20 @@ fn file(format: SnapshotFormat, keys: &[(u16, &str)]) -> Vec<u8> {
     frame.part(&payload[start..]);
     frame.end(&mut payload);
     payload
+}
+
+#[test]
+fn a_key_may_come_twice_only_with_the_same_value_and_expiry() {
+    let refused = Err(LoadError::Duplicate);
+    for format in [SnapshotFormat::Rdb(10), SnapshotFormat::Native] {
+        for (value, expiry, expected) in
+            [("v", None, Ok(())), ("w", None, refused), ("v", Some(1 << 50), refused)]
+        {
+            let mut node = Node::new(2);
+            let twice = file_of(format, [(0, "a", "v", None), (0, "b", "v", None), (0, "a", value, expiry)]);
+            assert_eq!(load_beside(KeysHere::None, &mut node, 1, &twice, 10).map(drop), expected);
+        }
+    }
 }
 
 #[test]

@@ -12,6 +12,7 @@ use crate::memory::MAX_SLAB;
 use crate::place::Place;
 use crate::record::{Draft, Unlinked};
 use crate::value::{AccessClock, NewValue};
+use crate::Entry;
 
 /// How many keys wait: enough to hide the time that memory takes.
 const AHEAD: usize = 16;
@@ -23,12 +24,18 @@ pub struct Bulk<'k> {
     waiting: Vec<(u16, Place, Unlinked)>,
     next: usize,
     replaced: usize,
+    are_same: fn(Entry<'_>, Entry<'_>) -> bool,
 }
 
 impl<'k> Bulk<'k> {
     /// Begins to store keys.
     pub fn new(keyspace: &'k mut Keyspace) -> Bulk<'k> {
-        Bulk { keyspace, waiting: Vec::with_capacity(AHEAD), next: 0, replaced: 0 }
+        Bulk { keyspace, waiting: Vec::with_capacity(AHEAD), next: 0, replaced: 0, are_same: |_, _| false }
+    }
+
+    /// Lets a key not count as having overwritten another one if `are_same` holds for the two.
+    pub fn ignore_repetitions(&mut self, are_same: fn(Entry<'_>, Entry<'_>) -> bool) {
+        self.are_same = are_same;
     }
 
     /// Returns the keyspace, in which the last keys may not be found yet.
@@ -73,8 +80,9 @@ impl<'k> Bulk<'k> {
     fn link(&mut self, (db, at, new): (u16, Place, Unlinked)) {
         let record = new.record();
         if let Some(old) = self.keyspace.find_record(db, at, record.key()) {
+            let is_repetition = (self.are_same)(self.keyspace.entry(old), self.keyspace.entry(record));
+            self.replaced += usize::from(!is_repetition);
             self.keyspace.remove_record(db, at, old);
-            self.replaced += 1;
         }
         if record.is_boxed() || record.size() > MAX_SLAB {
             // The record got its memory a while ago, and another one was looked at since.

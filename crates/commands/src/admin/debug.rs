@@ -22,6 +22,8 @@ mod protocol;
 #[cfg(test)]
 mod tests;
 
+pub use digest::are_same;
+
 use crate::error::CommandError;
 use crate::framework::table::{Command, EveryCore, Flags, Run};
 use crate::framework::{Exec, Gathered, Visit};

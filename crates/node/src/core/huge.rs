@@ -13,6 +13,7 @@ use commands::{Command, Session};
 use engine::Written;
 use keyspace::{Key, Pinned};
 use resp::Args;
+use std::collections::BTreeSet;
 
 impl Core {
     /// Does the same as [`Core::read_before`] for a command, or for all commands of the transaction that EXEC runs.
@@ -32,21 +33,19 @@ impl Core {
         if !row.is_write() {
             return false;
         }
-        let mut found = Vec::new();
+        // The command may name a key twice.
+        let mut found = BTreeSet::new();
         // Keys that cannot be found are for the handler to refuse.
         let _ = row.for_each_key(args, |at| {
             let key = Key { bytes: args.get(at), place: self.engine.keyspace.locate(args.get(at)) };
             let slot = key.place.slot;
             if self.engine.is_home(slot) && !self.locks.is_held(slot) && self.engine.lacks_huge(db, &key) {
-                found.push(key.bytes.to_vec());
+                found.insert(key.bytes.to_vec());
             }
         });
         let mut reads = false;
         for key in found {
-            // The command may name a key twice.
-            if self.engine.lacks_huge(db, &Key { bytes: &key, place: self.engine.keyspace.locate(&key) }) {
-                reads |= self.read_huge(db, key);
-            }
+            reads |= self.read_huge(db, key);
         }
         reads
     }

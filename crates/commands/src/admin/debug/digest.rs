@@ -49,6 +49,11 @@ pub(super) fn of_value(entry: Entry<'_>, now_ms: u64) -> Digest {
     digest
 }
 
+/// Returns whether two keys have the same value and expiry.
+pub fn are_same(one: Entry<'_>, other: Entry<'_>) -> bool {
+    one.expiry() == other.expiry() && of_value(one, 0) == of_value(other, 0)
+}
+
 fn add_value(digest: &mut Digest, entry: Entry<'_>, now_ms: u64) {
     let value = entry.value();
     mix(digest, &number_of(value).to_be_bytes());

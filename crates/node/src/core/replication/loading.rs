@@ -6,6 +6,7 @@
 //! 3. While a slot is lent or locked nothing is stored: its table may be elsewhere. Clients are shut out before a load
 //!    begins, so this ends.
 //! 4. A step reads [`STEP`] bytes, which takes some 0.5 ms. One element that is longer is stored at once.
+//! 5. A key may come twice with the same value: snapshots of version 0.6 can have a huge value twice.
 
 use crate::control::ToReplication;
 use crate::core::Core;
@@ -97,7 +98,7 @@ pub enum LoadError {
     /// The data has a database that this node does not have.
     #[error("there is no database {0} here (see 'databases' and 'cluster-databases')")]
     Database(u64),
-    /// A key is there twice.
+    /// A key is there with two values, or was here before and is to stay.
     #[error("a key is there twice")]
     Duplicate,
 }
@@ -110,8 +111,7 @@ pub(crate) struct Loading {
     /// The part that is being read, without its bytes.
     current: Option<Loaded>,
     parts: VecDeque<LoadPart>,
-    /// Whether keys of the load replace those that are here.
-    replaces: bool,
+    keys_here: KeysHere,
 }
 
 /// Reads the entries of a load.
@@ -146,7 +146,7 @@ impl Core {
                 result: Ok(()),
                 current: None,
                 parts: VecDeque::new(),
-                replaces: false,
+                keys_here: part.keys_here,
             })
         });
         loading.parts.push_back(part);
@@ -188,7 +188,6 @@ impl Core {
                 self.engine.keyspace.flush_all();
                 self.engine.facts.hot_keys.reset(self.engine.now.unix_us);
             }
-            loading.replaces = keys_here == KeysHere::Yield;
             loading.reader.feed(bytes);
         }
         self.loading = Some(loading);
@@ -202,6 +201,9 @@ impl Core {
         let keyspace::Setup { hash_seed, databases, .. } = keyspace.setup();
         let (policy, now_ms) = (config.maxmemory_policy(), now.unix_ms());
         let mut store = Store { keys: Bulk::new(keyspace), databases, policy, now_ms, expired: 0 };
+        if matches!(loading.keys_here, KeysHere::None | KeysHere::Go) {
+            store.keys.ignore_repetitions(commands::debug::are_same);
+        }
         match &mut loading.reader {
             Reader::Rdb(reader) => {
                 while let Some(entry) = reader.next_borrowed(&limits, budget)? {
@@ -220,7 +222,7 @@ impl Core {
         if let Some(part) = &mut loading.current {
             part.expired += store.expired;
         }
-        match store.keys.finish() > 0 && !loading.replaces {
+        match store.keys.finish() > 0 && loading.keys_here != KeysHere::Yield {
             true => Err(LoadError::Duplicate),
             false => Ok(()),
         }
