@@ -13,6 +13,7 @@
 //! 4. The first step is one slot, which makes the node a shard that waiting nodes can join. The rest follows when they have.
 //! 5. Growing ends for good when the shard gives a slot away, or has a `cluster-shards` below the number of shards.
 //! 6. The phase is in nodes.conf, and replicas have that of their primary. All else follows from the table of slots.
+//! 7. A new replica may take over before it has heard the phase. It then learns it from its former primary.
 
 mod message;
 
@@ -81,6 +82,8 @@ pub(super) struct Growth {
     gift: Option<Gift>,
     /// How many replicas this node had when it last told them of its phase.
     told: usize,
+    /// The primary that this node has joined as a newcomer, until that has told its phase (rule 7).
+    untold_by: Option<NodeId>,
 }
 
 /// The last step that this node has begun to give.
@@ -136,7 +139,13 @@ impl Forming {
         let Growth { phase, asked, .. } = self.growth;
         let has_asked = asked.is_some_and(|(_, tick)| self.is_recent(cx, tick));
         match phase {
-            Phase::Newcomer if cx.is_placed(cx.myself) => self.enter_phase(cx, Phase::Settled),
+            Phase::Newcomer if cx.is_placed(cx.myself) => {
+                self.enter_phase(cx, Phase::Settled);
+                self.growth.untold_by = cx.me().replica_of().map(|primary| cx.nodes[primary].id);
+            }
+            Phase::Settled if cx.facts.is_exporting || !cx.slots.migrating_to.is_empty() => {
+                self.growth.untold_by = None
+            }
             Phase::Newcomer if has_asked && cx.facts.is_importing => {
                 cx.log(
                     LogLevel::Notice,
@@ -228,6 +237,9 @@ impl Forming {
             Message::Answer(answer) => self.growth.answer = Some((id, answer, cx.ticks)),
             Message::Growing if is_from_primary => self.enter_phase(cx, Phase::Growing),
             Message::Grown if is_from_primary => self.enter_phase(cx, Phase::Settled),
+            Message::StillGrowing if !cx.is_replica() && self.growth.untold_by == Some(id) => {
+                self.enter_phase(cx, Phase::Growing)
+            }
             Message::StillGrowing if !cx.is_replica() && !self.is_growing() => {
                 self.tell_growth(cx, sender, &Message::Grown)
             }
@@ -296,6 +308,7 @@ impl Forming {
     }
 
     fn enter_phase(&mut self, cx: &mut Step<'_>, phase: Phase) {
+        self.growth.untold_by = None;
         if std::mem::replace(&mut self.growth.phase, phase) != phase {
             cx.todo.save_first();
         }

@@ -221,7 +221,8 @@ fn a_cluster_grows_among_faults() {
 
 #[test]
 fn a_shard_grows_on_if_its_primary_dies_as_its_first_replica_joins() {
-    run_all([92], fleet::run_growing);
+    // In the second seed, the primary has forgotten that replica, and tells it nothing.
+    run_all([92, 70077], fleet::run_growing);
 }
 
 #[test]
