@@ -828,12 +828,14 @@ impl Engine {
 /// Answers `redis.acl_check_cmd`: whether the client may run a command, or `None` if there is no such command.
 fn permission(config: &Config, session: &Session, args: Args<'_>) -> Option<bool> {
     let row = Table::standard().find_named(args)?;
-    let mut words: Vec<&[u8]> = args.iter().collect();
-    if !row.1.takes(words.len()) {
-        // Redis 7.2 checks the command and the keys that are there. Keys can be sought only if the arity fits.
-        words.resize(row.1.arity.unsigned_abs().into(), b"");
+    let is_permitted = |args: Args<'_>| permit(config, session, row, args, Way::Script).is_ok();
+    if row.1.takes(args.len()) {
+        return Some(is_permitted(args));
     }
-    Some(permit(config, session, row, OwnedBatch::of(&words).args(0), Way::Script).is_ok())
+    // Redis 7.2 checks the command and the keys that are there. Keys can be sought only if the arity fits.
+    let mut words: Vec<&[u8]> = args.iter().collect();
+    words.resize(row.1.arity.unsigned_abs().into(), b"");
+    Some(is_permitted(OwnedBatch::of(&words).args(0)))
 }
 
 /// Whether a command may change its keys. PFCOUNT may write its count, whose logging is undone with the script.
