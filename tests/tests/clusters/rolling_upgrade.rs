@@ -23,8 +23,10 @@ use ringslot_tests::writes::Writes;
 const PATIENCE: Duration = Duration::from_secs(120);
 /// After this time a manual failover is called off.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
-/// Commands that would remove the writes of the account, or change a connection or a node.
-const LEFT_OUT: [&str; 8] = ["FLUSHALL", "FLUSHDB", "SWAPDB", "SELECT", "CONFIG", "CLIENT", "HELLO", "RESET"];
+/// Commands that would remove the writes of the account, or change a connection or a node. After READONLY, a replica of the last
+/// release answers PFCOUNT and writes the count into its copy of the value.
+const LEFT_OUT: [&str; 9] =
+    ["FLUSHALL", "FLUSHDB", "SWAPDB", "SELECT", "CONFIG", "CLIENT", "HELLO", "RESET", "READONLY"];
 const LIBRARY: &str = "#!lua name=kept\nredis.register_function('one', function() return 1 end)";
 
 #[test]
