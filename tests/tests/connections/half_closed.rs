@@ -78,6 +78,7 @@ fn the_answer_is_that_of_redis() {
             "SET a 1\r\nQUIT\r\nSET a 2\r\n",
             "GET a\r\nBLPOP queue 0\r\nSET a 3\r\n",
             "GET a\r\nWAIT 1 0\r\n",
+            "GET a\r\nWAIT 0 0\r\nGET a\r\nWAIT 0 0\r\nPING\r\nWAIT 1 0\r\nPING\r\n",
             "GET a\r\nCONFIG SET maxclients 5000\r\nCONFIG GET maxclients\r\n",
             "RPUSH queue b c\r\nBLPOP queue 0\r\nLRANGE queue 0 -1\r\nDEL queue\r\n",
         ] {

@@ -34,16 +34,17 @@ impl Core {
         if connection.gone {
             return;
         }
-        let is_blocked = is_blocked(connection);
-        if let (true, Whereabouts::Waiting(batch)) = (is_blocked, &mut connection.whereabouts) {
+        if let (true, Whereabouts::Waiting(batch)) = (is_blocked(connection), &mut connection.whereabouts) {
             // Replies to the commands before the one that waits.
             connection.out.append(batch.reply.take_segments());
             connection.session.shown.add(batch.session.shown);
             self.note_replies(connection);
+            // Only the control plane knows whether a WAIT has to wait. `Core::control_replied` closes the connection if it has.
+            self.control.extend(end_of_wait(connection, true));
         }
         self.stay(connection);
         let is_answered = connection.output_bytes() == 0;
-        if connection.leaves || is_answered && is_blocked {
+        if connection.leaves || is_answered && matches!(connection.whereabouts, Whereabouts::Blocked(_)) {
             // Redis closes at once, and what stands behind the command that waits is not run.
             connection.gone = true;
             self.outputs.push_back(Output::Close(connection.id));

@@ -189,8 +189,8 @@ impl Core {
         let has = |what: Trait| self.engine.find(args).row.is_some_and(|(_, row)| row.has(what));
         let ends_transaction = has(Trait::EndsTransaction);
         let fails_with = |error: &[u8]| answer.as_bytes().is_some_and(|bytes| bytes.starts_with(error));
-        let is_gone = || self.connections.get(&conn).is_some_and(|connection| connection.gone);
-        if fails_with(b"-UNBLOCKED") && batch.transaction.is_none() && is_gone() {
+        let has_ended = || self.connections.get(&conn).is_some_and(|it| it.gone || it.half_closed);
+        if fails_with(b"-UNBLOCKED") && batch.transaction.is_none() && has_ended() {
             // The commands behind it were to run only after the WAIT or WAITAOF.
             (batch.work, batch.session.close) = (None, true);
             return self.travel(batch);
