@@ -118,17 +118,15 @@ impl Pushes {
         self.for_running.extend(pushes.iter().map(|push| (conn, Arc::clone(push))));
     }
 
-    /// Gives a connection the pushes that were kept for it. Returns whether any were kept, for whomever.
+    /// Whether pushes are kept for any such connection.
     #[inline]
-    pub fn give_to_running(&mut self, connection: &mut Connection) -> bool {
-        if self.for_running.is_empty() {
-            return false;
-        }
-        let id = connection.id;
-        self.for_running
-            .extract_if(.., |(conn, _)| *conn == id)
-            .for_each(|(_, push)| connection.unsent.add(&push));
-        true
+    pub fn has_any_for_running(&self) -> bool {
+        !self.for_running.is_empty()
+    }
+
+    /// Takes the pushes that were kept for a connection.
+    pub fn take_for_running(&mut self, id: ConnId) -> impl Iterator<Item = Arc<Push>> + '_ {
+        self.for_running.extract_if(.., move |(conn, _)| *conn == id).map(|(_, push)| push)
     }
 
     /// Takes the pushes that no connection has come for.

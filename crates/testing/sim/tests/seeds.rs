@@ -78,7 +78,8 @@ fn a_busy_core_and_a_waiting_client_stop_nobody_on_other_cores() {
 
 #[test]
 fn clients_that_listen_are_told_of_pipelines_in_order() {
-    run_all(0..300, sim::listeners::run);
+    // In the last seed, an invalidation comes for a cache whose commands are away while the core handles its connection.
+    run_all((0..300).chain([5021]), sim::listeners::run);
 }
 
 in_chunks!(

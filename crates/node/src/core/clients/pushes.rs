@@ -160,10 +160,7 @@ impl Core {
                 wanted.for_each(|push| push.notice.write(&mut connection.out));
             }
             if is_under_way {
-                let may_wait = is_far && matches!(connection.whereabouts, Whereabouts::Away);
-                let urgent =
-                    pushes.iter().filter(|push| concerns_reader(push) && !(may_wait && push.is_of_eviction));
-                urgent.for_each(|push| push.notice.write(&mut connection.out));
+                pushes.iter().for_each(|push| tell_ahead(connection, push, is_far));
             }
             self.pushes.note(connection);
             if self.engine.settings.maxmemory_clients != 0 {
@@ -195,10 +192,23 @@ impl Core {
         if connection.session.gets_pushes() {
             self.deliver_here();
         }
-        if self.pushes.give_to_running(connection) {
-            connection.session.shown.add(self.engine.shown_by_push());
-            self.push_unsent(connection);
+        if self.pushes.has_any_for_running() {
+            self.give_kept_pushes(connection);
         }
+    }
+
+    /// Gives a connection the pushes that came while it was not in its place.
+    #[cold]
+    fn give_kept_pushes(&mut self, connection: &mut Connection) {
+        let is_far = self.is_far_above_limit();
+        for push in self.pushes.take_for_running(connection.id) {
+            connection.unsent.add(&push);
+            if !connection.is_idle() && !connection.gone {
+                tell_ahead(connection, &push, is_far);
+            }
+        }
+        connection.session.shown.add(self.engine.shown_by_push());
+        self.push_unsent(connection);
     }
 
     /// Gives a connection all pushes that it has not got, before its next command runs.
@@ -290,6 +300,15 @@ fn copy_unsent(connection: &mut Connection, most: usize) {
         if !connection.gone && connection.session.wants(&push) {
             push.notice.write(&mut connection.out);
         }
+    }
+}
+
+/// Tells a cache of a change in front of the replies of its commands that are under way (rule 3). `is_far` says whether the node is
+/// far above `maxmemory`.
+fn tell_ahead(connection: &mut Connection, push: &Push, is_far: bool) {
+    let may_wait = is_far && push.is_of_eviction && matches!(connection.whereabouts, Whereabouts::Away);
+    if concerns_reader(push) && !may_wait {
+        push.notice.write(&mut connection.out);
     }
 }
 
