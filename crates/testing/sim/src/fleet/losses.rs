@@ -4,7 +4,7 @@
 //! write may be lost:
 //!
 //! 1. If any host that has the newest value of a key is healthy, that value stays. A key that was migrated is at its new host: as
-//!    long as that one is in trouble, an old copy elsewhere may go.
+//!    long as that one is in trouble, or if it has lost the key in a trouble, an old copy elsewhere may go.
 //! 2. A single fault loses no write that was acknowledged more than [`LAG_US`] before it.
 
 use super::writer::Written;
@@ -19,13 +19,13 @@ const LAG_US: u64 = 100_000;
 pub(super) struct Holdings {
     at_us: u64,
     newest: BTreeMap<String, (u64, Vec<usize>)>,
-    /// Keys that were migrated, with the host that has to keep them now.
-    handed_over: BTreeMap<String, usize>,
+    /// Keys that were migrated, with the host that has to keep them now, and since when.
+    handed_over: BTreeMap<String, (usize, u64)>,
 }
 
 impl Holdings {
-    pub fn hand_over(&mut self, key: &str, to: usize) {
-        self.handed_over.insert(key.to_owned(), to);
+    pub fn hand_over(&mut self, key: &str, to: usize, now_us: u64) {
+        self.handed_over.insert(key.to_owned(), (to, now_us));
     }
 }
 
@@ -52,7 +52,9 @@ impl Fleet {
         for (key, (value, holders)) in before.newest {
             let left = self.holdings.newest.get(&key).map_or(0, |(value, _)| *value);
             let well = holders.iter().find(|&host| is_well(host));
-            let is_kept = before.handed_over.get(&key).is_none_or(is_well);
+            let is_kept = before.handed_over.get(&key).is_none_or(|(to, since_us)| {
+                is_well(to) && (holders.contains(to) || !self.was_troubled(*to, *since_us))
+            });
             if let Some(host) = well.filter(|_| left < value && is_kept) {
                 return Err(format!("host {host} was well and held {key} = {value}: now it is {left}"));
             }

@@ -153,7 +153,7 @@ impl Fleet {
         let (ip, port) = (self.hosts[to].id.ip().to_string(), PORT.to_string());
         let mut command = vec!["MIGRATE", &ip, &port, key, database_of(key), "1000"];
         command.extend(replaces.then_some("REPLACE"));
-        self.holdings.hand_over(key, to);
+        self.holdings.hand_over(key, to, self.world.now_us());
         let answer = self.ask_in(from, database_of(key), &[&command]);
         self.note_move(slot::slot_of(key.as_bytes()).get());
         match answer? {
