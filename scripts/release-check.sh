@@ -9,12 +9,12 @@ set -euo pipefail
 target="$1"
 shift
 patterns=("${@:-*}")
-source_of_program=(crates config Cargo.toml Cargo.lock)
+source_of_program=(crates config Cargo.toml Cargo.lock ':!crates/testing/sim' ':!crates/*/tests/*')
 if [ -n "$(git status --porcelain -- "${source_of_program[@]}")" ]; then
-    echo "Commit the changes in ${source_of_program[*]} first: a check belongs to one version of the program." >&2
+    echo "Commit the changes of the program's source first: a check belongs to one version of the program." >&2
     exit 1
 fi
-work="$target/release-check/$(git ls-tree HEAD "${source_of_program[@]}" | git hash-object --stdin | cut -c -12)"
+work="$target/release-check/$(git ls-files --stage -- "${source_of_program[@]}" | git hash-object --stdin | cut -c -12)"
 program="$work/bin/ringslot"
 mkdir -p "$work"
 left=() failed=()
