@@ -31,12 +31,16 @@
 //!    one epoch after the other. One that learns of another list of voters begins anew, in a later epoch.
 //! 10. A primary that seems to have crashed and still feeds us is behind a firewall, and may acknowledge writes until its node
 //!     timeout. We stand when its stream has ended, or when that time is over.
+//! 11. A primary that imports slots draws epochs without asking, of which nobody may have heard. With a higher one than ours, it would
+//!     win its slots back, without the writes since. So after recent moves, we leave out as many epochs as it can have drawn,
+//!     unless it hands over to us.
 
 use crate::failover::manual_failover::ManualFailover;
 use crate::failover::replication::{Promotion, Replication};
 use crate::machine::Cluster;
 use crate::membership::answers::Answers;
 use crate::membership::nodes::{Health, Node, NodeKey};
+use crate::moves::imports::UNHEARD_EPOCHS;
 use crate::wire::codec::{kind, Body};
 use crate::LogLevel;
 use canary::{is_planted, Bug};
@@ -272,7 +276,6 @@ impl Cluster {
     /// Returns why this replica must not lead with the data that it has (rule 6), or `None` if it may.
     fn lacks_data(&self) -> Option<&'static str> {
         let Replication { last_heard_ms, .. } = self.replication;
-        let is_coordinated = matches!(self.manual, ManualFailover::Wanted { target: Some(_), .. });
         match () {
             () if self.sync.is_outsider(&self.view()) => {
                 Some("This replica is not in the in-sync set of sync commit.")
@@ -281,7 +284,7 @@ impl Cluster {
                 "This replica has no whole data set: its synchronization with the master is not finished.",
             ),
             // In a manual failover the primary holds its writes for a replica that has all its data. This one has not.
-            () if is_coordinated && last_heard_ms == 0 => {
+            () if self.manual.is_coordinated() && last_heard_ms == 0 => {
                 Some("This replica has not synchronized with its master yet.")
             }
             () => None,
@@ -346,7 +349,10 @@ impl Cluster {
     }
 
     fn request_votes(&mut self, now_ms: u64) {
-        let Some(epoch) = self.current_epoch.checked_add(1) else { return };
+        let may_import =
+            !self.moves.atomic.slots().is_empty() && !self.sync.is_on() && !self.manual.is_coordinated();
+        let unheard = if may_import { UNHEARD_EPOCHS } else { 0 };
+        let Some(epoch) = self.current_epoch.checked_add(1 + unheard) else { return };
         let asks_at_once = self.manual.is_ready() && self.is_all_saved();
         self.current_epoch = epoch;
         // This is our vote for ourselves. If we win we are a voter at once, and another candidate may still ask for
@@ -387,8 +393,7 @@ impl Cluster {
             if self.manual.is_ready() && (!self.is_all_saved() || self.manual.is_too_late(now_ms + took_ms)) {
                 return;
             }
-            let is_coordinated = matches!(self.manual, ManualFailover::Wanted { target: Some(_), .. });
-            if !is_coordinated && !self.have_targets_answered(now_ms) {
+            if !self.manual.is_coordinated() && !self.have_targets_answered(now_ms) {
                 return;
             }
             self.log(LogLevel::Notice, "Failover election won: I'm the new master.".to_owned());

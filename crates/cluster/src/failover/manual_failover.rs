@@ -59,6 +59,11 @@ pub(crate) enum ManualFailover {
 }
 
 impl ManualFailover {
+    /// Returns whether the primary has told this replica the offset at which it holds its writes.
+    pub fn is_coordinated(&self) -> bool {
+        matches!(self, ManualFailover::Wanted { target: Some(_), .. })
+    }
+
     fn end_ms(&self) -> u64 {
         match *self {
             ManualFailover::None => u64::MAX,

@@ -2,13 +2,10 @@
 
 use super::Cluster;
 use crate::membership::nodes::NodeKey;
-use crate::moves::imports::Grant;
+use crate::moves::imports::{Grant, UNHEARD_EPOCHS};
 use crate::sync::Admission;
 use crate::{LogLevel, NodeId, Output, SlotState};
 use slot::{Slot, SlotSet};
-
-/// How many epochs a failed target may have drawn unheard: one for each of its imports.
-const UNHEARD_EPOCHS: u64 = 64;
 
 impl Cluster {
     /// Returns whether the node with this id owns a slot.

@@ -23,6 +23,8 @@ use std::collections::BTreeMap;
 
 /// For how long the target may take slots after it has asked for them, milliseconds.
 pub const LEASE_MS: u64 = 2000;
+/// How many epochs a failed target may have drawn unheard: one for each of its imports.
+pub(crate) const UNHEARD_EPOCHS: u64 = 64;
 
 /// Why slots cannot be imported. The texts are those of Valkey, where it has one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -10,15 +10,20 @@ const MOVED: Slot = Slot::new(7).unwrap();
 /// Returns a cluster in which member 0 has granted a slot to member 1.
 fn granted(seed: u64) -> World {
     let mut world = World::with_replicas_seeded(seed, 3, 1, |_| Settings::default());
-    let (slots, source, target): (SlotSet, _, _) =
-        ([MOVED].into_iter().collect(), world.id(0), world.node(1).my_id());
-    assert!(world.with_node(0, |cluster, now| cluster.offer_slots(now, JOB, &slots, target)));
-    world.with_node(1, |cluster, now| cluster.begin_import(now, 1, JOB, &slots, source.as_bytes()));
-    world.with_node(0, |cluster, now| cluster.grant_slots(now, &slots));
-    world.run_until(1000, "it is granted", |world| {
-        matches!(world.members[0].handover, Some(Handover::Granted { .. }))
-    });
+    grant(&mut world, 0, (1, JOB), MOVED);
     world
+}
+
+/// Lets a member grant a slot to member 1, for the import with this number and name.
+fn grant(world: &mut World, giver: usize, (number, job): (u64, &str), slot: Slot) {
+    let (slots, source, target): (SlotSet, _, _) =
+        ([slot].into_iter().collect(), world.id(giver), world.node(1).my_id());
+    assert!(world.with_node(giver, |cluster, now| cluster.offer_slots(now, job, &slots, target)));
+    world.with_node(1, |cluster, now| cluster.begin_import(now, number, job, &slots, source.as_bytes()));
+    world.with_node(giver, |cluster, now| cluster.grant_slots(now, &slots));
+    world.run_until(1000, "it is granted", |world| {
+        matches!(world.members[giver].handover, Some(Handover::Granted { .. }))
+    });
 }
 
 #[test]
@@ -54,6 +59,29 @@ fn a_replaced_target_that_has_taken_the_slot_follows_its_successor() {
         assert!(
             world.node(0).routing_map().served().contains(MOVED) && !world.members[0].dropped.contains(MOVED)
         );
+    }
+}
+
+#[test]
+fn a_replaced_target_that_has_drawn_several_epochs_follows_its_successor() {
+    for (seed, is_forced) in (0..3).flat_map(|seed| [(seed, false), (seed, true)]) {
+        let mut world = granted(seed);
+        grant(&mut world, 2, (2, &JOB.replace('0', "f")), Slot::new(16_000).unwrap());
+        // The replica hears of the imports while it gets their keys.
+        world.run_for(100);
+        world.cut(&[1], &[0, 2, 3, 4, 5]);
+        for number in [1, 2] {
+            world.with_node(1, |cluster, now| cluster.take_slots(now, number, 0, 0, 1));
+            assert_eq!(world.members[1].takeover.take(), Some(Takeover::Taken));
+        }
+        if is_forced {
+            world.with_node(4, |cluster, now| cluster.failover(now, cluster::FailoverKind::Force)).unwrap();
+        }
+        world.run_until(10 * NODE_TIMEOUT, "the replica leads", |world| world.leads(4));
+        world.heal();
+        world.run_until(10 * NODE_TIMEOUT, "the successor keeps its slots", |world| {
+            world.agree(&[0, 1, 2, 3, 4, 5]) && world.primary_of(1) == Some(4)
+        });
     }
 }
 
