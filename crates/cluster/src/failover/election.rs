@@ -35,7 +35,6 @@
 //!     win its slots back, without the writes since. So after recent moves, we leave out as many epochs as it can have drawn,
 //!     unless it hands over to us.
 
-use crate::failover::manual_failover::ManualFailover;
 use crate::failover::replication::{Promotion, Replication};
 use crate::machine::Cluster;
 use crate::membership::answers::Answers;

@@ -69,6 +69,11 @@ impl Cluster {
         if self.yield_to_elected(sender, header.config_epoch, &header.slots) || is_successor {
             return;
         }
+        // A new epoch would beat that of a replica which is about to replace us. Later messages show the collision again.
+        let view = self.view();
+        if view.facts.is_in_manual_failover || view.has_candidate(self.myself) {
+            return;
+        }
         let Some(epoch) = self.draw_epoch() else { return };
         self.log(
             LogLevel::Verbose,
