@@ -248,6 +248,10 @@ impl Fleet {
         self.start_all();
         self.await_growth(|sizes| sizes.len() == 3)?;
         self.crash_soon()?;
+        if self.has_sync_commit() {
+            // The new shard may have had one copy, and that without an AOF.
+            self.wait_until_whole()?;
+        }
         self.await_growth(|sizes| {
             sizes.len() == 3 && sizes.iter().all(|size| size.abs_diff(SLOT_COUNT / 3) <= 2)
         })?;
