@@ -24,6 +24,8 @@ pub(crate) struct Evaluation {
     first_ms: Option<u64>,
     /// When we last saw that this node was with a minority.
     minority_ms: u64,
+    /// Whether this node has started with slots, or has seen the cluster up.
+    has_taken_part: bool,
 }
 
 impl Evaluation {
@@ -33,6 +35,11 @@ impl Evaluation {
 
     pub fn is_fail(&self) -> bool {
         self.state == ClusterState::Fail
+    }
+
+    /// Returns whether other nodes may have taken slots of this one, and have not had the time to tell it.
+    pub fn may_be_outdated(&self) -> bool {
+        (self.has_taken_part || self.first_ms.is_none()) && self.is_fail()
     }
 
     /// Ends the delay after a time with a minority. Before a cluster is founded, nobody can have been elected.
@@ -48,6 +55,8 @@ impl Cluster {
     }
 
     pub(crate) fn evaluate_state(&mut self, now_ms: u64) {
+        let starts_with_slots = self.evaluation.first_ms.is_none() && !self.me().slots.is_empty();
+        self.evaluation.has_taken_part |= starts_with_slots || !self.evaluation.is_fail();
         let first_ms = *self.evaluation.first_ms.get_or_insert(now_ms);
         let is_primary = self.me().is_primary();
         if is_primary && self.evaluation.is_fail() && now_ms.saturating_sub(first_ms) < WRITABLE_DELAY_MS {

@@ -7,6 +7,8 @@
 //!
 //! 1. Neither number ever goes back, except by RESET HARD.
 //! 2. An epoch that we have drawn is on disk before any message carries it (`Todo::save_first`).
+//! 3. A new epoch wins all slots that we claim. So a collision waits while a replica is about to replace us, and while the cluster is
+//!    down in our view, as after a start: others may have taken our slots, and have writes that we lack.
 
 use crate::machine::Cluster;
 use crate::membership::nodes::NodeKey;
@@ -69,9 +71,11 @@ impl Cluster {
         if self.yield_to_elected(sender, header.config_epoch, &header.slots) || is_successor {
             return;
         }
-        // A new epoch would beat that of a replica which is about to replace us. Later messages show the collision again.
+        // Rule 3. Later messages show the collision again.
         let view = self.view();
-        if view.facts.is_in_manual_failover || view.has_candidate(self.myself) {
+        let may_be_outdated =
+            self.evaluation.may_be_outdated() && !self.me().slots.is_empty() && !self.sync.is_on();
+        if may_be_outdated || view.facts.is_in_manual_failover || view.has_candidate(self.myself) {
             return;
         }
         let Some(epoch) = self.draw_epoch() else { return };

@@ -153,11 +153,11 @@ fn slots_that_move_atomically_have_one_owner_with_all_keys() {
 }
 
 /// These are about a replica with nothing but copies, a target that loses power in the pause, a replica that is forced to
-/// take over as it changes its shard, a target that gives away all its slots, one that loses the slots again, and two that draw an
-/// epoch during the election of their replica.
+/// take over as it changes its shard, a target that gives away all its slots, one that loses the slots again, two that draw an
+/// epoch during the election of their replica, and one that meets its own epoch when it comes back.
 #[test]
 fn known_seeds_of_atomic_moves_pass() {
-    run_all([34, 39, 312, 836, 90, 48, 469], fleet::run_atomic_move);
+    run_all([34, 39, 312, 836, 90, 48, 469, 607], fleet::run_atomic_move);
 }
 
 #[test]
