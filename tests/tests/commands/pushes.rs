@@ -7,8 +7,12 @@
 use ringslot_tests::exceptions;
 use ringslot_tests::generator::{Generator, Group, Step};
 use ringslot_tests::pair::{show_args, Both, Pair};
+use ringslot_tests::replicas::info;
 use ringslot_tests::reply::Value;
 use ringslot_tests::script::Script;
+use ringslot_tests::server::Setup;
+use ringslot_tests::wait;
+use std::time::Duration;
 
 /// Sequences of one run.
 const SEQUENCES: u64 = 30;
@@ -168,4 +172,20 @@ fn random_commands_have_the_events_of_the_reference_on_one_core() {
 #[ignore = "needs Redis: make test-all"]
 fn random_commands_have_the_events_of_the_reference_on_two_cores() {
     compare(2);
+}
+
+#[test]
+fn a_cache_with_resp2_gets_no_invalidation_in_place_of_a_reply() {
+    let server = Setup::subject(1).start();
+    let (mut cache, mut writer) = (server.client(), server.client());
+    let id = cache.call(&["CLIENT", "ID"]).integer().to_string();
+    cache.call(&["CLIENT", "TRACKING", "ON"]).ok();
+    cache.call(&["GET", "key"]);
+    cache.send(&["WAIT", "1", "0"]).expect("it is connected");
+    let is_blocked = || (info(&mut writer, "clients", "blocked_clients") == "1").then_some(());
+    wait::until(Duration::from_secs(60), is_blocked).expect("the client waits");
+    writer.call(&["SET", "key", "new"]).ok();
+    assert_eq!(writer.call(&["CLIENT", "UNBLOCK", &id]).integer(), 1);
+    assert_eq!(cache.try_read().expect("a reply").integer(), 0);
+    assert_eq!(cache.call(&["GET", "key"]).text(), "new");
 }

@@ -307,7 +307,7 @@ fn copy_unsent(connection: &mut Connection, most: usize) {
 /// far above `maxmemory`.
 fn tell_ahead(connection: &mut Connection, push: &Push, is_far: bool) {
     let may_wait = is_far && push.is_of_eviction && matches!(connection.whereabouts, Whereabouts::Away);
-    if concerns_reader(push) && !may_wait {
+    if concerns_reader(push) && !may_wait && connection.session.wants(push) {
         push.notice.write(&mut connection.out);
     }
 }
