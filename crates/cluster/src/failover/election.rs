@@ -31,7 +31,7 @@
 //!    one epoch after the other. One that learns of another list of voters begins anew, in a later epoch.
 //! 10. A primary that seems to have crashed and still feeds us is behind a firewall, and may acknowledge writes until its node
 //!     timeout. We stand when its stream has ended, or when that time is over.
-//! 11. A primary that imports slots draws epochs without asking, of which nobody may have heard. With a higher one than ours, it would
+//! 11. A primary that moves slots draws epochs without asking, of which nobody may have heard. With a higher one than ours, it would
 //!     win its slots back, without the writes since. So after recent moves, we leave out as many epochs as it can have drawn,
 //!     unless it hands over to us.
 
@@ -347,11 +347,19 @@ impl Cluster {
         self.election.may_begin_early && self.election.rank == 0 && self.competitors().iter().all(has_told)
     }
 
-    fn request_votes(&mut self, now_ms: u64) {
-        let may_import =
+    /// Rule 11: returns how many epochs our primary may have drawn unheard. It draws most, two more than a target, to take slots back.
+    pub(crate) fn unheard_epochs(&self) -> u64 {
+        let may_draw =
             !self.moves.atomic.slots().is_empty() && !self.sync.is_on() && !self.manual.is_coordinated();
-        let unheard = if may_import { UNHEARD_EPOCHS } else { 0 };
-        let Some(epoch) = self.current_epoch.checked_add(1 + unheard) else { return };
+        if may_draw {
+            UNHEARD_EPOCHS + 2
+        } else {
+            0
+        }
+    }
+
+    fn request_votes(&mut self, now_ms: u64) {
+        let Some(epoch) = self.current_epoch.checked_add(1 + self.unheard_epochs()) else { return };
         let asks_at_once = self.manual.is_ready() && self.is_all_saved();
         self.current_epoch = epoch;
         // This is our vote for ourselves. If we win we are a voter at once, and another candidate may still ask for

@@ -201,6 +201,7 @@ impl Cluster {
             myself.config_epoch = myself.config_epoch.max(epoch);
             self.log(LogLevel::Notice, format!("configEpoch set to {epoch} after successful failover"));
         } else {
+            self.current_epoch = self.current_epoch.saturating_add(self.unheard_epochs());
             self.bump_without_consensus();
         }
         self.set_primary(self.myself);

@@ -11,6 +11,7 @@
 //! 1. The keys are still with the other node or with its successor. So the slot comes back as it was before it left,
 //!    migrating, and clients are sent there for keys that are not here.
 //! 2. A successor gets as much time for its claim as the node that it has replaced (`inheritance.rs`).
+//! 3. The new epoch wins all our slots. So the time begins anew while we may have been replaced, or are about to be.
 
 use crate::machine::TICK_MS;
 use crate::membership::nodes::{Node, NodeKey};
@@ -57,7 +58,13 @@ impl GivenSlots {
 
     /// Returns the slots that no node has claimed in time, each with the node that may have its keys. Called at each tick.
     pub fn take_unclaimed(&mut self, cx: &View<'_>) -> Vec<(Slot, Option<NodeKey>)> {
-        if self.slots.is_empty() || cx.ticks < self.until {
+        if self.slots.is_empty() {
+            return Vec::new();
+        }
+        if !cx.is_with_majority() || cx.facts.came_back || cx.has_candidate(cx.myself) {
+            self.until = cx.ticks + self.patience(cx);
+        }
+        if cx.ticks < self.until {
             return Vec::new();
         }
         if self.has_unheard_primary(cx) && !cx.me().is_replica() {

@@ -64,7 +64,8 @@ fn a_replaced_target_that_has_taken_the_slot_follows_its_successor() {
 
 #[test]
 fn a_replaced_target_that_has_drawn_several_epochs_follows_its_successor() {
-    for (seed, is_forced) in (0..3).flat_map(|seed| [(seed, false), (seed, true)]) {
+    let orders = [None, Some(cluster::FailoverKind::Force), Some(cluster::FailoverKind::TakeOver)];
+    for (seed, order) in (0..3).flat_map(|seed| orders.map(|order| (seed, order))) {
         let mut world = granted(seed);
         grant(&mut world, 2, (2, &JOB.replace('0', "f")), Slot::new(16_000).unwrap());
         // The replica hears of the imports while it gets their keys.
@@ -74,8 +75,8 @@ fn a_replaced_target_that_has_drawn_several_epochs_follows_its_successor() {
             world.with_node(1, |cluster, now| cluster.take_slots(now, number, 0, 0, 1));
             assert_eq!(world.members[1].takeover.take(), Some(Takeover::Taken));
         }
-        if is_forced {
-            world.with_node(4, |cluster, now| cluster.failover(now, cluster::FailoverKind::Force)).unwrap();
+        if let Some(kind) = order {
+            world.with_node(4, |cluster, now| cluster.failover(now, kind)).unwrap();
         }
         world.run_until(10 * NODE_TIMEOUT, "the replica leads", |world| world.leads(4));
         world.heal();

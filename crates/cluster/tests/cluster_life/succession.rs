@@ -154,6 +154,20 @@ fn with_one_epoch_for_two(primary: usize) -> (World, slot::Slot) {
 }
 
 #[test]
+fn a_replaced_primary_takes_back_no_slot_while_it_is_cut_off() {
+    let mut world = World::with_replicas(3, 1);
+    let (given, to) = (slot::Slot::new(1).unwrap(), world.id(1));
+    world.cut(&[0], &[1, 2, 3, 4, 5]);
+    world.with_node(0, |cluster, now| cluster.set_slot_owner(now, given, to.as_bytes(), 0).unwrap());
+    world.run_until(20_000, "the replica is elected", |world| world.leads(3));
+    world.run_for(10_000);
+    world.heal();
+    world.run_until(20_000, "the successor keeps its slots", |world| {
+        world.agree(&[0, 1, 2, 3, 4, 5]) && world.primary_of(0) == Some(3)
+    });
+}
+
+#[test]
 fn an_epoch_that_was_drawn_alone_does_not_win_against_the_same_one_by_votes() {
     for (primary, restarts) in (0..3).flat_map(|primary| [(primary, false), (primary, true)]) {
         let (mut world, moved) = with_one_epoch_for_two(primary);
