@@ -105,9 +105,12 @@ impl<'a> View<'a> {
 
     /// Returns whether the cluster is up, and no replica is about to take this node's place.
     pub fn is_settled(&self) -> bool {
-        self.state == ClusterState::Ok
-            && !self.facts.is_in_manual_failover
-            && !self.has_candidate(self.myself)
+        self.state == ClusterState::Ok && !self.is_being_replaced()
+    }
+
+    /// Returns whether a replica is about to take this node's place, by a manual failover or an election.
+    pub fn is_being_replaced(&self) -> bool {
+        self.facts.is_in_manual_failover || self.has_candidate(self.myself)
     }
 
     /// Returns whether a replica of this primary may be about to win an election.

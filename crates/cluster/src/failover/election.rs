@@ -40,6 +40,7 @@ use crate::machine::Cluster;
 use crate::membership::answers::Answers;
 use crate::membership::nodes::{Health, Node, NodeKey};
 use crate::moves::imports::UNHEARD_EPOCHS;
+use crate::ownership::slots::SEIZING_EPOCHS;
 use crate::wire::codec::{kind, Body};
 use crate::LogLevel;
 use canary::{is_planted, Bug};
@@ -347,12 +348,12 @@ impl Cluster {
         self.election.may_begin_early && self.election.rank == 0 && self.competitors().iter().all(has_told)
     }
 
-    /// Rule 11: returns how many epochs our primary may have drawn unheard. It draws most, two more than a target, to take slots back.
+    /// Rule 11: returns how many epochs our primary may have drawn unheard. It draws most to take slots back.
     pub(crate) fn unheard_epochs(&self) -> u64 {
         let may_draw =
             !self.moves.atomic.slots().is_empty() && !self.sync.is_on() && !self.manual.is_coordinated();
         if may_draw {
-            UNHEARD_EPOCHS + 2
+            UNHEARD_EPOCHS + SEIZING_EPOCHS
         } else {
             0
         }

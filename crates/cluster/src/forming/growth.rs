@@ -138,14 +138,13 @@ impl Forming {
     pub fn review_growth(&mut self, cx: &mut Step<'_>) {
         let Growth { phase, asked, .. } = self.growth;
         let has_asked = asked.is_some_and(|(_, tick)| self.is_recent(cx, tick));
+        let gives_slots = cx.facts.is_exporting || !cx.slots.migrating_to.is_empty();
         match phase {
             Phase::Newcomer if cx.is_placed(cx.myself) => {
                 self.enter_phase(cx, Phase::Settled);
                 self.growth.untold_by = cx.me().replica_of().map(|primary| cx.nodes[primary].id);
             }
-            Phase::Settled if cx.facts.is_exporting || !cx.slots.migrating_to.is_empty() => {
-                self.growth.untold_by = None
-            }
+            Phase::Settled if gives_slots => self.growth.untold_by = None,
             Phase::Newcomer if has_asked && cx.facts.is_importing => {
                 cx.log(
                     LogLevel::Notice,
@@ -153,9 +152,7 @@ impl Forming {
                 );
                 self.enter_phase(cx, Phase::Growing);
             }
-            Phase::Growing if cx.facts.is_exporting || !cx.slots.migrating_to.is_empty() => {
-                self.end_growth(cx, "an operator moves its slots")
-            }
+            Phase::Growing if gives_slots => self.end_growth(cx, "an operator moves its slots"),
             // A new replica may have to take over before the next tick.
             Phase::Growing if !cx.is_replica() && cx.replicas().count() > self.growth.told => {
                 self.tell_replicas_of_growth(cx, &Message::Growing)

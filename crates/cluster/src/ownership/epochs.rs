@@ -72,10 +72,9 @@ impl Cluster {
             return;
         }
         // Rule 3. Later messages show the collision again.
-        let view = self.view();
         let may_be_outdated =
             self.evaluation.may_be_outdated() && !self.me().slots.is_empty() && !self.sync.is_on();
-        if may_be_outdated || view.facts.is_in_manual_failover || view.has_candidate(self.myself) {
+        if may_be_outdated || self.view().is_being_replaced() {
             return;
         }
         let Some(epoch) = self.draw_epoch() else { return };

@@ -29,6 +29,9 @@ use crate::{LogLevel, Output};
 use slot::{Slot, SlotSet, SLOT_COUNT};
 use std::collections::BTreeMap;
 
+/// By how many epochs a node goes on when it takes slots without asking.
+pub(crate) const SEIZING_EPOCHS: u64 = 2;
+
 #[derive(Debug)]
 pub(crate) struct SlotTable {
     owner: Box<[Option<NodeKey>; SLOT_COUNT]>,
@@ -209,7 +212,7 @@ impl Cluster {
         self.assign_slots(slots, Some(self.myself));
         // The owner may only have been killed, and come back with the slots under the next epoch, which it drew for them
         // and told nobody. That claim must not win, or writes from now on would be lost. So we skip that epoch.
-        self.current_epoch = self.current_epoch.saturating_add(1);
+        self.current_epoch = self.current_epoch.saturating_add(SEIZING_EPOCHS - 1);
         self.draw_epoch();
         self.todo.membership();
         self.todo.save_first();
