@@ -457,8 +457,17 @@ impl Stage {
         let mut copies = served;
         for port in self.nodes.iter().map(Server::port) {
             if let Some(primary) = self.await_replica(port) {
-                let (found, expected) =
-                    (read(port), copies.get(&primary).cloned().unwrap_or_else(|| read(primary)));
+                let expected = copies.get(&primary).cloned().unwrap_or_else(|| read(primary));
+                // The keys of a slot that has left are gone at once, and enter the stream in later turns.
+                let found = wait::until_ok("the replica has no keys of other shards", PATIENCE, || {
+                    let found = read(port);
+                    let has_left = |key| !expected.contains_key(key) && whole.contains_key(key);
+                    if found.keys().any(has_left) {
+                        Err(difference(&found, &expected))
+                    } else {
+                        Ok(found)
+                    }
+                });
                 assert!(
                     found == expected,
                     "a replica differs from its primary: {}",
