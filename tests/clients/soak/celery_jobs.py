@@ -12,6 +12,8 @@ app.conf.update(
     broker_connection_max_retries=None,
     broker_transport_options={"unacked_mutex_expire": DAY_S},
     redis_socket_timeout=DAY_S,
+    # Otherwise a task fails for good if the server goes away while the worker stores its result.
+    result_backend_always_retry=True,
     result_expires=DAY_S,
     task_acks_late=True,
 )
@@ -39,7 +41,7 @@ def result_of(task: AsyncResult) -> str | None:
         # The message with the result is lost if the subscriber was not connected.
         if not task.ready():
             return None
-        result = task.result
+        result = task.get(timeout=5)
     task.forget()
     return str(result)
 
