@@ -386,7 +386,8 @@ fn run_file(path: &Path, start: &impl Fn(&Script) -> Option<Pair>) -> Report {
     let name = path.file_name().map_or_else(String::new, |n| n.to_string_lossy().into_owned());
     let mut report = Report::default();
     let Some(mut pair) = start(&script) else { return report };
-    for section in &script.sections {
+    let is_relayed = pair.relay.is_some();
+    for section in script.sections.iter().filter(|section| !(is_relayed && section.is_direct)) {
         for &protocol in &section.protocols {
             let mut part = pair.run_section(section, protocol);
             for failure in &mut part.failures {

@@ -6,6 +6,7 @@
 //!     @cluster                            both are cluster nodes that own every slot
 //!     == SET: options                     a section: empty servers, new connections
 //!     @protocols 2                        only in RESP2 (default: once in each of 2 and 3)
+//!     @direct                             not through a relay, behind which the subject has a replica
 //!     SET k {v|""} {EX|PX} {1|0|x}        2 x 2 x 3 cases, in this order
 //!     SET k "a\x00\r\n" 'b'               quotes as in redis-cli
 //!     SETRANGE k 0 {ab*1000}              an argument of "ab" 1,000 times
@@ -42,6 +43,8 @@ pub struct Section {
     pub name: String,
     /// The versions of RESP in which the section runs.
     pub protocols: Vec<u8>,
+    /// Whether the section needs a subject without replicas, and so does not run through a relay.
+    pub is_direct: bool,
     /// The steps, in order.
     pub steps: Vec<Step>,
 }
@@ -140,7 +143,9 @@ fn parse_line(script: &mut Script, number: usize, line: &str) -> Result<(), Stri
         return Ok(());
     }
     if let Some(name) = line.strip_prefix("== ") {
-        script.sections.push(Section { name: name.into(), protocols: vec![2, 3], steps: Vec::new() });
+        let section =
+            Section { name: name.into(), protocols: vec![2, 3], is_direct: false, steps: Vec::new() };
+        script.sections.push(section);
         return Ok(());
     }
     if line == "@cluster" {
@@ -183,6 +188,7 @@ fn directive(section: &mut Section, line: usize, text: &str) -> Result<(), Strin
                 .map(|p| p.parse::<u8>().ok().filter(|p| matches!(p, 2 | 3)).ok_or("2 or 3".to_string()))
                 .collect::<Result<_, _>>()?;
         }
+        "direct" => section.is_direct = true,
         "conn" => add(Action::Connection(rest.to_string())),
         "closed" => add(Action::Closed),
         "read" => add(Action::Read(rest.parse().map_err(|_| "a number of replies")?)),
