@@ -45,6 +45,26 @@ fn the_single_file_of_an_old_redis_is_read() {
 }
 
 #[test]
+fn a_damaged_rdb_file_is_refused_although_whole_frames_follow() {
+    // The string that begins here takes in the frames. The damage shows only behind them.
+    let [high, low] = (OURS.len() as u16 | 0x4000).to_be_bytes();
+    let file = [b"REDIS0009\x00\x01k", &[high, low][..], OURS, b"1", OURS].concat();
+    for size in [1, 100, file.len()] {
+        let (told, survey) = read(&file, size);
+        assert!(told.commands.is_empty());
+        assert!(matches!(survey.damage.as_ref().unwrap().found, Found::Rdb(_)));
+        assert!(survey.usable_length(TornTail::Cut).is_err());
+    }
+    check(&file);
+}
+
+#[test]
+fn an_rdb_file_with_two_mistakes_is_refused_whichever_shows_first() {
+    // A module has attached data to a key, and the value begins with a length that is none.
+    check(b"REDIS0008\xf3\x01name\x00\x00\x01k\x82");
+}
+
+#[test]
 fn a_cut_file_of_redis_ends_with_its_last_whole_unit() {
     for length in 0..INCREMENT.len() {
         let (told, survey) = read(&INCREMENT[..length], 50);

@@ -2,7 +2,7 @@
 
 #![allow(dead_code)]
 
-use aof::{Check, Piece, Read, Reader, Repair, Survey};
+use aof::{Check, Damage, Found, Piece, Read, Reader, Repair, Survey};
 
 /// Everything that a reader tells about a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -57,6 +57,16 @@ fn assert_whole(bytes: &[u8]) {
     assert!(!is_transaction, "half of a transaction was given out");
 }
 
+/// Keeps of a damaged RDB file only that it is refused. The text of the refusal depends on the pieces: they decide which
+/// of several mistakes is found first, and from where on frames are counted.
+fn without_details_of_rdb(mut survey: Survey) -> Survey {
+    if let Some(damage @ Damage { found: Found::Rdb(_) | Found::RdbEnd, .. }) = &mut survey.damage {
+        assert!(!damage.is_torn, "a damaged RDB file is never cut");
+        (damage.found, damage.after) = (Found::RdbEnd, Vec::new());
+    }
+    survey
+}
+
 /// Reads a file that may have any bytes, in several ways, and tries the repairs.
 pub fn check(file: &[u8]) {
     let read_in = |size: usize| {
@@ -65,7 +75,7 @@ pub fn check(file: &[u8]) {
             // How much of a damaged RDB file is given out does not matter.
             told.rdb.clear();
         }
-        (told, survey)
+        (told, without_details_of_rdb(survey))
     };
     let whole = read_in(file.len().max(1));
     for size in [1, 61, 4096] {
@@ -79,7 +89,7 @@ pub fn check(file: &[u8]) {
         check.handle_bytes(&rest[..rest.len().min(1000)]);
     }
     let report = check.finish().remove(0);
-    assert_eq!(report.survey.as_ref(), Some(&survey));
+    assert_eq!(report.survey.clone().map(without_details_of_rdb).as_ref(), Some(&survey));
     for repair in report.repairs() {
         let mut repaired = file.to_vec();
         let mut commands = survey.commands;
