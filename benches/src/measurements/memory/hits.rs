@@ -105,13 +105,17 @@ fn set(key: &str, bytes: usize, random: &mut Random) -> Vec<String> {
 }
 
 /// Returns the misses of the second half of the requests, in percent.
-fn misses(client: &mut Client, requests: &[(String, usize)]) -> f64 {
+fn misses(server: &Server, requests: &[(String, usize)]) -> f64 {
+    // Redis can refuse a SET of a pipeline with large values, although it may evict. The key then stays missing.
+    let may_refuse = server.program().kind != Kind::Ringslot;
+    let is_refusal = |reply: &Value| matches!(reply, Value::Error(text) if text.starts_with("OOM"));
+    let mut client = server.client();
     let (mut random, (first, second)) = (Random::new(11), requests.split_at(requests.len() / 2));
     let mut ask = |keys: &[(String, usize)]| {
         let replies = client.pipeline(&keys.iter().map(|(key, _)| vec!["STRLEN", key]).collect::<Vec<_>>());
         let missing = keys.iter().zip(&replies).filter(|(_, reply)| reply.integer() == 0);
         let sets: Vec<_> = missing.map(|((key, bytes), _)| set(key, *bytes, &mut random)).collect();
-        client.pipeline(&sets).iter().for_each(Value::ok);
+        client.pipeline(&sets).iter().filter(|reply| !(may_refuse && is_refusal(reply))).for_each(Value::ok);
         sets.len()
     };
     let [_, missed] = [first, second].map(|half| half.chunks(PIPELINE).map(&mut ask).sum::<usize>());
@@ -159,10 +163,7 @@ pub fn run(options: Options) -> Outcome {
             let setup =
                 || setup(program, options.cores).with("maxmemory", &format!("{}mb", options.megabytes));
             let start = || setup().with("maxmemory-policy", policy).start();
-            let missed = traces.iter().map(|trace| {
-                let server = start();
-                misses(&mut server.client(), &trace.requests)
-            });
+            let missed = traces.iter().map(|trace| misses(&start(), &trace.requests));
             let figures: Vec<f64> = missed.chain(costs(&start(), options.requests)).collect();
             println!("| `{policy}` | {name} | {} |", cells(figures, figure));
         }
