@@ -61,7 +61,13 @@ fn a_damaged_rdb_file_is_refused_although_whole_frames_follow() {
 #[test]
 fn an_rdb_file_with_two_mistakes_is_refused_whichever_shows_first() {
     // A module has attached data to a key, and the value begins with a length that is none.
-    check(b"REDIS0008\xf3\x01name\x00\x00\x01k\x82");
+    let file = b"REDIS0008\xf3\x01name\x00\x00\x01k\x82";
+    for size in 1..=file.len() {
+        let (_, survey) = read(file, size);
+        assert!(matches!(survey.damage.as_ref().unwrap().found, Found::Rdb(_)), "pieces of {size}");
+        assert!(survey.usable_length(TornTail::Cut).is_err(), "pieces of {size}");
+    }
+    check(file);
 }
 
 #[test]
