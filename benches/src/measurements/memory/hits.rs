@@ -108,7 +108,7 @@ fn set(key: &str, bytes: usize, random: &mut Random) -> Vec<String> {
 fn misses(server: &Server, requests: &[(String, usize)]) -> f64 {
     // Redis can refuse a SET of a pipeline with large values, although it may evict. The key then stays missing.
     let may_refuse = server.program().kind != Kind::Ringslot;
-    let is_refusal = |reply: &Value| matches!(reply, Value::Error(text) if text.starts_with("OOM"));
+    let is_refusal = |reply: &Value| reply.text().starts_with("OOM");
     let mut client = server.client();
     let (mut random, (first, second)) = (Random::new(11), requests.split_at(requests.len() / 2));
     let mut ask = |keys: &[(String, usize)]| {
