@@ -408,7 +408,7 @@ node:
 # The tests that make network namespaces need no administrator, but a system that allows user namespaces.
 .PHONY: namespaces
 namespaces:
-	@scripts/install/apt.sh ip:iproute2 unshare:util-linux nsenter:util-linux
+	@scripts/install/apt.sh ip:iproute2 /usr/sbin/iptables:iptables unshare:util-linux nsenter:util-linux
 
 .PHONY: balancer
 balancer:

@@ -69,7 +69,7 @@ pub use failover::manual_failover::FailoverKind;
 pub use failover::replication::Replication;
 pub use forming::balance;
 pub use machine::Cluster;
-pub use membership::links::LinkId;
+pub use membership::links::{LinkEnd, LinkId};
 pub use moves::exports::Handover;
 pub use moves::imports::{ImportError, Takeover, LEASE_MS};
 pub use moves::notices::{SlotMove, SlotNotice};

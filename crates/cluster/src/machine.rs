@@ -45,7 +45,7 @@ use crate::voters::Voters;
 use crate::wire::codec::{kind, kind_of};
 use crate::wire::protocols::ModuleMessage;
 use crate::wire::text;
-use crate::{LinkId, LogLevel, Output, Settings, ShardId};
+use crate::{LinkEnd, LinkId, LogLevel, Output, Settings, ShardId};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -329,8 +329,11 @@ impl Cluster {
     }
 
     /// Notes that a link is gone. If we had made it, the next tick makes a new one at the latest.
-    pub fn handle_link_closed(&mut self, now_ms: u64, link: LinkId) {
+    pub fn handle_link_closed(&mut self, now_ms: u64, link: LinkId, end: LinkEnd) {
         if let Some(key) = self.forget_link(link) {
+            if end == LinkEnd::InOrder {
+                self.crashes.note_end_in_order(key);
+            }
             if link.is_outbound() && self.step(|parts, cx| parts.crashes.note_closed(cx, key)) {
                 self.connect(now_ms, key);
             }

@@ -4,7 +4,7 @@ use crate::admin_port::Asker;
 use crate::health::Verdict;
 use crate::listening::{Addresses, ClearPorts};
 use crate::supervision::Supervisor;
-use cluster::LinkId;
+use cluster::{LinkEnd, LinkId};
 use node::{ConnId, FromControl};
 use runtime::control::Socket;
 use runtime::data::ListenerChange;
@@ -318,7 +318,7 @@ pub enum LinkEvent {
     /// This number of bytes has been written to a link.
     Written(LinkId, usize),
     /// A link is closed or broken.
-    Closed(LinkId),
+    Closed(LinkId, LinkEnd),
 }
 
 /// Whether a node is a part of a cluster yet.

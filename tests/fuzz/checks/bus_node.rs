@@ -13,7 +13,8 @@ use cluster::codec::{
     Body, ClaimedRole, Extension, GossipEntry, Header, Heartbeat, Message, Packet, Publication, Recipients,
 };
 use cluster::{
-    Cluster, LinkId, MessageFlags, NodeFlags, NodeId, Output, Protocol, Settings, ShardId, SyncReport,
+    Cluster, LinkEnd, LinkId, MessageFlags, NodeFlags, NodeId, Output, Protocol, Settings, ShardId,
+    SyncReport,
 };
 use slot::{Slot, SlotSet};
 
@@ -128,7 +129,8 @@ impl World {
             9 => self.accept(),
             10 if !self.links.is_empty() => {
                 let link = self.links.swap_remove(script.pick(self.links.len()));
-                self.node.handle_link_closed(self.now_ms, link);
+                let end = [LinkEnd::InOrder, LinkEnd::Broken][script.pick(2)];
+                self.node.handle_link_closed(self.now_ms, link, end);
             }
             11 => {
                 for link in std::mem::take(&mut self.asked_for) {

@@ -87,6 +87,32 @@ impl Network {
         }
     }
 
+    /// Has a host's firewall answer all packets of other hosts with a reset while `during` runs.
+    pub fn reset_packets_to(&self, host: usize, during: impl FnOnce()) {
+        let others = (0..self.keepers.len()).filter(|&other| other != host);
+        let sources = others.map(|other| ip_of(other).to_string()).collect::<Vec<_>>().join(",");
+        let change = |verb: &str| {
+            let mut iptables = Command::new("/usr/sbin/iptables");
+            iptables.args([
+                verb,
+                "INPUT",
+                "-s",
+                &sources,
+                "-p",
+                "tcp",
+                "-j",
+                "REJECT",
+                "--reject-with",
+                "tcp-reset",
+            ]);
+            let output = self.on(host, &iptables).output().expect("util-linux is installed");
+            assert!(output.status.success(), "this test needs iptables: {output:?}");
+        };
+        change("-A");
+        during();
+        change("-D");
+    }
+
     /// Ends all cuts.
     pub fn mend(&mut self) {
         for (from, to) in std::mem::take(&mut self.cuts) {

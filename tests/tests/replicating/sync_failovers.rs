@@ -1,6 +1,6 @@
 //! Failovers of real processes in network namespaces, with sync commit and without. `make test-failovers` runs more of them.
 
-use ringslot_tests::failovers::{balanced, run};
+use ringslot_tests::failovers::{balanced, firewall, run};
 use ringslot_tests::namespaces::in_own_network;
 
 /// Returns the number in a variable of the environment, or else the default.
@@ -38,4 +38,16 @@ fn behind_a_balancer_one_shard_loses_no_acknowledged_write() {
             assert!(verdict.acknowledged > 0 && verdict.reads > 0 && verdict.unknown > 0, "{verdict:?}");
         });
     });
+}
+
+#[test]
+#[ignore = "needs namespaces: make test-all"]
+fn a_firewall_that_resets_all_links_loses_no_write_within_the_node_timeout() {
+    in_own_network(firewall::reset_all_links);
+}
+
+#[test]
+#[ignore = "needs namespaces: make test-all"]
+fn a_killed_primary_is_replaced_within_the_node_timeout() {
+    in_own_network(firewall::kill_the_primary);
 }

@@ -6,9 +6,11 @@
 //! ```
 //!
 //! 1. Only a primary with a replica that may take over is suspected so. Silence keeps the timeout.
-//! 2. A firewall can do the same to a primary that lives, so that one holds its writes. With sync commit it need not.
+//! 2. A proxy can do the same to a primary that lives, so that one holds its writes. With sync commit it need not.
 //! 3. Each heartbeat tells whether its sender keeps these rules. They count only between such nodes.
 //! 4. A primary that is back before it was replaced stays failed for a moment only.
+//! 5. One of the two links must have ended in order. A firewall can reset both without the primary learning of it. The kernel
+//!    resets only a link with unread bytes, and the one that carries our pongs hardly ever has any.
 
 use crate::membership::nodes::{Health, NodeKey};
 use crate::view::View;
@@ -27,6 +29,8 @@ pub(crate) struct Crashes {
     closed: BTreeSet<NodeKey>,
     /// Those of them that have refused a new link.
     refusing: BTreeSet<NodeKey>,
+    /// Rule 5: the nodes that have closed a link in order, and have neither answered nor made a new one since.
+    left_in_order: BTreeSet<NodeKey>,
     /// The tick until which writes wait.
     held_until: Option<u64>,
 }
@@ -39,6 +43,16 @@ impl Crashes {
         is_watched && self.closed.insert(key)
     }
 
+    /// Notes that a node has closed its link or ours in order.
+    pub fn note_end_in_order(&mut self, key: NodeKey) {
+        self.left_in_order.insert(key);
+    }
+
+    /// Notes that a node has made a new link to us.
+    pub fn note_inbound(&mut self, key: NodeKey) {
+        self.left_in_order.remove(&key);
+    }
+
     pub fn note_refused(&mut self, key: NodeKey) {
         self.refusing.extend(self.closed.get(&key));
     }
@@ -46,6 +60,7 @@ impl Crashes {
     /// Notes that a node has answered a ping. A failed one keeps its mark until it counts as up again.
     pub fn note_answer(&mut self, cx: &View<'_>, key: NodeKey) {
         self.closed.remove(&key);
+        self.left_in_order.remove(&key);
         self.refusing.retain(|&other| other != key || cx.nodes[key].has_failed());
     }
 
@@ -56,9 +71,10 @@ impl Crashes {
 
     /// Rule 1: returns whether a node is to be suspected now.
     pub fn suspects(&self, cx: &View<'_>, key: NodeKey) -> bool {
+        let has_left = self.left_in_order.contains(&key) || is_planted(Bug::ResetIsCrash);
+        let is_unlinked = cx.nodes.get(key).is_some_and(|node| node.inbound.is_none());
         let is_gone =
-            |key| cx.nodes.get(key).is_some_and(|node| node.inbound.is_none()) && self.has_crashed(key);
-        let is_gone = is_gone(key) || is_planted(Bug::ClosedLinkIsCrash);
+            (has_left && is_unlinked && self.has_crashed(key)) || is_planted(Bug::ClosedLinkIsCrash);
         is_gone && self.closed.contains(&key) && cx.settings.notices_crashes && can_be_replaced(cx, key)
     }
 
@@ -68,6 +84,7 @@ impl Crashes {
 
     /// Rule 2. Returns whether [`Crashes::holds_writes`] has changed.
     pub fn review(&mut self, cx: &View<'_>) -> bool {
+        self.left_in_order.retain(|&key| cx.nodes.get(key).is_some());
         if self.closed.is_empty() && self.held_until.is_none() {
             return false;
         }

@@ -46,6 +46,15 @@ impl LinkId {
     }
 }
 
+/// How a link has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LinkEnd {
+    /// The other side has closed it, with TCP's FIN.
+    InOrder,
+    /// By a reset, or by any other error.
+    Broken,
+}
+
 /// How many inbound links may be open on which no known node has spoken. A cluster that is joining needs a few; more of
 /// them is a port scan or an attack.
 pub(crate) const MAX_STRANGERS: usize = 1024;

@@ -161,6 +161,7 @@ impl Cluster {
                 self.close_link(older);
             }
             self.links.get_mut(link)?.node = Some(sender);
+            self.crashes.note_inbound(sender);
         }
         Some(sender)
     }

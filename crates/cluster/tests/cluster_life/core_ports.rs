@@ -3,7 +3,7 @@
 use crate::puppet::{sent, TestMachine};
 use crate::world::{World, NODE_TIMEOUT};
 use cluster::codec::{Body, Heartbeat};
-use cluster::{CorePorts, Family, Settings};
+use cluster::{CorePorts, Family, LinkEnd, Settings};
 
 /// Returns a cluster of three primaries with a replica each. Member `n` has ports for `n` cores, so member 0 has none.
 fn world() -> World {
@@ -100,7 +100,7 @@ fn the_ports_outlast_one_link_and_not_a_message_of_another_version() {
     for link in [peer.to, peer.from] {
         assert_eq!(sent(&machine.say(&peer, link, message(b"\x01\x46\x50\x02\x00"))), []);
     }
-    machine.cluster.handle_link_closed(machine.now, peer.to);
+    machine.cluster.handle_link_closed(machine.now, peer.to, LinkEnd::InOrder);
     machine.say(&peer, peer.from, Body::Ping(Heartbeat::default()));
     assert_eq!(named(&machine), CorePorts::new(18000, 2));
     machine.say(&peer, peer.from, message(b"\x02\x46\x50\x02\x00"));

@@ -3,7 +3,7 @@ use cluster::codec::{
     Body, ClaimedRole, Extension, GossipEntry, Heartbeat, Message, Packet, Publication, Recipients,
     HEADER_LEN,
 };
-use cluster::{ClientKind, LinkId, MessageFlags, NodeFlags, NodeId, Output};
+use cluster::{ClientKind, LinkEnd, LinkId, MessageFlags, NodeFlags, NodeId, Output};
 
 fn ping() -> Body {
     Body::Ping(Heartbeat::default())
@@ -355,7 +355,7 @@ fn dialed(outputs: &[Output], puppet: &Puppet) -> Option<cluster::LinkId> {
 fn the_silence_of_a_node_that_refuses_connections_counts_from_the_first_refusal() {
     let mut machine = TestMachine::new();
     let puppet = machine.join('a', |_| {});
-    machine.cluster.handle_link_closed(machine.now, puppet.to);
+    machine.cluster.handle_link_closed(machine.now, puppet.to, LinkEnd::InOrder);
     let link = dialed(&machine.tick(100), &puppet).expect("it is dialed again at once");
     assert_eq!(machine.line(&puppet.id)[4], "0");
     machine.cluster.handle_connect_failed(machine.now, link);

@@ -5,7 +5,7 @@
 use crate::network::{Network, Wire};
 use crate::referee::Referee;
 use crate::shell::{Data, Disk};
-use cluster::{Cluster, ClusterState, FailoverKind, LinkId, Settings};
+use cluster::{Cluster, ClusterState, FailoverKind, LinkEnd, LinkId, Settings};
 use slot::{Slot, SlotSet, SLOTS};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -521,7 +521,9 @@ impl World {
                 let other = self.network.wires[wire].ends[1 - end].0;
                 if self.runs(index, incarnation) && !self.network.is_cut(other, index) {
                     self.members[index].links.remove(&link);
-                    self.with_node(index, |cluster, now| cluster.handle_link_closed(now, link));
+                    self.with_node(index, |cluster, now| {
+                        cluster.handle_link_closed(now, link, LinkEnd::InOrder)
+                    });
                 }
             }
             Event::Applied { to, incarnation, version } => {

@@ -33,6 +33,8 @@ struct Pipe {
     ends_us: Option<u64>,
     /// Whether the side that has ended it still reads.
     is_half_closed: bool,
+    /// Whether the end is a reset.
+    is_reset: bool,
     /// One of the hosts is without power: nothing arrives.
     is_dead: bool,
     reader: Option<Waker>,
@@ -48,6 +50,7 @@ impl Pipe {
             len: 0,
             ends_us: None,
             is_half_closed: false,
+            is_reset: false,
             is_dead: false,
             reader: None,
             writer: None,
@@ -152,6 +155,10 @@ impl End {
             incoming.wake();
             return None;
         }
+        if pipe.is_reset && self.world.is_cut(pipe.to, pipe.from) {
+            // The reset has not arrived.
+            return Some(bytes.len());
+        }
         let is_gone =
             |back: &Pipe| !back.is_half_closed && back.ends_us.is_some_and(|at| at <= self.world.now_us());
         if is_gone(&self.incoming.borrow()) || pipe.ends_us.is_some() {
@@ -196,6 +203,9 @@ impl End {
                 into[..bytes.len()].copy_from_slice(&bytes);
                 Poll::Ready(Ok(bytes.len()))
             }
+            Read::End if self.incoming.borrow().is_reset => {
+                Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()))
+            }
             Read::End => Poll::Ready(Ok(0)),
             Read::Nothing => {
                 let mut pipe = self.incoming.borrow_mut();
@@ -212,6 +222,9 @@ impl End {
     /// Does the same as [`End::write`], for tasks.
     pub(crate) fn poll_write(&self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         match self.write(bytes) {
+            None if self.outgoing.borrow().is_reset => {
+                Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()))
+            }
             None => Poll::Ready(Err(io::ErrorKind::BrokenPipe.into())),
             Some(0) if !bytes.is_empty() => {
                 self.outgoing.borrow_mut().writer = Some(cx.waker().clone());
@@ -361,18 +374,32 @@ impl World {
         self.stir_all();
     }
 
-    /// Has a firewall refuse the connections from one host to another, or accept them again. It resets those between the two.
+    /// Has a firewall refuse the connections from one host to another, or accept them again. It closes those between the two
+    /// in order, as a proxy does.
     pub fn set_refusing(&self, from: HostId, to: HostId, refuses: bool) {
-        let mut net = self.0.net.borrow_mut();
-        if !refuses {
-            net.refusing.remove(&(from, to));
-            return;
+        if refuses {
+            self.0.net.borrow_mut().refusing.insert((from, to));
+            self.end_connections(from, to, false);
+        } else {
+            self.0.net.borrow_mut().refusing.remove(&(from, to));
         }
-        net.refusing.insert((from, to));
-        let pipes: Vec<_> = net.pipes.iter().filter_map(Weak::upgrade).collect();
-        drop(net);
+    }
+
+    /// Has a firewall answer each packet from one host to another with a reset, or pass them again. The other host only
+    /// hears nothing.
+    pub fn set_resetting(&self, from: HostId, to: HostId, resets: bool) {
+        if resets {
+            self.end_connections(from, to, true);
+        }
+        self.set_cut(from, to, resets);
+        self.set_refusing(from, to, resets);
+    }
+
+    fn end_connections(&self, one: HostId, other: HostId, by_reset: bool) {
+        let pipes: Vec<_> = self.0.net.borrow().pipes.iter().filter_map(Weak::upgrade).collect();
         for mut pipe in pipes.iter().map(|pipe| pipe.borrow_mut()) {
-            if [(from, to), (to, from)].contains(&(pipe.from, pipe.to)) {
+            if [(one, other), (other, one)].contains(&(pipe.from, pipe.to)) {
+                pipe.is_reset |= by_reset;
                 pipe.pieces.clear();
                 (pipe.len, pipe.ends_us, pipe.is_half_closed) = (0, Some(self.now_us()), false);
                 pipe.wake();

@@ -100,6 +100,8 @@ pub enum Bug {
     WritesWithBrokenLinks,
     /// A node counts as crashed when its links are closed, although it accepts new ones.
     ClosedLinkIsCrash,
+    /// A node counts as crashed although its links were only reset.
+    ResetIsCrash,
     /// A node stops although it has the last current copy of its shard.
     LastCopyStops,
     /// With `cluster-stale-failover no`, a replica that has missed writes is elected.

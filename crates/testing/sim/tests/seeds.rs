@@ -356,7 +356,13 @@ mod canary {
     #[test]
     fn a_wrong_rule_for_crashes_is_noticed() {
         assert_found(Bug::WritesWithBrokenLinks, 0..80, fleet::run_small, &["behind a firewall"]);
-        assert_found(Bug::ClosedLinkIsCrash, 0..80, fleet::run_small, &["have only broken"]);
+        assert_found(
+            Bug::ClosedLinkIsCrash,
+            0..80,
+            fleet::run_small,
+            &["have only broken", "were only reset"],
+        );
+        assert_found(Bug::ResetIsCrash, 0..80, fleet::run_small, &["were only reset"]);
     }
 
     #[test]

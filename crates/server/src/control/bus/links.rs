@@ -11,11 +11,12 @@ use super::protection::{lacking, Demands, Protection};
 use super::Driver;
 use crate::control::stream::{ReadHalf, WriteHalf};
 use crate::messages::{LinkEvent, ToBus};
-use cluster::LinkId;
+use cluster::{LinkEnd, LinkId};
 use config::Config;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use runtime::control::Task;
 use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
+use std::cell::Cell;
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -26,6 +27,10 @@ use std::time::Duration;
 const MOST_QUEUED: usize = 10_000;
 /// Bytes read from a link at once.
 const READ: usize = 64 * 1024;
+
+/// How a link ends, as far as its two tasks know. The kernel tells a reset only to the first call that meets it: to the
+/// other task, it then looks like an end in order.
+type SharedEnd = Rc<Cell<LinkEnd>>;
 
 /// An open link.
 pub(super) struct Link {
@@ -67,7 +72,7 @@ impl Driver {
         closed.sort();
         for &link in &closed {
             self.links.remove(&link);
-            self.cluster.handle_link_closed(now_ms, link);
+            self.cluster.handle_link_closed(now_ms, link, LinkEnd::Broken);
         }
         if !closed.is_empty() {
             tracing::info!(
@@ -117,9 +122,9 @@ impl Driver {
                     self.cluster.handle_link_writable_info(link, open.queued_bytes as u64);
                 }
             }
-            LinkEvent::Closed(link) => {
+            LinkEvent::Closed(link, end) => {
                 if self.links.remove(&link).is_some() {
-                    self.cluster.handle_link_closed(now_ms, link);
+                    self.cluster.handle_link_closed(now_ms, link, end);
                 }
             }
         }
@@ -130,9 +135,10 @@ impl Driver {
         let (queue, outbound) = mailbox(MOST_QUEUED, Notify::Task);
         let peer = stream.peer_addr();
         let (reader, writer) = stream.split();
+        let end = SharedEnd::new(Cell::new(LinkEnd::InOrder));
         let tasks = [
-            self.cx.spawn(write(link, writer, outbound, self.events.clone())),
-            self.cx.spawn(read(link, peer, reader, Rc::clone(&self.opener))),
+            self.cx.spawn(write(link, writer, outbound, self.events.clone(), Rc::clone(&end))),
+            self.cx.spawn(read(link, peer, reader, Rc::clone(&self.opener), end)),
         ];
         self.links.insert(link, Link { queue, queued_bytes: 0, protection, _tasks: tasks });
     }
@@ -144,7 +150,7 @@ impl Driver {
         if open.queue.try_push(bytes).is_err() {
             tracing::warn!("a cluster link took no messages for too long and is closed");
             self.links.remove(&link);
-            self.cluster.handle_link_closed(self.clock.now_ms(), link);
+            self.cluster.handle_link_closed(self.clock.now_ms(), link, LinkEnd::Broken);
             return;
         }
         open.queued_bytes += len;
@@ -153,7 +159,7 @@ impl Driver {
 }
 
 /// Gives the driver what comes on a link. Ends the link if the other node uses a protection that this one lacks.
-async fn read(link: LinkId, peer: SocketAddr, mut stream: ReadHalf, opener: Rc<Opener>) {
+async fn read(link: LinkId, peer: SocketAddr, mut stream: ReadHalf, opener: Rc<Opener>, end: SharedEnd) {
     let (mut buffer, mut is_first) = (vec![0; READ], true);
     loop {
         let bytes = match stream.read(&mut buffer).await {
@@ -163,25 +169,38 @@ async fn read(link: LinkId, peer: SocketAddr, mut stream: ReadHalf, opener: Rc<O
                 if error.kind() == io::ErrorKind::InvalidData {
                     opener.log_refusal(peer, error);
                 }
+                end.set(LinkEnd::Broken);
                 break;
             }
         };
         if let Some(why) = std::mem::take(&mut is_first).then(|| lacking(bytes)).flatten() {
             opener.log_refusal(peer, why);
+            end.set(LinkEnd::Broken);
             break;
         }
         if !opener.tell(LinkEvent::Bytes(link, bytes.to_vec())).await {
             return;
         }
     }
-    opener.tell(LinkEvent::Closed(link)).await;
+    opener.tell(LinkEvent::Closed(link, end.get())).await;
 }
 
-async fn write(link: LinkId, mut stream: WriteHalf, mut queue: Receiver<Arc<[u8]>>, events: Sender<ToBus>) {
+async fn write(
+    link: LinkId,
+    mut stream: WriteHalf,
+    mut queue: Receiver<Arc<[u8]>>,
+    events: Sender<ToBus>,
+    end: SharedEnd,
+) {
     while let Some(bytes) = queue.recv().await {
         let event = match stream.write_all(&bytes).await {
             Ok(()) => LinkEvent::Written(link, bytes.len()),
-            Err(_) => LinkEvent::Closed(link),
+            // A reset that follows the other side's FIN is told as a broken pipe.
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => LinkEvent::Closed(link, end.get()),
+            Err(_) => {
+                end.set(LinkEnd::Broken);
+                LinkEvent::Closed(link, LinkEnd::Broken)
+            }
         };
         if events.push(ToBus::Link(event)).await.is_err() {
             return;

@@ -5,12 +5,13 @@
 //! 3. The checks of larger clusters hold: one winner in an epoch, and with sync commit one leader in a term and linearizable histories.
 //! 4. With one shard, most seeds have a plain port. Its clients outlast planned hand-overs (`guests.rs`).
 //! 5. A primary behind a firewall that refuses all links acknowledges no write. Links that only break cause no failover.
+//! 6. Nor does a firewall that resets all links for less than the node timeout, of which the primary learns nothing.
 
 use super::clients::Clients;
 use super::plots::BOTH_WAYS;
 use crate::fleet::connection::Connection;
 use crate::fleet::host::{Host, BALLAST};
-use crate::fleet::settings::SyncCommit;
+use crate::fleet::settings::{SyncCommit, NODE_TIMEOUT_MS};
 use crate::fleet::{Fleet, Summary, RECOVERY_US, SECOND_US};
 use crate::model::Answer;
 use crate::Failure;
@@ -64,6 +65,7 @@ impl Fleet {
                 8 if may_grow => self.grow_and_shrink()?,
                 9..=10 => self.raise_a_firewall()?,
                 11 => self.break_links()?,
+                12 => self.reset_links()?,
                 _ => self.any_faults(3 + self.random(8))?,
             }
             self.recover()?;
@@ -203,6 +205,24 @@ impl Fleet {
         match self.serves(primary) {
             true => Ok(()),
             false => Err(format!("host {primary} is replaced, and its links have only broken")),
+        }
+    }
+
+    /// Rule 6.
+    fn reset_links(&mut self) -> Result<(), String> {
+        let primary = self.any_primary()?;
+        for (resets, time_us) in [(true, self.any_time(NODE_TIMEOUT_MS * 1_000 / 2)), (false, 2 * SECOND_US)]
+        {
+            self.log(format!("a firewall resets all that is sent to host {primary}: {resets}"));
+            for other in (0..self.hosts.len()).filter(|&other| other != primary) {
+                self.world.set_resetting(self.hosts[other].id, self.hosts[primary].id, resets);
+            }
+            self.hosts[primary].troubled_us = self.world.now_us();
+            self.pass(time_us)?;
+        }
+        match self.serves(primary) {
+            true => Ok(()),
+            false => Err(format!("host {primary} is replaced, and its links were only reset")),
         }
     }
 
