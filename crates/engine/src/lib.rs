@@ -126,6 +126,8 @@ pub struct Engine {
     pub log: CoreLog,
     /// Gates that may be shut for a command, whatever its keys.
     pub gates: Gates,
+    /// Whether clients have published more than the cluster bus can send now.
+    pub is_bus_behind: bool,
     /// In a cluster: the slots that are served without a closer look.
     served: Option<Box<SlotSet>>,
     /// A source of randomness.
@@ -178,6 +180,7 @@ impl Engine {
             slow_entry: None,
             log: CoreLog::default(),
             gates: Gates::OPEN,
+            is_bus_behind: false,
             random: Random::new(seed),
             later: None,
             restored: None,

@@ -79,3 +79,30 @@ fn commands_with_any_number_of_keys_find_each_key_in_a_pipeline() {
         assert_eq!(node.exchange(CLIENT, &pipeline), expected, "{count} keys");
     }
 }
+
+#[test]
+fn only_publishers_wait_for_a_bus_that_is_behind() {
+    for cores in [1, 2] {
+        let mut node = Node::new(cores);
+        let set_behind = |node: &mut Node, is_behind| {
+            (0..cores).for_each(|core| _ = node.turn(core, |core| core.hold_publishers(is_behind)));
+            node.settle();
+        };
+        // The later rounds show that a client which has waited once waits again.
+        for (commands, replies) in [
+            ("PUBLISH news 1\r\nPING\r\n", ":0\r\n+PONG\r\n"),
+            ("PUBLISH news 2\r\n", ":0\r\n"),
+            (
+                "MULTI\r\nSET k v\r\nPUBLISH news 3\r\nEXEC\r\n",
+                "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:0\r\n",
+            ),
+        ] {
+            set_behind(&mut node, true);
+            let early = node.exchange(CLIENT, commands);
+            assert!(!early.contains(":0"), "{commands}");
+            assert_eq!(node.exchange(OTHER, "SET k v\r\n"), "+OK\r\n");
+            set_behind(&mut node, false);
+            assert_eq!(early + &node.text(CLIENT), replies);
+        }
+    }
+}

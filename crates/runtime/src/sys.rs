@@ -487,6 +487,15 @@ pub(crate) fn keepalive(fd: &impl AsRawFd, seconds: u32) -> io::Result<()> {
     set_option(fd, libc::IPPROTO_TCP, libc::TCP_KEEPCNT, 3)
 }
 
+/// Has the last close of a TCP socket send a reset instead of a FIN.
+pub(crate) fn reset_at_close(fd: &impl AsRawFd) -> io::Result<()> {
+    let linger = libc::linger { l_onoff: 1, l_linger: 0 };
+    let (value, size) = ((&raw const linger).cast(), size_of_val(&linger) as libc::socklen_t);
+    // SAFETY: the option value is live and its size is given.
+    check(unsafe { libc::setsockopt(fd.as_raw_fd(), libc::SOL_SOCKET, libc::SO_LINGER, value, size) })
+        .map(drop)
+}
+
 pub(crate) fn is_root() -> bool {
     // SAFETY: no pointers.
     unsafe { libc::geteuid() == 0 }

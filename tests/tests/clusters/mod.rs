@@ -1,5 +1,6 @@
 //! Clusters: how they form, route, fail over and stop.
 
+mod bus_links;
 mod cluster;
 mod cluster_commands;
 mod cluster_databases;

@@ -10,7 +10,8 @@
 //! 3. Each heartbeat tells whether its sender keeps these rules. They count only between such nodes.
 //! 4. A primary that is back before it was replaced stays failed for a moment only.
 //! 5. One of the two links must have ended in order. A firewall can reset both without the primary learning of it. The kernel
-//!    resets only a link with unread bytes, and the one that carries our pongs hardly ever has any.
+//!    resets only a link with unread bytes, and the one that carries our pongs hardly ever has any. A node that lives
+//!    resets the links that it gives up.
 
 use crate::membership::nodes::{Health, NodeKey};
 use crate::view::View;

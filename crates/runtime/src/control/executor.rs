@@ -540,6 +540,18 @@ impl TcpStream {
         }
     }
 
+    /// Has the other side get a reset when this is dropped. What the kernel has not sent by then is lost.
+    pub fn reset_at_close(&self) -> io::Result<()> {
+        match &self.stream {
+            Stream::Glommio(stream) => sys::reset_at_close(stream),
+            Stream::Portable(stream) => sys::reset_at_close(stream),
+            Stream::Simulated(end) => {
+                end.reset_at_close();
+                Ok(())
+            }
+        }
+    }
+
     /// Returns a handle by which other threads can send. Fails if there is no descriptor for it.
     pub fn outlet(&self) -> io::Result<Outlet> {
         Ok(Outlet(match &self.stream {

@@ -185,6 +185,11 @@ impl End {
         self.outgoing.borrow_mut().is_half_closed = true;
     }
 
+    /// Has the other side take the end for a reset.
+    pub(crate) fn reset_at_close(&self) {
+        self.outgoing.borrow_mut().is_reset = true;
+    }
+
     /// Sends nothing more. The writes of the other side fail.
     pub fn close(&self) {
         let mut pipe = self.outgoing.borrow_mut();
@@ -222,7 +227,7 @@ impl End {
     /// Does the same as [`End::write`], for tasks.
     pub(crate) fn poll_write(&self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         match self.write(bytes) {
-            None if self.outgoing.borrow().is_reset => {
+            None if self.incoming.borrow().is_reset => {
                 Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()))
             }
             None => Poll::Ready(Err(io::ErrorKind::BrokenPipe.into())),

@@ -20,12 +20,14 @@ mod keys;
 mod links;
 mod messages;
 mod opener;
+mod pacing;
 mod parts;
 mod protection;
 mod replication;
 mod requests;
 mod saves;
 mod settings;
+mod socket;
 mod watch;
 
 use crate::core::lines::Lines;
@@ -42,6 +44,7 @@ use links::Link;
 use messages::Arrived;
 use node::{FromControl, ToCluster};
 use opener::Opener;
+use pacing::Unsent;
 use parts::PartLinks;
 use protection::Demands;
 use requests::Requests;
@@ -220,6 +223,8 @@ struct Driver {
     part_links: Rc<PartLinks>,
     holds: Holds,
     arrived: Arrived,
+    unsent: Unsent,
+    lines: Arc<Lines>,
     watch: Watch,
     hub: Sender<ToHub>,
     /// While a replica takes this node's place, the question with which the cores hold writes.
@@ -270,7 +275,9 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
         part_links: Rc::default(),
         holds: Holds::default(),
         arrived: Arrived::default(),
-        watch: Watch::new(lines),
+        unsent: Unsent::default(),
+        watch: Watch::new(Arc::clone(&lines)),
+        lines,
         hub,
         pause: None,
         searches: Vec::new(),
@@ -286,6 +293,7 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
         }
         driver.try_to_stop().await;
         driver.carry_out().await;
+        driver.publish().await;
         driver.arrived.hand_over(&driver.cores);
         driver.tell_membership(&mut membership);
         driver.release_replies().await;
@@ -324,8 +332,9 @@ impl Driver {
         let now_ms = self.clock.now_ms();
         match event {
             ToBus::Tick => {
-                let waiting = self.links.values().map(Link::queued_bytes).sum();
-                self.facts.fullness.set_link_buffers(waiting);
+                self.links.values_mut().for_each(|link| link.outflow.handle_tick());
+                let on_links: u64 = self.links.values().map(|link| link.outflow.bytes()).sum();
+                self.facts.fullness.set_link_buffers(on_links + self.unsent.bytes());
                 self.cluster.handle_cores(now_ms, self.watch.tick(TICK.as_millis() as u64));
                 self.cluster
                     .set_memory(Memory { used: self.watch.used_memory(), limit: self.config.maxmemory() });
@@ -347,11 +356,7 @@ impl Driver {
                 let all = self.applied.iter().copied().min().unwrap_or(version);
                 self.cluster.handle_routing_applied(now_ms, all);
             }
-            ToBus::Core { message: ToCluster::Publish(published), .. } => {
-                for Published { shard, channel, text } in published {
-                    self.cluster.publish(now_ms, shard, channel, text);
-                }
-            }
+            ToBus::Core { message: ToCluster::Publish(published), .. } => self.unsent.add(published),
             ToBus::Core { core, message: ToCluster::AskForPart(request) } => {
                 self.ask_for_part(core, *request)
             }
@@ -403,6 +408,34 @@ impl Driver {
             ToBus::Link(event) => self.handle_link_event(now_ms, event),
             ToBus::FailoverRefused(ip, port) => self.cluster.handle_failover_refused(now_ms, &ip, port),
             ToBus::Saved(version, result) => self.handle_saved(now_ms, version, result),
+        }
+    }
+
+    /// Sends the messages of clients for which the links have room, and tells the cores whether clients may go on.
+    async fn publish(&mut self) {
+        loop {
+            let outbound = self.links.iter().filter(|(id, _)| id.is_outbound());
+            let taken = self.unsent.take_for(outbound.map(|(_, link)| &link.outflow));
+            if taken.is_empty() {
+                break;
+            }
+            let now_ms = self.clock.now_ms();
+            for Published { shard, channel, text } in taken {
+                self.cluster.publish(now_ms, shard, channel, text);
+            }
+            self.carry_out().await;
+            if self.unsent.bytes() > 0 {
+                self.tell_load();
+                self.cx.yield_now().await;
+            }
+        }
+        self.tell_load();
+    }
+
+    fn tell_load(&self) {
+        let load = self.unsent.load();
+        if self.lines.set_bus_load(load) > load {
+            self.cores.iter().for_each(|core| drop(core.try_push(Inbound::Wake)));
         }
     }
 

@@ -126,6 +126,11 @@ impl Stream {
         self.socket().peer_addr()
     }
 
+    /// Has the other side get a reset when the stream is dropped.
+    pub fn reset_at_close(&self) -> io::Result<()> {
+        self.socket().reset_at_close()
+    }
+
     /// Returns a handle by which other threads can write. There is none under two layers, or without a free descriptor.
     pub fn outlet(&self) -> Option<Outlet> {
         let cipher = match self {

@@ -4,7 +4,7 @@
 use node::{ClientMemory, Elsewhere};
 use replication::sync::Confirmed;
 use replication::Commit;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicU8, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::task::{Poll, Waker};
 
@@ -55,10 +55,22 @@ struct SyncLine {
     is_told: AtomicBool,
 }
 
+/// Whether the cluster bus keeps up with what clients publish.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum BusLoad {
+    /// Nobody waits.
+    KeepsUp,
+    /// PUBLISH waits, also in a transaction.
+    Behind,
+    /// Writes and scripts wait, too, since a script does not tell whether it publishes.
+    FarBehind,
+}
+
 /// The lines of all cores, and what the hub shows them.
 pub struct Lines {
     lines: Box<[Line]>,
     is_log_behind: AtomicBool,
+    bus_load: AtomicU8,
     is_snapshot_urgent: AtomicBool,
     /// The commit point (rule R9): the fields of [`Commit`].
     committed: AtomicU64,
@@ -78,6 +90,7 @@ impl Lines {
         Lines {
             lines: (0..cores).map(|_| Line { unfinished: i64::MAX.into(), ..Line::default() }).collect(),
             is_log_behind: false.into(),
+            bus_load: (BusLoad::KeepsUp as u8).into(),
             is_snapshot_urgent: false.into(),
             committed: 0.into(),
             replies_wait: false.into(),
@@ -237,6 +250,24 @@ impl Lines {
     /// Returns whether too much of the log waits for a busy core. Then writes have to wait.
     pub fn is_log_behind(&self) -> bool {
         self.is_log_behind.load(Ordering::Relaxed)
+    }
+
+    /// Sets the load of the bus, and returns the one before. Only the bus calls this.
+    pub fn set_bus_load(&self, load: BusLoad) -> BusLoad {
+        let before = self.bus_load();
+        if before != load {
+            self.bus_load.store(load as u8, Ordering::Relaxed);
+        }
+        before
+    }
+
+    /// Returns the load of the bus.
+    pub fn bus_load(&self) -> BusLoad {
+        match self.bus_load.load(Ordering::Relaxed) {
+            0 => BusLoad::KeepsUp,
+            1 => BusLoad::Behind,
+            _ => BusLoad::FarBehind,
+        }
     }
 
     /// Sets whether a replica may be dropped unless its snapshot ends soon. Returns whether that was so before.

@@ -6,6 +6,7 @@
 mod backup;
 mod jobs;
 mod keys;
+mod messages;
 mod roles;
 mod settings;
 
@@ -25,6 +26,7 @@ pub const EVENTS: &[Event] = &[
     event("backup", EVERYWHERE, Shared, backup::back_up_and_restore),
     event("move", SEVERAL_SHARDS, Shared, jobs::move_slots),
     event("settings", CLUSTERS, Shared, settings::change),
+    event("messages", CLUSTERS, Shared, messages::burst),
     event("expiry", EVERYWHERE, Shared, keys::expiry),
     event("eviction", EVERYWHERE, Alone, keys::eviction),
     event("failover", EVERYWHERE, Alone, roles::failover),

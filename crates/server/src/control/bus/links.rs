@@ -1,22 +1,21 @@
 //! The links of the cluster bus: a socket for each, with one task that reads and one that writes.
 //!
-//! All tasks send events to the driver. What waits on one link is bounded by `cluster-link-sendbuf-limit` and by
-//! [`MOST_QUEUED`].
+//! All tasks send events to the driver. What waits on one link is bounded by `pacing.rs` and by [`MOST_QUEUED`].
 //!
 //! Every link that the state machine knows has the protection that the configuration demands. A new link is checked before
 //! the machine hears of it, and the others when the configuration changes.
 
 use super::opener::{Opened, Opener};
+use super::pacing::Outflow;
 use super::protection::{lacking, Demands, Protection};
+use super::socket::Socket;
 use super::Driver;
-use crate::control::stream::{ReadHalf, WriteHalf};
 use crate::messages::{LinkEvent, ToBus};
 use cluster::{LinkEnd, LinkId};
 use config::Config;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use runtime::control::Task;
 use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
-use std::cell::Cell;
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -24,29 +23,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Messages that may wait on one link. A link with more is closed.
-const MOST_QUEUED: usize = 10_000;
-/// Bytes read from a link at once.
-const READ: usize = 64 * 1024;
-
-/// How a link ends, as far as its two tasks know. The kernel tells a reset only to the first call that meets it: to the
-/// other task, it then looks like an end in order.
-type SharedEnd = Rc<Cell<LinkEnd>>;
+const MOST_QUEUED: usize = 500_000;
+/// Bytes that are read from a link, or written to it, at once.
+const PIECE: usize = 64 * 1024;
 
 /// An open link.
 pub(super) struct Link {
     /// Messages for the task that writes.
     queue: Sender<Arc<[u8]>>,
-    queued_bytes: usize,
+    pub(super) outflow: Outflow,
     protection: Protection,
+    socket: Socket,
     /// The tasks that read and write. They end when the link is dropped, and that closes the socket.
     _tasks: [Task<()>; 2],
-}
-
-impl Link {
-    /// Returns how many bytes the other node has yet to take.
-    pub(super) fn queued_bytes(&self) -> u64 {
-        self.queued_bytes as u64
-    }
 }
 
 impl Driver {
@@ -60,7 +49,12 @@ impl Driver {
     /// Closes a link that the state machine has forgotten. One that is being made is closed when it is ready.
     pub(super) fn close(&mut self, link: LinkId) {
         self.connecting.remove(&link);
-        self.links.remove(&link);
+        self.give_up(link);
+    }
+
+    /// Closes a link with a reset. Returns whether it was open.
+    fn give_up(&mut self, link: LinkId) -> bool {
+        self.links.remove(&link).inspect(|open| open.socket.give_up()).is_some()
     }
 
     /// Closes the links that a new configuration does not allow. The state machine makes its own again at the next tick.
@@ -71,7 +65,7 @@ impl Driver {
         // The order of a hash table would differ between two runs of a simulator's seed.
         closed.sort();
         for &link in &closed {
-            self.links.remove(&link);
+            self.give_up(link);
             self.cluster.handle_link_closed(now_ms, link, LinkEnd::Broken);
         }
         if !closed.is_empty() {
@@ -118,12 +112,12 @@ impl Driver {
             }
             LinkEvent::Written(link, bytes) => {
                 if let Some(open) = self.links.get_mut(&link) {
-                    open.queued_bytes -= bytes;
-                    self.cluster.handle_link_writable_info(link, open.queued_bytes as u64);
+                    open.outflow.note_written(bytes);
+                    self.cluster.handle_link_writable_info(link, open.outflow.bytes());
                 }
             }
             LinkEvent::Closed(link, end) => {
-                if self.links.remove(&link).is_some() {
+                if self.give_up(link) {
                     self.cluster.handle_link_closed(now_ms, link, end);
                 }
             }
@@ -134,76 +128,74 @@ impl Driver {
     fn open(&mut self, link: LinkId, (stream, protection): Opened) {
         let (queue, outbound) = mailbox(MOST_QUEUED, Notify::Task);
         let peer = stream.peer_addr();
-        let (reader, writer) = stream.split();
-        let end = SharedEnd::new(Cell::new(LinkEnd::InOrder));
+        let socket = Socket::new(stream);
         let tasks = [
-            self.cx.spawn(write(link, writer, outbound, self.events.clone(), Rc::clone(&end))),
-            self.cx.spawn(read(link, peer, reader, Rc::clone(&self.opener), end)),
+            self.cx.spawn(write(link, socket.clone(), outbound, self.events.clone())),
+            self.cx.spawn(read(link, peer, socket.clone(), Rc::clone(&self.opener))),
         ];
-        self.links.insert(link, Link { queue, queued_bytes: 0, protection, _tasks: tasks });
+        self.links
+            .insert(link, Link { queue, outflow: Outflow::default(), protection, socket, _tasks: tasks });
     }
 
-    /// Queues a message on a link, if it is open. Closes the link if too many messages wait.
+    /// Queues a message on a link, if it is open. Closes the link if too much waits.
     pub(super) fn send(&mut self, link: LinkId, bytes: Arc<[u8]>) {
         let Some(open) = self.links.get_mut(&link) else { return };
         let len = bytes.len();
-        if open.queue.try_push(bytes).is_err() {
+        let is_overfull = open.outflow.is_overfull() && self.config.cluster_link_sendbuf_limit() == 0;
+        if is_overfull || open.queue.try_push(bytes).is_err() {
             tracing::warn!("a cluster link took no messages for too long and is closed");
-            self.links.remove(&link);
+            self.give_up(link);
             self.cluster.handle_link_closed(self.clock.now_ms(), link, LinkEnd::Broken);
             return;
         }
-        open.queued_bytes += len;
-        self.cluster.handle_link_writable_info(link, open.queued_bytes as u64);
+        open.outflow.note_queued(len);
+        self.cluster.handle_link_writable_info(link, open.outflow.bytes());
     }
 }
 
 /// Gives the driver what comes on a link. Ends the link if the other node uses a protection that this one lacks.
-async fn read(link: LinkId, peer: SocketAddr, mut stream: ReadHalf, opener: Rc<Opener>, end: SharedEnd) {
-    let (mut buffer, mut is_first) = (vec![0; READ], true);
-    loop {
-        let bytes = match stream.read(&mut buffer).await {
-            Ok(0) => break,
+async fn read(link: LinkId, peer: SocketAddr, mut socket: Socket, opener: Rc<Opener>) {
+    let (mut buffer, mut is_first) = (vec![0; PIECE], true);
+    let end = loop {
+        let bytes = match socket.read(&mut buffer).await {
+            Ok(0) => break socket.end(),
             Ok(count) => &buffer[..count],
             Err(error) => {
                 if error.kind() == io::ErrorKind::InvalidData {
                     opener.log_refusal(peer, error);
                 }
-                end.set(LinkEnd::Broken);
-                break;
+                break socket.end();
             }
         };
         if let Some(why) = std::mem::take(&mut is_first).then(|| lacking(bytes)).flatten() {
             opener.log_refusal(peer, why);
-            end.set(LinkEnd::Broken);
-            break;
+            break LinkEnd::Broken;
         }
         if !opener.tell(LinkEvent::Bytes(link, bytes.to_vec())).await {
             return;
         }
-    }
-    opener.tell(LinkEvent::Closed(link, end.get())).await;
+    };
+    opener.tell(LinkEvent::Closed(link, end)).await;
 }
 
-async fn write(
-    link: LinkId,
-    mut stream: WriteHalf,
-    mut queue: Receiver<Arc<[u8]>>,
-    events: Sender<ToBus>,
-    end: SharedEnd,
-) {
-    while let Some(bytes) = queue.recv().await {
-        let event = match stream.write_all(&bytes).await {
-            Ok(()) => LinkEvent::Written(link, bytes.len()),
-            // A reset that follows the other side's FIN is told as a broken pipe.
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => LinkEvent::Closed(link, end.get()),
-            Err(_) => {
-                end.set(LinkEnd::Broken);
-                LinkEvent::Closed(link, LinkEnd::Broken)
+/// Writes the messages of a link in pieces: short ones together, and long ones so that the driver sees them move.
+async fn write(link: LinkId, mut socket: Socket, mut queue: Receiver<Arc<[u8]>>, events: Sender<ToBus>) {
+    let mut joined = Vec::new();
+    while let Some(first) = queue.recv().await {
+        let mut last = Some(first);
+        joined.clear();
+        while let Some(short) = last.take_if(|message| joined.len() + message.len() <= PIECE) {
+            joined.extend_from_slice(&short);
+            last = queue.try_pop();
+        }
+        for piece in joined.chunks(PIECE).chain(last.as_deref().unwrap_or_default().chunks(PIECE)) {
+            let (event, goes_on) = match socket.write_all(piece).await {
+                Ok(()) => (LinkEvent::Written(link, piece.len()), true),
+                Err(_) => (LinkEvent::Closed(link, socket.end()), false),
+            };
+            if events.push(ToBus::Link(event)).await.is_err() || !goes_on {
+                return;
             }
-        };
-        if events.push(ToBus::Link(event)).await.is_err() {
-            return;
         }
     }
 }

@@ -179,7 +179,11 @@ impl Fleet {
     }
 
     /// Runs the cluster for so many microseconds, or until something is true.
-    pub(super) fn pass_until(&mut self, us: u64, is_over: impl Fn(&Fleet) -> bool) -> Result<(), String> {
+    pub(super) fn pass_until(
+        &mut self,
+        us: u64,
+        mut is_over: impl FnMut(&Fleet) -> bool,
+    ) -> Result<(), String> {
         let end_us = self.world.now_us() + us;
         while self.world.now_us() < end_us && !is_over(self) {
             self.step(end_us)?;

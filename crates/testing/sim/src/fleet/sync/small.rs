@@ -6,6 +6,7 @@
 //! 4. With one shard, most seeds have a plain port. Its clients outlast planned hand-overs (`guests.rs`).
 //! 5. A primary behind a firewall that refuses all links acknowledges no write. Links that only break cause no failover.
 //! 6. Nor does a firewall that resets all links for less than the node timeout, of which the primary learns nothing.
+//! 7. A burst of messages reaches a subscriber of another node whole, and causes no failover.
 
 use super::clients::Clients;
 use super::plots::BOTH_WAYS;
@@ -66,6 +67,7 @@ impl Fleet {
                 9..=10 => self.raise_a_firewall()?,
                 11 => self.break_links()?,
                 12 => self.reset_links()?,
+                13 => self.publish_a_burst()?,
                 _ => self.any_faults(3 + self.random(8))?,
             }
             self.recover()?;
@@ -223,6 +225,38 @@ impl Fleet {
         match self.serves(primary) {
             true => Ok(()),
             false => Err(format!("host {primary} is replaced, and its links were only reset")),
+        }
+    }
+
+    /// Rule 7.
+    fn publish_a_burst(&mut self) -> Result<(), String> {
+        const MESSAGES: usize = 12_000;
+        let primary = self.any_primary()?;
+        let replica = self.any_of(&self.replicas_of(primary));
+        self.log(format!("a client of host {primary} publishes a burst"));
+        // The links of the nodes that have returned last are up by then.
+        self.pass(SECOND_US)?;
+        let open =
+            |host: usize| Connection::open(&self.world, None, self.hosts[host].address()).expect("it is up");
+        let (mut publisher, mut subscriber) = (open(primary), open(replica));
+        subscriber.send(&["SUBSCRIBE", "b"]);
+        self.pass_until(SECOND_US, |_| subscriber.answer().is_some())?;
+        // A connection takes only so many bytes at once, so each command publishes many messages.
+        let script = "for n = ARGV[1], ARGV[1] + 999 do redis.call('PUBLISH', 'b', n) end";
+        for first in (0..MESSAGES).step_by(1_000) {
+            publisher.send(&["EVAL", script, "0", &first.to_string()]);
+        }
+        publisher.send(&["PUBLISH", "b", &MESSAGES.to_string()]);
+        let mut heard = 0;
+        self.pass_until(FAILOVER_US, |_| {
+            while let Some(Answer::Array(message)) = subscriber.answer() {
+                heard += usize::from(message.last() == Some(&Answer::Bulk(Some(heard.to_string()))));
+            }
+            heard > MESSAGES
+        })?;
+        match heard > MESSAGES && self.serves(primary) {
+            true => Ok(()),
+            false => Err(format!("host {replica} has heard {heard} messages of a burst")),
         }
     }
 
