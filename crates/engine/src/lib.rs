@@ -28,7 +28,7 @@ mod transaction;
 mod undo;
 
 pub use admission::{
-    Caller, Gates, KeysAre, Loading, Pause, PlainGate, Request, ScriptRights, Shut, SyncGate,
+    BusLoad, Caller, Gates, KeysAre, Loading, Pause, PlainGate, Request, ScriptRights, Shut, SyncGate,
 };
 use commands::facts::CoreFacts;
 use commands::later::Restored;
@@ -126,8 +126,6 @@ pub struct Engine {
     pub log: CoreLog,
     /// Gates that may be shut for a command, whatever its keys.
     pub gates: Gates,
-    /// Whether clients have published more than the cluster bus can send now.
-    pub is_bus_behind: bool,
     /// In a cluster: the slots that are served without a closer look.
     served: Option<Box<SlotSet>>,
     /// A source of randomness.
@@ -180,7 +178,6 @@ impl Engine {
             slow_entry: None,
             log: CoreLog::default(),
             gates: Gates::OPEN,
-            is_bus_behind: false,
             random: Random::new(seed),
             later: None,
             restored: None,

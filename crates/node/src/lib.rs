@@ -40,7 +40,7 @@ pub use crate::core::{
 };
 pub use crate::output::{Output, Replies};
 pub use commands::Now;
-pub use engine::{Random, SnapshotFormat, SnapshotPart, SnapshotState};
+pub use engine::{BusLoad, Random, SnapshotFormat, SnapshotPart, SnapshotState};
 pub use message::{ConnId, Cut, Message};
 pub use replication::log::Sealed;
 pub use share::Share;

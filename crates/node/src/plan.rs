@@ -225,9 +225,9 @@ impl Planner<'_> {
         self.engine.keyspace.setup().cores == 1
     }
 
-    /// Whether a command of this session that publishes has to wait until others are heard, or for the cluster bus.
+    /// Whether a command of this session that publishes has to wait until others are heard.
     fn listens(&self, session: &Session) -> bool {
-        (!self.is_alone() || self.engine.is_bus_behind) && !self.all_held && !session.may_publish
+        !self.is_alone() && !self.all_held && !session.may_publish
     }
 
     #[inline]

@@ -39,7 +39,6 @@ pub enum Wait {
     /// Slots of several cores.
     Loan(Box<Wanted>),
     /// All cores have read what clients had sent to them: the command publishes, and some may have subscribed.
-    /// Before that, the cluster bus has caught up.
     Subscribers,
     /// All other cores have had a turn, in which they evict keys. The batch has no command left.
     Eviction,

@@ -1,7 +1,7 @@
 //! What a core owes its clients beside replies: pushes without delay, whole timeouts, and a place in CLIENT LIST.
 
 use crate::harness::Node;
-use node::ConnId;
+use node::{BusLoad, ConnId};
 
 const CLIENT: u8 = 0;
 const OTHER: u8 = 1;
@@ -81,27 +81,28 @@ fn commands_with_any_number_of_keys_find_each_key_in_a_pipeline() {
 }
 
 #[test]
-fn only_publishers_wait_for_a_bus_that_is_behind() {
+fn only_those_who_may_publish_wait_for_a_bus_that_is_behind() {
+    let script = "EVAL \"return redis.call('PUBLISH', 'news', 1)\" 0\r\n";
+    let transaction = "MULTI\r\nSET k v\r\nPUBLISH news 1\r\nEXEC\r\n";
     for cores in [1, 2] {
         let mut node = Node::new(cores);
-        let set_behind = |node: &mut Node, is_behind| {
-            (0..cores).for_each(|core| _ = node.turn(core, |core| core.hold_publishers(is_behind)));
+        let set_load = |node: &mut Node, load| {
+            (0..cores).for_each(|core| _ = node.turn(core, |core| core.set_bus_load(load)));
             node.settle();
         };
-        // The later rounds show that a client which has waited once waits again.
-        for (commands, replies) in [
-            ("PUBLISH news 1\r\nPING\r\n", ":0\r\n+PONG\r\n"),
-            ("PUBLISH news 2\r\n", ":0\r\n"),
-            (
-                "MULTI\r\nSET k v\r\nPUBLISH news 3\r\nEXEC\r\n",
-                "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:0\r\n",
-            ),
+        for (load, commands, replies, waits) in [
+            (BusLoad::Behind, "PUBLISH news 1\r\nPING\r\n", ":0\r\n+PONG\r\n", true),
+            (BusLoad::Behind, "SPUBLISH news 1\r\n", ":0\r\n", true),
+            (BusLoad::Behind, transaction, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:0\r\n", true),
+            (BusLoad::Behind, script, ":0\r\n", false),
+            (BusLoad::FarBehind, script, ":0\r\n", true),
+            (BusLoad::FarBehind, "EVAL_RO \"return 0\" 0\r\n", ":0\r\n", false),
         ] {
-            set_behind(&mut node, true);
+            set_load(&mut node, load);
             let early = node.exchange(CLIENT, commands);
-            assert!(!early.contains(":0"), "{commands}");
+            assert_eq!(early != replies, waits, "{commands}");
             assert_eq!(node.exchange(OTHER, "SET k v\r\n"), "+OK\r\n");
-            set_behind(&mut node, false);
+            set_load(&mut node, BusLoad::KeepsUp);
             assert_eq!(early + &node.text(CLIENT), replies);
         }
     }

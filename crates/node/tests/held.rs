@@ -1,7 +1,7 @@
 //! Clients that read late, slowly or never: how much the core runs for them, and when it ends them.
 
 use crate::harness::Node;
-use node::{ConnId, Core, Output};
+use node::{BusLoad, ConnId, Core, Output};
 
 const CLIENT: ConnId = ConnId(0);
 const OTHER: ConnId = ConnId(1);
@@ -171,4 +171,20 @@ fn nobody_waits_for_a_key_who_sends_nothing_more() {
     assert_eq!((node.cores[0].connections(), is_open(&node)), (1, false));
     node.ask(1, &["RPUSH", "queue", "job"]);
     assert_eq!(node.cores[0].keys(), 1, "it is nobody's");
+}
+
+#[test]
+fn a_publisher_that_waits_for_the_bus_gets_no_room_for_its_input() {
+    let mut node = with_timeout("0");
+    node.play(0, |core| core.set_bus_load(BusLoad::Behind));
+    let publish = format!("PUBLISH news {}\r\n", "x".repeat(10_000));
+    let is_paused =
+        |node: &Node| node.outputs.iter().any(|output| matches!(output, Output::PauseReceive(CLIENT)));
+    let is_paused = (0..1_000).any(|_| {
+        node.play(0, |core| core.handle_received(CLIENT, publish.as_bytes()));
+        is_paused(&node)
+    });
+    assert!(is_paused);
+    pass(&mut node, 1_000 * MS);
+    assert!(is_open(&node) && !node.outputs.iter().any(|output| matches!(output, Output::ResumeReceive(_))));
 }

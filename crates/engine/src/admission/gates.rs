@@ -41,7 +41,7 @@ pub(super) enum Gate {
     BusyScript,
     /// With sync commit, only a leader serves data.
     Sync,
-    /// CLIENT PAUSE, and writes that the node holds back.
+    /// CLIENT PAUSE, and writes and messages that the node holds back.
     Pause,
     /// Some commands cannot be queued.
     InTransaction,
@@ -133,6 +133,18 @@ pub enum PlainGate {
     Away,
 }
 
+/// Whether the cluster bus keeps up with what clients publish.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum BusLoad {
+    /// Nobody waits.
+    #[default]
+    KeepsUp,
+    /// Commands and transactions that publish wait.
+    Behind,
+    /// Scripts wait, too, since they do not tell whether they publish.
+    FarBehind,
+}
+
 /// The state of the gates that are the same for all clients, each true where it is shut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Gates {
@@ -162,6 +174,8 @@ pub struct Gates {
     pub sync: SyncGate,
     /// The plain port.
     pub plain: PlainGate,
+    /// The cluster bus.
+    pub bus: BusLoad,
     /// CLIENT PAUSE.
     pub pause: Pause,
 }
@@ -182,6 +196,7 @@ impl Gates {
         slots_held: false,
         sync: SyncGate::Open,
         plain: PlainGate::Open,
+        bus: BusLoad::KeepsUp,
         pause: Pause { until_ms: 0, writes_only: false },
     };
 
@@ -190,9 +205,9 @@ impl Gates {
         self.writes_held || self.pause.until_ms != 0
     }
 
-    /// Whether commands wait for the node's disk, its replicas or a hand-over.
+    /// Whether commands wait for the node's disk, its replicas, its bus or a hand-over.
     pub fn wait_for_node(&self) -> bool {
-        self.writes_held || self.slots_held || self.sync.lets_wait()
+        self.writes_held || self.slots_held || self.sync.lets_wait() || self.bus != BusLoad::KeepsUp
     }
 }
 
@@ -271,6 +286,9 @@ impl Engine {
                 return Err(Shut::Paused)
             }
             Gate::Pause if gates.slots_held && self.changes_held_slot(session, request) => {
+                return Err(Shut::Paused)
+            }
+            Gate::Pause if gates.bus != BusLoad::KeepsUp && self.waits_for_bus(session, request) => {
                 return Err(Shut::Paused)
             }
             Gate::InTransaction if flags.has(Flags::NO_MULTI) => CommandError::not_in_transaction(),
@@ -400,11 +418,26 @@ impl Engine {
         changes || self.holds_reads() && self.shows_any(session, request, held)
     }
 
+    /// Whether a command that is no write may yet write or publish.
+    fn may_replicate(&self, row: &Command, args: Args<'_>) -> bool {
+        row.flags.has(Flags::MAY_REPLICATE) && !self.calls_reader(row, args)
+    }
+
+    /// Whether a command waits while the bus is behind. A script that only reads cannot publish.
+    fn waits_for_bus(&self, session: &Session, request: &Request<'_>) -> bool {
+        let (holds_scripts, mut waits) = (self.gates.bus == BusLoad::FarBehind, false);
+        request.for_each_command(session, |_, row, args| {
+            let is_held_script = holds_scripts && matches!(row.run, Run::Script(_));
+            waits |= row.has(Trait::Publishes) || is_held_script && self.may_replicate(row, args);
+        });
+        waits
+    }
+
     /// Whether a command waits while writes are held back. Scripts may write, unless they declare that they do not.
     fn is_paused(&self, session: &Session, request: &Request<'_>, flags: Flags) -> bool {
         let (Pause { until_ms, writes_only }, mut may_write) = (self.gates.pause, flags.has(Flags::WRITE));
         request.for_each_command(session, |_, row, args| {
-            may_write |= row.flags.has(Flags::MAY_REPLICATE) && !self.calls_reader(row, args);
+            may_write |= self.may_replicate(row, args);
         });
         may_write || until_ms != 0 && !writes_only && !session.is_inquiry
     }

@@ -82,7 +82,7 @@ impl Core {
     #[inline(always)]
     fn runs_here(&self, row: &Command, args: Args<'_>, found: &Found) -> bool {
         match (row.run, found.slot()) {
-            (Run::Here(_), _) => !row.has(Trait::Publishes) || self.cores == 1 && !self.engine.is_bus_behind,
+            (Run::Here(_), _) => self.cores == 1 || !row.has(Trait::Publishes),
             (Run::Keys(_) | Run::Script(_), Some(slot)) => {
                 self.cores == 1
                     || row.reach.is_none() && row.is_single_key(args) && self.homes.of(slot) == self.id

@@ -16,7 +16,7 @@ impl Core {
             Wait::Core => self.locks.wait_for_core(Waiter::Batch(batch)),
             Wait::BusyKey(db, key) => self.busy.wait(db, &key, Waiter::Batch(batch)),
             Wait::Loan(wanted) => self.loans.wait(batch, *wanted),
-            Wait::Subscribers => self.hearing.wait(batch, self.engine.is_bus_behind),
+            Wait::Subscribers => self.hearing.wait(batch),
             Wait::Eviction => self.hearing.wait_for_all(batch),
             Wait::ControlPlane if batch.conn.inquiry().is_some() => {
                 drop(self.inquiries.insert(batch.conn, batch))

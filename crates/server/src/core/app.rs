@@ -25,7 +25,7 @@ pub use help::Sleepers;
 
 use super::encrypted::{End, Handshakes, Link, Links};
 use super::help_pace::HelpPace;
-use super::lines::{BusLoad, Lines};
+use super::lines::Lines;
 use super::load::Load;
 use super::memory_watch::MemoryWatch;
 use super::snapshot_pace::SnapshotPace;
@@ -165,10 +165,9 @@ impl App {
 
     fn begin_at(&mut self, now: node::Now) {
         self.core.begin_turn(now);
-        let bus = self.lines.bus_load();
-        let is_behind = self.lines.is_log_behind() || self.is_control_behind() || bus == BusLoad::FarBehind;
+        let is_behind = self.lines.is_log_behind() || self.is_control_behind();
         self.core.set_log_behind(is_behind);
-        self.core.hold_publishers(bus != BusLoad::KeepsUp);
+        self.core.set_bus_load(self.lines.bus_load());
         if self.mesh.cores() > 1 {
             let has_stand_in = self.desk.has_stand_in(usize::from(self.core.id()));
             self.core.hold_moves(has_stand_in);
@@ -273,7 +272,7 @@ impl App {
                     self.clear_ports.change_to(clear_ports);
                 }
                 // The bus may have caught up since this turn began.
-                Inbound::Wake => self.core.hold_publishers(self.lines.bus_load() != BusLoad::KeepsUp),
+                Inbound::Wake => self.core.set_bus_load(self.lines.bus_load()),
                 Inbound::Health(reply_to) => reply_to
                     .try_push(Verdict::with_config(self.core.facts(), self.core.config()))
                     .unwrap_or_default(),

@@ -1,7 +1,7 @@
 //! Counters and flags that each core shows to all other threads without a message. Each core has a line of its own, and
 //! no other core writes there (rule R11).
 
-use node::{ClientMemory, Elsewhere};
+use node::{BusLoad, ClientMemory, Elsewhere};
 use replication::sync::Confirmed;
 use replication::Commit;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicU8, Ordering};
@@ -53,17 +53,6 @@ struct SyncLine {
     /// The last round trip that was asked for, and whether a message is on its way that makes the hub look at that.
     asked: AtomicU64,
     is_told: AtomicBool,
-}
-
-/// Whether the cluster bus keeps up with what clients publish.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum BusLoad {
-    /// Nobody waits.
-    KeepsUp,
-    /// PUBLISH waits, also in a transaction.
-    Behind,
-    /// Writes and scripts wait, too, since a script does not tell whether it publishes.
-    FarBehind,
 }
 
 /// The lines of all cores, and what the hub shows them.

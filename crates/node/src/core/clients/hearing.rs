@@ -12,7 +12,6 @@
 //!    publishes. Mostly everything has been read, and the command runs in the same turn.
 //! 2. A core that is busy for longer than [`PATIENCE_MS`] holds up nobody.
 //! 3. A client with a cache waits in the same way for the other cores to evict keys ([`Core::awaits_eviction`]).
-//! 4. While the cluster bus is behind, those that publish first wait for it, also where there is one core.
 
 use crate::core::Core;
 use crate::message::{Batch, Message};
@@ -36,8 +35,6 @@ struct Round {
 pub(crate) struct Hearing {
     /// Commands that have come since the last look.
     new: VecDeque<Box<Batch>>,
-    /// Rule 4: the commands that wait for the bus.
-    held: VecDeque<Box<Batch>>,
     /// The cores that had not read everything when the shell looked, one bit each.
     unread: u64,
     /// Whether one of the new commands waits for all other cores, whatever they have read.
@@ -50,18 +47,18 @@ pub(crate) struct Hearing {
 
 impl Hearing {
     pub fn is_empty(&self) -> bool {
-        self.new.is_empty() && self.held.is_empty() && self.rounds.is_empty() && self.asked.is_empty()
+        self.new.is_empty() && self.rounds.is_empty() && self.asked.is_empty()
     }
 
     /// Keeps a batch whose next command publishes.
-    pub fn wait(&mut self, batch: Box<Batch>, is_bus_behind: bool) {
-        if is_bus_behind { &mut self.held } else { &mut self.new }.push_back(batch);
+    pub fn wait(&mut self, batch: Box<Batch>) {
+        self.new.push_back(batch);
     }
 
     /// Keeps a batch until all other cores have had a turn.
     pub fn wait_for_all(&mut self, batch: Box<Batch>) {
         self.asks_all = true;
-        self.new.push_back(batch);
+        self.wait(batch);
     }
 
     /// Whether the next turn has something to do for it.
@@ -74,13 +71,6 @@ impl Core {
     /// Whether somebody wants to publish: the shell then calls [`Core::set_unread`] before [`Core::run_runnable`].
     pub fn wants_to_publish(&self) -> bool {
         !self.hearing.new.is_empty()
-    }
-
-    /// Rule 4: tells whether the cluster bus is behind.
-    pub fn hold_publishers(&mut self, is_bus_behind: bool) {
-        if std::mem::replace(&mut self.engine.is_bus_behind, is_bus_behind) && !is_bus_behind {
-            self.hearing.new.append(&mut self.hearing.held);
-        }
     }
 
     /// Tells which cores may not have read all that clients have sent to them, one bit each.

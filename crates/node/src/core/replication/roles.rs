@@ -20,7 +20,7 @@ use crate::message::{Batch, Cut};
 use crate::wait::Event;
 use commands::facts::{FailoverState, ReplicationFacts};
 use commands::{CommandError, Session};
-use engine::{Gates, Loading, SyncGate};
+use engine::{BusLoad, Gates, Loading, SyncGate};
 use replication::sync::Stage;
 use slot::{Slot, SlotSet};
 use std::sync::Arc;
@@ -192,6 +192,14 @@ impl Core {
     /// Tells whether the log of all cores waits for one of them, and is long. Looked at when the next turn begins.
     pub fn set_log_behind(&mut self, is_behind: bool) {
         self.roles.log_is_behind = is_behind;
+    }
+
+    /// Tells whether the cluster bus keeps up with what clients publish.
+    pub fn set_bus_load(&mut self, load: BusLoad) {
+        if std::mem::replace(&mut self.engine.gates.bus, load) > load {
+            self.wake(Event::GateOpened);
+            self.run_ready();
+        }
     }
 
     /// Returns whether this core takes its node for a replica.

@@ -8,9 +8,9 @@
 //! 1. The queue of a link that moves stays short, so votes and pings never wait behind many messages.
 //! 2. Nobody waits for a link that has stalled. Its messages are kept up to a limit, and then it is closed.
 
-use crate::core::lines::BusLoad;
 use cluster::codec::HEADER_LEN;
 use commands::Published;
+use node::BusLoad;
 use std::collections::VecDeque;
 
 /// Rule 1: bytes on a link from which on publications wait.
