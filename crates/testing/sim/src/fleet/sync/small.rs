@@ -117,6 +117,25 @@ impl Fleet {
         }
     }
 
+    /// Lets nodes end and return whose SHUTDOWN has outlasted the faults. Such a node closes its clients, and gives up its role.
+    fn await_stops(&mut self) -> Result<(), String> {
+        let is_stopping = |fleet: &Fleet| fleet.hosts.iter().any(|host| host.is_told_to_stop);
+        if !is_stopping(self) {
+            return Ok(());
+        }
+        self.pass_until(FAILOVER_US, |fleet| !is_stopping(fleet))?;
+        self.recover_within_a_plot()
+    }
+
+    /// Recovers, and lets the clients go on after the audit.
+    fn recover_within_a_plot(&mut self) -> Result<(), String> {
+        self.recover()?;
+        if self.has_sync_commit() {
+            self.sync.clients.begin_era(&self.world);
+        }
+        Ok(())
+    }
+
     fn check_voters(&mut self) -> Result<(), String> {
         let (listed, of_sync) = match self.settings.shards {
             ..3 => (self.hosts.len().min(9), self.hosts.len().min(9)),
@@ -145,6 +164,7 @@ impl Fleet {
 
     /// Rule 4.
     fn hand_over(&mut self) -> Result<(), String> {
+        self.await_stops()?;
         self.guests.begin(true);
         if self.one_in(2) {
             self.slow_down(self.any_host(), self.any_host(), self.random(SECOND_US / 20));
@@ -159,11 +179,7 @@ impl Fleet {
         self.pass_until(FAILOVER_US, |fleet| fleet.guests.lacks().is_none())?;
         self.guests.lacks().map_or(Ok(()), Err)?;
         self.guests.stop();
-        self.recover()?;
-        if self.has_sync_commit() {
-            self.sync.clients.begin_era(&self.world);
-        }
-        Ok(())
+        self.recover_within_a_plot()
     }
 
     /// Has a firewall refuse the connections of all others to a host, or accept them again. It may refuse those of the host, too.
@@ -200,6 +216,7 @@ impl Fleet {
 
     /// Rule 5.
     fn break_links(&mut self) -> Result<(), String> {
+        self.await_stops()?;
         let primary = self.any_primary()?;
         self.set_firewall(primary, true, true);
         self.set_firewall(primary, false, false);
@@ -212,6 +229,7 @@ impl Fleet {
 
     /// Rule 6.
     fn reset_links(&mut self) -> Result<(), String> {
+        self.await_stops()?;
         let primary = self.any_primary()?;
         for (resets, time_us) in [(true, self.any_time(NODE_TIMEOUT_MS * 1_000 / 2)), (false, 2 * SECOND_US)]
         {
@@ -231,6 +249,7 @@ impl Fleet {
     /// Rule 7.
     fn publish_a_burst(&mut self) -> Result<(), String> {
         const MESSAGES: usize = 12_000;
+        self.await_stops()?;
         let primary = self.any_primary()?;
         let replica = self.any_of(&self.replicas_of(primary));
         self.log(format!("a client of host {primary} publishes a burst"));
