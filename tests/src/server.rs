@@ -264,7 +264,13 @@ fn launch(setup: &Setup, port: u16, dir: TempDir) -> Result<Server, String> {
             return Some(Err(format!("ended at once with {status}")));
         }
         let mut client = Client::connect(&server.address()).ok()?.with_deadline(Duration::from_secs(2));
-        match client.try_call(&["PING"]).ok()? {
+        let mut reply = client.try_call(&["PING"]).ok()?;
+        if reply.text().starts_with("MISCONF") {
+            // PING tells of a full disk before it tells of a load.
+            let size = client.try_call(&["DBSIZE"]).ok()?;
+            reply = if size.text().starts_with("LOADING") { size } else { reply };
+        }
+        match reply {
             Value::Error(text) if setup.is_up_while_loading && text.starts_with("LOADING") => Some(Ok(())),
             Value::Error(text) if !text.starts_with("NOAUTH") && !text.starts_with("MISCONF") => None,
             _ => Some(Ok(())),

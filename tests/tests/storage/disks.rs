@@ -97,7 +97,8 @@ fn await_writes(client: &mut Client) {
 fn assert_has(server: &Server, count: usize) {
     let mut client = server.client();
     let missing = (0..count)
-        .find(|number| client.call(&["STRLEN", &format!("key:{number}")]) != Value::Integer(VALUE as i64));
+        .map(|number| (number, client.call(&["STRLEN", &format!("key:{number}")])))
+        .find(|(_, length)| *length != Value::Integer(VALUE as i64));
     assert_eq!(missing, None, "of {count} accepted values, this one is missing");
 }
 
