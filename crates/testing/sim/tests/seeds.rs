@@ -356,12 +356,14 @@ mod canary {
     #[test]
     fn a_wrong_rule_for_crashes_is_noticed() {
         assert_found(Bug::WritesWithBrokenLinks, 0..80, fleet::run_small, &["behind a firewall"]);
-        assert_found(
-            Bug::ClosedLinkIsCrash,
-            0..80,
-            fleet::run_small,
-            &["have only broken", "were only reset"],
-        );
+        // Reset links show this bug, too. Links that only break have to show it by themselves.
+        let without_resets = |seed| match fleet::run_small(seed) {
+            Err(failure) if failure.what.lines().next().is_some_and(|it| it.contains("were only reset")) => {
+                Ok(())
+            }
+            other => other.map(drop),
+        };
+        assert_found(Bug::ClosedLinkIsCrash, 0..80, without_resets, &["have only broken"]);
         assert_found(Bug::ResetIsCrash, 0..80, fleet::run_small, &["were only reset"]);
     }
 
