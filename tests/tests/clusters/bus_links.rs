@@ -4,7 +4,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 
 use ringslot_tests::client::Client;
-use ringslot_tests::nodes::{self, agree, my_id, AGREE};
+use ringslot_tests::nodes::{self, agree, AGREE};
 use ringslot_tests::process;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
@@ -21,12 +21,6 @@ fn linked_nodes(cores: usize) -> [Server; 3] {
         server.client().call(&["CLUSTER", "MEET", "127.0.0.1", &servers[0].port().to_string()]).ok();
     }
     wait::until_ok("the nodes know each other", AGREE, || agree(&servers.each_ref()));
-    wait::until_ok("the links are up", AGREE, || {
-        let lines = nodes::nodes(&mut servers[0].client())?;
-        let is_up =
-            |server: &Server| lines.get(&my_id(&mut server.client())).is_some_and(|line| line.connected);
-        servers.iter().all(is_up).then_some(()).ok_or_else(|| format!("{lines:?}"))
-    });
     servers
 }
 

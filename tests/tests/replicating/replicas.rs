@@ -112,7 +112,7 @@ fn links_are_listed_and_killed_as_clients() {
             // Core 0 lists the links, and may hear of the end after the client's core.
             let is_gone =
                 || call(&mut client, &format!("CLIENT LIST ID {id}")).text().is_empty().then_some(());
-            wait::until(PATIENCE, is_gone).expect("the link is no longer listed");
+            wait::until(PATIENCE, is_gone).expect("CLIENT LIST drops the killed link");
             assert_ne!(link(&mut client, class, flag).0, id, "there is a new link");
         }
     }
