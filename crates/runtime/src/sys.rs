@@ -133,9 +133,9 @@ impl Drop for Pages {
     }
 }
 
-pub(crate) fn set_option(fd: &impl AsRawFd, level: i32, name: i32, value: i32) -> io::Result<()> {
-    let size = size_of::<i32>() as libc::socklen_t;
-    // SAFETY: the option value is a live i32 and its size is given.
+pub(crate) fn set_option<T>(fd: &impl AsRawFd, level: i32, name: i32, value: T) -> io::Result<()> {
+    let size = size_of::<T>() as libc::socklen_t;
+    // SAFETY: the option value is live and its size is given.
     check(unsafe { libc::setsockopt(fd.as_raw_fd(), level, name, (&raw const value).cast(), size) }).map(drop)
 }
 
@@ -489,11 +489,7 @@ pub(crate) fn keepalive(fd: &impl AsRawFd, seconds: u32) -> io::Result<()> {
 
 /// Has the last close of a TCP socket send a reset instead of a FIN.
 pub(crate) fn reset_at_close(fd: &impl AsRawFd) -> io::Result<()> {
-    let linger = libc::linger { l_onoff: 1, l_linger: 0 };
-    let (value, size) = ((&raw const linger).cast(), size_of_val(&linger) as libc::socklen_t);
-    // SAFETY: the option value is live and its size is given.
-    check(unsafe { libc::setsockopt(fd.as_raw_fd(), libc::SOL_SOCKET, libc::SO_LINGER, value, size) })
-        .map(drop)
+    set_option(fd, libc::SOL_SOCKET, libc::SO_LINGER, libc::linger { l_onoff: 1, l_linger: 0 })
 }
 
 pub(crate) fn is_root() -> bool {
