@@ -382,22 +382,23 @@ impl World {
     /// Has a firewall refuse the connections from one host to another, or accept them again. It closes those between the two
     /// in order, as a proxy does.
     pub fn set_refusing(&self, from: HostId, to: HostId, refuses: bool) {
-        if refuses {
-            self.0.net.borrow_mut().refusing.insert((from, to));
-            self.end_connections(from, to, false);
-        } else {
-            self.0.net.borrow_mut().refusing.remove(&(from, to));
-        }
+        self.set_firewall(from, to, refuses, false);
     }
 
     /// Has a firewall answer each packet from one host to another with a reset, or pass them again. The other host only
     /// hears nothing.
     pub fn set_resetting(&self, from: HostId, to: HostId, resets: bool) {
-        if resets {
-            self.end_connections(from, to, true);
-        }
+        self.set_firewall(from, to, resets, true);
         self.set_cut(from, to, resets);
-        self.set_refusing(from, to, resets);
+    }
+
+    fn set_firewall(&self, from: HostId, to: HostId, refuses: bool, by_reset: bool) {
+        if refuses {
+            self.0.net.borrow_mut().refusing.insert((from, to));
+            self.end_connections(from, to, by_reset);
+        } else {
+            self.0.net.borrow_mut().refusing.remove(&(from, to));
+        }
     }
 
     fn end_connections(&self, one: HostId, other: HostId, by_reset: bool) {
