@@ -31,7 +31,8 @@ fn with_frozen_replica(program: &Program) -> (Server, Server) {
 fn await_stop(client: &mut Client) {
     let left =
         wait::until(PATIENCE, || info(client, "server", "shutdown_in_milliseconds").parse::<u64>().ok());
-    assert!(left.is_some_and(|ms| ms <= 600_000), "{left:?}");
+    // Redis 8 may show a millisecond more than the timeout.
+    assert!(left.is_some_and(|ms| ms < 601_000), "{left:?}");
 }
 
 with_reference_and_peers!(a_stop_that_waits_is_shown_and_can_be_aborted);
