@@ -22,6 +22,8 @@ pub enum Inbound {
     HangUp(ConnId),
     /// The core looks at what other threads show it without a message.
     Wake,
+    /// The cluster bus has caught up with what clients have published.
+    BusHasCaughtUp,
     /// The core tells whether the node is ready for clients. The mailbox has room for its answer.
     Health(Sender<Verdict>),
     /// The core answers this inquiry of the admin port, which has this ticket.

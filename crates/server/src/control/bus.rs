@@ -228,7 +228,7 @@ struct Driver {
     watch: Watch,
     hub: Sender<ToHub>,
     /// While a replica takes this node's place, the question with which the cores hold writes.
-    pause: Option<Question>,
+    pause: Option<replication::Pause>,
     /// The questions for slots with keys that some core has not answered.
     searches: Vec<(Question, Purpose)>,
     /// While the process waits for a successor to end, the time of the [`Clock`] when it ends without one.
@@ -294,6 +294,7 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
         driver.try_to_stop().await;
         driver.carry_out().await;
         driver.publish().await;
+        driver.end_stream().await;
         driver.arrived.hand_over(&driver.cores);
         driver.tell_membership(&mut membership);
         driver.release_replies().await;
@@ -333,6 +334,7 @@ impl Driver {
         match event {
             ToBus::Tick => {
                 self.links.values_mut().for_each(|link| link.outflow.handle_tick());
+                self.unsent.handle_tick();
                 let on_links: u64 = self.links.values().map(|link| link.outflow.bytes()).sum();
                 self.facts.fullness.set_link_buffers(on_links + self.unsent.bytes());
                 self.cluster.handle_cores(now_ms, self.watch.tick(TICK.as_millis() as u64));
@@ -400,7 +402,7 @@ impl Driver {
             ToBus::StreamEnds(offset) => self.cluster.handle_writes_paused(now_ms, offset),
             ToBus::Core { message, .. } => {
                 self.handle_keys_answer(now_ms, &message);
-                self.handle_pause_answer(&message).await;
+                self.pause.iter_mut().for_each(|pause| pause.handle_answer(&message));
                 if self.request_question().handle_answer(&message) {
                     self.continue_counting().await;
                 }
@@ -415,7 +417,9 @@ impl Driver {
     async fn publish(&mut self) {
         loop {
             let outbound = self.links.iter().filter(|(id, _)| id.is_outbound());
-            let taken = self.unsent.take_for(outbound.map(|(_, link)| &link.outflow));
+            let taken = self
+                .unsent
+                .take_for(outbound.map(|(_, link)| &link.outflow), self.config.cluster_link_sendbuf_limit());
             if taken.is_empty() {
                 break;
             }
@@ -435,7 +439,7 @@ impl Driver {
     fn tell_load(&self) {
         let load = self.unsent.load();
         if self.lines.set_bus_load(load) > load {
-            self.cores.iter().for_each(|core| drop(core.try_push(Inbound::Wake)));
+            self.cores.iter().for_each(|core| drop(core.try_push(Inbound::BusHasCaughtUp)));
         }
     }
 

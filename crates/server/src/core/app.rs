@@ -271,8 +271,12 @@ impl App {
                     io.change_listeners(change);
                     self.clear_ports.change_to(clear_ports);
                 }
-                // The bus may have caught up since this turn began.
-                Inbound::Wake => self.core.set_bus_load(self.lines.bus_load()),
+                Inbound::Wake => {}
+                Inbound::BusHasCaughtUp => {
+                    // Those who have waited get a turn, even if the clients of a quicker core have used up the room.
+                    self.core.set_bus_load(node::BusLoad::KeepsUp);
+                    self.core.set_bus_load(self.lines.bus_load());
+                }
                 Inbound::Health(reply_to) => reply_to
                     .try_push(Verdict::with_config(self.core.facts(), self.core.config()))
                     .unwrap_or_default(),

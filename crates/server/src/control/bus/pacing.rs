@@ -7,13 +7,14 @@
 //!
 //! 1. The queue of a link that moves stays short, so votes and pings never wait behind many messages.
 //! 2. Nobody waits for a link that has stalled. Its messages are kept up to a limit, and then it is closed.
+//! 3. Scripts that keep the queue long wait until it is short, or the other publishers would never get a turn.
 
 use cluster::codec::HEADER_LEN;
 use commands::Published;
 use node::BusLoad;
 use std::collections::VecDeque;
 
-/// Rule 1: bytes on a link from which on publications wait.
+/// Rule 1: bytes on a link from which on publications wait, unless half of `cluster-link-sendbuf-limit` is less.
 const LINK_ROOM: u64 = 256 << 10;
 /// Rule 2: after so many ticks in which a link has taken nothing, it has stalled.
 const STALL_TICKS: u32 = 5;
@@ -22,6 +23,8 @@ const MOST_ON_STALLED_LINK: u64 = 128 << 20;
 /// Bytes of [`Unsent`] for [`BusLoad::Behind`] and [`BusLoad::FarBehind`].
 const BEHIND: u64 = 1 << 20;
 const FAR_BEHIND: u64 = 64 << 20;
+/// Rule 3: when the bus has been behind for so many ticks, all cores know it, and new messages are those of scripts.
+const BEHIND_TICKS: u32 = 2;
 /// The memory of a publication besides its bytes, roughly.
 const OVERHEAD: u64 = 128;
 
@@ -65,26 +68,42 @@ impl Outflow {
 pub(super) struct Unsent {
     waiting: VecDeque<Published>,
     bytes: u64,
+    load: BusLoad,
+    behind_ticks: u32,
 }
 
 impl Unsent {
     pub fn add(&mut self, published: Vec<Published>) {
         self.bytes += published.iter().map(|message| length(message) + OVERHEAD).sum::<u64>();
         self.waiting.extend(published);
+        if self.bytes >= FAR_BEHIND || self.behind_ticks >= BEHIND_TICKS {
+            self.load = BusLoad::FarBehind;
+        } else if self.bytes >= BEHIND {
+            self.load = self.load.max(BusLoad::Behind);
+        }
+    }
+
+    pub fn handle_tick(&mut self) {
+        self.behind_ticks = self.behind_ticks.saturating_add(u32::from(self.load != BusLoad::KeepsUp));
     }
 
     /// Takes the oldest messages, as many as these links have room for. The last one may be larger than the room.
-    pub fn take_for<'a>(&mut self, links: impl Iterator<Item = &'a Outflow>) -> Vec<Published> {
+    /// `limit` is `cluster-link-sendbuf-limit`.
+    pub fn take_for<'a>(&mut self, links: impl Iterator<Item = &'a Outflow>, limit: u64) -> Vec<Published> {
         let mut taken = Vec::new();
         if self.waiting.is_empty() {
             return taken;
         }
         let mut fullest = links.filter(|link| !link.has_stalled()).map(Outflow::bytes).max().unwrap_or(0);
-        while fullest < LINK_ROOM {
+        let room = if limit == 0 { LINK_ROOM } else { LINK_ROOM.min(limit.div_ceil(2)) };
+        while fullest < room {
             let Some(message) = self.waiting.pop_front() else { break };
             self.bytes -= length(&message) + OVERHEAD;
             fullest += length(&message) + HEADER_LEN as u64;
             taken.push(message);
+        }
+        if self.bytes < BEHIND {
+            (self.load, self.behind_ticks) = (BusLoad::KeepsUp, 0);
         }
         taken
     }
@@ -94,11 +113,7 @@ impl Unsent {
     }
 
     pub fn load(&self) -> BusLoad {
-        match self.bytes {
-            ..BEHIND => BusLoad::KeepsUp,
-            BEHIND..FAR_BEHIND => BusLoad::Behind,
-            FAR_BEHIND.. => BusLoad::FarBehind,
-        }
+        self.load
     }
 }
 
@@ -110,10 +125,15 @@ fn length(message: &Published) -> u64 {
 mod tests {
     use super::*;
 
-    fn unsent(messages: u8, bytes: usize) -> Unsent {
+    fn messages(count: u8, bytes: usize) -> Vec<Published> {
+        (0..count)
+            .map(|number| Published { shard: false, channel: vec![number], text: vec![0; bytes] })
+            .collect()
+    }
+
+    fn unsent(count: u8, bytes: usize) -> Unsent {
         let mut unsent = Unsent::default();
-        let message = |number| Published { shard: false, channel: vec![number], text: vec![0; bytes] };
-        unsent.add((0..messages).map(message).collect());
+        unsent.add(messages(count, bytes));
         unsent
     }
 
@@ -125,12 +145,37 @@ mod tests {
     fn messages_wait_in_order_for_the_fullest_link() {
         let (mut unsent, mut links) = (unsent(6, 200 << 10), [Outflow::default(), Outflow::default()]);
         assert_eq!(unsent.load(), BusLoad::Behind);
-        assert_eq!(numbers(unsent.take_for(links.iter())), [0, 1]);
+        assert_eq!(numbers(unsent.take_for(links.iter(), 0)), [0, 1]);
         assert_eq!(unsent.load(), BusLoad::KeepsUp);
         links[1].note_queued(400 << 10);
-        assert!(unsent.take_for(links.iter()).is_empty());
+        assert!(unsent.take_for(links.iter(), 0).is_empty());
         links[1].note_written(200 << 10);
-        assert_eq!(numbers(unsent.take_for(links.iter())), [2]);
+        assert_eq!(numbers(unsent.take_for(links.iter(), 0)), [2]);
+    }
+
+    #[test]
+    fn a_link_that_moves_stays_below_its_limit() {
+        let (mut unsent, link) = (unsent(100, 10_000), Outflow::default());
+        assert_eq!(unsent.take_for([&link].into_iter(), 100_000).len(), 5);
+        assert_eq!(unsent.take_for([&link].into_iter(), 1).len(), 1);
+    }
+
+    #[test]
+    fn scripts_that_keep_the_queue_long_wait_until_it_is_short() {
+        let (mut unsent, link) = (unsent(8, LINK_ROOM as usize), Outflow::default());
+        for _ in 0..BEHIND_TICKS {
+            unsent.add(messages(1, 1));
+            unsent.handle_tick();
+        }
+        assert_eq!(unsent.load(), BusLoad::Behind, "a queue that only drains holds no script");
+        unsent.add(messages(1, 1));
+        while unsent.bytes() >= BEHIND {
+            assert_eq!(unsent.load(), BusLoad::FarBehind);
+            unsent.take_for([&link].into_iter(), 0);
+        }
+        assert_eq!(unsent.load(), BusLoad::KeepsUp);
+        unsent.add(messages(8, LINK_ROOM as usize));
+        assert_eq!(unsent.load(), BusLoad::Behind);
     }
 
     #[test]
@@ -141,12 +186,12 @@ mod tests {
         (0..2 * STALL_TICKS).for_each(|_| link.handle_tick());
         link.note_queued(2 * MOST_ON_STALLED_LINK as usize);
         for _ in 0..STALL_TICKS {
-            assert!(unsent.take_for([&link].into_iter()).is_empty() && !link.is_overfull());
+            assert!(unsent.take_for([&link].into_iter(), 0).is_empty() && !link.is_overfull());
             link.handle_tick();
         }
-        assert_eq!(numbers(unsent.take_for([&link].into_iter())), [0]);
+        assert_eq!(numbers(unsent.take_for([&link].into_iter(), 0)), [0]);
         assert!(link.is_overfull());
         link.note_written(1);
-        assert!(unsent.take_for([&link].into_iter()).is_empty() && !link.is_overfull());
+        assert!(unsent.take_for([&link].into_iter(), 0).is_empty() && !link.is_overfull());
     }
 }

@@ -1,5 +1,6 @@
 //! Carries out what the cluster asks of replication: the hub follows and leads, and the cores hold writes.
 
+use super::holds::Question;
 use super::Driver;
 use crate::messages::{ForCluster, ToAdmin, ToHub};
 use node::ToCluster;
@@ -7,11 +8,25 @@ use node::ToCluster;
 /// A node that keeps a last copy gives each hand-over so many seconds at least, because it could never stop without one.
 const LEAST_TIMEOUT_S: u32 = 5;
 
+/// Writes are held for a replica that is about to take over.
+pub(super) struct Pause {
+    question: Question,
+    /// All cores have answered, and the hub has not been told.
+    is_due: bool,
+}
+
+impl Pause {
+    /// Handles a core's answer, if it is to the question of this pause.
+    pub fn handle_answer(&mut self, message: &ToCluster) {
+        self.is_due |= self.question.handle_answer(message);
+    }
+}
+
 impl Driver {
     /// Has all cores hold writes, because a replica is about to take this node's place. They are held until the replica
     /// has done that or has given up.
     pub(super) async fn pause_writes(&mut self) {
-        self.pause = Some(self.hold_writes().await);
+        self.pause = Some(Pause { question: self.hold_writes().await, is_due: false });
     }
 
     /// Ends what [`Driver::pause_writes`] began, if that was called.
@@ -22,11 +37,12 @@ impl Driver {
         }
     }
 
-    /// Handles a core's answer, if it is to the question of a pause. After the last answer, tells the hub.
-    pub(super) async fn handle_pause_answer(&mut self, message: &ToCluster) {
-        let Some(pause) = &mut self.pause else { return };
-        if pause.handle_answer(message) {
-            let number = pause.highest();
+    /// Lets the hub end the stream when all cores hold writes and all messages of clients are on the links. Subscribers of
+    /// the plain port go to the successor, and would hear there again what reaches it later.
+    pub(super) async fn end_stream(&mut self) {
+        let Some(pause) = self.pause.as_mut().filter(|_| self.unsent.bytes() == 0) else { return };
+        if std::mem::take(&mut pause.is_due) {
+            let number = pause.question.highest();
             self.tell_hub(ForCluster::FinalOffset(number)).await;
         }
     }
