@@ -62,6 +62,8 @@ pub enum Message {
     HasRead(u64),
     /// The sender holds writes for this demand, and all that it has put into the order are answered.
     WritesDone(HeldBy, u64),
+    /// To all others: these clients of the sender have closed, and keep new ones out.
+    Abandoned(Box<[ConnId]>),
     /// To its home: a client has written this key to a replica, and it will expire.
     OwnKey(Box<OwnKey>),
     /// To every core: a round of the query with this name.
@@ -157,6 +159,7 @@ impl Message {
             | Message::WritesDone(..)
             | Message::Read(_)
             | Message::HasRead(_)
+            | Message::Abandoned(_)
             | Message::OwnKey(_)
             | Message::Ask(..)
             | Message::SlowScript(_)

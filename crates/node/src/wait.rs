@@ -12,7 +12,7 @@
 //! | [`Wait::Subscribers`], [`Wait::Eviction`] | `Hearing` | [`Event::Heard`] |
 //! | [`Wait::ControlPlane`] | its connection, or `Inquiries` | the control plane answers |
 //! | [`Wait::Data`] | its connection | the home of a key claims it, or its time is over |
-//! | [`Queue::Gate`] | [`Parked`] | [`Event::GateOpened`], [`Event::ScriptIsStuck`] |
+//! | [`Queue::Gate`] | [`Parked`] | [`Event::GateOpened`], [`Event::ScriptIsStuck`], or it is abandoned (`half_closed.rs`) |
 //! | [`Queue::Room`] | [`Parked`] | [`Event::RoomInOrder`] |
 //! | [`Queue::Tick`] | [`Parked`] | [`Event::Tick`], at random |
 //! | [`Queue::Migration`] | [`Parked`] | [`Event::RoomForMigration`] |
@@ -95,6 +95,8 @@ pub enum Event {
 #[derive(Default)]
 pub struct Parked {
     queues: [VecDeque<Box<Batch>>; Queue::Script as usize + 1],
+    /// For how many ticks batches have waited in [`Queue::Gate`] since a gate has last opened.
+    pub gate_ticks: u32,
 }
 
 impl Parked {
@@ -130,6 +132,13 @@ impl Parked {
     #[inline]
     pub fn pop_if(&mut self, queue: Queue, goes_on: impl FnOnce(&mut Batch) -> bool) -> Option<Box<Batch>> {
         self.queues[queue as usize].pop_front_if(|batch| goes_on(batch))
+    }
+
+    /// Takes those batches out of a queue that are chosen. The others keep their order.
+    pub fn take_if(&mut self, queue: Queue, is_chosen: impl Fn(&Batch) -> bool) -> VecDeque<Box<Batch>> {
+        let (chosen, others) = self.take(queue).into_iter().partition(|batch| is_chosen(batch));
+        self.queues[queue as usize] = others;
+        chosen
     }
 
     /// Takes all batches out of a queue.

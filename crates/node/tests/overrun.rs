@@ -1,7 +1,7 @@
 //! Clients that send and close without waiting: what they asked is done, but new ones wait meanwhile.
 
 use crate::harness::{key_of, Node};
-use node::{ConnId, Output};
+use node::{BusLoad, ConnId, Core, Output};
 
 const CLIENTS: usize = 300;
 
@@ -62,5 +62,66 @@ fn queries_of_closed_clients_are_cancelled_before_they_hold_new_ones_back() {
         let failed = node.sends.iter().filter(|send| send.bytes.starts_with(b"-Timeout limit")).count();
         assert_eq!((node.sends.len(), failed > closed / 2), (closed, are_cancelled));
         assert_ne!(accepting(&mut node).last(), Some(&false));
+    }
+}
+
+/// Lets so many clients of core 0 send these commands and close, every other one only its sending side.
+fn send_and_close(node: &mut Node, clients: usize, commands: &str) {
+    for conn in (1_000..).map(ConnId).take(clients) {
+        node.play(0, |core| {
+            core.handle_accepted(conn, "test:1".into(), "test:1".into(), true, None);
+            core.handle_received(conn, commands.as_bytes());
+        });
+        node.play(0, |core| match conn.0 % 2 {
+            0 => core.handle_closed(conn),
+            _ => core.handle_half_closed(conn),
+        });
+    }
+}
+
+fn tick(node: &mut Node, ticks: usize) {
+    for _ in 0..ticks {
+        (0..node.cores.len() as u8).for_each(|core| node.play(core, Core::handle_timer));
+    }
+}
+
+/// Shuts or opens the gate for publishers and scripts on one core.
+fn shut_gate(node: &mut Node, core: u8, is_shut: bool) {
+    node.play(core, |core| core.set_bus_load(if is_shut { BusLoad::FarBehind } else { BusLoad::KeepsUp }));
+}
+
+fn incr_script(home: u8) -> String {
+    format!("EVAL \"return redis.call('INCR', KEYS[1])\" 1 {}\r\n", key_of(home, "n"))
+}
+
+#[test]
+fn closed_clients_at_a_gate_that_stays_shut_make_way_for_new_ones() {
+    for (home, maxclients, closed) in [(0, "10000", CLIENTS), (1, "10000", CLIENTS), (1, "100", 50)] {
+        let mut node = Node::started_with(2, None, &["--maxclients", maxclients]);
+        let others = node.cores[0].connections();
+        shut_gate(&mut node, home, true);
+        assert_eq!(node.exchange(0, &incr_script(home)), "");
+        send_and_close(&mut node, closed, &incr_script(home).repeat(2));
+        tick(&mut node, 12);
+        assert_eq!(node.cores[0].connections(), others);
+        assert_ne!(accepting(&mut node).last(), Some(&false));
+        shut_gate(&mut node, home, false);
+        assert_eq!(node.text(0), ":1\r\n", "the client that has stayed is served");
+        assert_eq!(node.ask(0, &["INCR", &key_of(home, "n")]), ":2\r\n");
+        assert!(node.cores.iter().all(Core::is_settled));
+    }
+}
+
+#[test]
+fn closed_clients_at_a_gate_are_served_if_they_are_few_or_it_opens_soon() {
+    for (closed, ticks) in [(10, 100), (CLIENTS, 8)] {
+        let mut node = Node::new(2);
+        for round in 1..=2 {
+            shut_gate(&mut node, 1, true);
+            send_and_close(&mut node, closed, &incr_script(1));
+            tick(&mut node, ticks);
+            shut_gate(&mut node, 1, false);
+            assert_eq!(node.ask(0, &["INCRBY", &key_of(1, "n"), "0"]), format!(":{}\r\n", round * closed));
+        }
     }
 }

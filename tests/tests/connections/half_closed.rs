@@ -160,3 +160,31 @@ fn the_end_of_the_connection_comes_with_the_last_reply() {
         assert_eq!(client.read(&mut [0]).map_err(|error| error.kind()), Ok(0), "{command:?}");
     }
 }
+
+#[test]
+fn clients_that_give_up_during_a_pause_do_not_keep_out_the_one_who_ends_it() {
+    let commands = [
+        "SET a 1\r\n",
+        "SET a 1\r\nSET b 1\r\nGET c\r\nSET d 1\r\n",
+        "MSET a 1 b 1 c 1 d 1\r\n",
+        "WATCH a b\r\nMULTI\r\nSET a 1\r\nSET b 1\r\nEXEC\r\n",
+        "EVAL \"redis.call('SET', 'a', 1)\" 0\r\n",
+        "BLPOP a b 0\r\n",
+        "FLUSHALL\r\n",
+    ];
+    for cores in [1, 2] {
+        let server = Setup::subject(cores).start();
+        for commands in commands {
+            server.client().call(&["CLIENT", "PAUSE", "600000", "WRITE"]).ok();
+            for _ in 0..200 * cores {
+                connect(&server).write_all(commands.as_bytes()).expect("the commands are taken");
+            }
+            server.client().with_deadline(PATIENCE).call(&["CLIENT", "UNPAUSE"]).ok();
+            wait::until_ok("the closed clients are gone", PATIENCE, || match clients(&server) {
+                1 => Ok(()),
+                more => Err(format!("{more} clients after {commands}")),
+            });
+            server.client().call(&["FLUSHALL"]).ok();
+        }
+    }
+}

@@ -486,6 +486,7 @@ impl Core {
             Message::Reopen(reopened) => self.reopen(*reopened),
             Message::Gathered(tour) => self.tour_is_home(tour),
             Message::Frees(chain) => self.engine.keyspace.give_back(chain),
+            Message::Abandoned(conns) => self.end_abandoned(from, &conns),
             Message::Register(registration) => {
                 let (slot, key, ticket) = *registration;
                 self.register(slot, key, ticket);

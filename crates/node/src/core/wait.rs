@@ -30,9 +30,14 @@ impl Core {
     /// Lets the batches go on that have waited for an event. They run when the caller is done ([`Core::run_ready`]).
     pub(super) fn wake(&mut self, event: Event) {
         match event {
-            Event::GateOpened => self.departures.append(&mut self.parked.take(Queue::Gate)),
+            Event::GateOpened => {
+                self.parked.gate_ticks = 0;
+                self.departures.append(&mut self.parked.take(Queue::Gate));
+            }
             Event::RoomInOrder => self.departures.append(&mut self.parked.take(Queue::Room)),
             Event::Tick => {
+                self.parked.gate_ticks =
+                    self.parked.gate_ticks.saturating_add(self.parked.has(Queue::Gate).into());
                 // At random moments, so that two cores do not close each other for ever.
                 for batch in self.parked.take(Queue::Tick) {
                     match self.engine.random.bits() % 2 {

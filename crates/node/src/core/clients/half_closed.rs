@@ -3,6 +3,7 @@
 //! ```text
 //!     end of what the client sends --> all that was received runs --> all replies leave --> the connection is closed
 //!         |-- a command waits for a key or for replicas: closed as soon as the replies before it are out
+//!         |-- a gate has been shut for a second, and such clients keep new ones out: closed, and the rest does not run
 //!         '-- the client takes no replies for ten seconds (`back_pressure.rs`), or is above a limit: closed
 //! ```
 //!
@@ -11,8 +12,12 @@
 use crate::connection::{Connection, Whereabouts};
 use crate::core::replication::hand_over::{end_of_wait, is_blocked};
 use crate::core::{Core, LINGERING};
-use crate::message::ConnId;
+use crate::message::{Batch, ConnId, Message};
 use crate::output::Output;
+use crate::wait::Queue;
+
+/// For so many ticks, the commands of closed clients wait at a gate in any case: most gates open sooner.
+const GATE_TICKS: u32 = 10;
 
 impl Core {
     /// The client sends nothing more. What was received is executed and answered before the connection is closed.
@@ -73,6 +78,38 @@ impl Core {
             self.outputs.push_back(Output::PauseAccept);
         }
         self.accept_again();
+    }
+
+    /// Has all cores give up on the closed clients of this one, if these keep new clients out or have much of `maxclients`.
+    /// A new client may be the one that ends the pause, or the replica for which writes wait.
+    pub(crate) fn look_for_abandoned(&mut self) {
+        let share = self.engine.config.maxclients() as usize / usize::from(self.cores);
+        if !self.accept_paused && self.lingering <= share / 4 {
+            return;
+        }
+        let mut closed: Vec<_> = self.connections.values().filter(|it| it.lingers).map(|it| it.id).collect();
+        closed.sort_unstable();
+        for core in 0..self.cores {
+            match core == self.id {
+                true => self.end_abandoned(core, &closed),
+                false => self.send(core, Message::Abandoned(closed[..].into())),
+            }
+        }
+    }
+
+    /// Ends the batches of these clients of a core, if they wait at a gate that does not open. `closed` is sorted.
+    pub(crate) fn end_abandoned(&mut self, origin: u8, closed: &[ConnId]) {
+        if self.parked.gate_ticks < GATE_TICKS {
+            return;
+        }
+        let is_abandoned = |batch: &Batch| {
+            let has_begun = batch.work.is_some() || batch.transaction.is_some() || batch.wait.is_some();
+            !has_begun && batch.origin == origin && closed.binary_search(&batch.conn).is_ok()
+        };
+        for mut batch in self.parked.take_if(Queue::Gate, is_abandoned) {
+            batch.session.close = true;
+            self.departures.push_back(batch);
+        }
     }
 
     /// Takes new connections again once few enough linger.

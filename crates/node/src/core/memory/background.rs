@@ -113,6 +113,7 @@ impl Core {
             self.start_cut(cut);
         }
         self.wake(Event::Tick);
+        self.look_for_abandoned();
         self.look_at_victims();
         self.measure_room();
         self.engine.keyspace.age_buffers();
