@@ -5,7 +5,6 @@ use std::net::TcpStream;
 
 use ringslot_tests::client::Client;
 use ringslot_tests::nodes::{self, agree, AGREE};
-use ringslot_tests::one_address::Shard;
 use ringslot_tests::process;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
@@ -80,18 +79,6 @@ fn the_link_to_a_frozen_node_is_closed_when_too_much_waits() {
     }
     servers[0].await_log("a cluster link took no messages for too long");
     process::thaw(servers[2].pid());
-}
-
-/// Subscribers of the plain port would hear the rest again at the successor.
-#[test]
-fn a_hand_over_waits_until_all_messages_are_on_the_links() {
-    let shard = Shard::start(&Setup::subject(1), 2);
-    let (mut primary, burst) = (shard.servers[0].client(), BURST.to_string());
-    let script = "for n = 1, ARGV[1] do redis.call('PUBLISH', 'news', n) end";
-    assert!(!primary.call(&["EVAL", script, "0", &burst]).is_error());
-    shard.hand_over(1);
-    let stats = primary.call(&["CLUSTER", "INFO"]).text();
-    assert!(stats.contains(&format!("cluster_stats_messages_publish_sent:{BURST}\r\n")), "{stats}");
 }
 
 /// Other nodes take a FIN for a sign that the process has ended.

@@ -8,11 +8,16 @@ use node::ToCluster;
 /// A node that keeps a last copy gives each hand-over so many seconds at least, because it could never stop without one.
 const LEAST_TIMEOUT_S: u32 = 5;
 
+/// How long a hand-over waits for the messages of clients, milliseconds. The replica gives up after five seconds.
+const MESSAGES_MS: u64 = 1_000;
+
 /// Writes are held for a replica that is about to take over.
 pub(super) struct Pause {
     question: Question,
     /// All cores have answered, and the hub has not been told.
     is_due: bool,
+    /// From this moment on, the hand-over does not wait for messages.
+    goes_on_ms: u64,
 }
 
 impl Pause {
@@ -20,13 +25,21 @@ impl Pause {
     pub fn handle_answer(&mut self, message: &ToCluster) {
         self.is_due |= self.question.handle_answer(message);
     }
+
+    /// Returns the last log number, once, when all cores hold writes and the messages of clients are on the links. Subscribers
+    /// of the plain port go to the successor, and hear there again what reaches it later. That is better than no successor.
+    fn poll_end(&mut self, now_ms: u64, has_unsent: bool) -> Option<u64> {
+        let waits = has_unsent && now_ms < self.goes_on_ms;
+        (!waits && std::mem::take(&mut self.is_due)).then(|| self.question.highest())
+    }
 }
 
 impl Driver {
     /// Has all cores hold writes, because a replica is about to take this node's place. They are held until the replica
     /// has done that or has given up.
     pub(super) async fn pause_writes(&mut self) {
-        self.pause = Some(Pause { question: self.hold_writes().await, is_due: false });
+        let goes_on_ms = self.clock.now_ms() + MESSAGES_MS;
+        self.pause = Some(Pause { question: self.hold_writes().await, is_due: false, goes_on_ms });
     }
 
     /// Ends what [`Driver::pause_writes`] began, if that was called.
@@ -37,12 +50,10 @@ impl Driver {
         }
     }
 
-    /// Lets the hub end the stream when all cores hold writes and all messages of clients are on the links. Subscribers of
-    /// the plain port go to the successor, and would hear there again what reaches it later.
+    /// Lets the hub end the stream, if a pause has come that far.
     pub(super) async fn end_stream(&mut self) {
-        let Some(pause) = self.pause.as_mut().filter(|_| self.unsent.bytes() == 0) else { return };
-        if std::mem::take(&mut pause.is_due) {
-            let number = pause.question.highest();
+        let end = |pause: &mut Pause| pause.poll_end(self.clock.now_ms(), self.unsent.bytes() > 0);
+        if let Some(number) = self.pause.as_mut().and_then(end) {
             self.tell_hub(ForCluster::FinalOffset(number)).await;
         }
     }
@@ -95,5 +106,22 @@ impl Driver {
 
     pub(super) async fn tell_hub(&self, request: ForCluster) {
         let _ = self.hub.push(ToHub::Cluster(request)).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hand_over_waits_for_unsent_messages_but_not_for_long() {
+        let pause = |is_due| Pause { question: Question::default(), is_due, goes_on_ms: MESSAGES_MS };
+        assert_eq!(pause(false).poll_end(MESSAGES_MS, false), None, "a core may still write");
+        for (now_ms, has_unsent) in [(MESSAGES_MS - 1, false), (MESSAGES_MS, true)] {
+            let mut pause = pause(true);
+            assert_eq!(pause.poll_end(MESSAGES_MS - 1, true), None);
+            assert_eq!(pause.poll_end(now_ms, has_unsent), Some(0));
+            assert_eq!(pause.poll_end(now_ms, has_unsent), None);
+        }
     }
 }
