@@ -103,10 +103,13 @@ impl Core {
             return;
         }
         let is_abandoned = |batch: &Batch| {
-            let has_begun = batch.work.is_some() || batch.transaction.is_some() || batch.wait.is_some();
+            let has_begun = batch.work.is_some() || batch.transaction.is_some();
             !has_begun && batch.origin == origin && closed.binary_search(&batch.conn).is_ok()
         };
         for mut batch in self.parked.take_if(Queue::Gate, is_abandoned) {
+            if let Some(wait) = batch.wait.take() {
+                self.leave_queues(batch.conn, &wait);
+            }
             batch.session.close = true;
             self.departures.push_back(batch);
         }
