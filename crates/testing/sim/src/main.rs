@@ -135,6 +135,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
                 31..=35 => fleet::run_light_load(seed).map(drop),
                 36 => fleet::run_cache(seed).map(drop),
                 37..=46 => fleet::run_search(seed).map(drop),
+                47..=79 => sim::run_with_long_hold(seed),
                 _ => Ok(()),
             })
         }

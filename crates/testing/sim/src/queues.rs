@@ -135,7 +135,7 @@ impl World {
         all
     }
 
-    fn hang_up_all(&mut self) {
+    pub(crate) fn hang_up_all(&mut self) {
         for number in 0..self.clients.len() {
             self.hang_up(number);
         }

@@ -10,6 +10,7 @@
 mod help;
 mod hold;
 mod inquiries;
+mod long_hold;
 pub(crate) mod replay;
 mod workload;
 
@@ -29,6 +30,8 @@ use node::{
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+
+pub use long_hold::run_with_long_hold;
 
 /// A run that needs more steps than this is stuck.
 const STEPS: u64 = 20_000;
@@ -593,7 +596,7 @@ impl World {
         }
         while let Some(request) = self.cores[number].poll_control() {
             match request {
-                ToControl::Admin(ToAdmin::ChunkNeeded)
+                ToControl::Admin(ToAdmin::ChunkNeeded | ToAdmin::ConfigApplied(_))
                 | ToControl::Replication(
                     ToReplication::CutTaken(_)
                     | ToReplication::EndWait { .. }

@@ -49,6 +49,11 @@ in_chunks!(
 );
 
 #[test]
+fn clients_that_give_up_in_a_long_hold_make_way() {
+    run_all(0..300, sim::run_with_long_hold);
+}
+
+#[test]
 fn queries_find_what_a_scan_finds() {
     let runs = run_all(0..40, fleet::run_search);
     assert!(runs.iter().any(|run| run.starts_with_cores > 1 && run.promises_checked > 20), "{runs:#?}");

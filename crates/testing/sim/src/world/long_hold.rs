@@ -1,0 +1,53 @@
+//! Holds writes for so long that all clients give up. They have to make way for new ones before the hold ends.
+
+use super::hold::Hold;
+use super::{catch_panic, check_history, Failure, World, TICKS};
+use node::{Core, FromControl};
+use std::sync::Arc;
+
+/// For how many steps the clients go on after the hold is in force.
+const PATIENCE_STEPS: u64 = 100;
+
+/// Runs a seed, and fails if a client is left, or if no order of the commands explains the answers and the keys.
+pub fn run_with_long_hold(seed: u64) -> Result<(), Failure> {
+    let run = || {
+        let mut world = World::new(seed, World::op);
+        world.use_scripts_sometimes(seed);
+        let checked = world.give_up_in_hold().and_then(|()| world.run_to_rest());
+        let checked = checked.and_then(|()| check_history(&world)).and_then(|()| world.check_log());
+        checked.map_err(|what| format!("{what}\n{}", world.described()))
+    };
+    catch_panic(run).flatten().map_err(|what| Failure { seed, what })
+}
+
+impl World {
+    fn give_up_in_hold(&mut self) -> Result<(), String> {
+        let mut config = config::Config::default();
+        config.set(&[("maxclients", "1")], config::SetContext::default()).expect("a directive");
+        let config = Arc::new(config);
+        for core in 0..self.cores.len() {
+            self.turn(core, |core| core.handle_control(FromControl::Config(0, Arc::clone(&config))));
+        }
+        self.hold = Hold::Planned(self.random.below(50));
+        while !matches!(self.hold, Hold::Held { .. }) {
+            self.count_step()?;
+            self.one_step();
+        }
+        let held = std::mem::replace(&mut self.hold, Hold::Over);
+        for _ in 0..PATIENCE_STEPS {
+            self.count_step()?;
+            self.one_step();
+        }
+        self.hang_up_all();
+        let left = |world: &World| world.cores.iter().map(Core::connections).sum::<usize>();
+        for _ in 0..TICKS {
+            if left(self) == 0 {
+                self.hold = held;
+                return Ok(());
+            }
+            self.tick_all_cores();
+        }
+        let under_way: Vec<_> = self.cores.iter().map(Core::under_way).collect();
+        Err(format!("{} closed clients are left: {under_way:?}", left(self)))
+    }
+}
