@@ -1,4 +1,5 @@
 //! Clients that send and close without waiting: what they asked is done, but new ones wait meanwhile.
+//! If too many of them stand at a gate that stays shut, their commands are dropped.
 
 use crate::harness::{key_of, Node};
 use node::{BusLoad, ConnId, Core, Output};
@@ -79,12 +80,6 @@ fn send_and_close(node: &mut Node, clients: usize, commands: &str) {
     }
 }
 
-fn tick(node: &mut Node, ticks: usize) {
-    for _ in 0..ticks {
-        (0..node.cores.len() as u8).for_each(|core| node.play(core, Core::handle_timer));
-    }
-}
-
 /// Shuts or opens the gate for publishers and scripts on one core.
 fn shut_gate(node: &mut Node, core: u8, is_shut: bool) {
     node.play(core, |core| core.set_bus_load(if is_shut { BusLoad::FarBehind } else { BusLoad::KeepsUp }));
@@ -102,7 +97,7 @@ fn closed_clients_at_a_gate_that_stays_shut_make_way_for_new_ones() {
         shut_gate(&mut node, home, true);
         assert_eq!(node.exchange(0, &incr_script(home)), "");
         send_and_close(&mut node, closed, &incr_script(home).repeat(2));
-        tick(&mut node, 12);
+        node.play_ticks(12);
         assert_eq!(node.cores[0].connections(), others);
         assert_ne!(accepting(&mut node).last(), Some(&false));
         shut_gate(&mut node, home, false);
@@ -119,7 +114,7 @@ fn closed_clients_at_a_gate_are_served_if_they_are_few_or_it_opens_soon() {
         for round in 1..=2 {
             shut_gate(&mut node, 1, true);
             send_and_close(&mut node, closed, &incr_script(1));
-            tick(&mut node, ticks);
+            node.play_ticks(ticks);
             shut_gate(&mut node, 1, false);
             assert_eq!(node.ask(0, &["INCRBY", &key_of(1, "n"), "0"]), format!(":{}\r\n", round * closed));
         }
@@ -140,7 +135,7 @@ fn woken_clients_that_close_in_a_pause_leave_their_elements_to_others() {
             node.ask(1, command);
         }
         node.play(0, |core| [0, 2].into_iter().for_each(|conn| core.handle_closed(ConnId(conn))));
-        tick(&mut node, 30);
+        node.play_ticks(30);
         assert_eq!(node.cores[0].connections(), 0);
         assert_eq!(node.ask(1, &["CLIENT", "UNPAUSE"]), "+OK\r\n");
         assert!(node.text(3).ends_with("$1\r\na\r\n"));

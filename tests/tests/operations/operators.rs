@@ -31,7 +31,7 @@ fn with_frozen_replica(program: &Program) -> (Server, Server) {
 fn await_stop(client: &mut Client) {
     let left =
         wait::until(PATIENCE, || info(client, "server", "shutdown_in_milliseconds").parse::<u64>().ok());
-    // Redis 8 may show a millisecond more than the timeout.
+    // A server may have read its clock before the stop began, and then shows a little more than the timeout.
     assert!(left.is_some_and(|ms| ms < 601_000), "{left:?}");
 }
 

@@ -244,13 +244,20 @@ impl Node {
         self.text(client)
     }
 
+    /// Plays so many ticks on each core.
+    pub fn play_ticks(&mut self, ticks: usize) {
+        for _ in 0..ticks {
+            (0..self.cores.len() as u8).for_each(|core| self.play(core, Core::handle_timer));
+        }
+    }
+
     /// Plays ticks until nobody waits for anything.
     pub fn tick_until_settled(&mut self) {
         for _ in 0..100_000 {
             if self.cores.iter().all(Core::is_settled) {
                 return;
             }
-            (0..self.cores.len() as u8).for_each(|core| self.play(core, Core::handle_timer));
+            self.play_ticks(1);
         }
         panic!("the node does not come to rest");
     }
