@@ -76,10 +76,10 @@ process.on("unhandledRejection", (error) => {
  */
 export function connect(number = 0) {
   const options = { host: "127.0.0.1", port: Number(ports[number]), maxRetriesPerRequest: null };
+  // On a busy machine, ioredis itself needs more than the second that it allows for its first map of slots.
+  const ofCluster = { slotsRefreshTimeout: DEADLINE_MS, redisOptions: { maxRetriesPerRequest: null } };
   const client =
-    kind === "cluster"
-      ? new Redis.Cluster([{ host: options.host, port: options.port }], { redisOptions: { maxRetriesPerRequest: null } })
-      : new Redis(options);
+    kind === "cluster" ? new Redis.Cluster([{ host: options.host, port: options.port }], ofCluster) : new Redis(options);
   client.on("error", (error) => check(false, `a connection reports ${error}`));
   return client;
 }

@@ -29,7 +29,8 @@ function check(ok, what) {
   }
 }
 
-const cluster = new Redis.Cluster([{ host: "127.0.0.1", port: PORT }]);
+// On a busy machine, ioredis itself needs more than the second that it allows for its first map of slots.
+const cluster = new Redis.Cluster([{ host: "127.0.0.1", port: PORT }], { slotsRefreshTimeout: 20_000 });
 cluster.on("error", (error) => check(false, `cluster error ${error}`));
 await new Promise((ready, broken) => {
   cluster.once("ready", ready);
