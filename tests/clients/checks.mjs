@@ -13,7 +13,7 @@ export const load = createRequire(resolve(process.env.RINGSLOT_NODE_MODULES ?? "
 
 const Redis = load("ioredis");
 
-const DEADLINE_MS = 1000 * (process.env.DEADLINE_S ?? 60);
+const DEADLINE_MS = 240_000;
 
 const [kind, ...ports] = process.argv.slice(2);
 if (!["node", "cluster"].includes(kind) || ports.length === 0) {

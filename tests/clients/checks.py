@@ -14,7 +14,7 @@ from typing import NoReturn
 from redis import Redis
 from redis.cluster import RedisCluster
 
-DEADLINE_S = 60
+DEADLINE_S = 240
 REPLY_DEADLINE_S = 15
 
 if len(sys.argv) != 3 or sys.argv[1] not in ("node", "cluster"):

@@ -51,7 +51,7 @@ fn a_browser_shows_a_resharding_a_failover_and_an_outage_and_data_stays_text() {
     let address = format!("http://127.0.0.1:{console}/");
     cluster.wait_for(&format!("The console is at {address}"), 1);
     let mut script = ioredis("console.mjs");
-    script.env("CONSOLE", address).env("CHROMIUM", installed("chromium")).env("DEADLINE_S", "240");
+    script.env("CONSOLE", address).env("CHROMIUM", installed("chromium"));
     run_checks(55, script.arg("node").args(cluster.ports().iter().map(u16::to_string)));
 }
 
