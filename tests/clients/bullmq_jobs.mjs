@@ -2,7 +2,8 @@
 //
 // One producer adds the jobs one by one, and two workers do them. All keys begin with PREFIX of the environment.
 
-import { checkEqual, connect, finish, load, until } from "./checks.mjs";
+import { checkEqual, finish, load, until } from "./checks.mjs";
+import { connect } from "./connections.mjs";
 
 const { Queue, Worker } = load("bullmq");
 

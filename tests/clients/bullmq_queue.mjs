@@ -5,7 +5,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { check, checkEqual, connect, finish, load, until, waitFor } from "./checks.mjs";
+import { check, checkEqual, finish, load, until, waitFor } from "./checks.mjs";
+import { connect } from "./connections.mjs";
 
 const { FlowProducer, Queue, QueueEvents, Worker } = load("bullmq");
 

@@ -1,8 +1,7 @@
-// What the programs for node have in common: connections, checks, and a deadline.
+// What the programs for node have in common: packages, checks, and a deadline.
 //
-// Each program is called with `node PORT` for a single node, or with `cluster PORT` for a cluster. The program prints
-// `N passed, N failed`, and exits with 1 if anything failed. RINGSLOT_NODE_MODULES is the node_modules directory that
-// has the packages.
+// A program prints `N passed, N failed`, and exits with 1 if anything failed. RINGSLOT_NODE_MODULES is the node_modules
+// directory that has the packages.
 
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
@@ -11,19 +10,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 /** Loads a package from the directory of RINGSLOT_NODE_MODULES. */
 export const load = createRequire(resolve(process.env.RINGSLOT_NODE_MODULES ?? "node_modules", "x.js"));
 
-const Redis = load("ioredis");
+/** The wait for a map of slots. On a busy machine, ioredis itself needs more than the second that it allows. */
+export const SLOTS_TIMEOUT_MS = 20_000;
 
 const DEADLINE_MS = 240_000;
 
-const [kind, ...ports] = process.argv.slice(2);
-if (!["node", "cluster"].includes(kind) || ports.length === 0) {
-  console.error("Call this program with `node PORT...` or `cluster PORT`.");
-  process.exit(2);
-}
-
 let passed = 0;
 let failed = 0;
-let step = "a connection";
+let step = "a connection or a reply";
 
 /** Counts a check, and prints the first ten that fail. */
 export function check(ok, what) {
@@ -69,22 +63,3 @@ process.on("unhandledRejection", (error) => {
   check(false, `an error that nobody handles: ${error?.stack ?? error}`);
   finish();
 });
-
-/**
- * Returns a new client of the cluster, or of the single node that has this number in the arguments. Commands wait as
- * long as they need, because BullMQ asks for that.
- */
-export function connect(number = 0) {
-  const options = { host: "127.0.0.1", port: Number(ports[number]), maxRetriesPerRequest: null };
-  // On a busy machine, ioredis itself needs more than the second that it allows for its first map of slots.
-  const ofCluster = { slotsRefreshTimeout: DEADLINE_MS, redisOptions: { maxRetriesPerRequest: null } };
-  const client =
-    kind === "cluster" ? new Redis.Cluster([{ host: options.host, port: options.port }], ofCluster) : new Redis(options);
-  client.on("error", (error) => check(false, `a connection reports ${error}`));
-  return client;
-}
-
-/** Returns one client for each node in the arguments. */
-export function connectAll() {
-  return ports.map((_, number) => connect(number));
-}

@@ -3,7 +3,8 @@
 //
 // The page is loaded once, and again for a login. All that it shows later, it has learned by itself.
 
-import { check, checkEqual, connectAll, finish, load, until, waitFor } from "./checks.mjs";
+import { check, checkEqual, finish, load, until, waitFor } from "./checks.mjs";
+import { connectAll } from "./connections.mjs";
 
 const { chromium } = load("playwright-core");
 

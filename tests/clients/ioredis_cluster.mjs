@@ -1,14 +1,10 @@
 // Writes, reads and expires keys with the Cluster class of ioredis: node ioredis_cluster.mjs PORT [KEYS [PRIMARIES]].
-//
-// RINGSLOT_NODE_MODULES is the node_modules directory that has ioredis. The script prints `N passed, N failed`, and
-// exits with 1 if anything failed.
 
-import { createRequire } from "node:module";
-import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-const modules = process.env.RINGSLOT_NODE_MODULES;
-const Redis = createRequire(resolve(modules ?? "node_modules", "x.js"))("ioredis");
+import { check, finish, load, SLOTS_TIMEOUT_MS } from "./checks.mjs";
+
+const Redis = load("ioredis");
 
 const PORT = Number(process.argv[2]);
 const KEYS = Number(process.argv[3] ?? 10_000);
@@ -17,31 +13,18 @@ const BATCH = 500;
 const LIFETIME_MS = 1_500;
 const EXPIRY_DEADLINE_MS = 30_000;
 
-let passed = 0;
-let failed = 0;
-
-function check(ok, what) {
-  if (ok) {
-    passed += 1;
-  } else {
-    failed += 1;
-    if (failed <= 10) console.log("FAILED:", what);
-  }
-}
-
-// On a busy machine, ioredis itself needs more than the second that it allows for its first map of slots.
-const cluster = new Redis.Cluster([{ host: "127.0.0.1", port: PORT }], { slotsRefreshTimeout: 20_000 });
+const cluster = new Redis.Cluster([{ host: "127.0.0.1", port: PORT }], { slotsRefreshTimeout: SLOTS_TIMEOUT_MS });
 cluster.on("error", (error) => check(false, `cluster error ${error}`));
 await new Promise((ready, broken) => {
   cluster.once("ready", ready);
-  setTimeout(() => broken(new Error("not ready after 20 s")), 20_000).unref();
+  setTimeout(() => broken(new Error(`not ready after ${SLOTS_TIMEOUT_MS / 1000} s`)), SLOTS_TIMEOUT_MS).unref();
 });
 
 const value = (key) => `value of ${key}`;
 
 // A pipeline of ioredis may only have keys of one node. ioredis finds the node of a key in its slot table, and so does
 // this script.
-const slotOf = createRequire(resolve(modules ?? "node_modules", "x.js"))("cluster-key-slot");
+const slotOf = load("cluster-key-slot");
 
 async function pipelined(keys, add) {
   const byNode = new Map();
@@ -119,6 +102,5 @@ while (left.length > 0 && Date.now() < deadline) {
 const still = new Set(left);
 for (const key of keys) check(!still.has(key), `${key} is still there after its time`);
 
-console.log(`${passed} passed, ${failed} failed`);
 cluster.disconnect();
-process.exit(failed ? 1 : 0);
+finish();

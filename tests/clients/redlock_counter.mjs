@@ -6,7 +6,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { check, checkEqual, connectAll, finish, load, until, waitFor } from "./checks.mjs";
+import { check, checkEqual, finish, load, until, waitFor } from "./checks.mjs";
+import { connectAll } from "./connections.mjs";
 
 const Redlock = load("redlock");
 

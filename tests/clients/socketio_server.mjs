@@ -7,7 +7,8 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 
-import { connect, load } from "./checks.mjs";
+import { load } from "./checks.mjs";
+import { connect } from "./connections.mjs";
 
 const { Server } = load("socket.io");
 const { createAdapter, createShardedAdapter } = load("@socket.io/redis-adapter");
