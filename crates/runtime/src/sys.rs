@@ -492,6 +492,11 @@ pub(crate) fn reset_at_close(fd: &impl AsRawFd) -> io::Result<()> {
     set_option(fd, libc::SOL_SOCKET, libc::SO_LINGER, libc::linger { l_onoff: 1, l_linger: 0 })
 }
 
+/// Has a TCP socket take no more while so many bytes are unsent. Bytes in flight do not count.
+pub(crate) fn limit_unsent(fd: &impl AsRawFd, bytes: u32) -> io::Result<()> {
+    set_option(fd, libc::IPPROTO_TCP, libc::TCP_NOTSENT_LOWAT, bytes)
+}
+
 pub(crate) fn is_root() -> bool {
     // SAFETY: no pointers.
     unsafe { libc::geteuid() == 0 }

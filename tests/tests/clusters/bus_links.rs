@@ -81,6 +81,31 @@ fn the_link_to_a_frozen_node_is_closed_when_too_much_waits() {
     process::thaw(servers[2].pid());
 }
 
+/// What the kernel has taken is hidden from the pacing of publishers, and delays pings.
+#[test]
+fn the_kernel_keeps_few_bytes_of_a_link() {
+    let servers = linked_nodes(1);
+    process::freeze(servers[2].pid());
+    let (mut publisher, text) = (servers[0].client(), "x".repeat(1 << 20));
+    for _ in 0..16 {
+        publisher.call(&["PUBLISH", "news", &text]);
+    }
+    let bus_port = format!(":{:04X}", servers[2].port() + 10_000);
+    // The list may skip a socket while others come and go.
+    let most = wait::until_ok("the link is full", AGREE, || {
+        let sockets = std::fs::read_to_string("/proc/net/tcp").expect("Linux has it");
+        let queued = sockets.lines().filter_map(|line| {
+            let fields: Vec<_> = line.split_whitespace().collect();
+            fields[2]
+                .ends_with(&bus_port)
+                .then(|| u32::from_str_radix(&fields[4][..8], 16).expect("tx_queue"))
+        });
+        queued.max().filter(|&bytes| bytes > 10_000).ok_or_else(|| "no socket has a queue".to_owned())
+    });
+    process::thaw(servers[2].pid());
+    assert!(most < 1 << 20, "the kernel keeps {most} bytes");
+}
+
 /// Other nodes take a FIN for a sign that the process has ended.
 #[test]
 fn a_node_that_lives_resets_the_link_that_it_gives_up() {

@@ -540,6 +540,15 @@ impl TcpStream {
         }
     }
 
+    /// Lets writes wait while the kernel has so many bytes that it has not sent.
+    pub fn limit_unsent(&self, bytes: u32) -> io::Result<()> {
+        match &self.stream {
+            Stream::Glommio(stream) => sys::limit_unsent(stream, bytes),
+            Stream::Portable(stream) => sys::limit_unsent(stream, bytes),
+            Stream::Simulated(_) => Ok(()),
+        }
+    }
+
     /// Has the other side get a reset when this is dropped. What the kernel has not sent by then is lost.
     pub fn reset_at_close(&self) -> io::Result<()> {
         match &self.stream {

@@ -126,6 +126,11 @@ impl Stream {
         self.socket().peer_addr()
     }
 
+    /// Lets writes wait while the kernel has so many bytes that it has not sent.
+    pub fn limit_unsent(&self, bytes: u32) -> io::Result<()> {
+        self.socket().limit_unsent(bytes)
+    }
+
     /// Has the other side get a reset when the stream is dropped.
     pub fn reset_at_close(&self) -> io::Result<()> {
         self.socket().reset_at_close()

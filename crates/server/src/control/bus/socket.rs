@@ -11,12 +11,19 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll};
 
+/// Unsent bytes in the kernel. Without a limit it takes megabytes, and wakes the writer only when a third of them has left. A slow
+/// link would then look stalled (`pacing.rs`), and pings would wait behind all of them.
+const MOST_UNSENT: u32 = 64 << 10;
+
 /// A handle of the socket, which is closed when the last one is dropped.
 #[derive(Clone)]
 pub(super) struct Socket(Rc<RefCell<(Stream, LinkEnd)>>);
 
 impl Socket {
     pub fn new(stream: Stream) -> Socket {
+        if let Err(error) = stream.limit_unsent(MOST_UNSENT) {
+            tracing::debug!("the unsent bytes of a cluster link cannot be limited: {error}");
+        }
         Socket(Rc::new(RefCell::new((stream, LinkEnd::InOrder))))
     }
 
