@@ -346,7 +346,8 @@ impl World {
     /// Does one random step.
     pub(crate) fn one_step(&mut self) {
         let count = self.cores.len();
-        if self.cut_at == Some(self.step) {
+        // The steps that follow a tick are not counted, so the same number may come again.
+        if self.cut_at.take_if(|at| *at == self.step).is_some() {
             let core = self.random.below(count as u64) as usize;
             return self.turn(core, |core| core.handle_control(FromControl::Cut(CUT)));
         }
