@@ -10,9 +10,11 @@
 //!    connection owns no buffer.
 //! 2. At most one send is in flight (`in_flight > 0`); replies gather in `out` meanwhile.
 //! 3. While a batch is out, nothing of the connection is executed here: order (rule R8).
+//! 4. If the client leaves while its batch waits, `presence.rs` decides whether the rest is executed.
 
 use crate::core::clients::relocate::Pull;
 use crate::message::{Batch, ConnId};
+use crate::presence::Presence;
 use crate::pushes::Unsent;
 use crate::stall::Stall;
 use crate::waiters::WaitedKey;
@@ -208,6 +210,8 @@ pub struct Connection {
     pub half_closed: bool,
     /// The connection counts among those with commands left to run whose client is gone, or may be.
     pub lingers: bool,
+    /// Tells its batch that the client has left.
+    pub presence: Presence,
     /// Close when all replies are out.
     pub close_after_replies: bool,
     /// When all replies are out it is given away: to whoever feeds replicas, or to another core.
@@ -274,6 +278,7 @@ impl Connection {
             runs_on: false,
             half_closed: false,
             lingers: false,
+            presence: Presence::default(),
             close_after_replies: false,
             leaves: false,
             moves_to: None,

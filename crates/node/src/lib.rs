@@ -20,6 +20,7 @@ pub mod message;
 mod output;
 mod plan;
 mod prefetch;
+mod presence;
 mod pushes;
 mod searches;
 pub mod share;

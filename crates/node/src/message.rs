@@ -9,6 +9,7 @@ use crate::core::clients::relocate::{Newcomer, Trip};
 use crate::core::cross_core::alone::Running;
 use crate::core::migrate::Moving;
 use crate::core::replication::own_keys::OwnKey;
+use crate::presence::{Delay, Presence};
 use crate::share::Commands;
 use crate::waiters::{Ticket, WaitId, WaitedKey};
 use commands::later::{Dumping, Restored, Restoring};
@@ -199,6 +200,10 @@ pub struct Batch {
     pub asked_us: u64,
     /// Where it has been.
     pub trip: Trip,
+    /// Whether its client has left.
+    pub presence: Presence,
+    /// For what it has waited.
+    pub delay: Delay,
 }
 
 /// A command that takes steps (`core/jobs.rs`).

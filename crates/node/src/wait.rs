@@ -12,7 +12,7 @@
 //! | [`Wait::Subscribers`], [`Wait::Eviction`] | `Hearing` | [`Event::Heard`] |
 //! | [`Wait::ControlPlane`] | its connection, or `Inquiries` | the control plane answers |
 //! | [`Wait::Data`] | its connection | the home of a key claims it, or its time is over |
-//! | [`Queue::Gate`] | [`Parked`] | [`Event::GateOpened`], [`Event::ScriptIsStuck`], or it is abandoned (`half_closed.rs`) |
+//! | [`Queue::Gate`] | [`Parked`] | [`Event::GateOpened`], [`Event::ScriptIsStuck`], or its client has left (`presence.rs`, `half_closed.rs`) |
 //! | [`Queue::Room`] | [`Parked`] | [`Event::RoomInOrder`] |
 //! | [`Queue::Tick`] | [`Parked`] | [`Event::Tick`], at random |
 //! | [`Queue::Migration`] | [`Parked`] | [`Event::RoomForMigration`] |

@@ -18,6 +18,7 @@ mod loading;
 mod moves;
 mod open_slots;
 mod overrun;
+mod presence;
 mod pushes;
 mod relocate;
 mod script_slots;

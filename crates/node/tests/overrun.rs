@@ -99,6 +99,9 @@ fn closed_clients_at_a_gate_that_stays_shut_make_way_for_new_ones() {
         send_and_close(&mut node, closed, &incr_script(home).repeat(2));
         node.play_ticks(12);
         assert_eq!(node.cores[0].connections(), others);
+        let is_told =
+            |output: &Output| matches!(output, Output::Log(_, text) if text.starts_with("Dropping"));
+        assert!(node.outputs.iter().any(is_told));
         assert_ne!(accepting(&mut node).last(), Some(&false));
         shut_gate(&mut node, home, false);
         assert_eq!(node.text(0), ":1\r\n", "the client that has stayed is served");

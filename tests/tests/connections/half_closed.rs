@@ -188,3 +188,19 @@ fn clients_that_give_up_during_a_pause_do_not_keep_out_the_one_who_ends_it() {
         }
     }
 }
+
+#[test]
+#[ignore = "needs Redis: make test-all"]
+fn paused_commands_of_a_client_that_closes_do_not_run() {
+    for setup in [Setup::of(&Program::reference()), Setup::subject(1), Setup::subject(2)] {
+        let server = setup.start();
+        let mut operator = server.client();
+        operator.call(&["RPUSH", "queue", "job"]);
+        operator.call(&["CLIENT", "PAUSE", "600000", "WRITE"]).ok();
+        for command in ["BLPOP queue 1", "DEL queue", "FLUSHALL"] {
+            assert_eq!(answer(&server, format!("LLEN queue\r\n{command}\r\n").as_bytes()), ":1\r\n");
+        }
+        operator.call(&["CLIENT", "UNPAUSE"]).ok();
+        assert_eq!(operator.call(&["LPOP", "queue"]).text(), "job");
+    }
+}

@@ -823,6 +823,7 @@ impl Core {
             self.outputs.push_back(Output::EndWithSend(connection.id));
         }
         if connection.gone || connection.half_closed {
+            connection.presence.leave(connection.is_listed());
             self.count_lingering(&mut connection);
         }
         if self.has_client_limit() {

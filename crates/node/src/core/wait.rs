@@ -4,12 +4,19 @@ use super::Core;
 use crate::connection::Whereabouts;
 use crate::locks::Waiter;
 use crate::message::{Batch, ConnId};
+use crate::presence::Delay;
 use crate::wait::{Event, Queue, Wait};
 use std::collections::VecDeque;
 
 impl Core {
     /// Parks a batch until its next command has what it waits for.
-    pub(super) fn park(&mut self, batch: Box<Batch>, wait: Wait) {
+    pub(super) fn park(&mut self, mut batch: Box<Batch>, wait: Wait) {
+        let is_paused = self.engine.gates.pause.until_ms != 0 || self.roles.holds.are_long();
+        batch.delay = batch.delay.max(match wait {
+            Wait::In(Queue::Gate) if is_paused => Delay::Pause,
+            Wait::In(Queue::Gate) | Wait::BusyKey(..) | Wait::Data => Delay::Long,
+            _ => Delay::Turn,
+        });
         match wait {
             Wait::Data | Wait::In(Queue::Gate) if self.must_leave(&batch.session) => self.stop_batch(batch),
             Wait::Slot(slot) => self.locks.wait(slot, batch),
@@ -38,6 +45,13 @@ impl Core {
             Event::Tick => {
                 self.parked.gate_ticks =
                     self.parked.gate_ticks.saturating_add(self.parked.has(Queue::Gate).into());
+                if self.roles.holds.count_tick() {
+                    // The batches are parked again, as in a pause.
+                    self.wake(Event::GateOpened);
+                }
+                for batch in self.parked.take_if(Queue::Gate, Batch::is_unwanted) {
+                    self.drop_commands(batch);
+                }
                 // At random moments, so that two cores do not close each other for ever.
                 for batch in self.parked.take(Queue::Tick) {
                     match self.engine.random.bits() % 2 {

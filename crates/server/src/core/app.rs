@@ -273,7 +273,7 @@ impl App {
                 }
                 Inbound::Wake => {}
                 Inbound::BusHasCaughtUp => {
-                    // Those who have waited get a turn, even if the clients of a quicker core have used up the room.
+                    // Parked publishers get a turn, even if the clients of a quicker core have used up the room.
                     self.core.set_bus_load(node::BusLoad::KeepsUp);
                     self.core.set_bus_load(self.lines.bus_load());
                 }

@@ -50,7 +50,7 @@ in_chunks!(
 
 #[test]
 fn clients_that_give_up_in_a_long_hold_make_way() {
-    run_all(0..300, sim::run_with_long_hold);
+    run_all(0..600, sim::run_with_long_hold);
 }
 
 #[test]

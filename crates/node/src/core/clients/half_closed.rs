@@ -3,6 +3,7 @@
 //! ```text
 //!     end of what the client sends --> all that was received runs --> all replies leave --> the connection is closed
 //!         |-- a command waits for a key or for replicas: closed as soon as the replies before it are out
+//!         |-- a command is paused, or a blocking pop is held back (`presence.rs`): closed, and the rest does not run
 //!         |-- a gate has been shut for a second, and such clients keep new ones out: closed, and the rest does not run
 //!         '-- the client takes no replies for ten seconds (`back_pressure.rs`), or is above a limit: closed
 //! ```
@@ -15,6 +16,7 @@ use crate::core::{Core, LINGERING};
 use crate::message::{Batch, ConnId, Message};
 use crate::output::Output;
 use crate::wait::Queue;
+use cluster::LogLevel;
 
 /// For so many ticks, the commands of closed clients wait at a gate in any case: most gates open sooner.
 const GATE_TICKS: u32 = 10;
@@ -103,16 +105,25 @@ impl Core {
             return;
         }
         let is_abandoned = |batch: &Batch| {
-            let has_begun = batch.work.is_some() || batch.transaction.is_some();
-            !has_begun && batch.origin == origin && closed.binary_search(&batch.conn).is_ok()
+            !batch.has_begun() && batch.origin == origin && closed.binary_search(&batch.conn).is_ok()
         };
-        for mut batch in self.parked.take_if(Queue::Gate, is_abandoned) {
-            if let Some(wait) = batch.wait.take() {
-                self.leave_queues(batch.conn, &wait);
-            }
-            batch.session.close = true;
-            self.departures.push_back(batch);
+        let abandoned = self.parked.take_if(Queue::Gate, is_abandoned);
+        if let count @ 1.. = abandoned.len() {
+            let text =
+                format!("Dropping the waiting commands of {count} closed clients, to let new clients in");
+            self.outputs.push_back(Output::Log(LogLevel::Warning, text));
         }
+        abandoned.into_iter().for_each(|batch| self.drop_commands(batch));
+    }
+
+    /// Ends a batch before its next command, and its connection behind the replies so far.
+    #[cold]
+    pub(crate) fn drop_commands(&mut self, mut batch: Box<Batch>) {
+        if let Some(wait) = batch.wait.take() {
+            self.leave_queues(batch.conn, &wait);
+        }
+        batch.session.close = true;
+        self.departures.push_back(batch);
     }
 
     /// Takes new connections again once few enough linger.

@@ -9,7 +9,7 @@
 //! (`divide.rs`).
 //!
 //! 1. A batch owns its bytes; it is in one place: in a message, in a tour, or parked (`crate::wait`).
-//! 2. After a disconnect the batch runs to its end; its replies are dropped at home.
+//! 2. After a disconnect the batch runs to its end, unless it has waited (`crate::presence`); its replies are dropped at home.
 
 use crate::connection::{Connection, Whereabouts};
 use crate::control::ControlRequest;
@@ -17,6 +17,7 @@ use crate::core::step::{Holding, Step};
 use crate::core::{table, Answer, Core};
 use crate::message::{Batch, ConnId, Message};
 use crate::plan::Detour;
+use crate::presence::Delay;
 use crate::wait::{Event, Wait};
 use commands::table::Trait;
 use commands::{Run, RunsAt, Session};
@@ -43,6 +44,8 @@ impl Core {
             work: None,
             asked_us: 0,
             trip: self.trip_of(connection),
+            presence: connection.presence.share(),
+            delay: Delay::None,
         })
     }
 
@@ -71,6 +74,11 @@ impl Core {
             if batch.work.as_ref().is_some_and(|work| work.is_under_way()) {
                 return self.go_on(batch);
             }
+            if batch.is_unwanted() {
+                return self.drop_commands(batch);
+            }
+            // If there was a pause, the client has outlasted it.
+            batch.delay = batch.delay.min(Delay::Long);
             let holding = if batch.has_all_keys() { Holding::AllKeys } else { Holding::Nothing };
             match self.step(&mut batch, holding) {
                 Step::Answered => self.locks.has_entered(),

@@ -116,6 +116,8 @@ impl Core {
             transaction: None,
             work: None,
             asked_us: 0,
+            presence: Default::default(),
+            delay: Default::default(),
         })
     }
 

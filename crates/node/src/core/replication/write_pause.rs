@@ -20,6 +20,9 @@ use slot::SlotSet;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// After so many ticks, a hold counts as a pause (`presence.rs`). Shorter ones, as for CLUSTER SETSLOT, drop nobody's writes.
+const LONG_TICKS: u32 = 10;
+
 /// How far the hold of one part of the control plane is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Stage {
@@ -44,12 +47,25 @@ pub(crate) struct Holds {
     done: BTreeMap<(HeldBy, u64), u8>,
     /// The demand of the cluster for which the notes to a successor are still to be written.
     unbriefed: Option<u64>,
+    /// For how many ticks all writes have been held without a break.
+    ticks: u32,
 }
 
 impl Holds {
     /// Whether new writes wait.
     pub fn are_in_force(&self) -> bool {
         self.stages != [Stage::Released; 2]
+    }
+
+    /// Counts a tick, and returns whether the holds have just become long.
+    pub fn count_tick(&mut self) -> bool {
+        self.ticks = self.ticks.saturating_add(self.are_in_force().into());
+        self.ticks == LONG_TICKS
+    }
+
+    /// Whether writes have been held for so long that clients give up.
+    pub fn are_long(&self) -> bool {
+        self.ticks >= LONG_TICKS
     }
 
     /// Whether the cluster holds writes, for a manual failover.
@@ -94,6 +110,9 @@ impl Core {
             }
             None => {
                 stages[by as usize] = Stage::Released;
+                if !self.roles.holds.are_in_force() {
+                    self.roles.holds.ticks = 0;
+                }
                 // The other holder's demand may wait for a MIGRATE that is among these.
                 self.wake(Event::GateOpened);
             }

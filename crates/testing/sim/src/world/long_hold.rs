@@ -1,4 +1,6 @@
 //! Holds writes for so long that all clients give up. They have to make way for new ones before the hold ends.
+//!
+//! Every other seed holds them as for a failover. The others have a log that is behind, and no room for closed clients.
 
 use super::hold::Hold;
 use super::{catch_panic, check_history, Failure, World, TICKS};
@@ -13,7 +15,11 @@ pub fn run_with_long_hold(seed: u64) -> Result<(), Failure> {
     let run = || {
         let mut world = World::new(seed, World::op);
         world.use_scripts_sometimes(seed);
-        let checked = world.give_up_in_hold().and_then(|()| world.run_to_rest());
+        let checked = match seed % 2 {
+            0 => world.give_up_in_hold(),
+            _ => world.give_up_under_back_pressure(),
+        };
+        let checked = checked.and_then(|()| world.run_to_rest());
         let checked = checked.and_then(|()| check_history(&world)).and_then(|()| world.check_log());
         checked.map_err(|what| format!("{what}\n{}", world.described()))
     };
@@ -21,19 +27,33 @@ pub fn run_with_long_hold(seed: u64) -> Result<(), Failure> {
 }
 
 impl World {
-    fn give_up_in_hold(&mut self) -> Result<(), String> {
+    fn give_up_under_back_pressure(&mut self) -> Result<(), String> {
         let mut config = config::Config::default();
         config.set(&[("maxclients", "1")], config::SetContext::default()).expect("a directive");
         let config = Arc::new(config);
         for core in 0..self.cores.len() {
             self.turn(core, |core| core.handle_control(FromControl::Config(0, Arc::clone(&config))));
         }
+        self.hold = Hold::Over;
+        self.cores.iter_mut().for_each(|core| core.set_log_behind(true));
+        self.give_up()?;
+        self.cores.iter_mut().for_each(|core| core.set_log_behind(false));
+        Ok(())
+    }
+
+    fn give_up_in_hold(&mut self) -> Result<(), String> {
         self.hold = Hold::Planned(self.random.below(50));
         while !matches!(self.hold, Hold::Held { .. }) {
             self.count_step()?;
             self.one_step();
         }
         let held = std::mem::replace(&mut self.hold, Hold::Over);
+        self.give_up()?;
+        self.hold = held;
+        Ok(())
+    }
+
+    fn give_up(&mut self) -> Result<(), String> {
         for _ in 0..PATIENCE_STEPS {
             self.count_step()?;
             self.one_step();
@@ -42,7 +62,6 @@ impl World {
         let left = |world: &World| world.cores.iter().map(Core::connections).sum::<usize>();
         for _ in 0..TICKS {
             if left(self) == 0 {
-                self.hold = held;
                 return Ok(());
             }
             self.tick_all_cores();

@@ -1,0 +1,81 @@
+//! Whether the commands of a batch still run if their client has left while they waited.
+//!
+//! | the batch has waited | the client has closed | the node has ended the client (CLIENT KILL, limits) |
+//! |---|---|---|
+//! | [`Delay::None`] | they run | they run |
+//! | [`Delay::Turn`] | they run | they are dropped |
+//! | [`Delay::Long`] | they run up to a blocking pop, whose element nobody might get | they are dropped |
+//! | [`Delay::Pause`] | they are dropped, as in Redis | they are dropped |
+//!
+//! A client that has closed may still read (`half_closed.rs`), so back pressure must not cut off its pipeline.
+//!
+//! The batch may wait on any core, and a message could come behind the end of its wait. So it shares a flag with its connection.
+//! Only a batch that has waited reads the flag.
+
+use crate::message::Batch;
+use commands::table::Flags;
+use commands::Table;
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::Arc;
+
+const CLOSED: u8 = 1;
+const ENDED: u8 = 2;
+
+/// Whether a client has left. A connection has no flag before its first batch, and a batch without a client never has one.
+#[derive(Debug, Default)]
+pub struct Presence(Option<Arc<AtomicU8>>);
+
+impl Presence {
+    /// Returns the same flag, for a batch.
+    pub fn share(&mut self) -> Presence {
+        Presence(Some(Arc::clone(self.0.get_or_insert_default())))
+    }
+
+    /// The client has closed by itself, or the node has ended it.
+    pub fn leave(&self, by_itself: bool) {
+        if let Some(flag) = &self.0 {
+            flag.fetch_max(if by_itself { CLOSED } else { ENDED }, Ordering::Release);
+        }
+    }
+}
+
+/// For what a batch has waited. Of several delays, the later one in this list counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Delay {
+    /// For nothing.
+    #[default]
+    None,
+    /// For its turn among the commands of other clients.
+    Turn,
+    /// For a key, or at a gate that the node has shut for its disk, its replicas or its bus.
+    Long,
+    /// For the end of CLIENT PAUSE, or of a hold that has lasted for a second, as in a failover that does not get on.
+    Pause,
+}
+
+impl Batch {
+    /// Whether the next command, or its transaction, has done a part of its work.
+    pub(crate) fn has_begun(&self) -> bool {
+        self.work.is_some() || self.transaction.is_some()
+    }
+
+    /// Whether the next command and those behind it are to be dropped. There has to be a next command.
+    #[inline]
+    pub(crate) fn is_unwanted(&self) -> bool {
+        if self.delay == Delay::None || self.has_begun() {
+            return false;
+        }
+        match self.presence.0.as_ref().map(|flag| flag.load(Ordering::Acquire)) {
+            Some(ENDED) => true,
+            Some(CLOSED) => self.delay == Delay::Pause || self.delay == Delay::Long && self.pops_next(),
+            _ => false,
+        }
+    }
+
+    /// Whether the next command is one like BLPOP or XREADGROUP, outside of a transaction.
+    fn pops_next(&self) -> bool {
+        let found = Table::standard().find(self.commands.args(self.next));
+        self.session.transaction.is_none()
+            && found.is_some_and(|(_, row)| row.flags.has(Flags::BLOCKING) && row.is_write())
+    }
+}

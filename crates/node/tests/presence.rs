@@ -1,0 +1,159 @@
+//! Commands whose client closes, or is killed, while they wait.
+
+use crate::harness::{key_of, Node};
+use node::{ConnId, Core, FromControl, HeldBy};
+
+/// The client that leaves is at core 0. These two stay, at core 1.
+const OPERATOR: u8 = 1;
+const OTHER: u8 = 3;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Gate {
+    Pause,
+    LongHold,
+    ShortHold,
+    BackPressure,
+}
+
+const GATES: [Gate; 4] = [Gate::Pause, Gate::LongHold, Gate::ShortHold, Gate::BackPressure];
+
+impl Gate {
+    fn set(self, node: &mut Node, is_shut: bool) {
+        match (self, is_shut) {
+            (Gate::Pause, true) => drop(node.ask(OPERATOR, &["CLIENT", "PAUSE", "99999", "WRITE"])),
+            (Gate::Pause, false) => drop(node.ask(OPERATOR, &["CLIENT", "UNPAUSE"])),
+            (Gate::LongHold | Gate::ShortHold, true) => {
+                node.tell(|| FromControl::HoldWrites(HeldBy::Replication, 1))
+            }
+            (Gate::LongHold | Gate::ShortHold, false) => {
+                node.tell(|| FromControl::ReleaseWrites(HeldBy::Replication))
+            }
+            (Gate::BackPressure, _) => node.cores.iter_mut().for_each(|core| core.set_log_behind(is_shut)),
+        }
+        node.settle();
+        if self == Gate::BackPressure {
+            node.play_ticks(1);
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum End {
+    Fin,
+    Reset,
+    Kill,
+}
+
+impl End {
+    fn play(self, node: &mut Node) {
+        match self {
+            End::Fin => node.play(0, |core| core.handle_half_closed(ConnId(0))),
+            End::Reset => node.play(0, |core| core.handle_closed(ConnId(0))),
+            End::Kill => assert_eq!(node.ask(OPERATOR, &["CLIENT", "KILL", "NAME", "leaver"]), ":1\r\n"),
+        }
+    }
+}
+
+/// Runs a test for each end, with a key on the client's core and on the other one.
+fn for_each_end(test: impl Fn(&mut Node, End, &str)) {
+    for end in [End::Fin, End::Reset, End::Kill] {
+        for home in [0, 1] {
+            println!("{end:?}, with the key on core {home}");
+            let mut node = Node::new(2);
+            node.ask(0, &["CLIENT", "SETNAME", "leaver"]);
+            test(&mut node, end, &key_of(home, "key"));
+            assert_eq!(node.cores[0].connections(), 1);
+            assert!(node.cores.iter().all(Core::is_settled));
+        }
+    }
+}
+
+fn leave_at(gate: Gate, node: &mut Node, end: End, commands: &str) {
+    gate.set(node, true);
+    node.play(0, |core| core.handle_received(ConnId(0), commands.as_bytes()));
+    node.play_ticks(if gate == Gate::ShortHold { 8 } else { 12 });
+    end.play(node);
+    gate.set(node, false);
+}
+
+#[test]
+fn a_client_that_has_left_takes_no_job() {
+    for gate in GATES {
+        for commands in [
+            "BLPOP @ 1\r\n",
+            "SET @:seen 1\r\nBLMOVE @ a LEFT LEFT 1\r\n",
+            "RENAME a d\r\nBLPOP b c d @ 0\r\n",
+        ] {
+            for_each_end(|node, end, key| {
+                node.ask(OTHER, &["RPUSH", key, "job"]);
+                leave_at(gate, node, end, &commands.replace('@', key));
+                assert_eq!(node.ask(OTHER, &["LLEN", key]), ":1\r\n", "{gate:?}: {commands}");
+            });
+        }
+    }
+}
+
+#[test]
+fn other_writes_run_only_if_their_client_has_closed_outside_of_a_pause() {
+    let script = "EVAL \"redis.call('DEL', KEYS[1])\" 1 @\r\n";
+    let long = "SET a 1\r\n".repeat(1_000) + "DEL @\r\n";
+    for gate in GATES {
+        for commands in
+            ["DEL @\r\n", "DEL a d @\r\n", "FLUSHALL\r\n", "MULTI\r\nDEL @\r\nEXEC\r\n", script, &long]
+        {
+            for_each_end(|node, end, key| {
+                node.ask(OTHER, &["SET", key, "kept"]);
+                leave_at(gate, node, end, &commands.replace('@', key));
+                let has_run = node.ask(OTHER, &["EXISTS", key]) == ":0\r\n";
+                assert_eq!(
+                    has_run,
+                    matches!(gate, Gate::ShortHold | Gate::BackPressure) && end != End::Kill,
+                    "{gate:?}: {commands}"
+                );
+            });
+        }
+    }
+}
+
+#[test]
+fn a_client_that_leaves_in_a_pause_is_gone_before_its_end() {
+    for_each_end(|node, end, key| {
+        Gate::Pause.set(node, true);
+        node.play(0, |core| {
+            core.handle_received(ConnId(0), format!("GET {key}\r\nINCR {key}\r\n").as_bytes())
+        });
+        end.play(node);
+        node.play_ticks(1);
+        assert!(end != End::Fin || node.text(0) == "$-1\r\n", "what has run is answered");
+    });
+}
+
+#[test]
+fn a_woken_client_that_leaves_in_a_pause_leaves_its_element_to_the_next() {
+    for_each_end(|node, end, key| {
+        for client in [0, OTHER] {
+            assert_eq!(node.ask(client, &["BLPOP", key, "0"]), "");
+        }
+        for command in
+            [&["MULTI"][..], &["RPUSH", key, "job"], &["CLIENT", "PAUSE", "9999", "WRITE"], &["EXEC"]]
+        {
+            node.ask(OPERATOR, command);
+        }
+        end.play(node);
+        Gate::Pause.set(node, false);
+        assert!(node.text(OTHER).ends_with("job\r\n"));
+    });
+}
+
+#[test]
+fn a_client_that_leaves_while_a_key_is_copied_takes_no_job() {
+    for_each_end(|node, end, key| {
+        node.ask(OTHER, &["RPUSH", key, "job"]);
+        node.run(OTHER, &[b"MIGRATE", b"127.0.0.1", b"1", key.as_bytes(), b"0", b"1000", b"COPY"]);
+        let shipment = node.take_shipment();
+        assert_eq!(node.ask(0, &["BLPOP", key, "1"]), "");
+        end.play(node);
+        node.arrive(shipment);
+        assert_eq!(node.ask(OPERATOR, &["LLEN", key]), ":1\r\n");
+    });
+}
