@@ -200,6 +200,8 @@ pub enum ToBus {
     },
     /// The process is about to end, and needs no successor.
     Stopping,
+    /// The process ends next. The bus answers when it has sent what it can.
+    Drain(Sender<()>),
     /// The process does not end after all, and needs no successor.
     Stay,
     /// The primary has opened or closed a slot.

@@ -45,7 +45,7 @@ use resp::{Args, Reply};
 use runtime::clock::mono_us;
 use runtime::control::{replace_file, spawn_executor, Ctx, Durability, Executor, ExecutorError, Worker};
 use runtime::data::ListenerChange;
-use runtime::mailbox::{Receiver, Sender};
+use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
 use runtime::memory_limit::MemoryLimits;
 use std::collections::VecDeque;
 use std::io;
@@ -284,6 +284,10 @@ async fn run(cx: Ctx, parts: Parts) {
             ToAdmin::Redirecting if !admin.ending.is_prepared => {}
             ToAdmin::Stop | ToAdmin::Redirecting => {
                 if !admin.redirects_clients() {
+                    if let Some(bus) = admin.bus.as_ref().filter(|_| admin.stops.is_some_and(|how| !how.now))
+                    {
+                        drain(&cx, bus).await;
+                    }
                     break;
                 }
                 cx.spawn_kept(look_again(cx.clone(), sender.clone()));
@@ -334,6 +338,18 @@ fn keeps_slots(how: Shutdown) -> bool {
 async fn tick(cx: Ctx, sender: Sender<ToAdmin>) {
     while sender.push(ToAdmin::Second).await.is_ok() {
         cx.sleep(Duration::from_secs(1)).await;
+    }
+}
+
+/// Gives the bus a second to send what clients have published.
+async fn drain(cx: &Ctx, bus: &Sender<ToBus>) {
+    let (done, mut answer) = mailbox(1, Notify::Task);
+    let drained = async {
+        bus.push(ToBus::Drain(done)).await.ok()?;
+        answer.recv().await
+    };
+    if cx.timeout(Duration::from_secs(1), drained).await.is_none() {
+        tracing::warn!("The node stops although the cluster bus has not sent all published messages");
     }
 }
 

@@ -224,6 +224,8 @@ struct Driver {
     holds: Holds,
     arrived: Arrived,
     unsent: Unsent,
+    /// Where the answer to [`ToBus::Drain`] goes.
+    drained: Option<Sender<()>>,
     lines: Arc<Lines>,
     watch: Watch,
     hub: Sender<ToHub>,
@@ -276,6 +278,7 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
         holds: Holds::default(),
         arrived: Arrived::default(),
         unsent: Unsent::default(),
+        drained: None,
         watch: Watch::new(Arc::clone(&lines)),
         lines,
         hub,
@@ -376,6 +379,7 @@ impl Driver {
                 self.cluster.handle_stopping(now_ms);
                 self.cluster.keep_last_copy(now_ms, false);
             }
+            ToBus::Drain(done) => self.drained = Some(done),
             ToBus::Stay => {
                 self.ends_by_ms = None;
                 self.cluster.keep_last_copy(now_ms, false);
@@ -434,6 +438,10 @@ impl Driver {
             }
         }
         self.tell_load();
+        let links = self.links.values().map(|link| &link.outflow);
+        if let Some(done) = self.drained.take_if(|_| self.unsent.is_drained(links)) {
+            let _ = done.try_push(());
+        }
     }
 
     fn tell_load(&self) {

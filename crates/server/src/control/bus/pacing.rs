@@ -112,6 +112,11 @@ impl Unsent {
         self.bytes
     }
 
+    /// Returns whether nothing waits here, nor on one of these links that moves.
+    pub fn is_drained<'a>(&self, mut links: impl Iterator<Item = &'a Outflow>) -> bool {
+        self.waiting.is_empty() && links.all(|link| link.bytes == 0 || link.has_stalled())
+    }
+
     pub fn load(&self) -> BusLoad {
         self.load
     }
@@ -151,6 +156,18 @@ mod tests {
         assert!(unsent.take_for(links.iter(), 0).is_empty());
         links[1].note_written(200 << 10);
         assert_eq!(numbers(unsent.take_for(links.iter(), 0)), [2]);
+    }
+
+    #[test]
+    fn a_stop_waits_for_the_queue_and_for_links_that_move() {
+        let (mut unsent, mut links) = (unsent(1, 10), [Outflow::default(), Outflow::default()]);
+        assert!(!unsent.is_drained(links.iter()));
+        unsent.take_for(links.iter(), 0);
+        links.iter_mut().for_each(|link| link.note_queued(10));
+        (0..STALL_TICKS).for_each(|_| links[0].handle_tick());
+        assert!(!unsent.is_drained(links.iter()));
+        links[1].note_written(10);
+        assert!(unsent.is_drained(links.iter()));
     }
 
     #[test]
