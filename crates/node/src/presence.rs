@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | [`Delay::None`] | they run | they run |
 //! | [`Delay::Turn`] | they run | they are dropped |
-//! | [`Delay::Long`] | they run up to a blocking pop, whose element nobody might get | they are dropped |
+//! | [`Delay::Held`] | they run; after a second only up to a blocking pop, whose element nobody might get | they are dropped |
 //! | [`Delay::Pause`] | they are dropped, as in Redis | they are dropped |
 //!
 //! A client that has closed may still read (`half_closed.rs`), so back pressure must not cut off its pipeline.
@@ -14,9 +14,13 @@
 
 use crate::message::Batch;
 use commands::table::Flags;
-use commands::Table;
+use commands::{Now, Table};
+use std::cmp::Reverse;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::Arc;
+
+/// After so many milliseconds, a client that has closed is taken to have given up its blocking pop.
+const PATIENCE_MS: u64 = 1_000;
 
 const CLOSED: u8 = 1;
 const ENDED: u8 = 2;
@@ -47,10 +51,21 @@ pub enum Delay {
     None,
     /// For its turn among the commands of other clients.
     Turn,
-    /// For a key, or at a gate that the node has shut for its disk, its replicas or its bus.
-    Long,
+    /// For a key, or at a gate that the node has shut for its disk, its replicas or its bus. Of several beginnings, in unix
+    /// milliseconds, the earliest counts.
+    Held(Reverse<u64>),
     /// For the end of CLIENT PAUSE, or of a hold that has lasted for a second, as in a failover that does not get on.
     Pause,
+}
+
+impl Delay {
+    /// The batch goes on. If there was a pause, the client has outlasted it.
+    #[inline]
+    pub fn go_on(&mut self) {
+        if *self == Delay::Pause {
+            *self = Delay::Turn;
+        }
+    }
 }
 
 impl Batch {
@@ -61,13 +76,18 @@ impl Batch {
 
     /// Whether the next command and those behind it are to be dropped. There has to be a next command.
     #[inline]
-    pub(crate) fn is_unwanted(&self) -> bool {
+    pub(crate) fn is_unwanted(&self, now: Now) -> bool {
         if self.delay == Delay::None || self.has_begun() {
             return false;
         }
         match self.presence.0.as_ref().map(|flag| flag.load(Ordering::Acquire)) {
             Some(ENDED) => true,
-            Some(CLOSED) => self.delay == Delay::Pause || self.delay == Delay::Long && self.pops_next(),
+            Some(CLOSED) => match self.delay {
+                Delay::Held(Reverse(since_ms)) => {
+                    now.unix_ms().abs_diff(since_ms) >= PATIENCE_MS && self.pops_next()
+                }
+                delay => delay == Delay::Pause,
+            },
             _ => false,
         }
     }

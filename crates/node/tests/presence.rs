@@ -15,8 +15,6 @@ enum Gate {
     BackPressure,
 }
 
-const GATES: [Gate; 4] = [Gate::Pause, Gate::LongHold, Gate::ShortHold, Gate::BackPressure];
-
 impl Gate {
     fn set(self, node: &mut Node, is_shut: bool) {
         match (self, is_shut) {
@@ -71,14 +69,17 @@ fn for_each_end(test: impl Fn(&mut Node, End, &str)) {
 fn leave_at(gate: Gate, node: &mut Node, end: End, commands: &str) {
     gate.set(node, true);
     node.play(0, |core| core.handle_received(ConnId(0), commands.as_bytes()));
-    node.play_ticks(if gate == Gate::ShortHold { 8 } else { 12 });
+    for _ in 0..if gate == Gate::ShortHold { 8 } else { 12 } {
+        node.pass_ms(100);
+        node.play_ticks(1);
+    }
     end.play(node);
     gate.set(node, false);
 }
 
 #[test]
 fn a_client_that_has_left_takes_no_job() {
-    for gate in GATES {
+    for gate in [Gate::Pause, Gate::LongHold, Gate::BackPressure] {
         for commands in [
             "BLPOP @ 1\r\n",
             "SET @:seen 1\r\nBLMOVE @ a LEFT LEFT 1\r\n",
@@ -94,10 +95,17 @@ fn a_client_that_has_left_takes_no_job() {
 }
 
 #[test]
+fn a_short_wait_does_not_cut_off_a_half_closed_pipeline() {
+    let mut node = Node::new(2);
+    leave_at(Gate::ShortHold, &mut node, End::Fin, "RPUSH q a\r\nBLPOP q 0\r\nINCR n\r\n");
+    assert_eq!(node.text(0), ":1\r\n*2\r\n$1\r\nq\r\n$1\r\na\r\n:1\r\n");
+}
+
+#[test]
 fn other_writes_run_only_if_their_client_has_closed_outside_of_a_pause() {
     let script = "EVAL \"redis.call('DEL', KEYS[1])\" 1 @\r\n";
     let long = "SET a 1\r\n".repeat(1_000) + "DEL @\r\n";
-    for gate in GATES {
+    for gate in [Gate::Pause, Gate::LongHold, Gate::ShortHold, Gate::BackPressure] {
         for commands in
             ["DEL @\r\n", "DEL a d @\r\n", "FLUSHALL\r\n", "MULTI\r\nDEL @\r\nEXEC\r\n", script, &long]
         {
@@ -152,6 +160,7 @@ fn a_client_that_leaves_while_a_key_is_copied_takes_no_job() {
         node.run(OTHER, &[b"MIGRATE", b"127.0.0.1", b"1", key.as_bytes(), b"0", b"1000", b"COPY"]);
         let shipment = node.take_shipment();
         assert_eq!(node.ask(0, &["BLPOP", key, "1"]), "");
+        node.pass_ms(1_000);
         end.play(node);
         node.arrive(shipment);
         assert_eq!(node.ask(OPERATOR, &["LLEN", key]), ":1\r\n");

@@ -6,6 +6,7 @@ use crate::locks::Waiter;
 use crate::message::{Batch, ConnId};
 use crate::presence::Delay;
 use crate::wait::{Event, Queue, Wait};
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 
 impl Core {
@@ -14,7 +15,9 @@ impl Core {
         let is_paused = self.engine.gates.pause.until_ms != 0 || self.roles.holds.are_long();
         batch.delay = batch.delay.max(match wait {
             Wait::In(Queue::Gate) if is_paused => Delay::Pause,
-            Wait::In(Queue::Gate) | Wait::BusyKey(..) | Wait::Data => Delay::Long,
+            Wait::In(Queue::Gate) | Wait::BusyKey(..) | Wait::Data => {
+                Delay::Held(Reverse(self.engine.now.unix_ms()))
+            }
             _ => Delay::Turn,
         });
         match wait {
@@ -49,7 +52,7 @@ impl Core {
                     // The batches are parked again, as in a pause.
                     self.wake(Event::GateOpened);
                 }
-                for batch in self.parked.take_if(Queue::Gate, Batch::is_unwanted) {
+                for batch in self.parked.take_if(Queue::Gate, |batch| batch.is_unwanted(self.engine.now)) {
                     self.drop_commands(batch);
                 }
                 // At random moments, so that two cores do not close each other for ever.

@@ -3,7 +3,7 @@
 //! ```text
 //!     end of what the client sends --> all that was received runs --> all replies leave --> the connection is closed
 //!         |-- a command waits for a key or for replicas: closed as soon as the replies before it are out
-//!         |-- a command is paused, or a blocking pop is held back (`presence.rs`): closed, and the rest does not run
+//!         |-- a command is paused, or a blocking pop is held for long (`presence.rs`): closed, and the rest does not run
 //!         |-- a gate has been shut for a second, and such clients keep new ones out: closed, and the rest does not run
 //!         '-- the client takes no replies for ten seconds (`back_pressure.rs`), or is above a limit: closed
 //! ```

@@ -289,7 +289,7 @@ impl Core {
 
     /// Runs the commands of a batch that a loan covers.
     fn run_covered(&mut self, batch: &mut Batch, until: usize, loan: &Loan) {
-        while batch.next < until && !batch.session.close && !batch.is_unwanted() {
+        while batch.next < until && !batch.session.close && !batch.is_unwanted(self.engine.now) {
             let step = self.step(batch, Holding::Slots(&loan.slots));
             if !matches!(step, Step::Answered) || self.engine.keyspace.has_touched() && !batch.atomic {
                 break;

@@ -74,11 +74,10 @@ impl Core {
             if batch.work.as_ref().is_some_and(|work| work.is_under_way()) {
                 return self.go_on(batch);
             }
-            if batch.is_unwanted() {
+            if batch.is_unwanted(self.engine.now) {
                 return self.drop_commands(batch);
             }
-            // If there was a pause, the client has outlasted it.
-            batch.delay = batch.delay.min(Delay::Long);
+            batch.delay.go_on();
             let holding = if batch.has_all_keys() { Holding::AllKeys } else { Holding::Nothing };
             match self.step(&mut batch, holding) {
                 Step::Answered => self.locks.has_entered(),
