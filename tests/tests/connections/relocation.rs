@@ -1,53 +1,40 @@
 //! Clients whose keys are all on one core are served by that core after some seconds, and notice nothing.
 //!
-//! On which core a client begins is the kernel's choice, so these clients choose their keys by it.
+//! On which core a client begins is the kernel's choice, so these tests connect until they have the one they need.
 
 use std::time::{Duration, Instant};
 
 use ringslot_tests::client::Client;
+use ringslot_tests::nodes::{commands_of_cores, sum_of_cores};
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::{encode, Value};
 use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::wait;
 
 /// A client moves after two seconds, if the machine is not too busy.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Between two pipelines: a core that is busy takes no clients.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// A number that INFO tells of each core.
-fn of_cores(client: &mut Client, field: &str) -> Vec<u64> {
-    let info = client.call(&["INFO", "cores"]);
-    let text = String::from_utf8_lossy(info.bytes()).into_owned();
-    let values = text.lines().filter_map(|line| {
-        let (_, value) = line
-            .split([':', ','])
-            .find_map(|pair| pair.split_once('=').filter(|(name, _)| *name == field))?;
-        value.trim().parse().ok()
-    });
-    values.collect()
-}
-
 /// How many clients have moved.
 fn moved(server: &Server) -> u64 {
-    of_cores(&mut server.client(), "clients_from_cores").iter().sum()
+    sum_of_cores(&server.client().call(&["INFO", "cores"]).text(), "clients_from_cores=")
 }
 
 /// For each core a client that it has, and a key that the other one has.
 fn strangers(server: &Server) -> Vec<(Client, &'static str)> {
+    // The numbers of clients would not tell a client's core: a connection that has sent nothing may be accepted at any time.
+    let stranger_to = |key| {
+        wait::until_ok("a client of the other core", PATIENCE, || {
+            let mut client = server.client();
+            let (_, before) = commands_of_cores(&mut client);
+            client.call(&["GET", key]);
+            let (_, after) = commands_of_cores(&mut client);
+            (after > before).then_some((client, key)).ok_or_else(|| format!("it is on the core of {key}"))
+        })
+    };
     // Their slots are 11298 and 15495.
-    let keys = ["{d}", "{a}"];
-    let mut looks = server.client();
-    let (mut found, mut others) = (vec![None, None], Vec::new());
-    while found.iter().any(Option::is_none) {
-        let before = of_cores(&mut looks, "clients");
-        let mut client = server.client();
-        client.call(&["PING"]);
-        let after = of_cores(&mut looks, "clients");
-        let core = (0..2).find(|core| after[*core] > before[*core]).expect("it is connected");
-        // Those that are not needed stay open, so that the numbers mean something.
-        others.extend(found[core].replace(client));
-    }
-    found.into_iter().flatten().zip([keys[1], keys[0]]).collect()
+    ["{d}", "{a}"].map(stranger_to).into()
 }
 
 /// What CLIENT INFO says of a client, without what changes by itself.
