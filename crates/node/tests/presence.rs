@@ -138,19 +138,27 @@ fn a_client_that_leaves_in_a_pause_is_gone_before_its_end() {
 
 #[test]
 fn a_woken_client_that_leaves_in_a_pause_leaves_its_element_to_the_next() {
-    for_each_end(|node, end, key| {
-        for client in [0, OTHER] {
-            assert_eq!(node.ask(client, &["BLPOP", key, "0"]), "");
-        }
-        for command in
-            [&["MULTI"][..], &["RPUSH", key, "job"], &["CLIENT", "PAUSE", "9999", "WRITE"], &["EXEC"]]
-        {
-            node.ask(OPERATOR, command);
-        }
-        end.play(node);
-        Gate::Pause.set(node, false);
-        assert!(node.text(OTHER).ends_with("job\r\n"));
-    });
+    // Its command is dropped when the pause ends, or by a tick before that.
+    for ticks in [0, 30] {
+        for_each_end(|node, end, key| {
+            for client in [0, OTHER] {
+                assert_eq!(node.ask(client, &["BLPOP", key, "0"]), "");
+            }
+            for command in [
+                &["MULTI"][..],
+                &["RPUSH", key, "job", "more"],
+                &["CLIENT", "PAUSE", "9999", "WRITE"],
+                &["EXEC"],
+            ] {
+                node.ask(OPERATOR, command);
+            }
+            end.play(node);
+            node.play_ticks(ticks);
+            Gate::Pause.set(node, false);
+            assert!(node.text(OTHER).ends_with("job\r\n"));
+            assert_eq!(node.ask(OTHER, &["LLEN", key]), ":1\r\n");
+        });
+    }
 }
 
 #[test]
