@@ -103,7 +103,7 @@ pub enum ToAdmin {
     },
     /// The stop has brought all data to the disk that it has to.
     Stored,
-    /// The stop has to look again whether clients are left to be redirected.
+    /// The stop has to look again whether clients are left to be redirected, or messages to be sent.
     Redirecting,
     /// Everything that had to come before the end is done. The process has to end when its clients are redirected.
     Stop,

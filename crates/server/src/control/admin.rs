@@ -11,6 +11,7 @@
 //!    address.
 //! 4. New chunks of memory are populated on a thread of this executor, because that would delay a data core.
 
+mod drain;
 mod ending;
 mod indexes;
 mod ledger_file;
@@ -38,6 +39,7 @@ use commands::exec::ControlAction;
 use commands::facts::{NodeFacts, ProcessFacts};
 use commands::{ControlExec, Run, Table};
 use config::{Config, SetError, Shutdown};
+use drain::Drain;
 use ending::Ending;
 use node::{ControlRequest, FromControl};
 use peer_client::Purpose;
@@ -45,7 +47,7 @@ use resp::{Args, Reply};
 use runtime::clock::mono_us;
 use runtime::control::{replace_file, spawn_executor, Ctx, Durability, Executor, ExecutorError, Worker};
 use runtime::data::ListenerChange;
-use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
+use runtime::mailbox::{Receiver, Sender};
 use runtime::memory_limit::MemoryLimits;
 use std::collections::VecDeque;
 use std::io;
@@ -283,11 +285,8 @@ async fn run(cx: Ctx, parts: Parts) {
             ToAdmin::Stored => admin.ending.is_stored = true,
             ToAdmin::Redirecting if !admin.ending.is_prepared => {}
             ToAdmin::Stop | ToAdmin::Redirecting => {
-                if !admin.redirects_clients() {
-                    if let Some(bus) = admin.bus.as_ref().filter(|_| admin.stops.is_some_and(|how| !how.now))
-                    {
-                        drain(&cx, bus).await;
-                    }
+                let redirects = admin.ending.drain.is_none() && admin.redirects_clients();
+                if !redirects && !admin.awaits_bus(&cx).await {
                     break;
                 }
                 cx.spawn_kept(look_again(cx.clone(), sender.clone()));
@@ -338,18 +337,6 @@ fn keeps_slots(how: Shutdown) -> bool {
 async fn tick(cx: Ctx, sender: Sender<ToAdmin>) {
     while sender.push(ToAdmin::Second).await.is_ok() {
         cx.sleep(Duration::from_secs(1)).await;
-    }
-}
-
-/// Gives the bus a second to send what clients have published.
-async fn drain(cx: &Ctx, bus: &Sender<ToBus>) {
-    let (done, mut answer) = mailbox(1, Notify::Task);
-    let drained = async {
-        bus.push(ToBus::Drain(done)).await.ok()?;
-        answer.recv().await
-    };
-    if cx.timeout(Duration::from_secs(1), drained).await.is_none() {
-        tracing::warn!("The node stops although the cluster bus has not sent all published messages");
     }
 }
 
@@ -626,6 +613,14 @@ impl Admin {
             tracing::info!("Redirecting {clients} clients for {left_ms} ms. A second signal ends this wait.");
         }
         goes_on
+    }
+
+    /// Returns whether the node goes on for messages that the bus has yet to send.
+    async fn awaits_bus(&mut self, cx: &Ctx) -> bool {
+        let Some(bus) = self.bus.as_ref().filter(|_| self.stops.is_some_and(|how| !how.now)) else {
+            return false;
+        };
+        self.ending.drain.get_or_insert_with(Drain::begin).goes_on(cx, bus).await
     }
 
     /// A second signal ends the node at once. That is a failure if the stop still had data to save.

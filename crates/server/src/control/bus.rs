@@ -30,6 +30,8 @@ mod settings;
 mod socket;
 mod watch;
 
+pub use self::replication::MESSAGES_MS;
+
 use crate::core::lines::Lines;
 use crate::messages::{ForCluster, ForExports, Inbound, Membership, ToAdmin, ToBus, ToHub};
 use clock::Clock;

@@ -7,6 +7,8 @@
 //!
 //! A client that finds only a closed port keeps its map of slots for many seconds. One that gets MOVED reads a new one at once.
 
+use super::drain::Drain;
+
 /// How far a stop is. Times are microseconds on the monotonic clock.
 #[derive(Debug, Default)]
 pub struct Ending {
@@ -16,6 +18,8 @@ pub struct Ending {
     pub is_stored: bool,
     /// Whether nothing is left to do but to redirect clients.
     pub is_prepared: bool,
+    /// The wait for the bus, which comes last.
+    pub drain: Option<Drain>,
 }
 
 impl Ending {

@@ -8,8 +8,8 @@ use node::ToCluster;
 /// A node that keeps a last copy gives each hand-over so many seconds at least, because it could never stop without one.
 const LEAST_TIMEOUT_S: u32 = 5;
 
-/// How long a hand-over waits for the messages of clients, milliseconds. The replica gives up after five seconds.
-const MESSAGES_MS: u64 = 1_000;
+/// How long a hand-over or a stop waits for the messages of clients, milliseconds. The replica gives up after five seconds.
+pub const MESSAGES_MS: u64 = 1_000;
 
 /// Writes are held for a replica that is about to take over.
 pub(super) struct Pause {
