@@ -14,7 +14,7 @@
 
 use crate::core::clients::relocate::Pull;
 use crate::message::{Batch, ConnId};
-use crate::presence::Presence;
+use crate::presence::{Delay, Presence};
 use crate::pushes::Unsent;
 use crate::stall::Stall;
 use crate::waiters::WaitedKey;
@@ -212,6 +212,8 @@ pub struct Connection {
     pub lingers: bool,
     /// Tells its batch that the client has left.
     pub presence: Presence,
+    /// For what the rest of a closed client's commands have waited. With a delay, they run only in batches.
+    pub delay: Delay,
     /// Close when all replies are out.
     pub close_after_replies: bool,
     /// When all replies are out it is given away: to whoever feeds replicas, or to another core.
@@ -279,6 +281,7 @@ impl Connection {
             half_closed: false,
             lingers: false,
             presence: Presence::default(),
+            delay: Delay::None,
             close_after_replies: false,
             leaves: false,
             moves_to: None,

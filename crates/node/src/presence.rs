@@ -10,9 +10,9 @@
 //! A client that has closed may still read (`half_closed.rs`), so back pressure must not cut off its pipeline.
 //!
 //! The batch may wait on any core, and a message could come behind the end of its wait. So it shares a flag with its connection.
-//! Only a batch that has waited reads the flag.
+//! Only a batch that has waited reads the flag. What a closed client has sent behind it has waited as long, and inherits its delay.
 
-use crate::message::Batch;
+use crate::message::{Batch, Work};
 use commands::table::Flags;
 use commands::{Now, Table};
 use std::cmp::Reverse;
@@ -66,12 +66,18 @@ impl Delay {
             *self = Delay::Turn;
         }
     }
+
+    /// Whether a client that has closed is taken to have given up its blocking pops.
+    pub fn is_too_long(self, now: Now) -> bool {
+        matches!(self, Delay::Held(Reverse(since_ms)) if now.unix_ms().abs_diff(since_ms) >= PATIENCE_MS)
+    }
 }
 
 impl Batch {
-    /// Whether the next command, or its transaction, has done a part of its work.
+    /// Whether the next command, or its transaction, has done a part of its work. To read the payload of RESTORE is none.
     pub(crate) fn has_begun(&self) -> bool {
-        self.work.is_some() || self.transaction.is_some()
+        self.work.as_deref().is_some_and(|work| !matches!(work, Work::Restored(_)))
+            || self.transaction.as_ref().is_some_and(|running| running.has_begun())
     }
 
     /// Whether the next command and those behind it are to be dropped. There has to be a next command.
@@ -82,12 +88,7 @@ impl Batch {
         }
         match self.presence.0.as_ref().map(|flag| flag.load(Ordering::Acquire)) {
             Some(ENDED) => true,
-            Some(CLOSED) => match self.delay {
-                Delay::Held(Reverse(since_ms)) => {
-                    now.unix_ms().abs_diff(since_ms) >= PATIENCE_MS && self.pops_next()
-                }
-                delay => delay == Delay::Pause,
-            },
+            Some(CLOSED) => self.delay == Delay::Pause || self.delay.is_too_long(now) && self.pops_next(),
             _ => false,
         }
     }

@@ -1,6 +1,6 @@
 //! Commands whose client closes, or is killed, while they wait.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{brief, key_of, Node};
 use node::{ConnId, Core, FromControl, HeldBy};
 
 /// The client that leaves is at core 0. These two stay, at core 1.
@@ -66,9 +66,12 @@ fn for_each_end(test: impl Fn(&mut Node, End, &str)) {
     }
 }
 
+/// At a `|` in the commands, a new packet begins.
 fn leave_at(gate: Gate, node: &mut Node, end: End, commands: &str) {
     gate.set(node, true);
-    node.play(0, |core| core.handle_received(ConnId(0), commands.as_bytes()));
+    for packet in commands.split('|') {
+        node.play(0, |core| core.handle_received(ConnId(0), packet.as_bytes()));
+    }
     for _ in 0..if gate == Gate::ShortHold { 8 } else { 12 } {
         node.pass_ms(100);
         node.play_ticks(1);
@@ -82,6 +85,7 @@ fn a_client_that_has_left_takes_no_job() {
     for gate in [Gate::Pause, Gate::LongHold, Gate::BackPressure] {
         for commands in [
             "BLPOP @ 1\r\n",
+            &format!("SET a 1\r\n|{}BLPOP @ 1\r\n", "SET d 1\r\n".repeat(500)),
             "SET @:seen 1\r\nBLMOVE @ a LEFT LEFT 1\r\n",
             "RENAME a d\r\nBLPOP b c d @ 0\r\n",
         ] {
@@ -173,4 +177,44 @@ fn a_client_that_leaves_while_a_key_is_copied_takes_no_job() {
         node.arrive(shipment);
         assert_eq!(node.ask(OPERATOR, &["LLEN", key]), ":1\r\n");
     });
+}
+
+#[test]
+fn a_half_closed_pipeline_without_a_pop_is_answered_whole_after_a_long_wait() {
+    let mut node = Node::new(2);
+    let commands = "INCR a\r\n|MULTI\r\nINCR d\r\nDBSIZE\r\nEXEC\r\n|MGET a d\r\nGET";
+    leave_at(Gate::BackPressure, &mut node, End::Fin, commands);
+    node.settle();
+    assert_eq!(brief(&node.replies(0)), ":1 +OK +QUEUED +QUEUED *2 :1 :2 *2 $1 1 $1 1");
+    assert_eq!(node.cores[0].connections(), 1);
+}
+
+#[test]
+fn a_killed_client_does_not_replace_a_write_that_came_while_it_waited_for_a_busy_key() {
+    let script = "EVAL \"redis.call('MSET', 'a', 'old', 'd', 'old')\"";
+    for commands in [
+        format!("{script} 0\r\n"),
+        format!("{script} 2 a d\r\n"),
+        "MULTI\r\nMSET a old d old\r\nDBSIZE\r\nEXEC\r\n".into(),
+        "MULTI\r\nMSET a old d old @ 1\r\nEXEC\r\n".into(),
+        "GET a\r\nGET d\r\nSET @ 1\r\nRENAME a d\r\n".into(),
+    ] {
+        for (home, ticks) in [0, 1].into_iter().flat_map(|home| (0..6).map(move |ticks| (home, ticks))) {
+            let (mut node, key) = (Node::new(2), key_of(home, "key"));
+            node.ask(0, &["CLIENT", "SETNAME", "leaver"]);
+            node.ask(OTHER, &["SET", &key, "0"]);
+            node.run(OTHER, &[b"MIGRATE", b"127.0.0.1", b"1", key.as_bytes(), b"0", b"1000", b"COPY"]);
+            let shipment = node.take_shipment();
+            // This client asks for all keys, too, and may hand them on.
+            node.play(0, |core| core.handle_received(ConnId(2), b"MULTI\r\nGET a\r\nDBSIZE\r\nEXEC\r\n"));
+            node.play(0, |core| core.handle_received(ConnId(0), commands.replace('@', &key).as_bytes()));
+            node.play_ticks(ticks);
+            End::Kill.play(&mut node);
+            assert_eq!(node.ask(OPERATOR, &["MSET", "a", "new", "d", "new"]), "+OK\r\n");
+            node.arrive(shipment);
+            node.tick_until_settled();
+            assert_eq!(node.say(OPERATOR, &[b"MGET", b"a", b"d"]), "*2 $3 new $3 new", "{commands}");
+            assert!(node.text(2).ends_with(":3\r\n"));
+        }
+    }
 }

@@ -77,6 +77,19 @@ fn the_value_of_a_restore_that_is_refused_after_its_steps_is_not_given_to_the_ne
 }
 
 #[test]
+fn the_restore_of_a_killed_client_does_not_replace_a_newer_write() {
+    let mut node = Node::new(1);
+    fill(&mut node, b"huge");
+    let huge = node.run(0, &[b"DUMP", b"huge"]);
+    node.send(0, &[&[b"RESTORE", b"a", b"0", payload(&huge), b"REPLACE"]]);
+    node.send(1, &[&[b"CLIENT", b"KILL", b"TYPE", b"normal"], &[b"SET", b"a", b"new", b"NX"]]);
+    node.settle();
+    assert!(node.text(1).ends_with("+OK\r\n"));
+    assert_eq!(node.say(1, &[b"GET", b"a"]), "$3 new");
+    assert!(node.cores.iter().all(|core| core.is_settled()));
+}
+
+#[test]
 fn who_writes_a_value_that_is_read_waits() {
     let mut node = Node::new(2);
     let (huge, here) = (key(1, "h"), key(0, "s"));

@@ -15,7 +15,7 @@ impl Core {
         let is_paused = self.engine.gates.pause.until_ms != 0 || self.roles.holds.are_long();
         batch.delay = batch.delay.max(match wait {
             Wait::In(Queue::Gate) if is_paused => Delay::Pause,
-            Wait::In(Queue::Gate) | Wait::BusyKey(..) | Wait::Data => {
+            Wait::In(Queue::Gate | Queue::Tick) | Wait::BusyKey(..) | Wait::Data => {
                 Delay::Held(Reverse(self.engine.now.unix_ms()))
             }
             _ => Delay::Turn,

@@ -122,7 +122,8 @@ impl Core {
         if let Some(wait) = batch.wait.take() {
             self.leave_queues(batch.conn, &wait);
         }
-        batch.session.close = true;
+        (batch.work, batch.transaction) = (None, None);
+        (batch.session.in_exec, batch.session.close) = (false, true);
         self.departures.push_back(batch);
     }
 

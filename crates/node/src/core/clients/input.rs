@@ -17,6 +17,7 @@ use crate::core::step::Step;
 use crate::core::{table, Core};
 use crate::message::ConnId;
 use crate::output::Output;
+use crate::presence::Delay;
 use cluster::LogLevel;
 use engine::{Found, How};
 use keyspace::{are_equal, Key};
@@ -251,6 +252,10 @@ impl Core {
 
     /// Runs the commands of a batch that was parsed from `bytes`, or gives them to whom they concern.
     fn execute_chunk(&mut self, connection: &mut Connection, bytes: &[u8], scratch: &mut Scratch) {
+        if connection.delay != Delay::None && !scratch.batch.is_empty() {
+            let late = self.depart(connection, scratch.batch.to_owned(bytes, 0));
+            return self.departures.push_back(late);
+        }
         self.look_up(connection.session.db, bytes, scratch);
         // The next command from which on it may be of use to divide them.
         let mut divisible = 0;

@@ -59,6 +59,11 @@ impl Running {
     pub(crate) fn of_errand(commands: usize) -> Running {
         Running { is_script: false, ..Running::of_script(commands) }
     }
+
+    /// Whether it has to run to its end.
+    pub(crate) fn has_begun(&self) -> bool {
+        !self.is_script || self.has_all_keys
+    }
 }
 
 impl Batch {
@@ -109,7 +114,7 @@ impl Core {
 
     /// A batch did not get all keys: it is tried again, or refused.
     fn try_again_for_keys(&mut self, mut batch: Box<Batch>, why: CalledOff) {
-        let has_begun = batch.transaction.as_ref().is_some_and(|running| !running.is_script);
+        let has_begun = batch.transaction.as_ref().is_some_and(|running| running.has_begun());
         match why {
             CalledOff::BusyScript(_) if !has_begun => {
                 if batch.transaction.take().is_some() {
@@ -166,6 +171,10 @@ impl Core {
 
     /// All keys of the node are here, and a batch of this core may use them.
     fn has_all_keys(&mut self, mut batch: Box<Batch>) {
+        if batch.is_unwanted(self.engine.now) {
+            self.give_all_keys_back();
+            return self.drop_commands(batch);
+        }
         if batch.transaction.as_ref().is_some_and(|running| running.is_script) {
             // Since the script was planned, writes may have been held, or the node may have lost its role.
             batch.session.in_exec = false;

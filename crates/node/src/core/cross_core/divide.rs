@@ -553,7 +553,8 @@ impl Core {
         }
         let highest = entry.shares.iter().flatten().map(|share| share.highest).max();
         connection.highest = connection.highest.max(highest.unwrap_or(0));
-        if let Some(rest) = rest {
+        // The client may have been killed while a command waited for a busy key.
+        if let Some(rest) = rest.filter(|_| connection.is_listed()) {
             if connection.session.gets_pushes() {
                 self.push_unsent(&mut connection);
             }

@@ -17,7 +17,6 @@ use crate::core::step::{Holding, Step};
 use crate::core::{table, Answer, Core};
 use crate::message::{Batch, ConnId, Message};
 use crate::plan::Detour;
-use crate::presence::Delay;
 use crate::wait::{Event, Wait};
 use commands::table::Trait;
 use commands::{Run, RunsAt, Session};
@@ -45,7 +44,7 @@ impl Core {
             asked_us: 0,
             trip: self.trip_of(connection),
             presence: connection.presence.share(),
-            delay: Delay::None,
+            delay: connection.delay,
         })
     }
 
@@ -148,6 +147,9 @@ impl Core {
         let Some(mut connection) = self.connections.remove(&batch.conn) else { return };
         connection.whereabouts = Whereabouts::Ready;
         connection.missed.clear();
+        if (connection.gone || connection.half_closed) && batch.delay.is_too_long(self.engine.now) {
+            connection.delay = batch.delay;
+        }
         connection.take_replies(&mut batch);
         connection.highest = batch.highest;
         let has_lost_rights = self.has_lost_rights(&mut batch.session);
