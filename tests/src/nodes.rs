@@ -1,6 +1,7 @@
 //! Asks cluster nodes what they know of their cluster, and runs redis-cli.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::process::{Command, Output};
 use std::time::Duration;
 
@@ -245,6 +246,18 @@ pub fn await_in_sync_set(server: &Server, members: usize) {
         let info = server.client().call(&["INFO", "replication"]).text();
         let lines = ["sync_commit_is_member:1", &format!("sync_commit_members:{members}")];
         lines.iter().all(|line| info.contains(line)).then_some(()).ok_or(info)
+    });
+}
+
+/// Waits until the record of a node's shard has so many voters, and no change of them is under way. INFO counts a new voter
+/// sooner, while a failover still needs a majority of the old list.
+#[track_caller]
+pub fn await_sync_voters(node_dir: &Path, count: usize) {
+    wait::until_ok("the voters are settled", AGREE, || {
+        let text = std::fs::read_to_string(node_dir.join("nodes.conf")).map_err(|error| error.to_string())?;
+        let (_, record) = text.split_once(" syncShard1 ").unwrap_or_default();
+        let lists: Vec<&str> = record.split(':').skip(5).take(2).collect();
+        matches!(lists[..], [voters, ""] if voters.split(',').count() == count).then_some(()).ok_or(text)
     });
 }
 

@@ -126,7 +126,7 @@ impl Cluster {
         cluster
     }
 
-    fn dir_of(&self, node: usize) -> PathBuf {
+    pub(super) fn dir_of(&self, node: usize) -> PathBuf {
         self.dir.as_ref().expect("it is there until the end").path().join(node.to_string())
     }
 
