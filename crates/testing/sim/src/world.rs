@@ -52,6 +52,8 @@ pub struct Failure {
 pub(crate) struct World {
     pub(crate) random: Random,
     step: u64,
+    /// Time that has passed beside the microsecond of each step.
+    skipped_us: u64,
     pub(crate) cores: Vec<Core>,
     /// The order that all cores follow.
     order: Order,
@@ -207,6 +209,7 @@ impl World {
         World {
             room: 1 + random.below(3) as usize,
             step: 0,
+            skipped_us: 0,
             cores,
             order: Order::new(0),
             shares: (0..count).map(|_| (0..count).map(|_| VecDeque::new()).collect()).collect(),
@@ -283,14 +286,29 @@ impl World {
         while !self.is_at_rest() {
             self.count_step()?;
             self.one_step();
+            if self.step == STEPS / 2 {
+                self.outwait_gone_clients();
+            }
         }
-        for _ in 0..TICKS {
+        for tick in 0..TICKS {
+            if tick == TICKS / 2 {
+                self.outwait_gone_clients();
+            }
             // A cut, and work of clients that are gone, may wait for the next tick.
             if !self.cores.iter().all(Core::is_settled) {
                 self.tick_all_cores();
             }
         }
         Ok(())
+    }
+
+    /// MIGRATE makes way for a transaction that wants all keys, and does so for a second if that is dropped with its client.
+    /// Steps are too short to get there.
+    fn outwait_gone_clients(&mut self) {
+        let has_gone = self.clients.iter().any(|client| client.gone);
+        if has_gone && self.cores.iter().any(|core| core.under_way().contains(&"paused commands")) {
+            self.skipped_us += 1_000_000;
+        }
     }
 
     fn is_at_rest(&self) -> bool {
@@ -518,7 +536,7 @@ impl World {
     }
 
     fn now(&self) -> Now {
-        Now { unix_us: 1_700_000_000_000_000 + self.step }
+        Now { unix_us: 1_700_000_000_000_000 + self.step + self.skipped_us }
     }
 
     fn begin_turn(&mut self, number: usize) {
