@@ -123,3 +123,26 @@ fn closed_clients_at_a_gate_are_served_if_they_are_few_or_it_opens_soon() {
         }
     }
 }
+
+#[test]
+fn woken_clients_that_close_in_a_pause_leave_their_elements_to_others() {
+    for home in [0, 1] {
+        let (mut node, queue) = (Node::started_with(2, None, &["--maxclients", "4"]), key_of(home, "queue"));
+        let pop = ["BLPOP", &queue, "0"];
+        for client in [0, 2, 3] {
+            assert_eq!(node.ask(client, &pop), "");
+        }
+        for command in
+            [&["MULTI"][..], &["RPUSH", &queue, "a", "b"], &["CLIENT", "PAUSE", "9999", "WRITE"], &["EXEC"]]
+        {
+            node.ask(1, command);
+        }
+        node.play(0, |core| [0, 2].into_iter().for_each(|conn| core.handle_closed(ConnId(conn))));
+        node.play_ticks(30);
+        assert_eq!(node.cores[0].connections(), 0);
+        assert_eq!(node.ask(1, &["CLIENT", "UNPAUSE"]), "+OK\r\n");
+        assert!(node.text(3).ends_with("$1\r\na\r\n"));
+        assert_eq!(node.ask(1, &["LLEN", &queue]), ":1\r\n");
+        assert!(node.cores.iter().all(Core::is_settled));
+    }
+}
