@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
+use std::time::Duration;
 
 /// Lets two files of a file system change their names.
 pub(crate) fn exchange(one: &Path, other: &Path) -> io::Result<()> {
@@ -447,11 +448,61 @@ fn signal_set(signals: &[i32]) -> libc::sigset_t {
 
 /// Holds these signals back from the calling thread and the threads that it will start.
 pub(crate) fn block_signals(signals: &[i32]) -> io::Result<()> {
+    mask_signals(libc::SIG_BLOCK, signals)
+}
+
+fn mask_signals(how: i32, signals: &[i32]) -> io::Result<()> {
     let set = signal_set(signals);
     // SAFETY: `set` is live; the old set is not wanted.
-    match unsafe { libc::pthread_sigmask(libc::SIG_BLOCK, &set, std::ptr::null_mut()) } {
+    match unsafe { libc::pthread_sigmask(how, &set, std::ptr::null_mut()) } {
         0 => Ok(()),
         errno => Err(io::Error::from_raw_os_error(errno)),
+    }
+}
+
+/// Lets this signal end a wait of the calling thread, and do nothing else. Calls that can be restarted go on.
+pub(crate) fn interrupt_by(signal: i32) -> io::Result<()> {
+    extern "C" fn do_nothing(_: libc::c_int) {}
+    // SAFETY: all zeros are a valid action with an empty mask, and the handler touches nothing.
+    check(unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        action.sa_sigaction = do_nothing as extern "C" fn(libc::c_int) as libc::sighandler_t;
+        action.sa_flags = libc::SA_RESTART;
+        libc::sigaction(signal, &action, std::ptr::null_mut())
+    })?;
+    mask_signals(libc::SIG_UNBLOCK, &[signal])
+}
+
+/// A timer that sends a signal to the thread that has made it.
+pub(crate) struct SignalTimer(libc::timer_t);
+
+impl SignalTimer {
+    pub(crate) fn new(signal: i32) -> io::Result<SignalTimer> {
+        let mut timer = std::ptr::null_mut();
+        // SAFETY: all zeros are a valid event. It and `timer` are live during the call.
+        check(unsafe {
+            let mut event: libc::sigevent = std::mem::zeroed();
+            event.sigev_notify = libc::SIGEV_THREAD_ID;
+            event.sigev_signo = signal;
+            event.sigev_notify_thread_id = libc::syscall(libc::SYS_gettid) as _;
+            libc::timer_create(libc::CLOCK_MONOTONIC, &mut event, &mut timer)
+        })?;
+        Ok(SignalTimer(timer))
+    }
+
+    /// Has the signal sent every `period`, the first time one period from now.
+    pub(crate) fn restart(&self, period: Duration) {
+        let period = libc::timespec { tv_sec: period.as_secs() as _, tv_nsec: period.subsec_nanos() as _ };
+        let times = libc::itimerspec { it_interval: period, it_value: period };
+        // SAFETY: the timer exists and `times` is live and valid, so the call cannot fail.
+        unsafe { libc::timer_settime(self.0, 0, &times, std::ptr::null_mut()) };
+    }
+}
+
+impl Drop for SignalTimer {
+    fn drop(&mut self) {
+        // SAFETY: the timer is ours, and is not used again.
+        unsafe { libc::timer_delete(self.0) };
     }
 }
 

@@ -3,6 +3,8 @@
 
 mod support;
 
+use runtime::control::{spawn_executor, Ctx};
+use runtime::thread::rss_bytes;
 use runtime::Engine;
 use std::io::{Read, Write};
 use std::sync::Mutex;
@@ -21,6 +23,24 @@ fn nothing_stays_behind() {
     for engine in ENGINES {
         ended_connections_leave_nothing(engine);
         clients_wait_while_descriptors_are_used_up(engine);
+    }
+}
+
+#[test]
+fn tasks_that_are_cancelled_or_end_at_once_are_freed() {
+    let _alone = ALONE.lock();
+    let main = |cx: Ctx| async move {
+        let before = rss_bytes().unwrap();
+        for _ in 0..200_000 {
+            cx.spawn_kept(async {});
+            drop(cx.spawn(std::future::pending::<()>()));
+            cx.spawn(std::future::pending::<()>()).cancel().await;
+        }
+        let grown = rss_bytes().unwrap().saturating_sub(before);
+        assert!(grown < 6 << 20, "{grown} bytes");
+    };
+    for engine in ENGINES {
+        assert_eq!(spawn_executor("test", engine, &[], main).unwrap().join(), Ok(()), "{engine:?}");
     }
 }
 

@@ -1,6 +1,7 @@
 //! The executor behind `Ctx`. It has three backends: glommio, which only this file names; a portable one without io_uring
 //! (`executor/portable.rs`); and that of simulated hosts.
 
+mod alarm;
 mod portable;
 
 use crate::control::outlet::{Handle as OutletHandle, Outlet};
@@ -8,6 +9,7 @@ use crate::control::{ExecutorError, Interval, ListenOptions, TaskPanic};
 use crate::data::panic_message;
 use crate::simulated::{self, Here};
 use crate::{clock, doctor, sys, thread, Engine};
+use alarm::Alarm;
 use async_executor::LocalExecutor;
 use futures_lite::io::{AsyncRead, AsyncWrite};
 use futures_lite::{future, FutureExt};
@@ -21,7 +23,7 @@ use std::panic::AssertUnwindSafe;
 use std::pin::{pin, Pin};
 use std::rc::{Rc, Weak};
 use std::sync::mpsc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 /// Memory that glommio may lock for its own buffers. We give it no disk work that needs more.
@@ -79,7 +81,7 @@ where
             result
         };
         match executor {
-            Runner::Glommio(executor) => executor.run(run(Backend::Glommio)),
+            Runner::Glommio(executor, alarm) => executor.run(alarm.guard(run(Backend::Glommio))),
             Runner::Portable(runtime) => runtime.run(run(Backend::Portable)),
         }
     };
@@ -115,7 +117,7 @@ where
 
 /// What runs the tasks on the thread of an executor.
 enum Runner {
-    Glommio(Box<glommio::LocalExecutor>),
+    Glommio(Box<glommio::LocalExecutor>, Alarm),
     Portable(portable::Runtime),
 }
 
@@ -125,7 +127,8 @@ impl Runner {
         let glommio = || glommio::LocalExecutorBuilder::new(glommio::Placement::Unbound);
         Ok(match engine {
             Engine::Uring => {
-                Runner::Glommio(Box::new(glommio().io_memory(IO_MEMORY).ring_depth(128).make()?))
+                let executor = glommio().io_memory(IO_MEMORY).ring_depth(128).make()?;
+                Runner::Glommio(Box::new(executor), Alarm::new()?)
             }
             Engine::Epoll => Runner::Portable(portable::Runtime::new(name)?),
         })
@@ -154,7 +157,7 @@ impl Executor {
 #[derive(Clone)]
 pub struct Ctx {
     /// Tasks that nobody holds a handle of: cancelled when `main` ends, because the backend would forget them.
-    kept: Rc<RefCell<BTreeMap<u64, Task<()>>>>,
+    kept: Rc<RefCell<BTreeMap<u64, Option<Task<()>>>>>,
     next_kept: Rc<Cell<u64>>,
     backend: Backend,
     around: Option<Rc<dyn Around>>,
@@ -204,7 +207,15 @@ impl Ctx {
             None => task,
         };
         match &self.backend {
-            Backend::Glommio => Task(Handle::Glommio(glommio::spawn_local(task))),
+            Backend::Glommio => {
+                let waker = Rc::new(Cell::new(None));
+                let last_wake = LastWake(Rc::clone(&waker));
+                let task = glommio::spawn_local(async move {
+                    waker.set(Some(future::poll_fn(|cx| Poll::Ready(cx.waker().clone())).await));
+                    task.await
+                });
+                Task(Handle::Glommio(last_wake, task))
+            }
             Backend::Portable => Task(Handle::Portable(portable::Task::spawn(task))),
             Backend::Simulated(simulated) => {
                 let executor = simulated.executor.upgrade().expect("a task of it runs");
@@ -217,11 +228,13 @@ impl Ctx {
     pub fn spawn_kept(&self, task: impl Future<Output = ()> + 'static) {
         let id = self.next_kept.replace(self.next_kept.get() + 1);
         let kept = Rc::downgrade(&self.kept);
+        // glommio runs a new task at once, so it may end before there is a handle.
+        self.kept.borrow_mut().insert(id, None);
         let task = self.spawn(async move {
             let result = caught(task).await;
             // This is the task's own handle, which is dropped when this poll is over: a task cannot cancel its own end.
             let own = kept.upgrade().and_then(|kept| kept.borrow_mut().remove(&id));
-            if let Some(own) = own {
+            if let Some(own) = own.flatten() {
                 own.detach();
             }
             if let Err(panic) = result {
@@ -229,14 +242,16 @@ impl Ctx {
                 drop(panic);
             }
         });
-        self.kept.borrow_mut().insert(id, task);
+        if let Some(place) = self.kept.borrow_mut().get_mut(&id) {
+            *place = Some(task);
+        }
     }
 
     async fn cancel_kept(&self) {
         loop {
             // A statement of its own: a task that ends may look at the list, so it is not borrowed meanwhile.
             let first = self.kept.borrow_mut().pop_first();
-            let Some((_, task)) = first else { return };
+            let Some((_, Some(task))) = first else { return };
             task.cancel().await;
         }
     }
@@ -421,16 +436,29 @@ fn task_panic(panic: &(dyn std::any::Any + Send)) -> TaskPanic {
 pub struct Task<T>(Handle<Result<T, TaskPanic>>);
 
 enum Handle<T> {
-    Glommio(glommio::Task<T>),
+    /// The fields are dropped in this order.
+    Glommio(LastWake, glommio::Task<T>),
     Portable(portable::Task<T>),
     Simulated(async_executor::Task<T>),
+}
+
+/// Wakes a task when it is dropped. glommio never frees a task that is cancelled while it waits.
+struct LastWake(Rc<Cell<Option<Waker>>>);
+
+impl Drop for LastWake {
+    fn drop(&mut self) {
+        self.0.take().into_iter().for_each(Waker::wake);
+    }
 }
 
 impl<T> Task<T> {
     /// Cancels the task and waits until it is gone; its result, if it was quicker.
     pub async fn cancel(self) -> Option<Result<T, TaskPanic>> {
         match self.0 {
-            Handle::Glommio(task) => task.cancel().await,
+            Handle::Glommio(last_wake, task) => {
+                drop(last_wake);
+                task.cancel().await
+            }
             Handle::Portable(task) => task.cancel().await,
             Handle::Simulated(task) => task.cancel().await,
         }
@@ -439,7 +467,7 @@ impl<T> Task<T> {
     /// Lets it run to its end.
     fn detach(self) {
         match self.0 {
-            Handle::Glommio(task) => drop(task.detach()),
+            Handle::Glommio(_, task) => drop(task.detach()),
             Handle::Portable(task) => task.detach(),
             Handle::Simulated(task) => task.detach(),
         }
@@ -451,7 +479,7 @@ impl<T> Future for Task<T> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         match &mut self.0 {
-            Handle::Glommio(task) => Pin::new(task).poll(cx),
+            Handle::Glommio(_, task) => Pin::new(task).poll(cx),
             Handle::Portable(task) => task.poll(cx),
             Handle::Simulated(task) => Pin::new(task).poll(cx),
         }
