@@ -8,6 +8,7 @@ use ringslot_tests::nodes::{self, agree, AGREE};
 use ringslot_tests::process;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
+use rustix::process::{getrlimit, prlimit, Pid, Resource, Rlimit};
 
 /// With full headers, these are less than a link may keep while a busy machine does not let it move.
 const BURST: usize = 40_000;
@@ -119,4 +120,26 @@ fn a_node_that_lives_resets_the_link_that_it_gives_up() {
             other => Err(format!("{other:?}")),
         }
     });
+}
+
+#[test]
+fn the_bus_goes_on_when_links_have_used_up_the_descriptors() {
+    let server = Setup::subject(1).cluster().start();
+    let mut client = server.client();
+    client.call(&["CLUSTER", "LINKS"]);
+    let open = std::fs::read_dir(format!("/proc/{}/fd", server.pid())).expect("the node is ours").count();
+    let few = Rlimit { current: Some(open as u64 + 10), ..getrlimit(Resource::Nofile) };
+    prlimit(Pid::from_raw(server.pid() as i32), Resource::Nofile, few).expect("the node is ours");
+    let connect = || TcpStream::connect(("127.0.0.1", server.port() + 10_000)).expect("the bus listens");
+    let links: Vec<TcpStream> = (0..40).map(|_| connect()).collect();
+    server.await_log("accepting a cluster link failed");
+    assert!(!client.call(&["CLUSTER", "LINKS"]).is_error());
+
+    drop(links);
+    let mut link = connect();
+    link.set_read_timeout(Some(AGREE)).expect("it is open");
+    link.write_all(&[0; 64]).expect("it is open");
+    let end = link.read(&mut [0]).map_err(|error| error.kind());
+    assert!(matches!(end, Ok(0) | Err(ErrorKind::ConnectionReset)), "the node reads new links: {end:?}");
+    assert!(server.log().matches("accepting a cluster link failed").count() <= 41);
 }

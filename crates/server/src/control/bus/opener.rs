@@ -20,7 +20,7 @@ use runtime::control::{resolve, Ctx, TcpListener, TcpStream};
 use runtime::mailbox::{mailbox, Notify, Sender};
 use std::cell::RefCell;
 use std::collections::HashMap;
-use std::io;
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -30,6 +30,8 @@ use std::time::Duration;
 const HANDSHAKE_TIME: Duration = Duration::from_secs(5);
 /// The pause after a failed attempt to connect to a name, which spares the name server.
 const NAME_PAUSE: Duration = Duration::from_millis(500);
+/// The pause after a failed accept, as when descriptors are used up. Meanwhile other tasks can close theirs.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// A connection that is ready for messages, and what its other end has proved.
 pub(super) type Opened = (Stream, Protection);
@@ -75,14 +77,26 @@ impl Opener {
 
     /// Accepts the connections of other nodes, and tells the driver of each that is ready.
     pub async fn accept(self: Rc<Self>, listener: TcpListener) {
+        let mut is_failing = false;
         loop {
             let stream = match listener.accept().await {
                 Ok(stream) => Stream::from(stream),
+                // The other side has gone already.
+                Err(error)
+                    if matches!(error.kind(), ErrorKind::NotConnected | ErrorKind::ConnectionAborted) =>
+                {
+                    self.cx.yield_now().await;
+                    continue;
+                }
                 Err(error) => {
-                    tracing::warn!("accepting a cluster link failed: {error}");
+                    if !std::mem::replace(&mut is_failing, true) {
+                        tracing::warn!("accepting a cluster link failed: {error}");
+                    }
+                    self.cx.sleep(ACCEPT_PAUSE).await;
                     continue;
                 }
             };
+            is_failing = false;
             if self.demands.borrow().are_any() {
                 self.cx.spawn_kept(Rc::clone(&self).admit(stream));
                 self.cx.yield_now().await;
@@ -110,7 +124,7 @@ impl Opener {
             Err(error) => {
                 tracing::debug!("Connection with cluster node at {ip}:{port} failed: {error}");
                 match error.kind() {
-                    io::ErrorKind::ConnectionRefused => LinkEvent::ConnectRefused(link),
+                    ErrorKind::ConnectionRefused => LinkEvent::ConnectRefused(link),
                     _ => LinkEvent::ConnectFailed(link),
                 }
             }
@@ -146,7 +160,7 @@ impl Opener {
         match opened {
             Ok(opened) => drop(self.tell(LinkEvent::Accepted(self.keep(opened))).await),
             // Health checks connect and say nothing.
-            Err(why) if why.kind() == io::ErrorKind::UnexpectedEof => tracing::debug!("{peer}: {why}"),
+            Err(why) if why.kind() == ErrorKind::UnexpectedEof => tracing::debug!("{peer}: {why}"),
             Err(why) => self.log_refusal(peer, why),
         }
     }
@@ -168,8 +182,7 @@ impl Opener {
             let (stream, key) = stream.with_secret(session).await?;
             Ok((stream, Protection { tls, key: Some(key) }))
         };
-        let late =
-            || Err(io::Error::new(io::ErrorKind::TimedOut, "it has not finished its handshake in time"));
+        let late = || Err(io::Error::new(ErrorKind::TimedOut, "it has not finished its handshake in time"));
         self.cx.timeout(HANDSHAKE_TIME, shake_hands).await.unwrap_or_else(late)
     }
 
