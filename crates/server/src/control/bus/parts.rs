@@ -23,7 +23,7 @@ use peer_client::{login_of_node, Client, Patience, Purpose};
 use resp::{Login, Response};
 use runtime::clock::mono_us;
 use runtime::control::Ctx;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::io;
 use std::rc::Rc;
@@ -49,9 +49,9 @@ struct Links {
     in_use: RefCell<BTreeMap<u64, usize>>,
     /// Wakes the requests that wait for a link, when another request ends.
     freed: Signal,
-    /// Ends the requests to the node, at each tick at which it is taken for down.
-    down: Signal,
-    /// Has the requests look whether they are cancelled.
+    /// Whether the node was taken for down at the last tick.
+    is_down: Cell<bool>,
+    /// Has the requests look whether they are given up.
     tick: Signal,
 }
 
@@ -67,9 +67,7 @@ impl PartLinks {
             idle.retain_mut(|(stream, used_us)| {
                 is_reachable && mono_us() < *used_us + IDLE_US && stream.check_trust().is_ok()
             });
-            if !is_reachable {
-                links.down.notify();
-            }
+            links.is_down.set(!is_reachable);
             links.tick.notify();
             !idle.is_empty() || Rc::strong_count(links) > 1
         });
@@ -130,18 +128,16 @@ impl Driver {
         let core = self.cores[usize::from(core)].clone();
         self.cx.spawn_kept(async move {
             let given_up = async {
-                errand.links.down.changed().await;
-                Err(down())
-            };
-            let cancelled = async {
                 while !cancel.is_set() {
                     errand.links.tick.changed().await;
+                    if errand.links.is_down.get() {
+                        return Err(down());
+                    }
                 }
                 Err(io::ErrorKind::TimedOut.into())
             };
             let time = Duration::from_millis(timeout_ms.min(LONGEST_MS) + 1);
-            let reply =
-                errand.cx.timeout(time, or(errand.ask(index, &command), or(given_up, cancelled))).await;
+            let reply = errand.cx.timeout(time, or(errand.ask(index, &command), given_up)).await;
             let reply =
                 reply.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())).map_err(|it| it.to_string());
             drop(
