@@ -3,7 +3,7 @@
 use super::CORES;
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::{Client, ClientError};
-use ringslot_tests::nodes::redis_cli_ok;
+use ringslot_tests::nodes::{redis_cli_ok, sum_of_cores};
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::count;
 use ringslot_tests::reply::{encode, Value};
@@ -141,11 +141,7 @@ fn sessions_move_between_cores_with_their_clients() {
     let ca = Authority::new("ca");
     for cores in [2, 4] {
         let server = Setup::subject(cores).tls(&ca).start();
-        let moved = || {
-            let info = server.client().call(&["INFO", "cores"]).text();
-            let counts = info.split(',').filter_map(|part| part.strip_prefix("clients_from_cores="));
-            counts.map(|count| count.lines().next().unwrap().parse::<u64>().unwrap()).sum::<u64>()
-        };
+        let moved = || sum_of_cores(&server.client().call(&["INFO", "cores"]).text(), "clients_from_cores=");
         // Their slots are on two cores. It is all but impossible that each client begins on the core of its key.
         let keys = (0..24).map(|n| format!("{{{}}}{n}", ["a", "d"][n % 2]));
         let mut clients: Vec<(Client, Vec<u8>)> =
