@@ -116,6 +116,7 @@ fn add_machine(cluster: &mut Cluster, first: &Page, page: &Page) {
     operator.run(page.block("add a replica"));
     operator.run_until(page.block("link of the new replica"), "master_link_status:up", 1);
     assert_eq!(operator.run(page.block("move a replica")), "OK\n");
+    operator.run_until(page.block("who has moved"), "slave", 1);
     operator.run(page.block("rebalance").with("weight", WEIGHT));
     operator.run_until(page.block("check"), "[OK] All 16384 slots covered.", 1);
 

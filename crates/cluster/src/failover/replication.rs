@@ -164,8 +164,11 @@ impl Cluster {
         assert!(self.me().slots.is_empty(), "a replica owns no slots");
         self.step(|parts, cx| parts.sync.note_new_primary(cx, primary));
         self.forget_moves();
+        let changes_shard = self.me().shard != self.nodes[primary].shard;
+        // A replica that stays behind must not count on this one when it decides to migrate.
+        self.todo.announce |= changes_shard && self.is_replica();
         // Within a shard, the keys here are an older copy of the primary's. From another shard, they are of no use.
-        self.replication_orders.has_foreign_keys |= self.me().shard != self.nodes[primary].shard;
+        self.replication_orders.has_foreign_keys |= changes_shard;
         if self.replication_orders.has_foreign_keys {
             self.replication = Replication::default();
         }

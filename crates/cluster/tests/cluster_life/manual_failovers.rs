@@ -134,12 +134,21 @@ fn a_replica_that_has_lost_its_epoch_to_a_rival_asks_again_at_once() {
 }
 
 #[test]
-fn a_replica_may_ask_before_its_primary_has_heard_of_it() {
+fn a_replica_with_the_keys_of_another_shard_may_not_ask() {
     let mut world = World::with_replicas(3, 1);
     world.replicate(3, 1);
-    assert!(fail_over(&mut world, 3, FailoverKind::Coordinated).is_err(), "it has another shard's keys");
+    assert!(fail_over(&mut world, 3, FailoverKind::Coordinated).is_err());
     world.run_until(100, "it has the data", |world| world.is_copied(1, 3));
-    assert_eq!(world.line(1, &world.id(3)).expect("it is known")[3], world.id(0));
+    assert!(fail_over(&mut world, 3, FailoverKind::Coordinated).is_ok());
+}
+
+#[test]
+fn a_replica_may_ask_before_its_primary_has_heard_of_it() {
+    let mut world = World::new(4);
+    world.form(3);
+    world.replicate(3, 1);
+    world.run_until(100, "it has the data", |world| world.is_copied(1, 3));
+    assert_eq!(world.line(1, &world.id(3)).expect("it is known")[3], "-");
     fail_over(&mut world, 3, FailoverKind::Coordinated).unwrap();
     world.run_until(2000, "they change places", |world| world.leads(3) && world.primary_of(1) == Some(3));
 }

@@ -111,6 +111,14 @@ fn an_orphaned_primary_is_given_a_replica_by_the_one_that_has_most() {
 }
 
 #[test]
+fn all_nodes_hear_at_once_that_a_replica_has_another_primary() {
+    let mut world = World::with_replicas(3, 2);
+    let all: Vec<usize> = (0..9).collect();
+    world.replicate(3, 1);
+    world.run_until(100, "nobody counts it as a replica of the first primary", |world| world.agree(&all));
+}
+
+#[test]
 fn the_only_replica_with_data_stays() {
     // One of the two replicas has not synchronised yet; or neither hears from the primary, which may be gone for good.
     for silent in [&[6][..], &[3, 6]] {
