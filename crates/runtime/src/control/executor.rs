@@ -456,7 +456,9 @@ impl<T> Task<T> {
     pub async fn cancel(self) -> Option<Result<T, TaskPanic>> {
         match self.0 {
             Handle::Glommio(last_wake, task) => {
-                drop(last_wake);
+                // Ours stays until the end: glommio is not safe if another thread drops the last waker just as the handle goes.
+                let waker = last_wake.0.take();
+                waker.iter().for_each(Waker::wake_by_ref);
                 task.cancel().await
             }
             Handle::Portable(task) => task.cancel().await,
