@@ -27,6 +27,9 @@ use std::sync::Arc;
 const RECEIVE_BUFFERS: u16 = 128;
 /// Files that a process needs besides those of its clients.
 const FILES_BESIDES_CLIENTS: u64 = 128;
+/// Descriptors for the cluster bus: two links for each of 1,000 nodes, and as many of strangers as the bus and its mailbox hold.
+/// Without them nodes.conf could not be saved. `maxclients` is not lowered for them, since a usual cluster needs few.
+const FILES_OF_BUS: u64 = 8192;
 
 /// The name of an environment variable. With the value `no`, the data cores work as on kernels below 6.13: there they
 /// do not register their sockets with io_uring, because registered sockets do not close in time.
@@ -146,7 +149,9 @@ fn limit_clients(config: &mut Config) {
 /// Raises the limit on open files for `maxclients` as far as possible, and returns how many of these clients it allows.
 pub(crate) fn clients_allowed(config: &Config) -> std::io::Result<u32> {
     let (wanted, besides) = (u64::from(config.maxclients()), files_besides_clients(config));
-    let files = thread::raise_nofile(wanted * files_of_client(config) + besides)?.saturating_sub(besides);
+    let bus = if config.cluster_enabled() { FILES_OF_BUS } else { 0 };
+    let files =
+        thread::raise_nofile(wanted * files_of_client(config) + besides + bus)?.saturating_sub(besides);
     Ok((files / files_of_client(config)).clamp(1, wanted) as u32)
 }
 

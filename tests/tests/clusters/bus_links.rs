@@ -122,21 +122,40 @@ fn a_node_that_lives_resets_the_link_that_it_gives_up() {
     });
 }
 
+fn leave_ten_descriptors(server: &Server) {
+    let open = std::fs::read_dir(format!("/proc/{}/fd", server.pid())).expect("the node is ours").count();
+    let few = Rlimit { current: Some(open as u64 + 10), ..getrlimit(Resource::Nofile) };
+    prlimit(Pid::from_raw(server.pid() as i32), Resource::Nofile, few).expect("the node is ours");
+}
+
+fn silent_links(server: &Server, count: usize) -> Vec<TcpStream> {
+    let connect = |_| TcpStream::connect(("127.0.0.1", server.port() + 10_000)).expect("the bus listens");
+    (0..count).map(connect).collect()
+}
+
+#[test]
+fn the_limit_on_open_files_is_raised_for_links_too() {
+    let server = Setup::subject(1).cluster().with("maxclients", "10").start();
+    let mut client = server.client();
+    client.call(&["CLUSTER", "LINKS"]);
+    leave_ten_descriptors(&server);
+    client.call(&["CONFIG", "SET", "maxclients", "20"]).ok();
+    let _links = silent_links(&server, 200);
+    client.call(&["CLUSTER", "SAVECONFIG"]).ok();
+}
+
 #[test]
 fn the_bus_goes_on_when_links_have_used_up_the_descriptors() {
     let server = Setup::subject(1).cluster().start();
     let mut client = server.client();
     client.call(&["CLUSTER", "LINKS"]);
-    let open = std::fs::read_dir(format!("/proc/{}/fd", server.pid())).expect("the node is ours").count();
-    let few = Rlimit { current: Some(open as u64 + 10), ..getrlimit(Resource::Nofile) };
-    prlimit(Pid::from_raw(server.pid() as i32), Resource::Nofile, few).expect("the node is ours");
-    let connect = || TcpStream::connect(("127.0.0.1", server.port() + 10_000)).expect("the bus listens");
-    let links: Vec<TcpStream> = (0..40).map(|_| connect()).collect();
+    leave_ten_descriptors(&server);
+    let links = silent_links(&server, 40);
     server.await_log("accepting a cluster link failed");
     assert!(!client.call(&["CLUSTER", "LINKS"]).is_error());
 
     drop(links);
-    let mut link = connect();
+    let mut link = silent_links(&server, 1).remove(0);
     link.set_read_timeout(Some(AGREE)).expect("it is open");
     link.write_all(&[0; 64]).expect("it is open");
     let end = link.read(&mut [0]).map_err(|error| error.kind());

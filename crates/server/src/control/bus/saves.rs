@@ -69,7 +69,8 @@ impl Driver {
     pub(super) fn handle_saved(&mut self, now_ms: u64, version: u64, result: io::Result<()>) {
         if let Err(error) = result {
             tracing::error!(
-                "Fatal: can't update cluster config file {}: {error}. Free disk space or mend its rights, then start again.",
+                "Fatal: can't update cluster config file {}: {error}. Check disk space, its rights and the limit on open files, \
+                 then start again.",
                 self.file.display()
             );
             crate::logging::finish();
