@@ -123,7 +123,7 @@ fn a_node_that_lives_resets_the_link_that_it_gives_up() {
 }
 
 fn leave_ten_descriptors(server: &Server) {
-    let open = std::fs::read_dir(format!("/proc/{}/fd", server.pid())).expect("the node is ours").count();
+    let open = process::open_files(server.pid());
     let few = Rlimit { current: Some(open as u64 + 10), ..getrlimit(Resource::Nofile) };
     prlimit(Pid::from_raw(server.pid() as i32), Resource::Nofile, few).expect("the node is ours");
 }

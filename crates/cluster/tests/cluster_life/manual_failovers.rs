@@ -139,7 +139,8 @@ fn a_replica_with_the_keys_of_another_shard_may_not_ask() {
     world.replicate(3, 1);
     assert!(fail_over(&mut world, 3, FailoverKind::Coordinated).is_err());
     world.run_until(100, "it has the data", |world| world.is_copied(1, 3));
-    assert!(fail_over(&mut world, 3, FailoverKind::Coordinated).is_ok());
+    fail_over(&mut world, 3, FailoverKind::Coordinated).unwrap();
+    world.run_until(2000, "they change places", |world| world.leads(3) && world.primary_of(1) == Some(3));
 }
 
 #[test]
