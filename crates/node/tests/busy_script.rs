@@ -71,15 +71,24 @@ fn what_needs_the_core_of_a_script_is_refused_and_does_not_wait() {
 
 #[test]
 fn nobody_is_refused_after_the_reply_of_a_script_that_had_all_keys() {
-    let (mut node, key) = (Node::new(2), harness::key_of(0, "k"));
+    let key = harness::key_of(0, "k");
     let script = format!("redis.call('GET', 'a') redis.call('GET', '{key}') while true do end");
-    node.send(1, &[&[b"EVAL", script.as_bytes(), b"1", KEY]]);
-    take_steps(&mut node, 12);
-    make_busy(&mut node);
-    node.send(3, &[&[b"SCRIPT", b"KILL"]]);
-    let has_ended = (0..20).any(|_| node.step() && !node.replies(1).is_empty());
-    assert!(has_ended);
-    assert_eq!(node.run(0, &[b"GET", key.as_bytes()]), b"$-1\r\n");
+    for command in ["DBSIZE", &format!("EXISTS {key}"), &format!("DEL a {key}"), &format!("COPY a {key}")] {
+        for client in [0, 1] {
+            let mut node = Node::new(2);
+            node.send(1, &[&[b"EVAL", script.as_bytes(), b"1", KEY]]);
+            take_steps(&mut node, 12);
+            make_busy(&mut node);
+            node.send(3, &[&[b"SCRIPT", b"KILL"]]);
+            let has_ended = (0..20).any(|_| node.step() && !node.replies(1).is_empty());
+            assert!(has_ended);
+            // Core 0 gets the command, or its share of it, before its keys.
+            node.receive(client, format!("{command}\r\n").as_bytes());
+            node.turn(0, |_| ());
+            node.settle();
+            assert_eq!(node.text(client), ":0\r\n", "client {client}: {command}");
+        }
+    }
 }
 
 #[test]

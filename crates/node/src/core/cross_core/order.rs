@@ -86,6 +86,7 @@ impl Order {
 impl Core {
     /// A share of an entry has come. [`Core::catch_up`] does it at its place.
     pub fn handle_share(&mut self, share: Share) {
+        self.review_slow_script();
         if let Task::Commands(commands) = &share.task {
             prefetch::commands(commands);
         }
