@@ -195,6 +195,7 @@ fn what_stands_in_front_of_a_wait_is_answered_and_what_follows_comes_later() {
 fn every_element_comes_out_once() {
     on_one_core_and_on_two(|server| {
         const QUEUES: usize = 6;
+        const ENOUGH: usize = 1_000;
         let (stop, pushed) = (AtomicBool::new(false), AtomicU64::new(0));
         let popped = Mutex::new(BTreeMap::<String, u32>::new());
         let mortal = AtomicU64::new(0);
@@ -251,6 +252,9 @@ fn every_element_comes_out_once() {
                 });
             }
             std::thread::sleep(Duration::from_secs(3));
+            // A busy machine needs longer.
+            let has_enough = || (popped.lock().expect("unpoisoned").len() > ENOUGH).then_some(());
+            wait::until(Duration::from_secs(120), has_enough);
             stop.store(true, Ordering::Relaxed);
         });
         let popped = popped.into_inner().expect("unpoisoned");
@@ -268,7 +272,7 @@ fn every_element_comes_out_once() {
             popped.len()
         );
         assert!(out <= pushed && out + mortal >= pushed, "{} are missing", pushed - out);
-        assert!(popped.len() > 1_000, "too few to mean anything");
+        assert!(popped.len() > ENOUGH, "too few to mean anything");
     });
 }
 
