@@ -73,7 +73,13 @@ fn what_needs_the_core_of_a_script_is_refused_and_does_not_wait() {
 fn nobody_is_refused_after_the_reply_of_a_script_that_had_all_keys() {
     let key = harness::key_of(0, "k");
     let script = format!("redis.call('GET', 'a') redis.call('GET', '{key}') while true do end");
-    for command in ["DBSIZE", &format!("EXISTS {key}"), &format!("DEL a {key}"), &format!("COPY a {key}")] {
+    for (command, reply) in [
+        ("DBSIZE", ":0\r\n"),
+        (&format!("GET {key}"), "$-1\r\n"),
+        (&format!("EXISTS {key}"), ":0\r\n"),
+        (&format!("DEL a {key}"), ":0\r\n"),
+        (&format!("COPY a {key}"), ":0\r\n"),
+    ] {
         for client in [0, 1] {
             let mut node = Node::new(2);
             node.send(1, &[&[b"EVAL", script.as_bytes(), b"1", KEY]]);
@@ -86,7 +92,7 @@ fn nobody_is_refused_after_the_reply_of_a_script_that_had_all_keys() {
             node.receive(client, format!("{command}\r\n").as_bytes());
             node.turn(0, |_| ());
             node.settle();
-            assert_eq!(node.text(client), ":0\r\n", "client {client}: {command}");
+            assert_eq!(node.text(client), reply, "client {client}: {command}");
         }
     }
 }
