@@ -7,7 +7,7 @@
 //   except those that a failover has lost. If no message may be missed, use a stream, as jobs.cjs does.
 
 const { randomUUID } = require("node:crypto");
-const { EventEmitter, once } = require("node:events");
+const { EventEmitter, on } = require("node:events");
 const { connect } = require("./connection.cjs");
 
 const HISTORY_LENGTH = 100;
@@ -59,10 +59,17 @@ async function main() {
   const room = new Room(cluster, randomUUID());
   await room.say("ada", "Is anybody here?");
   const bob = new Member();
+  const messages = on(bob, "message");
   await bob.join(room);
-  for (const { user, text } of await room.history()) console.log(`Bob reads in the history: <${user}> ${text}`);
-  const [[message]] = await Promise.all([once(bob, "message"), room.say("ada", "Hello, Bob!")]);
-  console.log(`Bob receives: <${message.user}> ${message.text}`);
+  const history = await room.history();
+  for (const { user, text } of history) console.log(`Bob reads in the history: <${user}> ${text}`);
+  await room.say("ada", "Hello, Bob!");
+  for await (const [message] of messages) {
+    // A message of the history may still have been on its way to Bob's node when he joined.
+    if (history.some(({ id }) => id === message.id)) continue;
+    console.log(`Bob receives: <${message.user}> ${message.text}`);
+    break;
+  }
   bob.leave();
   await cluster.del(room.key);
   cluster.disconnect();

@@ -95,10 +95,14 @@ def main() -> None:
     room = Room(cluster, str(uuid.uuid4()))
     room.say("ada", "Is anybody here?")
     bob = Member(room)
-    for message in room.history():
+    history = room.history()
+    for message in history:
         print(f"Bob reads in the history: <{message.user}> {message.text}")
     room.say("ada", "Hello, Bob!")
+    # A message of the history may still have been on its way to Bob's node when he joined.
     message = bob.receive()
+    while message in history:
+        message = bob.receive()
     print(f"Bob receives: <{message.user}> {message.text}")
     bob.leave()
     cluster.delete(room.key)
