@@ -1,9 +1,11 @@
 """Runs tasks with a Celery worker, and follows its events: celery_chord.py node PORT.
 
 The server carries the tasks and their results. The worker is a process of its own with two threads.
+With AWAIT_SUBSCRIPTIONS in the environment, it looks for a result only when the server has the subscription to it.
 """
 
 import multiprocessing
+import os
 import threading
 import time
 from collections import Counter
@@ -74,15 +76,25 @@ class Events:
             time.sleep(0.02)
 
 
+def result_of(task: AsyncResult) -> object:
+    """Returns the value of a task, or its exception."""
+    if "AWAIT_SUBSCRIPTIONS" in os.environ:
+        app.backend.result_consumer.consume_from(task.id)
+        channel = app.backend.get_key_for_task(task.id)
+        while app.backend.client.pubsub_numsub(channel)[0][1] == 0:
+            time.sleep(0.02)
+    return task.get(timeout=REPLY_DEADLINE_S, propagate=False)
+
+
 def check_result(task: AsyncResult, expected: object, what: str) -> None:
-    found = task.get(timeout=REPLY_DEADLINE_S)
+    found = result_of(task)
     check(found == expected, f"{what}: {found} instead of {expected}")
 
 
 def main() -> None:
     events = Events()
     # The worker's process imports this file again, with the same arguments.
-    worker = multiprocessing.get_context("spawn").Process(target=work)
+    worker = multiprocessing.get_context("spawn").Process(target=work, daemon=True)
     worker.start()
     events.wait(1, "worker-online", "worker-heartbeat")
 
@@ -100,7 +112,7 @@ def main() -> None:
     check_result(nested, 12, "the sum of a chord in a chord")
     check_result(chain, 40, "the result of a chain")
     check_result(retried, "done at last", "a task that is retried")
-    reason = hopeless.get(timeout=REPLY_DEADLINE_S, propagate=False)
+    reason = result_of(hopeless)
     check(str(reason) == "never works", f"a task failed because of {reason!r}")
 
     # The worker answers these calls itself, not by a task.

@@ -82,7 +82,10 @@ fn django_keeps_its_cache_and_sessions() {
 #[test]
 #[ignore = "needs Python: make test-all"]
 fn celery_runs_chords_and_sends_events() {
-    through_failovers(90, redis_py("celery_chord.py"));
+    // Celery does not wait for the reply to SUBSCRIBE, which other connections can overtake in a hand-over.
+    let mut program = redis_py("celery_chord.py");
+    program.env("AWAIT_SUBSCRIPTIONS", "yes");
+    through_failovers(90, program);
 }
 
 #[test]
