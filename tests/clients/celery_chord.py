@@ -12,7 +12,7 @@ from collections import Counter
 
 from celery import Celery, chord, group
 from celery.result import AsyncResult
-from checks import PORT, check, finish
+from checks import PORT, check, check_equal, finish
 
 WORKER = "one@shop"
 PARTS = 40
@@ -87,8 +87,7 @@ def result_of(task: AsyncResult) -> object:
 
 
 def check_result(task: AsyncResult, expected: object, what: str) -> None:
-    found = result_of(task)
-    check(found == expected, f"{what}: {found} instead of {expected}")
+    check_equal(result_of(task), expected, what)
 
 
 def main() -> None:
