@@ -1,7 +1,7 @@
 """Runs tasks with a Celery worker, and follows its events: celery_chord.py node PORT.
 
 The server carries the tasks and their results. The worker is a process of its own with two threads.
-With AWAIT_SUBSCRIPTIONS in the environment, it looks for a result only when the server has the subscription to it.
+With REPEAT_GET in the environment, it repeats a `get()` that times out, as the manual advises for plain ports.
 """
 
 import multiprocessing
@@ -9,14 +9,16 @@ import os
 import threading
 import time
 from collections import Counter
+from contextlib import suppress
 
-from celery import Celery, chord, group
+from celery import Celery, chord, exceptions, group
 from celery.result import AsyncResult
 from checks import PORT, check, check_equal, finish
 
 WORKER = "one@shop"
 PARTS = 40
 REPLY_DEADLINE_S = 30
+FIRST_GET_S = 5
 
 URL = f"redis://127.0.0.1:{PORT}/0"
 app = Celery("shop", broker=URL, backend=URL)
@@ -78,11 +80,9 @@ class Events:
 
 def result_of(task: AsyncResult) -> object:
     """Returns the value of a task, or its exception."""
-    if "AWAIT_SUBSCRIPTIONS" in os.environ:
-        app.backend.result_consumer.consume_from(task.id)
-        channel = app.backend.get_key_for_task(task.id)
-        while app.backend.client.pubsub_numsub(channel)[0][1] == 0:
-            time.sleep(0.02)
+    if "REPEAT_GET" in os.environ:
+        with suppress(exceptions.TimeoutError):
+            return task.get(timeout=FIRST_GET_S, propagate=False)
     return task.get(timeout=REPLY_DEADLINE_S, propagate=False)
 
 

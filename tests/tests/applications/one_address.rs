@@ -82,9 +82,9 @@ fn django_keeps_its_cache_and_sessions() {
 #[test]
 #[ignore = "needs Python: make test-all"]
 fn celery_runs_chords_and_sends_events() {
-    // Celery does not wait for the reply to SUBSCRIBE, which other connections can overtake in a hand-over.
+    // Celery does not wait for the reply to SUBSCRIBE, which other connections can overtake at a relay.
     let mut program = redis_py("celery_chord.py");
-    program.env("AWAIT_SUBSCRIPTIONS", "yes");
+    program.env("REPEAT_GET", "yes");
     through_failovers(90, program);
 }
 
