@@ -352,14 +352,14 @@ bench-python:
 bench-cores: ## Measure throughput and latency by the number of cores; for a large machine [BENCH_ARGS]
 	@$(MAKE) --no-print-directory bench BENCH_ARGS="scaling $(BENCH_ARGS)"
 
-# glommio's build script calls a C compiler and git.
+# Lua, AWS-LC and mimalloc are C.
 .PHONY: compiler
 compiler:
 	@if ! command -v cargo >/dev/null; then
 	    echo "Ringslot is built with Rust: install a toolchain as https://rustup.rs tells, then try again." >&2
 	    exit 1
 	fi
-	scripts/install/apt.sh cc:build-essential git:git
+	scripts/install/apt.sh cc:build-essential
 
 # The fuzzer's runtime needs it.
 .PHONY: c++

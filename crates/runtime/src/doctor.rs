@@ -49,7 +49,7 @@ pub struct Needs {
 
 /// Why io_uring cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum IoUringRefused {
+enum IoUringRefused {
     /// The system call is refused: the sysctl, or a seccomp profile as containers have it.
     #[error("io_uring is refused by this system (kernel.io_uring_disabled or a seccomp profile)")]
     Forbidden,
@@ -90,10 +90,6 @@ const OPERATIONS: [(u8, &str); 15] = [
 ];
 
 /// Sets up a small ring and asks what it can do.
-pub fn try_io_uring() -> Result<(), IoUringRefused> {
-    small_ring().map(drop)
-}
-
 fn small_ring() -> Result<IoUring, IoUringRefused> {
     let ring = IoUring::new(2).map_err(|error| match error.raw_os_error() {
         Some(libc::EPERM | libc::EACCES) => IoUringRefused::Forbidden,
@@ -317,7 +313,6 @@ mod tests {
 
     #[test]
     fn this_machine_has_io_uring() {
-        assert_eq!(try_io_uring(), Ok(()));
         assert_eq!(io_uring_obstacle(&needs()), None);
     }
 

@@ -32,7 +32,7 @@ pub mod thread;
 /// How the data cores and the executors of a node wait for their sockets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Engine {
-    /// With io_uring. [`doctor::try_io_uring`] tells whether the machine allows that.
+    /// With io_uring. [`doctor::io_uring_obstacle`] tells whether the machine allows that.
     Uring,
     /// With epoll, and without any call of io_uring.
     Epoll,

@@ -74,6 +74,28 @@ fn timers_are_never_early_and_intervals_keep_their_pace() {
 }
 
 #[test]
+fn many_sleeps_end_beside_a_longer_one() {
+    for engine in ENGINES {
+        run(engine, |ctx| async move {
+            let sleep = |us| {
+                let (own, start) = (ctx.clone(), clock::mono_us());
+                ctx.spawn(async move {
+                    own.sleep(Duration::from_micros(us)).await;
+                    assert!(clock::mono_us() >= start + us);
+                })
+            };
+            let longer = sleep(3_600_000_000);
+            ctx.yield_now().await;
+            let sleeps: Vec<_> = (0..1_000).map(|number| sleep(number * 7_919 % 50_000)).collect();
+            for task in sleeps {
+                task.await.unwrap();
+            }
+            assert_eq!(longer.cancel().await, None);
+        });
+    }
+}
+
+#[test]
 fn a_connection_carries_both_ways_at_once() {
     for engine in ENGINES {
         let bytes: Vec<u8> = (0..3_000_000u32).map(|i| (i % 251) as u8).collect();

@@ -3,12 +3,13 @@
 
 mod alarm;
 mod portable;
+mod timers;
 
 use crate::control::outlet::{Handle as OutletHandle, Outlet};
 use crate::control::{ExecutorError, Interval, ListenOptions, TaskPanic};
 use crate::data::panic_message;
 use crate::simulated::{self, Here};
-use crate::{clock, doctor, sys, thread, Engine};
+use crate::{clock, sys, thread, Engine};
 use alarm::Alarm;
 use async_executor::LocalExecutor;
 use futures_lite::io::{AsyncRead, AsyncWrite};
@@ -25,6 +26,7 @@ use std::rc::{Rc, Weak};
 use std::sync::mpsc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
+use timers::Timers;
 
 /// Memory that glommio may lock for its own buffers. We give it no disk work that needs more.
 const IO_MEMORY: usize = 64 << 10;
@@ -55,10 +57,7 @@ where
         start_simulated(here, main);
         return Ok(Executor { name: name.to_string(), thread: None });
     }
-    if engine == Engine::Uring {
-        doctor::try_io_uring()?;
-    }
-    let failed = |error| ExecutorError::Start { name: name.to_string(), error };
+    let failed = |error| ExecutorError { name: name.to_string(), error };
     let allowed = thread::allowed_cpus().map_err(failed)?;
     let (avoid, own_name) = (cpu_avoid.to_vec(), name.to_string());
     let (report, reported) = mpsc::channel();
@@ -81,7 +80,15 @@ where
             result
         };
         match executor {
-            Runner::Glommio(executor, alarm) => executor.run(alarm.guard(run(Backend::Glommio))),
+            Runner::Glommio(executor, alarm) => executor.run(alarm.guard(async {
+                let timers = Rc::new(Timers::default());
+                let backend = Backend::Glommio(Rc::clone(&timers));
+                let drive = async move { timers.drive(glommio::timer::Timer::new).await };
+                let driver = Ctx::new(backend.clone()).spawn(drive);
+                let result = run(backend).await;
+                driver.cancel().await;
+                result
+            })),
             Runner::Portable(runtime) => runtime.run(run(Backend::Portable)),
         }
     };
@@ -173,7 +180,7 @@ pub trait Around {
 
 #[derive(Clone)]
 enum Backend {
-    Glommio,
+    Glommio(Rc<Timers>),
     Portable,
     Simulated(Simulated),
 }
@@ -194,7 +201,7 @@ impl Ctx {
     /// Returns a context whose tasks run between the two calls of `around`. Not for glommio, where a new task runs inside the
     /// one that starts it.
     pub fn around(&self, around: Rc<dyn Around>) -> Ctx {
-        assert!(!matches!(self.backend, Backend::Glommio), "the calls would nest");
+        assert!(!matches!(self.backend, Backend::Glommio(_)), "the calls would nest");
         Ctx { around: Some(around), ..self.clone() }
     }
 
@@ -207,7 +214,7 @@ impl Ctx {
             None => task,
         };
         match &self.backend {
-            Backend::Glommio => {
+            Backend::Glommio(_) => {
                 let waker = Rc::new(Cell::new(None));
                 let last_wake = LastWake(Rc::clone(&waker));
                 let task = glommio::spawn_local(async move {
@@ -274,7 +281,7 @@ impl Ctx {
     /// Waits for a while.
     pub async fn sleep(&self, duration: Duration) {
         match &self.backend {
-            Backend::Glommio => drop(glommio::timer::Timer::new(duration).await),
+            Backend::Glommio(timers) => timers.sleep(duration).await,
             Backend::Portable => portable::sleep(duration).await,
             Backend::Simulated(Simulated { here, .. }) => {
                 here.sleep_until(here.mono_us() + duration.as_micros() as u64).await
@@ -300,7 +307,7 @@ impl Ctx {
     pub async fn yield_now(&self) {
         match self.backend {
             Backend::Portable => portable::yield_now().await,
-            Backend::Glommio | Backend::Simulated(_) => future::yield_now().await,
+            Backend::Glommio(_) | Backend::Simulated(_) => future::yield_now().await,
         }
     }
 
@@ -309,10 +316,10 @@ impl Ctx {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, TaskPanic> {
-        // A panic there would leave the backend waiting for ever.
+        // Each backend has its own way with a panic, so none of them gets one.
         let work = move || std::panic::catch_unwind(AssertUnwindSafe(work));
         let result = match &self.backend {
-            Backend::Glommio => glommio::executor().spawn_blocking(work).await,
+            Backend::Glommio(_) => glommio::executor().spawn_blocking(work).await,
             Backend::Portable => portable::spawn_blocking(work).await,
             Backend::Simulated(Simulated { here, .. }) => {
                 here.some_while().await;
@@ -333,7 +340,7 @@ impl Ctx {
     /// Connects, giving up after `timeout`.
     pub async fn connect(&self, addr: SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
         match &self.backend {
-            Backend::Glommio => {
+            Backend::Glommio(_) => {
                 TcpStream::glommio(glommio::net::TcpStream::connect_timeout(addr, timeout).await?)
             }
             Backend::Portable => TcpStream::portable(portable::Stream::connect(addr, timeout).await?),
@@ -346,7 +353,7 @@ impl Ctx {
     /// Goes on with a TCP connection that another part of the process had so far.
     pub fn adopt(&self, socket: impl Into<Socket>) -> io::Result<TcpStream> {
         match (socket.into(), &self.backend) {
-            (Socket::Real(socket), Backend::Glommio) => TcpStream::glommio(adopt_stream(socket)),
+            (Socket::Real(socket), Backend::Glommio(_)) => TcpStream::glommio(adopt_stream(socket)),
             (Socket::Real(socket), Backend::Portable) => {
                 TcpStream::portable(portable::Stream::adopt(socket)?)
             }

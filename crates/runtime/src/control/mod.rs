@@ -9,9 +9,8 @@
 //!
 //! 1. Only `executor.rs` knows the backend: glommio with io_uring, and a portable one with epoll. Others see `Ctx`, and futures'
 //!    own traits.
-//! 2. io_uring is tried before an executor of glommio is made: where it is refused, glommio would end the process.
-//! 3. A task that panics ends alone: its awaiter gets `TaskPanic`.
-//! 4. Control threads keep off the data cores' processors where there are others (R12).
+//! 2. A task that panics ends alone: its awaiter gets `TaskPanic`.
+//! 3. Control threads keep off the data cores' processors where there are others (R12).
 //!
 //! Not here: what is spoken on a connection (`cluster`, `replication`), and the data plane.
 
@@ -48,20 +47,12 @@ pub struct TaskPanic(
     pub String,
 );
 
-/// Why an executor could not start.
+/// The thread of an executor, or the backend on it, could not be set up.
 #[derive(Debug, thiserror::Error)]
-pub enum ExecutorError {
-    /// The kernel does not give us io_uring as it is needed.
-    #[error(transparent)]
-    IoUring(#[from] crate::doctor::IoUringRefused),
-    /// The thread, or the backend on it, could not be set up.
-    #[error("cannot start executor {name}: {error}")]
-    Start {
-        /// The name of the executor.
-        name: String,
-        /// The error of the system.
-        error: io::Error,
-    },
+#[error("cannot start executor {name}: {error}")]
+pub struct ExecutorError {
+    name: String,
+    error: io::Error,
 }
 
 /// Ticks at a steady pace. Ticks that nobody awaited in time are left out, not made up for.

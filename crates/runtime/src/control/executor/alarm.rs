@@ -1,6 +1,6 @@
 //! Wakes an executor of glommio that has fallen asleep although tasks are ready.
 //!
-//! glommio 0.9 takes "preempted before the first task" for "nothing to run", as when its thread loses the processor for
+//! glommio takes "preempted before the first task" for "nothing to run", as when its thread loses the processor for
 //! 100 ms at that point. If no task waits for a socket or a timer then, it sleeps for ever. A signal ends that sleep. A waker
 //! would not do: there is none before the main task has run.
 
