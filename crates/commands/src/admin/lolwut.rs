@@ -54,7 +54,9 @@ fn ring(columns: i64, rows: i64, cores: u8) -> String {
     let place = |at: i64, of: i64| (2 * at + 1) as f64 / of as f64 - 1.0;
     let cell = |x: f64, y: f64| {
         let turn = (x.atan2(-y) / TAU).rem_euclid(1.0);
-        match Slot::new((turn * SLOT_COUNT as f64) as u16).filter(|_| (0.6..=1.0).contains(&x.hypot(y))) {
+        // `hypot` would make the program need glibc 2.35.
+        let radius = (x * x + y * y).sqrt();
+        match Slot::new((turn * SLOT_COUNT as f64) as u16).filter(|_| (0.6..=1.0).contains(&radius)) {
             Some(slot) => char::from(PATTERNS[usize::from(slot::home_of(slot, cores)) % PATTERNS.len()]),
             None => ' ',
         }
