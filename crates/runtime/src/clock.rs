@@ -1,6 +1,7 @@
 //! The time. Only `runtime` and `server` read it; everyone else gets it as an argument.
 
-use crate::{simulated, sys};
+use crate::simulated;
+use rustix::time::{clock_gettime, ClockId};
 
 /// One reading of both clocks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -33,7 +34,7 @@ pub fn unix_ms() -> u64 {
 /// Microseconds since 1970.
 pub fn unix_us() -> u64 {
     match simulated::here() {
-        None => sys::clock_ns(libc::CLOCK_REALTIME) / 1_000,
+        None => read_us(ClockId::Realtime),
         Some(here) => here.unix_us(),
     }
 }
@@ -41,7 +42,7 @@ pub fn unix_us() -> u64 {
 /// Microseconds on the clock that never goes back.
 pub fn mono_us() -> u64 {
     match simulated::here() {
-        None => sys::clock_ns(libc::CLOCK_MONOTONIC) / 1_000,
+        None => read_us(ClockId::Monotonic),
         Some(here) => here.mono_us(),
     }
 }
@@ -49,9 +50,15 @@ pub fn mono_us() -> u64 {
 /// Microseconds on a clock that never goes back, and that goes on while the machine is suspended. For leases.
 pub fn boot_us() -> u64 {
     match simulated::here() {
-        None => sys::clock_ns(libc::CLOCK_BOOTTIME) / 1_000,
+        None => read_us(ClockId::Boottime),
         Some(here) => here.mono_us(),
     }
+}
+
+/// Reads a clock of the real machine, in microseconds.
+pub(crate) fn read_us(clock: ClockId) -> u64 {
+    let at = clock_gettime(clock);
+    at.tv_sec as u64 * 1_000_000 + at.tv_nsec as u64 / 1_000
 }
 
 #[cfg(test)]

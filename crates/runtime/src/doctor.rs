@@ -7,6 +7,8 @@
 use crate::processors::{Processors, MOST_CORES};
 use crate::{sys, thread};
 use io_uring::{opcode, IoUring, Probe};
+use rustix::param::page_size;
+use rustix::process::{geteuid, Resource};
 use std::fs;
 use std::io;
 
@@ -147,7 +149,7 @@ pub fn io_uring_obstacle(needs: &Needs) -> Option<Obstacle> {
     if let Some(obstacle) = kernel(thread::kernel_version()) {
         return Some(obstacle);
     }
-    let limit = sys::limit(libc::RLIMIT_MEMLOCK).map_or(u64::MAX, |(soft, _)| soft);
+    let (limit, _) = thread::limit(Resource::Memlock);
     match small_ring() {
         Ok(ring) if limit >= LEAST_MEMLOCK && can_lock(&ring, memlock(needs)) => None,
         Ok(_) | Err(IoUringRefused::NoMemory) => Some(locked_memory(needs, limit)),
@@ -160,7 +162,7 @@ pub fn io_uring_obstacle(needs: &Needs) -> Option<Obstacle> {
 
 /// Returns how many bytes of locked memory a node with io_uring is charged with.
 fn memlock(needs: &Needs) -> u64 {
-    memlock_with(needs, sys::page_size() as u64)
+    memlock_with(needs, page_size() as u64)
 }
 
 fn memlock_with(needs: &Needs, page_size: u64) -> u64 {
@@ -176,7 +178,7 @@ fn memlock_with(needs: &Needs, page_size: u64) -> u64 {
 /// registers one page many times.
 #[allow(unsafe_code)]
 fn can_lock(ring: &IoUring, bytes: u64) -> bool {
-    let Ok(page) = sys::Pages::new(sys::page_size()) else { return false };
+    let Ok(page) = sys::Pages::new(page_size()) else { return false };
     let buffer = libc::iovec { iov_base: page.start().cast(), iov_len: page.len() };
     let buffers = vec![buffer; (bytes as usize).div_ceil(page.len())];
     // SAFETY: no operation uses the buffers, and they are unregistered before the page is unmapped.
@@ -189,12 +191,11 @@ fn can_lock(ring: &IoUring, bytes: u64) -> bool {
 pub fn examine(needs: &Needs) -> Vec<Finding> {
     let mut findings = Vec::new();
     findings.extend(Processors::find().ok().and_then(|processors| too_many_cores(needs.cores, &processors)));
-    if let Ok((soft, hard)) = sys::limit(libc::RLIMIT_NOFILE) {
-        findings.extend(files(needs, soft, hard));
-    }
+    let (soft, hard) = thread::limit(Resource::Nofile);
+    findings.extend(files(needs, soft, hard));
     findings.extend(setting("/proc/sys/vm/overcommit_memory").and_then(|value| overcommit(&value)));
     // With larger pages, the keyspace asks for no huge ones.
-    if sys::page_size() as u64 == SMALL_PAGE {
+    if page_size() as u64 == SMALL_PAGE {
         findings.extend(
             setting("/sys/kernel/mm/transparent_hugepage/enabled").and_then(|value| huge_pages(&value)),
         );
@@ -266,7 +267,7 @@ fn locked_memory(needs: &Needs, limit: u64) -> Obstacle {
 fn files(needs: &Needs, soft: u64, hard: u64) -> Option<Finding> {
     let needed = needs.max_clients + OTHER_FILES;
     // A soft limit that is too low is raised at start.
-    (hard < needed && !sys::is_root()).then(|| Finding {
+    (hard < needed && !geteuid().is_root()).then(|| Finding {
         what: "open files",
         found: format!("{soft}, at most {hard}"),
         needed: format!("{needed} for {} clients", needs.max_clients),

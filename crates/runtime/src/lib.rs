@@ -25,9 +25,11 @@ pub mod memory;
 pub mod memory_limit;
 pub mod processors;
 pub mod simulated;
+mod sockets;
 pub mod spsc;
 mod sys;
 pub mod thread;
+mod timerfd;
 
 /// How the data cores and the executors of a node wait for their sockets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -4,31 +4,45 @@
 //! processors where there are others (R12). Signals are blocked in every thread (they inherit it from the first) and waited
 //! for by one thread of their own.
 
-use crate::{simulated, sys};
+use crate::{clock, simulated, sys};
+use rustix::param::page_size;
+use rustix::process::{getrlimit, setrlimit, Resource, Rlimit};
+use rustix::thread::{sched_getaffinity, sched_setaffinity, CpuSet};
+use rustix::time::ClockId;
 use std::fs;
 use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
 
 /// The processors that this process may run on, ascending.
 pub fn allowed_cpus() -> io::Result<Vec<usize>> {
-    sys::affinity()
+    let set = sched_getaffinity(None)?;
+    Ok((0..CpuSet::MAX_CPU).filter(|&cpu| set.is_set(cpu)).collect())
 }
 
-/// Pins the calling thread to one processor.
-pub fn pin_to(cpu: usize) -> io::Result<()> {
-    sys::set_affinity(&[cpu])
+/// Pins the calling thread to these processors.
+pub(crate) fn pin_to(cpus: &[usize]) -> io::Result<()> {
+    let mut set = CpuSet::new();
+    cpus.iter().filter(|&&cpu| cpu < CpuSet::MAX_CPU).for_each(|&cpu| set.set(cpu));
+    Ok(sched_setaffinity(None, &set)?)
 }
 
 /// Keeps the calling thread off these processors, unless there would be none left.
 pub fn keep_off(avoid: &[usize], allowed: &[usize]) -> io::Result<()> {
     let rest: Vec<usize> = allowed.iter().copied().filter(|cpu| !avoid.contains(cpu)).collect();
-    sys::set_affinity(if rest.is_empty() { allowed } else { &rest })
+    pin_to(if rest.is_empty() { allowed } else { &rest })
+}
+
+/// Returns the soft and the hard value of a limit. `u64::MAX` is no limit.
+pub(crate) fn limit(resource: Resource) -> (u64, u64) {
+    let Rlimit { current, maximum } = getrlimit(resource);
+    (current.unwrap_or(u64::MAX), maximum.unwrap_or(u64::MAX))
 }
 
 /// Raises the limit of open files to at least `wanted`, the hard limit too where we may. Returns what the
 /// soft limit is now, which may be less.
 pub fn raise_nofile(wanted: u64) -> io::Result<u64> {
-    let (soft, hard) = sys::limit(libc::RLIMIT_NOFILE)?;
+    let (soft, hard) = limit(Resource::Nofile);
+    let set = |soft, hard| setrlimit(Resource::Nofile, Rlimit { current: Some(soft), maximum: Some(hard) });
     if soft >= wanted {
         return Ok(soft);
     }
@@ -37,12 +51,12 @@ pub fn raise_nofile(wanted: u64) -> io::Result<u64> {
         let kernels =
             fs::read_to_string("/proc/sys/fs/nr_open").ok().and_then(|text| text.trim().parse().ok());
         let most = wanted.min(kernels.unwrap_or(u64::MAX));
-        if most > hard && sys::set_limit(libc::RLIMIT_NOFILE, most, most).is_ok() {
+        if most > hard && set(most, most).is_ok() {
             return Ok(most);
         }
     }
     let reachable = wanted.min(hard);
-    sys::set_limit(libc::RLIMIT_NOFILE, reachable, hard)?;
+    set(reachable, hard)?;
     Ok(reachable)
 }
 
@@ -100,7 +114,7 @@ pub fn awake() -> Awake {
     if simulated::here().is_some() {
         return Awake::default();
     }
-    let ran_us = sys::clock_ns(libc::CLOCK_THREAD_CPUTIME_ID) / 1_000;
+    let ran_us = clock::read_us(ClockId::ThreadCPUTime);
     let system = sys::usage(libc::RUSAGE_THREAD).ru_stime;
     Awake { ran_us, system_us: microseconds(system), waited_us: waited_ns().unwrap_or(0) / 1_000 }
 }
@@ -117,7 +131,7 @@ fn waited_ns() -> Option<u64> {
 pub fn rss_bytes() -> Option<u64> {
     let statm = fs::read_to_string("/proc/self/statm").ok()?;
     let pages: u64 = statm.split(' ').nth(1)?.parse().ok()?;
-    Some(pages * sys::page_size() as u64)
+    Some(pages * page_size() as u64)
 }
 
 /// Major and minor version of the running kernel; (0, 0) where it cannot be told.
@@ -160,9 +174,11 @@ pub fn daemonize() -> io::Result<()> {
     if !sys::fork()? {
         sys::exit_now(0);
     }
-    sys::new_session()?;
+    rustix::process::setsid()?;
     let null = fs::OpenOptions::new().read(true).write(true).open("/dev/null")?;
-    (0..3).try_for_each(|stream| sys::duplicate_onto(&null, stream))
+    rustix::stdio::dup2_stdin(&null)?;
+    rustix::stdio::dup2_stdout(&null)?;
+    Ok(rustix::stdio::dup2_stderr(&null)?)
 }
 
 /// Ends the process at once with the status 1. On a simulated host, ends the process of that host.

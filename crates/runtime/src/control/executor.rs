@@ -9,17 +9,18 @@ use crate::control::outlet::{Handle as OutletHandle, Outlet};
 use crate::control::{ExecutorError, Interval, ListenOptions, TaskPanic};
 use crate::data::panic_message;
 use crate::simulated::{self, Here};
-use crate::{clock, sys, thread, Engine};
+use crate::{clock, sockets, thread, Engine};
 use alarm::Alarm;
 use async_executor::LocalExecutor;
 use futures_lite::io::{AsyncRead, AsyncWrite};
 use futures_lite::{future, FutureExt};
+use socket2::SockRef;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
-use std::os::fd::{FromRawFd, IntoRawFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, IntoRawFd, OwnedFd};
 use std::panic::AssertUnwindSafe;
 use std::pin::{pin, Pin};
 use std::rc::{Rc, Weak};
@@ -374,8 +375,8 @@ impl Ctx {
                 listener: Listening::Simulated(listener),
             });
         }
-        let fd = sys::bind_tcp(addr, |fd| sys::set_option(fd, libc::SOL_SOCKET, libc::SO_REUSEADDR, 1))?;
-        sys::listen(&fd, options.backlog.min(i32::MAX as u32) as i32)?;
+        let fd = OwnedFd::from(sockets::bind_tcp(addr, |_| Ok(()))?);
+        sockets::listen(&fd, options.backlog)?;
         let local = std::net::TcpListener::from(fd.try_clone()?).local_addr()?;
         let listener = match self.backend {
             Backend::Portable => Listening::Portable(portable::Listener::adopt(fd)?),
@@ -410,6 +411,12 @@ fn adopt_listener(fd: OwnedFd) -> glommio::net::TcpListener {
 fn adopt_stream(fd: OwnedFd) -> glommio::net::TcpStream {
     // SAFETY: the descriptor is a socket that we own and give away here.
     unsafe { glommio::net::TcpStream::from_raw_fd(fd.into_raw_fd()) }
+}
+
+#[allow(unsafe_code)]
+fn fd_of(stream: &glommio::net::TcpStream) -> BorrowedFd<'_> {
+    // SAFETY: the stream owns its descriptor, and closes it only when it is dropped.
+    unsafe { BorrowedFd::borrow_raw(stream.as_raw_fd()) }
 }
 
 async fn surrounded<T>(task: impl Future<Output = T>, around: Rc<dyn Around>) -> T {
@@ -570,39 +577,36 @@ impl TcpStream {
 
     /// Lets the kernel ask after so many seconds of silence whether the peer lives.
     pub fn set_keepalive(&self, seconds: u32) -> io::Result<()> {
-        match &self.stream {
-            Stream::Glommio(stream) => sys::keepalive(stream, seconds),
-            Stream::Portable(stream) => sys::keepalive(stream, seconds),
-            Stream::Simulated(_) => Ok(()),
-        }
+        self.set_option(|socket| sockets::keepalive(socket, seconds))
     }
 
     /// Lets writes wait while the kernel has so many bytes that it has not sent.
     pub fn limit_unsent(&self, bytes: u32) -> io::Result<()> {
-        match &self.stream {
-            Stream::Glommio(stream) => sys::limit_unsent(stream, bytes),
-            Stream::Portable(stream) => sys::limit_unsent(stream, bytes),
-            Stream::Simulated(_) => Ok(()),
-        }
+        self.set_option(|socket| socket.set_tcp_notsent_lowat(bytes))
     }
 
     /// Has the other side get a reset when this is dropped. What the kernel has not sent by then is lost.
     pub fn reset_at_close(&self) -> io::Result<()> {
+        if let Stream::Simulated(end) = &self.stream {
+            end.reset_at_close();
+        }
+        self.set_option(|socket| socket.set_linger(Some(Duration::ZERO)))
+    }
+
+    /// Calls `set` with the socket. A simulated connection has none.
+    fn set_option(&self, set: impl FnOnce(&socket2::Socket) -> io::Result<()>) -> io::Result<()> {
         match &self.stream {
-            Stream::Glommio(stream) => sys::reset_at_close(stream),
-            Stream::Portable(stream) => sys::reset_at_close(stream),
-            Stream::Simulated(end) => {
-                end.reset_at_close();
-                Ok(())
-            }
+            Stream::Glommio(stream) => set(&SockRef::from(&fd_of(stream))),
+            Stream::Portable(stream) => set(&SockRef::from(stream)),
+            Stream::Simulated(_) => Ok(()),
         }
     }
 
     /// Returns a handle by which other threads can send. Fails if there is no descriptor for it.
     pub fn outlet(&self) -> io::Result<Outlet> {
         Ok(Outlet(match &self.stream {
-            Stream::Glommio(stream) => OutletHandle::Real(sys::duplicate(stream)?),
-            Stream::Portable(stream) => OutletHandle::Real(sys::duplicate(stream)?),
+            Stream::Glommio(stream) => OutletHandle::Real(fd_of(stream).try_clone_to_owned()?),
+            Stream::Portable(stream) => OutletHandle::Real(stream.as_fd().try_clone_to_owned()?),
             Stream::Simulated(end) => OutletHandle::Simulated(simulated::Parked(end.twin().park())),
         }))
     }
@@ -610,7 +614,7 @@ impl TcpStream {
     /// Gives the connection up, for a data core. Fails if there is no descriptor for it.
     pub fn into_socket(self) -> io::Result<Socket> {
         let socket = match self.stream {
-            Stream::Glommio(stream) => sys::duplicate(&stream)?,
+            Stream::Glommio(stream) => fd_of(&stream).try_clone_to_owned()?,
             Stream::Portable(stream) => stream.into_fd()?,
             Stream::Simulated(end) => return Ok(Socket::Simulated(end.park())),
         };

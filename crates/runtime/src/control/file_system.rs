@@ -3,10 +3,12 @@
 //! `files.rs` and `data_file.rs` are made of these calls. So the simulator runs the same steps as a real node, and can fail each
 //! of them. Only what follows a refusal of rights is left out, since a simulated disk has no rights.
 
+use crate::simulated;
 use crate::simulated::disk::{Disk, Inode, Kind};
-use crate::{simulated, sys};
-use std::fs::{self, Permissions};
+use rustix::fs::{linkat, memfd_create, renameat_with, AtFlags, MemfdFlags, RenameFlags, CWD};
+use std::fs::{self, Permissions, TryLockError};
 use std::io::{self, Seek, Write};
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
@@ -57,7 +59,7 @@ impl File {
 
     /// Makes a file that is in memory only. On a simulated host, the faults of the disk hit it, too.
     pub fn create_in_memory() -> io::Result<File> {
-        let real = || sys::memory_file().map(|file| File::Real(file.into()));
+        let real = || Ok(File::Real(memfd_create(c"ringslot", MemfdFlags::CLOEXEC)?.into()));
         simulate(|disk| disk.create_unnamed().map(File::Simulated)).unwrap_or_else(real)
     }
 
@@ -70,7 +72,10 @@ impl File {
     /// Gives a name to a file that [`File::create_unnamed`] has made.
     pub fn give_name(&self, path: &Path) -> io::Result<()> {
         match self {
-            File::Real(file) => sys::give_name(file, path),
+            File::Real(file) => {
+                let open = format!("/proc/self/fd/{}", file.as_raw_fd());
+                Ok(linkat(CWD, open, CWD, path, AtFlags::SYMLINK_FOLLOW)?)
+            }
             File::Simulated(inode) => on_disk(|disk| disk.link(inode, path)),
         }
     }
@@ -214,7 +219,8 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Lets two files change their names with each other.
 pub fn exchange(one: &Path, other: &Path) -> io::Result<()> {
-    simulate(|disk| disk.exchange(one, other)).unwrap_or_else(|| sys::exchange(one, other))
+    let real = || Ok(renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE)?);
+    simulate(|disk| disk.exchange(one, other)).unwrap_or_else(real)
 }
 
 /// Gives a file a second name. Follows symbolic links.
@@ -253,10 +259,10 @@ pub fn list(directory: &Path) -> io::Result<Vec<PathBuf>> {
 pub fn lock(path: &Path) -> io::Result<Option<File>> {
     let real = || {
         let file = fs::File::options().create(true).truncate(false).read(true).write(true).open(path)?;
-        match sys::lock_exclusive(&file) {
+        match file.try_lock() {
             Ok(()) => Ok(Some(File::Real(file))),
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(None),
-            Err(error) => Err(error),
+            Err(TryLockError::WouldBlock) => Ok(None),
+            Err(TryLockError::Error(error)) => Err(error),
         }
     };
     simulate(|disk| Ok(disk.lock(path)?.map(File::Simulated))).unwrap_or_else(real)

@@ -1,6 +1,6 @@
 //! Lets any thread send on a connection of the control plane, while no task does.
 
-use crate::{simulated, sys};
+use crate::{simulated, sockets};
 use std::io;
 use std::os::fd::OwnedFd;
 
@@ -16,7 +16,7 @@ impl Outlet {
     /// Sends as much as the socket takes without waiting, and returns how much that was. Fails if it takes nothing.
     pub fn send(&self, bytes: &[u8]) -> io::Result<usize> {
         match &self.0 {
-            Handle::Real(socket) => sys::send(socket, bytes),
+            Handle::Real(socket) => sockets::send(socket, bytes),
             Handle::Simulated(parked) => {
                 let taken = simulated::here().and_then(|here| here.twin_of(parked)?.write(bytes));
                 taken.filter(|&taken| taken > 0).ok_or(io::ErrorKind::WouldBlock.into())

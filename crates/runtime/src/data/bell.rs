@@ -3,10 +3,11 @@
 //! An eventfd that the core's ring or epoll instance watches. Nobody reads its counter: the poll is edge-triggered and each
 //! write is an edge. `rung` keeps a busy sender from writing more than once until the core has heard.
 
-use crate::{simulated, sys};
+use crate::simulated;
+use rustix::event::{eventfd, EventfdFlags};
 use std::fs::File;
 use std::io::{self, Write};
-use std::os::fd::{AsRawFd, RawFd};
+use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ struct Inner {
 impl Bell {
     /// A bell that no core listens to yet; what is rung before is heard when one does.
     pub fn new() -> io::Result<Bell> {
-        let eventfd = sys::eventfd()?.into();
+        let eventfd = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?.into();
         Ok(Bell(Arc::new(Inner { eventfd, rung: AtomicBool::new(false) })))
     }
 
@@ -45,7 +46,7 @@ impl Bell {
         self.0.rung.load(Ordering::SeqCst)
     }
 
-    pub(super) fn fd(&self) -> RawFd {
-        self.0.eventfd.as_raw_fd()
+    pub(super) fn fd(&self) -> BorrowedFd<'_> {
+        self.0.eventfd.as_fd()
     }
 }

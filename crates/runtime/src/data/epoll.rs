@@ -29,7 +29,7 @@ use crate::data::outgoing::{Incoming, Outgoing};
 use crate::data::peers::Peers;
 use crate::data::processor::Processor;
 use crate::data::{listen, Call, CloseReason, ConnId, Io, ListenerChange, Moved, Segment};
-use crate::sys;
+use crate::sockets;
 use crate::thread::Awake;
 pub(super) use event_loop::Prepared;
 use listeners::Listeners;
@@ -349,7 +349,7 @@ impl EpollIo {
         let Some(socket) = &state.socket else { return };
         if !wanted.writable && std::mem::take(&mut state.shuts_down) {
             // This fails only if the peer is gone.
-            let _ = sys::stop_sending(socket);
+            let _ = sockets::stop_sending(socket);
         }
         if let Err(error) = self.poller.watch(socket, Token::Conn(conn), &mut state.watched, wanted) {
             state.refused = Some(errno(&error));

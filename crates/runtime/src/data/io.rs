@@ -38,8 +38,8 @@ use crate::data::{
     listen, quiet, Call, CloseReason, ConnId, CoreApp, Io, Listener, ListenerChange, LoopConfig, Moved, Peer,
     Segment, StartError, Turn,
 };
-use crate::sys;
 use crate::thread::Awake;
+use crate::{sockets, sys};
 pub(super) use event_loop::Prepared;
 use io_uring::{opcode, squeue, types};
 use stand_in::Orders;
@@ -311,7 +311,7 @@ impl Io for RingIo {
             let state = &mut self.conns[conn.slot()];
             if self.orders.is_some() {
                 // This fails only if the peer is gone.
-                return drop(state.socket.as_ref().map(sys::stop_sending));
+                return drop(state.socket.as_ref().map(sockets::stop_sending));
             }
             state.inflight += 1;
             let target = state.target;
@@ -578,7 +578,7 @@ impl RingIo {
         let accepting = &mut self.listeners[listener];
         if let Some(fd) = &accepting.fd {
             // Fails only for a socket that does not listen.
-            let _ = sys::stop_listening(fd);
+            let _ = sockets::stop_listening(fd);
         }
         match accepting.armed {
             true => accepting.closing = true,

@@ -3,7 +3,8 @@
 //! Every core has a socket of its own for each address (SO_REUSEPORT). The kernel lets any process of the same user join
 //! them, so whether an address is free is a question of its own. A port that only one core has is taken for it alone.
 
-use crate::{simulated, sys};
+use crate::{simulated, sockets};
+use socket2::Socket;
 use std::fs;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
@@ -54,7 +55,7 @@ impl ListenerChange {
         let stays = !local_addr(listener).is_ok_and(|address| self.closed.contains(&address));
         if stays {
             // This cannot fail: the same option was set when the listener was made.
-            let _ = sys::keepalive(listener, self.keepalive_s);
+            let _ = sockets::keepalive(listener, self.keepalive_s);
         }
         stays
     }
@@ -64,21 +65,21 @@ impl Listener {
     /// Listens on an address together with the other cores (SO_REUSEPORT): the kernel deals connections
     /// out. Connections inherit TCP_NODELAY and keepalive.
     pub fn tcp(addr: SocketAddr, options: TcpOptions) -> io::Result<Listener> {
-        let fd = sys::bind_tcp(addr, |fd| {
-            share_port(fd)?;
-            prepare(fd, options)
+        let socket = sockets::bind_tcp(addr, |socket| {
+            socket.set_reuse_port(true)?;
+            prepare(socket, options)
         })?;
-        sys::listen(&fd, options.backlog.min(i32::MAX as u32) as i32)?;
-        Ok(Listener { fd, unix: false })
+        sockets::listen(&socket, options.backlog)?;
+        Ok(Listener { fd: socket.into(), unix: false })
     }
 
     /// Listens on an address where nobody else does; otherwise it is in use. The same user's listeners of
     /// [`Listener::tcp`] can come later, so that a node can go over to an address that covers this one.
     pub fn tcp_alone(addr: SocketAddr, options: TcpOptions) -> io::Result<Listener> {
-        let fd = sys::bind_tcp(addr, |fd| prepare(fd, options))?;
-        sys::listen(&fd, options.backlog.min(i32::MAX as u32) as i32)?;
-        share_port(&fd)?;
-        Ok(Listener { fd, unix: false })
+        let socket = sockets::bind_tcp(addr, |socket| prepare(socket, options))?;
+        sockets::listen(&socket, options.backlog)?;
+        socket.set_reuse_port(true)?;
+        Ok(Listener { fd: socket.into(), unix: false })
     }
 
     /// Listens on a path, replacing a socket that an earlier run left there.
@@ -90,7 +91,7 @@ impl Listener {
         if let Some(mode) = permissions {
             fs::set_permissions(path, fs::Permissions::from_mode(mode))?;
         }
-        sys::listen(&listener, backlog.min(i32::MAX as u32) as i32)?;
+        sockets::listen(&listener, backlog)?;
         Ok(Listener { fd: listener.into(), unix: true })
     }
 
@@ -101,14 +102,9 @@ impl Listener {
 }
 
 /// Sets the options of a TCP listener and of its connections.
-fn prepare(fd: &OwnedFd, options: TcpOptions) -> io::Result<()> {
-    sys::set_option(fd, libc::SOL_SOCKET, libc::SO_REUSEADDR, 1)?;
-    sys::set_option(fd, libc::IPPROTO_TCP, libc::TCP_NODELAY, 1)?;
-    sys::keepalive(fd, options.keepalive_s)
-}
-
-fn share_port(fd: &OwnedFd) -> io::Result<()> {
-    sys::set_option(fd, libc::SOL_SOCKET, libc::SO_REUSEPORT, 1)
+fn prepare(socket: &Socket, options: TcpOptions) -> io::Result<()> {
+    socket.set_tcp_nodelay(true)?;
+    sockets::keepalive(socket, options.keepalive_s)
 }
 
 pub(super) fn local_addr(fd: &OwnedFd) -> io::Result<SocketAddr> {
@@ -128,8 +124,7 @@ pub fn check_free(address: SocketAddr, ours: &[SocketAddr]) -> io::Result<()> {
         return Ok(());
     }
     if !ours.iter().any(|&own| overlap(own, address)) {
-        let reuse = |fd: &OwnedFd| sys::set_option(fd, libc::SOL_SOCKET, libc::SO_REUSEADDR, 1);
-        return sys::bind_tcp(address, reuse).map(drop);
+        return sockets::bind_tcp(address, |_| Ok(())).map(drop);
     }
     // The kernel would only tell of our own listener. Beside one on all addresses nobody else can be on any.
     let table = fs::read_to_string(if address.is_ipv4() { "/proc/net/tcp" } else { "/proc/net/tcp6" })?;

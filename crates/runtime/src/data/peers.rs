@@ -23,7 +23,7 @@ struct Core {
     /// Another core has rung the bell, and not only the control plane.
     rung_by_peer: AtomicBool,
     /// The clock of the processor time of its thread.
-    clock: OnceLock<libc::clockid_t>,
+    clock: OnceLock<sys::ThreadClock>,
 }
 
 impl Peers {
@@ -42,7 +42,7 @@ impl Peers {
     /// Makes a core known to the others. It is called on the core's own thread.
     pub(super) fn join(&self, core: usize, events: RawFd) {
         self.cores[core].events.store(events, Ordering::Release);
-        let _ = sys::own_clock().map(|clock| self.cores[core].clock.set(clock));
+        let _ = sys::ThreadClock::own().map(|clock| self.cores[core].clock.set(clock));
     }
 
     /// Notes that the loop of a core has ended.
@@ -98,7 +98,7 @@ impl Peers {
 
     /// Whether the thread of a core runs on a processor: its time then passes between two looks.
     fn runs(&self, core: usize) -> bool {
-        let Some(&clock) = self.cores[core].clock.get() else { return false };
-        sys::clock_ns(clock) != sys::clock_ns(clock)
+        let Some(clock) = self.cores[core].clock.get() else { return false };
+        clock.read_ns() != clock.read_ns()
     }
 }

@@ -234,7 +234,7 @@ fn run_core<L: EventLoop, A: CoreApp + Send + 'static, F: FnOnce() -> A>(
     _ended: Ended,
 ) -> io::Result<()> {
     let core = spec.config.core;
-    let pinned = spec.config.cpu.map_or(Ok(()), threads::pin_to);
+    let pinned = spec.config.cpu.map_or(Ok(()), |cpu| threads::pin_to(&[cpu]));
     let ready = pinned
         .map_err(|error| StartError::Thread { core, error })
         .and_then(|()| L::prepare(&mut spec.config, peers.clone()));

@@ -1,8 +1,8 @@
 //! How a core shares its processor: when it steps aside for other threads, and where it may run while it is contended.
 
+use crate::clock;
 use crate::data::contention::Contention;
-use crate::thread::Awake;
-use crate::{clock, sys};
+use crate::thread::{pin_to, Awake};
 
 /// After others have had the processor for so long when a core stepped aside, it does not do so for a while.
 const LONG_ASIDE_US: u64 = 2_500;
@@ -27,8 +27,8 @@ impl Processor {
         if let (true, Some(cpu)) = (self.contention.look(now_us, awake), self.cpu) {
             // The processors of the control threads stay free (rule R12). If the system refuses, the thread stays where it is.
             let _ = match self.is_contended() {
-                true => sys::set_affinity(cpus),
-                false => sys::set_affinity(&[cpu]),
+                true => pin_to(cpus),
+                false => pin_to(&[cpu]),
             };
         }
     }

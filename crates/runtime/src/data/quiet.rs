@@ -11,8 +11,8 @@
 use crate::data::outgoing::Outgoing;
 use crate::data::ring::Ring;
 use crate::data::target::Target;
-use crate::sys;
 use io_uring::{cqueue, squeue};
+use socket2::SockRef;
 use std::io::Read;
 use std::mem::MaybeUninit;
 use std::os::fd::AsRawFd;
@@ -25,7 +25,7 @@ pub(super) const FLAGS: i32 = libc::MSG_DONTWAIT | libc::MSG_WAITALL | libc::MSG
 pub(super) fn works(ring: &mut Ring) -> bool {
     let Ok((from, mut to)) = UnixStream::pair() else { return false };
     // With the smallest buffer, a few bytes are more than fits. Megabytes would stay with the allocator of each core's thread.
-    if sys::set_option(&from, libc::SOL_SOCKET, libc::SO_SNDBUF, 0).is_err() {
+    if SockRef::from(&from).set_send_buffer_size(0).is_err() {
         return false;
     }
     let mut send = |size: usize| -> Option<Vec<i32>> {

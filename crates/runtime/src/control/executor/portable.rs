@@ -3,13 +3,13 @@
 //! Each executor has a runtime of its own, with one epoll instance and one thread for blocking calls. The executor's thread
 //! starts that thread, which so inherits its processors (rule R12). There are no other threads.
 
-use crate::{clock, sys};
+use crate::{clock, timerfd};
 use futures_lite::{future, ready};
 use std::cell::RefCell;
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
-use std::os::fd::{AsRawFd, OwnedFd, RawFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -115,7 +115,7 @@ pub(super) async fn sleep(duration: Duration) {
 /// Sleeps with a timer of the kernel. Fails if there is no descriptor for that.
 pub(super) async fn sleep_until(until_us: u64) -> io::Result<()> {
     let timer = TIMERS.with_borrow_mut(Vec::pop).map_or_else(new_timer, Ok)?;
-    sys::set_timer(timer.get_ref(), until_us)?;
+    timerfd::set(timer.get_ref(), until_us)?;
     // A sleep that is cancelled here closes its timer.
     future::poll_fn(|cx| timer.poll_read_ready(cx).map_ok(|mut ready| ready.clear_ready())).await?;
     TIMERS.with_borrow_mut(|timers| timers.extend((timers.len() < KEPT_TIMERS).then_some(timer)));
@@ -124,7 +124,7 @@ pub(super) async fn sleep_until(until_us: u64) -> io::Result<()> {
 
 #[allow(unsafe_code)]
 fn new_timer() -> io::Result<AsyncFd<OwnedFd>> {
-    let timer = sys::timer()?;
+    let timer = timerfd::new()?;
     // SAFETY: an `OwnedFd` stays open and the same until it is dropped, and the `AsyncFd` owns it.
     Ok(unsafe { AsyncFd::register_with_interest(timer, Interest::READABLE) }?)
 }
@@ -133,7 +133,7 @@ pub(super) struct Listener(tokio::net::TcpListener);
 
 impl Listener {
     pub(super) fn adopt(fd: OwnedFd) -> io::Result<Listener> {
-        sys::set_nonblocking(&fd)?;
+        rustix::io::ioctl_fionbio(&fd, true)?;
         tokio::net::TcpListener::from_std(fd.into()).map(Listener)
     }
 
@@ -151,7 +151,7 @@ impl Stream {
     }
 
     pub(super) fn adopt(fd: OwnedFd) -> io::Result<Stream> {
-        sys::set_nonblocking(&fd)?;
+        rustix::io::ioctl_fionbio(&fd, true)?;
         tokio::net::TcpStream::from_std(fd.into()).map(Stream)
     }
 
@@ -180,8 +180,8 @@ impl Stream {
     }
 }
 
-impl AsRawFd for Stream {
-    fn as_raw_fd(&self) -> RawFd {
-        self.0.as_raw_fd()
+impl AsFd for Stream {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.0.as_fd()
     }
 }

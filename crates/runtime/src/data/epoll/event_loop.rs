@@ -32,7 +32,7 @@ pub(in crate::data) struct Prepared {
 impl EventLoop for Prepared {
     fn prepare(config: &mut LoopConfig, peers: Arc<Peers>) -> Result<Prepared, StartError> {
         // If the system refuses, naps are longer.
-        let _ = sys::set_timer_slack(TIMER_SLACK_NS);
+        let _ = rustix::thread::set_current_timer_slack(std::num::NonZero::new(TIMER_SLACK_NS));
         let io = EpollIo {
             poller: Poller::new(&config.bell()).map_err(StartError::Epoll)?,
             listeners: Listeners::new(
@@ -238,7 +238,7 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
         };
         let result = match &mut state.incoming {
             Some(incoming) => incoming.receive_now(socket, share),
-            None => sys::receive(socket, &mut self.buffer[..share]),
+            None => sockets::receive(socket, &mut self.buffer[..share]),
         };
         match result {
             Ok(0) => self.end_receiving(conn, CloseReason::PeerClosed),

@@ -6,7 +6,7 @@
 use super::poller::{Interest, Poller, Token};
 use crate::data::listen::ACCEPT_PAUSE_US;
 use crate::data::{Listener, ListenerChange};
-use crate::sys;
+use crate::sockets;
 use std::io::ErrorKind;
 use std::os::fd::OwnedFd;
 
@@ -48,7 +48,7 @@ impl Listeners {
                 // Both fail only for a socket that is not watched, or does not listen.
                 let _ =
                     poller.watch(&listener.fd, Token::Listener(number), &mut watched, Interest::default());
-                let _ = sys::stop_listening(&listener.fd);
+                let _ = sockets::stop_listening(&listener.fd);
             }
         }
         change.opened.into_iter().for_each(|listener| self.add(listener));
@@ -70,7 +70,7 @@ impl Listeners {
     /// the core takes none now.
     pub(super) fn accept(&mut self, number: usize, open: usize, now_us: u64) -> Option<(OwnedFd, bool)> {
         let listener = &self.places[number].as_ref().filter(|_| self.accepts(open))?.listener;
-        match sys::accept(&listener.fd) {
+        match sockets::accept(&listener.fd) {
             Ok(fd) => return Some((fd, listener.unix)),
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::ConnectionAborted) => {}
             // Descriptors or memory have run out. The listener stays readable, so the core would never sleep.
@@ -84,7 +84,8 @@ impl Listeners {
     }
 
     fn add(&mut self, listener: Listener) {
-        sys::set_nonblocking(&listener.fd).expect("this fails only for a descriptor that is not open");
+        rustix::io::ioctl_fionbio(&listener.fd, true)
+            .expect("this fails only for a descriptor that is not open");
         let place = Some(Place { listener, watched: Interest::default() });
         match self.places.iter_mut().find(|place| place.is_none()) {
             Some(free) => *free = place,

@@ -8,9 +8,13 @@
 
 use crate::data::bell::Bell;
 use crate::data::ConnId;
-use crate::sys;
+use crate::timerfd;
+use rustix::event::epoll::{self, CreateFlags, Event, EventData, EventFlags};
+use rustix::event::Timespec;
+use rustix::io::Errno;
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd, RawFd};
+use std::mem::MaybeUninit;
+use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
 
 /// The most events of one turn. If more sockets are ready, epoll reports them in rotation.
 const MOST_EVENTS: usize = 512;
@@ -30,18 +34,18 @@ const BELL: u32 = u32::MAX - 1;
 const TIMER: u32 = u32::MAX - 2;
 
 impl Token {
-    fn to_u64(self) -> u64 {
+    fn to_data(self) -> EventData {
         let (slot, generation) = match self {
             Token::Conn(conn) => (conn.slot, conn.generation),
             Token::Listener(number) => (LISTENER, number as u32),
             Token::Bell => (BELL, 0),
             Token::Timer => (TIMER, 0),
         };
-        ConnId { slot, generation }.to_u64()
+        EventData::new_u64(ConnId { slot, generation }.to_u64())
     }
 
-    fn from_u64(number: u64) -> Token {
-        match ConnId::from_u64(number) {
+    fn from_data(data: EventData) -> Token {
+        match ConnId::from_u64(data.u64()) {
             ConnId { slot: LISTENER, generation } => Token::Listener(generation as usize),
             ConnId { slot: BELL, .. } => Token::Bell,
             ConnId { slot: TIMER, .. } => Token::Timer,
@@ -58,8 +62,11 @@ pub(in crate::data) struct Interest {
 }
 
 impl Interest {
-    fn bits(self) -> i32 {
-        (if self.readable { libc::EPOLLIN } else { 0 }) | (if self.writable { libc::EPOLLOUT } else { 0 })
+    fn flags(self) -> EventFlags {
+        let mut flags = EventFlags::empty();
+        flags.set(EventFlags::IN, self.readable);
+        flags.set(EventFlags::OUT, self.writable);
+        flags
     }
 }
 
@@ -68,27 +75,20 @@ pub(in crate::data) struct Poller {
     timer: OwnedFd,
     /// When the timer expires, on the monotonic clock.
     timer_at_us: Option<u64>,
-    /// The first `found` are those of the last wait.
-    events: Vec<libc::epoll_event>,
-    found: usize,
+    /// The events of the last wait.
+    events: Vec<(Token, Interest)>,
     /// A wait has found the bell's edge, and the loop has not asked yet.
     is_rung: bool,
 }
 
 impl Poller {
     pub(in crate::data) fn new(bell: &Bell) -> io::Result<Poller> {
-        let (epoll, timer) = (sys::epoll()?, sys::timer()?);
-        for (fd, token) in [(bell.fd(), Token::Bell), (timer.as_raw_fd(), Token::Timer)] {
-            sys::epoll_control(
-                &epoll,
-                libc::EPOLL_CTL_ADD,
-                fd,
-                libc::EPOLLIN | libc::EPOLLET,
-                token.to_u64(),
-            )?;
+        let (epoll, timer) = (epoll::create(CreateFlags::CLOEXEC)?, timerfd::new()?);
+        for (fd, token) in [(bell.fd(), Token::Bell), (timer.as_fd(), Token::Timer)] {
+            epoll::add(&epoll, fd, token.to_data(), EventFlags::IN | EventFlags::ET)?;
         }
-        let events = vec![libc::epoll_event { events: 0, u64: 0 }; MOST_EVENTS];
-        Ok(Poller { epoll, timer, timer_at_us: None, events, found: 0, is_rung: false })
+        let events = Vec::with_capacity(MOST_EVENTS);
+        Ok(Poller { epoll, timer, timer_at_us: None, events, is_rung: false })
     }
 
     pub(in crate::data) fn fd(&self) -> RawFd {
@@ -104,62 +104,66 @@ impl Poller {
         watched: &mut Interest,
         wanted: Interest,
     ) -> io::Result<()> {
-        let operation = match (watched.bits(), wanted.bits()) {
-            (before, after) if before == after => return Ok(()),
-            (0, _) => libc::EPOLL_CTL_ADD,
-            (_, 0) => libc::EPOLL_CTL_DEL,
-            _ => libc::EPOLL_CTL_MOD,
-        };
-        sys::epoll_control(&self.epoll, operation, socket.as_raw_fd(), wanted.bits(), token.to_u64())?;
+        match (watched.flags(), wanted.flags()) {
+            (before, after) if before == after => {}
+            (before, after) if before.is_empty() => epoll::add(&self.epoll, socket, token.to_data(), after)?,
+            (_, after) if after.is_empty() => epoll::delete(&self.epoll, socket)?,
+            (_, after) => epoll::modify(&self.epoll, socket, token.to_data(), after)?,
+        }
         *watched = wanted;
         Ok(())
     }
 
     /// Finds what is ready, without sleeping. Returns the number of events.
     pub(in crate::data) fn look(&mut self) -> io::Result<usize> {
-        self.wait(0)
+        self.wait(false)
     }
 
     /// Sleeps until something is ready, at most until a time of the monotonic clock.
     pub(in crate::data) fn sleep(&mut self, until_us: Option<u64>) -> io::Result<usize> {
         if let Some(at_us) = until_us.filter(|&at_us| self.timer_at_us.is_none_or(|set_us| at_us < set_us)) {
-            sys::set_timer(&self.timer, at_us)?;
+            timerfd::set(&self.timer, at_us)?;
             self.timer_at_us = Some(at_us);
         }
-        self.wait(if self.is_rung { 0 } else { -1 })
+        self.wait(!self.is_rung)
     }
 
     /// Replaces the events of the last wait. Sockets that are still ready come again, and the two edges are remembered.
-    fn wait(&mut self, timeout_ms: i32) -> io::Result<usize> {
-        self.found = match sys::epoll_wait(&self.epoll, &mut self.events, timeout_ms) {
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => 0,
-            result => result?,
+    fn wait(&mut self, may_sleep: bool) -> io::Result<usize> {
+        let timeout = (!may_sleep).then(Timespec::default);
+        let mut room = [MaybeUninit::uninit(); MOST_EVENTS];
+        self.events.clear();
+        let found = match epoll::wait(&self.epoll, &mut room, timeout.as_ref()) {
+            Err(Errno::INTR) => return Ok(0),
+            result => result?.0,
         };
-        for event in &self.events[..self.found] {
-            match Token::from_u64(event.u64) {
+        for &mut Event { flags, data } in found {
+            let has = |flag| flags.intersects(flag | EventFlags::ERR | EventFlags::HUP);
+            let token = Token::from_data(data);
+            self.events
+                .push((token, Interest { readable: has(EventFlags::IN), writable: has(EventFlags::OUT) }));
+            match token {
                 Token::Bell => self.is_rung = true,
                 Token::Timer => self.timer_at_us = None,
                 Token::Conn(_) | Token::Listener(_) => {}
             }
         }
-        Ok(self.found)
+        Ok(self.events.len())
     }
 
     /// Forgets the events of the last wait.
     pub(in crate::data) fn forget(&mut self) {
-        self.found = 0;
+        self.events.clear();
     }
 
     /// Returns the number of events of the last wait.
     pub(in crate::data) fn found(&self) -> usize {
-        self.found
+        self.events.len()
     }
 
     /// Returns an event of the last wait. A socket that has failed is ready for everything: the next call tells the error.
     pub(in crate::data) fn event(&self, index: usize) -> (Token, Interest) {
-        let event = self.events[index];
-        let has = |bit: i32| event.events as i32 & (bit | libc::EPOLLERR | libc::EPOLLHUP) != 0;
-        (Token::from_u64(event.u64), Interest { readable: has(libc::EPOLLIN), writable: has(libc::EPOLLOUT) })
+        self.events[index]
     }
 
     /// Returns whether the bell has rung since this was asked last.

@@ -275,7 +275,9 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
     }
 
     fn listen_to_bell(&mut self) {
-        let poll = opcode::PollAdd::new(types::Fd(self.bell.fd()), libc::POLLIN as u32).multi(true).build();
+        let poll = opcode::PollAdd::new(types::Fd(self.bell.fd().as_raw_fd()), libc::POLLIN as u32)
+            .multi(true)
+            .build();
         self.io.push(poll.user_data(user_data(Kind::Bell, ConnId { slot: 0, generation: 0 })));
     }
 
@@ -393,7 +395,7 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
         if outgoing.is_done() {
             if let Some(socket) = state.socket.as_ref().filter(|_| state.ends_with_send) {
                 // The ring would hand this to another thread. It fails only if the peer is gone.
-                let _ = sys::stop_sending(socket);
+                let _ = sockets::stop_sending(socket);
             }
             return self.app.on_sent(&mut self.io, conn, Ok(outgoing.into_sent()));
         }
@@ -540,7 +542,7 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
 /// Makes a table of so many files, or of as many as the process may open. How many places it has: none where the kernel
 /// refuses, and then every socket is named by its descriptor.
 fn register_files(ring: &Ring, wanted: u32) -> u32 {
-    let files = sys::limit(libc::RLIMIT_NOFILE).map_or(wanted, |(soft, _)| soft.min(wanted.into()) as u32);
+    let files = crate::thread::limit(rustix::process::Resource::Nofile).0.min(wanted.into()) as u32;
     ring.submitter().register_files_sparse(files).map_or(0, |()| files)
 }
 

@@ -135,7 +135,7 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
         let state = &mut self.io.conns[conn.slot()];
         let is_read = state.generation == conn.generation && state.may_be_read();
         let Some(socket) = state.socket.as_ref().filter(|_| is_read) else { return };
-        let reason = match sys::receive(socket, buffer) {
+        let reason = match sockets::receive(socket, buffer) {
             Ok(0) => CloseReason::PeerClosed,
             Ok(count) => {
                 state.moved.received += count as u64;
@@ -152,7 +152,7 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
     fn accept_one(&mut self, number: usize) {
         let listener = &self.io.listeners[number];
         let Some(fd) = listener.fd.as_ref().filter(|_| self.io.takes_from(listener)) else { return };
-        let result = sys::accept(fd).map_or_else(|error| -errno(&error), IntoRawFd::into_raw_fd);
+        let result = sockets::accept(fd).map_or_else(|error| -errno(&error), IntoRawFd::into_raw_fd);
         self.accepted(number, result, listener.armed);
     }
 
@@ -185,7 +185,7 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
                 self.closed(conn);
             } else if state.handed_over.is_none() {
                 // The ring keeps the socket open. This fails only if the peer is gone.
-                let _ = sys::stop_sending(socket);
+                let _ = sockets::stop_sending(socket);
             }
         }
         for (number, listener) in self.io.listeners.iter().enumerate() {
