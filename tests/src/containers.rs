@@ -12,8 +12,10 @@ use std::env;
 
 /// The numbers of `io_uring_setup`, `io_uring_enter` and `io_uring_register`, which are the same on all processors.
 const IO_URING_CALLS: [i64; 3] = [425, 426, 427];
+/// The number of `sched_setaffinity`. arm64 and RISC-V have the same one.
+const SET_AFFINITY: i64 = if cfg!(target_arch = "x86_64") { 203 } else { 122 };
 
-/// What a filter does about a call of io_uring.
+/// What a filter does about a call.
 #[derive(Clone, Copy, Debug)]
 pub enum Refusal {
     /// The call fails with EPERM, as in Docker.
@@ -35,8 +37,17 @@ pub fn suites_use_epoll() -> bool {
 
 /// Runs `start` on a thread with a filter, so that the processes which it starts have the filter, too.
 pub fn refusing_io_uring<T: Send>(refusal: Refusal, start: impl FnOnce() -> T + Send) -> T {
+    on_filtered_thread(|| refuse_io_uring(refusal), start)
+}
+
+/// Does the same with a filter that lets `sched_setaffinity` fail.
+pub fn refusing_affinity<T: Send>(start: impl FnOnce() -> T + Send) -> T {
+    on_filtered_thread(|| refuse(&[SET_AFFINITY], Refusal::Forbidden), start)
+}
+
+fn on_filtered_thread<T: Send>(filter: impl FnOnce() + Send, start: impl FnOnce() -> T + Send) -> T {
     let filtered = || {
-        refuse_io_uring(refusal);
+        filter();
         start()
     };
     std::thread::scope(|scope| scope.spawn(filtered).join())
@@ -56,16 +67,20 @@ thread_local! {
 }
 
 fn refuse_io_uring(refusal: Refusal) {
+    refuse(&IO_URING_CALLS, refusal);
+    IS_FILTERED.set(true);
+}
+
+fn refuse(calls: &[i64], refusal: Refusal) {
     let errno = |errno: rustix::io::Errno| SeccompAction::Errno(errno.raw_os_error() as u32);
     let action = match refusal {
         Refusal::Forbidden => errno(rustix::io::Errno::PERM),
         Refusal::Absent => errno(rustix::io::Errno::NOSYS),
         Refusal::Kill => SeccompAction::KillProcess,
     };
-    let calls = IO_URING_CALLS.iter().map(|&call| (call, Vec::new())).collect();
+    let calls = calls.iter().map(|&call| (call, Vec::new())).collect();
     let processor = env::consts::ARCH.try_into().expect("seccompiler knows this processor");
     let filter =
         SeccompFilter::new(calls, SeccompAction::Allow, action, processor).and_then(BpfProgram::try_from);
     seccompiler::apply_filter(&filter.expect("the filter is valid")).expect("this kernel has seccomp");
-    IS_FILTERED.set(true);
 }

@@ -190,7 +190,10 @@ fn can_lock(ring: &IoUring, bytes: u64) -> bool {
 /// Returns what could be better on this machine, with either engine. A node runs in spite of it.
 pub fn examine(needs: &Needs) -> Vec<Finding> {
     let mut findings = Vec::new();
-    findings.extend(Processors::find().ok().and_then(|processors| too_many_cores(needs.cores, &processors)));
+    if let Ok(processors) = Processors::find() {
+        findings.extend(too_many_cores(needs.cores, &processors));
+        findings.extend(pinning(&processors));
+    }
     let (soft, hard) = thread::limit(Resource::Nofile);
     findings.extend(files(needs, soft, hard));
     findings.extend(setting("/proc/sys/vm/overcommit_memory").and_then(|value| overcommit(&value)));
@@ -250,6 +253,15 @@ fn too_many_cores(cores: usize, processors: &Processors) -> Option<Finding> {
         found: format!("{cores} for {processors}"),
         needed: format!("{most} at most: cores that wait for a processor hold up the others"),
         mend: format!("cores {} (`cores 0` takes as many)", processors.best_cores()),
+    })
+}
+
+fn pinning(processors: &Processors) -> Option<Finding> {
+    (!processors.may_pin()).then(|| Finding {
+        what: "CPU affinity",
+        found: "that sched_setaffinity is refused, so no thread is pinned".into(),
+        needed: "that call, to keep each data core on a processor of its own".into(),
+        mend: "allow it in the seccomp profile (systemd: SystemCallFilter=sched_setaffinity)".into(),
     })
 }
 

@@ -69,8 +69,7 @@ pub fn is_sparse(block: NonNull<u8>) -> bool {
 pub fn give_back_aside(avoid: Vec<usize>) -> io::Result<()> {
     let allowed = thread::allowed_cpus()?;
     let run = move || {
-        // Where it may not choose its processors it runs on any.
-        let _ = thread::keep_off(&avoid, &allowed);
+        thread::keep_off(&avoid, &allowed);
         loop {
             std::thread::sleep(GIVE_BACK_ASKED);
             std::thread::park_timeout(GIVE_BACK - GIVE_BACK_ASKED);

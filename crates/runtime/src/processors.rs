@@ -12,6 +12,7 @@
 //! 3. Cores are pinned, to different physical processors first, where the node takes all that it may use. With a quota or
 //!    fewer cores the processors are also there for others. Several nodes would all choose the first ones: so the kernel
 //!    chooses. A core that has to share its processor may leave it for that of another core (`data/contention.rs`).
+//! 4. Where the system refuses to pin threads, the kernel chooses, too.
 
 use crate::thread;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,13 +29,16 @@ pub struct Processors {
     allowed: Vec<usize>,
     physical: usize,
     at_a_time: usize,
+    may_pin: bool,
 }
 
 impl Processors {
     /// Asks the system. To be called before the calling thread is pinned.
     pub fn find() -> io::Result<Processors> {
         let at_a_time = std::thread::available_parallelism()?.get();
-        Ok(Processors::new(thread::allowed_cpus()?, at_a_time, siblings))
+        let allowed = thread::allowed_cpus()?;
+        let may_pin = thread::pin_to(&allowed).is_ok();
+        Ok(Processors { may_pin, ..Processors::new(allowed, at_a_time, siblings) })
     }
 
     /// `siblings` names the hardware threads that share a physical processor with this one.
@@ -47,7 +51,12 @@ impl Processors {
             *thread += 1;
         }
         let allowed: Vec<usize> = ranked.into_iter().map(|(_, cpu)| cpu).collect();
-        Processors { at_a_time: at_a_time.min(allowed.len()), allowed, physical: threads.len() }
+        Processors {
+            at_a_time: at_a_time.min(allowed.len()),
+            allowed,
+            physical: threads.len(),
+            may_pin: true,
+        }
     }
 
     /// How many data cores a node has that is not told (`cores 0`).
@@ -61,9 +70,14 @@ impl Processors {
         self.at_a_time
     }
 
+    /// Whether the system lets threads choose their processors. A seccomp filter may refuse that.
+    pub(crate) fn may_pin(&self) -> bool {
+        self.may_pin
+    }
+
     /// To which processors so many cores are pinned, one to each. Cores for which there is none run on any.
     pub fn to_pin(&self, cores: usize) -> &[usize] {
-        match self.has_quota() || cores < self.best_cores() {
+        match !self.may_pin || self.has_quota() || cores < self.best_cores() {
             true => &[],
             false => &self.allowed[..cores.min(self.allowed.len())],
         }

@@ -26,10 +26,11 @@ pub(crate) fn pin_to(cpus: &[usize]) -> io::Result<()> {
     Ok(sched_setaffinity(None, &set)?)
 }
 
-/// Keeps the calling thread off these processors, unless there would be none left.
-pub fn keep_off(avoid: &[usize], allowed: &[usize]) -> io::Result<()> {
+/// Keeps the calling thread off these processors, unless there would be none left. If the system refuses, the thread
+/// stays where it is, and the doctor warns of that.
+pub(crate) fn keep_off(avoid: &[usize], allowed: &[usize]) {
     let rest: Vec<usize> = allowed.iter().copied().filter(|cpu| !avoid.contains(cpu)).collect();
-    pin_to(if rest.is_empty() { allowed } else { &rest })
+    let _ = pin_to(if rest.is_empty() { allowed } else { &rest });
 }
 
 /// Returns the soft and the hard value of a limit. `u64::MAX` is no limit.

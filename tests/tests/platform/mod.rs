@@ -1,5 +1,6 @@
 //! Kernels, containers and service managers.
 
+mod affinity;
 mod container;
 mod deploy;
 mod io_engine;

@@ -63,8 +63,8 @@ where
     let (avoid, own_name) = (cpu_avoid.to_vec(), name.to_string());
     let (report, reported) = mpsc::channel();
     let run = move || {
-        let made = thread::keep_off(&avoid, &allowed).and_then(|()| Runner::new(&own_name, engine));
-        let executor = match made {
+        thread::keep_off(&avoid, &allowed);
+        let executor = match Runner::new(&own_name, engine) {
             Ok(executor) => executor,
             Err(error) => {
                 let _ = report.send(Err(error));
