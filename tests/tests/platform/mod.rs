@@ -4,6 +4,7 @@ mod affinity;
 mod container;
 mod deploy;
 mod io_engine;
+mod iowait;
 mod large_pages;
 mod old_kernel;
 mod panics;

@@ -73,10 +73,14 @@ impl Ring {
                 1,
             )
         };
-        let (enter_fd, enter_flags) = match registered {
+        let (enter_fd, mut enter_flags) = match registered {
             1 => (update.offset as RawFd, EnterFlags::REGISTERED_RING.bits()),
             _ => (ring.as_raw_fd(), 0),
         };
+        // Without this flag of Linux 6.15, a core that sleeps counts as waiting for a disk.
+        if ring.params().is_feature_no_iowait() {
+            enter_flags |= EnterFlags::NO_IOWAIT.bits();
+        }
         Ok(Ring { ring, enter_fd, enter_flags })
     }
 
