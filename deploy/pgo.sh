@@ -60,7 +60,8 @@ train() {
     [ -x "$work/instrumented" ] || fail "There is no $work/instrumented: take the step instrument first."
     rm -rf "$work/counts"
     # With %m, all processes add their counts to one file. The trainer need not be fast, so it gets the quickest build.
-    LLVM_PROFILE_FILE="$work/counts/%m.profraw" cargo run --locked --bin ringslot-benches -- train "$work/instrumented"
+    LLVM_PROFILE_FILE="$work/counts/%m.profraw" cargo run --locked -p ringslot-benches --bin ringslot-benches \
+        -- train "$work/instrumented"
 }
 
 merge() {
