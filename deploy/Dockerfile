@@ -14,14 +14,16 @@
 
 # An image of Debian 12, or of a newer system of its family.
 ARG BASE=docker.io/library/debian:bookworm-slim
-# An image that has the program at /source/target/release/ringslot. By default the first stage builds it.
+# An image that has the program at /source/target/release/ringslot, and its licence notices in /source/target/third-party.
+# By default the first stage builds them.
 ARG BUILT=builder
 
 FROM docker.io/library/rust:1-slim-bookworm AS builder
-RUN apt-get update && apt-get install -y --no-install-recommends build-essential git && rm -rf /var/lib/apt/lists/*
+RUN apt-get update && apt-get install -y --no-install-recommends build-essential && rm -rf /var/lib/apt/lists/*
 WORKDIR /source
 COPY . .
-RUN cargo build --release --locked --bin ringslot && strip --strip-debug target/release/ringslot
+RUN cargo build --release --locked --bin ringslot && strip --strip-debug target/release/ringslot \
+    && deploy/notices.sh target/third-party
 
 FROM ${BUILT} AS built
 
@@ -43,6 +45,9 @@ RUN apt-get update \
     && ln -s /usr/bin/$from-cli /usr/local/bin/$to-cli && ln -s /usr/bin/$from-benchmark /usr/local/bin/$to-benchmark \
     && rm -rf /usr/bin/$from-check-* /etc/$from /var/lib/$from /var/log/$from /var/lib/apt/lists/* /var/cache/apt/*.bin
 COPY --from=built /source/target/release/ringslot /usr/local/bin/ringslot
+COPY --from=built /source/target/third-party /usr/share/doc/ringslot/third-party
+COPY LICENSE-APACHE LICENSE-MIT /usr/share/doc/ringslot/
+COPY deploy/haproxy.cfg /usr/share/doc/ringslot/deploy/
 COPY deploy/entrypoint.sh /usr/local/bin/ringslot-entrypoint
 COPY config/ringslot.conf /etc/ringslot/ringslot.conf
 # Clients never connect from the container's own loopback address, so protected mode would refuse all of them.
@@ -50,7 +55,7 @@ COPY config/ringslot.conf /etc/ringslot/ringslot.conf
 RUN sed -i -e 's/^protected-mode yes$/protected-mode no/' -e 's|^dir \.$|dir /data|' /etc/ringslot/ringslot.conf \
     && grep -qx 'protected-mode no' /etc/ringslot/ringslot.conf && grep -qx 'dir /data' /etc/ringslot/ringslot.conf \
     && chown -R ringslot:ringslot /etc/ringslot && chmod 644 /etc/ringslot/ringslot.conf \
-    && chmod 755 /usr/local/bin/ringslot-entrypoint \
+    && chmod 755 /usr/local/bin/ringslot-entrypoint && chmod -R a+rX /usr/share/doc/ringslot \
     && for name in redis-server valkey-server docker-entrypoint.sh; do ln -s ringslot-entrypoint /usr/local/bin/$name || exit; done
 # Kubernetes can tell only from a number that the user is not root.
 USER 999:999

@@ -3,12 +3,14 @@
 #
 #     deploy/dist.sh PROGRAM DIRECTORY
 #
-# DEBFULLNAME and DEBEMAIL name the maintainer of the Debian package.
+# DEBFULLNAME and DEBEMAIL name the maintainer of the Debian package. NOTICES names a folder that deploy/notices.sh has
+# written, for a user who has no cargo.
 set -euo pipefail
 umask 022
 program="$(realpath "${1:?usage: deploy/dist.sh PROGRAM DIRECTORY}")"
 mkdir -p "${2:?usage: deploy/dist.sh PROGRAM DIRECTORY}"
 output="$(realpath "$2")"
+notices="${NOTICES:+$(realpath "$NOTICES")}"
 cd "$(dirname "$0")/.."
 stage="$(mktemp -d)"
 trap 'rm -rf "$stage"' EXIT
@@ -16,6 +18,10 @@ trap 'rm -rf "$stage"' EXIT
 version="$("$program" --version | sed -E 's/.* ringslot=([^ ]+) .*/\1/')"
 # The names of functions stay, for backtraces and profiles.
 strip --strip-debug -o "$stage/ringslot" "$program"
+if [ -z "$notices" ]; then
+    notices="$stage/third-party"
+    deploy/notices.sh "$notices"
+fi
 
 # Turns links to files that are not packed, such as those of the source, into plain text in all pages below a folder.
 drop_dead_links() {
@@ -30,6 +36,7 @@ pack_tarball() {
     name="ringslot-$version-linux-$(uname -m)"
     install -D -m 755 "$stage/ringslot" "$stage/$name/bin/ringslot"
     cp -r config deploy docs examples README.md CHANGELOG.md SECURITY.md LICENSE-APACHE LICENSE-MIT "$stage/$name"
+    install -D -m 644 -t "$stage/$name/third-party" "$notices"/*
     find "$stage/$name" -name __pycache__ -prune -exec rm -r {} +
     drop_dead_links "$stage/$name"
     tar -C "$stage" --sort=name --owner=0 --group=0 --numeric-owner -czf "$output/$name.tar.gz" "$name"
@@ -46,13 +53,16 @@ libraries() {
 add_documents() {
     local documents="$1" maintainer="$2"
     cp -r docs/* config CHANGELOG.md SECURITY.md "$documents"
-    cp -r --parents deploy/{helm,monitoring,ringslot.service,seccomp.json} examples/{README.md,*/*.py,*/*.cjs} "$documents"
+    install -D -m 644 -t "$documents/third-party" "$notices"/*
+    # The manual also names the Dockerfile and pgo.sh, which are of no use without the source.
+    cp -r --parents deploy/{helm,monitoring,haproxy.cfg,one-address.yaml,six-nodes.yaml,ringslot.service,seccomp.json} \
+        examples/{README.md,*/*.py,*/*.cjs} "$documents"
     find "$documents" -name '*.md' -exec sed -i -E 's,\]\(((\.\./)*)docs/,](\1,g' {} +
     find "$documents"/{manual,internals} -name '*.md' -exec sed -i 's,](\.\./\.\./,](../,g' {} +
     drop_dead_links "$documents"
     {
         printf 'Ringslot may be used under the MIT license, which follows, or under the Apache License 2.0, which is in\n'
-        printf '/usr/share/common-licenses/Apache-2.0.\n\n'
+        printf '/usr/share/common-licenses/Apache-2.0. The folder third-party has the notices of the software that it contains.\n\n'
         cat LICENSE-MIT
     } >"$documents/copyright"
     printf 'ringslot (%s) unstable; urgency=medium\n\n  * CHANGELOG.md in this folder lists the changes.\n\n -- %s  %s\n' \
@@ -90,3 +100,5 @@ if command -v dpkg-shlibdeps >/dev/null; then
 else
     echo "==> not made: the Debian package, because dpkg-dev is not installed"
 fi
+# Such packages still suit the system that has built them. The release check refuses them.
+deploy/check-glibc.sh "$program" || echo "==> warning: these packages do not run on older systems" >&2

@@ -7,6 +7,7 @@ import resource
 import time
 from pathlib import Path
 
+from packages import assert_notices_are_whole
 from sandbox import DEADLINE_S, SOURCE, WORK, failure_of, run, start, until
 
 # The name by which Compose looks for the image `ringslot`.
@@ -53,6 +54,7 @@ def import_stages(roots: Path, program: Path) -> None:
     run("tar", "-C", WORK / "apt", "-rf", layer, "./srv/packages", "./etc/apt/sources.list")
     run("podman", "import", layer, STAGES["BASE"])
     run("install", "-D", program, WORK / "built/source/target/release/ringslot")
+    run("cp", "-r", os.environ["NOTICES"], WORK / "built/source/target/third-party")
     run("tar", "-C", WORK / "built", "-cf", layer, ".")
     run("podman", "import", layer, STAGES["BUILT"])
 
@@ -131,6 +133,10 @@ def one_container(roots: Path, program: Path) -> None:
     run_node()
     assert "NOAUTH" in run("redis-cli", "ping")
     assert run("podman", "exec", "node", "id", "-u").strip() == "999"
+    read = ["podman", "exec", "--workdir", "/usr/share/doc/ringslot", "node", "cat"]
+    assert_notices_are_whole(run(*read, "third-party/NOTICES.txt"))
+    for file in ["LICENSE-APACHE", "LICENSE-MIT", "deploy/haproxy.cfg"]:
+        assert run(*read, file) == (SOURCE / file).read_text()
     assert [ask("set", "hello", "world"), ask("config", "rewrite")] == ["OK", "OK"]
     assert "io_engine_reason:refused" in ask("info", "server")
     log = run("podman", "logs", "node")

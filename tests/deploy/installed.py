@@ -1,6 +1,8 @@
 """Runs the packages under a real systemd, and the image under Podman. `make test-packages` runs this as root:
 
-    python3 installed.py RINGSLOT ROOTS DOCKER_COMPOSE INSTALLED PART...
+    NOTICES=FOLDER python3 installed.py RINGSLOT ROOTS DOCKER_COMPOSE INSTALLED PART...
+
+deploy/notices.sh has written FOLDER, because root may have no cargo.
 
 ROOTS has two installations of Debian, `image` and `machine`, which are only read. INSTALLED is the program that
 `cargo install` has made. This program makes a child of each cgroup that it is in. It runs itself again in those, and in
@@ -118,7 +120,7 @@ def test(program: Path, roots: Path, compose: Path, installed: Path, names: list
 
 
 def main() -> None:
-    if os.geteuid() != 0 or len(sys.argv) < 6:
+    if os.geteuid() != 0 or len(sys.argv) < 6 or "NOTICES" not in os.environ:
         sys.exit(__doc__)
     if sys.argv[1] != INSIDE:
         sys.exit(run_inside())

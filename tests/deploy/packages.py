@@ -1,5 +1,6 @@
 """Runs `make dist`, unpacks the tarball and the Debian package, and runs a cluster with the files of each."""
 
+import platform
 import re
 import shlex
 from pathlib import Path
@@ -32,12 +33,61 @@ def assert_links_lead_somewhere(folder: Path) -> None:
     assert any(page.name == "CHANGELOG.md" and to.endswith("upgrading.md") for page, to in links)
 
 
+def assert_notices_are_whole(notices: str) -> None:
+    entries = notices.split("\n===== ")[1:]
+    for name, holder in [
+        ("The standard library", "The Rust Project Developers"),
+        ("aws-lc-sys", "The OpenSSL Project"),
+        ("libmimalloc-sys", "Microsoft Corporation"),
+        ("lua-src", "Lua.org, PUC-Rio"),
+        ("glommio", "Datadog"),
+        ("frostem", "Martin Porter"),
+        ("regex-syntax", "Unicode, Inc."),
+    ]:
+        assert any(entry.startswith(name) and holder in entry for entry in entries), name
+    assert all("\n----- " in entry for entry in entries)
+    assert not [entry for entry in entries if entry.startswith(("ringslot", "proptest"))]
+
+
+def assert_documents_are_whole(folder: Path, program: Path) -> None:
+    assert_links_lead_somewhere(folder)
+    manual = "".join(page.read_text() for page in folder.rglob("manual/*.md"))
+    named = set(re.findall(r"\bdeploy/[\w./-]*\w", manual)) - {"deploy/Dockerfile", "deploy/pgo.sh"}
+    assert "deploy/haproxy.cfg" in named
+    for file in named:
+        assert (folder / file).exists(), file
+    notices = (folder / "third-party/NOTICES.txt").read_text()
+    assert_notices_are_whole(notices)
+    page = "rust-standard-library.html"
+    assert (folder / "third-party" / page).exists() == (page in notices)
+    # The messages of panics have the paths of crates, so the program itself names much of what is linked.
+    for crate in set(re.findall(rb"/registry/src/[\w.-]+/([\w.+-]+)/", program.read_bytes())):
+        assert f"\n===== {crate.decode()}\n" in notices, crate
+
+
+def check_glibc(program: Path) -> None:
+    check = SOURCE / "deploy/check-glibc.sh"
+    # With a newer glibc than that of Debian 12, the standard library and the C code take newer symbols.
+    if platform.libc_ver()[1] in ["2.34", "2.35", "2.36"]:
+        run(check, program)
+    # A library of our own has any version, whatever glibc the machine has.
+    (WORK / "library.c").write_text("void recent(void) {}")
+    (WORK / "main.c").write_text("__attribute__((weak)) void recent(void); void _start(void) { recent(); }")
+    for version, fits in [("2.4", True), ("2.34", True), ("2.35", False), ("2.100", False), ("ABI_DT_RELR", False)]:
+        (WORK / "versions").write_text(f"GLIBC_{version} {{ recent; }};")
+        run("cc", "-shared", "-Wl,--version-script=versions", "-o", "library.so", "library.c", cwd=WORK)
+        run("cc", "-nostdlib", "-Wl,--no-as-needed", "-o", "main", "main.c", "library.so", cwd=WORK)
+        failure = failure_of(check, WORK / "main")
+        assert not failure if fits else f"GLIBC_{version} recent" in failure, (version, failure)
+    assert failure_of(check, WORK / "main.c")
+
+
 def run_tarball(tarball: Path) -> None:
     run("tar", "-xzf", tarball, cwd=WORK)
     folder = WORK / tarball.name.removesuffix(".tar.gz")
     for file in ["config/ringslot.conf", "deploy/ringslot.service", "deploy/helm/ringslot/Chart.yaml", "LICENSE-MIT"]:
         assert (folder / file).is_file(), file
-    assert_links_lead_somewhere(folder)
+    assert_documents_are_whole(folder, folder / "bin/ringslot")
     run_local_cluster("tarball", folder / "bin/ringslot")
 
 
@@ -52,7 +102,7 @@ def run_debian_package(package: Path) -> None:
     assert "chmod 2770 /etc/ringslot\n" in (root / "DEBIAN/postinst").read_text()
     assert re.fullmatch(r".+ <.+@.+>\n", run("dpkg-deb", "--field", package, "Maintainer"))
     assert (root / "usr/share/doc/ringslot/changelog.gz").is_file()
-    assert_links_lead_somewhere(root / "usr/share/doc/ringslot")
+    assert_documents_are_whole(root / "usr/share/doc/ringslot", root / "usr/bin/ringslot")
     unit = (root / "lib/systemd/system/ringslot@.service").read_text()
     (line,) = [line.removeprefix("ExecStart=") for line in unit.splitlines() if line.startswith("ExecStart=")]
     assert "\nWorkingDirectory=/var/lib/ringslot/%i\n" in unit and "\nLogsDirectory=ringslot\n" in unit
@@ -71,6 +121,7 @@ def run_debian_package(package: Path) -> None:
 
 
 def test(program: Path) -> None:
+    check_glibc(program)
     run("make", "dist", f"BINARY={program}", f"DIST={WORK}/dist", cwd=SOURCE)
     (tarball,), (package,) = WORK.glob("dist/*.tar.gz"), WORK.glob("dist/*.deb")
     run_tarball(tarball)
