@@ -3,6 +3,7 @@
 #
 #     scripts/install/kernels.sh FOLDER VERSION ...
 #
+# A VERSION is a series such as 6.1, or one build such as 6.1.0-47. The newest builds have backports that older ones lack.
 # The packages are for QEMU's guests, so nothing is installed on this machine.
 set -euo pipefail
 kernels="$(realpath -ms "$1")"
@@ -39,5 +40,5 @@ unpack() {
 
 unpack busybox busybox-static BusyBox
 for version; do
-    unpack "$version" "linux-image-${version//./\\.}\\.[0-9].*-cloud-amd64-unsigned" "Linux $version"
+    unpack "$version" "linux-image-${version//./\\.}([.+].*)?-cloud-amd64-unsigned" "Linux $version"
 done

@@ -30,7 +30,7 @@ def test(program: Path) -> None:
     situation, file_system, engine = SITUATIONS[name]
     guest = Guest(image.build(program, Path(kernels), version), file_system)
     release = guest.run("uname -r")
-    assert release.startswith(f"{version}."), release
+    assert release.startswith(version), release
     situation(guest, engine)
 
 
