@@ -15,6 +15,7 @@ use async_executor::LocalExecutor;
 use futures_lite::io::{AsyncRead, AsyncWrite};
 use futures_lite::{future, FutureExt};
 use socket2::SockRef;
+use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -208,8 +209,11 @@ impl Ctx {
 
     /// Runs a task beside this one. Dropping the handle cancels it.
     pub fn spawn<T: 'static>(&self, task: impl Future<Output = T> + 'static) -> Task<T> {
-        // With the box, each backend is compiled once for each type of result, and not for each task.
-        let task: Pin<Box<dyn Future<Output = _>>> = Box::pin(caught(task));
+        self.spawn_boxed(Box::pin(caught(task)))
+    }
+
+    /// With the box, each backend is compiled once for each type of result, and not for each task.
+    fn spawn_boxed<T: 'static>(&self, task: Pin<Box<dyn Future<Output = Result<T, TaskPanic>>>>) -> Task<T> {
         let task = match self.around.clone() {
             Some(around) => Box::pin(surrounded(task, around)),
             None => task,
@@ -234,6 +238,10 @@ impl Ctx {
 
     /// Runs a task until it or the executor's `main` ends; nobody waits for it.
     pub fn spawn_kept(&self, task: impl Future<Output = ()> + 'static) {
+        self.keep(Box::pin(task));
+    }
+
+    fn keep(&self, task: Pin<Box<dyn Future<Output = ()>>>) {
         let id = self.next_kept.replace(self.next_kept.get() + 1);
         let kept = Rc::downgrade(&self.kept);
         // glommio runs a new task at once, so it may end before there is a handle.
@@ -317,6 +325,15 @@ impl Ctx {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, TaskPanic> {
+        let result = self.run_blocking(Box::new(|| Box::new(work()))).await?;
+        Ok(*result.downcast().expect("this is the result of `work`"))
+    }
+
+    /// With the boxes, each backend is compiled once, and not for each call.
+    async fn run_blocking(
+        &self,
+        work: Box<dyn FnOnce() -> Box<dyn Any + Send> + Send>,
+    ) -> Result<Box<dyn Any + Send>, TaskPanic> {
         // Each backend has its own way with a panic, so none of them gets one.
         let work = move || std::panic::catch_unwind(AssertUnwindSafe(work));
         let result = match &self.backend {
@@ -437,7 +454,7 @@ async fn caught<T>(what: impl Future<Output = T>) -> Result<T, TaskPanic> {
 }
 
 /// Makes an error of a panic. A simulated host keeps its message, because a task that nobody awaits ends in silence.
-fn task_panic(panic: &(dyn std::any::Any + Send)) -> TaskPanic {
+fn task_panic(panic: &(dyn Any + Send)) -> TaskPanic {
     let message = panic_message(panic);
     if let Some(here) = simulated::here() {
         here.end_process(simulated::Ending::Panic(message.clone()));
