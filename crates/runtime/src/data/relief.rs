@@ -148,3 +148,42 @@ impl Call {
         work();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A loop that notes who has had it.
+    struct Log(Vec<&'static str>);
+
+    impl StandIn for Log {
+        fn stand_in(&mut self, is_recalled: &AtomicBool) -> io::Result<()> {
+            self.0.push("stand-in");
+            while !is_recalled.load(Ordering::SeqCst) {
+                std::thread::yield_now();
+            }
+            self.0.push("recalled");
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn one_stand_in_has_the_loop_until_the_call_returns_or_panics() {
+        let relief = Relief::new(Bell::new().unwrap());
+        for panics in [false, true] {
+            let (mut log, own) = (Log(vec!["owner"]), relief.clone());
+            let call = relief.call(move || {
+                assert_eq!([own.call_stand_in().unwrap(), own.call_stand_in().unwrap()], [true, false]);
+                assert!(!panics, "planned");
+            });
+            let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| call.make(&mut log)));
+            assert_eq!(result.is_err(), panics);
+            assert_eq!(log.0, ["owner", "stand-in", "recalled"]);
+            assert!(!relief.has_stand_in() && !relief.call_stand_in().unwrap());
+        }
+        // Miri fails if a thread outlives the tests.
+        while Arc::strong_count(&relief.0) > 1 {
+            std::thread::yield_now();
+        }
+    }
+}
