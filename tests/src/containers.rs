@@ -4,7 +4,8 @@
 //!
 //! `RINGSLOT_TEST_ENGINE=epoll` runs any suite that way. Each test that asks for the subject then gets the filter, and each
 //! server of a [`Setup`](crate::server::Setup) gets `io-engine epoll`. Nodes that a test starts in another way find the
-//! filter, and take epoll by themselves.
+//! filter, and take epoll by themselves. `make test` sets the variable where io_uring cannot be used, and then leaves out the
+//! tests whose names end with `io_uring_only`.
 
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use std::cell::Cell;

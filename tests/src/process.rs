@@ -120,6 +120,12 @@ fn signal(pid: u32, signal: Signal) {
     let _ = kill_process(pid, signal);
 }
 
+/// Returns whether this machine runs a version of Linux, or a newer one.
+pub fn has_linux(major: u32, minor: u32) -> bool {
+    let release = std::fs::read_to_string("/proc/sys/kernel/osrelease").expect("Linux tells its version");
+    release.split(['.', '-']).map_while(|number| number.parse::<u32>().ok()).ge([major, minor])
+}
+
 /// Raises this process's limit of open files to 8,192, or as near to that as is allowed. Under plain `cargo test`, one process
 /// has the sockets of all tests.
 pub(crate) fn allow_files_of_all_tests() {

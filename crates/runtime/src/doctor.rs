@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn this_machine_has_io_uring() {
+    fn nothing_is_in_the_way_on_io_uring_only() {
         assert_eq!(io_uring_obstacle(&needs()), None);
     }
 

@@ -1,6 +1,6 @@
 //! A pinned core that has to wait for its processor may leave it.
 
-use crate::support::ENGINES;
+use crate::support::engines;
 use runtime::clock::Now;
 use runtime::data::*;
 use runtime::thread::{allowed_cpus, Awake};
@@ -46,7 +46,7 @@ fn check(engine: Engine, cpus: &[usize]) {
 
 #[test]
 fn a_contended_core_may_use_the_processors_of_all_cores_and_no_others() {
-    for engine in ENGINES {
+    for engine in engines() {
         let allowed = allowed_cpus().unwrap();
         check(engine, &allowed[..1]);
         check(engine, &allowed[..allowed.len().min(2)]);

@@ -1,6 +1,6 @@
 //! The control plane's executors: timers, sockets, tasks, mailboxes, files.
 
-use crate::support::ENGINES;
+use crate::support::engines;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use runtime::control::*;
 use runtime::mailbox::{mailbox, Notify, Refused};
@@ -45,7 +45,7 @@ impl Drop for Directory {
 
 #[test]
 fn timers_are_never_early_and_intervals_keep_their_pace() {
-    for engine in ENGINES {
+    for engine in engines() {
         let (slept, ticks, late, quick) = run(engine, |ctx| async move {
             let start = clock::mono_us();
             ctx.sleep_until(start + 5_000).await;
@@ -75,7 +75,7 @@ fn timers_are_never_early_and_intervals_keep_their_pace() {
 
 #[test]
 fn many_sleeps_end_beside_a_longer_one() {
-    for engine in ENGINES {
+    for engine in engines() {
         run(engine, |ctx| async move {
             let sleep = |us| {
                 let (own, start) = (ctx.clone(), clock::mono_us());
@@ -97,7 +97,7 @@ fn many_sleeps_end_beside_a_longer_one() {
 
 #[test]
 fn a_connection_carries_both_ways_at_once() {
-    for engine in ENGINES {
+    for engine in engines() {
         let bytes: Vec<u8> = (0..3_000_000u32).map(|i| (i % 251) as u8).collect();
         let expected = bytes.clone();
         let back = run(engine, |ctx| async move {
@@ -129,7 +129,7 @@ fn a_connection_carries_both_ways_at_once() {
 
 #[test]
 fn a_foreign_socket_is_taken_over() {
-    for engine in ENGINES {
+    for engine in engines() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let mut client = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         let (server, _) = listener.accept().unwrap();
@@ -153,7 +153,7 @@ fn a_foreign_socket_is_taken_over() {
 #[ignore = "needs namespaces: make test-all"]
 fn ipv6_listens_and_a_refused_connection_is_an_error() {
     ringslot_tests::namespaces::in_own_network(|| {
-        for engine in ENGINES {
+        for engine in engines() {
             run(engine, |ctx| async move {
                 let listener = ctx.listen("[::1]:0".parse().unwrap(), ListenOptions::default()).unwrap();
                 let addr = listener.local_addr();
@@ -175,7 +175,7 @@ fn ipv6_listens_and_a_refused_connection_is_an_error() {
 
 #[test]
 fn a_panic_ends_its_task_alone() {
-    for engine in ENGINES {
+    for engine in engines() {
         run(engine, |ctx| async move {
             let task: Task<()> = ctx.spawn(async { panic!("in a task") });
             assert_eq!(task.await, Err(TaskPanic("in a task".into())));
@@ -192,7 +192,7 @@ fn a_panic_ends_its_task_alone() {
 
 #[test]
 fn tasks_end_with_their_handle_or_with_main() {
-    for engine in ENGINES {
+    for engine in engines() {
         struct Count(Arc<AtomicUsize>);
         impl Drop for Count {
             fn drop(&mut self) {
@@ -223,7 +223,7 @@ fn tasks_end_with_their_handle_or_with_main() {
 
 #[test]
 fn a_mailbox_wakes_its_task_and_holds_its_senders_back() {
-    for engine in ENGINES {
+    for engine in engines() {
         const MANY: u32 = 20_000;
         let (send, mut receive) = mailbox::<u32>(16, Notify::Task);
         let foreign = send.clone();
@@ -255,7 +255,7 @@ fn a_mailbox_wakes_its_task_and_holds_its_senders_back() {
 
 #[test]
 fn a_mailbox_without_receiver_says_so() {
-    for engine in ENGINES {
+    for engine in engines() {
         let (send, receive) = mailbox(1, Notify::Task);
         send.try_push(1).unwrap();
         assert_eq!(send.try_push(2), Err(Refused::Full(2)));
@@ -315,7 +315,7 @@ fn a_data_file_goes_on_where_it_ended() {
 
 #[test]
 fn control_threads_keep_off_the_data_cores() {
-    for engine in ENGINES {
+    for engine in engines() {
         let allowed = threads::allowed_cpus().unwrap();
         let (send, receive) = mpsc::channel();
         let report = send.clone();
@@ -348,7 +348,7 @@ fn usage_and_limits_are_told() {
 
 #[test]
 fn an_executor_ends_after_the_blocking_call_of_a_cancelled_task() {
-    for engine in ENGINES {
+    for engine in engines() {
         let stage = Arc::new(AtomicUsize::new(0));
         let seen = Arc::clone(&stage);
         run(engine, |ctx| async move {

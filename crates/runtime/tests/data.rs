@@ -1,6 +1,6 @@
 //! The data loop over real sockets: every way of setting it up serves the same bytes.
 
-use crate::support::{all_ways, pattern, Event, Options, Server, ENGINES};
+use crate::support::{all_ways, engines, pattern, Event, Options, Server};
 use runtime::data::*;
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -108,7 +108,7 @@ fn huge_and_short_values_come_in_any_order() {
 
 #[test]
 fn a_direct_receive_ends_with_its_connection() {
-    for engine in ENGINES {
+    for engine in engines() {
         let server = Server::start(Options::of(engine));
         let mut stream = server.connect();
         stream.write_all(b"d").unwrap();
@@ -141,7 +141,7 @@ fn the_application_can_end_a_connection() {
 
 #[test]
 fn the_stream_to_a_client_ends_while_its_connection_stays() {
-    for engine in ENGINES {
+    for engine in engines() {
         let server = Server::start(Options::of(engine));
         for mode in [b"l", b"s"] {
             let (mut stream, mut back) = (server.connect(), Vec::new());
@@ -158,7 +158,7 @@ fn the_stream_to_a_client_ends_while_its_connection_stays() {
 #[test]
 fn what_a_turn_leaves_unread_is_served_by_later_turns() {
     runtime::thread::raise_nofile(4096).unwrap();
-    for engine in ENGINES {
+    for engine in engines() {
         let sizes = RingSizes { receive_buffers: 16, ..RingSizes::default() };
         let server = Server::start(Options { sizes, ..Options::of(engine) });
         let mut loud: Vec<_> = (0..600).map(|_| server.connect()).collect();
@@ -248,7 +248,7 @@ fn replies_do_not_wait_for_work_that_ends_when_more_comes() {
 
 #[test]
 fn a_slot_is_used_again_under_another_name() {
-    for engine in ENGINES {
+    for engine in engines() {
         let server = Server::start(Options::of(engine));
         let mut seen = Vec::new();
         for _ in 0..20 {
@@ -274,7 +274,7 @@ fn a_slot_is_used_again_under_another_name() {
 
 #[test]
 fn clients_beyond_the_table_wait_for_a_place() {
-    for engine in ENGINES {
+    for engine in engines() {
         let server = Server::start(Options { max_connections: 4, ..Options::of(engine) });
         let mut streams: Vec<_> = (0..12).map(|_| server.connect()).collect();
         streams.iter_mut().for_each(|stream| stream.write_all(b"e").unwrap());
@@ -286,7 +286,7 @@ fn clients_beyond_the_table_wait_for_a_place() {
 
 #[test]
 fn while_accepting_is_paused_clients_wait_in_the_backlog() {
-    for engine in ENGINES {
+    for engine in engines() {
         let server = Server::start(Options::of(engine));
         let mut gate = server.connect();
         for _ in 0..3 {
@@ -311,7 +311,7 @@ fn while_accepting_is_paused_clients_wait_in_the_backlog() {
 
 #[test]
 fn a_unix_socket_is_served_with_its_permissions() {
-    for engine in ENGINES {
+    for engine in engines() {
         use std::os::unix::fs::PermissionsExt;
         let path = std::env::temp_dir().join(format!("ringslot-test-{}.sock", std::process::id()));
         // What an earlier run left behind is replaced.
@@ -369,7 +369,7 @@ fn check_moved(server: &Server, mut stream: impl Read + Write) {
 
 #[test]
 fn bytes_that_move_are_seen_before_an_operation_ends() {
-    for engine in ENGINES {
+    for engine in engines() {
         let server = Server::start(Options::of(engine));
         check_moved(&server, server.connect());
         let path = std::env::temp_dir().join(format!("ringslot-test-moved-{}.sock", std::process::id()));
@@ -406,7 +406,7 @@ fn check_taken<S: Read + Write + Send + 'static>(server: &Server, mut stream: S,
 
 #[test]
 fn bytes_that_a_slow_reader_takes_have_moved() {
-    for engine in ENGINES {
+    for engine in engines() {
         let server = Server::start(Options::of(engine));
         let stream = server.connect();
         check_taken(&server, stream.try_clone().unwrap(), stream);

@@ -8,7 +8,7 @@ use runtime::thread::rss_bytes;
 use runtime::Engine;
 use std::io::{Read, Write};
 use std::sync::Mutex;
-use support::{pattern, Event, Options, Server, ENGINES};
+use support::{engines, pattern, Event, Options, Server};
 
 /// Each test holds this while it runs.
 static ALONE: Mutex<()> = Mutex::new(());
@@ -20,7 +20,7 @@ fn descriptors() -> usize {
 #[test]
 fn nothing_stays_behind() {
     let _alone = ALONE.lock();
-    for engine in ENGINES {
+    for engine in engines() {
         ended_connections_leave_nothing(engine);
         clients_wait_while_descriptors_are_used_up(engine);
     }
@@ -39,7 +39,7 @@ fn tasks_that_are_cancelled_or_end_at_once_are_freed() {
         let grown = rss_bytes().unwrap().saturating_sub(before);
         assert!(grown < 6 << 20, "{grown} bytes");
     };
-    for engine in ENGINES {
+    for engine in engines() {
         assert_eq!(spawn_executor("test", engine, &[], main).unwrap().join(), Ok(()), "{engine:?}");
     }
 }
@@ -109,7 +109,7 @@ fn clients_wait_while_descriptors_are_used_up(engine: Engine) {
 #[ignore = "needs thousands of open files: make test-all"]
 fn idle_connections_are_cheap() {
     let _alone = ALONE.lock();
-    ENGINES.into_iter().for_each(measure_idle_connections);
+    engines().into_iter().for_each(measure_idle_connections);
 }
 
 /// Memory of this process, not the kernel's: which holds the sockets.

@@ -1,6 +1,6 @@
 //! Two data cores that talk by the mesh, sleep, wake each other, and hear mailboxes.
 
-use crate::support::ENGINES;
+use crate::support::engines;
 use cross_core::baton::{cores_in, Flags};
 use runtime::clock::Now;
 use runtime::data::*;
@@ -116,7 +116,7 @@ impl CoreApp for Pinger {
 
 #[test]
 fn cores_sleep_and_wake_each_other_without_losing_a_message() {
-    for engine in ENGINES {
+    for engine in engines() {
         let mut mesh = Mesh::new(2, 64);
         let (report, reports) = mpsc::channel();
         let mut orders: Vec<Sender<Order>> = Vec::new();
@@ -188,7 +188,7 @@ impl CoreApp for Fails {
 
 #[test]
 fn a_core_that_panics_is_reported() {
-    for engine in ENGINES {
+    for engine in engines() {
         let config = LoopConfig::new(0).unwrap();
         let plane = DataPlane::start(engine, vec![CoreSpec { config, app: || Fails }]).unwrap();
         assert_eq!(plane.wait_any(), Some(0));
@@ -199,7 +199,7 @@ fn a_core_that_panics_is_reported() {
 
 #[test]
 fn a_plane_that_cannot_start_all_cores_starts_none() {
-    for engine in ENGINES {
+    for engine in engines() {
         let cores = (0..2)
             .map(|core| {
                 let mut config = LoopConfig::new(core).unwrap();

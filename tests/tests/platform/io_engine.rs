@@ -5,9 +5,30 @@ use ringslot_tests::containers::{refusing_io_uring, suites_use_epoll, Refusal};
 use ringslot_tests::launcher::Launcher;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{free_port, refusal, Server, Setup, TempDir};
-use ringslot_tests::{client::Client, nodes, tools};
+use ringslot_tests::{client::Client, nodes, process, tools};
 
 const FALLBACK: &str = "Using epoll, because io_uring cannot be used.";
+
+/// The words by which a node under a filter tells why it has no io_uring.
+struct Obstacle {
+    reason: &'static str,
+    what: &'static str,
+    told: &'static str,
+    mend: &'static str,
+}
+
+/// On an old kernel a node does not try io_uring, and so does not notice the filter.
+fn obstacle() -> Obstacle {
+    match process::has_linux(6, 1) {
+        true => Obstacle {
+            reason: "refused",
+            what: "io_uring",
+            told: "io_uring is refused by this system",
+            mend: "seccomp=deploy/seccomp.json",
+        },
+        false => Obstacle { reason: "too_old", what: "kernel", told: "Linux 6.1", mend: "a newer kernel" },
+    }
+}
 
 fn with_engine(engine: &str) -> Setup {
     Setup::subject(2).with("io-engine", engine)
@@ -34,7 +55,7 @@ fn fallback_lines(server: &Server) -> usize {
 fn by_default_a_node_takes_io_uring_unless_the_run_refuses_it() {
     let server = with_engine("auto").start();
     let (expected, lines) =
-        if suites_use_epoll() { (["epoll", "refused"], 1) } else { (["io_uring", "available"], 0) };
+        if suites_use_epoll() { (["epoll", obstacle().reason], 1) } else { (["io_uring", "available"], 0) };
     assert_eq!(engine_of(&mut server.client()), expected);
     assert_eq!(fallback_lines(&server), lines);
     let changed = server.client().call(&["CONFIG", "SET", "io-engine", "epoll"]);
@@ -45,10 +66,10 @@ fn by_default_a_node_takes_io_uring_unless_the_run_refuses_it() {
 fn where_io_uring_is_refused_auto_takes_epoll_and_says_why() {
     for filter in [Refusal::Forbidden, Refusal::Absent] {
         let server = refusing_io_uring(filter, || with_engine("auto").start());
-        assert_eq!(engine_of(&mut server.client()), ["epoll", "refused"]);
+        assert_eq!(engine_of(&mut server.client()), ["epoll", obstacle().reason]);
         assert_eq!(fallback_lines(&server), 1);
         let log = server.log();
-        assert!(log.contains("seccomp=deploy/seccomp.json") && !log.contains("has no io_uring"), "{log}");
+        assert!(log.contains(obstacle().mend) && !log.contains("has no io_uring"), "{log}");
         assert!(server.stop().status.success());
     }
 }
@@ -59,10 +80,7 @@ fn where_io_uring_is_refused_uring_fails_with_the_reason() {
     let said = refusing_io_uring(Refusal::Forbidden, || {
         refusal("no io_uring", &with_engine("uring"), free_port(), dir.path())
     });
-    assert!(
-        said.contains("io-engine is uring, but") && said.contains("io_uring is refused by this system"),
-        "{said}"
-    );
+    assert!(said.contains("io-engine is uring, but") && said.contains(obstacle().told), "{said}");
 }
 
 #[test]
@@ -109,10 +127,13 @@ fn with_little_locked_memory_auto_takes_epoll() {
 #[test]
 fn doctor_tells_of_the_fallback_and_fails_only_for_uring() {
     refusing_io_uring(Refusal::Forbidden, || {
-        let text = tools::run_ok(&["doctor"]);
-        assert!(text.contains("[could be better] io_uring") && text.contains("It uses epoll"), "{text}");
+        let (text, what) = (tools::run_ok(&["doctor"]), obstacle().what);
+        assert!(
+            text.contains(&format!("[could be better] {what}")) && text.contains("It uses epoll"),
+            "{text}"
+        );
         let answer = tools::run(&["doctor", "--io-engine", "uring"]);
-        assert!(answer.code == 1 && answer.text.contains("[FATAL] io_uring"), "{}", answer.text);
+        assert!(answer.code == 1 && answer.text.contains(&format!("[FATAL] {what}")), "{}", answer.text);
     });
 }
 
@@ -121,7 +142,7 @@ fn a_local_cluster_runs_where_io_uring_is_refused() {
     let dir = TempDir::new("no-uring");
     let mut cluster = refusing_io_uring(Refusal::Forbidden, || Launcher::start(dir.path(), 3, 1));
     for port in cluster.ports() {
-        assert_eq!(engine_of(&mut Client::to_port(port)), ["epoll", "refused"]);
+        assert_eq!(engine_of(&mut Client::to_port(port)), ["epoll", obstacle().reason]);
     }
     assert!(cluster.interrupt().success());
 }

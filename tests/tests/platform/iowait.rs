@@ -2,7 +2,7 @@
 //! looks at the flags with which the node's threads sleep.
 
 use ringslot_tests::server::Setup;
-use ringslot_tests::wait;
+use ringslot_tests::{process, wait};
 use std::fs;
 use std::time::Duration;
 
@@ -27,9 +27,7 @@ fn the_cores_and_the_bus_sleep_without_iowait_on_io_uring_only() {
         <[u64; 3]>::try_from(flags_of_sleeps(server.pid())).map_err(|found| format!("{found:?}"))
     });
     let have_flag = flags.map(|flags| flags & IORING_ENTER_NO_IOWAIT != 0);
-    let release = fs::read_to_string("/proc/sys/kernel/osrelease").expect("Linux tells its version");
-    let version: Vec<u32> = release.split(['.', '-']).map_while(|number| number.parse().ok()).collect();
     // A distribution may have added the flag to an older kernel.
-    let is_known = version >= vec![6, 15] || have_flag.contains(&true);
+    let is_known = process::has_linux(6, 15) || have_flag.contains(&true);
     assert_eq!(have_flag, [is_known; 3]);
 }

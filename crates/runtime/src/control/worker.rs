@@ -134,7 +134,8 @@ mod tests {
             let blocked = cx.spawn_blocking(move || released.recv_timeout(Duration::from_secs(60)));
             assert_eq!(zip(blocked, worker.run(&cx, move || release.send(7))).await, (Ok(Ok(7)), Ok(Ok(()))));
         };
-        for engine in [Engine::Uring, Engine::Epoll] {
+        let uring = (!ringslot_tests::containers::suites_use_epoll()).then_some(Engine::Uring);
+        for engine in uring.into_iter().chain([Engine::Epoll]) {
             assert_eq!(spawn_executor("test", engine, &[], main).expect("an executor").join(), Ok(()));
         }
     }

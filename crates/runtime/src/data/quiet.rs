@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_trial_finds_that_quiet_sends_work() {
+    fn the_trial_finds_that_quiet_sends_work_on_io_uring_only() {
         assert!(works(&mut Ring::new(8, 16).expect("a ring")));
     }
 }

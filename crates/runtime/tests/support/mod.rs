@@ -16,7 +16,13 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::mpsc;
 use std::time::Duration;
 
-pub const ENGINES: [Engine; 2] = [Engine::Uring, Engine::Epoll];
+/// Returns the engines of this run: both, unless it is one without io_uring.
+pub fn engines() -> Vec<Engine> {
+    match ringslot_tests::containers::suites_use_epoll() {
+        true => vec![Engine::Epoll],
+        false => vec![Engine::Uring, Engine::Epoll],
+    }
+}
 
 /// Above this many bytes unsent, a connection is not read.
 pub const HIGH_WATER: usize = 1 << 20;
@@ -312,6 +318,7 @@ pub fn all_ways() -> Vec<Options> {
             }
         }
     }
+    ways.retain(|way| engines().contains(&way.engine));
     ways
 }
 

@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn tasks_go_on_wherever_their_thread_loses_the_processor() {
+    fn tasks_go_on_wherever_their_thread_loses_the_processor_on_io_uring_only() {
         // SAFETY: the handler only sleeps.
         unsafe { libc::signal(libc::SIGUSR1, lose_the_processor as extern "C" fn(_) as libc::sighandler_t) };
         let (sign_of_life, signs) = sync_channel(0);

@@ -64,7 +64,7 @@ mod tests {
             assert_eq!(signal.waiting.borrow().len(), 1);
         };
         assert_eq!(
-            spawn_executor("test", runtime::Engine::Uring, &[], main).expect("an executor").join(),
+            spawn_executor("test", runtime::Engine::Epoll, &[], main).expect("an executor").join(),
             Ok(())
         );
     }
