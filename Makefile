@@ -29,6 +29,8 @@ KUBERNETES := kubernetes:kubernetes-server=1.34 kubectl:kubernetes-client=1.34 e
 # For `make test-packages`: the release of Debian in its machines and its image, and the package of conda-forge with Compose.
 DEBIAN := bookworm
 COMPOSE := compose:docker-compose
+CARGO_DENY := cargo-deny=0.19.0
+ACTIONLINT := actionlint=1.7.12
 CARGO_FUZZ := cargo-fuzz@0.13.2
 # The last release of Ringslot, from which users upgrade.
 RELEASED := 7d93983e2e06e2a1e989cbe24a0d3ad8a30cf3e7
@@ -52,7 +54,7 @@ ADDRESS ?=
 PREFIX ?= /usr/local
 DESTDIR ?=
 # Where `make dist` puts the packages, and the program that it packs. Without one, deploy/pgo.sh builds the server.
-# `make soak`, `make test-packages` and `make test-kubernetes` run that program, too.
+# `make soak`, `make test-packages`, `make test-kubernetes` and `make test-kernels` run that program, too.
 DIST ?= target/dist
 BINARY ?=
 # The parts of `make test-packages`.
@@ -62,6 +64,8 @@ PARTS ?= lintian service cluster image compose cargo
 SITUATIONS ?=
 JOBS ?= 2
 OLD_BINARY ?=
+# The versions of Linux for `make test-kernels`: a series, or one build of Debian such as 6.1.0-47. It takes SITUATIONS, too.
+KERNELS ?= 6.1 6.12
 # The steps of `make release-check`, as patterns such as `sim-*`. By default, all that have not passed yet.
 STEPS ?=
 # A part of `make test` or `make test-all`: the tests of a crate, or of files in tests/tests/. ONLY keeps the tests of the crate
@@ -69,7 +73,8 @@ STEPS ?=
 CRATE ?=
 SUITE ?=
 ONLY ?=
-# With ENGINE=epoll, the servers of the suites run with `io-engine epoll`, under a seccomp filter that refuses io_uring.
+# With ENGINE=epoll, the servers of the suites run with `io-engine epoll`, under a seccomp filter that refuses io_uring. That is
+# the default where io_uring cannot be used. With ENGINE=uring, the tests fail there.
 ENGINE ?=
 # The suites that `make test-epoll` runs that way: those of clients, clusters and resources.
 EPOLL_SUITES := clients half_closed listening cluster resources
@@ -113,11 +118,11 @@ ROOTS := $(abspath target/packages)
 FUZZ_TARGETS := $(notdir $(basename $(wildcard tests/fuzz/fuzz_targets/*.rs)))
 EXAMPLES := $(filter-out connection,$(sort $(notdir $(basename $(wildcard examples/python/*.py)))))
 
-# The arguments of cargo for the tests that CRATE and SUITE choose, and the filters of their names.
+# The arguments of cargo for the tests that CRATE and SUITE choose, and the filters of their names. The simulator is in `test-long`.
 FORMER_NAMES := archive=native-snapshot audit=history-check baton=cross-core order=cross-core transfer=apply
 FOLDER := $(or $(patsubst $(CRATE)=%,%,$(filter $(CRATE)=%,$(FORMER_NAMES))),$(CRATE))
 MANIFEST := $(firstword $(wildcard crates/testing/$(FOLDER)/Cargo.toml) crates/$(FOLDER)/Cargo.toml)
-TESTS := $(if $(CRATE),--manifest-path $(MANIFEST) --tests,--workspace $(if $(SUITE),--test suites,--tests))
+TESTS := $(if $(CRATE),--manifest-path $(MANIFEST) --tests,--workspace --exclude ringslot-sim $(if $(SUITE),--test suites,--tests))
 FILTERS := $(if $(SUITE),$(addsuffix ::$(ONLY),$(SUITE)),$(ONLY))
 IS_PART := $(CRATE)$(SUITE)$(ONLY)
 # Ignored tests that have a target or a command of their own.
@@ -129,6 +134,7 @@ export RINGSLOT_PYTHON := $(PYTHON)/bin/python
 export RINGSLOT_SEARCH_PYTHON := $(SEARCH_PYTHON)/bin/python
 export RINGSLOT_NODE_MODULES := $(NODE)/node_modules
 export RINGSLOT_PEERS := $(abspath target/peers)
+export RUSTC_WRAPPER ?= $(CURDIR)/scripts/rustc.sh
 ifdef ENGINE
 export RINGSLOT_TEST_ENGINE := $(ENGINE)
 endif
@@ -161,7 +167,7 @@ example: $(if $(filter $(EXAMPLES),$(NAME)),$(filter python node,$(WITH))) ## Ru
 
 .PHONY: build
 build: compiler ## Build the server with the quick optimised profile
-	cargo build --profile fast --bin ringslot
+	@scripts/build-fast.sh "$(TARGET)" ringslot
 
 # Only the copying needs rights: the build belongs to the user. `sudo make install`, where root has no Rust, installs what
 # was built before.
@@ -183,28 +189,37 @@ pgo: compiler ## Build the server with profile-guided optimisation: target/pgo/r
 	deploy/pgo.sh
 
 # These targets test the server that `test-build` has built, unless RINGSLOT_BIN names another.
-test test-programs test-epoll test-peers test-moments test-stops test-failovers test-upgrade: export RINGSLOT_BIN ?= $(TARGET)/debug/ringslot
+check test test-programs test-epoll test-peers test-moments test-stops test-failovers test-upgrade: export RINGSLOT_BIN ?= $(TARGET)/debug/ringslot
 
 # The server is built together with tests. Alone, it would get other features of some dependencies, and a second build.
 .PHONY: test-build
 test-build: compiler
 ifndef CRATE
-	@cargo build $(TESTS) --bin ringslot
+	@scripts/build-tests.sh $(TESTS) --bin ringslot
 	# What would stop every node is better told once.
 	"$(TARGET)/debug/ringslot" doctor --cores 2
+else ifeq ($(CRATE),runtime)
+	@# The server tells whether these tests can use io_uring.
+	cargo build --workspace --test model --bin ringslot
 endif
 
 .PHONY: test
-test: test-build $(if $(IS_PART),,model) ## Run the tests that need nothing but the build [CRATE SUITE ONLY ENGINE]
+test: test-build ## Run the quick tests that need nothing but the build [CRATE SUITE ONLY ENGINE]
 	@RINGSLOT_BUILD_ONLY=yes scripts/run-tests.sh $(TESTS) -- $(FILTERS)
 	scripts/not-run.sh $(TESTS) -- $(FILTERS)
+	$(if $(CRATE)$(SUITE),,echo "==> not run: the seeds of the simulator, its planted bugs and the model checker: make test-long, or test-all")
+
+# With the tests of `config`, dependencies get the same features as in `make test`, and are not built again.
+.PHONY: test-long
+test-long: compiler $(if $(ONLY),,model) ## Run the seeds of the simulator, its planted bugs and the model checker [ONLY]
+	@scripts/run-tests.sh -p ringslot-sim -p ringslot-config --tests -- $(ONLY)
 
 .PHONY: test-all
-test-all: test test-programs $(if $(IS_PART),,test-epoll $(if $(RINGSLOT_RDB_SAMPLES),test-samples))
+test-all: test $(if $(CRATE)$(SUITE),,test-long) test-programs $(if $(IS_PART),,test-epoll $(if $(RINGSLOT_RDB_SAMPLES),test-samples))
 test-all: $(if $(IS_PART),,$(if $(RINGSLOT_SEARCH_SAMPLES),test-recorded))
-test-all: ## Add the tests that need other programs, namespaces or many open files [CRATE SUITE ONLY ENGINE SUDO]
+test-all: ## Add test-long, and the tests that need other programs, namespaces or many open files [CRATE SUITE ONLY ENGINE SUDO]
 ifeq ($(IS_PART),)
-	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )$(if $(RINGSLOT_SEARCH_SAMPLES),,test-recorded, )test-moments, test-upgrade, test-packages, test-kubernetes and soak (see make help)"
+	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )$(if $(RINGSLOT_SEARCH_SAMPLES),,test-recorded, )test-moments, test-upgrade, test-packages, test-kubernetes, test-kernels, miri and soak (see make help)"
 endif
 
 .PHONY: test-programs
@@ -266,7 +281,10 @@ test-packages: $(if $(BINARY),,build) ## Run the Debian package, the tarball, th
 	$(if $(filter cargo,$(PARTS)),cargo install --locked --git "file://$(CURDIR)" --root "$(TARGET)/cargo-install" ringslot)
 	scripts/install/debian.sh "$(ROOTS)/image" $(DEBIAN)
 	scripts/install/debian.sh "$(ROOTS)/machine" $(DEBIAN) systemd,systemd-sysv,dbus,redis-tools
-	scripts/as-root.sh python3 -B tests/deploy/installed.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" "$(ROOTS)" \
+	# Root may have no cargo.
+	deploy/notices.sh "$(TARGET)/third-party"
+	scripts/as-root.sh env NOTICES="$(TARGET)/third-party" \
+	    python3 -B tests/deploy/installed.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" "$(ROOTS)" \
 	    "$(RINGSLOT_PEERS)/compose/bin/docker-compose" "$(TARGET)/cargo-install/bin/ringslot" $(PARTS)
 
 # All situations take about 25 minutes, so CI runs only three.
@@ -274,6 +292,14 @@ test-packages: $(if $(BINARY),,build) ## Run the Debian package, the tarball, th
 test-kubernetes: kubernetes python namespaces $(if $(BINARY),,build) ## Run the Helm chart under Kubernetes's control plane [SITUATIONS JOBS BINARY OLD_BINARY]
 	@export PYTHONPATH=tests/deploy RINGSLOT_RELEASED=$(RELEASED) RINGSLOT_OLD_BINARY="$(abspath $(OLD_BINARY))"
 	"$(RINGSLOT_PYTHON)" -B tests/kubernetes/run.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" $(JOBS) $(SITUATIONS)
+
+# It takes about ten minutes, so CI does not run it.
+.PHONY: test-kernels
+test-kernels: python namespaces $(if $(BINARY),,build) ## Run failovers, a frozen disk and power cuts on Debian's kernels under QEMU [KERNELS SITUATIONS BINARY]
+	@scripts/install/apt.sh qemu-system-x86_64:qemu-system-x86 /sbin/mkfs.ext4:e2fsprogs /sbin/mkfs.xfs:xfsprogs strip:binutils
+	scripts/install/kernels.sh target/kernels $(KERNELS)
+	export PYTHONPATH=tests/deploy
+	"$(RINGSLOT_PYTHON)" -B tests/kernels/run.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" target/kernels "$(KERNELS)" $(SITUATIONS)
 
 .PHONY: test-samples
 test-samples: compiler ## Read the RDB files of redis/librdb, test/dumps [RINGSLOT_RDB_SAMPLES]
@@ -295,19 +321,20 @@ test-recorded: compiler ## Compare the answers to queries with recorded ones of 
 	scripts/run-tests.sh --workspace --tests -- --ignored recorded::
 
 .PHONY: check
-check: lint ## What a commit has to pass: format, lints, unit tests
-	@RINGSLOT_BUILD_ONLY=yes scripts/run-tests.sh --workspace --exclude ringslot-tests --tests
+check: lint test-build ## What a commit has to pass: format, lints, unit tests
+	@RINGSLOT_BUILD_ONLY=yes scripts/run-tests.sh --workspace --exclude ringslot-sim --exclude ringslot-tests --tests --
 
 .PHONY: lint
-lint: compiler c++ linters python ## Check format and lints, of Rust and of Python
-	@scripts/lint.sh "$(LINTERS)" "$(RINGSLOT_PYTHON)"
+lint: compiler c++ linters python ## Check format and lints, the licences of dependencies, and the GitHub workflow
+	@scripts/lint.sh "$(LINTERS)" "$(RINGSLOT_PYTHON)" "$(RINGSLOT_PEERS)" $(CARGO_DENY) $(ACTIONLINT)
 
 .PHONY: sim
 sim: compiler ## Run the simulator over SEEDS seeds, one, or new ones for hours [SEED SEEDS HOURS PART]
-	cargo run --profile fast -p ringslot-sim --bin sim -- $(PART) \
+	@scripts/build-fast.sh "$(TARGET)" sim
+	"$(TARGET)/fast/sim" $(PART) \
 	    $(if $(SEED),--seed $(SEED),$(if $(HOURS),--hours $(HOURS) --from "$$(date +%s)",--seeds $(SEEDS)))
 
-# `make test` runs these, too.
+# `make test-long` runs these, too.
 .PHONY: canary
 canary: compiler ## Check that the simulator finds the bugs that this plants
 	@scripts/run-tests.sh --workspace --test seeds -- canary::
@@ -325,7 +352,7 @@ fuzz: compiler c++ ## Run each fuzz target for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_T
 	fi
 	scripts/fuzz.sh $(FUZZ_SECONDS) $(FUZZ_TARGETS)
 
-# Miri runs what is pure: the keyspace's tables, records and memory, the rings between cores, and the buffers that the
+# Miri runs what is pure: the keyspace's tables, records and memory, the rings between cores, the stand-in of a core, and the buffers that the
 # kernel reads and writes, with a test in the kernel's place. It has no io_uring, no sockets and no C code: what is left
 # of `unsafe` are the calls of Lua (crates/script) and of AWS-LC (crates/tls), the vector loops of crates/datatypes, single
 # system calls (crates/runtime) and the hand-over to mimalloc.
@@ -334,7 +361,7 @@ miri: compiler ## Look for undefined behaviour in unsafe code; some minutes
 	@scripts/install/miri.sh
 	export CARGO_TARGET_DIR="$(TARGET)/miri" MIRIFLAGS="-Zmiri-permissive-provenance"
 	cargo +nightly miri test -p ringslot-keyspace --lib
-	cargo +nightly miri test -p ringslot-runtime --lib -- spsc:: data::buffers:: data::outgoing::
+	cargo +nightly miri test -p ringslot-runtime --lib -- spsc:: data::buffers:: data::outgoing:: data::relief::
 
 .PHONY: bench
 bench: compiler redis $(if $(BENCH_ARGS),,node) $(if $(filter vectors search,$(or $(BENCH_ARGS),vectors)),bench-python)

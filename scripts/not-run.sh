@@ -1,10 +1,14 @@
 #!/usr/bin/env bash
-# Counts the ignored tests among those that the arguments choose, by their reasons.
+# Tells which of the tests that the arguments choose are left out: those of io_uring by name, and ignored ones by their reasons.
 #
 #     scripts/not-run.sh CARGO_ARGUMENT ... -- [FILTER ...]
 set -euo pipefail
 cargo_arguments=()
 until [ "$1" = -- ]; do cargo_arguments+=("$1") && shift; done
+if [ "$("$(dirname "$0")/test-engine.sh")" = epoll ]; then
+    echo "==> not run: anything on io_uring. Tests of both engines have run on epoll alone."
+    cargo test --quiet "${cargo_arguments[@]}" "$@" --list | sed -n 's/\(.*io_uring_only\): test$/==> not run: \1/p'
+fi
 list="$(cargo test --quiet "${cargo_arguments[@]}" "$@" --list --ignored)"
 mapfile -t names < <(sed -n 's/: test$//p' <<<"$list")
 [ ${#names[@]} -gt 0 ] || exit 0

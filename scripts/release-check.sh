@@ -44,7 +44,8 @@ step() {
 
 # The program is taken out of the tarball, as users get it.
 pack() {
-    make dist DIST="$work" && tar -xzf "$work"/*.tar.gz -C "$work" --strip-components 1 --wildcards '*/bin/ringslot'
+    make dist DIST="$work" && tar -xzf "$work"/*.tar.gz -C "$work" --strip-components 1 --wildcards '*/bin/ringslot' &&
+        deploy/check-glibc.sh "$program"
 }
 
 # Runs a target of make on that program.
@@ -61,10 +62,11 @@ kubernetes() {
 }
 
 step dist pack
-for suites in test test-programs test-epoll test-moments test-stops test-failovers test-upgrade test-packages; do
+for suites in test test-long test-programs test-epoll test-moments test-stops test-failovers test-upgrade test-packages test-kernels; do
     step $suites check $suites
 done
 step test-kubernetes kubernetes
+step miri make miri
 for setting in standalone cluster sync small; do
     step soak-$setting check soak SETTING=$setting MINUTES=15
 done

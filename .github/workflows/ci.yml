@@ -52,9 +52,7 @@ jobs:
     timeout-minutes: 90
     env:
       RUSTUP_TOOLCHAIN: "1.95"
-      # .ci/run explains these.
-      CARGO_INCREMENTAL: 0
-      CARGO_PROFILE_DEV_DEBUG: 0
+      # Random cases are the same in each run.
       PROPTEST_RNG_SEED: 1
     steps:
       - uses: actions/checkout@v5

@@ -1,7 +1,7 @@
 //! What the loop itself costs: a server that answers +PONG to every command of `redis-benchmark -t
 //! ping_mbulk`, counted by their asterisks.
 //!
-//!     cargo run --release --example pong -- 7777 [epoll] [told] [whole] [buffers=N] [bytes=N]
+//!     cargo run --release -p ringslot-runtime --example pong -- 7777 [epoll] [told] [whole] [buffers=N] [bytes=N]
 //!
 //! `epoll` takes the loop without io_uring, `told` makes every send a completion, `whole` gives a buffer to each receive.
 
