@@ -379,6 +379,7 @@ mod tests {
     const SLOT: Slot = Slot::MIN;
 
     #[test]
+    #[cfg_attr(miri, ignore = "it takes its many keys, and nothing unsafe")]
     fn the_watchers_of_clients_that_have_watched_several_keys_are_forgotten() {
         let mut watch = Watch::default();
         for client in 0..10_000 {

@@ -2,7 +2,7 @@
 //! keyspace's own tests.
 
 use super::*;
-use crate::tests::two_cores;
+use crate::tests::{many, two_cores};
 use crate::{Access, Cursor, Expired, ExpiryChange, Form, NewValue, Setup, Touch, ValueRef, View};
 use datatypes::hash::{ExpirySet, Limits, SetExpiry};
 use std::collections::BTreeMap;
@@ -229,6 +229,7 @@ fn mostly_lasting(keys: &mut Keyspace, tag: &str) {
 }
 
 #[test]
+#[cfg_attr(miri, ignore = "it takes its many keys")]
 fn the_walk_ends_a_large_table_whatever_comes_between_its_steps() {
     let tag = (0..).map(|n| format!("t{n}")).find(|tag| slot::home_of(slot::slot_of(tag.as_bytes()), 2) == 0);
     let (tag, lend_all) = (tag.unwrap(), |keys: &mut Keyspace, other: &mut Keyspace, swaps: bool| {
@@ -265,7 +266,7 @@ fn the_walk_ends_a_large_table_whatever_comes_between_its_steps() {
 /// The walk passes groups of tables by their times, which have to follow the tables wherever these go.
 #[test]
 fn no_key_outlives_a_round_whatever_has_happened_to_its_table() {
-    for mut state in 0..30 {
+    for mut state in 0..many(30, 1) {
         let (mut keys, mut other) = two_cores(keyspace().setup());
         let tags: Vec<String> = (0..)
             .map(|tag| format!("{{{tag}}}"))
