@@ -11,4 +11,6 @@ target="$1" program="$2"
 # folder, so that it does not replace the server under test. With the empty test `model`, crates get the features that tests need.
 CARGO_BUILD_BUILD_DIR="${CARGO_BUILD_BUILD_DIR:-$target}" cargo build --target-dir "$target/fast" \
     --profile test --config 'profile.test.inherits="fast"' --workspace --test model --bin "$program"
-ln -f "$target/fast/debug/$program" "$target/fast/$program"
+# The `ln -f` of uutils fails if the link is there already.
+rm -f "$target/fast/$program"
+ln "$target/fast/debug/$program" "$target/fast/$program"
