@@ -357,7 +357,7 @@ fuzz: compiler c++ ## Run each fuzz target for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_T
 # of `unsafe` are the calls of Lua (crates/script) and of AWS-LC (crates/tls), the vector loops of crates/datatypes, single
 # system calls (crates/runtime) and the hand-over to mimalloc.
 .PHONY: miri
-miri: compiler ## Look for undefined behaviour in unsafe code; some minutes
+miri: compiler ## Look for undefined behaviour in unsafe code; half an hour
 	@scripts/install/miri.sh
 	export CARGO_TARGET_DIR="$(TARGET)/miri" MIRIFLAGS="-Zmiri-permissive-provenance"
 	cargo +nightly miri test -p ringslot-keyspace --lib

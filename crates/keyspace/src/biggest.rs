@@ -219,7 +219,7 @@ mod tests {
     #[test]
     fn the_biggest_keys_are_listed_at_once_and_after_others_are_gone() {
         let mut keys = keyspace();
-        let count = if cfg!(miri) { 200 } else { 3_000 };
+        let count = if cfg!(miri) { 220 } else { 3_000 };
         // Big and small values in any order.
         for n in (0..count).map(|n| n * 1_009 % count) {
             set(&mut keys, (n % 2) as u16, &format!("key:{n}"), 100 + 10 * n);
