@@ -47,6 +47,8 @@ pub use net::{End, Heard, Listener, Read};
 const START_US: u64 = 1_000_000_000;
 /// The time on all wall clocks at the start, in milliseconds since 1970.
 const START_UNIX_MS: u64 = 1_700_000_000_000;
+/// How long a call of a thread or of a sound disk takes at most, microseconds.
+const CALL_US: u64 = 3_000;
 
 thread_local! {
     static HERE: RefCell<Option<Here>> = const { RefCell::new(None) };
@@ -106,6 +108,10 @@ pub fn running_host() -> Option<(HostId, u64)> {
 struct Host {
     executors: Vec<Rc<LocalExecutor<'static>>>,
     disk: Disk,
+    /// How long a call of the disk takes at most, microseconds.
+    disk_latency_us: u64,
+    /// The true time before which the disk begins no call.
+    disk_stalled_until_us: u64,
     /// How far its wall clock is from the truth, milliseconds.
     skew_ms: i64,
     clock: Clock,
@@ -129,12 +135,14 @@ struct Inner {
     hosts: RefCell<Vec<Host>>,
     /// Hosts for whose data cores the network may have something.
     stirred: RefCell<BTreeSet<HostId>>,
+    /// Hosts whose tasks or data cores an alarm or the network may have woken.
+    woken: RefCell<BTreeSet<HostId>>,
     net: RefCell<Net>,
 }
 
 /// The receiver of an alarm.
 enum Due {
-    Task(Waker),
+    Task(HostId, Waker),
     /// A data core: bytes are there for it.
     Core(HostId),
 }
@@ -153,6 +161,7 @@ impl World {
             next_timer: Cell::new(0),
             hosts: RefCell::default(),
             stirred: RefCell::default(),
+            woken: RefCell::default(),
             net: RefCell::default(),
         }))
     }
@@ -173,6 +182,8 @@ impl World {
         hosts.push(Host {
             executors: Vec::new(),
             disk,
+            disk_latency_us: CALL_US,
+            disk_stalled_until_us: 0,
             skew_ms: 0,
             clock: Clock::TRUE,
             boots: 0,
@@ -214,7 +225,7 @@ impl World {
         self.0.hosts.borrow_mut()[host.0].clock.set_rate(self.now_us(), percent);
         // The alarms were set for the old rate. A task that is woken too early sets its alarm again.
         let alarms: Vec<_> =
-            self.0.timers.borrow_mut().extract_if(.., |_, due| matches!(due, Due::Task(_))).collect();
+            self.0.timers.borrow_mut().extract_if(.., |_, due| matches!(due, Due::Task(..))).collect();
         alarms.into_iter().for_each(|(_, due)| self.ring(due));
     }
 
@@ -249,7 +260,8 @@ impl World {
         (first..hosts).chain(0..first).any(|host| self.run_task_of(HostId(host)))
     }
 
-    fn run_task_of(&self, host: HostId) -> bool {
+    /// Runs a task of this host that is ready. Returns whether there was one.
+    pub fn run_task_of(&self, host: HostId) -> bool {
         if self.ending(host).is_some() || self.is_paused(host) {
             return false;
         }
@@ -267,7 +279,14 @@ impl World {
         self.0.stirred.borrow_mut().remove(&host)
     }
 
+    /// Returns a host that an alarm or the network may have woken since it was returned last. With this, the driver of a large
+    /// world need not look at all hosts after each event.
+    pub fn take_woken(&self) -> Option<HostId> {
+        self.0.woken.borrow_mut().pop_first()
+    }
+
     fn stir(&self, host: HostId) {
+        self.0.woken.borrow_mut().insert(host);
         self.0.stirred.borrow_mut().insert(host);
     }
 
@@ -293,7 +312,10 @@ impl World {
 
     fn ring(&self, alarm: Due) {
         match alarm {
-            Due::Task(waker) => waker.wake(),
+            Due::Task(host, waker) => {
+                self.0.woken.borrow_mut().insert(host);
+                waker.wake();
+            }
             Due::Core(host) => self.stir(host),
         }
     }
@@ -334,13 +356,35 @@ impl World {
         self.0.hosts.borrow_mut()[host.0].disk.set_fault(fault);
     }
 
+    /// Fills a host's disk, or makes room on it. On a full disk, whatever needs a new block fails with ENOSPC.
+    pub fn set_disk_full(&self, host: HostId, is_full: bool) {
+        self.0.hosts.borrow_mut()[host.0].disk.set_full(is_full);
+    }
+
+    /// Sets how long a blocking call of a host takes at most, microseconds. With `None`, its disk is as fast as usual.
+    pub fn set_disk_latency(&self, host: HostId, most_us: Option<u64>) {
+        self.0.hosts.borrow_mut()[host.0].disk_latency_us = most_us.unwrap_or(CALL_US);
+    }
+
+    /// Lets a host's disk stand still for so many microseconds. All blocking calls that begin meanwhile wait for that time: those
+    /// of workers, of the shared thread and of the cores. A stall outlasts a crash, and cannot be ended early.
+    pub fn stall_disk(&self, host: HostId, us: u64) {
+        let until_us = self.now_us() + us.max(self.disk_stall_us(host));
+        self.0.hosts.borrow_mut()[host.0].disk_stalled_until_us = until_us;
+    }
+
+    /// Returns for how many more microseconds a host's disk stands still.
+    pub fn disk_stall_us(&self, host: HostId) -> u64 {
+        self.0.hosts.borrow()[host.0].disk_stalled_until_us.saturating_sub(self.now_us())
+    }
+
     /// Returns how many calls of a host's disk have failed because of faults.
     pub fn failed_disk_calls(&self, host: HostId) -> u64 {
         self.0.hosts.borrow()[host.0].disk.failed_calls()
     }
 
-    fn wake_at(&self, at_us: u64, waker: Waker) {
-        self.tell_at(at_us, Due::Task(waker));
+    fn wake_at(&self, at_us: u64, host: HostId, waker: Waker) {
+        self.tell_at(at_us, Due::Task(host, waker));
     }
 
     fn tell_at(&self, at_us: u64, who: Due) {
@@ -392,14 +436,16 @@ impl Here {
         Sleep { here: self.clone(), at_us }
     }
 
-    /// A disk or a busy thread takes its time.
+    /// The network or a name server takes its time.
     pub fn some_while(&self) -> Sleep {
-        self.sleep_until(self.a_while_after(0))
+        self.sleep_until(self.mono_us() + 20 + self.world.random_below(CALL_US))
     }
 
     /// Returns when a disk or a thread ends a call that it can begin at `free_us`, or now if that is later.
     pub fn a_while_after(&self, free_us: u64) -> u64 {
-        self.mono_us().max(free_us) + 20 + self.world.random_below(3_000)
+        let most_us = self.world.0.hosts.borrow()[self.host.0].disk_latency_us;
+        let begins_us = free_us.max(self.mono_us() + self.world.disk_stall_us(self.host));
+        begins_us + 20 + self.world.random_below(most_us)
     }
 
     pub fn disk<R>(&self, what: impl FnOnce(&mut Disk) -> R) -> R {
@@ -431,7 +477,7 @@ impl Future for Sleep {
             return Poll::Ready(());
         }
         let Here { world, host } = &self.here;
-        world.wake_at(world.clock(*host).when_shows(self.at_us), cx.waker().clone());
+        world.wake_at(world.clock(*host).when_shows(self.at_us), *host, cx.waker().clone());
         Poll::Pending
     }
 }

@@ -340,7 +340,7 @@ impl Ctx {
             Backend::Glommio(_) => glommio::executor().spawn_blocking(work).await,
             Backend::Portable => portable::spawn_blocking(work).await,
             Backend::Simulated(Simulated { here, .. }) => {
-                here.some_while().await;
+                here.sleep_until(here.a_while_after(0)).await;
                 work()
             }
         };

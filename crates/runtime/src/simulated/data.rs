@@ -202,7 +202,7 @@ impl Io for SimulatedIo {
     fn call(&mut self, call: Call) {
         let blocks = self.world.random_below(BLOCKS.0) == 0;
         let takes_us = if blocks { self.world.random_below(BLOCKS.1) } else { 0 };
-        self.calls.push((self.world.now_us() + takes_us, call));
+        self.calls.push((self.world.now_us() + self.world.disk_stall_us(self.host) + takes_us, call));
     }
 
     fn note_awake(&mut self, _: crate::thread::Awake) {}

@@ -9,6 +9,7 @@
 //!    everything else.
 //! 2. Any call can fail. A write may have written a part by then, and after EIO a rename may have happened.
 //! 3. A failed fsync loses pages, and the next one succeeds without them.
+//! 4. A full disk has no block for a file or a directory. Files can still be overwritten, cut, synced, renamed and removed.
 
 mod contents;
 mod faults;
@@ -24,6 +25,9 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 pub use faults::{DiskError, DiskFault};
+
+/// The unit in which a file gets room, bytes.
+const BLOCK: usize = 4096;
 
 /// A file, under any number of names. The lock is there because open files must be `Send`.
 #[derive(Clone, Debug, Default)]
@@ -47,6 +51,7 @@ pub(crate) struct Disk {
     locked: BTreeSet<PathBuf>,
     dice: Dice,
     fault: Option<DiskFault>,
+    is_full: bool,
     /// How many calls have failed because of faults.
     failed_calls: u64,
     /// Whether the process has died in a call. Its further calls change nothing.
@@ -70,6 +75,7 @@ impl Disk {
             locked: BTreeSet::new(),
             dice: Dice::new(seed),
             fault: None,
+            is_full: false,
             failed_calls: 0,
             is_abandoned: false,
         }
@@ -82,6 +88,10 @@ impl Disk {
 
     pub fn set_fault(&mut self, fault: Option<DiskFault>) {
         self.fault = fault;
+    }
+
+    pub fn set_full(&mut self, is_full: bool) {
+        self.is_full = is_full;
     }
 
     pub fn failed_calls(&self) -> u64 {
@@ -114,6 +124,15 @@ impl Disk {
         match hit.or(self.is_abandoned.then_some(DiskError::Crash)) {
             Some(hit) => Err(error(hit.number())),
             None => Ok(()),
+        }
+    }
+
+    /// Fails if the disk is full.
+    fn take_block(&mut self) -> io::Result<()> {
+        self.failed_calls += u64::from(self.is_full);
+        match self.is_full {
+            true => Err(error(libc::ENOSPC)),
+            false => Ok(()),
         }
     }
 
@@ -165,6 +184,9 @@ impl Disk {
 
     pub fn create_directory(&mut self, path: &Path) -> io::Result<()> {
         self.begin(Call::AddName)?;
+        if self.names.get(&plain(path)).is_none() {
+            self.take_block()?;
+        }
         self.add_name(path, Entry::Directory)
     }
 
@@ -223,8 +245,10 @@ impl Disk {
         };
         let mut contents = inode.contents();
         let at = at.map_or(contents.bytes().len(), |at| at as usize);
-        contents.write(at, &bytes[..written]);
-        result
+        let room = contents.bytes().len().next_multiple_of(BLOCK).saturating_sub(at);
+        let grown = if written > room { self.take_block() } else { Ok(()) };
+        contents.write(at, &bytes[..if grown.is_ok() { written } else { room }]);
+        result.and(grown)
     }
 
     pub fn truncate(&mut self, inode: &Inode, length: u64) -> io::Result<()> {

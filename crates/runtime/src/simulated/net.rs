@@ -63,7 +63,7 @@ impl Pipe {
 
     /// Tells who reads when something arrives: a task that waits, or a data core.
     fn announce(&mut self, world: &World, at_us: u64) {
-        let reader = self.reader.take().map(Due::Task);
+        let reader = self.reader.take().map(|waker| Due::Task(self.to, waker));
         world.tell_at(at_us, reader.unwrap_or(Due::Core(self.to)));
     }
 
@@ -216,7 +216,7 @@ impl End {
                 let mut pipe = self.incoming.borrow_mut();
                 let next = pipe.pieces.front().map(|(at, _)| *at).or(pipe.ends_us);
                 match next.filter(|&at| at > self.world.now_us()) {
-                    Some(at) => self.world.wake_at(at, cx.waker().clone()),
+                    Some(at) => self.world.wake_at(at, pipe.to, cx.waker().clone()),
                     None => pipe.reader = Some(cx.waker().clone()),
                 }
                 Poll::Pending
@@ -478,7 +478,11 @@ impl World {
         net.last_port = if net.last_port < 32_768 { 32_768 } else { net.last_port.wrapping_add(1) };
         let local = SocketAddr::new(from.ip(), net.last_port.max(32_768));
         let (forth, back) = (Pipe::new(from, there), Pipe::new(there, from));
-        net.pipes.retain(|pipe| pipe.strong_count() > 0);
+        if net.pipes.len() + 2 > net.pipes.capacity() {
+            net.pipes.retain(|pipe| pipe.strong_count() > 0);
+            let open = net.pipes.len();
+            net.pipes.reserve(open);
+        }
         net.pipes.extend([Rc::downgrade(&forth), Rc::downgrade(&back)]);
         let ours = End {
             world: self.clone(),

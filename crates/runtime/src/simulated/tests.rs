@@ -122,3 +122,32 @@ fn a_replaced_file_or_its_synced_copy_is_whole_whichever_call_fails() {
     }
     assert!(torn > 0, "no power cut has torn the file");
 }
+
+#[test]
+fn a_call_waits_until_the_stall_of_its_disk_is_over() {
+    let (world, notes) = (World::new(1), Notes::default());
+    let (host, told) = (world.add_host(), Arc::clone(&notes));
+    world.stall_disk(host, 5_000_000);
+    let main = move |cx: Ctx| async move {
+        cx.spawn_blocking(move || note(&told, "done")).await.expect("the call does not panic");
+    };
+    world.on(host, || spawn_executor("call", crate::Engine::Uring, &[], main).expect("it starts"));
+    run_until(&world, START_US + 5_000_000);
+    assert!(notes.lock().expect("nobody panics").is_empty());
+    run_until(&world, START_US + 5_100_000);
+    assert_eq!(*notes.lock().expect("nobody panics"), ["done"]);
+}
+
+#[test]
+fn a_full_disk_takes_only_what_fits_into_the_blocks_of_a_file() -> io::Result<()> {
+    let mut disk = Disk::new(1);
+    let file = disk.create(Path::new("a"))?;
+    disk.write(&file, None, &[1; 4_000])?;
+    disk.set_full(true);
+    let refused = disk.write(&file, None, &[2; 200]).map_err(|error| error.kind());
+    assert_eq!((refused, disk.length(&file)?), (Err(io::ErrorKind::StorageFull), 4_096));
+    disk.write(&file, Some(0), &[3; 200])?;
+    disk.truncate(&file, 4_000)?;
+    disk.set_full(false);
+    disk.write(&file, None, &[2; 200])
+}
