@@ -20,6 +20,7 @@ mod cache;
 mod checks;
 mod connection;
 mod disks;
+mod failovers;
 mod faults;
 mod foreign;
 mod forming;
@@ -56,6 +57,7 @@ use crate::world::catch_panic;
 use crate::Failure;
 use atomic_moves::Aim;
 use connection::Connection;
+pub use failovers::{run_failovers, run_mass_failure};
 use guests::Guests;
 use host::Host;
 use losses::Holdings;
@@ -109,7 +111,7 @@ pub struct Summary {
     pub stale: u64,
     /// With sync commit: shards whose members had all lost their copies.
     pub accepted_losses: u64,
-    /// With sync commit: the longest time for which a dead replica has stopped writes, microseconds.
+    /// The longest time for which a failover has stopped writes, or with sync commit a dead replica; microseconds.
     pub longest_stall_us: u64,
 }
 

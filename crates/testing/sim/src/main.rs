@@ -13,6 +13,9 @@ const DISK_PART: u64 = 20;
 /// A cluster with a secret runs for this part of `--length`: its handshakes take much CPU time.
 const SECRET_PART: u64 = 5;
 
+/// The number of nodes in a large cluster.
+const LARGE: usize = 200;
+
 /// What a seed runs.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
@@ -46,12 +49,16 @@ enum Part {
     Sync,
     /// Only clusters with one or two shards, in which replicas and witnesses vote
     Small,
+    /// Only clusters with default settings, whose lost writes and time without service are judged
+    Failovers,
+    /// Only clusters of 200 nodes, in which a third of the primaries die at once
+    Large,
 }
 
 /// Runs seeds of the simulator until one fails, and prints that failure
 #[derive(Parser)]
 struct Options {
-    /// What each seed runs [default: cores, disks, progress, clusters, sync and small]
+    /// What each seed runs [default: cores, disks, progress, clusters, sync, small and failovers]
     part: Option<Part>,
     /// Run this one seed
     #[arg(long)]
@@ -123,7 +130,15 @@ fn main() -> ExitCode {
 fn run(seed: u64, options: &Options) -> Result<(), Failure> {
     let print = |summary: Summary| println!("seed {seed}: {summary:?}");
     let parts = options.part.map_or(
-        vec![Part::Cores, Part::Disks, Part::Progress, Part::Clusters, Part::Sync, Part::Small],
+        vec![
+            Part::Cores,
+            Part::Disks,
+            Part::Progress,
+            Part::Clusters,
+            Part::Sync,
+            Part::Small,
+            Part::Failovers,
+        ],
         |part| vec![part],
     );
     parts.into_iter().try_for_each(|part| match part {
@@ -148,6 +163,8 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Types => fleet::run_further_types(seed).map(print),
         Part::Search => fleet::run_search(seed).and_then(|_| fleet::run_search_in_cluster(seed)).map(print),
         Part::Small => fleet::run_small(seed).map(print),
+        Part::Failovers => fleet::run_failovers(seed).map(print),
+        Part::Large => fleet::run_mass_failure(seed, LARGE).map(print),
         Part::Progress => fleet::run_progress(seed).map(print),
         Part::Moves => fleet::run_atomic_move(seed).map(print),
         Part::Sync => {

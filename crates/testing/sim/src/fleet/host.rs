@@ -5,6 +5,8 @@ use super::promises::Promises;
 use super::request::database_of;
 use super::settings::Settings;
 use cluster::RoutingMap;
+use commands::facts::Scale;
+use config::Config;
 use runtime::simulated::{Crash, HostId, World};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -82,14 +84,19 @@ impl Host {
 
     /// Returns the length of a string in the node's memory, or 0.
     pub fn length_of(&self, key: &str) -> usize {
-        let length = |core: &node::Core| {
+        self.string(key).len()
+    }
+
+    /// Returns a string in the node's memory, which is empty if the key is not there.
+    pub fn string(&self, key: &str) -> Vec<u8> {
+        let find = |core: &node::Core| {
             let (keys, key) = (core.keyspace(), key.as_bytes());
             match keys.find(0, keys.locate(key), key).map(|entry| entry.value()) {
-                Some(keyspace::ValueRef::Str(value)) => value.bytes().len(),
-                _ => 0,
+                Some(keyspace::ValueRef::Str(value)) => Some(value.bytes().to_vec()),
+                _ => None,
             }
         };
-        self.process.iter().flat_map(|process| process.of_cores(length)).sum()
+        self.process.iter().flat_map(|process| process.of_cores(find)).flatten().next().unwrap_or_default()
     }
 
     /// Returns the writers' keys in the node's memory, with their values. Panics if one is in the wrong database.
@@ -124,11 +131,23 @@ impl Host {
     /// Starts the node, with the files that are on the host's disk. The seed gives it one to four cores, at each start anew.
     /// Returns their number. Fails with the node's reason if it does not start.
     pub fn start(&mut self, world: &World, settings: &Settings) -> Result<u64, String> {
+        let id = self.id;
+        let cores = self.start_with(world, |cores| settings.config(id, cores), settings.scale)?;
+        self.promises.by_each_reply_from_us = settings.syncs_always().then(|| world.now_us());
+        Ok(cores)
+    }
+
+    /// Does the same as [`Host::start`], with the configuration that `config` returns for the number of cores.
+    pub fn start_with(
+        &mut self,
+        world: &World,
+        config: impl FnOnce(u64) -> Config,
+        scale: Scale,
+    ) -> Result<u64, String> {
         let cores = 1 + world.random_below(MOST_CORES);
         self.failed_calls_at_start = world.failed_disk_calls(self.id);
-        let process = Process::start(world, self.id, settings.config(self.id, cores), settings.scale)?;
+        let process = Process::start(world, self.id, config(cores), scale)?;
         self.name = process.node_name().unwrap_or_default();
-        self.promises.by_each_reply_from_us = settings.syncs_always().then(|| world.now_us());
         self.process = Some(process);
         Ok(cores)
     }

@@ -132,10 +132,14 @@ impl Settings {
         ]
         .map(|(name, value)| (name, value.to_owned()));
         let all = directives.into_iter().chain(self.sync_commit.into_iter().flat_map(SyncCommit::directives));
-        let all = all.chain(self.others.iter().map(|&(name, value)| (name, value.to_owned())));
-        let arguments: Vec<String> = all.flat_map(|(name, value)| [format!("--{name}"), value]).collect();
-        config::from_command_line(&arguments, &mut NoFiles).expect("good directives").config
+        config_of(all.chain(self.others.iter().map(|&(name, value)| (name, value.to_owned()))))
     }
+}
+
+/// Returns the configuration with these directives.
+pub(super) fn config_of(directives: impl Iterator<Item = (&'static str, String)>) -> Config {
+    let arguments: Vec<String> = directives.flat_map(|(name, value)| [format!("--{name}"), value]).collect();
+    config::from_command_line(&arguments, &mut NoFiles).expect("good directives").config
 }
 
 struct NoFiles;
