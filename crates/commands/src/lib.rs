@@ -40,6 +40,7 @@ pub mod statistics;
 mod testing;
 
 pub use admin::cluster::only_shows_cluster;
+pub use admin::persistence::{REWRITE_SCHEDULED, SAVE_SCHEDULED};
 pub use admin::slot_export::begin_export;
 pub use admin::{debug, monitor};
 pub use application::scripting;

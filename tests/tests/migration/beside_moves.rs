@@ -65,7 +65,7 @@ fn a_save_that_waits_for_an_export_is_in_progress() {
     call(&source, "CONFIG SET rdb-key-save-delay 1000000000").ok();
     begin(&source, &target, SLOT);
     await_state(&source, "snapshotting");
-    assert_eq!(call(&source, "BGSAVE").text(), "Background saving started");
+    assert_eq!(call(&source, "BGSAVE").text(), "Background saving scheduled");
     let shown = |field| count(&mut source.client(), "persistence", field);
     assert_eq!(shown("rdb_bgsave_in_progress"), 1);
     call(&source, "CONFIG SET rdb-key-save-delay 0").ok();

@@ -1,5 +1,6 @@
 //! Snapshots, the AOF and backups.
 
+mod background;
 mod backup;
 mod beside_scripts;
 mod check;

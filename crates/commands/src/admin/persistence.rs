@@ -1,7 +1,7 @@
 //! SAVE, BGSAVE, LASTSAVE and BGREWRITEAOF.
 //!
 //! All of them run on the control plane, which writes the files ([`ReplicationExec`]). No command makes the cores stop:
-//! SAVE differs from BGSAVE only in that its reply leaves when the snapshot is complete.
+//! SAVE differs from BGSAVE only in that its reply leaves when the snapshot is complete, and not at its cut.
 
 use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, Flags, Run, Trait};
@@ -9,6 +9,11 @@ use crate::framework::{ReplicationAction, ReplicationExec};
 use resp::{Args, Reply};
 
 type Result = std::result::Result<(), CommandError>;
+
+/// The reply to BGSAVE if later commands may still change what the snapshot holds.
+pub const SAVE_SCHEDULED: &str = "Background saving scheduled";
+/// The same for BGREWRITEAOF.
+pub const REWRITE_SCHEDULED: &str = "Background append only file rewriting scheduled";
 
 const SAVING: &[Flags] = &[Flags::NO_ASYNC_LOADING, Flags::ADMIN, Flags::NOSCRIPT];
 
@@ -31,7 +36,7 @@ pub const TABLE: &[Command] = &[
 ];
 
 /// Returns whether a command is refused because a job of its kind `runs`. The ports of other cores may repeat the command that
-/// has begun the job. A repeated save gets a snapshot of its own behind that one, which may lack the client's last writes.
+/// has begun the job. A repeated save gets a new snapshot, because that one may lack the client's last writes.
 fn is_in_the_way(cx: &ReplicationExec<'_>, args: Args<'_>, runs: bool) -> bool {
     let is_repeat = cx.repeats.attempt(cx.session, args).is_repeat(runs);
     runs && !is_repeat
@@ -74,7 +79,7 @@ fn bgsave(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) -> Re
     }
     cx.action = Some(ReplicationAction::Save { waits: false });
     reply.simple(match rewrites || cx.session.in_exec {
-        true => "Background saving scheduled",
+        true => SAVE_SCHEDULED,
         false => "Background saving started",
     });
     Ok(())
@@ -95,7 +100,7 @@ fn bgrewriteaof(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply)
     }
     cx.action = (!rewrites).then_some(ReplicationAction::RewriteJournal);
     reply.simple(match facts.save.is_some() || cx.session.in_exec {
-        true => "Background append only file rewriting scheduled",
+        true => REWRITE_SCHEDULED,
         false => "Background append only file rewriting started",
     });
     Ok(())

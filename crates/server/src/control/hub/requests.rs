@@ -108,9 +108,13 @@ impl Hub {
                 return env.operations.push(Operation::Lead { keeps_data: true, answer: Some(answer) });
             }
             ReplicationAction::Save { waits: true } => return storage.want_save(Some(answer)),
-            ReplicationAction::Save { waits: false } => storage.want_background_save(),
+            ReplicationAction::Save { waits: false } => {
+                return storage.handle_bgsave(answer, request.session.in_exec)
+            }
             ReplicationAction::CancelSave => storage.cancel_save(),
-            ReplicationAction::RewriteJournal => storage.want_rewrite(),
+            ReplicationAction::RewriteJournal => {
+                return storage.handle_bgrewriteaof(answer, request.session.in_exec)
+            }
             ReplicationAction::Failover { to, force, timeout_ms } => {
                 replication.fail_over(to, force, timeout_ms)
             }

@@ -148,6 +148,11 @@ impl Snapshots {
         self.open.borrow().as_ref().map(|open| open.plan.purpose)
     }
 
+    /// Returns whether a snapshot is being made whose keys, libraries and indexes no later command changes.
+    pub fn has_begun(&self) -> bool {
+        self.open.borrow().as_ref().is_some_and(|open| open.has_begun)
+    }
+
     /// Returns how many keys a snapshot for this purpose has, and how many of them are written. Both are 0 without one.
     pub fn progress(&self, purpose: Purpose) -> (u64, u64) {
         let open = self.open.borrow();
@@ -242,6 +247,7 @@ impl Snapshots {
         let mut open = self.open.borrow_mut();
         let Some(begun) = open.as_mut().filter(|open| open.id == cut) else { return };
         begun.has_begun = true;
+        self.env.changed.notify();
         if let Way::Target { job, .. } = begun.plan.way {
             drop(open);
             self.exports.get().with_job(job, Export::handle_cut);

@@ -8,6 +8,7 @@
 //! The decisions are those of [`Saves`] and of [`::aof::Appender`]. The rest of this folder has the files and the clock.
 
 mod aof;
+mod background;
 mod copy_name;
 mod loading;
 pub mod places;
@@ -100,7 +101,7 @@ impl Storage {
     /// Returns the facts about files that INFO shows and that the cores use.
     pub fn facts(&self) -> PersistenceFacts {
         let (saves, (keys, written)) = (self.saves.borrow(), self.snapshots.progress(Purpose::Save));
-        // BGSAVE has said "started" unless a rewrite was in its way. Its caller takes the end of this for the end of the save.
+        // The caller of BGSAVE takes the end of this for the end of the save, unless a rewrite was in its way.
         let begins = (saves.is_wanted && self.snapshots.purpose() != Some(Purpose::Rewrite)).then(unix_ms);
         let started_ms = saves.started_ms.or(begins);
         let (loaded_keys, expired_keys) = self.loading.counted_keys();

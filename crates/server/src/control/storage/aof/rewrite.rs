@@ -34,6 +34,11 @@ impl Storage {
         self.with_appender(|aof| aof.rewrites.is_due(unix_ms())).unwrap_or(false)
     }
 
+    /// Returns whether a rewrite is due, or waits for its single AOF.
+    pub(in super::super) fn is_rewrite_ordered(&self) -> bool {
+        self.is_rewrite_due() || self.orders.borrow().singles > 0
+    }
+
     fn is_rewriting(&self) -> bool {
         self.with_appender(|aof| aof.rewrites.started_ms).flatten().is_some()
     }
