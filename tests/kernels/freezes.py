@@ -31,15 +31,13 @@ def frozen_disk(guest: Guest, engine: Engine) -> None:
     waiting: list[tuple[str, redis.Connection, object]] = [("GETSET", send(node, "GETSET", "changed", "new"), "old")]
     until("the write has run", lambda: "cmdstat_getset" not in node.ask("INFO", "commandstats"))
     waiting += [(command[0], send(node, *command), reply) for command, reply in WAITING.items()]
+    publisher = send(node, "PUBLISH", "news", "text")
+    waiting.append(("the subscriber", subscriber, ["message", "news", "text"]))
+    until("PUBLISH has run", lambda: "cmdstat_publish" not in node.ask("INFO", "commandstats"))
     for _ in range(ROUNDS):
         guest.run("sleep 1")
         assert send(node, "PING").read_response() == "PONG"
         assert all(node.ask("GET", key) == "old" for key in UNCHANGED)
-    # The message comes after the reads, because all reads of a core wait behind a PUBLISH on that core.
-    publisher = send(node, "PUBLISH", "news", "text")
-    waiting.append(("the subscriber", subscriber, ["message", "news", "text"]))
-    until("PUBLISH has run", lambda: "cmdstat_publish" not in node.ask("INFO", "commandstats"))
-    guest.run("sleep 1")
     early = [name for name, connection, _ in waiting if connection.can_read()]
     early += [key for key, limit in limits.items() if writers.acknowledged[key] > limit]
     assert not early, f"these have got a reply while the disk is frozen: {early}"

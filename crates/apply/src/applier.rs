@@ -293,7 +293,7 @@ impl Applier {
         self.problems.failed += ran.errors.count;
         if let Some(error) = &ran.errors.first {
             let (index, name) = ran.errors.command.unwrap_or_default();
-            self.note_problem(Problem::failed(offsets[index], name, error), ran.errors.stops);
+            self.note_problem(Problem::failed(offsets[index], name, &error.to_string()), ran.errors.stops);
             if ran.errors.stops {
                 self.window_end = self.processed;
             }

@@ -151,6 +151,17 @@ pub enum CommandError {
     MasterDown,
     /// The data is not loaded yet.
     Loading,
+    /// A script takes long, and other commands are refused meanwhile.
+    BusyScript {
+        /// Whether FCALL has begun it.
+        is_function: bool,
+    },
+
+    // Errors that end a wait.
+    /// The node has become a replica while the client waited.
+    NoLongerPrimary,
+    /// CLIENT UNBLOCK with ERROR has ended the wait.
+    Unblocked,
 
     // Errors about connections.
     /// The node has as many clients as `maxclients` allows.
@@ -279,6 +290,16 @@ impl CommandError {
             ReadOnly => "READONLY You can't write against a read only replica.",
             MasterDown => "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",
             Loading => "LOADING Redis is loading the dataset in memory",
+            BusyScript { is_function: false } => {
+                "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
+            }
+            BusyScript { is_function: true } => {
+                "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE."
+            }
+            NoLongerPrimary => {
+                "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
+            }
+            Unblocked => "UNBLOCKED client unblocked via CLIENT UNBLOCK",
             MaxClients => "ERR max number of clients reached",
             MaxClientsAndLinks => "ERR max number of clients + cluster connections reached",
             ProtectedMode => {

@@ -109,16 +109,9 @@ impl Engine {
             let replaces = is(b"replace") || is_from_primary || attempt.is_repeat(is_made);
             let load = |code: &Vec<u8>| {
                 let replaces = replaces || is_shared && has_library(scripting, code);
-                run_library(scripting, code, replaces, is_from_primary).map(Arc::from)
+                run_library(scripting, code, replaces, is_from_primary).map(Arc::from).map_err(without_quotes)
             };
             Ok(Named { flushes: is(b"flush"), names: codes.iter().map(load).collect::<Result<_, _>>()? })
-        })
-        // Redis quotes the name in answers to FUNCTION LOAD alone.
-        .map_err(|error| match &*error.text() {
-            text if text.starts_with(b"ERR Library '") => {
-                CommandError::Bytes(text.iter().copied().filter(|byte| *byte != b'\'').collect())
-            }
-            _ => error,
         })?;
         // Redis and Valkey refuse each other's versions, although libraries have the same form in all of them.
         let mut portable = payload.to_vec();
@@ -235,7 +228,15 @@ fn has_library(scripting: &Scripting, code: &[u8]) -> bool {
 
 /// Returns the error that a client gets for a library.
 fn refusal(error: LoadError) -> CommandError {
-    CommandError::Bytes([b"ERR ", error.text()].concat())
+    CommandError::Bytes([b"ERR ", &*error.text()].concat())
+}
+
+/// Words an error for FUNCTION RESTORE. Redis quotes the name of a library only in answers to FUNCTION LOAD.
+fn without_quotes(error: LoadError) -> LoadError {
+    match error {
+        LoadError::Exists(name) => LoadError::Other(format!("Library {name} already exists").into_bytes()),
+        other => other,
+    }
 }
 
 /// Runs the code of a library, which registers its functions. Returns the library's name.

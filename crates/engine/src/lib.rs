@@ -44,6 +44,7 @@ use keyspace::{Access, Expired, ExpiredKey, Keyspace, Pin, Place, Touch, View};
 pub use lend::LentCore;
 pub use quanta::Clock;
 pub use random::Random;
+use replication::sync::Changed;
 use replication::CoreLog;
 use resp::{Args, OwnedBatch, Reply};
 use samples::Samples;
@@ -247,8 +248,15 @@ impl Engine {
         | Run::Origin(handler)) = row.run
         else {
             if let Run::Script(call) = row.run {
-                self.note_any_shown(session, row);
-                return self.run_script(session, reply, args, found, call, how);
+                self.note_begun(session, row);
+                let shown_before = session.shown.number;
+                let is_answered = self.run_script(session, reply, args, found, call, how);
+                match is_answered {
+                    true => self.note_any_shown(session, row),
+                    // The script may be undone and then refused.
+                    false => session.shown.number = shown_before,
+                }
+                return is_answered;
             }
             assert!(matches!(row.run, Run::Transaction(_)), "{} does not run on one core", row.name);
             self.note_shown_by_exec(session);
@@ -323,7 +331,8 @@ impl Engine {
         if self.effects.is_monitored() && !how.is_shown && commands::monitor::is_shown(row) {
             self.show(db, session, args);
         }
-        match self.notes_shown() {
+        // The AOF may lack a part of a change until a long script has ended, so BUSY must not wait for it.
+        match self.notes_shown() && !matches!(result, Err(CommandError::BusyScript { .. })) {
             true => self.log_and_note_shown(session, db, args, found),
             false => self.log_effects(db, args),
         }
@@ -439,11 +448,11 @@ impl Engine {
 
     /// Turns what a command changed into its part of the log.
     pub fn log_effects(&mut self, db: u16, args: Args<'_>) {
-        self.log_effects_in(None, db, args);
+        self.log_effects_in(Changed::AnySlot, db, args);
     }
 
-    /// Does the same as [`Engine::log_effects`]. With a `slot`, the command has changed no other one.
-    fn log_effects_in(&mut self, slot: Option<Slot>, db: u16, args: Args<'_>) {
+    /// Does the same as [`Engine::log_effects`], for a command that has `changed` only these keys.
+    fn log_effects_in(&mut self, changed: Changed, db: u16, args: Args<'_>) {
         if self.keyspace.has_expired() {
             self.log_expired();
         }
@@ -456,7 +465,7 @@ impl Engine {
             return self.effects.clear();
         }
         let effects = &mut self.effects;
-        self.log.append_in(slot, db, |bytes| match effects.logged.is_empty() {
+        self.log.append_in(changed, db, |bytes| match effects.logged.is_empty() {
             true => {
                 commands::write_command(bytes, args.iter());
                 1
@@ -490,8 +499,7 @@ impl Engine {
 
     fn log_removed(&mut self, gone: &ExpiredKey) {
         let removal = Removal::Expired.command(&self.config);
-        let slot = self.notes_shown().then(|| slot::slot_of(&gone.key));
-        self.log.append_in(slot, gone.db, |bytes| {
+        self.log.append_in(self.log.change_of(&gone.key), gone.db, |bytes| {
             commands::write_command(bytes, &[removal, &gone.key]);
             1
         });
@@ -541,7 +549,7 @@ impl Engine {
     ) {
         let (mark, mode) = (reply.mark(), begin_command(session));
         let watch = row.filter(|(_, row)| row.has(Trait::Watches) && session.transaction.is_none());
-        if let Some((_, watch)) = watch.filter(|_| error.text().starts_with(b"BUSY ")) {
+        if let Some((_, watch)) = watch.filter(|_| matches!(error, CommandError::BusyScript { .. })) {
             // A script has the keys, and may change them. After an error, a pipelined EXEC would run without its guard.
             session.watched.get_or_insert_default().give_up();
             session.spent_ns = 0;

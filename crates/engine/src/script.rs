@@ -375,7 +375,7 @@ impl Engine {
         reply: &mut Reply,
     ) -> Result<Begun, CommandError> {
         let load = |scripting: &mut Scripting, body: &[u8]| {
-            scripting.load(body).map_err(|error| CommandError::Bytes([b"ERR ", error.text()].concat()))
+            scripting.load(body).map_err(|error| CommandError::Bytes([b"ERR ", &*error.text()].concat()))
         };
         let (sha, flags) = match call {
             ScriptCall::ListLibraries => {

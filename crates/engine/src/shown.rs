@@ -7,7 +7,7 @@ use crate::{Engine, Found};
 use canary::{is_planted, Bug};
 use commands::table::{Flags, ScriptCall, Trait};
 use commands::{Command, CommandError, Run, Session};
-use replication::sync::{Shown, Stage};
+use replication::sync::{Changed, Shown, Stage};
 use resp::Args;
 
 /// Returns whether a command reads or changes keys or functions.
@@ -50,6 +50,14 @@ impl Engine {
         }
     }
 
+    /// Notes the period of sync commit in which a script or a command for all cores begins. The command shows changes only when it ends,
+    /// because a core may still refuse it.
+    pub fn note_begun(&self, session: &mut Session, row: &Command) {
+        if self.notes_shown() && has_data(row) {
+            self.note_shown(session, 0);
+        }
+    }
+
     /// Notes what a refusal shows. ASK and TRYAGAIN tell that a key is not here, and its removal may not be in the AOF yet.
     pub(crate) fn note_shown_by_refusal(&self, session: &mut Session, error: &CommandError) {
         if self.notes_shown() && matches!(error, CommandError::Ask { .. } | CommandError::TryAgain) {
@@ -80,13 +88,19 @@ impl Engine {
         let has_one_slot = matches!(row.run, Run::Keys(_))
             && row.reach.is_none()
             && (!self.settings.cross_slot || row.is_single_key(args));
-        let slot = found.slot().filter(|_| has_one_slot);
-        self.log_effects_in(slot, db, args);
-        match slot {
-            Some(_) if is_planted(Bug::ReadsUncommitted) && !row.is_write() => self.note_shown(session, 0),
-            Some(slot) => self.note_shown(session, self.log.number_of(slot)),
-            None if row.has(Trait::Publishes) => session.shown.add(self.shown_by_push()),
-            None => self.note_any_shown(session, row),
+        let changed = match found.slot().filter(|_| has_one_slot) {
+            Some(slot) => Changed::Slot(slot),
+            None if row.has(Trait::Publishes) => Changed::NoKey,
+            None => Changed::AnySlot,
+        };
+        self.log_effects_in(changed, db, args);
+        match changed {
+            Changed::Slot(_) if is_planted(Bug::ReadsUncommitted) && !row.is_write() => {
+                self.note_shown(session, 0)
+            }
+            Changed::Slot(slot) => self.note_shown(session, self.log.number_of(slot)),
+            Changed::NoKey => session.shown.add(self.shown_by_push()),
+            Changed::AnySlot => self.note_any_shown(session, row),
         }
     }
 

@@ -11,7 +11,7 @@ use crate::core::{Errand, LoadPart, Loaded, Ran, Shipment, Shipped};
 use crate::message::{ConnId, Cut};
 use commands::facts::{ProcessFacts, ReplicationFacts};
 use commands::subscribers::Push;
-use commands::{Published, Run, Session, Table};
+use commands::{CommandError, Published, Run, Session, Table};
 use config::Config;
 use engine::SnapshotPart;
 use resp::{OwnedBatch, Reply};
@@ -65,6 +65,8 @@ pub struct PartReply {
 pub enum FromControl {
     /// The answer to a [`ControlRequest`].
     Reply(ConnId, Reply),
+    /// Another answer to one: WAIT or WAITAOF has not reached its end, for this reason.
+    Unblocked(ConnId, CommandError),
     /// Another answer to one: the client is a replica, whose connection is to be given away.
     HandOver(ConnId),
     /// Another answer to one: the facts of replication that came before this are those to go on with.

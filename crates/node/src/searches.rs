@@ -230,7 +230,7 @@ fn step_of(job: &mut Job, engine: &mut Engine, budget: usize) -> Option<Told> {
     let Engine { facts, keyspace, log, now, .. } = engine;
     let deleted = &mut |key: &[u8]| {
         facts.totals.dirty += 1;
-        log.append_in(log.keeps_slot_numbers().then(|| slot::slot_of(key)), 0, |bytes| {
+        log.append_in(log.change_of(key), 0, |bytes| {
             commands::write_command(bytes, [b"UNLINK", key]);
             1
         });

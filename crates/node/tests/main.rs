@@ -23,6 +23,7 @@ mod pushes;
 mod relocate;
 mod script_slots;
 mod shares;
+mod shown;
 mod slot_sets;
 mod steps;
 mod tours;

@@ -13,7 +13,7 @@
 //! 5. The bytes that wait to be taken are counted. Above a limit, the core holds writes back.
 
 use crate::log::{Sealed, Unit};
-use crate::sync::{Shown, SlotNumbers};
+use crate::sync::{Changed, Shown, SlotNumbers};
 use resp::{format_integer, write_command};
 use slot::Slot;
 use std::collections::VecDeque;
@@ -63,21 +63,16 @@ impl CoreLog {
     /// Notes that a command has changed something in `db`. If the log is read, `write_commands` is called: it writes
     /// complete commands and returns how many.
     pub fn append(&mut self, db: u16, write_commands: impl FnOnce(&mut Vec<u8>) -> u32) {
-        self.append_in(None, db, write_commands);
+        self.append_in(Changed::AnySlot, db, write_commands);
     }
 
-    /// Does the same as [`CoreLog::append`]. With a `slot`, the change concerns no other one.
-    pub fn append_in(
-        &mut self,
-        slot: Option<Slot>,
-        db: u16,
-        write_commands: impl FnOnce(&mut Vec<u8>) -> u32,
-    ) {
+    /// Does the same as [`CoreLog::append`], for a command that has `changed` only these keys.
+    pub fn append_in(&mut self, changed: Changed, db: u16, write_commands: impl FnOnce(&mut Vec<u8>) -> u32) {
         if self.is_muted {
             return;
         }
         if let Some(slots) = &mut self.slots {
-            slots.handle_change(slot);
+            slots.handle_change(changed);
         }
         if self.in_transaction {
             let unit = self.transaction.get_or_insert(Unit { db, last_db: db, ..Unit::default() });
@@ -137,6 +132,12 @@ impl CoreLog {
     #[inline]
     pub fn keeps_slot_numbers(&self) -> bool {
         self.slots.is_some()
+    }
+
+    /// Returns what a change of this key concerns. Its slot is computed only if that matters.
+    #[inline]
+    pub fn change_of(&self, key: &[u8]) -> Changed {
+        self.slots.as_ref().map_or(Changed::AnySlot, |_| Changed::Slot(slot::slot_of(key)))
     }
 
     /// Returns a number that is not below that of the last change of a slot that is here, whichever core has made it.

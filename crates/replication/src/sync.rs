@@ -18,5 +18,6 @@ pub use copy_name::{CopyName, Lasts};
 pub use handshake::{CopyFacts, Grant, Term};
 pub use in_sync::{InSync, Progress, Timing};
 pub use replies::{Confirmed, Need, Periods, Shown, Stage, Unconfirmed, Verdict};
+pub use slot_numbers::Changed;
 pub(crate) use slot_numbers::SlotNumbers;
 pub use watermark::Watermark;

@@ -111,7 +111,7 @@ impl Libraries {
         functions: Vec<Registered>,
     ) -> Result<(), LoadError> {
         if functions.is_empty() {
-            return Err(LoadError(b"No functions registered".to_vec()));
+            return Err(LoadError::Other(b"No functions registered".to_vec()));
         }
         let replaced = self.by_name.get(&name).map_or(&[][..], |library| &library.functions);
         let replaced: HashSet<String> =
@@ -121,7 +121,9 @@ impl Libraries {
             self.functions.contains_key(&name) && !replaced.contains(&name)
         };
         if let Some(function) = functions.iter().find(is_taken) {
-            return Err(LoadError(format!("Function {} already exists", function.facts.name).into_bytes()));
+            return Err(LoadError::Other(
+                format!("Function {} already exists", function.facts.name).into_bytes(),
+            ));
         }
         self.remove(&name);
         let facts = functions.iter().map(|function| function.facts.clone()).collect();

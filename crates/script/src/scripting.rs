@@ -8,6 +8,7 @@ use crate::sha1::{Sha, ShaHasher};
 use crate::wish::{Answer, Wish};
 use mlua::RegistryKey;
 use resp::{Protocol, Reply};
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
 use std::iter;
@@ -18,22 +19,30 @@ const GARBAGE: usize = 16 << 20;
 
 /// What is wrong with a script or library that was not loaded.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LoadError(pub(crate) Vec<u8>);
+pub enum LoadError {
+    /// There is a library of this name already.
+    Exists(String),
+    /// Any other error, in the words of Redis.
+    Other(Vec<u8>),
+}
 
 impl LoadError {
     /// The code of a library has run for too long.
     pub fn timeout() -> LoadError {
-        LoadError(b"Error registering functions: FUNCTION LOAD timeout".to_vec())
+        LoadError::Other(b"Error registering functions: FUNCTION LOAD timeout".to_vec())
     }
 
     /// Returns the error as Redis words it, without an error code.
-    pub fn text(&self) -> &[u8] {
-        &self.0
+    pub fn text(&self) -> Cow<'_, [u8]> {
+        match self {
+            LoadError::Exists(name) => format!("Library '{name}' already exists").into_bytes().into(),
+            LoadError::Other(text) => text.into(),
+        }
     }
 
     /// Writes the error as the reply to a client.
     pub fn write(&self, reply: &mut Reply) {
-        reply.error_bytes(&[b"ERR ", self.text()].concat());
+        reply.error_bytes(&[b"ERR ", &*self.text()].concat());
     }
 }
 
@@ -116,9 +125,9 @@ impl Scripting {
             return Ok(sha);
         }
         self.make_room();
-        let (flags, code) = header::of_script(body).map_err(LoadError)?;
+        let (flags, code) = header::of_script(body).map_err(LoadError::Other)?;
         let function = self.interpreter.compile_script(code).map_err(|message| {
-            LoadError([&b"Error compiling script (new function): "[..], &message].concat())
+            LoadError::Other([&b"Error compiling script (new function): "[..], &message].concat())
         })?;
         let (sha, body) = (Sha::of(body), Arc::<[u8]>::from(body));
         self.names.insert(Arc::clone(&body), sha);
@@ -186,15 +195,15 @@ impl Scripting {
     /// [`resume`](Scripting::resume), and may be killed if it takes too long. When it has ended, call
     /// [`end_library`](Scripting::end_library). Panics if a script runs.
     pub fn begin_library(&mut self, code: &[u8], replace: bool) -> Result<(), LoadError> {
-        let (name, text) = header::of_library(code).map_err(LoadError)?;
+        let (name, text) = header::of_library(code).map_err(LoadError::Other)?;
         if !replace && self.library(&name).is_some() {
-            return Err(LoadError(format!("Library '{name}' already exists").into_bytes()));
+            return Err(LoadError::Exists(name));
         }
         self.make_room();
         let function = self
             .interpreter
             .compile_library(text)
-            .map_err(|message| LoadError([&b"Error compiling function: "[..], &message].concat()))?;
+            .map_err(|message| LoadError::Other([&b"Error compiling function: "[..], &message].concat()))?;
         self.running = Some(Running::Library(name, code.into()));
         self.interpreter.start(Call::Library, Ok(function), iter::empty(), iter::empty(), Protocol::Resp2);
         Ok(())
@@ -213,7 +222,7 @@ impl Scripting {
     fn add_library(&mut self, by_force: bool) -> Result<String, LoadError> {
         assert!(!self.is_running(), "the code has ended");
         let Some(Running::Library(name, code)) = self.running.take() else { panic!("a library was begun") };
-        let functions = self.interpreter.take_registered().map_err(LoadError);
+        let functions = self.interpreter.take_registered().map_err(LoadError::Other);
         let added = functions.and_then(|functions| {
             if by_force {
                 self.libraries.remove_owners_of(&functions);

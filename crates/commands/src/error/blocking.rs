@@ -10,11 +10,11 @@ impl CommandError {
 
     /// The node has become a replica while the client waited.
     pub fn no_longer_primary() -> CommandError {
-        fixed("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
+        CommandError::NoLongerPrimary
     }
 
     /// CLIENT UNBLOCK with ERROR has ended the wait.
     pub fn unblocked() -> CommandError {
-        fixed("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+        CommandError::Unblocked
     }
 }

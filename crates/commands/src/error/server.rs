@@ -102,12 +102,7 @@ impl CommandError {
 
     /// A script or function takes long, and other commands are refused meanwhile.
     pub fn busy_script(is_function: bool) -> CommandError {
-        fixed(match is_function {
-            false => "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.",
-            true => {
-                "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE."
-            }
-        })
+        CommandError::BusyScript { is_function }
     }
 
     /// There is nothing to kill.

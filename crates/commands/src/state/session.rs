@@ -136,7 +136,7 @@ pub struct StreamErrors {
     /// How many commands failed.
     pub count: u64,
     /// The first error.
-    pub first: Option<String>,
+    pub first: Option<crate::error::CommandError>,
     /// Which command of the errand had it: its index and its name.
     pub command: Option<(usize, &'static str)>,
     /// Whether no command runs after one has failed.
@@ -327,7 +327,7 @@ impl Session {
     pub fn note_error(&mut self, error: &crate::error::CommandError) {
         if let Some(errors) = &mut self.stream {
             errors.count += 1;
-            errors.first.get_or_insert_with(|| error.to_string());
+            errors.first.get_or_insert_with(|| error.clone());
         }
     }
 }

@@ -514,6 +514,7 @@ impl Core {
                 self.engine.handle_reply_to_script(reply)
             }
             FromControl::Reply(conn, reply) => self.control_replied(conn, reply),
+            FromControl::Unblocked(conn, why) => self.control_unblocked(conn, &why),
             FromControl::HandOver(conn) => self.hand_over(conn),
             FromControl::Informed(conn) => self.informed(conn),
             FromControl::Shipped(conn, shipped) => self.shipped(conn, shipped),

@@ -49,6 +49,8 @@ pub struct Send {
     pub bytes: Vec<u8>,
     /// Whether the shell has to tell of its end at once.
     pub is_awaited: bool,
+    /// The log number that the AOF must have before the bytes leave.
+    pub shown: u64,
 }
 
 /// Several cores and their clients.
@@ -370,12 +372,13 @@ impl Node {
             self.messages.push_back((number, to, message));
         }
         self.log.extend(std::iter::from_fn(|| core.poll_sealed()));
-        while let Some((conn, segments, is_awaited)) = core.poll_send() {
+        while let Some(node::Replies { conn, segments, is_awaited, shown, .. }) = core.poll_replies() {
             if self.reads {
                 self.sends.push(Send {
                     conn,
                     bytes: segments.iter().collect::<Vec<_>>().concat(),
                     is_awaited,
+                    shown: shown.number,
                 });
                 core.handle_sent(conn, Some(segments.into_parts().0));
             }

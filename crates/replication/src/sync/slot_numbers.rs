@@ -3,6 +3,17 @@
 use super::Shown;
 use slot::{Slot, SLOT_COUNT};
 
+/// The keys that a logged command has changed.
+#[derive(Clone, Copy, Debug)]
+pub enum Changed {
+    /// The command only carries a message to the replicas.
+    NoKey,
+    /// All of the keys are in this slot.
+    Slot(Slot),
+    /// The keys may be in any slot.
+    AnySlot,
+}
+
 /// The numbers of one core's changes.
 #[derive(Debug)]
 pub struct SlotNumbers {
@@ -27,10 +38,11 @@ impl SlotNumbers {
     }
 
     /// Notes a change of a slot, or of any.
-    pub fn handle_change(&mut self, slot: Option<Slot>) {
-        let Some(slot) = slot else {
-            self.of_all = Shown::LATEST;
-            return;
+    pub fn handle_change(&mut self, changed: Changed) {
+        let slot = match changed {
+            Changed::NoKey => return,
+            Changed::Slot(slot) => slot,
+            Changed::AnySlot => return self.of_all = Shown::LATEST,
         };
         if std::mem::replace(&mut self.last[slot.index()], Shown::LATEST) != Shown::LATEST {
             self.open.push(slot);
@@ -48,7 +60,7 @@ impl SlotNumbers {
 
 #[cfg(test)]
 mod tests {
-    use crate::sync::Shown;
+    use crate::sync::{Changed, Shown};
     use crate::CoreLog;
     use slot::{slot_of, Slot};
 
@@ -61,7 +73,7 @@ mod tests {
     #[test]
     fn a_slot_has_the_number_of_its_own_last_change_or_of_one_for_all() {
         let (mut log, a, b) = log();
-        log.append_in(Some(a), 0, |_| 1);
+        log.append_in(Changed::Slot(a), 0, |_| 1);
         assert_eq!((log.number_of(a), log.number_of(b)), (Shown::LATEST, 0));
         log.seal(Some(3));
         assert_eq!((log.number_of(a), log.number_of(b)), (3, 0));
@@ -74,7 +86,7 @@ mod tests {
     #[test]
     fn a_change_is_not_forgotten_while_no_numbers_are_kept() {
         let (mut log, a, _) = log();
-        log.append_in(Some(a), 0, |_| 1);
+        log.append_in(Changed::Slot(a), 0, |_| 1);
         for number in [Shown::LATEST, 3] {
             log.keep_slot_numbers(false);
             log.keep_slot_numbers(true);
@@ -94,11 +106,11 @@ mod tests {
     fn a_late_part_and_an_open_transaction_get_a_later_number() {
         let (mut log, a, b) = log();
         log.raise(4);
-        log.append_in(Some(a), 0, |_| 1);
+        log.append_in(Changed::Slot(a), 0, |_| 1);
         log.seal_part(4, 2);
         assert_eq!(log.number_of(a), Shown::LATEST);
         log.begin_transaction();
-        log.append_in(Some(b), 0, |_| 1);
+        log.append_in(Changed::Slot(b), 0, |_| 1);
         log.seal(Some(6));
         assert_eq!(log.number_of(b), Shown::LATEST);
         log.end_transaction();

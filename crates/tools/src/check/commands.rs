@@ -69,7 +69,7 @@ impl Trial {
                 let _ = row.for_each_key(args, |at| {
                     keyspace.remove(0, keyspace.locate(args.get(at)), args.get(at));
                 });
-                std::mem::take(session.stream.as_deref_mut()?).first?
+                std::mem::take(session.stream.as_deref_mut()?).first?.to_string()
             }
             Run::EveryCore(tour) => {
                 self.engine.with_exec(session, &found, how, |cx| (tour.check)(cx, args)).err()?.to_string()

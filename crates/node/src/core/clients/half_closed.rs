@@ -46,7 +46,7 @@ impl Core {
             connection.out.append(batch.reply.take_segments());
             connection.session.shown.add(batch.session.shown);
             self.note_replies(connection);
-            // Only the control plane knows whether a WAIT has to wait. `Core::control_replied` closes the connection if it has.
+            // Only the control plane knows whether a WAIT has to wait. `Core::control_unblocked` closes the connection if it has.
             self.control.extend(end_of_wait(connection, true));
         }
         self.stay(connection);
@@ -68,7 +68,7 @@ impl Core {
     #[cold]
     pub(crate) fn count_lingering(&mut self, connection: &mut Connection) {
         if connection.gone {
-            // The error tells `Core::control_replied` that a WAIT has not reached its end.
+            // The error tells `Core::control_unblocked` that a WAIT has not reached its end.
             self.control.extend(end_of_wait(connection, true));
         }
         // A half-closed client with unsent replies may only be a slow reader, and holds nobody up.

@@ -62,7 +62,7 @@ impl Core {
         if let Some(connection) = self.connections.get_mut(&batch.conn) {
             connection.take_session(batch.session.clone());
         }
-        found.row.into_iter().for_each(|(_, row)| self.engine.note_any_shown(&mut batch.session, row));
+        found.row.into_iter().for_each(|(_, row)| self.engine.note_begun(&mut batch.session, row));
         if let Some(query) = query {
             self.begin_wave(batch, query);
             return None;

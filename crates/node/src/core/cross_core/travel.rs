@@ -19,7 +19,7 @@ use crate::message::{Batch, ConnId, Message};
 use crate::plan::Detour;
 use crate::wait::{Event, Wait};
 use commands::table::Trait;
-use commands::{Run, RunsAt, Session};
+use commands::{CommandError, Run, RunsAt, Session};
 use resp::{OwnedBatch, Reply};
 
 impl Core {
@@ -192,28 +192,40 @@ impl Core {
     }
 
     /// The control plane answered a connection's command.
-    pub(crate) fn control_replied(&mut self, conn: ConnId, mut answer: Reply) {
+    pub(crate) fn control_replied(&mut self, conn: ConnId, answer: Reply) {
+        if let Some(batch) = self.take_answered(conn) {
+            self.go_on_with_answer(batch, answer);
+        }
+    }
+
+    /// The control plane has ended a connection's WAIT or WAITAOF with an error.
+    pub(crate) fn control_unblocked(&mut self, conn: ConnId, why: &CommandError) {
         let Some(mut batch) = self.take_answered(conn) else { return };
-        let args = batch.commands.args(batch.next);
-        let has = |what: Trait| self.engine.find(args).row.is_some_and(|(_, row)| row.has(what));
-        let ends_transaction = has(Trait::EndsTransaction);
-        let fails_with = |error: &[u8]| answer.as_bytes().is_some_and(|bytes| bytes.starts_with(error));
-        let has_ended = || self.connections.get(&conn).is_some_and(|it| it.gone || it.half_closed);
-        if fails_with(b"-UNBLOCKED") && batch.transaction.is_none() && has_ended() {
+        let has_ended = self.connections.get(&conn).is_some_and(|it| it.gone || it.half_closed);
+        if batch.transaction.is_none() && has_ended {
             // The commands behind it were to run only after the WAIT or WAITAOF.
             (batch.work, batch.session.close) = (None, true);
             return self.travel(batch);
         }
-        if batch.session.is_plain && has(Trait::WaitsForReplicas) && fails_with(b"-UNBLOCKED force") {
+        if batch.session.is_plain && *why == CommandError::NoLongerPrimary {
             // The client takes its command to the successor.
             batch.work = None;
             return self.travel(batch);
         }
+        let mut answer = Reply::new(batch.session.protocol);
+        why.write(&mut answer);
+        self.go_on_with_answer(batch, answer);
+    }
+
+    fn go_on_with_answer(&mut self, mut batch: Box<Batch>, mut answer: Reply) {
+        let args = batch.commands.args(batch.next);
+        let has = |what: Trait| self.engine.find(args).row.is_some_and(|(_, row)| row.has(what));
+        let ends_transaction = has(Trait::EndsTransaction);
         if !has(Trait::WaitsForReplicas) {
             let took_us = self.engine.now.unix_us.saturating_sub(batch.asked_us);
             batch.session.spent_ns += took_us * 1_000;
         }
-        let failed = answer.as_bytes().is_some_and(|bytes| bytes.starts_with(b"-"));
+        let failed = answer.is_error_at(resp::Mark::default());
         self.engine.count_errors_in(&answer);
         batch.work = None;
         self.answer(&mut batch, |_, reply| {

@@ -18,6 +18,7 @@ use cluster::{LogLevel, RoutingMap};
 use commands::{LatencyEvent, Removal};
 use engine::Engine;
 use keyspace::{ExpiryPlace, Gone};
+use replication::sync::Changed;
 use slot::Slot;
 use std::sync::Arc;
 
@@ -272,7 +273,7 @@ impl Core {
                 |slot| may_remove(locks, &facts.routing, slot),
                 |db, slot, gone| {
                     facts.totals.expired += u64::from(matches!(gone, Gone::Key(_)));
-                    log.append_in(Some(slot), db, |bytes| {
+                    log.append_in(Changed::Slot(slot), db, |bytes| {
                         write_removal(bytes, removal, gone);
                         1
                     });

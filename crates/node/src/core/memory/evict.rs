@@ -343,7 +343,7 @@ impl Core {
             Demand { bytes, steps: helped.eviction_steps(budget), bar },
             |slot| may_remove(locks, &facts.routing, slot),
             |db, key| {
-                log.append_in(log.keeps_slot_numbers().then(|| slot::slot_of(key)), db, |bytes| {
+                log.append_in(log.change_of(key), db, |bytes| {
                     write_command(bytes, [removal, key]);
                     1
                 });

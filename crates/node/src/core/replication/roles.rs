@@ -150,7 +150,9 @@ impl Core {
         let (now_ms, sync) = (self.engine.now.unix_ms(), self.sync_gate());
         let is_read_only = settings.replica_read_only || sync == SyncGate::Replica;
         let good_replicas = facts.replicas_within(self.engine.config.min_replicas_max_lag(), now_ms);
-        let replies_wait = facts.sync.periods.stage() != Stage::Off || self.engine.config.appendonly();
+        // An AOF that is turned off ends only when it has all earlier changes.
+        let has_aof = self.engine.config.appendonly() || facts.persistence.journal.is_some();
+        let replies_wait = facts.sync.periods.stage() != Stage::Off || has_aof;
         self.engine.log.keep_slot_numbers(replies_wait && !facts.is_replica);
         self.engine.gates = Gates {
             sync,

@@ -76,7 +76,7 @@ impl Cores {
     }
 
     pub(super) fn handle_ran(&self, ran: Ran) {
-        self.state.borrow_mut().ran.insert(ran.ticket, ran.errors.first);
+        self.state.borrow_mut().ran.insert(ran.ticket, ran.errors.first.map(|error| error.to_string()));
     }
 
     /// Sends all cores the current facts, which they use and INFO shows. Returns the version of these facts. This reads the

@@ -14,6 +14,7 @@ use crate::control::stream::{ReadHalf, WriteHalf};
 use crate::messages::FromImport;
 use apply::applier::{Applier, Rules, Step};
 use cluster::ImportError;
+use commands::CommandError;
 use config::{AppendFsync, Id};
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use migration::import::{Import, Output};
@@ -53,9 +54,9 @@ fn now_ms() -> u64 {
 
 impl Open {
     pub(super) fn handle_ran(&self, ran: Ran) {
-        match ran.errors.first.as_deref() {
-            Some(error) if error.contains("OOM ") => self.fail(OUT_OF_MEMORY),
-            Some(error) if error.contains("READONLY ") => self.fail(&ImportError::Failover.to_string()),
+        match ran.errors.first {
+            Some(CommandError::OutOfMemory | CommandError::NoMemory) => self.fail(OUT_OF_MEMORY),
+            Some(CommandError::ReadOnly) => self.fail(&ImportError::Failover.to_string()),
             _ => {}
         }
         let result = self.applier.borrow_mut().handle_ran(ran);

@@ -3,6 +3,7 @@
 use super::{Downstream, Replication};
 use crate::control::hub::outbox::{Answer, Client};
 use commands::CommandError;
+use node::FromControl;
 use replication::{Wait, Waits, GET_ACK};
 use resp::{Protocol, Reply};
 use std::rc::Rc;
@@ -97,8 +98,8 @@ impl Replication {
 
     /// Answers a client's WAIT with an error.
     pub(super) fn refuse_wait(&self, wait: &Wait<Waiter>, error: &CommandError) {
-        let (client, protocol) = wait.client;
-        self.env.outbox.answer(Answer { client, reply: Reply::new(protocol) }.with_error(error));
+        let ((core, conn), _) = wait.client;
+        self.env.outbox.send(core, FromControl::Unblocked(conn, error.clone()));
     }
 
     fn answer_wait(&self, wait: &Wait<Waiter>, count: u64) {

@@ -4,7 +4,6 @@ use super::send::send;
 use super::{push, shell, App};
 use node::Replies;
 use relay::frames::{self, Kind};
-use resp::Segments;
 use runtime::data::Io;
 
 impl App {
@@ -50,11 +49,11 @@ impl App {
         while let Some(replies) = self.core.poll_replies() {
             match last {
                 _ if replies.shown.needs_sync_commit() => self.confirm(io, replies, &mut moment),
-                Some(last) if !is_about_stuck_script(&replies.segments) => {
+                Some(last) => {
                     let number = if self.core.notes_shown() { replies.shown.number.min(last) } else { last };
                     self.pass_on(io, replies, number)
                 }
-                _ => self.send_now(io, replies),
+                None => self.send_now(io, replies),
             }
         }
         if !self.state.unconfirmed.is_empty() {
@@ -107,13 +106,4 @@ impl App {
             self.state.held_replies.give_up().for_each(|replies| self.core.handle_closed(replies.conn));
         }
     }
-}
-
-/// Whether the replies are one error about a script that takes long. That depends on no write, and must not wait: the AOF
-/// may lack a part of a change until the script has ended.
-fn is_about_stuck_script(segments: &Segments) -> bool {
-    segments.iter().next().is_some_and(|bytes| {
-        (bytes.starts_with(b"-BUSY ") || bytes.starts_with(b"-UNKILLABLE "))
-            && bytes.iter().position(|&byte| byte == b'\n') == Some(segments.len() - 1)
-    })
 }
