@@ -9,6 +9,7 @@ pub(crate) mod event_topics;
 pub mod facts;
 pub mod functions;
 pub mod hand_over;
+pub mod health;
 mod key_filter;
 pub mod repeats;
 pub(crate) mod scripts;

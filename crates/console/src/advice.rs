@@ -165,6 +165,12 @@ fn of_resources(figures: &Figures, add: &mut impl FnMut(Problem, Option<String>)
         (problems::AOF_FAILS, signs.aof_fails),
         (problems::SNAPSHOT_FAILS, signs.snapshot_fails),
         (problems::REWRITE_FAILS, signs.aof_rewrite_fails),
+        (
+            problems::DISK_STALLS,
+            matches!(&*signs.health, "aof_stalls" | "nodes_conf_stalls" | "fsync_stalls"),
+        ),
+        (problems::NODES_CONF_FAILS, signs.health == "nodes_conf_fails"),
+        (problems::CANNOT_RELAY, signs.health == "cannot_relay"),
     ];
     states.into_iter().filter(|(_, holds)| *holds).for_each(|(problem, _)| add(problem, None));
     if !signs.stalled_jobs.is_empty() {
@@ -311,6 +317,10 @@ mod tests {
             ("rdb_last_bgsave_status:err", SNAPSHOT_FAILS, "h:1"),
             ("aof_last_bgrewrite_status:err", REWRITE_FAILS, "h:1"),
             ("stalled_jobs:1 stalled_job0:kind=save,seconds=12", JOB_STALLS, "h:1 (save)"),
+            ("health:aof_stalls", DISK_STALLS, "h:1"),
+            ("health:fsync_stalls", DISK_STALLS, "h:1"),
+            ("health:nodes_conf_fails", NODES_CONF_FAILS, "h:1"),
+            ("health:cannot_relay", CANNOT_RELAY, "h:1"),
             ("loading:1", LOADING, "h:1"),
             ("used_memory:95 maxmemory:100 maxmemory_policy:noeviction", NEAR_MAXMEMORY, "h:1 (95 %)"),
             ("used_memory_rss:9 total_system_memory:10", NEAR_MACHINE, "h:1 (90 %)"),

@@ -66,6 +66,8 @@ pub struct Signs {
     pub aof_fails: bool,
     pub aof_rewrite_fails: bool,
     pub snapshot_fails: bool,
+    /// The node's own judgement of its health. Other servers tell none.
+    pub health: String,
     /// The kinds of background jobs that make no progress.
     pub stalled_jobs: Vec<String>,
 }
@@ -122,6 +124,7 @@ impl Figures {
                 aof_fails: info.text("aof_last_write_status") == "err",
                 aof_rewrite_fails: info.text("aof_last_bgrewrite_status") == "err",
                 snapshot_fails: info.text("rdb_last_bgsave_status") == "err",
+                health: printable(info.text("health").as_bytes()),
                 stalled_jobs: info.numbered("stalled_job").map(|job| job.text("kind").to_owned()).collect(),
             },
         }

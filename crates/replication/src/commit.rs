@@ -152,6 +152,11 @@ impl<R> HeldReplies<R> {
         self.0.pop_front_if(|(number, _)| *number <= committed).map(|(_, reply)| reply)
     }
 
+    /// Removes the replies that are not wanted.
+    pub fn retain(&mut self, is_wanted: impl Fn(&R) -> bool) {
+        self.0.retain(|(_, reply)| is_wanted(reply));
+    }
+
     /// Removes all replies, which will never leave.
     pub fn give_up(&mut self) -> impl Iterator<Item = R> + '_ {
         self.0.drain(..).map(|(_, reply)| reply)

@@ -251,6 +251,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         recent_samples: Arc::default(),
         fullness: Arc::default(),
         hub_counters: Arc::default(),
+        health: Arc::default(),
         stalls: Arc::default(),
         scale: Default::default(),
         hand_over: Arc::default(),

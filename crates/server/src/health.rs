@@ -11,9 +11,8 @@
 
 pub mod command;
 pub mod socket;
-mod verdict;
 
-pub use verdict::Verdict;
+pub use commands::health::Verdict;
 
 use crate::messages::Inbound;
 use runtime::mailbox::{mailbox, Notify, Sender};

@@ -73,6 +73,14 @@ impl Cluster {
         self.saves.done
     }
 
+    /// Returns whether this node serves slots under a role or an epoch of which other nodes may not hear yet.
+    pub fn has_unsaved_claim(&self) -> bool {
+        let is_older = |facts: &HeaderFacts| {
+            facts.role != ClaimedRole::Primary || facts.config_epoch != self.me().config_epoch
+        };
+        self.leads() && self.older_facts().is_some_and(is_older)
+    }
+
     /// Notes that the save that was just asked for must be on disk before other nodes hear of its contents.
     pub(crate) fn note_due(&mut self) {
         let (version, facts) = (self.saves.asked, self.facts());

@@ -17,6 +17,7 @@ use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait}
 use crate::framework::{Exec, Gathered, Table, Visit};
 use crate::state::command_log::LogKind;
 use crate::state::facts::{CoreFacts, DiskFault, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, WriteFacts};
+use crate::state::health::Verdict;
 use crate::statistics::{Latencies, Totals};
 use config::{Config, Id};
 use keyspace::{Sizes, ValueType};
@@ -225,6 +226,9 @@ fn server(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     report.field("ringslot_version", env!("CARGO_PKG_VERSION"));
     report.field("io_engine_reason", node.io_engine_reason);
     report.field("cores", node.cores);
+    let verdict = Verdict::of(cx.facts, cx.config);
+    report.field("ready", u8::from(verdict.is_ready()));
+    report.field("health", verdict.texts().0);
 }
 
 /// Writes where the node listens, by TCP, on a Unix socket and by TLS. As in Redis, each kind has its own number.
@@ -387,6 +391,9 @@ fn persistence(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     if cx.facts.replication.loading {
         loading(report, cx);
     }
+    let disk = cx.facts.node.health.disk();
+    report.field("disk_status", disk.trouble.map_or("ok", |trouble| trouble.texts().0));
+    report.field("disk_trouble_seconds", disk.trouble_ms.div_ceil(1000));
     let stalled = cx.facts.node.stalls.stalled();
     report.field("stalled_jobs", stalled.len());
     for (number, (kind, seconds)) in stalled.into_iter().enumerate() {

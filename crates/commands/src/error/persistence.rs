@@ -56,6 +56,16 @@ impl CommandError {
         fixed("ERR Data cannot be loaded again while sync commit is on")
     }
 
+    /// The reply to PING while writes wait for a disk that hangs.
+    pub fn disk_stalls() -> CommandError {
+        fixed("MISCONF Errors writing to the AOF file: the disk does not answer")
+    }
+
+    /// The change of a CLUSTER command is in force, and a restart would lose it.
+    pub fn nodes_conf_not_saved(error: &io::Error) -> CommandError {
+        CommandError::Text(format!("ERR error saving the cluster node config: {}", reason(error)).into())
+    }
+
     /// Clients may not write, because nothing of it would be kept.
     pub fn disk_fault(fault: DiskFault) -> CommandError {
         let DiskFault::Journal(number) = fault else {

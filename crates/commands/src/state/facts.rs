@@ -85,6 +85,8 @@ pub struct NodeFacts {
     pub hub_counters: Arc<HubCounters>,
     /// The background jobs that make no progress.
     pub stalls: Arc<crate::statistics::Stalls>,
+    /// The health of the disk, and of relaying.
+    pub health: Arc<crate::state::health::Health>,
     /// The clients of plain ports that are on their way to this node, or from it.
     pub hand_over: Arc<crate::state::hand_over::HandOver>,
     /// Whether the node is about to stop.

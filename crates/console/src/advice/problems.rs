@@ -212,6 +212,24 @@ pub const SNAPSHOT_FAILS: Problem = problem(
     "The last snapshot has failed",
     "The disk is full or failing, and writes may be refused. The node's log has the error. Repair it, then send BGSAVE.",
 );
+pub const DISK_STALLS: Problem = problem(
+    Critical,
+    0,
+    "The disk does not answer",
+    "Writes wait, or a power cut would lose them. Check the volume. INFO persistence tells for how long it has hung.",
+);
+pub const NODES_CONF_FAILS: Problem = problem(
+    Critical,
+    0,
+    "nodes.conf cannot be written",
+    "The node cannot vote or take over. Make room or replace the disk; the node's log has the error.",
+);
+pub const CANNOT_RELAY: Problem = problem(
+    Critical,
+    0,
+    "The plain port refuses its clients",
+    "The cluster must have one shard, whose primary lets masteruser run RELAY. The node's log has the primary's answer.",
+);
 pub const JOB_STALLS: Problem = problem(
     Critical,
     0,

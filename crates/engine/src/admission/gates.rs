@@ -152,6 +152,8 @@ pub struct Gates {
     pub out_of_memory: bool,
     /// What is written could not be kept on the disk: no writes.
     pub disk: Option<DiskFault>,
+    /// The disk hangs, and only Sentinel could let a replica take over: PING is refused.
+    pub disk_stalls: bool,
     /// Too few replicas follow closely: no writes.
     pub no_replicas: bool,
     /// A replica takes no writes of its clients.
@@ -185,6 +187,7 @@ impl Gates {
     pub const OPEN: Gates = Gates {
         out_of_memory: false,
         disk: None,
+        disk_stalls: false,
         no_replicas: false,
         read_only: false,
         redirects: false,
@@ -258,6 +261,9 @@ impl Engine {
                 // Sentinel learns from PING that this node cannot keep its data, and lets a replica take over.
                 Some(fault) if writes || row.has(Trait::ChecksHealth) && !session.in_script => {
                     CommandError::disk_fault(fault)
+                }
+                None if gates.disk_stalls && row.has(Trait::ChecksHealth) && !session.in_script => {
+                    CommandError::disk_stalls()
                 }
                 _ => return Ok(()),
             },

@@ -23,6 +23,7 @@ mod opener;
 mod pacing;
 mod parts;
 mod protection;
+mod relay_check;
 mod replication;
 mod requests;
 mod saves;
@@ -49,6 +50,7 @@ use opener::Opener;
 use pacing::Unsent;
 use parts::PartLinks;
 use protection::Demands;
+use relay_check::RelayCheck;
 use requests::Requests;
 use runtime::control::{
     lock_file, replace_file, spawn_executor, Ctx, Durability, Executor, FileLock, ListenOptions,
@@ -208,6 +210,7 @@ struct Driver {
     later: VecDeque<Output>,
     file: PathBuf,
     saves: Saves,
+    relay_check: RelayCheck,
     config: Arc<Config>,
     facts: Arc<NodeFacts>,
     cores: Vec<Sender<Inbound>>,
@@ -265,6 +268,7 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
         later,
         file,
         saves: Saves::default(),
+        relay_check: RelayCheck::default(),
         config,
         facts,
         cores,
@@ -347,6 +351,8 @@ impl Driver {
                     .set_memory(Memory { used: self.watch.used_memory(), limit: self.config.maxmemory() });
                 self.cluster.handle_tick(now_ms);
                 self.part_links.handle_tick(|node| self.cluster.is_reachable(node));
+                let route = &self.cluster.routing_map().plain;
+                self.relay_check.handle_tick(&self.cx, route, &self.config, &self.tls, &self.facts.health);
             }
             ToBus::Config(number, config) => {
                 // This comes first: the state machine relies on the protection that its settings name.

@@ -13,6 +13,7 @@
 //! 3. A connection with TLS has a handshake or a link (`encrypted`), through which its bytes pass in both directions.
 //! 4. A connection belongs to the node or to the relays (`relays.rs`), which get the same calls.
 
+mod abandoned;
 mod encryption;
 mod help;
 mod log;
@@ -114,6 +115,8 @@ pub struct State {
     held_replies: HeldReplies<Replies>,
     /// Replies and publications that wait for sync commit.
     unconfirmed: sync_commit::Waiting,
+    /// The clients that have closed their side while their replies wait.
+    abandoned: abandoned::Abandoned,
     /// Connections of replicas that are being given away, with what they sent last.
     leaving: HashMap<node::ConnId, Vec<u8>>,
     /// Replicas' connections, and the request for a round trip, for which the hub had no room yet.
@@ -277,9 +280,9 @@ impl App {
                     self.core.set_bus_load(node::BusLoad::KeepsUp);
                     self.core.set_bus_load(self.lines.bus_load());
                 }
-                Inbound::Health(reply_to) => reply_to
-                    .try_push(Verdict::with_config(self.core.facts(), self.core.config()))
-                    .unwrap_or_default(),
+                Inbound::Health(reply_to) => {
+                    reply_to.try_push(Verdict::of(self.core.facts(), self.core.config())).unwrap_or_default()
+                }
                 Inbound::Inquiry(ticket, inquiry, asker) => {
                     self.state.askers.insert(ticket, asker);
                     self.core.handle_inquiry(ticket, *inquiry);
@@ -653,6 +656,7 @@ impl CoreApp for App {
                 self.core.set_awake(awake.ran_us, awake.waited_us);
                 self.core.set_in_kernel(awake.system_us);
             }
+            self.close_abandoned();
             self.tell_of_held_replies();
             self.core.handle_timer();
             let used = self.exchange_memory();

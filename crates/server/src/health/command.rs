@@ -1,7 +1,7 @@
 //! `ringslot health`: asks a node of this machine for its state, prints one line, and exits with 0 or 1.
 
 use super::socket::Name;
-use super::verdict::{NOT_READY, READY};
+use commands::health::{NOT_READY, READY};
 use commands::reason;
 use std::io::{self, Read, Write};
 use std::os::unix::net::UnixStream;

@@ -27,6 +27,8 @@ pub struct PersistenceFacts {
     pub journal: Option<JournalFacts>,
     /// Why the journal cannot be written.
     pub fault: Option<DiskFault>,
+    /// Whether a write to the AOF has hung for long.
+    pub is_stalled: bool,
 }
 
 impl PersistenceFacts {

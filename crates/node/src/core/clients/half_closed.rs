@@ -5,6 +5,7 @@
 //!         |-- a command waits for a key or for replicas: closed as soon as the replies before it are out
 //!         |-- a command is paused, or a blocking pop is held for long (`presence.rs`): closed, and the rest does not run
 //!         |-- a gate has been shut for a second, and such clients keep new ones out: closed, and the rest does not run
+//!         |-- its replies wait for the disk, and the node is short of places: the shell closes it
 //!         '-- the client takes no replies for ten seconds (`back_pressure.rs`), or is above a limit: closed
 //! ```
 //!
@@ -33,6 +34,14 @@ impl Core {
             connection.input.take();
         }
         self.put_back(connection);
+    }
+
+    /// Returns whether a client has closed its sending side, or `None` if its connection is closed altogether.
+    pub fn is_half_closed(&self, conn: ConnId) -> Option<bool> {
+        self.connections
+            .get(&conn)
+            .filter(|connection| !connection.gone)
+            .map(|connection| connection.half_closed)
     }
 
     /// Decides how a half-closed connection goes on whenever something has happened on it.

@@ -158,6 +158,10 @@ impl Core {
             sync,
             plain: self.plain_gate(),
             disk: facts.persistence.refusal(&self.engine.config).filter(|_| !facts.is_replica),
+            disk_stalls: facts.persistence.is_stalled
+                && !facts.replicas.is_empty()
+                && !facts.is_replica
+                && !self.engine.config.cluster_enabled(),
             no_replicas: !facts.is_replica && good_replicas < settings.min_replicas,
             read_only: facts.is_replica && is_read_only,
             redirects: facts.is_replica && !self.engine.config.cluster_enabled(),

@@ -39,7 +39,10 @@ impl Driver {
     /// has done that or has given up.
     pub(super) async fn pause_writes(&mut self) {
         let goes_on_ms = self.clock.now_ms() + MESSAGES_MS;
-        self.pause = Some(Pause { question: self.hold_writes().await, is_due: false, goes_on_ms });
+        let question = self.hold_writes().await;
+        if self.pause.replace(Pause { question, is_due: false, goes_on_ms }).is_some() {
+            self.release_writes().await;
+        }
     }
 
     /// Ends what [`Driver::pause_writes`] began, if that was called.

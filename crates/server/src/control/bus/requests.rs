@@ -55,6 +55,15 @@ struct Waiting {
 }
 
 impl Requests {
+    /// Lets the replies go that wait for one of these saves, as this error.
+    pub fn fail_saves(&mut self, saves: std::ops::RangeInclusive<u64>, error: &CommandError) {
+        for waiting in self.waiting.iter_mut().filter(|waiting| saves.contains(&waiting.save)) {
+            (waiting.save, waiting.claim) = (0, 0);
+            waiting.reply.clear();
+            error.write(&mut waiting.reply);
+        }
+    }
+
     /// Lets the replies go that wait for this name.
     pub fn end_lookup(&mut self, name: &str, has_address: bool) {
         for waiting in &mut self.waiting {

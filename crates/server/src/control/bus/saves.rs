@@ -6,8 +6,9 @@
 //! ```
 //!
 //! 1. One save runs at a time. All saves that are asked for meanwhile become one, with the newest text.
-//! 2. If nodes.conf cannot be saved, the process ends: after a restart the node would not know what it has promised to
-//!    other nodes.
+//! 2. A save that fails is repeated until it succeeds, and the node promises other nodes nothing meanwhile. The process goes on,
+//!    because its memory may have the only copy of the last writes. It ends only if the node serves under a claim that it
+//!    cannot tell, because another node may serve the same slots.
 //! 3. If a save has to survive the end of the process but not a power cut, the file is not synced. A power cut may
 //!    leave only a part of such a file. Then the node reads the last file that was synced: `replace_file` keeps it
 //!    beside.
@@ -15,20 +16,28 @@
 
 use super::Driver;
 use crate::messages::ToBus;
+use commands::health::FileSigns;
+use commands::CommandError;
 use runtime::control::{
     is_forbidden, read_file, remove_file, replace_file, sync_name, unless_missing, DataFile, Durability,
     SYNCED,
 };
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// The pause after a save that has failed.
+const RETRY: Duration = Duration::from_millis(500);
 
 /// The saves that are not done.
 #[derive(Default)]
 pub(super) struct Saves {
-    is_under_way: bool,
+    under_way: Option<Save>,
+    has_failed: bool,
     next: Option<Save>,
 }
 
+#[derive(Clone)]
 struct Save {
     version: u64,
     text: Vec<u8>,
@@ -36,9 +45,9 @@ struct Save {
 }
 
 impl Saves {
-    /// Returns whether every save is done.
+    /// Returns whether every save is done, or there is no use in waiting for that.
     pub fn are_done(&self) -> bool {
-        !self.is_under_way && self.next.is_none()
+        self.has_failed || self.under_way.is_none() && self.next.is_none()
     }
 }
 
@@ -53,32 +62,53 @@ impl Driver {
     }
 
     fn begin_save(&mut self) {
-        if self.saves.is_under_way {
+        if self.saves.under_way.is_some() {
             return;
         }
-        let Some(Save { version, text, durability }) = self.saves.next.take() else { return };
-        self.saves.is_under_way = true;
+        self.saves.under_way = self.saves.next.take();
+        let (save, fails) = (self.saves.under_way.clone(), self.saves.has_failed);
+        self.facts.health.set_nodes_conf(FileSigns { step: save.as_ref().map(|save| save.version), fails });
+        let Some(Save { version, text, durability }) = save else { return };
+        // This save stands for the one that has failed, after which nobody knows what is on the disk.
+        let durability = if fails { Durability::PowerLoss } else { durability };
         let (cx, file, events) = (self.cx.clone(), self.file.clone(), self.events.clone());
         self.cx.spawn_kept(async move {
+            if fails {
+                cx.sleep(RETRY).await;
+            }
             let write = move || replace_file(&file, &text, durability);
             let _ = events.push(ToBus::Saved(version, cx.spawn_io(write).await)).await;
         });
     }
 
-    /// Begins the next save after one has ended, or ends the process if it has failed.
+    /// Begins the next save after one has ended, or repeats one that has failed.
     pub(super) fn handle_saved(&mut self, now_ms: u64, version: u64, result: io::Result<()>) {
-        if let Err(error) = result {
-            tracing::error!(
-                "Fatal: can't update cluster config file {}: {error}. Check disk space, its rights and the limit on open files, \
-                 then start again.",
-                self.file.display()
-            );
-            crate::logging::finish();
-            runtime::thread::exit_with_failure();
+        let (ended, had_failed) = (self.saves.under_way.take(), self.saves.has_failed);
+        self.saves.has_failed = result.is_err();
+        match result {
+            Ok(()) => self.cluster.handle_saved(now_ms, version, Ok(())),
+            Err(error) if self.cluster.has_unsaved_claim() => {
+                tracing::error!(
+                    "Fatal: can't update cluster config file {}: {error}. Check disk space, its rights and the limit on open files, \
+                     then start again.",
+                    self.file.display()
+                );
+                crate::logging::finish();
+                runtime::thread::exit_with_failure();
+            }
+            Err(error) => {
+                if !had_failed {
+                    tracing::error!(
+                        "Can't update cluster config file {}: {error}. Check disk space, its rights and the limit on open files.",
+                        self.file.display()
+                    );
+                }
+                self.saves.next = self.saves.next.take().or(ended);
+                let unsaved = self.cluster.saved_version() + 1..=version;
+                self.requests.fail_saves(unsaved, &CommandError::nodes_conf_not_saved(&error));
+            }
         }
-        self.saves.is_under_way = false;
         self.begin_save();
-        self.cluster.handle_saved(now_ms, version, Ok(()));
     }
 }
 

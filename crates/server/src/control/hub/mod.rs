@@ -15,6 +15,7 @@
 //! 2. No part has its state borrowed while it waits, or while it calls another part that may call back.
 
 pub mod cores;
+mod disk;
 pub mod env;
 pub mod holds;
 mod lender;
@@ -45,6 +46,7 @@ use crate::core::lines::Lines;
 use crate::core::Sleepers;
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use commands::facts::{NodeFacts, PrimaryFacts};
+use commands::health::DiskJudge;
 use config::Config;
 use node::ToReplication;
 use replication::log::Sealed;
@@ -221,6 +223,7 @@ impl Hub {
 
     async fn tick(self: Rc<Self>) {
         let (mut interval, mut watchdog) = (self.env.cx.interval(TICK), Watchdog::default());
+        let mut judge = DiskJudge::default();
         loop {
             interval.tick(&self.env.cx).await;
             self.log.desk().relieve_stalled_core();
@@ -233,6 +236,7 @@ impl Hub {
                 self.cores.tell();
             }
             self.log.tell_whether_behind();
+            self.judge_disk(&mut judge);
             let facts = self.replication.facts();
             self.cores.tell_if_changed(&facts);
             self.replication.tell_cluster();

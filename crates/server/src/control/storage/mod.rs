@@ -15,6 +15,7 @@ pub mod places;
 mod rdb;
 mod restart;
 mod saves;
+mod signs;
 mod stray_keys;
 pub mod temporary;
 mod watermark;
@@ -117,6 +118,7 @@ impl Storage {
             expired_keys,
             journal: self.aof_facts(),
             fault: self.with_appender(|aof| aof.fault()).flatten().map(DiskFault::Journal),
+            is_stalled: self.is_stalled(),
         }
     }
 

@@ -69,7 +69,10 @@ impl App {
             Output::EndSending(conn) => io.shutdown_write(socket(conn)),
             Output::Close(conn) => self.close(io, socket(conn)),
             Output::Serve(conn, account) => self.core.handle_returned(node::ConnId(conn), *account),
-            Output::Warn(text) => tracing::warn!("{text}"),
+            Output::Warn(text) => {
+                tracing::warn!("{text}");
+                self.core.facts().node.health.note_relay_failure();
+            }
             Output::Dial(ticket, host, port) => {
                 if super::push(
                     &self.admin,

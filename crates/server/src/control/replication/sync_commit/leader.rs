@@ -9,14 +9,21 @@
 //!    has given its history a new one.
 //! 2. The cores are shown nothing of a term before all of them know that the replies of earlier terms are void.
 //! 3. A snapshot for a backup, or for a replica without a copy, is a read: it needs a leader with a lease or a round trip.
+//! 4. A leader whose disk is sick may never confirm its last replies. It hands over without settling them, so they become void.
 
 use super::Replication;
 use crate::control::hub::operations::Operation;
 use cluster::{Member, NodeId};
+use commands::health::DiskTrouble;
+use futures_lite::future::or;
 use replication::sync::{CopyFacts, InSync, Term};
 use replication::{Feeder, Hold, ReplicaStage};
 use runtime::clock::boot_us;
 use std::rc::Rc;
+use std::time::Duration;
+
+/// How long a leader with a sick disk waits for its replies to be confirmed (rule 4).
+const LAST_CONFIRMATION: Duration = Duration::from_millis(100);
 
 impl Replication {
     /// Leads in this term, and awaits these copies.
@@ -144,13 +151,19 @@ impl Replication {
         self.cores.applied(self.cores.tell()).await;
         self.sync.borrow_mut().periods.divide();
         let number = self.cores.applied(self.cores.tell()).await.max(number);
-        if self.log.confirm(number).await {
+        let gives_up = async {
+            self.env.until(|| self.env.node.health.disk().trouble.is_some_and(DiskTrouble::blocks)).await;
+            self.env.cx.sleep(LAST_CONFIRMATION).await;
+            false
+        };
+        if or(self.log.confirm(number), gives_up).await {
             self.sync.borrow_mut().periods.settle();
             self.cores.tell();
-            self.log.change_copies(InSync::give_up_lease);
-            self.log.hold(Hold::Until(number));
-            self.log.tell_final_offset();
         }
+        // The end of the term would have ended this task.
+        self.log.change_copies(InSync::give_up_lease);
+        self.log.hold(Hold::Until(number));
+        self.log.tell_final_offset();
     }
 
     /// Lets the stream grow again, and a leader serve, because the manual failover is over.

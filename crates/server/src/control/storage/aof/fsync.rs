@@ -13,6 +13,7 @@ use super::files::AofFiles;
 use crate::control::storage::Storage;
 use aof::Covered;
 use config::AppendFsync;
+use futures_lite::future::{or, pending};
 use runtime::clock::mono_us;
 use std::cell::RefCell;
 use std::io;
@@ -21,8 +22,8 @@ use std::time::Duration;
 
 /// How often `appendfsync everysec` fsyncs the file, microseconds.
 const SYNC_EVERY_US: u64 = 1_000_000;
-/// An fsync that takes longer counts as delayed, microseconds. For so long Redis lets writes wait for it.
-const LONG_SYNC_US: u64 = 2_000_000;
+/// An fsync that takes longer counts as delayed. For so long Redis lets writes wait for it.
+const LONG_SYNC: Duration = Duration::from_secs(2);
 
 /// The fsyncs beside one writer.
 #[derive(Default)]
@@ -78,10 +79,16 @@ impl Storage {
         self.env.cx.spawn_kept(async move {
             // The writer goes on first.
             this.env.cx.yield_now().await;
-            let synced = this.fsync_worker.run(&this.env.cx, move || file.sync()).await;
-            if mono_us() - begun_us > LONG_SYNC_US {
+            let note =
+                |begun_us| this.aof_of(writer).into_iter().for_each(|mut aof| aof.fsync_begun_us = begun_us);
+            note(Some(begun_us));
+            let count_delay = async {
+                this.env.cx.sleep(LONG_SYNC).await;
                 this.env.node.hub_counters.delayed_fsyncs.add(1);
-            }
+                pending().await
+            };
+            let synced = or(this.fsync_worker.run(&this.env.cx, move || file.sync()), count_delay).await;
+            note(None);
             result.replace(Some(synced.unwrap_or_else(|panic| Err(io::Error::other(panic.to_string())))));
             this.wake_writer();
         });

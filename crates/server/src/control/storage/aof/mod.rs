@@ -25,6 +25,7 @@ use crate::control::hub::operations::Operation;
 use crate::control::snapshot::Purpose;
 use aof::Appender;
 use commands::facts::{JournalFacts, WriteFacts};
+use commands::health::DiskTrouble;
 use replication::{Appended, Position};
 use runtime::clock::unix_ms;
 use std::cell::RefMut;
@@ -42,6 +43,10 @@ pub struct Aof {
     pub(super) manifest: String,
     /// Whether the AOF ends when its first base is complete: BGREWRITEAOF without `appendonly`.
     pub(super) is_single: bool,
+    /// How often the writer has looked for work. It does so at each tick, unless it waits for the disk.
+    pub(super) steps: u64,
+    /// When the fsync began that runs beside the writer, on the monotonic clock.
+    pub(super) fsync_begun_us: Option<u64>,
 }
 
 /// What outlasts an AOF.
@@ -202,7 +207,15 @@ impl Storage {
         let (writer, size) = (self.env.new_number(), files.size().unwrap_or(0));
         (appender.rewrites.size, appender.rewrites.base_size) = (size, size);
         let (directory, manifest) = (files.directory().to_owned(), manifest_text(&self.env.config()));
-        self.aof.replace(Some(Aof { appender, writer, directory, manifest, is_single }));
+        self.aof.replace(Some(Aof {
+            appender,
+            writer,
+            directory,
+            manifest,
+            is_single,
+            steps: 0,
+            fsync_begun_us: None,
+        }));
         self.spawn(Rc::clone(self).write_aof(writer, files));
         self.cores.tell();
     }
@@ -232,13 +245,14 @@ impl Storage {
                 ..Default::default()
             }
         };
+        let is_fsync_stalled = self.env.node.health.disk().trouble == Some(DiskTrouble::FsyncStalls);
         let of_running = self.with_appender(|aof| JournalFacts {
             last_rewrite_s: aof.rewrites.last_s,
             failures: aof.rewrites.failures,
             size: aof.rewrites.size,
             base_size: aof.rewrites.base_size,
             buffered: aof.queued(),
-            is_syncing: aof.is_syncing(),
+            is_syncing: aof.is_syncing() || is_fsync_stalled,
             is_missed: aof.is_missed(),
             ..rewrite(
                 aof.rewrites.is_wanted,

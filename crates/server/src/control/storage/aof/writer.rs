@@ -70,7 +70,10 @@ impl Storage {
     /// Tells the commit point how far the AOF is. Has to be called when that, the configuration or the role has changed.
     pub fn feed_commit_point(&self) {
         let durability = self.durability();
-        self.log.commit(self.with_appender(|aof| aof.progress(durability)));
+        // The clients of a former primary must not wait for a disk that hangs: its successor serves.
+        let gives_up = self.replication.get().has_primary() && self.is_stalled();
+        let progress = self.with_appender(|aof| aof.progress(durability));
+        self.log.commit(progress.map(|aof| AofProgress { is_given_up: aof.is_given_up || gives_up, ..aof }));
         self.tell_held();
     }
 
@@ -280,6 +283,7 @@ impl Storage {
     /// Takes what is to be written next. `beside` are the fsyncs beside the writer.
     fn next_batch(&self, writer: u64, beside: &Fsyncs, is_synced: bool) -> Next {
         let Some(mut aof) = self.aof_of(writer) else { return Next::End };
+        aof.steps += 1;
         let syncs = self.always_fsyncs() || aof.appender.is_syncing();
         if beside.has_result() || beside.is_running() && (syncs || aof.appender.changes_files()) {
             return Next::EndFsync;

@@ -1,7 +1,8 @@
 //! Decides whether a node that is alive is ready for clients.
 
-use cluster::ClusterState;
-use commands::facts::{CoreFacts, DiskFault, LinkState};
+use super::DiskTrouble;
+use crate::state::facts::{CoreFacts, DiskFault, LinkState};
+use cluster::{ClusterState, PlainRoute};
 use config::Config;
 use std::fmt;
 
@@ -39,11 +40,15 @@ pub enum Verdict {
     LinkDown,
     /// A replica that has stopped at a command that it cannot apply.
     StreamStopped,
+    /// The disk has trouble. The node is ready if that blocks nothing.
+    Disk(DiskTrouble),
+    /// The plain port refuses every client.
+    CannotRelay,
 }
 
 impl Verdict {
-    /// Returns the state of the node as one core knows it.
-    pub fn of(facts: &CoreFacts) -> Verdict {
+    /// Returns the state of the node by its role alone.
+    fn of_role(facts: &CoreFacts) -> Verdict {
         let (replication, routing) = (&facts.replication, facts.routing.as_deref());
         // The cluster changes a role a moment before replication does.
         let is_replica = replication.is_replica || routing.is_some_and(|map| map.is_replica);
@@ -65,13 +70,31 @@ impl Verdict {
         }
     }
 
-    /// Returns the state of a node with this configuration. A witness needs no slots.
-    pub fn with_config(facts: &CoreFacts, config: &Config) -> Verdict {
-        let refuses_writes = facts.replication.persistence.refusal(config) == Some(DiskFault::Snapshot);
-        match Verdict::of(facts) {
+    /// Returns the state of the node as one core knows it.
+    pub fn of(facts: &CoreFacts, config: &Config) -> Verdict {
+        // A core refuses writes up to a tick before the disk is judged.
+        let trouble = match facts.replication.persistence.refusal(config) {
+            Some(DiskFault::Journal(_)) => Some(DiskTrouble::AofFails),
+            Some(DiskFault::Snapshot) => Some(DiskTrouble::SnapshotFails),
+            None => facts.node.health.disk().trouble,
+        };
+        let cannot_relay = match facts.plain_route() {
+            Some(PlainRoute::At(..)) => facts.node.health.cannot_relay(),
+            route => route == Some(&PlainRoute::SeveralShards),
+        };
+        let of_role = match Verdict::of_role(facts) {
             Verdict::NoSlots if config.cluster_witness() => Verdict::Witness,
-            Verdict::Serves if facts.node.starts_unable_to_save && refuses_writes => Verdict::Unwritable,
             verdict => verdict,
+        };
+        match (of_role, trouble) {
+            (Verdict::Stopping | Verdict::Loading, _) => of_role,
+            (Verdict::Serves, Some(DiskTrouble::SnapshotFails)) if facts.node.starts_unable_to_save => {
+                Verdict::Unwritable
+            }
+            (_, Some(trouble)) if trouble.blocks() => Verdict::Disk(trouble),
+            _ if !of_role.is_ready() => of_role,
+            _ if cannot_relay => Verdict::CannotRelay,
+            _ => trouble.map_or(of_role, Verdict::Disk),
         }
     }
 
@@ -83,24 +106,29 @@ impl Verdict {
     /// Returns whether clients should be sent to the node.
     pub fn is_ready(self) -> bool {
         matches!(self, Verdict::Serves | Verdict::ServesSlots | Verdict::Follows | Verdict::Witness)
+            || matches!(self, Verdict::Disk(trouble) if !trouble.blocks())
     }
 
-    /// Returns the reason, for people.
-    pub fn reason(self) -> &'static str {
+    /// Returns the name in INFO, and the reason for people.
+    pub fn texts(self) -> (&'static str, &'static str) {
         match self {
-            Verdict::Serves => "the node is a primary",
-            Verdict::ServesSlots => "the node serves its slots",
-            Verdict::Follows => "the replica has its primary's data",
-            Verdict::Witness => "the node is a witness",
-            Verdict::Stopping => "the node is shutting down",
-            Verdict::Loading => "the node is loading its data",
-            Verdict::Unwritable => "the node cannot write to its directory",
-            Verdict::Busy => "a script keeps the node busy",
-            Verdict::ClusterDown => "the cluster is down, or has not formed yet",
-            Verdict::NoSlots => "the node has no slots and no primary",
-            Verdict::Syncing => "the replica is in a full sync",
-            Verdict::LinkDown => "the replica has no link to its primary",
-            Verdict::StreamStopped => "replication has stopped at a command that the replica cannot apply",
+            Verdict::Disk(trouble) => trouble.texts(),
+            Verdict::CannotRelay => ("cannot_relay", "the clients of the plain port cannot be relayed"),
+            Verdict::Serves => ("serves", "the node is a primary"),
+            Verdict::ServesSlots => ("serves_slots", "the node serves its slots"),
+            Verdict::Follows => ("follows", "the replica has its primary's data"),
+            Verdict::Witness => ("witness", "the node is a witness"),
+            Verdict::Stopping => ("stopping", "the node is shutting down"),
+            Verdict::Loading => ("loading", "the node is loading its data"),
+            Verdict::Unwritable => ("unwritable", "the node cannot write to its directory"),
+            Verdict::Busy => ("busy", "a script keeps the node busy"),
+            Verdict::ClusterDown => ("cluster_down", "the cluster is down, or has not formed yet"),
+            Verdict::NoSlots => ("no_slots", "the node has no slots and no primary"),
+            Verdict::Syncing => ("syncing", "the replica is in a full sync"),
+            Verdict::LinkDown => ("link_down", "the replica has no link to its primary"),
+            Verdict::StreamStopped => {
+                ("stream_stopped", "replication has stopped at a command that the replica cannot apply")
+            }
         }
     }
 }
@@ -108,14 +136,14 @@ impl Verdict {
 impl fmt::Display for Verdict {
     /// Writes the answer to a probe.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", if self.is_ready() { READY } else { NOT_READY }, self.reason())
+        write!(f, "{}{}", if self.is_ready() { READY } else { NOT_READY }, self.texts().1)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use commands::facts::{PrimaryFacts, ReplicationFacts};
+    use crate::state::facts::{PrimaryFacts, ReplicationFacts};
 
     fn replica(link: LinkState, stopped_by: Option<&str>) -> CoreFacts {
         let replication = ReplicationFacts {
@@ -129,18 +157,18 @@ mod tests {
 
     #[test]
     fn a_replica_is_ready_only_while_it_follows_the_stream() {
-        assert_eq!(Verdict::of(&replica(LinkState::Connected, None)), Verdict::Follows);
-        assert_eq!(Verdict::of(&replica(LinkState::Sync, None)), Verdict::Syncing);
-        assert_eq!(Verdict::of(&replica(LinkState::Handshake, None)), Verdict::LinkDown);
-        assert_eq!(Verdict::of(&replica(LinkState::Connected, Some("FOO"))), Verdict::StreamStopped);
+        assert_eq!(Verdict::of_role(&replica(LinkState::Connected, None)), Verdict::Follows);
+        assert_eq!(Verdict::of_role(&replica(LinkState::Sync, None)), Verdict::Syncing);
+        assert_eq!(Verdict::of_role(&replica(LinkState::Handshake, None)), Verdict::LinkDown);
+        assert_eq!(Verdict::of_role(&replica(LinkState::Connected, Some("FOO"))), Verdict::StreamStopped);
     }
 
     #[test]
     fn a_node_that_stops_is_not_ready() {
         let facts = CoreFacts::default();
-        assert_eq!(Verdict::of(&facts), Verdict::Serves);
+        assert_eq!(Verdict::of_role(&facts), Verdict::Serves);
         facts.node.stop.set(Some(1));
-        assert_eq!(Verdict::of(&facts), Verdict::Stopping);
+        assert_eq!(Verdict::of_role(&facts), Verdict::Stopping);
     }
 
     #[test]
