@@ -1,6 +1,11 @@
 //! Which primary this node follows, and how a replica takes its place.
 
+pub mod best_copy;
+pub mod candidates;
+pub mod copy_messages;
 pub mod election;
+pub mod evidence;
+pub mod histories;
 pub mod last_copy;
 pub mod late_failover;
 pub mod manual_failover;

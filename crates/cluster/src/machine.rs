@@ -16,14 +16,16 @@ mod moves;
 mod steps;
 mod sync;
 
+use crate::failover::candidates::Candidates;
 use crate::failover::election::Election;
+use crate::failover::evidence::{DueOffsets, Evidence};
+use crate::failover::histories::Histories;
 use crate::failover::last_copy::LastCopy;
 use crate::failover::late_failover::LateFailover;
 use crate::failover::manual_failover::ManualFailover;
 use crate::failover::replication::{Replication, ReplicationOrders};
 use crate::failover::stale::StaleReplicas;
 use crate::failover::succession::Succession;
-use crate::failover::voting::Candidates;
 use crate::forming::discovery::Discovery;
 use crate::forming::spread::Spread;
 use crate::forming::Forming;
@@ -77,6 +79,9 @@ pub struct Cluster {
     pub(crate) replication: Replication,
     /// What the shell has been told to do about replication.
     pub(crate) replication_orders: ReplicationOrders,
+    pub(crate) histories: Histories,
+    pub(crate) due_offsets: DueOffsets,
+    pub(crate) evidence: Evidence,
     pub(crate) election: Election,
     pub(crate) candidates: Candidates,
     pub(crate) manual: ManualFailover,
@@ -198,6 +203,9 @@ impl Cluster {
             ticks: 0,
             replication: Replication::default(),
             replication_orders: ReplicationOrders::default(),
+            histories: Histories::default(),
+            due_offsets: DueOffsets::default(),
+            evidence: Evidence::default(),
             election: Election::default(),
             candidates: Candidates::default(),
             manual: ManualFailover::default(),
@@ -330,6 +338,9 @@ impl Cluster {
 
     /// Notes that a link is gone. If we had made it, the next tick makes a new one at the latest.
     pub fn handle_link_closed(&mut self, now_ms: u64, link: LinkId, end: LinkEnd) {
+        if end == LinkEnd::InOrder && self.links.get(link).is_some_and(|link| link.reader.buffered() == 0) {
+            self.evidence.note_end(now_ms, link);
+        }
         if let Some(key) = self.forget_link(link) {
             if end == LinkEnd::InOrder {
                 self.crashes.note_end_in_order(key);
@@ -630,6 +641,7 @@ impl Cluster {
         self.review_sync();
         self.review_moves();
         self.step(|parts, cx| parts.forming.review_growth(cx));
+        self.review_copy(now_ms);
         if self.todo.routing {
             self.watch_unclaimed_keys();
         }

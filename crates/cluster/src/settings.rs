@@ -102,6 +102,8 @@ pub struct Settings {
     pub zone: String,
     /// A text that the nodes of one machine have in common, also in different containers.
     pub machine: String,
+    /// If the AOF has every acknowledged write, one word for what it outlasts. The same word after a restart means that none is lost.
+    pub aof_outlasts: Option<String>,
     /// The version of the program.
     pub release: String,
     /// `cluster-spread`.
@@ -162,6 +164,7 @@ impl Default for Settings {
             has_plain_port: false,
             zone: String::new(),
             machine: String::new(),
+            aof_outlasts: None,
             release: env!("CARGO_PKG_VERSION").to_owned(),
             spreads: true,
             allows_stale_failover: true,

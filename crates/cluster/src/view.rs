@@ -1,6 +1,6 @@
 //! What the sub-machines read of the cluster, and the questions that the tables answer.
 
-use crate::failover::voting::Candidates;
+use crate::failover::candidates::Candidates;
 use crate::machine::TICK_MS;
 use crate::membership::links::Links;
 use crate::membership::nodes::{Node, NodeKey, Nodes};

@@ -4,18 +4,18 @@
 //!     primary FAIL --scheduled--> waits 0.5 to 1 s, and 1 s per rank --next epoch, saved--> AUTH_REQUEST to all
 //!                       |                  ^                                                  |
 //!                       '--PING siblings---'  none has more data: at once     AUTH_ACKs of a majority: lead
-//!                                                                             not in time: all again, later
+//!                                                                             not in time: the next epoch
 //! ```
 //!
 //! 1. The epoch is on disk before any node hears of it (but see rule 7). A vote counts only for the epoch in its header.
 //!    Voters vote once an epoch, and candidates vote for themselves. So an epoch has one winner.
 //! 2. The delays only make it likely that the best replica wins; safety does not depend on them. They end early when
-//!    every sibling has told its offset and none has more data than we. This is faster than Redis, and works with Redis
-//!    nodes.
+//!    every sibling has told its offset and none goes before us (`best_copy.rs`). A sibling that goes before us, answers and
+//!    can win gets up to a node timeout. So does a silent one that may have a better copy, unless ours is current.
 //! 3. A voter refuses as long as it has not heard that the primary failed. So we repeat our request in the same epoch,
 //!    at growing intervals. A node that has voted does not vote again.
-//! 4. If another election has used our epoch or a later one, the missing votes will not come. We begin again soon, a
-//!    few times, and then wait as long as Redis does.
+//! 4. If another election has used our epoch or a later one, the missing votes will not come. We begin again, and
+//!    wait longer for the votes each time. The candidates of several shards take turns (`candidates.rs`).
 //! 5. A primary that has come back without its data counts as failed for a replica that has the data. Like a manual
 //!    failover, this election asks for votes although the primary is up. Until it ends, we do not synchronise from that
 //!    primary.
@@ -25,8 +25,8 @@
 //! 7. In a manual failover clients wait, so the request leaves while the epoch is being saved, and the voters save at the
 //!    same time. If a power cut makes us ask in the same epoch again, those who have voted do not vote again. We lead when the
 //!    epoch is on disk, and only if the primary will hold its writes for as long again as that took: the role has to be saved, too.
-//! 8. Manual failovers of several shards may begin at the same moment, and so in the same epoch. When a rival has won that
-//!    epoch, we take the next one at once. If the votes are split, rule 4 applies.
+//! 8. Elections of several shards may begin at the same moment, and so in the same epoch. When a rival has won that
+//!    epoch, we take the next one. If the votes are split, rule 4 applies.
 //! 9. In a small cluster, candidates are voters (`voters.rs`). One that votes for a sibling gives up its own attempt, or both could win,
 //!    one epoch after the other. One that learns of another list of voters begins anew, in a later epoch.
 //! 10. A primary that seems to have crashed and still feeds us is behind a firewall, and may acknowledge writes until its node
@@ -34,7 +34,10 @@
 //! 11. A primary that moves slots draws epochs without asking, of which nobody may have heard. With a higher one than ours, it would
 //!     win its slots back, without the writes since. So after recent moves, we leave out as many epochs as it can have drawn,
 //!     unless it hands over to us.
+//! 12. A copy has to be recent enough: current before the node timeout (`evidence.rs`), and not too old after it. A copy that is at
+//!     least as good as a sibling's recent one is recent, too. Otherwise the worse one would win.
 
+use crate::failover::best_copy;
 use crate::failover::replication::{Promotion, Replication};
 use crate::machine::Cluster;
 use crate::membership::answers::Answers;
@@ -51,12 +54,14 @@ const FIXED_DELAY_MS: u64 = 500;
 const RANDOM_DELAY_MS: usize = 500;
 const RANK_DELAY_MS: u64 = 1000;
 const MIN_TIMEOUT_MS: u64 = 2000;
-/// The time between the first request and its repetition. It doubles each time.
+/// The time between the first request and its repetition. It doubles each time, up to the longest.
 const FIRST_REPEAT_MS: u64 = 100;
-/// Votes arrive within a round trip. After this time we give up an epoch that others have used.
+const LONGEST_REPEAT_MS: u64 = 2000;
+/// Votes arrive within a round trip and a save. After this time we give up an epoch that others have used. It doubles with each try.
 const VOTES_ARRIVE_MS: u64 = 200;
-/// How many epochs one election may use.
-const MAX_TRIES: u32 = 3;
+/// How long the candidate of another shard may take for its turn. It grows with each of our first tries, because disks may be slow.
+const TURN_MS: u64 = 150;
+const LONGEST_TURN_MS: u64 = 600;
 /// For how long one reason may prevent a failover before we log it, and the time between later log lines.
 const LOG_OBSTACLE_EVERY_MS: u64 = 10_000;
 
@@ -71,6 +76,8 @@ pub(crate) struct Election {
     silent_siblings: BTreeSet<NodeKey>,
     request: Option<Request>,
     tries: u32,
+    /// Since when only the turns of other shards keep us from asking.
+    ready_ms: Option<u64>,
     /// What prevents the failover, and since when, or when it was last logged.
     obstacle: Option<(&'static str, u64)>,
     /// Whether the primary has come back without its data (rule 5).
@@ -83,6 +90,13 @@ impl Election {
     /// Returns whether this node is not asking for votes.
     pub fn is_idle(&self) -> bool {
         self.request.is_none()
+    }
+
+    /// Ends an election that has lost its reason. Its votes must not count for the next failure.
+    fn call_off(&mut self, now_ms: u64) {
+        if now_ms >= self.start_ms || self.may_begin_early {
+            *self = Election { primary_is_empty: self.primary_is_empty, ..Election::default() };
+        }
     }
 
     /// Rule 9: drops the votes so far, because other voters count now.
@@ -101,10 +115,13 @@ impl Election {
 struct Request {
     epoch: u64,
     sent_ms: u64,
+    /// The save that has the epoch, and when it has ended.
+    save: u64,
+    saved_ms: Option<u64>,
     repeat_ms: u64,
     interval_ms: u64,
     votes: BTreeSet<NodeKey>,
-    /// Whether another node asks for votes in the same epoch, in a manual failover (rule 8) or in a small cluster.
+    /// Whether another node asks for votes in the same epoch (rule 8).
     has_rival: bool,
 }
 
@@ -142,31 +159,15 @@ impl Cluster {
         // A shard with a record may be about to get slots.
         let matters = !self.nodes[primary].slots.is_empty() || self.sync.is_on();
         if !is_due || (self.settings.no_failover && !is_manual) || !matters {
-            self.election.obstacle = None;
-            return;
+            return self.election.call_off(now_ms);
         }
         if let Some(reason) = self.lacks_data() {
             // Votes that are on their way must not count, because the data that they were asked for is gone.
             self.election.request = None;
             return self.log_obstacle(now_ms, reason);
         }
-        if self.stopped_first
-            && !is_manual
-            && !self.election.primary_is_empty
-            && !self.sync.is_member(&self.view())
-        {
-            let reason = "This replica was shut down before its master, which may come back with newer data.";
-            return self.log_obstacle(now_ms, reason);
-        }
-        // Old data is better than none. If our primary is empty, the age of our data does not matter. A member lacks
-        // nothing.
-        if !is_manual
-            && !self.election.primary_is_empty
-            && !self.sync.is_member(&self.view())
-            && self.is_data_too_old(now_ms)
-        {
-            let reason = "Disconnected from master for longer than allowed. Please check the \
-                          'cluster-replica-validity-factor' configuration option.";
+        if let Some(reason) = self.lacks_recent_copy(now_ms, primary).filter(|_| !is_manual) {
+            self.election.request = None;
             return self.log_obstacle(now_ms, reason);
         }
         let has_missed = self.replication.offset < self.stale.needed_by(&self.view(), self.myself);
@@ -179,7 +180,7 @@ impl Cluster {
             return self.log_obstacle(now_ms, "The master still sends its replication stream.");
         }
         let timeout = self.election_timeout_ms();
-        if self.election.start_ms == 0 || now_ms > self.election.start_ms.saturating_add(timeout * 2) {
+        if self.election.start_ms == 0 {
             self.schedule_election(now_ms, is_manual);
         }
         if self.election.request.is_some() {
@@ -189,7 +190,94 @@ impl Cluster {
         if now_ms < self.election.start_ms + self.election.rank * RANK_DELAY_MS && !self.is_best_informed() {
             return self.log_obstacle(now_ms, "Waiting the delay before I can start a new failover.");
         }
-        self.request_votes(now_ms);
+        if !is_manual && self.awaits_sibling(now_ms, primary) {
+            return self.log_obstacle(now_ms, "A replica with a better copy is about to take over.");
+        }
+        if is_manual || self.has_turn(now_ms, primary) {
+            self.request_votes(now_ms);
+        }
+    }
+
+    /// Rule 12: returns why this replica's copy is not recent enough to replace its primary, or `None` if it is.
+    fn outdated_by(&self, now_ms: u64, primary: NodeKey) -> Option<&'static str> {
+        match () {
+            // Old data is better than none. A member lacks nothing.
+            () if self.election.primary_is_empty || self.sync.is_member(&self.view()) => None,
+            () if self.stopped_first => {
+                Some("This replica was shut down before its master, which may come back with newer data.")
+            }
+            () if self.is_data_too_old(now_ms) => Some(
+                "Disconnected from master for longer than allowed. Please check the \
+                 'cluster-replica-validity-factor' configuration option.",
+            ),
+            () if self.crashes.is_early(&self.view(), primary, now_ms) && !self.is_current() => {
+                Some("This replica may lack writes, so its master has the node timeout to come back.")
+            }
+            () => None,
+        }
+    }
+
+    /// Rule 12: like [`Cluster::outdated_by`], but a sibling can vouch for this replica.
+    fn lacks_recent_copy(&self, now_ms: u64, primary: NodeKey) -> Option<&'static str> {
+        let vouches = |&key: &NodeKey| {
+            let node = &self.nodes[key];
+            node.copy.is_recent && self.view().answers(key) && !best_copy::is_better(node, self.me())
+        };
+        self.outdated_by(now_ms, primary)
+            .filter(|_| self.me().copy.history.is_none() || !self.siblings().iter().any(vouches))
+    }
+
+    /// Returns whether this replica's primary has failed, and its copy is recent enough without a sibling's word.
+    pub(crate) fn has_recent_copy(&self, now_ms: u64) -> bool {
+        self.me().replica_of().is_some_and(|primary| {
+            self.nodes[primary].has_failed()
+                && self.lacks_data().is_none()
+                && self.outdated_by(now_ms, primary).is_none()
+        })
+    }
+
+    fn is_current(&self) -> bool {
+        self.evidence.is_current(&self.view(), self.replication.last_heard_ms)
+            || is_planted(Bug::FastWithoutEvidence)
+    }
+
+    /// Returns whether this node may declare a crashed primary failed before the node timeout, because it can take its place.
+    pub(crate) fn may_declare_crash(&self, now_ms: u64, primary: NodeKey) -> bool {
+        let is_willing = !self.settings.no_failover && !self.is_stopping && !self.replication.is_sick;
+        let has_evidence =
+            self.is_current() && (self.evidence.is_fresh(now_ms) || is_planted(Bug::FastWithoutEvidence));
+        self.me().replica_of() == Some(primary)
+            && is_willing
+            && (has_evidence || self.sync.is_member(&self.view()))
+    }
+
+    /// Rule 2: returns whether to leave the election to a sibling.
+    fn awaits_sibling(&self, now_ms: u64, primary: NodeKey) -> bool {
+        let Health::Failed { since_ms } = self.nodes[primary].health else { return false };
+        let goes_first = |&key: &NodeKey| {
+            let node = &self.nodes[key];
+            // A sibling that names no history may never stand, and does not take our word for its copy.
+            let is_able = node.copy.history.is_some() && !node.copy.is_sick && !self.sync.is_on();
+            let is_better = best_copy::is_better(node, self.me());
+            if self.view().answers(key) && !self.election.silent_siblings.contains(&key) {
+                let is_standing = self.candidates.may_win(key, self.ticks);
+                return is_able && is_better || is_standing && best_copy::precedence(node, self.me()).is_gt();
+            }
+            // One that has fallen silent together with the primary has had its node timeout.
+            let may_be_better = !node.copy.is_unlinked
+                && now_ms < node.data_received_ms.saturating_add(self.settings.node_timeout_ms);
+            is_able && (is_better || may_be_better) && !self.is_current()
+        };
+        now_ms < since_ms.saturating_add(self.settings.node_timeout_ms)
+            && self.competitors().iter().any(goes_first)
+    }
+
+    /// Rule 4: returns whether the other failed shards have had their turns, or their time for that.
+    fn has_turn(&mut self, now_ms: u64, primary: NodeKey) -> bool {
+        let (before, last_turn_ms) = self.candidates.turns_before(&self.view(), primary);
+        let since_ms = last_turn_ms.max(*self.election.ready_ms.get_or_insert(now_ms));
+        now_ms.abs_diff(since_ms)
+            >= before * (TURN_MS * (1 + u64::from(self.election.tries))).min(LONGEST_TURN_MS)
     }
 
     /// Returns whether our primary is up, and cannot serve because it lacks data (rule 5).
@@ -208,18 +296,22 @@ impl Cluster {
         }
     }
 
-    /// Goes on with a manual failover that may have waited for the disk (rule 7).
+    /// Goes on with an election that may have waited for the disk (rules 1 and 7).
     pub(crate) fn note_epoch_saved(&mut self, now_ms: u64) {
-        if self.manual.is_ready() && self.election.request.is_some() {
+        if self.election.request.is_some() {
             self.stand_for_election(now_ms);
         }
     }
 
-    /// Notes that another node asks for votes in this epoch.
-    pub(crate) fn note_rival(&mut self, epoch: u64) {
-        let is_listed = self.me().is_listed;
+    /// Notes that another node asks for votes in this epoch. The next turn may be ours.
+    pub(crate) fn note_request(&mut self, now_ms: u64, candidate: NodeKey, epoch: u64) {
         if let Some(request) = self.election.request.as_mut().filter(|request| request.epoch == epoch) {
-            request.has_rival |= self.manual.is_ready() || is_listed;
+            request.has_rival = true;
+        }
+        let is_new = self.candidates.note_request(candidate, epoch, self.ticks);
+        if let Some(primary) = self.nodes[candidate].replica_of().filter(|_| is_new) {
+            self.candidates.note_turn(self.nodes[primary].id, now_ms);
+            self.stand_for_election(now_ms);
         }
     }
 
@@ -245,16 +337,16 @@ impl Cluster {
         self.election.silent_siblings.remove(&sender);
     }
 
-    /// Returns whether this replica has more data than a sibling with this offset, and is going to stand itself. A sibling whose
+    /// Returns whether this replica has a better copy than a sibling, and is going to stand itself. A sibling whose
     /// primary has been down for an election's time is not held up any longer.
-    pub(crate) fn goes_before(&self, now_ms: u64, primary: NodeKey, offset: u64) -> bool {
+    pub(crate) fn goes_before(&self, now_ms: u64, primary: NodeKey, sibling: NodeKey) -> bool {
         let Health::Failed { since_ms } = self.nodes[primary].health else { return false };
-        let is_willing = !self.settings.no_failover && !self.is_stopping && !self.stopped_first;
+        let is_willing = !self.settings.no_failover && !self.is_stopping;
         self.me().replica_of() == Some(primary)
-            && self.replication.offset > offset
+            && best_copy::is_better(self.me(), &self.nodes[sibling])
             && is_willing
             && self.lacks_data().is_none()
-            && !self.is_data_too_old(now_ms)
+            && self.lacks_recent_copy(now_ms, primary).is_none()
             && now_ms.saturating_sub(since_ms) < self.election_timeout_ms()
     }
 
@@ -331,12 +423,12 @@ impl Cluster {
         self.siblings().into_iter().filter(|&key| competes(&self.nodes[key])).collect()
     }
 
-    /// Sets our rank: the number of siblings that go before us. They have more data, or equal data and a smaller name.
+    /// Sets our rank: the number of siblings that go before us. One that is down counts only with a better copy.
     fn update_rank(&mut self, is_manual: bool) {
-        let mine = (std::cmp::Reverse(self.replication.offset), self.my_id());
         let is_better = |&key: &NodeKey| {
             let node = &self.nodes[key];
-            !node.no_failover && (std::cmp::Reverse(node.offset), node.id) < mine
+            let order = if self.view().answers(key) { best_copy::precedence } else { best_copy::compare };
+            !node.no_failover && order(node, self.me()).is_gt()
         };
         let rank = if is_manual { 0 } else { self.siblings().iter().filter(|key| is_better(key)).count() };
         self.election.rank = rank as u64;
@@ -344,7 +436,14 @@ impl Cluster {
 
     /// Returns whether the election may begin at once (rule 2).
     fn is_best_informed(&self) -> bool {
-        let has_told = |key: &NodeKey| !self.election.silent_siblings.contains(key);
+        let has_crashed = self.me().replica_of().is_some_and(|primary| self.crashes.has_crashed(primary));
+        let has_told = |key: &NodeKey| {
+            // After a crash, a sibling that still has its link is applying the rest of the stream.
+            let copy = self.nodes[*key].copy;
+            let may_get_more =
+                has_crashed && copy.history.is_some() && !copy.is_unlinked && !self.sync.is_on();
+            !self.election.silent_siblings.contains(key) && !may_get_more
+        };
         self.election.may_begin_early && self.election.rank == 0 && self.competitors().iter().all(has_told)
     }
 
@@ -366,11 +465,15 @@ impl Cluster {
         // This is our vote for ourselves. If we win we are a voter at once, and another candidate may still ask for
         // votes in this epoch.
         self.last_vote_epoch = epoch;
-        self.election.tries += 1;
+        self.election.tries = self.election.tries.saturating_add(1);
+        self.election.ready_ms = None;
+        self.candidates.note_turn(self.nodes[self.primary_or_myself()].id, now_ms);
         self.election.targets = Answers::default();
         self.election.request = Some(Request {
             epoch,
             sent_ms: now_ms,
+            save: self.saves.asked + 1,
+            saved_ms: None,
             repeat_ms: now_ms + FIRST_REPEAT_MS,
             interval_ms: FIRST_REPEAT_MS,
             votes: BTreeSet::new(),
@@ -408,12 +511,17 @@ impl Cluster {
             self.note_elected();
             return self.promote(Promotion::Elected(epoch));
         }
-        if now_ms.saturating_sub(request.sent_ms) > timeout {
-            return self.log_obstacle(now_ms, "Failover attempt expired.");
+        // A further epoch would only wait behind this one.
+        if self.saves.done < request.save {
+            return self.log_obstacle(now_ms, "The epoch of the election is not on the disk yet.");
         }
+        // The voters' disks may be as slow as ours.
+        let saved_ms = *request.saved_ms.get_or_insert(now_ms);
+        let arrive_ms = (VOTES_ARRIVE_MS << self.election.tries.saturating_sub(1).min(16))
+            + 2 * saved_ms.saturating_sub(request.sent_ms);
         let is_overtaken = current_epoch > request.epoch;
         let is_contested = is_overtaken || request.has_rival;
-        if is_contested && now_ms >= request.sent_ms + VOTES_ARRIVE_MS && self.election.tries < MAX_TRIES {
+        if now_ms.abs_diff(saved_ms) >= if is_contested { arrive_ms.min(timeout) } else { timeout } {
             // Rule 4. Other candidates that asked at the same time draw another moment, too.
             self.election.request = None;
             self.election.may_begin_early = false;
@@ -421,7 +529,7 @@ impl Cluster {
             return;
         }
         if now_ms >= request.repeat_ms && !is_overtaken {
-            request.interval_ms *= 2;
+            request.interval_ms = (2 * request.interval_ms).min(LONGEST_REPEAT_MS);
             request.repeat_ms = now_ms + request.interval_ms;
             self.broadcast(kind::AUTH_REQUEST, self.encode_request());
         }

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! 1. A primary stops only as a replica. So if both nodes of a shard are told to stop, the one that leads at the end stays.
-//! 2. A replica stays while its primary does not serve, unless a sibling that stays has as much data.
+//! 2. A replica stays while its primary does not serve, unless a sibling that stays has a copy that is as good.
 //! 3. A shard that is not meant to have a replica cannot wait for one.
 //! 4. If all nodes that answer are told to stop, the whole cluster stops. To be alone is not enough: another node must have been told
 //!    at about the same time, or be a primary that stays for the same reason. A rollout stops one node at a time. A node that is
@@ -15,6 +15,7 @@
 //!    majority the list could never take that in. Of two that are told to stop, the one with the higher id stays.
 //! 6. A node counts as there when it has answered a PING since this one was told to stop. A dead host is suspected only later.
 
+use super::best_copy;
 use crate::machine::TICK_MS;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::membership::reports::Reports;
@@ -66,7 +67,7 @@ impl Leave {
         let serves =
             self.is_there(cx, primary) && reports.of(cx, primary).is_none_or(|report| !report.came_back);
         let is_as_good = |(key, node): (NodeKey, &Node)| {
-            self.is_there(cx, key) && !reports.is_leaving(cx, key) && node.offset >= cx.facts.offset
+            self.is_there(cx, key) && !reports.is_leaving(cx, key) && !best_copy::is_better(cx.me(), node)
         };
         !serves && cx.nodes[primary].owns_slots() && !cx.nodes.replicas_of(primary).any(is_as_good)
     }

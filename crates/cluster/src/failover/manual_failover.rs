@@ -14,8 +14,9 @@
 //!    writes are in the replication stream (rule R3).
 //! 2. Writes go on when the cores know our new role, so that they are redirected and not applied here.
 //! 3. A manual failover that takes longer than five seconds is given up. `late_failover.rs` has the rules for a replica that has won.
-//! 4. Clients wait meanwhile, so no step waits for a tick.
+//! 4. Clients wait meanwhile, so no step waits for a tick. For the same reason, a repeated request does not begin anew.
 
+use crate::failover::best_copy;
 use crate::failover::replication::Promotion;
 use crate::machine::Cluster;
 use crate::membership::nodes::NodeKey;
@@ -127,6 +128,11 @@ impl Cluster {
         if !has_data && (kind != FailoverKind::TakeOver || !is_down) {
             return Err(ClusterError::FailoverWithoutData);
         }
+        if kind != FailoverKind::TakeOver && self.is_told_to_lead()
+            || kind == FailoverKind::Coordinated && self.manual.is_coordinated() && self.manual.is_ready()
+        {
+            return Ok(());
+        }
         if kind == FailoverKind::TakeOver {
             self.sync.await_takeover()?;
             // With a record, the takeover succeeds only with a majority.
@@ -180,9 +186,8 @@ impl Cluster {
         if self.nodes[replica].replica_of() != Some(self.myself) {
             return;
         }
-        self.end_manual_failover();
         // Writes may still be held for an earlier request.
-        let (offset, epoch) = (self.late_failover.offset(), self.current_epoch);
+        let (offset, epoch) = (self.paused_offset().or(self.late_failover.offset()), self.current_epoch);
         self.manual = ManualFailover::Granted { end_ms: now_ms + TIMEOUT_MS, replica, offset, epoch };
         offset.into_iter().for_each(|offset| self.note_pause(replica, offset, epoch));
         let label = self.nodes[replica].label();
@@ -207,11 +212,11 @@ impl Cluster {
 
     /// Begins the election if we have processed everything that the primary has sent.
     pub(crate) fn step_manual_failover(&mut self, now_ms: u64) {
-        let processed = self.replication.offset;
+        let (myself, primary) = (&self.nodes[self.myself], &self.nodes[self.primary_or_myself()]);
         if let ManualFailover::Wanted { target: Some(target), is_ready: is_ready @ false, .. } =
             &mut self.manual
         {
-            if processed >= *target {
+            if best_copy::has_reached(myself, primary, *target) {
                 *is_ready = true;
                 let text = "All master replication stream processed, manual failover can start.";
                 self.log(LogLevel::Notice, text.to_owned());

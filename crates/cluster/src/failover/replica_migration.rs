@@ -10,9 +10,10 @@
 //!
 //! 1. Only primaries that once had replicas get one (`migrate_to`), and only after five seconds without, because after
 //!    a failover the other replicas need a moment to follow the new primary. A primary that waits for a successor gets one, too.
-//! 2. A primary keeps `cluster-migration-barrier` working replicas. A replica without data does not count. A replica
+//! 2. A primary keeps `cluster-migration-barrier` working replicas. One without data, link or health does not count. A replica
 //!    whose link to its primary is down does not leave: it may be the last one with the data.
 
+use super::best_copy;
 use crate::machine::Cluster;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::{ClusterState, LogLevel};
@@ -25,7 +26,7 @@ const DELAY_MS: u64 = 5000;
 struct Replicas {
     /// Replicas that have not failed.
     kept: usize,
-    /// Replicas that also have data and that this node does not suspect.
+    /// Replicas that are also fit, and that this node does not suspect.
     working: usize,
 }
 
@@ -65,7 +66,8 @@ impl Cluster {
             let Some(primary) = node.replica_of() else { continue };
             let count = replicas.entry(primary).or_default();
             count.kept += 1;
-            count.working += usize::from(!node.is_suspected() && (node.offset > 0 || key == self.myself));
+            count.working +=
+                usize::from(!node.is_suspected() && (best_copy::is_fit(node) || key == self.myself));
         }
         replicas
     }

@@ -15,9 +15,13 @@
 //!    has no keys. It may if an operator or an election has sent us to this primary. It may not if we have followed
 //!    this primary before: then it has come back without its data (see `election.rs`).
 
+use super::best_copy::{DataCopy, HistoryId};
+use super::copy_messages::{self, CopyMessage};
+use super::succession::Succession;
 use crate::machine::Cluster;
 use crate::membership::nodes::NodeKey;
-use crate::{ClusterError, LogLevel, Output, ShardId};
+use crate::wire::protocols::ModuleMessage;
+use crate::{ClusterError, LinkId, LogLevel, NodeId, Output, ShardId};
 use slot::SlotSet;
 
 /// The state of replication, as the shell tells it.
@@ -30,6 +34,23 @@ pub struct Replication {
     pub last_heard_ms: u64,
     /// Whether the link to the primary is up, and the first synchronisation done.
     pub is_linked: bool,
+    /// The primary that the shell follows. It may not have obeyed the last `Follow` yet.
+    pub primary: Option<NodeId>,
+    /// Where the data stands that this node has, or that it is loading from its primary.
+    pub position: Option<Position>,
+    /// Whether the disk keeps this node from taking writes, or would if it were a primary.
+    pub is_sick: bool,
+}
+
+/// A place in a replication stream.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Position {
+    /// The replication id.
+    pub id: HistoryId,
+    /// The id that the data had before, if it has come to `id` by a restart or a promotion.
+    pub parent: Option<HistoryId>,
+    /// The offset under that id.
+    pub offset: u64,
 }
 
 impl Replication {
@@ -63,9 +84,6 @@ pub(crate) struct ReplicationOrders {
     /// The routing version from which on the data cores know our role.
     role_version: u64,
     promotion: Option<Promotion>,
-    /// Whether the keys here are not those of our primary's shard. This is so until we have synchronised with the
-    /// primary.
-    has_foreign_keys: bool,
 }
 
 impl Cluster {
@@ -84,31 +102,102 @@ impl Cluster {
         self.replication_orders.promotion.is_some()
     }
 
-    /// Tells the state of replication. Call this before each tick, and when a replica has caught up with its primary.
-    pub fn set_replication(&mut self, now_ms: u64, replication: Replication) {
-        self.replication_orders.has_foreign_keys &=
-            !(replication.is_linked && self.replication_orders.following.is_some());
+    /// Tells the state of replication. Call this at each tick, every 50 ms while a primary with replicas takes writes, when a replica
+    /// has caught up with its primary, and before `handle_led` and `handle_keys_loaded`.
+    pub fn set_replication(&mut self, now_ms: u64, mut replication: Replication) {
+        let primary = self.me().replica_of();
+        replication.is_linked &= replication.primary == primary.map(|key| self.nodes[key].id);
         let has_lost_link = self.replication.is_linked && !replication.is_linked;
-        self.replication = match self.replication_orders.has_foreign_keys {
-            true => Replication { is_linked: replication.is_linked, ..Replication::default() },
-            false => replication,
-        };
+        self.replication = replication;
+        self.review_copy(now_ms);
         if replication.is_linked {
             // From now on our data is that of this primary.
             self.replication_orders.accepts_empty = false;
             self.election.primary_is_empty = false;
         }
+        self.step(|parts, cx| parts.due_offsets.handle_offset(cx, now_ms));
         self.step_manual_failover(now_ms);
-        if has_lost_link {
+        // With the rest of the stream, this replica may have become current.
+        primary.into_iter().for_each(|primary| self.fail_if_agreed(now_ms, primary));
+        // The candidates of several shards would stand at the same moment, before they have heard of each other.
+        if has_lost_link && self.others().all(|(key, node)| !node.is_suspected() || Some(key) == primary) {
             self.stand_for_election(now_ms);
         }
         self.finish_turn(now_ms);
     }
 
+    /// Finds out where this node's copy stands, and tells the shard if that has changed.
+    pub(crate) fn review_copy(&mut self, now_ms: u64) {
+        self.replication.position.into_iter().for_each(|position| self.note_history(position));
+        if self.histories.is_foreign() && (self.is_replica() || self.came_back()) {
+            (self.replication.offset, self.replication.last_heard_ms) = (0, 0);
+        }
+        let Replication { mut offset, mut position, is_linked, is_sick, .. } = self.replication;
+        if let Succession::CameBack { offset: loaded, .. } = self.succession {
+            // Keys that expire make the stream longer, and the copy no better.
+            offset = loaded.filter(|_| !self.histories.is_foreign()).unwrap_or(0);
+            position = position.map(|position| Position { offset, ..position });
+        }
+        let own = self.histories.own().zip(position);
+        let before = self.me().copy;
+        self.me_mut().offset = offset;
+        self.me_mut().copy = DataCopy {
+            history: own.map(|(history, _)| history),
+            offset: own.map_or(0, |(_, position)| position.offset),
+            is_unlinked: self.is_replica() && !is_linked,
+            is_sick,
+            is_recent: false,
+        };
+        self.me_mut().copy.is_recent = self.has_recent_copy(now_ms);
+        self.step(|_, cx| copy_messages::tell_change(cx, before));
+    }
+
+    /// Notes what the replication id of this node's data stands for.
+    fn note_history(&mut self, position: Position) {
+        let leads = self.me().is_primary() && !self.came_back() && !self.is_told_to_lead();
+        let primary = &self.nodes[self.primary_or_myself()];
+        let told = primary.copy.history.filter(|told| {
+            told.id == position.id && told.id != HistoryId::UNCOUNTED && primary.id != self.my_id()
+        });
+        let (histories, todo) = (&mut self.histories, &mut self.todo);
+        if matches!(self.succession, Succession::CameBack { offset: None, .. }) {
+            return histories.note_empty(todo, position.id);
+        }
+        histories.note_position(todo, position);
+        if leads {
+            histories.lead(todo, position.id, primary.config_epoch, self.settings.aof_outlasts.as_deref());
+        } else if let Some(history) = told {
+            histories.follow(todo, history);
+        } else if self.replication.is_linked
+            && (primary.copy.history.is_none() || histories.own().is_none_or(|own| own.id != position.id))
+        {
+            histories.follow_untold(todo, position.id, primary.config_epoch);
+        }
+    }
+
+    /// Tells of this node's copy, if a node of its shard is about to get a heartbeat on this link.
+    pub(crate) fn tell_copy(&mut self, link: LinkId) {
+        let receiver = self.links.get(link).and_then(|link| self.nodes.get(link.node?));
+        if receiver.is_some_and(|node| node.shard == self.me().shard) {
+            self.send_module(
+                [link],
+                ModuleMessage::Copy(CopyMessage { copy: self.me().copy, due: None }),
+                false,
+            );
+        }
+    }
+
+    pub(crate) fn receive_copy(&mut self, now_ms: u64, sender: NodeKey, link: LinkId, message: &CopyMessage) {
+        self.links.get_mut(link).into_iter().for_each(|link| link.has_told_copy = true);
+        self.nodes.get_mut(sender).into_iter().for_each(|node| node.copy = message.copy);
+        if self.me().replica_of() == Some(sender) {
+            self.evidence.receive(now_ms, link, message);
+        }
+    }
+
     /// Notes that `Lead` is done: all received changes are applied, and this node follows no primary. `with_keys` are
     /// the slots that have keys.
     pub fn handle_led(&mut self, now_ms: u64, with_keys: &SlotSet) {
-        self.replication_orders.has_foreign_keys = false;
         match self.replication_orders.promotion.take() {
             None | Some(Promotion::Reset) => {}
             Some(Promotion::Elected(epoch)) => self.replace_primary(Some(epoch), with_keys),
@@ -155,6 +244,7 @@ impl Cluster {
     pub(crate) fn become_empty_primary(&mut self) {
         self.step(|parts, cx| parts.sync.forget_record(cx));
         self.set_primary(self.myself);
+        self.histories.leave_shard();
         self.lead(Promotion::Reset);
         self.todo.role = true;
     }
@@ -168,11 +258,12 @@ impl Cluster {
         // A replica that stays behind must not count on this one when it decides to migrate.
         self.todo.announce |= changes_shard && self.is_replica();
         // Within a shard, the keys here are an older copy of the primary's. From another shard, they are of no use.
-        self.replication_orders.has_foreign_keys |= changes_shard;
-        if self.replication_orders.has_foreign_keys {
-            self.replication = Replication::default();
+        match changes_shard {
+            true => self.histories.leave_shard(),
+            false => self.histories.end_lead(),
         }
         if self.me().replica_of() != Some(primary) {
+            (self.replication.is_linked, self.evidence) = Default::default();
             self.moves.open.forget_stream();
         }
         self.set_replica_of(self.myself, primary);
@@ -222,6 +313,7 @@ impl Cluster {
     /// Takes back a promotion that no node has heard a claim of, and in which no write has run.
     pub(crate) fn return_to(&mut self, former: NodeKey) {
         self.assign_slots(&self.me().slots.clone(), Some(former));
+        self.histories.take_back(&mut self.todo);
         self.become_replica_of(former);
         // Rule 3: this node has followed that primary before.
         self.replication_orders.accepts_empty = false;

@@ -9,7 +9,8 @@
 //! 1. Only a heartbeat of the primary makes a replica stale. One that answers has a node timeout to get its link back, because it may
 //!    report the crash of its primary before the last heartbeat of that arrives. So the last writes of a primary, which no replica has,
 //!    keep nobody from its place.
-//! 2. A former primary of the shard has another history, so its offset tells nothing. It is stale until it has followed.
+//! 2. A former primary of the shard has another history, so its offset tells nothing. It is stale until it has followed. So is a
+//!    replica that was away while its primary was replaced, or restarted with older data.
 //! 3. The offsets are in nodes.conf, as `missed1 <replica>:<offset>`.
 //! 4. Old data is better than none: the rule ends when a new node has taken the primary's address.
 //!
@@ -70,7 +71,8 @@ impl StaleReplicas {
             }
             let since = *self.absent_since.entry(node.id).or_insert(cx.ticks);
             if key != cx.myself && !cx.answers(key) || cx.ticks >= since + cx.timeout_ticks() {
-                let has_other_history = !node.is_replica() || self.missed.get(&node.id) == Some(&u64::MAX);
+                let has_gone_back = self.missed.get(&node.id).is_some_and(|&missed| missed > leader.offset);
+                let has_other_history = node.replica_of() != Some(primary) || has_gone_back;
                 let offset = if has_other_history { u64::MAX } else { leader.offset };
                 cx.todo.save |= self.missed.insert(node.id, offset) != Some(offset);
             }

@@ -10,7 +10,8 @@
 //!
 //! 1. A primary that came back serves no client and lets no replica synchronise while a replica may have more data: a
 //!    full synchronisation would delete the last copy of it. This ends when another node has taken its place, when every
-//!    live replica has told that it has no more data, or by CLUSTER FAILOVER TAKEOVER on this node.
+//!    live replica has told that it has no more data, or by CLUSTER FAILOVER TAKEOVER on this node. It asks no replica while
+//!    one with a better copy may yet answer. Silent replicas get a node timeout for that, unless the AOF has every write.
 //! 2. A replica with `cluster-replica-no-failover` is not asked. A primary with it asks no replica before it stops.
 //! 3. Time is counted in ticks: clocks are often set when machines start, and a jump of the clock must not cost data.
 //! 4. The replicas that we had when we stopped need not be the ones with the data now. The primary that we replaced may
@@ -31,7 +32,7 @@
 //!
 //! `election.rs` has what a replica does when a primary without data lets it synchronise.
 
-use super::stale;
+use super::{best_copy, stale};
 use crate::machine::{Cluster, TICK_MS};
 use crate::membership::health::WRITABLE_DELAY_MS;
 use crate::membership::nodes::{Node, NodeKey};
@@ -58,7 +59,8 @@ pub(crate) enum Succession {
     #[default]
     Unwanted,
     /// This node has slots, and a replica may have more data. `offset` is what this node has loaded, if there was anything.
-    CameBack { ask_at: u64, offset: Option<u64> },
+    /// It has `waited` for so many ticks while it had contact with a majority of the voters.
+    CameBack { ask_at: u64, offset: Option<u64>, waited: u64 },
     /// This node is about to stop.
     Leaving(Search),
 }
@@ -84,7 +86,7 @@ impl Cluster {
     pub fn handle_loaded(&mut self, now_ms: u64, offset: Option<u64>) {
         let is_unchecked = self.sync.is_on() && is_planted(Bug::LeadsWithLess);
         if self.me().owns_slots() && !is_unchecked && self.nodes.iter().any(|(key, _)| key != self.myself) {
-            self.succession = Succession::CameBack { ask_at: self.ticks, offset };
+            self.succession = Succession::CameBack { ask_at: self.ticks, offset, waited: 0 };
             self.stage(Output::RefuseReplicas(true));
         }
         if offset.is_none() {
@@ -218,16 +220,27 @@ impl Cluster {
 
     /// Asks a replica to take over if it is time to, and ends the search when it is over. Called at each tick.
     pub(crate) fn seek_successor(&mut self, now_ms: u64) {
-        let (ask_at, offset) = match self.succession {
+        let (ask_at, offset, waited) = match self.succession {
             Succession::Unwanted => return,
             Succession::Leaving(_) => return self.seek_before_stop(now_ms),
-            Succession::CameBack { ask_at, offset } => (ask_at, offset),
+            Succession::CameBack { ask_at, offset, waited } => (ask_at, offset, waited),
         };
-        if !self.leads() || !self.may_a_replica_have_more(offset.unwrap_or(0)) {
+        let view = self.view();
+        let waited = waited + u64::from(view.has_quorum(|key, _| key == self.myself || view.is_linked(key)));
+        self.succession = Succession::CameBack { ask_at, offset, waited };
+        let may_be_outdone = self.ticks < INTRODUCTIONS || self.rivals_of(self.me(), waited).next().is_some();
+        if !self.leads() || !may_be_outdone {
             return self.end_succession();
         }
-        let Some(successor) = self.successor().filter(|_| self.ticks >= ask_at) else { return };
-        self.succession = Succession::CameBack { ask_at: self.ticks + ASK_EVERY, offset };
+        // A replica that had failed before the restart is worth the wait only if no other has more data than this node.
+        let is_best = |&key: &NodeKey| {
+            self.sync.is_on()
+                || self.rivals_of(&self.nodes[key], waited).all(|node| node.has_failed() || node.no_failover)
+        };
+        let Some(successor) = self.successor().filter(|key| self.ticks >= ask_at && is_best(key)) else {
+            return;
+        };
+        self.succession = Succession::CameBack { ask_at: self.ticks + ASK_EVERY, offset, waited };
         let label = self.nodes[successor].label();
         let text = match offset {
             None => format!(
@@ -345,45 +358,51 @@ impl Cluster {
         self.succession = Succession::Unwanted;
     }
 
-    /// Returns the replica with the most data among those that this process has heard from. If this node is about to
-    /// stop, replicas to which we have a link come first. If it came back, only replicas with more data count.
+    /// Returns the replica with the best copy among those that this process has heard from. If this node came back, only copies
+    /// that are better than its own count. Otherwise replicas to which we have a link come first.
     fn successor(&self) -> Option<NodeKey> {
-        let least = match self.succession {
-            Succession::CameBack { offset, .. } => offset.unwrap_or(0),
-            _ => 0,
-        };
-        let is_able = |node: &Node| {
+        let is_able = |&(key, node): &(NodeKey, &Node)| {
             !node.no_failover
                 && !node.has_failed()
                 && !node.is_suspected()
                 && node.data_received_ms > 0
-                && (node.offset > least || self.sync.is_on() && !self.came_back())
+                && (node.offset > 0 || self.sync.is_on() && !self.came_back())
                 && self.sync.may_succeed(node.id)
+                && !self.has_refused(key)
         };
-        let replicas = self.nodes.replicas_of(self.myself);
-        let able = replicas.filter(|(key, node)| is_able(node) && !self.has_refused(*key));
-        let worth = |&(key, node): &(NodeKey, &Node)| {
-            let is_there = !self.awaits_successor() || self.view().is_linked(key);
-            (is_there, node.offset, std::cmp::Reverse(node.id))
-        };
-        able.max_by_key(worth).map(|(key, _)| key)
+        let able = || self.nodes.replicas_of(self.myself).filter(is_able);
+        if self.came_back() {
+            let better = able().filter(|(_, node)| best_copy::is_better(node, self.me()));
+            return better
+                .max_by(|(_, one), (_, other)| best_copy::precedence(one, other))
+                .map(|(key, _)| key);
+        }
+        best_copy::best_for_hand_over(able().filter(|&(key, _)| self.view().is_linked(key)))
+            .or_else(|| best_copy::best_for_hand_over(able()))
     }
 
-    /// Returns whether some replica has data beyond this offset, or has not told yet and may still be alive. A primary
+    /// Returns the nodes that have a better copy than this one, or have not told yet and may still be alive. A primary
     /// without slots counts, too: it may be a replica that does not know it yet (rule 4).
-    fn may_a_replica_have_more(&self, offset: u64) -> bool {
-        let awaits = self.ticks * TICK_MS <= self.settings.node_timeout_ms;
-        let mut others = self.nodes.iter().filter(|(key, _)| *key != self.myself);
-        self.ticks < INTRODUCTIONS
-            || others.any(|(_, node)| match (node.data_received_ms > 0, node.replica_of()) {
+    fn rivals_of<'a>(&'a self, holder: &'a Node, waited: u64) -> impl Iterator<Item = &'a Node> + use<'a> {
+        let is_intact = !self.sync.is_on() && self.histories.is_intact(self.settings.aof_outlasts.as_deref());
+        let awaits = waited * TICK_MS <= self.settings.node_timeout_ms && !is_intact;
+        let others = self.nodes.iter().filter(|(key, _)| *key != self.myself).map(|(_, node)| node);
+        others.filter(move |node| {
+            let is_of_shard = node.shard == self.me().shard && !node.owns_slots();
+            let is_better = best_copy::is_better(node, holder) && !node.has_failed();
+            match (node.data_received_ms > 0, node.replica_of()) {
                 _ if self.sync.is_on() && !self.sync.may_succeed(node.id) => false,
                 // A member that has just started may not know its offset yet.
                 (has_told, _) if self.sync.is_on() && (!has_told || node.offset == 0) => awaits,
-                (true, Some(primary)) => primary == self.myself && node.offset > offset && !node.has_failed(),
-                (true, None) => false,
+                // What a replica has beyond an intact AOF was not acknowledged, and a sick replica may never take over.
+                (true, Some(primary)) if primary == self.myself => {
+                    is_better && !(is_intact && node.copy.is_sick)
+                }
+                (true, _) => is_of_shard && is_better && node.copy.history.is_some() && awaits,
                 // nodes.conf tells the health that this replica had at another time, so it does not count.
-                (false, Some(primary)) => primary == self.myself && awaits,
+                (false, Some(_)) => is_of_shard && awaits,
                 (false, None) => !node.owns_slots() && awaits,
-            })
+            }
+        })
     }
 }

@@ -6,43 +6,29 @@
 //! ```
 //!
 //! A node votes once in an epoch, and never again, because the vote is on disk before it is sent (`disk.rs`). Also, it
-//! votes for only one replica of the same primary within 2 * node_timeout, so that no other replica overtakes a slow
-//! winner. That one replica may need a second epoch. Not here: standing for election ourselves (`election.rs`).
+//! votes for no second replica of a primary while the first may still win, so that nobody overtakes a slow winner and erases its
+//! writes. The first replica may need a second epoch. Not here: standing for election ourselves (`election.rs`).
 
 use crate::machine::Cluster;
-use crate::membership::nodes::NodeKey;
+use crate::membership::nodes::{Health, NodeKey};
 use crate::wire::codec::{Body, Header};
 use crate::{LogLevel, MessageFlags};
 use canary::{is_planted, Bug};
-use std::collections::BTreeMap;
 
-/// For how many ticks after its last request for votes a replica may still win.
-const CANDIDACY: u64 = 50;
+/// A candidate that is still a replica this long after our vote, and has stopped asking, has not won.
+const OUTCOME_MS: u64 = 5_000;
 
-/// The replicas that have lately asked for votes, each with the tick of its last request.
-#[derive(Debug, Default)]
-pub(crate) struct Candidates(BTreeMap<NodeKey, u64>);
-
-impl Candidates {
-    pub fn may_win(&self, key: NodeKey, ticks: u64) -> bool {
-        self.0.get(&key).is_some_and(|tick| ticks < tick + CANDIDACY)
-    }
-
-    /// Notes that a node has become a primary, so that its election is over.
-    pub fn forget(&mut self, key: NodeKey) {
-        self.0.remove(&key);
-    }
-
-    fn note(&mut self, key: NodeKey, ticks: u64) {
-        self.0.retain(|_, tick| ticks < *tick + CANDIDACY);
-        self.0.insert(key, ticks);
-    }
+/// A vote of this node.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Vote {
+    candidate: NodeKey,
+    epoch: u64,
+    at_ms: u64,
 }
 
 impl Cluster {
     /// Handles an AUTH_REQUEST of a known node: sends a vote, or nothing.
     pub(crate) fn consider_vote(&mut self, now_ms: u64, candidate: NodeKey, request: &Header) {
-        self.candidates.note(candidate, self.ticks);
         let label = self.nodes[candidate].label();
         let primary = match self.may_vote(now_ms, candidate, request) {
             Ok(primary) => primary,
@@ -60,8 +46,7 @@ impl Cluster {
             self.last_vote_epoch = self.current_epoch;
         }
         if let Some(primary) = self.nodes.get_mut(primary) {
-            primary.voted_ms = now_ms;
-            primary.voted_for = Some(candidate);
+            primary.vote = Some(Vote { candidate, epoch: self.current_epoch, at_ms: now_ms });
         }
         if self.me().replica_of() == Some(primary) && !is_planted(Bug::VoterGoesOnStanding) {
             self.election.give_way(now_ms);
@@ -72,6 +57,18 @@ impl Cluster {
         self.send_to(candidate, Body::AuthAck);
         let epoch = self.current_epoch;
         self.log(LogLevel::Notice, format!("Failover auth granted to {label} for epoch {epoch}"));
+    }
+
+    /// Returns whether the candidate that has got our vote may yet claim the slots of this primary.
+    fn is_undecided(&self, primary: NodeKey, vote: &Vote) -> bool {
+        let Some(node) = self.nodes.get(vote.candidate) else { return false };
+        // With a later epoch, the primary has got its role back, or has called the failover off.
+        let is_over = self.nodes[primary].config_epoch > vote.epoch;
+        let is_gone = node.health != Health::Online || self.crashes.has_crashed(vote.candidate);
+        let has_given_up = node.is_replica()
+            && node.data_received_ms > vote.at_ms + OUTCOME_MS
+            && !self.candidates.may_win(vote.candidate, self.ticks);
+        !is_over && !is_gone && !has_given_up
     }
 
     /// Returns the primary of the candidate if we may vote. Otherwise returns the reason for the log, or no reason if
@@ -88,8 +85,8 @@ impl Cluster {
         }
         // 3. One vote per epoch. Candidates repeat their requests, so a refusal to one that has our vote is not logged.
         let node = &self.nodes[candidate];
-        let has_our_vote =
-            node.replica_of().is_some_and(|primary| self.nodes[primary].voted_for == Some(candidate));
+        let vote = node.replica_of().and_then(|primary| self.nodes[primary].vote);
+        let has_our_vote = vote.is_some_and(|vote| vote.candidate == candidate);
         if self.last_vote_epoch == self.current_epoch {
             let reason = format!("already voted for epoch {}", self.current_epoch);
             return Err(Some(reason).filter(|_| !has_our_vote));
@@ -105,9 +102,10 @@ impl Cluster {
         if !primary.has_failed() && !request.message_flags.has(MessageFlags::FORCEACK) {
             return Err(Some("its master is up".to_owned()));
         }
-        // 5. We have not voted for another replica of this primary lately. If the shard has a record, that one may be no member.
+        // 5. No other replica of this primary may still win with our vote. If the shard has a record, that one may be no member.
         let wait = self.settings.node_timeout_ms.saturating_mul(2);
-        let since = now_ms.saturating_sub(primary.voted_ms);
+        let open = vote.filter(|vote| self.is_undecided(primary_key, vote));
+        let since = open.map_or(u64::MAX, |vote| now_ms.saturating_sub(vote.at_ms));
         if since < wait && !has_our_vote && !self.sync.has_record_of(&self.view(), primary_key) {
             let left = wait - since;
             return Err(Some(format!("can't vote about this master before {left} milliseconds")));
@@ -129,7 +127,7 @@ impl Cluster {
         }
         let is_ordered =
             request.message_flags.has(MessageFlags::FORCEACK) || is_planted(Bug::VotesForLessData);
-        if !is_ordered && self.goes_before(now_ms, primary_key, request.offset) {
+        if !is_ordered && self.goes_before(now_ms, primary_key, candidate) {
             return Err(Some("this replica has more data".to_owned()));
         }
         // 8. A vote for a replica of another server would only hold up the others.

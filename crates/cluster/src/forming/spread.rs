@@ -6,7 +6,7 @@
 //!
 //! 1. No node leads. Each makes the same plan of the same picture, and the replica that the plan names makes the move. It does so
 //!    only while all nodes report that picture, so there is one move at a time.
-//! 2. A move needs [`CALM`] node timeouts in which no node was down or stopping and no slot moved, and one in which the picture
+//! 2. A move needs [`CALM`] node timeouts in which no node was down, sick or stopping and no slot moved, and one in which the picture
 //!    stayed and all replicas followed. So the pauses of a rollout are too short for it.
 //! 3. All nodes have to run one version. Nodes that send no reports count as another one.
 //! 4. A role that an operator has given stays for [`ORDER_LASTS`]. A primary that stops asks for its failover as an operator does, so
@@ -18,6 +18,7 @@ mod picture;
 mod plan;
 
 use super::SECOND;
+use crate::failover::best_copy;
 use crate::membership::nodes::NodeKey;
 use crate::membership::reports::{Mood, Reports};
 use crate::step::{Step, View};
@@ -98,8 +99,10 @@ impl Spread {
         match () {
             () if !cx.settings.spreads || !cx.settings.forms() => Mood::Off,
             () if self.order.is_some_and(|(tick, _)| cx.ticks < tick + ORDER_LASTS) => Mood::Ordered,
-            () if !is_whole || slots_move || facts.is_leaving || facts.came_back => Mood::Disturbed,
-            () if changes_role || is_lagging || cx.is_replica() && !facts.follows => Mood::Busy,
+            () if !is_whole || slots_move || facts.is_leaving || facts.came_back || cx.me().copy.is_sick => {
+                Mood::Disturbed
+            }
+            () if changes_role || is_lagging || cx.is_replica() && !best_copy::is_fit(cx.me()) => Mood::Busy,
             () => Mood::Calm,
         }
     }
@@ -161,7 +164,10 @@ impl Spread {
         };
         self.left = self.left.filter(is_alone);
         let (former, own) = (self.left?, cx.me().replica_of()?);
-        let is_spare = cx.nodes.replicas_of(own).any(|(key, _)| key != cx.myself && reports.follows(cx, key));
+        let is_spare = cx
+            .nodes
+            .replicas_of(own)
+            .any(|(key, node)| key != cx.myself && reports.follows(cx, key) && best_copy::is_fit(node));
         let is_held_up = cx.ticks > self.undisturbed_at + cx.timeout_ticks();
         (is_held_up && is_spare && cx.answers(own) && cx.answers(former)).then_some(former)
     }

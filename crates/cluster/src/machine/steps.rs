@@ -1,6 +1,7 @@
 //! Runs steps of the sub-machines, and carries out their actions (`step.rs`).
 
 use super::Cluster;
+use crate::failover::evidence::DueOffsets;
 use crate::failover::last_copy::LastCopy;
 use crate::failover::manual_failover::ManualFailover;
 use crate::failover::stale::StaleReplicas;
@@ -40,6 +41,7 @@ macro_rules! view_of {
 pub(crate) struct Parts<'a> {
     pub crashes: &'a mut Crashes,
     pub discovery: &'a mut Discovery,
+    pub due_offsets: &'a mut DueOffsets,
     pub forming: &'a mut Forming,
     pub last_copy: &'a mut LastCopy,
     pub moves: &'a mut SlotMoves,
@@ -62,6 +64,7 @@ impl Cluster {
         let parts = Parts {
             crashes: &mut self.crashes,
             discovery: &mut self.discovery,
+            due_offsets: &mut self.due_offsets,
             forming: &mut self.forming,
             last_copy: &mut self.last_copy,
             moves: &mut self.moves,

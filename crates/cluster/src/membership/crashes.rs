@@ -1,7 +1,7 @@
 //! Notices the crash of a primary before the node timeout. The kernel closes the links of a process that has ended, and refuses new ones.
 //!
 //! ```text
-//!     the others   both links are closed --> a new one is refused --> PFAIL at once --a majority--> FAIL, election
+//!     the others   both links are closed --> a new one is refused --> PFAIL at once --a majority--> a current replica: FAIL, election
 //!     the primary  its links to a majority are closed --> writes wait --a majority answers again--> writes go on
 //! ```
 //!
@@ -12,6 +12,8 @@
 //! 5. One of the two links must have ended in order. A firewall can reset both without the primary learning of it. The kernel
 //!    resets only a link with unread bytes, and the one that carries our pongs hardly ever has any. A node that lives
 //!    resets the links that it gives up.
+//! 6. Before the node timeout, only a replica that is current declares FAIL (`failover/evidence.rs`). Without one, the primary gets
+//!    that time to come back with its files, and the other shards go on serving.
 
 use crate::membership::nodes::{Health, NodeKey};
 use crate::view::View;
@@ -28,7 +30,7 @@ pub(crate) const UNDO_DELAY_MS: u64 = 2_000;
 pub(crate) struct Crashes {
     /// The nodes whose end of our link was closed, and that have not answered since.
     closed: BTreeSet<NodeKey>,
-    /// Those of them that have refused a new link.
+    /// Those of them that have refused a new link, and the nodes of whose crash a FAIL message has told.
     refusing: BTreeSet<NodeKey>,
     /// Rule 5: the nodes that have closed a link in order, and have neither answered nor made a new one since.
     left_in_order: BTreeSet<NodeKey>,
@@ -58,6 +60,10 @@ impl Crashes {
         self.refusing.extend(self.closed.get(&key));
     }
 
+    pub fn note_told(&mut self, key: NodeKey) {
+        self.refusing.insert(key);
+    }
+
     /// Notes that a node has answered a ping. A failed one keeps its mark until it counts as up again.
     pub fn note_answer(&mut self, cx: &View<'_>, key: NodeKey) {
         self.closed.remove(&key);
@@ -68,6 +74,11 @@ impl Crashes {
     /// Returns whether a node has been seen to crash.
     pub fn has_crashed(&self, key: NodeKey) -> bool {
         self.refusing.contains(&key)
+    }
+
+    /// Rule 6: returns whether a node has crashed, and the node timeout is not over.
+    pub fn is_early(&self, cx: &View<'_>, key: NodeKey, now_ms: u64) -> bool {
+        self.has_crashed(key) && !cx.nodes[key].is_silent_for(now_ms, cx.settings.node_timeout_ms)
     }
 
     /// Rule 1: returns whether a node is to be suspected now.
@@ -86,11 +97,11 @@ impl Crashes {
     /// Rule 2. Returns whether [`Crashes::holds_writes`] has changed.
     pub fn review(&mut self, cx: &View<'_>) -> bool {
         self.left_in_order.retain(|&key| cx.nodes.get(key).is_some());
+        self.refusing.retain(|&key| cx.nodes.get(key).is_some());
         if self.closed.is_empty() && self.held_until.is_none() {
             return false;
         }
         self.closed.retain(|&key| cx.nodes.get(key).is_some());
-        self.refusing.retain(|&key| cx.nodes.get(key).is_some());
         let serves = cx.me().owns_slots() && cx.state == ClusterState::Ok && !cx.facts.has_record;
         let may_hold = serves && cx.settings.notices_crashes && !is_planted(Bug::WritesWithBrokenLinks);
         let is_cut_off = can_be_replaced(cx, cx.myself) && cx.has_quorum(|key, _| self.closed.contains(&key));

@@ -21,7 +21,7 @@ use crate::machine::Cluster;
 use crate::membership::crashes;
 use crate::membership::nodes::{Health, NodeKey};
 use crate::wire::codec::{kind, Body};
-use crate::LogLevel;
+use crate::{LogLevel, MessageFlags};
 
 impl Cluster {
     fn report_validity_ms(&self) -> u64 {
@@ -68,6 +68,10 @@ impl Cluster {
         if !node.is_suspected() {
             return;
         }
+        let is_early = self.crashes.is_early(&self.view(), key, now_ms);
+        if is_early && !self.may_declare_crash(now_ms, key) {
+            return;
+        }
         let reports = &self.nodes[key].failure_reports;
         if !self.view().has_quorum(|voter, _| voter == self.myself || reports.contains_key(&voter)) {
             return;
@@ -75,7 +79,10 @@ impl Cluster {
         let text = format!("Marking node {} as failing (quorum reached).", self.nodes[key].label());
         self.log(LogLevel::Notice, text);
         self.mark_failed(now_ms, key);
-        let message = self.message(Body::Fail(Some(self.nodes[key].id)));
+        let mut message = self.message(Body::Fail(Some(self.nodes[key].id)));
+        if is_early {
+            message.header.message_flags = message.header.message_flags.with(MessageFlags::NOTICES_CRASHES);
+        }
         self.broadcast(kind::FAIL, message.encode());
     }
 
@@ -99,7 +106,8 @@ impl Cluster {
     pub(crate) fn suspect(&mut self, now_ms: u64, key: NodeKey) {
         let Some(node) = self.nodes.get_mut(key) else { return };
         if node.health != Health::Online {
-            return;
+            // After a crash, a majority may have agreed long before the node timeout.
+            return self.fail_if_agreed(now_ms, key);
         }
         node.health = Health::Suspected;
         let text = format!("*** NODE {} possibly failing", node.id);

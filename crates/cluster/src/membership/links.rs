@@ -82,6 +82,8 @@ pub(crate) struct Link {
     /// The ports of our cores as we have told them on this link, and those of the other end (`core_ports.rs`).
     pub core_ports_told: CorePorts,
     pub core_ports_heard: CorePorts,
+    /// Whether the other end has told of its copy since its last heartbeat (`copy_messages.rs`).
+    pub has_told_copy: bool,
 }
 
 impl Link {

@@ -6,6 +6,8 @@
 //!
 //! Role and health are types here. [`Node::flags`] makes the protocol's 16 flag bits of them.
 
+use crate::failover::best_copy::DataCopy;
+use crate::failover::voting::Vote;
 use crate::membership::electorate::Electorate;
 use crate::membership::links::LinkId;
 use crate::rng::Rng;
@@ -80,13 +82,14 @@ pub(crate) struct Node {
     pub ping_sent_ms: u64,
     pub pong_received_ms: u64,
     pub data_received_ms: u64,
-    /// When we last voted for a replica of this primary; `voted_for` is that replica.
-    pub voted_ms: u64,
-    pub voted_for: Option<NodeKey>,
+    /// Our last vote for a replica of this primary.
+    pub vote: Option<Vote>,
     /// The tick at which we learnt that this node, a replica, has become a primary.
     pub promoted_at: Option<u64>,
     pub config_epoch: u64,
+    /// The offset in the node's headers, and what else it has told of its data. Only `best_copy.rs` compares these.
     pub offset: u64,
+    pub copy: DataCopy,
     pub slots: SlotSet,
     /// Since when this primary has had no working replica although it should have one (section 10).
     pub orphaned_since_ms: Option<u64>,
@@ -127,11 +130,11 @@ impl Node {
             ping_sent_ms: 0,
             pong_received_ms: 0,
             data_received_ms: 0,
-            voted_ms: 0,
-            voted_for: None,
+            vote: None,
             promoted_at: None,
             config_epoch: 0,
             offset: 0,
+            copy: DataCopy::default(),
             slots: SlotSet::new(),
             orphaned_since_ms: None,
             outbound: None,
@@ -162,6 +165,12 @@ impl Node {
 
     pub fn has_failed(&self) -> bool {
         matches!(self.health, Health::Failed { .. })
+    }
+
+    /// Whether the node has left a ping unanswered for longer than this, and has sent nothing else either.
+    pub fn is_silent_for(&self, now_ms: u64, timeout_ms: u64) -> bool {
+        self.ping_sent_ms != 0
+            && now_ms.saturating_sub(self.ping_sent_ms.max(self.data_received_ms)) > timeout_ms
     }
 
     /// Whether this node is a primary with slots.

@@ -123,7 +123,7 @@ impl Cluster {
                     self.close_link(link);
                 }
             }
-            if ping_age.min(data_age) > timeout {
+            if self.nodes[key].is_silent_for(now_ms, timeout) {
                 self.suspect(now_ms, key);
             }
         }
@@ -174,6 +174,7 @@ impl Cluster {
     /// Sends a PING, PONG or MEET with gossip and extensions.
     pub(crate) fn heartbeat(&mut self, now_ms: u64, link: LinkId, body: fn(Heartbeat) -> Body) {
         self.tell_core_ports(link);
+        self.tell_copy(link);
         let heartbeat = Heartbeat {
             gossip: self.pick_gossip(),
             gossip_dropped: 0,

@@ -84,15 +84,17 @@ impl Cluster {
             }
             (Body::Module { id, payload, .. }, _) => ModuleMessage::decode(id, payload)
                 .into_iter()
-                .for_each(|it| self.receive_module(link, sender, it)),
+                .for_each(|it| self.receive_module(now_ms, link, sender, it)),
             // Unknown nodes may send nothing else.
             (_, None) => {}
-            (Body::Fail(about), Some(sender)) => self.receive_fail(now_ms, sender, self.find_id(about)),
+            (Body::Fail(about), Some(sender)) => {
+                self.receive_fail(now_ms, sender, self.find_id(about), &header)
+            }
             (Body::Publish(publication, recipients), Some(_)) => self.deliver(publication, recipients),
             (Body::AuthRequest, Some(sender)) => {
                 self.learn_role(sender, &header);
-                self.note_rival(header.current_epoch);
                 self.consider_vote(now_ms, sender, &header);
+                self.note_request(now_ms, sender, header.current_epoch);
             }
             (Body::Update { config_epoch, node, slots }, Some(_)) => {
                 self.receive_update(config_epoch, self.find_id(node), &slots);
@@ -105,7 +107,7 @@ impl Cluster {
         }
     }
 
-    fn receive_module(&mut self, link: LinkId, sender: Option<NodeKey>, message: ModuleMessage) {
+    fn receive_module(&mut self, now_ms: u64, link: LinkId, sender: Option<NodeKey>, message: ModuleMessage) {
         match (message, sender) {
             (ModuleMessage::CorePorts(ports), _) => self.receive_core_ports(link, sender, ports),
             (_, None) => {}
@@ -131,6 +133,7 @@ impl Cluster {
                 self.step(|parts, cx| parts.forming.receive_status(cx, sender, status))
             }
             (ModuleMessage::Report(report), Some(sender)) => self.receive_report(sender, link, report),
+            (ModuleMessage::Copy(message), Some(sender)) => self.receive_copy(now_ms, sender, link, &message),
             (ModuleMessage::Growth(message), Some(sender)) => {
                 self.step(|parts, cx| parts.forming.receive_growth(cx, sender, message))
             }
@@ -211,7 +214,12 @@ impl Cluster {
                 return;
             }
         }
+        let has_told_copy =
+            self.links.get_mut(link).is_some_and(|link| std::mem::take(&mut link.has_told_copy));
         if let Some(node) = sender.and_then(|key| self.nodes.get_mut(key)) {
+            if !has_told_copy {
+                node.copy = Default::default();
+            }
             node.no_failover = header.flags.has(NodeFlags::NOFAILOVER);
             node.notices_crashes = header.message_flags.has(MessageFlags::NOTICES_CRASHES);
             if kind == HeartbeatKind::Ping && !node.in_handshake {
@@ -398,12 +406,15 @@ impl Cluster {
     }
 
     /// Handles FAIL (section 5.5).
-    fn receive_fail(&mut self, now_ms: u64, sender: NodeKey, about: Option<NodeKey>) {
+    fn receive_fail(&mut self, now_ms: u64, sender: NodeKey, about: Option<NodeKey>, header: &Header) {
         let Some(about) = about.filter(|&about| about != self.myself) else { return };
         if !self.nodes[about].has_failed() {
             let (from, about_label) = (self.nodes[sender].label(), self.nodes[about].label());
             self.log(LogLevel::Notice, format!("FAIL message received from {from} about {about_label}"));
             self.mark_failed(now_ms, about);
+            if header.message_flags.has(MessageFlags::NOTICES_CRASHES) {
+                self.crashes.note_told(about);
+            }
         }
     }
 

@@ -1,7 +1,7 @@
 //! The surroundings of a sub-machine in unit tests.
 
 use super::{Action, Step};
-use crate::failover::voting::Candidates;
+use crate::failover::candidates::Candidates;
 use crate::machine::Todo;
 use crate::membership::links::{Link, Links};
 use crate::membership::nodes::{Node, NodeKey, Nodes, Role};

@@ -12,6 +12,7 @@
 //! start with them, and each heartbeat tells the zone again. The functions here take and return bytes; the shell reads
 //! and writes the file.
 
+use crate::failover::histories::Histories;
 use crate::failover::stale::StaleReplicas;
 use crate::forming::{self, Forming, Phase, Promise};
 use crate::machine::Cluster;
@@ -117,6 +118,7 @@ impl Cluster {
             sync: Stored::default(),
             voters: Voters::default(),
             stale: StaleReplicas::default(),
+            histories: Histories::default(),
         };
         let mut lines = Vec::new();
         for (index, line) in file.split(|&byte| byte == b'\n').enumerate() {
@@ -155,7 +157,7 @@ impl Cluster {
         cluster.forming = Forming::from_stored(loader.forming);
         cluster.sync = SyncCommit::from_stored(loader.sync);
         cluster.nodes.set_electorate(loader.voters.electorate());
-        (cluster.voters, cluster.stale) = (loader.voters, loader.stale);
+        (cluster.voters, cluster.stale, cluster.histories) = (loader.voters, loader.stale, loader.histories);
         for line in &lines {
             for slot in line.slots.iter().flat_map(|range| range.slots()) {
                 match cluster.slots.owner(slot) {
@@ -233,6 +235,7 @@ impl Cluster {
         {
             out.push_str(&format!(" offered1 {target}:{epoch}:{}", text_of(slots)));
         }
+        self.histories.write_variables(&mut out);
         self.voters.write_variables(&mut out);
         let forming = self.forming.stored();
         if let Some(phase) = forming.phase.word() {
@@ -275,6 +278,7 @@ struct Loader {
     sync: Stored,
     voters: Voters,
     stale: StaleReplicas,
+    histories: Histories,
 }
 
 impl Loader {
@@ -312,6 +316,7 @@ impl Loader {
             } else if pair[0].eq_ignore_ascii_case("growth1") {
                 self.forming.phase = Phase::parse(pair[1]);
             } else {
+                self.histories.read(pair[0], pair[1]).ok_or(LoadProblem::Fields)?;
                 self.sync.read(pair[0], pair[1])?;
                 self.voters.read(pair[0], pair[1])?;
             }

@@ -96,7 +96,8 @@ impl MessageFlags {
     pub const FORCEACK: MessageFlags = MessageFlags(0x02);
     /// The message has extensions after the gossip.
     pub const EXT_DATA: MessageFlags = MessageFlags(0x04);
-    /// Ringslot only: the sender has `cluster-fast-failover yes`. Other servers ignore this flag.
+    /// Ringslot only: the sender has `cluster-fast-failover yes`. On FAIL it says that the node has crashed, and need not have
+    /// been silent for the node timeout. Other servers ignore this flag.
     pub const NOTICES_CRASHES: MessageFlags = MessageFlags(0x80);
 
     /// Returns whether every flag of `other` is set.

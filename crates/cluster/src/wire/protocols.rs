@@ -3,6 +3,7 @@
 //! Redis and Valkey have no such modules, and ignore the messages. Each payload begins with its version. A message of another
 //! version, or one that cannot be read, is ignored.
 
+use crate::failover::copy_messages::CopyMessage;
 use crate::membership::reports::Report;
 use crate::moves::{atomic_slots, notices, open_slots};
 use crate::wire::codec::Body;
@@ -37,11 +38,13 @@ pub enum Protocol {
     Settings,
     /// The definitions of indexes.
     Indexes,
+    /// Where a node's copy of the data stands, for the other nodes of its shard.
+    Copy,
 }
 
 impl Protocol {
     /// All protocols.
-    pub const ALL: [Protocol; 13] = {
+    pub const ALL: [Protocol; 14] = {
         use Protocol::*;
         [
             Notice,
@@ -57,6 +60,7 @@ impl Protocol {
             Report,
             Settings,
             Indexes,
+            Copy,
         ]
     };
 
@@ -76,6 +80,7 @@ impl Protocol {
             Protocol::Report => b"RINGSELF",
             Protocol::Settings => b"RINGCONF",
             Protocol::Indexes => b"RINGINDX",
+            Protocol::Copy => b"RINGCOPY",
         }
     }
 }
@@ -97,6 +102,7 @@ pub(crate) enum ModuleMessage {
     Transfer(sync::TransferMessage),
     Voters(voters::Message),
     Report(Report),
+    Copy(CopyMessage),
 }
 
 impl ModuleMessage {
@@ -114,6 +120,7 @@ impl ModuleMessage {
             Protocol::Sync => Self::Sync(sync::Message::decode(&payload)?),
             Protocol::Transfer => Self::Transfer(sync::TransferMessage::decode(&payload)?),
             Protocol::Voters => Self::Voters(voters::Message::decode(&payload)?),
+            Protocol::Copy => Self::Copy(CopyMessage::decode(&payload)?),
             Protocol::Report => Self::Report(Report::decode(&payload)?),
         })
     }
@@ -132,6 +139,7 @@ impl ModuleMessage {
             Self::Sync(message) => (Protocol::Sync, message.encode()),
             Self::Transfer(message) => (Protocol::Transfer, message.encode()),
             Self::Voters(message) => (Protocol::Voters, message.encode()),
+            Self::Copy(message) => (Protocol::Copy, message.encode()),
             Self::Report(report) => (Protocol::Report, report.encode()),
         };
         Body::Module { id: protocol.module(), kind: 0, payload }

@@ -3,7 +3,7 @@
 use crate::puppet::{sent, TestMachine};
 use crate::world::{World, NODE_TIMEOUT};
 use cluster::codec::{Body, Heartbeat};
-use cluster::{CorePorts, Family, LinkEnd, Settings};
+use cluster::{CorePorts, Family, LinkEnd, Protocol, Settings};
 
 /// Returns a cluster of three primaries with a replica each. Member `n` has ports for `n` cores, so member 0 has none.
 fn world() -> World {
@@ -29,10 +29,7 @@ fn all_know(world: &World) -> bool {
 fn all_nodes_know_all_ports_and_need_no_more_messages_for_that() {
     let mut world = world();
     assert!(all_know(&world), "{}", world.describe());
-    let counts = |world: &World, index: usize| {
-        let info = world.node(index).info_text();
-        info.lines().find(|line| line.starts_with("cluster_stats_messages_module_sent")).map(str::to_owned)
-    };
+    let counts = |world: &World, index: usize| world.referee.sent(index, Protocol::CorePorts);
     world.run_for(NODE_TIMEOUT);
     let before = counts(&world, 2);
     world.run_while(2 * NODE_TIMEOUT, "all know", all_know);

@@ -7,7 +7,9 @@ use cluster::{MessageFlags, NodeFlags, Output};
 /// The machine's answer to a ping.
 fn pong(machine: &mut TestMachine, puppet: &Puppet) -> Message {
     let outputs = machine.say(puppet, puppet.from, Body::Ping(Heartbeat::default()));
-    let answer = sent(&outputs).into_iter().find(|(link, _)| *link == puppet.from);
+    let answer = sent(&outputs)
+        .into_iter()
+        .find(|(link, message)| *link == puppet.from && matches!(message.body, Body::Pong(_)));
     answer.expect("every ping is answered at once").1
 }
 

@@ -98,6 +98,25 @@ fn primaries_that_fail_together_are_all_replaced() {
 }
 
 #[test]
+fn the_candidates_of_many_shards_take_turns_and_all_win() {
+    let mut world =
+        World::with_replicas_seeded(0, 13, 1, |_| Settings { notices_crashes: true, ..Settings::default() });
+    world.run_for(500);
+    (0..6).for_each(|victim| world.kill(victim));
+    world.run_until(1000, "all six are replaced", |world| (13..19).all(|index| world.leads(index)));
+}
+
+#[test]
+fn a_vote_of_an_election_that_is_over_holds_up_no_sibling() {
+    let mut world = World::with_replicas(3, 2);
+    for leader in [3, 0, 6, 0, 3] {
+        world.with_node(leader, |cluster, now| cluster.failover(now, FailoverKind::Coordinated).unwrap());
+        world.run_until(500, "the others follow it", |world| world.replicas_of(leader) == 2);
+        world.run_for(100);
+    }
+}
+
+#[test]
 fn the_winner_of_an_epoch_does_not_vote_in_it() {
     // Two replicas stand at the same moment. The first winner then is a voter, and the other asks it for a vote, which
     // it must not give. The referee checks that.

@@ -1,5 +1,6 @@
 //! Whole clusters in memory: many machines, a network of queues and one virtual clock. A seed repeats a run exactly.
 
+mod best_copy;
 mod chaos;
 mod core_ports;
 mod disk;

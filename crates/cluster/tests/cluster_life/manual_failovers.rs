@@ -3,7 +3,9 @@
 use crate::puppet::{sent, slots, Puppet, TestMachine};
 use crate::world::{World, NODE_TIMEOUT};
 use cluster::codec::{Body, ClaimedRole, Heartbeat};
-use cluster::{ClusterError, FailoverKind, MessageFlags, NodeFlags, Output, Replication};
+use cluster::{
+    ClusterError, FailoverKind, HistoryId, MessageFlags, NodeFlags, NodeId, Output, Position, Replication,
+};
 
 fn fail_over(world: &mut World, index: usize, kind: FailoverKind) -> Result<(), ClusterError> {
     world.with_node(index, |cluster, now| cluster.failover(now, kind))
@@ -54,7 +56,16 @@ fn replica_of_paused_primary() -> (TestMachine, Puppet) {
 }
 
 fn replicate_to(machine: &mut TestMachine, offset: u64) -> Vec<Output> {
-    let replication = Replication { offset, last_heard_ms: machine.now, is_linked: true };
+    let (primary, position) =
+        (NodeId::parse(&[b'a'; 40]), Some(Position { id: HistoryId(1), parent: None, offset }));
+    let replication = Replication {
+        offset,
+        last_heard_ms: machine.now,
+        is_linked: true,
+        primary,
+        position,
+        ..Replication::default()
+    };
     machine.cluster.set_replication(machine.now, replication);
     machine.outputs()
 }

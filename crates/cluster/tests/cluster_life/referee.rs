@@ -7,7 +7,7 @@
 //! The referee also notes which member acknowledged which write, for tests that count lost writes.
 
 use cluster::codec::{kind, kind_of};
-use cluster::NodeId;
+use cluster::{NodeId, Protocol};
 use std::collections::BTreeMap;
 
 #[derive(Default)]
@@ -17,6 +17,8 @@ pub struct Referee {
     winners: BTreeMap<u64, usize>,
     claims: BTreeMap<NodeId, u64>,
     writes: u64,
+    /// How many MODULE messages each member has sent to each module.
+    modules: BTreeMap<(usize, Vec<u8>), u64>,
     /// The acknowledged writes, each with the member that acknowledged it.
     pub acknowledged: BTreeMap<u64, usize>,
     /// For each record of sync commit, how many writes are committed, and the last of them.
@@ -35,6 +37,9 @@ impl Referee {
             let before = self.votes.insert((id, current_epoch), to);
             assert_eq!(before, None, "{from} voted twice in epoch {current_epoch}");
         }
+        if kind_of(bytes) == Some(kind::MODULE) {
+            *self.modules.entry((from, bytes[2256..2264].to_vec())).or_default() += 1;
+        }
         let is_primary = bytes[2128..2168].iter().all(|&byte| byte == 0);
         // A probe is a bare header with a made-up name, and claims nothing.
         let is_probe = kind_of(bytes) == Some(kind::PING) && bytes.len() == 2256;
@@ -43,6 +48,11 @@ impl Referee {
             assert!(config_epoch >= *claimed, "the epoch of {from} went back from {claimed}");
             *claimed = config_epoch;
         }
+    }
+
+    /// Returns how many messages of a protocol a member has sent.
+    pub fn sent(&self, from: usize, protocol: Protocol) -> Option<u64> {
+        self.modules.get(&(from, protocol.module().to_vec())).copied()
     }
 
     pub fn log(&mut self, index: usize, text: &str) {

@@ -6,7 +6,7 @@
 
 use crate::sync_shell::SyncData;
 use crate::world::{Event, Member, World, LATENCY, START};
-use cluster::{Output, Replication};
+use cluster::{HistoryId, Output, Position, Replication};
 use std::fmt::Write;
 
 /// nodes.conf on a disk with a cache.
@@ -44,6 +44,12 @@ impl Disk {
 #[derive(Debug, Default)]
 pub struct Data {
     writes: Vec<u64>,
+    /// The replication id of the writes, and the one before it.
+    history: (HistoryId, Option<HistoryId>),
+    /// Whether the disk is reported as sick.
+    pub is_sick: bool,
+    /// Whether the link to the primary is up, and brings nothing.
+    pub lags: bool,
     /// Whether the data survives a restart.
     pub is_persistent: bool,
     /// The address of the primary that the member follows.
@@ -77,11 +83,36 @@ impl Data {
         self.is_paused
     }
 
+    /// Loses all writes but the first ones, as a restart from an old snapshot does.
+    pub fn truncate(&mut self, offset: usize) {
+        self.writes.truncate(offset);
+    }
+
+    /// Goes on under a new replication id, as a node does that becomes a primary or starts as one.
+    pub fn branch(&mut self, id: u64) {
+        self.history = (HistoryId(id), Some(self.history.0));
+    }
+
+    /// Returns what the machine is told.
+    pub fn replication(&self) -> Replication {
+        let (Data { history: (id, parent), last_heard_ms, is_linked, is_sick, .. }, offset) =
+            (self, self.offset());
+        Replication {
+            offset,
+            last_heard_ms: *last_heard_ms,
+            is_linked: *is_linked,
+            primary: self.follows_id,
+            position: (*id != HistoryId::UNCOUNTED).then_some(Position { id: *id, parent: *parent, offset }),
+            is_sick: *is_sick,
+        }
+    }
+
     pub fn restart(&mut self) {
         let writes = if self.is_persistent { std::mem::take(&mut self.writes) } else { Vec::new() };
         let Data { is_persistent, is_trusting, .. } = *self;
         *self = Data {
             writes,
+            history: if is_persistent { (self.history.0, None) } else { Default::default() },
             is_persistent,
             is_trusting,
             sync: self.sync.restarted(is_persistent),
@@ -135,7 +166,8 @@ impl World {
                 }
                 Output::Lead { keeps_data } => {
                     let data = &mut self.members[index].data;
-                    data.follows = None;
+                    (data.follows, data.is_linked) = (None, false);
+                    data.branch(self.now * 1000 + index as u64);
                     if !keeps_data {
                         data.writes.clear();
                     }
@@ -224,22 +256,24 @@ impl World {
             let place = mine.writes.len().checked_sub(1);
             let continues = place.is_some_and(|last| theirs.writes.get(last) == mine.writes.last());
             let may_empty = mine.accepts_empty || mine.is_trusting;
-            is_empty = theirs.writes.is_empty() && !mine.writes.is_empty() && !may_empty;
+            is_empty = theirs.writes.is_empty() && !mine.writes.is_empty() && !may_empty && !theirs.refuses;
             if is_empty || theirs.refuses {
                 return false;
             }
             if !continues {
                 mine.writes.clear();
             }
-            mine.writes.extend_from_slice(&theirs.writes[mine.writes.len()..]);
+            if !mine.lags {
+                mine.writes.extend_from_slice(&theirs.writes[mine.writes.len()..]);
+            }
+            mine.history = (theirs.history.0, None);
             mine.last_heard_ms = now;
             mine.accepts_empty = false;
             true
         });
         let is_linked = is_linked || self.members[index].data.stays_linked;
         self.members[index].data.is_linked = is_linked;
-        let data = &self.members[index].data;
-        let replication = Replication { offset: data.offset(), last_heard_ms: data.last_heard_ms, is_linked };
+        let replication = self.members[index].data.replication();
         self.with_node(index, |cluster, now| {
             cluster.set_replication(now, replication);
             if is_empty {

@@ -258,7 +258,11 @@ impl World {
         if !member.is_redis {
             member.cluster.as_mut().expect("it has just started").handle_loaded(now, offset);
         }
-        self.pump(index);
+        if !self.node(index).is_replica() {
+            self.members[index].data.branch(self.now * 1000 + index as u64);
+        }
+        let replication = self.members[index].data.replication();
+        self.with_node(index, |cluster, now| cluster.set_replication(now, replication));
         // Every machine ticks at a moment of its own.
         self.after(1 + 37 * index as u64 % 100, Event::Tick(index, incarnation));
         self.after(1 + 7 * index as u64 % 20, Event::Stream(index, incarnation));
@@ -533,7 +537,9 @@ impl World {
             }
             Event::Led { to, incarnation } => {
                 if self.runs(to, incarnation) {
-                    let with_keys = self.members[to].with_keys.clone();
+                    let (with_keys, replication) =
+                        (self.members[to].with_keys.clone(), self.members[to].data.replication());
+                    self.with_node(to, |cluster, now| cluster.set_replication(now, replication));
                     self.with_node(to, |cluster, now| cluster.handle_led(now, &with_keys));
                 }
             }

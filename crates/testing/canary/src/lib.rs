@@ -102,6 +102,10 @@ pub enum Bug {
     ClosedLinkIsCrash,
     /// A node counts as crashed although its links were only reset.
     ResetIsCrash,
+    /// The offsets of different histories are compared.
+    HistoriesIgnored,
+    /// A replica takes over before the node timeout without evidence that it is current.
+    FastWithoutEvidence,
     /// A node stops although it has the last current copy of its shard.
     LastCopyStops,
     /// With `cluster-stale-failover no`, a replica that has missed writes is elected.

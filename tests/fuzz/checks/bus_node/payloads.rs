@@ -7,6 +7,8 @@ use cluster::{NodeId, Protocol};
 const SYNC: &str = include_str!("../../../../crates/cluster/src/sync/samples/messages-1.txt");
 /// The same of the voters of a small cluster.
 const VOTERS: &str = include_str!("../../../../crates/cluster/src/voters/samples/messages-1.txt");
+/// What nodes tell of their copies.
+const COPIES: &str = include_str!("../../../../crates/cluster/src/failover/samples/copies-1.txt");
 
 /// Returns a payload of this protocol. The first of the `names` is that of the tested node.
 pub(super) fn payload(protocol: Protocol, names: &[NodeId], script: &mut Script<'_>) -> Vec<u8> {
@@ -36,6 +38,7 @@ pub(super) fn payload(protocol: Protocol, names: &[NodeId], script: &mut Script<
         ],
         Protocol::Status => return status(names, script).into_bytes(),
         Protocol::Report => return report(script).into_bytes(),
+        Protocol::Copy => return sample(COPIES, names, script).into_bytes(),
         Protocol::Sync => return sample(SYNC, names, script).into_bytes(),
         Protocol::Voters => return sample(VOTERS, names, script).into_bytes(),
     };

@@ -3,6 +3,16 @@
 use cluster::{ClientAddresses, CorePorts, EndpointType, Seed, Settings};
 use config::Config;
 
+/// Returns what the AOF outlasts without losing an acknowledged write: a power cut, or a crash while this kernel goes on.
+fn aof_outlasts(config: &Config) -> Option<String> {
+    match config.appendfsync() {
+        _ if !config.appendonly() => None,
+        config::AppendFsync::Always => Some("power-cut".to_owned()),
+        _ => Some(runtime::machine_id().replace(' ', "-"))
+            .filter(|boot| !boot.is_empty() && config.yes(config::Id::AofWriteBeforeReply)),
+    }
+}
+
 /// Returns the settings of the state machine. The bus listens on `bus_port` while the node runs, even if `port`
 /// changes. The cores listen on `core_ports` while the node has an ordinary port of their kind.
 pub(super) fn settings(config: &Config, bus_port: u16, core_ports: CorePorts) -> Settings {
@@ -59,6 +69,7 @@ pub(super) fn settings(config: &Config, bus_port: u16, core_ports: CorePorts) ->
         has_plain_port: config.has_plain_port(),
         zone: text(config.availability_zone()).unwrap_or_default(),
         machine: runtime::machine_id(),
+        aof_outlasts: aof_outlasts(config),
         spreads: config.cluster_spread(),
         allows_stale_failover: config.cluster_stale_failover(),
         replaces_lost_shards: config.cluster_replace_lost_shards(),

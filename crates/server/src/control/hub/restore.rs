@@ -90,6 +90,7 @@ impl Hub {
         self.storage.handle_loaded();
         self.loading.end();
         if self.env.bus.is_some() {
+            self.replication.tell_cluster_in_order();
             let (env, cores, version) = (Rc::clone(&self.env), Rc::clone(&self.cores), self.cores.version());
             self.env.cx.spawn_kept(async move {
                 cores.applied(version).await;

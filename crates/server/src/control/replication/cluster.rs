@@ -12,8 +12,9 @@
 use super::Replication;
 use crate::control::hub::operations::Operation;
 use crate::messages::{ForCluster, ToBus};
-use cluster::{NodeId, SlotState};
+use cluster::{HistoryId, NodeId, Position, SlotState};
 use commands::facts::LinkState;
+use replication::ReplicationId;
 use resp::{parse_integer, Args};
 use slot::Slot;
 use std::rc::Rc;
@@ -78,15 +79,41 @@ impl Replication {
         }
     }
 
+    /// Tells the cluster the state of replication, ahead of a message that needs it.
+    pub fn tell_cluster_in_order(&self) {
+        self.env.tell_bus(ToBus::Replication(self.for_cluster()));
+    }
+
     /// Returns the state of replication for the cluster.
-    pub(super) fn for_cluster(&self) -> cluster::Replication {
+    fn for_cluster(&self) -> cluster::Replication {
         let (up, offset) = (self.upstream.borrow(), self.log.offset());
-        let Some(primary) = &up.primary else { return cluster::Replication { offset, ..Default::default() } };
-        let Some(offset) = up.standing.rank(offset, self.loading.has_whole_data()) else {
-            return Default::default();
-        };
-        let (last_heard_ms, is_linked) =
-            (primary.facts(0).data_as_of_ms(), primary.link == LinkState::Connected);
-        cluster::Replication { offset, last_heard_ms, is_linked }
+        let mut state = cluster::Replication { position: self.position(), ..Default::default() };
+        let Some(primary) = &up.primary else { return cluster::Replication { offset, ..state } };
+        if let Some(offset) = up.standing.rank(offset, self.loading.has_whole_data()) {
+            (state.offset, state.last_heard_ms) = (offset, primary.facts(0).data_as_of_ms());
+            state.is_linked = primary.link == LinkState::Connected;
+            state.primary = primary.id.as_ref().and_then(|id| NodeId::parse(id.as_bytes()));
+        }
+        state
+    }
+
+    /// Returns where the data stands that this node has, or that it is loading from its primary.
+    fn position(&self) -> Option<Position> {
+        let (up, history) = (self.upstream.borrow(), self.log.history());
+        let short = |id: ReplicationId| HistoryId::of(id.as_str());
+        if !self.loading.has_whole_data() {
+            let (id, offset) = up.standing.offered.filter(|_| self.loading.is_under_way())?;
+            return Some(Position { id: short(id), parent: None, offset });
+        }
+        let (is_counted, is_replica) = (history.backlog().is_some(), self.is_replica());
+        let id = if is_counted { short(history.id()) } else { HistoryId::UNCOUNTED };
+        // A primary whose history has no former id has begun it with data that had none.
+        let parent = history
+            .former()
+            .map(|(former, _)| short(former))
+            .or((!is_replica).then_some(HistoryId::UNCOUNTED));
+        let has_data =
+            !is_replica || up.standing.stopped_by.is_none() && (is_counted || history.offset() > 0);
+        has_data.then(|| Position { id, parent, offset: history.offset() })
     }
 }

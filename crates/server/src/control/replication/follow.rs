@@ -16,7 +16,6 @@ use super::replace::Payload;
 use super::Replication;
 use crate::control::dial::{address_of, Dialer};
 use crate::control::stream::WriteHalf;
-use crate::messages::ToBus;
 use apply::applier::{Applier, Step};
 use commands::facts::LinkState;
 use config::{Config, Id};
@@ -171,6 +170,7 @@ impl Replication {
                 tracing::info!("Full resync from master: {id}:{offset}");
                 self.with_primary(|primary| (primary.link, primary.snapshot) = (LinkState::Sync, (None, 0)));
                 self.upstream.borrow_mut().standing.is_old_copy |= id != self.log.history().id();
+                self.upstream.borrow_mut().standing.offered = Some((id, offset));
                 *payload = Some(self.begin_payload(id, offset).await?);
             }
             Event::Payload(length) => self.with_primary(|primary| primary.snapshot.0 = length),
@@ -251,7 +251,7 @@ impl Replication {
         self.cores.tell();
         // The next tick may be too late: if the primary fails before, the cluster has to know that this replica has its
         // data.
-        self.env.tell_bus(ToBus::Replication(self.for_cluster()));
+        self.tell_cluster_in_order();
     }
 
     /// Gives bytes of the stream to the cores, and waits while too many of them are not applied. Fails if the bytes are

@@ -10,7 +10,6 @@
 //! 3. Other cores may have applied later commands. So the data belongs to no offset, and the history ends.
 
 use super::{Primary, Replication};
-use crate::messages::ToBus;
 use apply::applier::Applier;
 use std::rc::Rc;
 
@@ -44,7 +43,7 @@ impl Replication {
             primary.note_link_lost()
         });
         self.cores.tell();
-        self.env.tell_bus(ToBus::Replication(self.for_cluster()));
+        self.tell_cluster_in_order();
         self.storage.wake_writer();
         self.env.changed.notify();
         // The caller may be the task of the link.

@@ -101,7 +101,7 @@ impl Replication {
         tracing::info!("MASTER <-> REPLICA sync: Flushing old data");
         // From here on, the cores let no client read incomplete data, and this node's history ends.
         self.loading.set_whole_data(false);
-        self.env.tell_bus(ToBus::Replication(self.for_cluster()));
+        self.tell_cluster_in_order();
         self.loading.begin(length).await;
         // Until the new keys are complete, the AOF on the disk keeps the old ones.
         self.storage.restart_aof();

@@ -29,6 +29,7 @@ impl Replication {
     pub async fn lead(&self, keeps_data: bool) {
         self.become_primary(keeps_data).await;
         self.begin_term().await;
+        self.tell_cluster_in_order();
         self.env.tell_bus(ToBus::Led);
     }
 

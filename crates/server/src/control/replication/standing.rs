@@ -1,12 +1,15 @@
 //! Decides what the data of a replica is worth: for INFO, for an election, and when the replica is promoted.
 
 use cluster::Replication;
+use replication::ReplicationId;
 
 /// How the data of this node stands to that of its primary. On a primary it has the default.
 #[derive(Debug, Default)]
 pub struct Standing {
     /// Whether the data belongs to another history than the primary's. Then their offsets cannot be compared.
     pub is_old_copy: bool,
+    /// The id and the offset of the last snapshot that the primary has begun to send.
+    pub offered: Option<(ReplicationId, u64)>,
     /// The command at which replication has stopped, until this node has all data anew or is a primary.
     pub stopped_by: Option<String>,
 }

@@ -1,0 +1,71 @@
+//! What a node tells the other nodes of its shard about its copy of the data.
+//!
+//! ```text
+//!     1 <signs> <history, or -> <offset> <the offset that a current replica has, or ->
+//! ```
+//!
+//! That is one line of text in a MODULE message. The first field is the version of the format; other versions are ignored.
+//!
+//! 1. The message goes before each heartbeat within the shard. So a heartbeat without it comes from a node that names no history.
+//! 2. It is also sent when anything but the offset changes, and by a primary as `evidence.rs` asks.
+
+use super::best_copy::{DataCopy, History};
+use crate::step::Step;
+use crate::wire::protocols::ModuleMessage;
+
+const VERSION: &str = "1";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct CopyMessage {
+    pub copy: DataCopy,
+    /// From a primary: a replica with less than this offset is not current.
+    pub due: Option<u64>,
+}
+
+impl CopyMessage {
+    pub fn encode(&self) -> Vec<u8> {
+        let DataCopy { history, offset, is_unlinked, is_sick, is_recent } = self.copy;
+        let signs = [(is_unlinked, 'u'), (is_sick, 's'), (is_recent, 'r')];
+        let signs = String::from_iter(signs.map(|(is_set, sign)| if is_set { sign } else { '-' }));
+        let history = history.map_or("-".to_owned(), |history| history.to_string());
+        let due = self.due.map_or("-".to_owned(), |due| due.to_string());
+        format!("{VERSION} {signs} {history} {offset} {due}").into_bytes()
+    }
+
+    pub fn decode(bytes: &[u8]) -> Option<CopyMessage> {
+        let fields: Vec<&str> = std::str::from_utf8(bytes).ok()?.splitn(5, ' ').collect();
+        let [VERSION, signs, history, offset, due] = fields[..] else { return None };
+        let copy = DataCopy {
+            history: if history == "-" { None } else { Some(History::parse(history)?) },
+            offset: offset.parse().ok()?,
+            is_unlinked: signs.contains('u'),
+            is_sick: signs.contains('s'),
+            is_recent: signs.contains('r'),
+        };
+        Some(CopyMessage { copy, due: if due == "-" { None } else { Some(due.parse().ok()?) } })
+    }
+}
+
+/// Rule 2: tells the shard of this node's copy, if that differs from what it was `before`.
+pub(crate) fn tell_change(cx: &mut Step<'_>, before: DataCopy) {
+    let myself = cx.me();
+    if myself.copy != (DataCopy { offset: myself.copy.offset, ..before }) {
+        for (key, _) in cx.others().filter(|(_, node)| node.shard == myself.shard) {
+            cx.send(key, ModuleMessage::Copy(CopyMessage { copy: myself.copy, due: None }), false);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_samples_of_version_1_are_read_and_written() {
+        let lines = Vec::from_iter(include_str!("samples/copies-1.txt").lines().map(str::as_bytes));
+        let read = Vec::from_iter(lines.iter().map(|line| CopyMessage::decode(line).unwrap()));
+        assert_eq!(Vec::from_iter(read.iter().map(CopyMessage::encode)), lines);
+        assert_eq!((read[0].copy.offset, read[0].due, read[1].copy.is_sick), (900, Some(850), true));
+        assert_eq!(CopyMessage::decode(b"2 --- - 0 -"), None);
+    }
+}

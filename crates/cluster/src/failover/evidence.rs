@@ -1,0 +1,124 @@
+//! The evidence that a replica is current: it has all writes of its crashed primary, but for those of the last 100 ms. Only such a
+//! replica may take over before the node timeout.
+//!
+//! ```text
+//!     primary, on the bus    due 700 . . due 850 . . due 900 --x the kernel closes the link in order
+//!     replica                has applied the stream up to 900 or more: current
+//! ```
+//!
+//! 1. Every 50 ms, a primary that takes writes tells its replicas the offset that it had 50 ms before. The stream cannot tell this,
+//!    because what is behind in it never arrives.
+//! 2. The last offset counts only if the link has ended in order, and between two messages. Otherwise a later one may be lost.
+//! 3. An idle primary repeats its offset. After a silence, the messages that arrive may be old, and their sender may have restarted
+//!    and served since. So the link has to work for a moment before it counts again.
+//! 4. The evidence ends when the primary may be serving again.
+
+use super::best_copy::History;
+use super::copy_messages::CopyMessage;
+use crate::membership::health::WRITABLE_DELAY_MS;
+use crate::step::{Step, View};
+use crate::wire::protocols::ModuleMessage;
+use crate::LinkId;
+
+/// Rule 1: an offset that the shell has told longer ago than this is too old to be due.
+const SAMPLE_MS: u64 = 60;
+/// Rule 3: the time between the messages of an idle primary, what counts as silence, and how long the link has to work after it.
+const REPEAT_MS: u64 = 400;
+const SILENCE_MS: u64 = 1_200;
+const RECOVERY_MS: u64 = 300;
+
+/// The side of the primary.
+#[derive(Debug, Default)]
+pub(crate) struct DueOffsets {
+    /// The last offset of the stream, and the last one that was told as due. Each has its time.
+    sampled: (u64, u64),
+    told: (u64, u64),
+    /// How many replicas were following then.
+    followers: usize,
+}
+
+impl DueOffsets {
+    /// Takes the present offset of this node, and tells its replicas what is due.
+    pub fn handle_offset(&mut self, cx: &mut Step<'_>, now_ms: u64) {
+        let myself = cx.me();
+        let (earlier, earlier_ms) = std::mem::replace(&mut self.sampled, (myself.offset, now_ms));
+        if !myself.owns_slots() || !cx.settings.notices_crashes || cx.facts.came_back || cx.facts.has_record {
+            return;
+        }
+        let due = if now_ms.abs_diff(earlier_ms) <= SAMPLE_MS { earlier } else { myself.offset };
+        let followers =
+            cx.replicas().filter(|(_, node)| node.copy.history.is_some() && !node.copy.is_unlinked).count();
+        if due == self.told.0 && followers == self.followers && now_ms.abs_diff(self.told.1) < REPEAT_MS {
+            return;
+        }
+        (self.told, self.followers) = ((due, now_ms), followers);
+        for (key, _) in cx
+            .replicas()
+            .filter(|(_, node)| node.notices_crashes && !node.is_suspected() && !node.has_failed())
+        {
+            cx.send(key, ModuleMessage::Copy(CopyMessage { copy: myself.copy, due: Some(due) }), false);
+        }
+    }
+}
+
+/// The side of the replica.
+#[derive(Debug, Default)]
+pub(crate) struct Evidence(Option<Told>);
+
+#[derive(Debug)]
+struct Told {
+    link: LinkId,
+    history: History,
+    due: u64,
+    at_ms: u64,
+    /// Rule 3.
+    counts_from_ms: u64,
+    /// When the link has ended in a way that makes `due` the last offset.
+    ended_ms: Option<u64>,
+}
+
+impl Evidence {
+    /// Takes a message of this replica's primary.
+    pub fn receive(&mut self, now_ms: u64, link: LinkId, message: &CopyMessage) {
+        let (Some(history), Some(due)) = (message.copy.history, message.due) else { return };
+        let counts_from_ms = self.0.as_ref().map_or(0, |told| told.counts_from(now_ms));
+        self.0 = Some(Told { link, history, due, at_ms: now_ms, counts_from_ms, ended_ms: None });
+    }
+
+    /// Notes that a link has ended in order, between two messages (rule 2).
+    pub fn note_end(&mut self, now_ms: u64, link: LinkId) {
+        if let Some(told) = self.0.as_mut().filter(|told| told.link == link) {
+            told.ended_ms = (now_ms >= told.counts_from(now_ms)).then_some(now_ms);
+        }
+    }
+
+    /// Returns whether this replica is current, and its primary is not known to serve again. `stream_ms` is the last moment at which
+    /// its replication link worked.
+    pub fn is_current(&self, cx: &View<'_>, stream_ms: u64) -> bool {
+        let (Some(told), Some(primary)) = (&self.0, cx.me().replica_of()) else { return false };
+        let is_it = |history: History| history.is(&told.history);
+        // The primary's bus may have stood still while its cores went on, so the stream must have lasted about as long as the bus.
+        told.ended_ms.is_some_and(|ended_ms| ended_ms <= stream_ms.saturating_add(RECOVERY_MS))
+            && cx.me().copy.history.is_some_and(is_it)
+            && cx.me().offset >= told.due
+            && cx.nodes[primary].copy.history.is_none_or(|last| last.age_order() <= told.history.age_order())
+    }
+
+    /// Rule 4: returns whether the crash is so recent that the primary cannot be serving again, even unheard.
+    pub fn is_fresh(&self, now_ms: u64) -> bool {
+        self.0
+            .as_ref()
+            .and_then(|told| told.ended_ms)
+            .is_some_and(|ended_ms| now_ms < ended_ms + WRITABLE_DELAY_MS)
+    }
+}
+
+impl Told {
+    /// Rule 3: returns from when on the link counts, if something arrives at this time.
+    fn counts_from(&self, now_ms: u64) -> u64 {
+        match now_ms.abs_diff(self.at_ms) > SILENCE_MS {
+            true => now_ms + RECOVERY_MS,
+            false => self.counts_from_ms,
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! Which copy leads after crashes and restarts. In each test member 0 is the primary, and 3 and 6 are its replicas.
+
+use crate::world::{World, NODE_TIMEOUT};
+use cluster::{FailoverKind, Settings};
+
+/// Returns a cluster with fast failover, whose members keep their data.
+fn world(replicas: usize) -> World {
+    let settings =
+        |_| Settings { notices_crashes: true, allow_replica_migration: false, ..Settings::default() };
+    let mut world = World::with_replicas_seeded(0, 3, replicas, settings);
+    world.members.iter_mut().for_each(|member| member.data.is_persistent = true);
+    world.run_for(500);
+    world
+}
+
+fn writes(world: &World, index: usize) -> Vec<u64> {
+    world.members[index].data.writes().to_vec()
+}
+
+fn restart(world: &mut World, members: &[usize]) {
+    members.iter().for_each(|&index| world.kill(index));
+    members.iter().for_each(|&index| world.start(index));
+}
+
+#[track_caller]
+fn serves(world: &mut World, index: usize, kept: &[u64]) {
+    world.run_until(3 * NODE_TIMEOUT, "it serves", |world| world.leads(index) && world.is_ok(index));
+    assert!(!kept.is_empty() && writes(world, index).starts_with(kept), "{}", world.describe());
+}
+
+/// Restarts the primary from an old snapshot while its replica is down. The replica's offset is then the higher one.
+fn with_dead_history() -> World {
+    let mut world = world(1);
+    world.run_for(2000);
+    world.kill(3);
+    world.members[0].data.truncate(1);
+    restart(&mut world, &[0]);
+    world.run_until(3 * NODE_TIMEOUT, "it takes writes", |world| world.members[0].data.offset() > 5);
+    world
+}
+
+#[test]
+fn a_replica_with_the_keys_of_another_shard_does_not_lead_after_a_restart() {
+    let mut world = world(1);
+    world.kill(3);
+    world.members[0].data.truncate(5);
+    world.members[4].data.is_stopped = true;
+    world.replicate(4, 0);
+    world.run_for(100);
+    let kept = writes(&world, 0);
+    assert!(world.members[4].data.offset() > world.members[0].data.offset());
+    restart(&mut world, &[0, 4]);
+    serves(&mut world, 0, &kept);
+}
+
+#[test]
+fn a_replica_with_a_dead_history_does_not_lead() {
+    let mut world = with_dead_history();
+    let kept = writes(&world, 0);
+    restart(&mut world, &[0, 3]);
+    serves(&mut world, 0, &kept);
+}
+
+#[test]
+fn nor_does_it_take_over_by_its_offset_in_a_manual_failover() {
+    let mut world = with_dead_history();
+    world.start(3);
+    world.members[3].data.is_stopped = true;
+    world.run_for(300);
+    world.with_node(3, |cluster, now| cluster.failover(now, FailoverKind::Coordinated).unwrap());
+    world.run_while(1000, "it has reached nothing", |world| {
+        !world.members[3].log.contains("manual failover can start")
+    });
+}
+
+#[test]
+fn a_primary_that_restarts_twice_with_old_data_still_makes_way() {
+    let mut world = world(1);
+    let kept = writes(&world, 3);
+    world.kill(3);
+    world.members[0].data.truncate(1);
+    restart(&mut world, &[0]);
+    world.run_for(500);
+    restart(&mut world, &[0, 3]);
+    serves(&mut world, 3, &kept);
+}
+
+#[test]
+fn a_primary_that_came_back_waits_for_the_replica_with_the_best_copy() {
+    let mut world = world(2);
+    world.members[3].data.lags = true;
+    world.run_for(500);
+    let kept = writes(&world, 6);
+    world.kill(6);
+    world.members[0].data.is_persistent = false;
+    restart(&mut world, &[0]);
+    world.run_for(NODE_TIMEOUT / 2);
+    world.start(6);
+    serves(&mut world, 6, &kept);
+}
+
+#[test]
+fn a_replica_that_lags_behind_an_open_link_leaves_its_primary_the_node_timeout() {
+    for comes_back in [true, false] {
+        let mut world = world(1);
+        world.members[3].data.lags = true;
+        world.run_for(100);
+        let (all, copied) = (writes(&world, 0), writes(&world, 3));
+        world.kill(0);
+        world.run_while(NODE_TIMEOUT - 300, "the other shards serve", |world| {
+            !world.leads(3) && world.all_ok(&[1, 2])
+        });
+        if comes_back {
+            world.start(0);
+            serves(&mut world, 0, &all);
+        } else {
+            serves(&mut world, 3, &copied);
+        }
+    }
+}
+
+#[test]
+fn a_replica_that_has_heard_nothing_before_the_crash_is_not_current() {
+    let mut world = world(1);
+    world.cut(&[0], &[3]);
+    world.run_for(1500);
+    world.heal();
+    world.kill(0);
+    world.run_while(400, "it waits", |world| !world.leads(3));
+}
+
+#[test]
+fn a_better_copy_wins_although_its_node_has_restarted() {
+    let mut world = world(2);
+    world.members[3].data.lags = true;
+    world.run_for(500);
+    let kept = writes(&world, 6);
+    world.kill(0);
+    restart(&mut world, &[6]);
+    serves(&mut world, 6, &kept);
+}
+
+#[test]
+fn health_decides_between_equal_copies() {
+    for (sick, sound, crashes) in [(3, 6, true), (6, 3, true), (3, 6, false), (6, 3, false)] {
+        let mut world = world(2);
+        world.members[sick].data.is_sick = true;
+        world.run_for(100);
+        [3, 6].into_iter().for_each(|index| world.stream(index));
+        let kept = writes(&world, sound);
+        match crashes {
+            true => world.kill(0),
+            false => assert!(world.with_node(0, |cluster, now| cluster.hand_over(now))),
+        }
+        serves(&mut world, sound, &kept);
+    }
+}
