@@ -54,7 +54,7 @@ ADDRESS ?=
 PREFIX ?= /usr/local
 DESTDIR ?=
 # Where `make dist` puts the packages, and the program that it packs. Without one, deploy/pgo.sh builds the server.
-# `make soak`, `make test-packages`, `make test-kubernetes` and `make test-kernels` run that program, too.
+# `make soak`, `make test-failovers`, `make test-packages`, `make test-kubernetes` and `make test-kernels` run that program, too.
 DIST ?= target/dist
 BINARY ?=
 # The parts of `make test-packages`.
@@ -92,8 +92,12 @@ SEEDS ?= 1000
 HOURS ?=
 # The part of the simulator, as `sim --help` names them. By default, the main ones.
 PART ?=
-# How many failovers `make test-failovers` forces, with sync commit and again without.
-FAILOVERS ?= 100
+# `make test-failovers` plays faults to Ringslot and to Valkey: their kinds (by default all), their number (by default three of
+# each kind), and how many at a time. Before that, it forces so many failovers with sync commit and again without. 0 skips a part.
+KINDS ?=
+FAULTS ?=
+AT_ONCE ?= 4
+FAILOVERS ?= $(if $(KINDS),0,100)
 # `make test-moments` runs only the cells that have this text in their names, or one of several with `;` between them.
 CELLS ?=
 # How often `make test-stops` stops a cluster, with snapshots alone and again with an AOF.
@@ -247,9 +251,17 @@ test-stops: reference test-build ## Stop six nodes under writes in random orders
 	cargo test --workspace --test suites -- --nocapture --include-ignored whole_stops::
 
 .PHONY: test-failovers
-test-failovers: reference balancer namespaces test-build ## Count lost writes in many failovers, with sync commit and without [FAILOVERS SEED]
+test-failovers: reference peers balancer namespaces test-build ## Count lost writes with sync commit and without, and compare failovers with Valkey's [FAILOVERS FAULTS KINDS AT_ONCE SEED BINARY]
 	@export RINGSLOT_FAILOVERS="$(FAILOVERS)" RINGSLOT_SEED="$(or $(SEED),1)"
+	$(if $(BINARY),export RINGSLOT_BIN="$(abspath $(BINARY))")
+ifneq ($(FAILOVERS),0)
 	cargo test --workspace --test suites -- --nocapture --include-ignored sync_failovers::
+endif
+ifneq ($(FAULTS),0)
+	cargo build --workspace --test suites --bin failovers
+	"$(TARGET)/debug/failovers" --seed "$$RINGSLOT_SEED" --kinds "$(KINDS)" $(if $(FAULTS),--faults $(FAULTS)) \
+	    --at-once $(AT_ONCE) --logs "$(TARGET)/failovers"
+endif
 
 .PHONY: test-upgrade
 test-upgrade: reference test-build $(if $(OLD_BINARY),,released) ## Upgrade a cluster from the last release under writes, and go back [OLD_BINARY ENGINE]

@@ -49,9 +49,14 @@ impl Disk {
         fs::write(self.occupied(), vec![0; bytes]).expect("there is space");
     }
 
+    /// Takes all space that is left, also while a node writes.
+    pub fn fill(&self) {
+        fs::write(self.occupied(), vec![0; MORE_THAN_FITS]).expect_err("the disk is smaller");
+    }
+
     /// Takes all space that is left, but for so many bytes.
     pub fn fill_but_for(&self, bytes: usize) {
-        fs::write(self.occupied(), vec![0; MORE_THAN_FITS]).expect_err("the disk is smaller");
+        self.fill();
         let taken = fs::metadata(self.occupied()).expect("it was written").len();
         self.occupy(taken as usize - bytes);
     }

@@ -15,6 +15,7 @@
 pub mod balanced;
 mod clerk;
 mod cluster;
+pub mod comparison;
 pub mod firewall;
 mod network;
 

@@ -1,11 +1,11 @@
-//! Three shards with a replica each, or one with two. Every node is on a host of its own.
+//! A cluster in which every node is on a host of its own.
 
 use super::network::{ip_of, Network};
 use crate::client::Client;
 use crate::nodes::{nodes, redis_cli_ok, slots};
 use crate::reply::Value;
 use crate::server::{Setup, TempDir};
-use crate::wait;
+use crate::{process, wait};
 use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Child, Stdio};
@@ -23,9 +23,14 @@ const ANSWER: Duration = Duration::from_secs(5);
 /// How long the cluster may take to become whole. The machine may be busy.
 pub const RECOVERY: Duration = Duration::from_secs(120);
 
+/// Returns the port of a node.
+pub fn port_of(node: usize) -> u16 {
+    FIRST_PORT + node as u16
+}
+
 /// Opens a connection to a node.
 pub fn connect(node: usize) -> Result<Client, String> {
-    let client = Client::connect_to((ip_of(node), FIRST_PORT + node as u16).into(), ANSWER);
+    let client = Client::connect_to((ip_of(node), port_of(node)).into(), ANSWER);
     client.map_err(|error| format!("node {node}: {error}"))
 }
 
@@ -71,7 +76,7 @@ pub struct Shard {
 
 pub struct Cluster {
     pub network: Network,
-    setup: Setup,
+    setups: Vec<Setup>,
     is_sync: bool,
     processes: Vec<Option<Child>>,
     /// This is `None` only when the value is dropped.
@@ -87,9 +92,15 @@ impl Cluster {
             .with("cluster-allow-replica-migration", "no")
             .with("repl-diskless-sync-delay", "0");
         let setup = if is_sync { setup.with("sync-commit", "yes") } else { setup };
+        Cluster::of(vec![setup; nodes], is_sync)
+    }
+
+    /// Starts a node with each of these settings.
+    pub fn of(setups: Vec<Setup>, is_sync: bool) -> Cluster {
+        let nodes = setups.len();
         let (network, dir) = (Network::new(nodes), Some(TempDir::new("failovers")));
         let mut cluster =
-            Cluster { network, setup, is_sync, processes: (0..nodes).map(|_| None).collect(), dir };
+            Cluster { network, setups, is_sync, processes: (0..nodes).map(|_| None).collect(), dir };
         cluster.start_all();
         cluster
     }
@@ -109,7 +120,7 @@ impl Cluster {
     pub fn create(is_sync: bool) -> Cluster {
         let mut cluster = Cluster::start(Setup::subject(2), NODES, is_sync);
         let addresses: Vec<String> =
-            (0..NODES).map(|node| format!("{}:{}", ip_of(node), FIRST_PORT + node as u16)).collect();
+            (0..NODES).map(|node| format!("{}:{}", ip_of(node), port_of(node))).collect();
         (0..NODES)
             .for_each(|node| drop(wait::until_ok("a node starts", RECOVERY, || call(node, &["DBSIZE"]))));
         let addresses: Vec<&str> = addresses.iter().map(String::as_str).collect();
@@ -122,7 +133,9 @@ impl Cluster {
             let shorten = || call(node, &["CONFIG", "SET", "cluster-node-timeout", NODE_TIMEOUT_MS]);
             wait::until_ok("a node takes the timeout", RECOVERY, shorten);
         }
-        cluster.setup = cluster.setup.clone().with("cluster-node-timeout", NODE_TIMEOUT_MS);
+        for setup in &mut cluster.setups {
+            *setup = setup.clone().with("cluster-node-timeout", NODE_TIMEOUT_MS);
+        }
         cluster
     }
 
@@ -140,8 +153,8 @@ impl Cluster {
             fs::create_dir_all(&dir).expect("a directory of our own");
             let log =
                 || File::options().create(true).append(true).open(dir.join("log")).expect("our own file");
-            let setup = self.setup.clone().with("bind", &ip_of(node).to_string());
-            let mut command = self.network.on(node, &setup.command(FIRST_PORT + node as u16, &dir));
+            let setup = self.setups[node].clone().with("bind", &ip_of(node).to_string());
+            let mut command = self.network.on(node, &setup.command(port_of(node), &dir));
             let process = command.stdin(Stdio::null()).stdout(log()).stderr(log()).spawn();
             self.processes[node] = Some(process.expect("util-linux is installed"));
         }
@@ -158,6 +171,11 @@ impl Cluster {
             let _ = process.kill();
             let _ = process.wait();
         }
+    }
+
+    /// Waits so long for a node to end by itself, and returns whether it has. It then counts as killed.
+    pub fn await_end(&mut self, node: usize, patience: Duration) -> bool {
+        self.processes[node].take_if(|child| process::wait_end(child, patience).is_some()).is_some()
     }
 
     /// Removes the data of a node that was killed. Its nodes.conf stays.

@@ -71,11 +71,12 @@ impl Network {
         network
     }
 
-    /// Returns a command that runs the same program with the same arguments on a host, in the same process.
+    /// Returns a command that runs the same program with the same arguments and environment on a host, in the same process.
     pub fn on(&self, host: usize, command: &Command) -> Command {
         let mut nsenter = Command::new("nsenter");
         nsenter.arg(format!("--net=/proc/{}/ns/net", self.keepers[host].id()));
         nsenter.arg(command.get_program()).args(command.get_args());
+        nsenter.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
         nsenter
     }
 
