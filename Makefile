@@ -33,7 +33,7 @@ CARGO_DENY := cargo-deny=0.19.0
 ACTIONLINT := actionlint=1.7.12
 CARGO_FUZZ := cargo-fuzz@0.13.2
 # The last release of Ringslot, from which users upgrade.
-RELEASED := 7d93983e2e06e2a1e989cbe24a0d3ad8a30cf3e7
+RELEASED := ed280654bcbaa5e4494a59d5e10fc918a46e98f0
 
 # The local cluster: primaries, replicas of each, the first port, data cores of each node, the nodes' directory.
 # With PLAIN_PORT, it is one primary with two replicas, which have plain ports from that one on.

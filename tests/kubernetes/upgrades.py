@@ -3,7 +3,7 @@
 from api import CORE
 from client import TAGS
 from helm import RELEASE, options
-from release import NAME, WAIT, Release, delete, kubectl, released_chart
+from release import NAME, WAIT, WITHOUT_HOOK, Release, delete, kubectl, released_chart
 from sandbox import until
 
 
@@ -62,8 +62,8 @@ def rollback_after_growth(release: Release) -> None:
 
 
 def rollback_to_released_chart(release: Release) -> None:
-    """That revision has no hook, so Kubernetes tells a whole shard to stop. One pod serves on until the way forward."""
-    release.install(chart=released_chart())
+    """Chart 0.6.0 has no hook, so Kubernetes tells a whole shard to stop. One pod serves on until the way forward."""
+    release.install(chart=released_chart(WITHOUT_HOOK))
     release.upgrade()
     grow(release, 4)
     added = release.pods[6:]

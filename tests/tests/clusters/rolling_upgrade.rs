@@ -20,13 +20,11 @@ use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
 use ringslot_tests::writes::Writes;
 
+use super::mixed_failovers::{fail_over_both_ways, promote};
+
 const PATIENCE: Duration = Duration::from_secs(120);
-/// After this time a manual failover is called off.
-const FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
-/// Commands that would remove the writes of the account, or change a connection or a node. After READONLY, a replica of the last
-/// release answers PFCOUNT and writes the count into its copy of the value.
-const LEFT_OUT: [&str; 9] =
-    ["FLUSHALL", "FLUSHDB", "SWAPDB", "SELECT", "CONFIG", "CLIENT", "HELLO", "RESET", "READONLY"];
+/// Commands that would remove the writes of the account, or change a connection or a node.
+const LEFT_OUT: [&str; 8] = ["FLUSHALL", "FLUSHDB", "SWAPDB", "SELECT", "CONFIG", "CLIENT", "HELLO", "RESET"];
 const LIBRARY: &str = "#!lua name=kept\nredis.register_function('one', function() return 1 end)";
 
 #[test]
@@ -53,9 +51,25 @@ fn with_sync_commit() {
     upgrade_and_go_back(&[("appendonly", "yes"), ("sync-commit", "yes")]);
 }
 
-fn upgrade_and_go_back(directives: &[(&str, &str)]) {
+#[test]
+#[ignore = "needs the last release: make test-upgrade"]
+fn a_half_upgraded_cluster_fails_over_both_ways() {
+    fail_over_both_ways(&last_release(), false);
+}
+
+#[test]
+#[ignore = "needs the last release: make test-upgrade"]
+fn a_half_upgraded_cluster_with_sync_commit_fails_over_both_ways() {
+    fail_over_both_ways(&last_release(), true);
+}
+
+fn last_release() -> Program {
     let old = std::env::var_os("RINGSLOT_OLD_BINARY").expect("`make test-upgrade` sets RINGSLOT_OLD_BINARY");
-    let old = Program::at(Path::new(&old));
+    Program::at(Path::new(&old))
+}
+
+fn upgrade_and_go_back(directives: &[(&str, &str)]) {
+    let old = last_release();
     let setup = Setup::of(&old).cores(2).cluster().with("repl-diskless-sync-delay", "0");
     let setup = directives.iter().fold(setup, |setup, (name, value)| setup.with(name, value));
     let mut cluster = Cluster::start(&setup, directives.contains(&("sync-commit", "yes")));
@@ -120,10 +134,7 @@ impl Cluster {
 
     fn promote_replicas(&self) {
         for replica in self.replicas().into_iter().map(|at| &self.nodes[at]) {
-            wait::until_ok("the replica is promoted", PATIENCE, || {
-                let reply = replica.client().call(&["CLUSTER", "FAILOVER"]);
-                wait::until(FAILOVER_TIMEOUT, || is_primary(replica).then_some(())).ok_or(reply.text())
-            });
+            promote(replica);
             self.settle();
         }
     }
