@@ -90,6 +90,13 @@ groups:
           summary: "The background job {{ $labels.kind }} of {{ $labels.instance }} makes no progress"
           description: Look for a slow disk, a slow replica or a script that does not end.
 
+      - alert: RingslotDiskIsSick
+        expr: ringslot_disk_trouble_seconds{job=~".*ringslot.*"} > 30
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} hangs or fails"
+          description: disk_status in INFO persistence tells what is affected.
+
       - alert: RingslotAofFails
         expr: redis_aof_last_write_status{job=~".*ringslot.*"} == 0
         labels: {severity: critical}

@@ -11,6 +11,7 @@ pub mod late_failover;
 pub mod manual_failover;
 pub mod replica_migration;
 pub mod replication;
+pub mod sick_primary;
 pub mod stale;
 pub mod succession;
 pub mod voting;

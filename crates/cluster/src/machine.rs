@@ -24,6 +24,7 @@ use crate::failover::last_copy::LastCopy;
 use crate::failover::late_failover::LateFailover;
 use crate::failover::manual_failover::ManualFailover;
 use crate::failover::replication::{Replication, ReplicationOrders};
+use crate::failover::sick_primary::SickPrimary;
 use crate::failover::stale::StaleReplicas;
 use crate::failover::succession::Succession;
 use crate::forming::discovery::Discovery;
@@ -44,7 +45,7 @@ use crate::rng::Rng;
 use crate::storage::disk::Saves;
 use crate::sync::SyncCommit;
 use crate::voters::Voters;
-use crate::wire::codec::{kind, kind_of};
+use crate::wire::codec::{kind, kind_of, Body};
 use crate::wire::protocols::ModuleMessage;
 use crate::wire::text;
 use crate::{LinkEnd, LinkId, LogLevel, Output, Settings, ShardId};
@@ -87,6 +88,7 @@ pub struct Cluster {
     pub(crate) manual: ManualFailover,
     pub(crate) late_failover: LateFailover,
     pub(crate) succession: Succession,
+    pub(crate) sick_primary: SickPrimary,
     pub(crate) sync: SyncCommit,
     pub(crate) voters: Voters,
     pub(crate) moves: SlotMoves,
@@ -211,6 +213,7 @@ impl Cluster {
             manual: ManualFailover::default(),
             late_failover: LateFailover::default(),
             succession: Succession::default(),
+            sick_primary: SickPrimary::default(),
             sync: SyncCommit::default(),
             voters: Voters::default(),
             moves: SlotMoves::default(),
@@ -426,20 +429,12 @@ impl Cluster {
         }
     }
 
-    /// Notes that a `Save` has ended, and with it all earlier ones. If it failed, the shell must stop the process,
-    /// because the file does not hold what we have promised to others.
-    pub fn handle_saved(&mut self, now_ms: u64, version: u64, result: Result<(), String>) {
-        match result {
-            Ok(()) => {
-                self.note_saved(version);
-                self.note_epoch_saved(now_ms);
-                self.review_claim(now_ms);
-                self.announce_if_due(now_ms);
-            }
-            Err(reason) => {
-                self.log(LogLevel::Warning, format!("Fatal: can't update cluster config file: {reason}"));
-            }
-        }
+    /// Notes that a `Save` has succeeded, and with it all earlier ones.
+    pub fn handle_saved(&mut self, now_ms: u64, version: u64) {
+        self.note_saved(version);
+        self.note_epoch_saved(now_ms);
+        self.review_claim(now_ms);
+        self.announce_if_due(now_ms);
         self.finish_turn(now_ms);
     }
 
@@ -531,6 +526,15 @@ impl Cluster {
     pub(crate) fn broadcast_at_once(&mut self, kind: u16, bytes: Vec<u8>) {
         let before = self.staged.len();
         self.broadcast(kind, bytes);
+        self.staged[before..].iter_mut().for_each(|(_, waits)| *waits = false);
+    }
+
+    /// Sends a node a message that does not wait for the disk although its kind does. Its header tells only what is there.
+    pub(crate) fn send_past_disk(&mut self, key: NodeKey, body: Body) {
+        let Some(link) = self.nodes[key].outbound else { return };
+        let (before, mut message) = (self.staged.len(), self.message(body));
+        self.replace_unsaved_facts(&mut message.header);
+        self.send(link, message.body.kind(), message.encode().into());
         self.staged[before..].iter_mut().for_each(|(_, waits)| *waits = false);
     }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug)]
 pub enum Output {
     /// Write nodes.conf: write a temporary file beside it, then rename that over it. Answer with `handle_saved` when it
-    /// is done; if it fails, stop the process. Outputs that depend on the save come out only after the answer. If
+    /// is done; if it fails, repeat it. Outputs that depend on the save come out only after the answer. If
     /// several saves wait, carry out the last alone, with `fsync` if any of them has it.
     Save {
         /// The number of this save. Each save has a greater one than the save before.
@@ -55,6 +55,7 @@ pub enum Output {
     },
     /// Hold the writes of all clients, and let nothing expire. Answer with `handle_writes_paused` when no write runs
     /// any more and the replication stream has all earlier ones. Nothing is added to the stream until `ResumeWrites`.
+    /// If writes are held already, answer again; one `ResumeWrites` ends both.
     PauseWrites,
     /// Call `set_replication` as soon as the stream of the primary is applied up to this offset, and not only at the next
     /// tick: the primary holds its writes meanwhile.

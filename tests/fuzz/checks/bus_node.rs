@@ -196,7 +196,7 @@ impl World {
             match output {
                 Output::Save { version, text, .. } => {
                     self.saved = Some(text);
-                    self.node.handle_saved(self.now_ms, version, Ok(()));
+                    self.node.handle_saved(self.now_ms, version);
                 }
                 Output::Routing(map) => {
                     assert!(map.version > self.routing_version);

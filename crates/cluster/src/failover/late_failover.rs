@@ -166,7 +166,9 @@ impl Cluster {
             // Rule 3. A replica that follows another node does not claim that node's slots.
             let followed = self.nodes.get(pause.replica).and_then(|node| node.replica_of());
             let has_told = has_answered(pause.replica) && followed.is_none_or(|key| key == self.myself);
-            if has_told || pause.waited * TICK_MS > self.settings.node_timeout_ms {
+            let has_waited = has_told || pause.waited * TICK_MS > self.settings.node_timeout_ms;
+            // While the disk hangs, the pause goes on, and serves the next replica that asks.
+            if has_waited && self.is_all_saved() {
                 // Rule 2. `ResumeWrites` waits for the disk.
                 let Some(epoch) = self.draw_epoch() else { return };
                 self.todo.announce = true;

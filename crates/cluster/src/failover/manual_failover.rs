@@ -194,6 +194,15 @@ impl Cluster {
         self.log(LogLevel::Notice, format!("Manual failover requested by replica {label}."));
     }
 
+    /// Handles MFSTART from our primary, which could not ask at our client port (`sick_primary.rs`). Other servers ignore that.
+    pub(crate) fn relieve_sick_primary(&mut self, now_ms: u64, sender: NodeKey) {
+        let is_asked = self.me().replica_of() == Some(sender) && self.nodes[sender].copy.is_sick;
+        if is_asked && !self.settings.no_failover && matches!(self.manual, ManualFailover::None) {
+            // If this replica cannot take over, the primary asks another one.
+            let _ = self.begin_failover(now_ms, FailoverKind::Coordinated);
+        }
+    }
+
     /// Learns the final offset of our primary, which has paused its writes for us (section 3.4, step 2).
     pub(crate) fn learn_final_offset(&mut self, now_ms: u64, sender: NodeKey, header: &Header) {
         let is_told =

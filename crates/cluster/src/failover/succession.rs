@@ -32,10 +32,12 @@
 //!
 //! `election.rs` has what a replica does when a primary without data lets it synchronise.
 
+use super::manual_failover::ManualFailover;
 use super::{best_copy, stale};
 use crate::machine::{Cluster, TICK_MS};
 use crate::membership::health::WRITABLE_DELAY_MS;
 use crate::membership::nodes::{Node, NodeKey};
+use crate::wire::codec::Body;
 use crate::{LogLevel, Output};
 use canary::{is_planted, Bug};
 use std::collections::BTreeSet;
@@ -185,10 +187,18 @@ impl Cluster {
         matches!(self.succession, Succession::Leaving(_))
     }
 
+    /// Tells whether the disk has blocked this node for a node timeout (`sick_primary.rs`). Call this before each tick.
+    pub fn set_disk_blocked(&mut self, is_blocked: bool) {
+        self.sick_primary.set_wanted(is_blocked && self.leads());
+    }
+
     /// Notes that the replica at this address did not accept the command of an `AskFailover`.
     pub fn handle_failover_refused(&mut self, now_ms: u64, ip: &str, port: u16) {
         let is_there = |node: &Node| node.ip == ip && self.settings.asking_port(node) == port;
         let key = self.nodes.replicas_of(self.myself).find(|(_, node)| is_there(node)).map(|(key, _)| key);
+        if let Some(key) = key.filter(|&key| self.sick_primary.has_asked(key)) {
+            self.send_past_disk(key, Body::ManualFailoverStart);
+        }
         if let (Some(key), Succession::Leaving(search)) = (key, &mut self.succession) {
             search.refused.insert(key);
             self.seek_successor(now_ms);
@@ -221,7 +231,12 @@ impl Cluster {
     /// Asks a replica to take over if it is time to, and ends the search when it is over. Called at each tick.
     pub(crate) fn seek_successor(&mut self, now_ms: u64) {
         let (ask_at, offset, waited) = match self.succession {
-            Succession::Unwanted => return,
+            Succession::Unwanted
+                if self.is_stopping || matches!(self.manual, ManualFailover::Granted { .. }) =>
+            {
+                return
+            }
+            Succession::Unwanted => return self.step(|parts, cx| parts.sick_primary.tick(cx, parts.sync)),
             Succession::Leaving(_) => return self.seek_before_stop(now_ms),
             Succession::CameBack { ask_at, offset, waited } => (ask_at, offset, waited),
         };

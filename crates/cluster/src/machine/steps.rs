@@ -4,6 +4,7 @@ use super::Cluster;
 use crate::failover::evidence::DueOffsets;
 use crate::failover::last_copy::LastCopy;
 use crate::failover::manual_failover::ManualFailover;
+use crate::failover::sick_primary::SickPrimary;
 use crate::failover::stale::StaleReplicas;
 use crate::forming::discovery::Discovery;
 use crate::forming::spread::Spread;
@@ -46,6 +47,7 @@ pub(crate) struct Parts<'a> {
     pub last_copy: &'a mut LastCopy,
     pub moves: &'a mut SlotMoves,
     pub reports: &'a mut Reports,
+    pub sick_primary: &'a mut SickPrimary,
     pub spread: &'a mut Spread,
     pub stale: &'a mut StaleReplicas,
     pub sync: &'a mut SyncCommit,
@@ -69,6 +71,7 @@ impl Cluster {
             last_copy: &mut self.last_copy,
             moves: &mut self.moves,
             reports: &mut self.reports,
+            sick_primary: &mut self.sick_primary,
             spread: &mut self.spread,
             stale: &mut self.stale,
             sync: &mut self.sync,

@@ -7,14 +7,16 @@
 //! ```
 //!
 //! 1. No node hears of a vote, an epoch, a role or a slot of ours before nodes.conf has it on disk. If a power cut made
-//!    us forget them, we could give the same vote, or draw the same epoch, twice. The one exception is the epoch in which
-//!    a manual failover asks for votes (rule 7 of `election.rs`).
+//!    us forget them, we could give the same vote, or draw the same epoch, twice. The one exception is the current epoch
+//!    during a manual failover (rule 7 of `election.rs`).
 //! 2. Heartbeats do not wait for the disk. A node with a slow disk is alive, and must not be replaced.
 //! 3. Outputs that are held leave in their order. Log lines, links and publications do not depend on the file, and are
 //!    not held.
+//! 4. A sick disk may never end its save, so the steps of a hand-over pass it. A node that forgets them starts as a primary that has
+//!    crashed and was replaced.
 
 use crate::machine::Cluster;
-use crate::wire::codec::{kind, ClaimedRole, Header};
+use crate::wire::codec::{kind, kind_of, ClaimedRole, Header};
 use crate::{NodeFlags, NodeId, Output, ShardId};
 use slot::SlotSet;
 use std::collections::VecDeque;
@@ -121,6 +123,30 @@ impl Cluster {
     pub(crate) fn note_turn_finished(&mut self) {
         if !self.saves.is_due() {
             self.saves.facts_on_disk = Some(self.facts());
+        } else if self.replication.is_sick {
+            self.pass_sick_disk();
+        }
+    }
+
+    /// Rule 4: puts out the held outputs by which this node makes way for a successor, and follows it.
+    fn pass_sick_disk(&mut self) {
+        let is_in_its_shard = self.shard_to_tell() == self.me().shard;
+        let is_lead = |(_, output): &(u64, Output)| matches!(output, Output::Lead { .. });
+        let may_follow = is_in_its_shard && !self.saves.held.iter().any(is_lead);
+        let may_resume = !self.has_unsaved_claim();
+        for (save, output) in std::mem::take(&mut self.saves.held) {
+            match output {
+                Output::AskFailover { .. } => self.emit(output),
+                Output::Follow { .. } if may_follow => self.emit(output),
+                Output::ResumeWrites if may_resume => self.emit(output),
+                Output::PauseWrites => {
+                    self.saves.held.retain(|(_, earlier)| !matches!(earlier, Output::ResumeWrites));
+                    self.emit(output)
+                }
+                // Much later, this could depose a node that has long been back.
+                Output::Send { bytes, .. } if kind_of(&bytes) == Some(kind::FAIL) => {}
+                _ => self.saves.held.push_back((save, output)),
+            }
         }
     }
 
@@ -141,7 +167,10 @@ impl Cluster {
     /// Changes a header to what is on disk, for a message that does not wait.
     pub(crate) fn replace_unsaved_facts(&self, header: &mut Header) {
         let Some(facts) = self.older_facts() else { return };
-        header.current_epoch = facts.current_epoch;
+        // A successor has to be elected above any epoch that we have drawn, or we would take the slots back when that is saved.
+        if self.paused_offset().is_none() || !self.has_unsaved_claim() {
+            header.current_epoch = facts.current_epoch;
+        }
         header.config_epoch = facts.config_epoch;
         header.role = facts.role;
         header.slots = facts.slots.clone();

@@ -298,7 +298,11 @@ impl SyncCommit {
             }
             (Part::Candidate(_), Stage::On) if accepts_loss => alone(),
             (Part::Candidate(candidacy), Stage::On) => {
-                let failed = cx.me().replica_of().filter(|_| candidacy.paused_at.is_none());
+                // A primary that has handed over stays a member, unless all replies would wait for its disk.
+                let failed = cx
+                    .me()
+                    .replica_of()
+                    .filter(|&key| candidacy.paused_at.is_none() || cx.nodes[key].copy.is_sick);
                 let is_gone = |member: &Member| {
                     member.node == own.node || failed.is_some_and(|key| cx.nodes[key].id == member.node)
                 };

@@ -1,5 +1,7 @@
 //! A slow disk: which messages wait for it, and which do not.
 
+mod sick_primary;
+
 use crate::puppet::{sent, slots, Puppet, TestMachine};
 use cluster::codec::{Body, ClaimedRole, Extension, Heartbeat, Message};
 use cluster::{MessageFlags, NodeFlags, Output};
@@ -16,7 +18,7 @@ fn pong(machine: &mut TestMachine, puppet: &Puppet) -> Message {
 fn end_saves(machine: &mut TestMachine) -> Vec<Output> {
     machine.disk_hangs = false;
     let last = machine.cluster.save_version();
-    machine.cluster.handle_saved(machine.now, last, Ok(()));
+    machine.cluster.handle_saved(machine.now, last);
     machine.outputs()
 }
 

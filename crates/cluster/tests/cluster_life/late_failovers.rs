@@ -17,7 +17,7 @@ fn saving_role() -> World {
 
 fn end_saves(world: &mut World) {
     world.members[3].disk.hangs_at = None;
-    world.with_node(3, |cluster, now| cluster.handle_saved(now, cluster.save_version(), Ok(())));
+    world.with_node(3, |cluster, now| cluster.handle_saved(now, cluster.save_version()));
 }
 
 #[track_caller]

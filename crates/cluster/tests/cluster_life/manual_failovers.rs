@@ -87,7 +87,7 @@ fn a_replica_asks_without_a_tick_or_its_disk_and_leads_only_with_the_epoch_on_di
 
     let leads = |outputs: Vec<Output>| outputs.iter().any(|output| matches!(output, Output::Lead { .. }));
     assert!(!leads(machine.say(&primary, primary.from, Body::AuthAck)));
-    machine.cluster.handle_saved(machine.now, machine.cluster.save_version(), Ok(()));
+    machine.cluster.handle_saved(machine.now, machine.cluster.save_version());
     assert!(leads(machine.outputs()));
 }
 
@@ -100,7 +100,7 @@ fn a_replica_whose_disk_is_too_slow_for_the_pause_of_its_primary_does_not_lead()
         primary.header.current_epoch = asked_epoch(&replicate_to(&mut machine, 20)).expect("it asks");
         machine.say(&primary, primary.from, Body::AuthAck);
         machine.now += save_ms;
-        machine.cluster.handle_saved(machine.now, machine.cluster.save_version(), Ok(()));
+        machine.cluster.handle_saved(machine.now, machine.cluster.save_version());
         let has_led = machine.outputs().iter().any(|output| matches!(output, Output::Lead { .. }));
         assert_eq!(has_led, leads, "a save of {save_ms} ms");
     }
@@ -113,7 +113,7 @@ fn a_request_waits_for_the_disk_if_more_than_its_epoch_is_not_there() {
     primary.header.current_epoch = 7;
     machine.say(&primary, primary.from, Body::Ping(Heartbeat::default()));
     assert_eq!(asked_epoch(&replicate_to(&mut machine, 20)), None);
-    machine.cluster.handle_saved(machine.now, machine.cluster.save_version(), Ok(()));
+    machine.cluster.handle_saved(machine.now, machine.cluster.save_version());
     assert_eq!(asked_epoch(&machine.outputs()), Some(8));
 }
 

@@ -72,7 +72,7 @@ impl TestMachine {
         let mut outputs = Vec::new();
         while let Some(output) = self.cluster.poll_output() {
             if let (Output::Save { version, .. }, false) = (&output, self.disk_hangs) {
-                self.cluster.handle_saved(self.now, *version, Ok(()));
+                self.cluster.handle_saved(self.now, *version);
             }
             outputs.push(output);
         }

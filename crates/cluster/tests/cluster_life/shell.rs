@@ -48,6 +48,8 @@ pub struct Data {
     history: (HistoryId, Option<HistoryId>),
     /// Whether the disk is reported as sick.
     pub is_sick: bool,
+    /// Whether the member may not run CLUSTER FAILOVER on others.
+    pub is_refused: bool,
     /// Whether the link to the primary is up, and brings nothing.
     pub lags: bool,
     /// Whether the data survives a restart.
@@ -134,7 +136,7 @@ impl World {
                     let member = &mut self.members[index];
                     member.disk.write(text, fsync);
                     if !member.disk.hangs {
-                        member.cluster.as_mut().expect("it is up").handle_saved(now, version, Ok(()));
+                        member.cluster.as_mut().expect("it is up").handle_saved(now, version);
                     }
                 }
                 Output::Routing(map) => {
@@ -276,6 +278,7 @@ impl World {
         let replication = self.members[index].data.replication();
         self.with_node(index, |cluster, now| {
             cluster.set_replication(now, replication);
+            cluster.set_disk_blocked(replication.is_sick);
             if is_empty {
                 cluster.handle_primary_is_empty(now, true);
             }

@@ -557,7 +557,9 @@ impl World {
                 }
             }
             Event::Asked { by, ip, port, force } => {
-                if let Some(asked) = self.reached_by(by, &ip, port) {
+                if self.members[by].data.is_refused && self.is_up(by) {
+                    self.with_node(by, |cluster, now| cluster.handle_failover_refused(now, &ip, port));
+                } else if let Some(asked) = self.reached_by(by, &ip, port) {
                     let kind = if force { FailoverKind::Force } else { FailoverKind::Coordinated };
                     let _ = self.with_node(asked, |cluster, now| cluster.failover(now, kind));
                 }

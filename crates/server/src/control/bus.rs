@@ -188,7 +188,7 @@ fn save_at_start(
                         file.display()
                     )
                 })?;
-                cluster.handle_saved(runtime::clock::unix_ms(), version, Ok(()));
+                cluster.handle_saved(runtime::clock::unix_ms(), version);
             }
             // The hub has to know these before the first replica can ask for synchronisation.
             Output::RefuseReplicas(refuses) => tell_hub(ForCluster::RefuseReplicas(refuses))?,
@@ -349,6 +349,7 @@ impl Driver {
                 self.cluster.handle_cores(now_ms, self.watch.tick(TICK.as_millis() as u64));
                 self.cluster
                     .set_memory(Memory { used: self.watch.used_memory(), limit: self.config.maxmemory() });
+                self.cluster.set_disk_blocked(self.facts.health.disk().must_hand_over);
                 self.cluster.handle_tick(now_ms);
                 self.part_links.handle_tick(|node| self.cluster.is_reachable(node));
                 let route = &self.cluster.routing_map().plain;

@@ -86,7 +86,7 @@ impl Driver {
         let (ended, had_failed) = (self.saves.under_way.take(), self.saves.has_failed);
         self.saves.has_failed = result.is_err();
         match result {
-            Ok(()) => self.cluster.handle_saved(now_ms, version, Ok(())),
+            Ok(()) => self.cluster.handle_saved(now_ms, version),
             Err(error) if self.cluster.has_unsaved_claim() => {
                 tracing::error!(
                     "Fatal: can't update cluster config file {}: {error}. Check disk space, its rights and the limit on open files, \

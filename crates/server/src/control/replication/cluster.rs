@@ -87,7 +87,8 @@ impl Replication {
     /// Returns the state of replication for the cluster.
     fn for_cluster(&self) -> cluster::Replication {
         let (up, offset) = (self.upstream.borrow(), self.log.offset());
-        let mut state = cluster::Replication { position: self.position(), ..Default::default() };
+        let is_sick = self.env.node.health.disk().is_sick;
+        let mut state = cluster::Replication { position: self.position(), is_sick, ..Default::default() };
         let Some(primary) = &up.primary else { return cluster::Replication { offset, ..state } };
         if let Some(offset) = up.standing.rank(offset, self.loading.has_whole_data()) {
             (state.offset, state.last_heard_ms) = (offset, primary.facts(0).data_as_of_ms());

@@ -1,0 +1,120 @@
+//! A primary whose disk has blocked it for a node timeout asks a sound replica to take its place.
+//!
+//! ```text
+//!     CLUSTER FAILOVER --> replica: manual failover, no write is lost
+//!         '--refused--> MFSTART --> a replica that runs Ringslot begins the same
+//! ```
+//!
+//! 1. Only a replica that follows, and is not sick, is asked. So roles stay as they are when all disks of a shard are sick.
+//! 2. No step waits for this node's disk (rule 4 of `disk.rs`), but its vote does. If the election needs that vote, a save of nodes.conf
+//!    has to succeed first.
+//! 3. An attempt that fails has held clients for five seconds. The other replicas come next, and the pause between two rounds grows.
+//! 4. With sync commit, each member has all acknowledged writes. So later rounds do without this node, which may not even lead.
+//!
+//! Not here: when a disk is sick. The shell tells that.
+
+use super::best_copy;
+use crate::membership::nodes::{Node, NodeKey};
+use crate::step::{Step, View};
+use crate::sync::SyncCommit;
+use crate::{LogLevel, Output};
+
+/// The ticks in which a replica has to begin its failover.
+const BEGINNING: u64 = 20;
+/// The ticks between the first two rounds, and the most between two later ones.
+const PAUSES: (u64, u64) = (10, 300);
+
+/// The search for a successor, while the disk demands one.
+#[derive(Debug, Default)]
+pub(crate) struct SickPrimary(Option<Search>);
+
+#[derive(Debug, Default)]
+struct Search {
+    /// The replicas that were asked in this round, in their order.
+    asked: Vec<NodeKey>,
+    /// The last pause between two rounds; 0 in the first round.
+    pause: u64,
+    ask_at: u64,
+    /// The save of rule 2.
+    trial_save: Option<u64>,
+    /// The last obstacle that was logged.
+    obstacle: Option<&'static str>,
+}
+
+impl SickPrimary {
+    /// Begins or ends the search. A replica that was asked may still take over.
+    pub fn set_wanted(&mut self, is_wanted: bool) {
+        self.0 = is_wanted.then(|| self.0.take().unwrap_or_default());
+    }
+
+    /// Returns whether this replica is the one that was asked last.
+    pub fn has_asked(&self, replica: NodeKey) -> bool {
+        self.0.as_ref().is_some_and(|search| search.asked.last() == Some(&replica))
+    }
+
+    /// Asks a replica if it is time to. Called at each tick, unless a replica is taking over.
+    pub fn tick(&mut self, cx: &mut Step<'_>, sync: &SyncCommit) {
+        let Some(search) = self.0.as_mut().filter(|search| cx.ticks >= search.ask_at) else { return };
+        let is_able = |&(key, node): &(NodeKey, &Node)| {
+            let has_all = sync.is_on() && !node.copy.is_sick;
+            (best_copy::is_fit(node) || has_all)
+                && cx.answers(key)
+                && !node.no_failover
+                && sync.may_succeed(node.id)
+        };
+        let unasked = cx.replicas().filter(is_able).filter(|(key, _)| !search.asked.contains(key));
+        match best_copy::best_for_hand_over(unasked) {
+            None if search.asked.is_empty() => search.log_obstacle(cx, "no sound replica follows it"),
+            None => {
+                search.pause = (2 * search.pause).clamp(PAUSES.0, PAUSES.1);
+                (search.asked, search.ask_at) = (Vec::new(), cx.ticks + search.pause);
+            }
+            Some(_) if !has_majority(cx, true) => search.log_obstacle(cx, "too few voters answer"),
+            Some(replica) => {
+                if has_majority(cx, false) || search.can_vote(cx) {
+                    search.ask(cx, replica, sync.is_on() && search.pause > 0);
+                }
+            }
+        }
+    }
+}
+
+impl Search {
+    /// Rule 2: returns whether nodes.conf can be written, and finds that out at the first call.
+    fn can_vote(&mut self, cx: &mut Step<'_>) -> bool {
+        let Some(save) = self.trial_save else {
+            self.trial_save = Some(cx.saves.asked + 1);
+            cx.todo.save_first();
+            return false;
+        };
+        if cx.saves.done < save {
+            self.log_obstacle(cx, "the election needs its vote, which waits for nodes.conf");
+        }
+        cx.saves.done >= save
+    }
+
+    fn ask(&mut self, cx: &mut Step<'_>, replica: NodeKey, force: bool) {
+        self.asked.push(replica);
+        (self.ask_at, self.trial_save, self.obstacle) = (cx.ticks + BEGINNING, None, None);
+        let node = &cx.view.nodes[replica];
+        cx.log(
+            LogLevel::Warning,
+            format!("Asking replica {} to take over, because this node's disk is sick", node.label()),
+        );
+        cx.stage(Output::AskFailover { ip: node.ip.clone(), port: cx.settings.asking_port(node), force });
+    }
+
+    fn log_obstacle(&mut self, cx: &mut Step<'_>, obstacle: &'static str) {
+        if self.obstacle.replace(obstacle) != Some(obstacle) {
+            cx.log(
+                LogLevel::Warning,
+                format!("This node has a sick disk, and cannot hand over: {obstacle}."),
+            );
+        }
+    }
+}
+
+/// Returns whether the voters that answer are a majority, with or without this node.
+fn has_majority(cx: &View<'_>, with_myself: bool) -> bool {
+    cx.has_quorum(|key, _| if key == cx.myself { with_myself } else { cx.answers(key) })
+}
