@@ -100,7 +100,9 @@ impl Voters {
 
     /// Tells the record to nodes that lack it, and takes the next step of a change. Called at each tick.
     pub fn tick(&mut self, cx: &mut Step<'_>) {
-        if cx.settings.replicas_vote == Some(true) && cx.is_placed(cx.myself) {
+        // Nodes with these directives are meant to fail over, whoever has given them their slots.
+        let is_one_address = cx.settings.has_plain_port && cx.settings.shards > 0;
+        if cx.settings.replicas_vote.unwrap_or(is_one_address) && cx.is_placed(cx.myself) {
             self.begin(cx);
         }
         if self.proposer.is_none() && !cx.settings.is_witness {

@@ -238,6 +238,10 @@ impl Cluster {
     }
 
     fn change_slots(&mut self, now_ms: u64, slots: &SlotSet, adding: bool) -> u64 {
+        if adding && self.settings.shards > 0 && self.view().size() == 0 {
+            // The operator founds a cluster that would have formed itself, as for a node that has begun with keys.
+            self.step(|parts, cx| parts.voters.begin(cx));
+        }
         for slot in slots.iter() {
             // An operator who assigns a slot by hand has finished moving it.
             self.slots.importing_from.remove(&slot);

@@ -94,6 +94,32 @@ fn a_cluster_made_by_hand_keeps_its_rules_until_it_is_told_and_gets_them_back() 
 }
 
 #[test]
+fn replicas_vote_if_an_operator_gives_the_first_slots_to_nodes_that_would_form_a_cluster() {
+    let mut world = World::with(1, |_| joining(1, 2));
+    world.run_for(1000);
+    world
+        .with_node(0, |cluster, now| cluster.add_slots(now, &Vec::from_iter(Slot::all())))
+        .expect("they are free");
+    (1..3).for_each(|_| world.add(joining(1, 2)));
+    await_voters(&mut world, &[0, 1, 2]);
+}
+
+#[test]
+fn a_cluster_without_a_list_gets_one_with_the_directives_of_one_address() {
+    let mut world = World::with_replicas(1, 2);
+    for index in 0..3 {
+        let settings = Settings {
+            has_plain_port: true,
+            shards: 1,
+            replicas: 2,
+            ..world.members[index].settings.clone()
+        };
+        world.with_node(index, |cluster, now| cluster.set_settings(settings, now));
+    }
+    await_voters(&mut world, &[0, 1, 2]);
+}
+
+#[test]
 fn two_nodes_get_no_list() {
     let mut world = World::with_replicas_seeded(0, 1, 1, |_| voting(Some(true)));
     world.run_for(SOON);
