@@ -63,7 +63,7 @@ mod wire;
 
 pub use clients::client_address::{ClientAddresses, ClientKind, Family};
 pub use clients::core_ports::CorePorts;
-pub use clients::plain::PlainRoute;
+pub use clients::plain::{PlainPrimary, PlainRoute};
 pub use error::ClusterError;
 pub use failover::best_copy::HistoryId;
 pub use failover::manual_failover::FailoverKind;

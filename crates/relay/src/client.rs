@@ -7,8 +7,9 @@
 
 use crate::frames::{Kind, Reader};
 use crate::side::{Outbox, Side};
-use crate::{Account, Conn, Output, Route, KEPT, MOST_CARRIED, VERSION};
+use crate::{Account, Conn, Greeting, Output, Purpose, Route, KEPT, MOST_CARRIED};
 use canary::{is_planted, Bug};
+use std::net::SocketAddr;
 
 /// The reply to RELAY, which the client does not get.
 const ACCEPTED: &[u8] = b"+OK\r\n";
@@ -29,10 +30,12 @@ pub(crate) struct Link {
     pub side: Side,
     /// Where it leads.
     pub route: Route,
+    /// Its local address.
+    pub source: SocketAddr,
     reader: Reader,
     /// The beginning of the answer to RELAY, and whether that is a frame.
     answer: (Vec<u8>, bool),
-    has_ended_sending: bool,
+    pub has_ended_sending: bool,
 }
 
 /// What the bytes of a link have changed, beyond replies.
@@ -81,14 +84,20 @@ impl Client {
         }
     }
 
-    /// Asks the primary to take the client over a link.
-    pub fn greet(&mut self, conn: Conn, route: Route, out: &mut Outbox) {
-        let (mut side, mut greeting) = (Side::new(conn), Vec::new());
-        resp::write_command(&mut greeting, [b"RELAY", VERSION, &self.account.state]);
-        side.send(&mut greeting, false, out);
+    /// Asks the primary to take the client over a link. `node` is as in [`Greeting`].
+    pub fn greet(
+        &mut self,
+        (conn, source): (Conn, SocketAddr),
+        route: Route,
+        node: Option<&[u8]>,
+        out: &mut Outbox,
+    ) {
+        let (mut side, state) = (Side::new(conn), &self.account.state);
+        let purpose = if self.account.is_new { Purpose::New(state) } else { Purpose::Carried(state) };
+        side.send(&mut Greeting { node, purpose }.encode(), false, out);
         let (reader, answer) = Default::default();
         (self.stage, self.link) =
-            (Stage::Greeting, Some(Link { side, route, reader, answer, has_ended_sending: false }));
+            (Stage::Greeting, Some(Link { side, route, source, reader, answer, has_ended_sending: false }));
     }
 
     /// Takes bytes that have come on the link.

@@ -12,11 +12,14 @@
 //! 2. Bytes are sent a second time only if a whole account has given them back. A link that ends without one ends its client.
 //! 3. Each direction stops receiving at [`KEPT`] bytes. For a client that does not read during a hand-over, that is [`MOST_CARRIED`].
 //! 4. The commands of a client that has closed go to the primary of that moment, or nowhere. Otherwise a dead worker would take a job.
+//! 5. A silent link ends when its node is not known as the primary any more, also if no successor is known.
 //!
 //! Not here: what a state says (`commands`), and when a client leaves its node (`node`).
 
+mod absent;
 mod client;
 pub mod frames;
+mod greeting;
 mod id_hasher;
 mod links;
 mod relays;
@@ -24,11 +27,14 @@ mod side;
 #[cfg(test)]
 mod tests;
 
+pub use greeting::{Greeting, Purpose};
 pub use id_hasher::BuildIdHasher;
 pub use relays::Relays;
 
-/// The version of the command RELAY, of its states and of the frames.
-pub const VERSION: &[u8] = b"1";
+use std::net::SocketAddr;
+
+/// The error with which a node says that it is not the primary.
+const NOT_NOW: &str = "TRYAGAIN";
 /// The bytes that wait in one direction before receiving stops.
 pub const KEPT: usize = 64 << 10;
 /// The most bytes of an account. A client with a longer one is closed.
@@ -86,8 +92,11 @@ pub enum Output {
     EndSending(Conn),
     /// Close the socket.
     Close(Conn),
-    /// Connect to this host and port, log in, and answer with [`Relays::handle_dialed`] under this ticket.
-    Dial(u64, String, u16),
+    /// Connect to this host and port, log in, and answer with [`Relays::handle_dialed`] under this ticket. Use the given local
+    /// address if it can be had.
+    Dial(u64, String, u16, Option<SocketAddr>),
+    /// Tell this node that so many subscribers of its former primary will not come.
+    Absent(u32),
     /// Give this client to the node's core.
     Serve(Conn, Box<Account>),
     /// Write a warning to the log.

@@ -2,15 +2,21 @@
 //!
 //! 1. After a failure there is a pause, and one attempt at a time until a client is accepted.
 //! 2. After a new client, one link is kept ready for some seconds: many programs connect for each request.
+//! 3. A link that this node has ended first keeps its local port for a minute (TIME_WAIT). The next link takes that port, so no more
+//!    ports are used than links were open at a time.
+//! 4. A primary that has too many clients gets one attempt at a time. Further links would take the places of its replicas.
 
 use crate::side::Outbox;
 use crate::{Conn, Output, Route};
+use std::net::SocketAddr;
 
 /// The most attempts at a time.
 const MOST_DIALS: usize = 32;
 /// The first pause after a failure, and the longest, microseconds.
 const PAUSES_US: (u64, u64) = (10_000, 200_000);
 const SPARE_US: u64 = 5_000_000;
+/// After this time, a primary that knew only version 1 of RELAY may have been upgraded.
+const OLD_US: u64 = 60_000_000;
 /// The least time between two warnings.
 const WARNING_US: u64 = 10_000_000;
 
@@ -19,7 +25,13 @@ pub(crate) struct Links {
     pub route: Route,
     /// Counts the changes of the route.
     ticket: u64,
-    pub spares: Vec<Conn>,
+    /// The links without a client, and their local addresses.
+    pub spares: Vec<(Conn, SocketAddr)>,
+    /// Rule 3.
+    pub vacated: Vec<SocketAddr>,
+    /// Rule 4.
+    pub is_full: bool,
+    old_until_us: u64,
     dials: usize,
     pause_us: u64,
     paused_until_us: u64,
@@ -29,7 +41,7 @@ pub(crate) struct Links {
 
 impl Links {
     pub fn set_route(&mut self, route: Route, out: &mut Outbox) {
-        self.spares.drain(..).for_each(|spare| out.push(Output::Close(spare)));
+        self.spares.drain(..).for_each(|(spare, _)| out.push(Output::Close(spare)));
         *self = Links { route, ticket: self.ticket + 1, ..Links::default() };
     }
 
@@ -45,7 +57,16 @@ impl Links {
     }
 
     pub fn note_accepted(&mut self) {
-        (self.pause_us, self.paused_until_us) = (0, 0);
+        (self.pause_us, self.paused_until_us, self.is_full) = (0, 0, false);
+    }
+
+    /// Notes that the primary knows only version 1 of RELAY.
+    pub fn note_old(&mut self, now_us: u64) {
+        self.old_until_us = now_us + OLD_US;
+    }
+
+    pub fn is_old(&self, now_us: u64) -> bool {
+        now_us < self.old_until_us
     }
 
     pub fn note_failure(&mut self, now_us: u64) {
@@ -65,7 +86,7 @@ impl Links {
     }
 
     /// Returns a link for a client, if one is ready and may be tried.
-    pub fn take(&mut self, now_us: u64) -> Option<Conn> {
+    pub fn take(&mut self, now_us: u64) -> Option<(Conn, SocketAddr)> {
         self.spares.pop_if(|_| now_us >= self.paused_until_us)
     }
 
@@ -74,12 +95,12 @@ impl Links {
         let Route::At(host, port) = &self.route else { return };
         let wanted = waiting + usize::from(now_us < self.spare_until_us && self.pause_us == 0);
         while self.spares.len() > wanted {
-            out.push(Output::Close(self.spares.remove(0)));
+            out.push(Output::Close(self.spares.remove(0).0));
         }
-        let most = if self.pause_us == 0 { MOST_DIALS } else { 1 };
+        let most = if self.pause_us == 0 && !self.is_full { MOST_DIALS } else { waiting.min(1) };
         while now_us >= self.paused_until_us && self.dials < most.min(wanted - self.spares.len()) {
             self.dials += 1;
-            out.push(Output::Dial(self.ticket, host.clone(), *port));
+            out.push(Output::Dial(self.ticket, host.clone(), *port, self.vacated.pop()));
         }
     }
 

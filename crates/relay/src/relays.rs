@@ -1,13 +1,16 @@
 //! The relayed clients of one core, and the links of other nodes whose clients have left it.
 
+use crate::absent::Absent;
 use crate::client::{Client, Link, News, Stage};
 use crate::frames::{self, Kind};
+use crate::greeting::ONLY_VERSION_1;
 use crate::links::Links;
 use crate::side::{Outbox, Side};
-use crate::{Account, Conn, Failure, Output, Route, KEPT};
+use crate::{Account, Conn, Failure, Output, Route, KEPT, NOT_NOW};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::net::SocketAddr;
 
-/// How long a former primary may be silent before its account is given up, microseconds.
+/// How long a former or lost primary may be silent before its link is given up, microseconds.
 const ACCOUNT_US: u64 = 3_000_000;
 /// How long a connection that ends may take none of its last bytes.
 const CLOSING_US: u64 = 10_000_000;
@@ -17,10 +20,9 @@ const GIVEN_UP_US: u64 = 2_000_000;
 const REVIEW_US: u64 = 100_000;
 
 /// The errors of a primary that concern a new client, and the one that it gets for all others.
-const PASSED_ON: [&str; 2] = ["ERR max number of clients", "DENIED "];
+const PASSED_ON: [&str; 2] = [FULL, "DENIED "];
 const REFUSAL: &str = "ERR this node cannot relay to the primary. Its log tells why";
-/// The error with which a node says that it is not the primary.
-const NOT_NOW: &str = "TRYAGAIN";
+const FULL: &str = "ERR max number of clients";
 
 type ByConn<T> = HashMap<Conn, T, crate::BuildIdHasher>;
 
@@ -41,6 +43,9 @@ pub struct Relays {
     owners: ByConn<Conn>,
     returns: BTreeMap<Conn, Return>,
     links: Links,
+    absent: Absent,
+    /// The id of this node.
+    node: Vec<u8>,
     /// The clients without a link, listeners first. Some may have ended.
     waiting: VecDeque<Conn>,
     /// The clients that have a deadline.
@@ -60,6 +65,7 @@ impl Relays {
         self.clients.is_empty()
             && self.returns.is_empty()
             && self.links.spares.is_empty()
+            && self.absent.deadline_us().is_none()
             && self.out.outputs.is_empty()
     }
 
@@ -70,7 +76,8 @@ impl Relays {
             && (self.clients.contains_key(&conn)
                 || self.owners.contains_key(&conn)
                 || self.returns.contains_key(&conn)
-                || self.links.spares.contains(&conn))
+                || self.absent.has(conn)
+                || self.links.spares.iter().any(|(spare, _)| *spare == conn))
     }
 
     /// Returns how many clients are relayed, or wait for a primary.
@@ -81,6 +88,11 @@ impl Relays {
     /// Returns how many connections have come from outside, and count for `maxclients`.
     pub fn connections(&self) -> usize {
         self.clients.len() + self.returns.len()
+    }
+
+    /// Says which id this node has.
+    pub fn set_node(&mut self, id: &[u8]) {
+        id.clone_into(&mut self.node);
     }
 
     /// Says where clients are served, and how long they wait for that.
@@ -98,7 +110,9 @@ impl Relays {
         linked.sort_unstable();
         for conn in linked {
             match self.clients[&conn].stage {
-                Stage::Greeting if self.is_in_doubt(conn) => self.wait(conn, now_us),
+                Stage::Greeting if self.links.route != Route::Nowhere && self.is_in_doubt(conn) => {
+                    self.wait(conn, now_us)
+                }
                 // The primary may have counted this subscriber already.
                 Stage::Greeting => {}
                 _ => self.watch_link(conn, now_us),
@@ -132,11 +146,16 @@ impl Relays {
         }
     }
 
-    /// Takes the answer to [`Output::Dial`].
-    pub fn handle_dialed(&mut self, ticket: u64, dialed: Result<Conn, Failure>, now_us: u64) {
+    /// Notes that a subscriber has left for which the successor of this node waits.
+    pub fn handle_absent(&mut self, now_us: u64) {
+        self.absent.add(now_us);
+    }
+
+    /// Takes the answer to [`Output::Dial`]: a link, and its local address.
+    pub fn handle_dialed(&mut self, ticket: u64, dialed: Result<(Conn, SocketAddr), Failure>, now_us: u64) {
         match (self.links.end_dial(ticket), dialed) {
             (true, Ok(link)) => self.links.spares.push(link),
-            (false, Ok(link)) => self.out.push(Output::Close(link)),
+            (false, Ok((link, _))) => self.out.push(Output::Close(link)),
             (false, Err(_)) => {}
             (true, Err(Failure::Unreachable(why))) => {
                 self.links.note_failure(now_us);
@@ -162,6 +181,8 @@ impl Relays {
             self.receive_on_link(owner, bytes, now_us);
         } else if let Some(back) = self.returns.get_mut(&conn) {
             frames::write(&mut back.unsent, Kind::Input, bytes);
+        } else if self.absent.has(conn) {
+            self.absent.handle_answer(bytes, &mut self.links, now_us, &mut self.out);
         } else {
             self.handle_closed(conn, now_us);
         }
@@ -202,13 +223,19 @@ impl Relays {
             (client.is_gone, client.account.has_ended, client.replies) = (true, true, Vec::new());
             self.hurry(conn, now_us);
         } else if let Some(&owner) = self.owners.get(&conn) {
-            match self.clients[&owner].stage {
+            let Client { link, stage, .. } = &self.clients[&owner];
+            let ended_here =
+                link.iter().filter(|link| link.has_ended_sending && link.route == self.links.route);
+            self.links.vacated.extend(ended_here.map(|link| link.source));
+            match stage {
                 Stage::Greeting => self.try_again(owner, now_us),
                 _ => self.begin_closing(owner, now_us),
             }
-        } else if let Some(at) = self.links.spares.iter().position(|&spare| spare == conn) {
-            self.out.push(Output::Close(self.links.spares.remove(at)));
+        } else if let Some(at) = self.links.spares.iter().position(|&(spare, _)| spare == conn) {
+            self.out.push(Output::Close(self.links.spares.remove(at).0));
             self.links.note_failure(now_us);
+        } else if self.absent.has(conn) {
+            self.absent.handle_answer(b"", &mut self.links, now_us, &mut self.out);
         } else if self.returns.remove(&conn).is_some() {
             self.out.push(Output::Close(conn));
         }
@@ -231,8 +258,10 @@ impl Relays {
         }
         self.place_waiting(now_us);
         let mut touched = std::mem::take(&mut self.touched);
-        touched.drain(..).for_each(|conn| self.flush_client(conn));
+        touched.drain(..).for_each(|conn| self.flush_client(conn, now_us));
         self.touched = touched;
+        self.absent.flush(&self.node, &mut self.links, now_us, &mut self.out);
+        self.links.balance(self.wanted_links(), now_us, &mut self.out);
         let out = &mut self.out;
         self.returns.retain(|&conn, back| {
             back.side.send(&mut back.unsent, true, out);
@@ -251,7 +280,12 @@ impl Relays {
     /// Returns when [`Relays::flush`] is due although nothing happens.
     pub fn deadline_us(&self, now_us: u64) -> Option<u64> {
         let review = (!self.watched.is_empty() || !self.returns.is_empty()).then_some(self.review_us);
-        review.into_iter().chain(self.links.deadline_us(self.waiting.len(), now_us)).min()
+        let links = self.links.deadline_us(self.wanted_links(), now_us);
+        [review, links, self.absent.deadline_us()].into_iter().flatten().min()
+    }
+
+    fn wanted_links(&self) -> usize {
+        self.waiting.len() + usize::from(self.absent.wants_link())
     }
 
     fn touch(&mut self, conn: Conn) {
@@ -277,10 +311,10 @@ impl Relays {
         };
     }
 
-    /// Returns whether another primary is known than that of a client's link.
+    /// Returns whether a client's link leads to a node that is not known as the primary.
     fn is_in_doubt(&self, conn: Conn) -> bool {
         let is_elsewhere = |link: &Link| link.route != self.links.route;
-        self.links.route != Route::Nowhere && self.clients[&conn].link.iter().any(is_elsewhere)
+        self.clients[&conn].link.iter().any(is_elsewhere)
     }
 
     /// Gives a link time for its account if the route may lead elsewhere now.
@@ -302,6 +336,10 @@ impl Relays {
                 self.watch_link(conn, now_us);
             }
             News::Refused(error) if error.starts_with(NOT_NOW) => self.try_again(conn, now_us),
+            News::Refused(error) if error.starts_with(ONLY_VERSION_1) => {
+                self.links.note_old(now_us);
+                self.try_again(conn, now_us);
+            }
             News::Refused(error) => self.refuse(conn, &error, now_us),
             News::Returned => {
                 self.set_deadline(conn, None);
@@ -341,6 +379,10 @@ impl Relays {
     /// Ends a client that the primary does not take. Only a new one gets an error: another would take it for a reply.
     fn refuse(&mut self, conn: Conn, error: &str, now_us: u64) {
         self.links.warn(now_us, error, &mut self.out);
+        self.links.is_full |= error.starts_with(FULL);
+        if self.clients.get(&conn).is_some_and(|client| client.account.listens) {
+            self.absent.add(now_us);
+        }
         if let Some(client) =
             self.clients.get_mut(&conn).filter(|client| client.account.is_new && !client.is_gone)
         {
@@ -393,16 +435,16 @@ impl Relays {
                 (Some(client), route) => {
                     let route = route.clone();
                     let Some(link) = self.links.take(now_us) else { break };
-                    client.greet(link, route, &mut self.out);
-                    self.owners.insert(link, conn);
+                    let node = (!self.links.is_old(now_us)).then_some(&self.node[..]);
+                    client.greet(link, route, node, &mut self.out);
+                    self.owners.insert(link.0, conn);
                 }
             }
             self.waiting.pop_front();
         }
-        self.links.balance(self.waiting.len(), now_us, &mut self.out);
     }
 
-    fn flush_client(&mut self, conn: Conn) {
+    fn flush_client(&mut self, conn: Conn, now_us: u64) {
         let Some(client) = self.clients.get_mut(&conn) else { return };
         client.is_touched = false;
         client.flush(&mut self.out);
@@ -410,7 +452,12 @@ impl Relays {
         let output = match client.stage {
             _ if !client.is_answered() => return,
             Stage::Closing => Output::Close(conn),
-            Stage::Waiting if is_done || client.is_gone => Output::Close(conn),
+            Stage::Waiting if is_done || client.is_gone => {
+                if client.account.listens {
+                    self.absent.add(now_us);
+                }
+                Output::Close(conn)
+            }
             Stage::Waiting if self.links.route == Route::Here => {
                 client.side.pause(false, &mut self.out);
                 Output::Serve(conn, Box::new(std::mem::take(&mut client.account)))

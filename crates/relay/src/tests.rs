@@ -1,6 +1,7 @@
 use crate::frames::{self, Kind};
 use crate::Output::*;
 use crate::*;
+use std::net::SocketAddr;
 
 const CLIENT: Conn = 1;
 const LINK: Conn = 2;
@@ -9,6 +10,26 @@ const PATIENCE: u64 = 30 * SECOND;
 
 fn at(port: u16) -> Route {
     Route::At("host".into(), port)
+}
+
+/// Returns a link with its local address.
+fn link(conn: Conn) -> (Conn, SocketAddr) {
+    (conn, ([10, 0, 0, 1], 40_000 + conn as u16).into())
+}
+
+fn command(words: &str) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    resp::write_command(&mut bytes, words.split(' ').collect::<Vec<_>>());
+    bytes
+}
+
+/// Adds so many new clients, and returns the local address of each attempt to connect that begins.
+fn dials_for(relays: &mut Relays, clients: u64) -> Vec<Option<SocketAddr>> {
+    (100..100 + clients)
+        .for_each(|conn| relays.handle_client(conn, Account { is_new: true, ..Account::default() }, 0));
+    relays.flush(0);
+    let source = |output| if let Dial(.., source) = output { Some(source) } else { None };
+    std::iter::from_fn(|| relays.poll_output()).filter_map(source).collect()
 }
 
 fn frame(kind: Kind, bytes: &[u8]) -> Vec<u8> {
@@ -46,12 +67,13 @@ fn sent(conn: Conn, bytes: &[u8]) -> Output {
 /// Returns relays with a new client, which has sent something, and whose link has been asked to take it.
 fn greeting() -> Relays {
     let mut relays = Relays::default();
+    relays.set_node(b"n");
     relays.set_route(at(1), PATIENCE, 0);
     let account = Account { state: b"s".into(), input: b"a".into(), is_new: true, ..Account::default() };
     relays.handle_client(CLIENT, account, 0);
     assert_eq!(turn(&mut relays, 0), []);
-    relays.handle_dialed(1, Ok(LINK), 0);
-    assert_eq!(turn(&mut relays, 0), [sent(LINK, b"*3\r\n$5\r\nRELAY\r\n$1\r\n1\r\n$1\r\ns\r\n")]);
+    relays.handle_dialed(1, Ok(link(LINK)), 0);
+    assert_eq!(turn(&mut relays, 0), [sent(LINK, &command("RELAY 2 s n NEW"))]);
     relays
 }
 
@@ -133,15 +155,17 @@ fn a_client_waits_for_a_primary_until_its_time_is_over() {
 }
 
 #[test]
-fn a_silent_link_is_given_up_only_when_another_primary_is_known() {
-    let mut relays = linked();
-    relays.set_route(Route::Nowhere, PATIENCE, 0);
-    assert_eq!(turn(&mut relays, 100 * SECOND), []);
-    relays.set_route(at(1), PATIENCE, 100 * SECOND);
-    assert_eq!(turn(&mut relays, 200 * SECOND), []);
-    relays.set_route(at(2), PATIENCE, 200 * SECOND);
-    assert_eq!(turn(&mut relays, 201 * SECOND), []);
-    assert_eq!(turn(&mut relays, 204 * SECOND), [Close(LINK), Close(CLIENT)]);
+fn a_silent_link_is_given_up_when_its_primary_is_lost_or_replaced() {
+    for route in [at(2), Route::Nowhere] {
+        let mut relays = linked();
+        relays.set_route(Route::Nowhere, PATIENCE, 0);
+        assert_eq!(turn(&mut relays, SECOND), []);
+        relays.set_route(at(1), PATIENCE, SECOND);
+        assert_eq!(turn(&mut relays, 200 * SECOND), []);
+        relays.set_route(route, PATIENCE, 200 * SECOND);
+        assert_eq!(turn(&mut relays, 201 * SECOND), []);
+        assert_eq!(turn(&mut relays, 204 * SECOND), [Close(LINK), Close(CLIENT)]);
+    }
 }
 
 #[test]
@@ -217,4 +241,78 @@ fn a_former_primary_gives_back_all_that_still_comes() {
     relays.handle_half_closed(LINK, 0);
     let last = [frame(Kind::Input, b"b"), frame(Kind::End, b"")].concat();
     assert_eq!(turn(&mut relays, 0), [sent(LINK, &last), Close(LINK)]);
+}
+
+#[test]
+fn the_greetings_of_both_versions_are_read_and_written() {
+    let named = |purpose| Some(Greeting { node: Some(b"n"), purpose });
+    for (words, greeting) in [
+        ("RELAY 1 s", Some(Greeting { node: None, purpose: Purpose::New(b"s") })),
+        ("RELAY 2 s n NEW", named(Purpose::New(b"s"))),
+        ("RELAY 2 s n CARRIED", named(Purpose::Carried(b"s"))),
+        ("RELAY 2 7 n GONE", named(Purpose::Gone(7))),
+        ("RELAY 2 -1 n GONE", None),
+        ("RELAY 2 s n", None),
+        ("RELAY 1 s n NEW", None),
+        ("RELAY 3 s n NEW", None),
+    ] {
+        let bytes = command(words);
+        let length = resp::for_each_command(&bytes, |args, _| assert_eq!(Greeting::parse(args), greeting));
+        assert_eq!(length, Ok(bytes.len()));
+        assert!(greeting.is_none_or(|greeting| greeting.encode() == bytes), "{words}");
+    }
+}
+
+#[test]
+fn a_primary_that_refuses_version_2_gets_version_1() {
+    let mut relays = greeting();
+    relays.handle_received(LINK, b"-ERR wrong number of arguments for 'relay' command\r\n", 0);
+    relays.handle_dialed(1, Ok(link(3)), 0);
+    assert_eq!(
+        turn(&mut relays, SECOND),
+        [Close(LINK), sent(3, b"*3\r\n$5\r\nRELAY\r\n$1\r\n1\r\n$1\r\ns\r\n")]
+    );
+}
+
+#[test]
+fn the_port_of_a_link_that_the_relay_has_ended_is_used_once_more() {
+    for client_ends in [true, false] {
+        let mut relays = linked();
+        if client_ends {
+            relays.handle_half_closed(CLIENT, 0);
+            assert_eq!(turn(&mut relays, 0), [EndSending(LINK)]);
+        }
+        relays.handle_half_closed(LINK, 0);
+        assert_eq!(dials_for(&mut relays, 2), [client_ends.then_some(link(LINK).1), None]);
+    }
+}
+
+#[test]
+fn a_full_primary_gets_one_attempt_at_a_time() {
+    let mut relays = greeting();
+    relays.handle_received(LINK, b"-ERR max number of clients reached\r\n", 0);
+    relays.handle_dialed(1, Ok(link(3)), 0);
+    assert_eq!(dials_for(&mut relays, 20), [None]);
+}
+
+#[test]
+fn the_successor_is_told_once_of_a_subscriber_that_has_gone() {
+    let mut relays = linked();
+    relays.handle_received(LINK, &frame(Kind::Listener, b"s"), 0);
+    relays.handle_closed(CLIENT, 0);
+    assert_eq!(turn(&mut relays, 0), [EndSending(LINK)]);
+    relays.handle_received(LINK, &frame(Kind::End, b""), 0);
+    relays.set_route(at(2), PATIENCE, 0);
+    assert_eq!(turn(&mut relays, 0), [Close(LINK), Close(CLIENT)]);
+    for (conn, answer, now_us) in [(3, "-TRYAGAIN not now\r\n", 0), (4, "+OK\r\n", SECOND)] {
+        assert_eq!(turn(&mut relays, now_us), []);
+        relays.handle_dialed(2, Ok(link(conn)), now_us);
+        assert_eq!(turn(&mut relays, now_us), [sent(conn, &command("RELAY 2 1 n GONE"))]);
+        relays.handle_received(conn, answer.as_bytes(), now_us);
+        assert_eq!(turn(&mut relays, now_us), [Close(conn)]);
+    }
+    assert!(relays.is_idle());
+    relays.handle_absent(SECOND);
+    relays.set_route(Route::Here, PATIENCE, SECOND);
+    assert_eq!(turn(&mut relays, SECOND), [Absent(1)]);
 }

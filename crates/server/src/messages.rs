@@ -38,6 +38,8 @@ pub enum Inbound {
 pub struct Dialed {
     /// The socket.
     pub socket: Socket,
+    /// Its local address.
+    pub source: std::net::SocketAddr,
     /// The address of the primary.
     pub remote: std::net::SocketAddr,
     /// The TLS session, if there is one. It has taken all bytes that were received.
@@ -52,8 +54,8 @@ pub enum ToAdmin {
         core: u8,
         /// The ticket of the answer.
         ticket: u64,
-        /// The host of the primary, and its port.
-        to: (String, u16),
+        /// The host of the primary, its port, and the local address that the link should have.
+        to: (String, u16, Option<std::net::SocketAddr>),
     },
     /// A core sends this message.
     Core {

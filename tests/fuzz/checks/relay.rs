@@ -32,7 +32,7 @@ fn replies(bytes: &[u8], size: usize) -> Vec<u8> {
     relays.set_route(Route::At("host".into(), 1), 1, 0);
     relays.handle_client(CLIENT, Account::default(), 0);
     relays.flush(0);
-    relays.handle_dialed(1, Ok(LINK), 0);
+    relays.handle_dialed(1, Ok((LINK, ([10, 0, 0, 1], 40_000).into())), 0);
     relays.flush(0);
     bytes.chunks(size).for_each(|piece| relays.handle_received(LINK, piece, 0));
     relays.flush(0);

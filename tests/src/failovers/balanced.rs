@@ -18,15 +18,17 @@ use std::time::Duration;
 const NODES: usize = 3;
 
 /// HAProxy, which ends when this value is dropped.
-struct Balancer {
+#[derive(Debug)]
+pub struct Balancer {
     child: Child,
     _dir: TempDir,
 }
 
 impl Balancer {
-    fn start() -> Balancer {
+    /// Starts it at port 6379, before three nodes with these plain ports.
+    pub fn start(address_of: impl Fn(usize) -> String) -> Balancer {
         let text = (0..NODES).fold(include_str!("../../../deploy/haproxy.cfg").to_owned(), |text, node| {
-            text.replace(&format!("127.0.0.1:{}", 6381 + node), &format!("{}:{PLAIN_PORT}", ip_of(node)))
+            text.replace(&format!("127.0.0.1:{}", 6381 + node), &address_of(node))
         });
         let dir = TempDir::new("balancer");
         let file = dir.path().join("haproxy.cfg");
@@ -74,7 +76,8 @@ fn await_whole() -> usize {
 
 /// Makes so many faults, of which each fifth hits a replica. Gives `check` the verdict while the logs are still there.
 pub fn run(faults: usize, seed: u64, check: impl FnOnce(&Verdict)) {
-    let (mut cluster, _balancer) = (Cluster::of_one_shard(), Balancer::start());
+    let (mut cluster, _balancer) =
+        (Cluster::of_one_shard(), Balancer::start(|node| format!("{}:{PLAIN_PORT}", ip_of(node))));
     let (mut account, mut random) = (Account::new(), Random::new(seed));
     account.connect = Balancer::connect;
     await_whole();

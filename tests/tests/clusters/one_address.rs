@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::{Address, Client};
+use ringslot_tests::failovers::balanced::Balancer;
+use ringslot_tests::namespaces::in_own_network;
 use ringslot_tests::nodes::{self, AGREE};
 use ringslot_tests::one_address::Shard;
 use ringslot_tests::reply::{encode, Value};
@@ -332,6 +334,86 @@ fn a_worker_that_has_gone_takes_no_job_and_a_half_closed_client_gets_its_replies
     std::io::Write::write_all(&mut socket, b"RPUSH jobs 1\r\nLLEN jobs\r\n").expect("sent");
     socket.shutdown(std::net::Shutdown::Write).expect("it is open");
     assert_eq!(std::io::read_to_string(socket).expect("replies"), ":1\r\n:1\r\n");
+}
+
+#[test]
+fn a_primary_and_a_relay_that_lose_each_other_end_their_links() {
+    let shard = Shard::start(&Setup::subject(2), 2);
+    let lose = |frozen: usize, check: &dyn Fn(Client)| {
+        let (mut worker, mut operator) = (shard.client(1), shard.servers[1 - frozen].client());
+        worker.send(&["BRPOP", "jobs", "0"]).expect("sent");
+        await_count(&shard.servers[0], "blocked_clients", 1);
+        process::freeze(shard.servers[frozen].pid());
+        say(&mut operator, "CONFIG SET cluster-node-timeout 500").ok();
+        check(worker);
+        say(&mut operator, "CONFIG SET cluster-node-timeout 15000").ok();
+        process::thaw(shard.servers[frozen].pid());
+    };
+    lose(1, &|_worker| await_count(&shard.servers[0], "blocked_clients", 0));
+    lose(0, &|mut worker| assert_eq!(worker.read_to_close().expect("it is closed"), b""));
+}
+
+#[test]
+fn clients_of_plain_ports_leave_room_for_a_replica() {
+    for node in [0, 1] {
+        let mut shard = Shard::start(&Setup::subject(2).with("maxclients", "64"), 3);
+        let (stopped, mut pool) = (shard.servers.remove(2).crash(), Vec::new());
+        let mut operator = shard.servers[0].client();
+        for _ in 0..80 {
+            let mut client = shard.client(node);
+            pool.extend(client.try_call(&["PING"]).is_ok_and(|reply| !reply.is_error()).then_some(client));
+        }
+        assert!((48..56).contains(&pool.len()), "{}", pool.len());
+        assert!(replicas::count(&mut operator, "stats", "rejected_connections") > 0);
+        let _replica = stopped.start_again();
+        say(&mut operator, "SET key 1").ok();
+        assert_eq!(say(&mut operator, "WAIT 2 0").integer(), 2);
+    }
+}
+
+#[test]
+#[ignore = "needs namespaces: make test-all"]
+fn short_connections_use_up_no_ports() {
+    in_own_network(|| {
+        // By default, Linux uses ports in TIME_WAIT again on loopback.
+        std::fs::write("/proc/sys/net/ipv4/tcp_tw_reuse", "0").expect("the network is ours");
+        let shard = Shard::start(&Setup::subject(2), 2);
+        let primary = format!("0100007F:{:04X}", shard.servers[0].port());
+        let ports = || {
+            let table = std::fs::read_to_string("/proc/net/tcp").expect("the kernel has it");
+            table.lines().filter(|line| line.split_whitespace().nth(2) == Some(&primary)).count()
+        };
+        let before = ports();
+        for count in 1..=600 {
+            let mut client = shard.client(1);
+            assert_eq!(say(&mut client, "INCR visits").integer(), count);
+            // Some clients do not read their last reply.
+            client.send_raw(["", "PING\r\n", "QUIT\r\n"][count as usize % 3].as_bytes()).expect("sent");
+        }
+        assert!(ports() < before + 60, "{before} {}", ports());
+    });
+}
+
+#[test]
+#[ignore = "needs namespaces and HAProxy: make test-all"]
+fn haproxy_closes_the_clients_of_a_frozen_node_and_none_of_a_full_one() {
+    in_own_network(|| {
+        let shard = three();
+        let _balancer = Balancer::start(|node| format!("127.0.0.1:{}", shard.ports[node]));
+        let [mut first, mut second, mut third] = [0, 1, 2].map(|node| {
+            wait::until_ok("a client comes to the node", AGREE, || {
+                let mut client = Client::connect(&Address::Port(6379)).map_err(|error| error.to_string())?;
+                let info = say(&mut client, "CLIENT INFO").text();
+                info.contains(&format!("laddr=127.0.0.1:{} ", shard.ports[node]))
+                    .then_some(client)
+                    .ok_or(info)
+            })
+        });
+        say(&mut first, "CONFIG SET maxclients 1").ok();
+        process::freeze(shard.servers[2].pid());
+        assert_eq!(third.read_to_close().expect("it is closed"), b"");
+        assert_eq!([&mut first, &mut second].map(|client| say(client, "INCR key").integer()), [1, 2]);
+    });
 }
 
 /// Starts a primary and a relay that does not replicate, so that its memory is that of relaying.

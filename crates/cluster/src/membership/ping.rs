@@ -127,6 +127,8 @@ impl Cluster {
                 self.suspect(now_ms, key);
             }
         }
+        // The route of the plain port depends on suspicions and on links.
+        self.todo.routing |= self.view().plain_route() != self.routing_map().plain;
     }
 
     pub(crate) fn close_overfull_links(&mut self) {

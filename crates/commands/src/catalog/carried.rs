@@ -16,8 +16,9 @@ use crate::state::tracking::{Options, Tracker};
 use crate::state::transaction::{Transaction, Watched};
 use crate::state::{ReplyMode, Session};
 use canary::{is_planted, Bug};
-use cluster::PlainRoute;
+use cluster::{NodeId, PlainRoute};
 use config::Config;
+use relay::{Greeting, Purpose};
 use resp::{Args, Protocol, Reply};
 use std::sync::Arc;
 
@@ -25,7 +26,7 @@ type Result<T = ()> = std::result::Result<T, CommandError>;
 
 /// RELAY. Its arguments may have queued commands with secrets, so no log shows it.
 pub(crate) const TABLE: &[Command] = &[Command::running("relay", Run::Origin(relay))
-    .arity(3)
+    .arity(-3)
     .flags(&[Flags::ADMIN, Flags::NOSCRIPT, Flags::LOADING, Flags::STALE, Flags::NO_MULTI, Flags::ALLOW_BUSY])
     .flags(&[Flags::SKIP_MONITOR, Flags::SKIP_SLOWLOG])
     .with_trait(Trait::AnswersByPush)
@@ -35,7 +36,7 @@ pub(crate) const TABLE: &[Command] = &[Command::running("relay", Run::Origin(rel
 const TOPICS: [(&[u8], Kind); 3] =
     [(b"channel", Kind::Channel), (b"pattern", Kind::Pattern), (b"shard-channel", Kind::Shard)];
 
-/// RELAY version state: the connection belongs to this client from now on.
+/// RELAY version state [node purpose]: the connection belongs to this client from now on.
 fn relay(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let route = cx.facts.plain_route();
     let users = cx.config.users();
@@ -44,18 +45,43 @@ fn relay(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
         None => cx.session.user == acl::UserId::DEFAULT && users.default_user().may_do_everything(),
     };
     cx.session.may_manage_node()?;
-    match route {
-        None => return Err(CommandError::relay_without_port()),
+    let (primary, greeting) = match (route, Greeting::parse(args)) {
+        (None, _) => return Err(CommandError::relay_without_port()),
         _ if !is_node => return Err(CommandError::relay_of_stranger()),
-        _ if args.get(1) != relay::VERSION => return Err(CommandError::bad_relay_state()),
-        Some(PlainRoute::Here(_)) => {}
-        Some(_) => return Err(CommandError::relay_to_replica()),
-    }
+        (_, None) => return Err(CommandError::bad_relay_state()),
+        (Some(PlainRoute::Here(primary)), Some(greeting)) => (primary, greeting),
+        _ => return Err(CommandError::relay_to_replica()),
+    };
+    let known = |id| NodeId::parse(id).filter(|id| primary.relays.contains_key(id)).map(Arc::new);
+    let relay = greeting.node.map(|id| known(id).ok_or_else(CommandError::relay_is_lost)).transpose()?;
+    // A link that gets no client is closed here. If the relay closed it first, its port would stay in TIME_WAIT.
+    cx.session.close = greeting.node.is_some();
+    let hand_over = &cx.facts.node.hand_over;
+    let state = match greeting.purpose {
+        Purpose::Gone(count) => {
+            hand_over.note_absent(count, cx.now.unix_ms());
+            reply.ok();
+            return Ok(());
+        }
+        Purpose::New(_) if hand_over.connections() > most_connections(cx.config) => {
+            cx.facts.totals.rejected_connections += 1;
+            return Err(CommandError::MaxClients);
+        }
+        Purpose::New(state) | Purpose::Carried(state) => state,
+    };
     reply.ok();
-    let session = restore(args.get(2), cx.session, (cx.config, &cx.facts.node), cx.now.unix_ms(), reply)?;
+    let session = restore(state, cx.session, (cx.config, &cx.facts.node), cx.now.unix_ms(), reply)?;
     // A client on the machine of a relay is not on that of the primary.
-    *cx.session = Session { is_relayed: true, is_local: session.is_local && cx.session.is_local, ..session };
+    *cx.session =
+        Session { is_relayed: true, relay, is_local: session.is_local && cx.session.is_local, ..session };
     Ok(())
+}
+
+/// Returns up to how many connections a node takes new clients of plain ports. The rest of `maxclients` is for replicas, probes and
+/// operators: an eighth, and 32 at most.
+pub fn most_connections(config: &Config) -> usize {
+    let all = config.maxclients() as usize;
+    all - (all / 8).min(32)
 }
 
 /// Returns the state of a session. Returns `None` if no other node can go on with it.

@@ -28,6 +28,11 @@ impl CommandError {
         fixed("TRYAGAIN This node does not serve as the primary")
     }
 
+    /// RELAY names a node that is unknown here, or in state PFAIL or FAIL.
+    pub fn relay_is_lost() -> CommandError {
+        fixed("TRYAGAIN This node does not reach the relay on the cluster bus")
+    }
+
     /// RELAY has an unknown version, or a state that cannot be read.
     pub fn bad_relay_state() -> CommandError {
         fixed("ERR RELAY has a state that this node cannot read")

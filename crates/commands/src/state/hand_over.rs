@@ -9,6 +9,7 @@
 //! 1. The successor's writes wait until these subscribers have come, for [`WAIT_MS`] at most.
 //! 2. A subscriber that comes later is refused. So none misses a message without losing its connection.
 //! 3. Stragglers were still on their way to the former primary. They are handed on once only, because some never come.
+//! 4. A subscriber that leaves on the way counts as come. The node that has lost it tells so.
 
 use crate::state::facts::NodeFacts;
 use crate::state::script_name;
@@ -31,6 +32,7 @@ pub struct HandOver {
     /// The last hold whose notes have the subscribers that are still on their way here.
     last_hold: AtomicU64,
     relayed: AtomicUsize,
+    connections: AtomicUsize,
 }
 
 #[derive(Debug, Default)]
@@ -44,6 +46,13 @@ struct Listeners {
 }
 
 impl Listeners {
+    /// Counts subscribers as come, if they are awaited. Returns whether they are.
+    fn count(&mut self, count: u32, now_ms: u64) -> bool {
+        let is_in_time = self.are_awaited(now_ms);
+        self.arrived += if is_in_time { count.into() } else { 0 };
+        is_in_time
+    }
+
     fn are_awaited(&mut self, now_ms: u64) -> bool {
         let is_over = self.since_ms.is_some_and(|since_ms| now_ms.abs_diff(since_ms) >= WAIT_MS);
         let all = self.expected.iter().map(|(own, stragglers)| own + stragglers).sum();
@@ -68,10 +77,12 @@ impl HandOver {
 
     /// Rule 2: counts a client that has subscribed again. Returns whether it is in time.
     pub(crate) fn admit_listener(&self, now_ms: u64) -> bool {
-        let mut listeners = self.listeners();
-        let is_in_time = listeners.are_awaited(now_ms);
-        listeners.arrived += u64::from(is_in_time);
-        is_in_time
+        self.listeners().count(1, now_ms)
+    }
+
+    /// Rule 4.
+    pub fn note_absent(&self, count: u32, now_ms: u64) {
+        self.listeners().count(count, now_ms);
     }
 
     /// Rule 3: returns how many subscribers are still on their way here, but only once for each `hold`.
@@ -88,6 +99,16 @@ impl HandOver {
     /// Forgets the subscribers, because another node has taken over.
     pub fn forget_listeners(&self) {
         *self.listeners() = Listeners::default();
+    }
+
+    /// Returns how many connections count for `maxclients`, if the node has a plain port.
+    pub fn connections(&self) -> usize {
+        self.connections.load(Relaxed)
+    }
+
+    /// Notes that one core has another number of them than before.
+    pub fn count_connections(&self, before: usize, now: usize) {
+        self.connections.fetch_add(now.wrapping_sub(before), Relaxed);
     }
 
     /// Returns how many clients this node relays.

@@ -83,6 +83,8 @@ pub struct Session {
     pub is_plain: bool,
     /// Whether that port is another node's, so that replies leave in frames.
     pub is_relayed: bool,
+    /// That node, if it has told its id.
+    pub relay: Option<Arc<cluster::NodeId>>,
     /// Whether the commands come from the admin port. They only read, and CLIENT PAUSE does not hold them.
     pub is_inquiry: bool,
     /// Where the client is connected.
@@ -210,6 +212,7 @@ impl Session {
             is_tls: false,
             is_plain: false,
             is_relayed: false,
+            relay: None,
             is_inquiry: false,
             seat: Seat::default(),
             subscriptions: None,

@@ -679,7 +679,7 @@ impl Core {
             let (segments, is_relayed) = (connection.out.take_segments(), connection.session.is_relayed);
             return Some(Replies { conn, segments, is_awaited, shown, is_relayed });
         }
-        None
+        self.next_probe()
     }
 
     /// Runs everybody whom a release has made ready (invariant 2).

@@ -368,6 +368,20 @@ impl Ctx {
         }
     }
 
+    /// Does the same as [`Ctx::connect`]. `source` is the local address of an earlier such connection that both sides have closed. The
+    /// portable executor uses it again if the kernel allows that, also in TIME_WAIT.
+    pub async fn connect_reusing(
+        &self,
+        source: Option<SocketAddr>,
+        addr: SocketAddr,
+        timeout: Duration,
+    ) -> io::Result<TcpStream> {
+        let Backend::Portable = self.backend else { return self.connect(addr, timeout).await };
+        let connected =
+            self.timeout(timeout, Box::pin(portable::Stream::connect_reusing(source, addr))).await;
+        TcpStream::portable(connected.ok_or(io::ErrorKind::TimedOut)??)
+    }
+
     /// Goes on with a TCP connection that another part of the process had so far.
     pub fn adopt(&self, socket: impl Into<Socket>) -> io::Result<TcpStream> {
         match (socket.into(), &self.backend) {

@@ -6,7 +6,7 @@ use config::Config;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use peer_client::{Client, Failure, Patience, Polled, Purpose};
 use runtime::clock::mono_us;
-use runtime::control::{look_up, Ctx};
+use runtime::control::{look_up, Ctx, TcpStream};
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
@@ -30,8 +30,13 @@ impl Dialer {
 
     /// Connects to the address of a host. `timeout` holds for the connection, and again for the handshake of TLS.
     pub async fn connect(&self, host: &str, address: SocketAddr, timeout: Duration) -> io::Result<Stream> {
+        self.secure(host, self.cx.connect(address, timeout).await?, timeout).await
+    }
+
+    /// Does the handshake on a new connection to a host, if the connections use TLS.
+    pub async fn secure(&self, host: &str, socket: TcpStream, timeout: Duration) -> io::Result<Stream> {
         let session = self.tls.as_ref().map(|tls| tls_to(tls, host)).transpose()?;
-        let stream = Stream::from(self.cx.connect(address, timeout).await?);
+        let stream = Stream::from(socket);
         let Some(session) = session else { return Ok(stream) };
         let late = || Err(io::Error::new(io::ErrorKind::TimedOut, "it does not answer the TLS handshake"));
         self.cx.timeout(timeout, stream.with_tls(session)).await.unwrap_or_else(late)

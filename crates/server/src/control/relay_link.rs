@@ -9,6 +9,7 @@ use relay::Failure;
 use runtime::control::Ctx;
 use runtime::mailbox::Sender;
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,10 +22,10 @@ const MOST_BYTES: usize = 4096;
 pub async fn dial(
     cx: Ctx,
     (config, tls): (Arc<Config>, Arc<Tls>),
-    to: (String, u16),
+    (host, port, source): (String, u16, Option<SocketAddr>),
     (core, ticket): (Sender<Inbound>, u64),
 ) {
-    let dialed = match connect(&cx, &config, &tls, &to.0, to.1).await {
+    let dialed = match connect(&cx, &config, &tls, &host, port, source).await {
         Ok(answer) => answer.map_err(|line| Failure::Refused(line.trim_start_matches('-').to_owned())),
         Err(error) => Err(Failure::Unreachable(error.to_string())),
     };
@@ -38,9 +39,12 @@ async fn connect(
     tls: &Arc<Tls>,
     host: &str,
     port: u16,
+    source: Option<SocketAddr>,
 ) -> io::Result<Result<Dialed, String>> {
     let remote = address_of(host, port).await?;
-    let mut stream = Dialer::new(Purpose::Relay, cx, config, tls).connect(host, remote, TIMEOUT).await?;
+    let socket = cx.connect_reusing(source, remote, TIMEOUT).await?;
+    let source = socket.local_addr();
+    let mut stream = Dialer::new(Purpose::Relay, cx, config, tls).secure(host, socket, TIMEOUT).await?;
     if let Some(login) = login_of_node(config) {
         let mut exchange = Exchange::new(cx, &mut stream, Patience::ForReplies(TIMEOUT), MOST_BYTES);
         exchange.client.log_in(&login);
@@ -52,5 +56,5 @@ async fn connect(
     if config.tcp_keepalive() > 0 {
         socket.set_keepalive(config.tcp_keepalive())?;
     }
-    Ok(Ok(Dialed { socket: socket.into_socket()?, remote, tls }))
+    Ok(Ok(Dialed { socket: socket.into_socket()?, source, remote, tls }))
 }

@@ -442,11 +442,10 @@ impl App {
     }
 
     /// Tells the other cores how many clients this one has.
-    fn count_connections(&self, io: &dyn Io) {
-        self.lines.set_connections(
-            io.core(),
-            (self.core.connections() + self.state.relays.all.connections()) as u64,
-        );
+    fn count_connections(&mut self, io: &dyn Io) {
+        let connections = self.core.connections() + self.state.relays.all.connections();
+        self.lines.set_connections(io.core(), connections as u64);
+        self.state.relays.count_connections(&self.core, connections);
     }
 
     /// Tells the owner of a connection that a send has ended.

@@ -96,6 +96,10 @@ pub enum Bug {
     AccountLacksQueue,
     /// A successor takes writes before the subscribers of its former primary have come.
     WritesPassListeners,
+    /// A successor waits for subscribers that have left.
+    AwaitsAbsentListeners,
+    /// A primary keeps the links of a relay that is lost, or has restarted.
+    LinksOutlastRelay,
     /// A primary goes on taking writes while its links to a majority are broken.
     WritesWithBrokenLinks,
     /// A node counts as crashed when its links are closed, although it accepts new ones.

@@ -385,6 +385,12 @@ mod canary {
     }
 
     #[test]
+    fn waiting_for_lost_clients_is_noticed() {
+        assert_found(Bug::AwaitsAbsentListeners, 0..80, fleet::run_small, &["subscribers that had left"]);
+        assert_found(Bug::LinksOutlastRelay, 0..80, fleet::run_small, &["still waits for jobs"]);
+    }
+
+    #[test]
     fn a_core_that_listens_before_it_has_caught_up_is_noticed() {
         assert_found(Bug::ListensFirst, 0..1_000, sim::run, &[""]);
     }

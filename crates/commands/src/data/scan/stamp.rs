@@ -17,7 +17,7 @@ pub(crate) struct Stamp(Option<u64>);
 impl Stamp {
     pub fn of(session: &Session, facts: &CoreFacts) -> Stamp {
         Stamp(session.is_plain.then(|| match facts.plain_route() {
-            Some(PlainRoute::Here(epoch)) => epoch % (MASK - 1) + 1,
+            Some(PlainRoute::Here(primary)) => primary.epoch % (MASK - 1) + 1,
             _ => MASK,
         }))
     }

@@ -264,7 +264,12 @@ pub(super) const DOCS: &[Doc] = &[
         "O(N), N: the state",
         "Gives the connection of a node to a client of its plain port.",
     )
-    .args(&[integer("version"), string("state")]),
+    .args(&[
+        integer("version"),
+        string("state"),
+        string("node").optional(),
+        string("purpose").optional(),
+    ]),
     doc("statshistory", "7.2.0", "O(N), N: the samples", "Lists the latest samples of the node's load.")
         .args(&[integer("count").optional()]),
     doc(

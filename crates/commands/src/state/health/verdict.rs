@@ -80,6 +80,10 @@ impl Verdict {
         };
         let cannot_relay = match facts.plain_route() {
             Some(PlainRoute::At(..)) => facts.node.health.cannot_relay(),
+            // The cluster is up, but this node does not reach the primary.
+            Some(PlainRoute::Nowhere) => {
+                facts.routing.as_ref().is_some_and(|map| map.state == cluster::ClusterState::Ok)
+            }
             route => route == Some(&PlainRoute::SeveralShards),
         };
         let of_role = match Verdict::of_role(facts) {

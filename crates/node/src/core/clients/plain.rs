@@ -9,18 +9,21 @@
 //! 2. The shell takes a client at the moment at which the core gives it up, so no byte comes in between.
 //! 3. While the cluster holds writes, all commands of these clients wait. So the successor is told the right number of subscribers.
 //! 4. Without such a hold, the successor may lack writes. The clients are closed then, or a later WAIT would confirm these.
+//! 5. The links of a relay end with its node, or their blocked commands would take jobs that nobody gets. If the node may have
+//!    restarted, each link gets an empty frame, which a machine that has forgotten the link answers with a reset.
 
 use super::blocked::replace_arguments;
 use crate::connection::{Connection, Whereabouts};
 use crate::core::{Core, TICK_MS};
 use crate::message::{Batch, ConnId};
+use crate::output::{Output, Replies};
 use canary::{is_planted, Bug};
-use cluster::{LogLevel, PlainRoute};
+use cluster::{LogLevel, PlainPrimary, PlainRoute};
 use commands::subscribers::Seat;
 use commands::{carried, hand_over, CommandError, Now, Session, Table};
 use engine::PlainGate;
 use relay::{Account, Route, MOST_CARRIED};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The clients of a core that are on their way.
 #[derive(Debug, Default)]
@@ -31,6 +34,10 @@ pub(crate) struct Plain {
     awaits_listeners: bool,
     /// The clients with a lower id were here when this node stopped serving without a hold.
     deposed_below: u64,
+    /// The subscribers of which the successor was told, and that have not left yet.
+    announced: BTreeSet<ConnId>,
+    /// The links that are to get an empty frame (rule 5).
+    probed: Vec<ConnId>,
 }
 
 impl Plain {
@@ -52,13 +59,13 @@ impl Plain {
 
 /// A client that the core has given up.
 #[derive(Debug)]
-pub struct Leaver {
-    /// Its connection. No send is under way.
-    pub conn: ConnId,
-    /// Whether that is a link of another node.
-    pub is_relayed: bool,
-    /// What another core needs to go on with the client.
-    pub account: Account,
+pub enum Leaver {
+    /// A client of this node, and what another core needs to go on with it. No send is under way.
+    Own(ConnId, Account),
+    /// The same for a link of another node.
+    Relayed(ConnId, Account),
+    /// A subscriber for which the successor waits, and that will not come.
+    Absent,
 }
 
 impl Core {
@@ -74,8 +81,12 @@ impl Core {
 
     /// Returns why no client may connect to the plain port, if none may.
     pub fn plain_refusal(&self) -> Option<CommandError> {
-        (self.engine.facts.plain_route() == Some(&PlainRoute::SeveralShards))
-            .then(CommandError::plain_port_with_shards)
+        let engine::Engine { config, facts, .. } = &self.engine;
+        match facts.plain_route() {
+            Some(PlainRoute::SeveralShards) => Some(CommandError::plain_port_with_shards()),
+            _ => (facts.node.hand_over.connections() >= carried::most_connections(config))
+                .then_some(CommandError::MaxClients),
+        }
     }
 
     /// The client that has just been accepted has come to a plain port.
@@ -104,6 +115,7 @@ impl Core {
         ) {
             Ok(session) => connection.session = session,
             Err(error) => {
+                facts.node.hand_over.note_absent(account.listens.into(), now.unix_ms());
                 self.log(
                     LogLevel::Warning,
                     &format!("Closing client of the plain port ({error})"),
@@ -146,7 +158,13 @@ impl Core {
             if let Some(account) = (is_ready && !is_long).then(|| self.account_of(&connection)).flatten() {
                 self.discount_client(&mut connection);
                 self.forget(&connection);
-                leavers.push(Leaver { conn, is_relayed: connection.session.is_relayed, account });
+                if account.listens {
+                    self.plain.announced.remove(&conn);
+                }
+                leavers.push(match connection.session.is_relayed {
+                    true => Leaver::Relayed(conn, account),
+                    false => Leaver::Own(conn, account),
+                });
             } else {
                 self.log(
                     LogLevel::Notice,
@@ -156,6 +174,12 @@ impl Core {
                 self.end_connection(&mut connection);
                 self.put_back(connection);
             }
+        }
+        if self.engine.gates.plain == PlainGate::Away {
+            let Plain { announced, leaving, .. } = &mut self.plain;
+            let before = announced.len();
+            announced.retain(|conn| leaving.contains_key(conn));
+            leavers.extend((announced.len()..before).map(|_| Leaver::Absent));
         }
         leavers
     }
@@ -256,12 +280,19 @@ impl Core {
         if before != route && matches!(route, PlainRoute::At(..)) {
             self.engine.facts.node.hand_over.forget_listeners();
         }
+        if let (PlainRoute::Here(known), true) =
+            (before, is_here && before != route && !is_planted(Bug::LinksOutlastRelay))
+        {
+            return self.follow_relays(known);
+        }
         if was_here == is_here {
             return;
         }
         let is_deposed = was_here && !self.roles.holds.is_of_cluster();
         self.plain.deposed_below = if is_deposed { self.engine.facts.node.new_client_id() } else { 0 };
-        self.plain.awaits_listeners = is_here && self.are_listeners_awaited();
+        if is_deposed || is_here {
+            self.plain.announced.clear();
+        }
         self.set_gates();
         if is_here {
             for conn in std::mem::take(&mut self.plain.leaving).into_keys() {
@@ -275,18 +306,81 @@ impl Core {
                     other => *whereabouts = other,
                 }
             }
-            return;
+            return self.end_links_of_lost_relays();
         }
         let clients = self.connections.values().filter(|connection| connection.session.is_plain);
-        for conn in clients.map(|connection| connection.id).collect::<Vec<_>>() {
+        for conn in clients
+            .map(|connection| connection.id)
+            .chain(self.plain.announced.iter().copied())
+            .collect::<Vec<_>>()
+        {
             self.plain.note_leaving(conn, self.engine.now);
             self.take_blocked(conn).into_iter().for_each(|batch| self.stop_batch(batch));
         }
     }
 
+    /// Returns whether a client has come through a node that this primary has lost (rule 5).
+    pub(crate) fn has_lost_relay(&self, session: &Session) -> bool {
+        match (&session.relay, self.engine.facts.plain_route()) {
+            (Some(node), Some(PlainRoute::Here(primary))) => !primary.relays.contains_key(&**node),
+            _ => false,
+        }
+    }
+
+    fn end_links_of_lost_relays(&mut self) {
+        let is_lost = |it: &&Connection| !it.gone && self.has_lost_relay(&it.session);
+        let lost: Vec<ConnId> =
+            self.connections.values().map(|it| &**it).filter(is_lost).map(|it| it.id).collect();
+        if !lost.is_empty() {
+            let text = format!("Closing {} relayed clients, because their node is lost", lost.len());
+            self.outputs.push_back(Output::Log(LogLevel::Notice, text));
+            self.end_clients(lost);
+        }
+    }
+
+    /// Rule 5. `before` is from the last routing map.
+    fn follow_relays(&mut self, before: &PlainPrimary) {
+        self.end_links_of_lost_relays();
+        let Some(PlainRoute::Here(primary)) = self.engine.facts.plain_route() else { return };
+        let has_changed = |node| primary.relays.get(node) != before.relays.get(node);
+        let links = self.connections.values().filter(|it| it.session.is_relayed);
+        self.plain
+            .probed
+            .extend(links.filter(|it| it.session.relay.as_deref().is_none_or(has_changed)).map(|it| it.id));
+    }
+
+    /// Returns the next empty frame of rule 5. A link that has other bytes to send needs none.
+    #[inline]
+    pub(crate) fn next_probe(&mut self) -> Option<Replies> {
+        loop {
+            let conn = self.plain.probed.pop()?;
+            if let Some(link) =
+                self.connections.get_mut(&conn).filter(|it| !it.gone && it.output_bytes() == 0)
+            {
+                (link.in_flight, link.in_flight_memory) = (relay::frames::HEADER, 0);
+                let (segments, shown) = (Vec::new().into(), Default::default());
+                return Some(Replies { conn, segments, is_awaited: true, shown, is_relayed: true });
+            }
+        }
+    }
+
+    /// Notes whether writes wait for subscribers, for the gates.
+    pub(crate) fn review_listeners(&mut self) {
+        let are_awaited = self.are_listeners_awaited();
+        if std::mem::replace(&mut self.plain.awaits_listeners, are_awaited) {
+            // The last subscriber may have come to another core during this turn.
+            self.engine.look_at_audience();
+        }
+    }
+
+    /// Keys expire as soon as the node is a primary, which may be before it serves. Their events need the subscribers, too.
     fn are_listeners_awaited(&self) -> bool {
-        let (hand_over, is_held) = (&self.engine.facts.node.hand_over, self.roles.holds.are_in_force());
-        hand_over.awaits_listeners(self.engine.now.unix_ms(), is_held)
+        let Some(route) = self.engine.facts.plain_route() else { return false };
+        let serves = matches!(route, PlainRoute::Here(_));
+        let (hand_over, is_held) =
+            (&self.engine.facts.node.hand_over, self.roles.holds.are_in_force() || !serves);
+        (serves || !self.is_replica())
+            && hand_over.awaits_listeners(self.engine.now.unix_ms(), is_held)
             && !is_planted(Bug::WritesPassListeners)
     }
 
@@ -294,7 +388,6 @@ impl Core {
     #[cold]
     pub(crate) fn look_for_listeners(&mut self) {
         if !self.are_listeners_awaited() {
-            self.plain.awaits_listeners = false;
             self.set_gates();
             self.run_ready();
         }
@@ -307,9 +400,10 @@ impl Core {
         }
         let listens =
             |it: &&Connection| it.session.is_plain && it.session.is_subscribed() && !it.gone && !it.is_pinned;
-        let listeners = self.connections.values().map(|connection| &**connection).filter(listens).count();
+        let listeners = self.connections.values().map(|connection| &**connection).filter(listens);
+        self.plain.announced = listeners.map(|it| it.id).collect();
         let (node, now_ms) = (&self.engine.facts.node, self.engine.now.unix_ms());
-        for note in hand_over::notes(node, hold, (self.id, self.cores), listeners, now_ms) {
+        for note in hand_over::notes(node, hold, (self.id, self.cores), self.plain.announced.len(), now_ms) {
             self.engine.log.append(0, |bytes| {
                 resp::write_command(bytes, [&b"ECHO"[..], &note]);
                 1

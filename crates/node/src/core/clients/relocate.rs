@@ -301,7 +301,8 @@ impl Core {
         if self.must_leave(&connection.session) {
             self.plain.note_leaving(conn, self.engine.now);
         }
-        connection.close_after_replies = self.roles.promotion.strands(&connection);
+        connection.close_after_replies =
+            self.roles.promotion.strands(&connection) || self.has_lost_relay(&connection.session);
         if !connection.input.is_empty() {
             self.make_runnable(&mut connection);
         }

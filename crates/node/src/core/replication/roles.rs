@@ -145,6 +145,7 @@ impl Core {
 
     /// Derives the gates from roles, settings and the length of the log.
     pub(crate) fn set_gates(&mut self) {
+        self.review_listeners();
         let (facts, settings) = (&self.engine.facts.replication, &self.engine.settings);
         let before = self.engine.gates;
         let (now_ms, sync) = (self.engine.now.unix_ms(), self.sync_gate());

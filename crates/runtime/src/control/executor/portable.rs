@@ -15,6 +15,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::unix::AsyncFd;
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
+use tokio::net::TcpSocket;
 use tokio::task::{JoinHandle, LocalSet};
 
 /// The timers of tokio are up to two milliseconds late. A sleep that is shorter than this has a timer of the kernel.
@@ -148,6 +149,21 @@ impl Stream {
     pub(super) async fn connect(addr: SocketAddr, timeout: Duration) -> io::Result<Stream> {
         let connected = Box::pin(tokio::time::timeout(timeout, tokio::net::TcpStream::connect(addr))).await;
         connected.map_err(|_| io::Error::from_raw_os_error(libc::ETIMEDOUT))?.map(Stream)
+    }
+
+    /// Linux lets a socket that is bound to its port take the place of a connection in TIME_WAIT, if that had TCP timestamps. Both
+    /// need SO_REUSEADDR.
+    pub(super) async fn connect_reusing(source: Option<SocketAddr>, addr: SocketAddr) -> io::Result<Stream> {
+        let connect = |source: Option<SocketAddr>| async move {
+            let socket = if addr.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+            socket.set_reuseaddr(true)?;
+            source.map_or(Ok(()), |source| socket.bind(source))?;
+            socket.connect(addr).await.map(Stream)
+        };
+        match connect(source).await {
+            Err(_) if source.is_some() => connect(None).await,
+            connected => connected,
+        }
     }
 
     pub(super) fn adopt(fd: OwnedFd) -> io::Result<Stream> {

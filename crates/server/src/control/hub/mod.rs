@@ -245,7 +245,11 @@ impl Hub {
             self.env.changed.notify();
             // The bus tells the replicas every 50 ms how far they have to be for a fast failover.
             let has_grown = std::mem::replace(&mut offset, facts.offset) != facts.offset;
-            if has_grown && !facts.replicas.is_empty() && self.env.bus.is_some() && self.env.config().cluster_fast_failover() {
+            if has_grown
+                && !facts.replicas.is_empty()
+                && self.env.bus.is_some()
+                && self.env.config().cluster_fast_failover()
+            {
                 self.env.cx.sleep(TICK / 2).await;
                 self.replication.tell_cluster();
             }

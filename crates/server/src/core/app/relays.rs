@@ -4,7 +4,7 @@ use super::send::send;
 use super::{shell, App};
 use crate::core::encrypted::Link;
 use crate::messages::{Dialed, ToAdmin};
-use node::Leaver;
+use node::{Core, Leaver};
 use relay::{Failure, Output, Relays};
 use runtime::data::{ConnId, Io};
 
@@ -14,6 +14,18 @@ pub(super) struct Relayed {
     pub all: Relays,
     routing_version: u64,
     counted: usize,
+    connections: usize,
+}
+
+impl Relayed {
+    /// Tells a node with a plain port how many connections this core has.
+    #[inline]
+    pub fn count_connections(&mut self, core: &Core, connections: usize) {
+        if connections != self.connections && core.facts().plain_route().is_some() {
+            let before = std::mem::replace(&mut self.connections, connections);
+            core.facts().node.hand_over.count_connections(before, connections);
+        }
+    }
 }
 
 impl App {
@@ -24,11 +36,18 @@ impl App {
         // A core that stops drops what it receives, so it could give no true account.
         if self.state.stopping_since_us.is_none() {
             self.follow_route(now_us);
-            for Leaver { conn, is_relayed, account } in self.core.take_leavers() {
-                self.pause(io, shell(conn), false);
-                match is_relayed {
-                    true => self.state.relays.all.handle_return(conn.0, account, now_us),
-                    false => self.state.relays.all.handle_client(conn.0, account, now_us),
+            for leaver in self.core.take_leavers() {
+                if let Leaver::Own(conn, _) | Leaver::Relayed(conn, _) = leaver {
+                    self.pause(io, shell(conn), false);
+                }
+                match leaver {
+                    Leaver::Absent => self.state.relays.all.handle_absent(now_us),
+                    Leaver::Relayed(conn, account) => {
+                        self.state.relays.all.handle_return(conn.0, account, now_us)
+                    }
+                    Leaver::Own(conn, account) => {
+                        self.state.relays.all.handle_client(conn.0, account, now_us)
+                    }
                 }
             }
         }
@@ -49,8 +68,9 @@ impl App {
     }
 
     fn follow_route(&mut self, now_us: u64) {
-        let version = self.core.facts().routing.as_ref().map_or(0, |map| map.version);
-        if std::mem::replace(&mut self.state.relays.routing_version, version) != version {
+        let Some(map) = &self.core.facts().routing else { return };
+        if std::mem::replace(&mut self.state.relays.routing_version, map.version) != map.version {
+            self.state.relays.all.set_node(map.nodes[0].id.as_bytes());
             self.state.relays.all.set_route(
                 self.core.route(),
                 self.core.config().plain_patience_ms() * 1_000,
@@ -73,10 +93,13 @@ impl App {
                 tracing::warn!("{text}");
                 self.core.facts().node.health.note_relay_failure();
             }
-            Output::Dial(ticket, host, port) => {
+            Output::Absent(count) => {
+                self.core.facts().node.hand_over.note_absent(count, self.core.now().unix_ms())
+            }
+            Output::Dial(ticket, host, port, source) => {
                 if super::push(
                     &self.admin,
-                    ToAdmin::Dial { core: self.core.id(), ticket, to: (host, port) },
+                    ToAdmin::Dial { core: self.core.id(), ticket, to: (host, port, source) },
                     &self.bell,
                 )
                 .is_err()
@@ -89,11 +112,11 @@ impl App {
 
     /// Gives the relays a new link, or the reason why there is none.
     pub(super) fn take_dialed(&mut self, io: &mut dyn Io, ticket: u64, dialed: Result<Dialed, Failure>) {
-        let dialed = dialed.map(|Dialed { socket, remote, tls }| {
+        let dialed = dialed.map(|Dialed { socket, source, remote, tls }| {
             let conn = io.adopt(socket);
             tls.into_iter()
                 .for_each(|session| self.state.links.insert(conn, Box::new(Link::new(session, remote))));
-            conn.to_u64()
+            (conn.to_u64(), source)
         });
         self.state.relays.all.handle_dialed(ticket, dialed, io.now().mono_us);
     }

@@ -18,6 +18,7 @@ mod faults;
 mod moves;
 mod old_files;
 mod plots;
+mod relays;
 mod small;
 
 use super::host::Host;

@@ -3,7 +3,7 @@
 //! 1. All nodes are voters while there are fewer than three shards, also after one has lost its disk. With three, there is no list.
 //! 2. A primary that dies or is cut off is replaced without an operator. The one that is cut off stops serving.
 //! 3. The checks of larger clusters hold: one winner in an epoch, and with sync commit one leader in a term and linearizable histories.
-//! 4. With one shard, most seeds have a plain port. Its clients outlast planned hand-overs (`guests.rs`).
+//! 4. With one shard, most seeds have a plain port. Its clients outlast planned hand-overs (`guests.rs`, `relays.rs`).
 //! 5. A primary behind a firewall that refuses all links acknowledges no write. Links that only break cause no failover.
 //! 6. Nor does a firewall that resets all links for less than the node timeout, of which the primary learns nothing.
 //! 7. A burst of messages reaches a subscriber of another node whole, and causes no failover.
@@ -75,6 +75,17 @@ impl Fleet {
         self.guests.stop();
         // Their last commands are still on the way.
         self.pass(SECOND_US)?;
+        if self.settings.has_plain_port {
+            if self.has_sync_commit() {
+                self.sync.clients.begin_era(&self.world);
+            }
+            self.await_stops()?;
+            match self.one_in(2) {
+                true => self.lose_a_relay(self.any_primary()?)?,
+                false => self.hand_over_subscribers(self.any_primary()?)?,
+            }
+            self.recover()?;
+        }
         self.summary.failovers = self.votes.won();
         if self.has_sync_commit() {
             self.replicas_are_equal()
