@@ -50,7 +50,9 @@ impl App {
             match last {
                 _ if replies.shown.needs_sync_commit() => self.confirm(io, replies, &mut moment),
                 Some(last) => {
-                    let number = if self.core.notes_shown() { replies.shown.number.min(last) } else { last };
+                    // A core becomes a replica a moment before its replies stop waiting, and they show nothing from then on.
+                    let knows_shown = self.core.notes_shown() || self.core.is_replica();
+                    let number = if knows_shown { replies.shown.number.min(last) } else { last };
                     self.pass_on(io, replies, number)
                 }
                 None => self.send_now(io, replies),
