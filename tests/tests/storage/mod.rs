@@ -9,5 +9,6 @@ mod expiring_sources;
 mod moments;
 mod persistence;
 mod restore;
+mod sick_disk;
 mod slow_receivers;
 mod stalled_disk;

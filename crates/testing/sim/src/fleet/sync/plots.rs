@@ -1,5 +1,7 @@
 //! Sequences of faults. Random ones seldom meet the moments that a rule is made for, so most plots aim at one.
 
+mod sick_disk;
+
 use crate::fleet::atomic_moves::Side;
 use crate::fleet::connection::Connection;
 use crate::fleet::settings::NODE_TIMEOUT_MS;
@@ -30,6 +32,8 @@ pub enum Plot {
     Restarts,
     /// Disks of the shard fail, and its nodes start again.
     FailingDisks,
+    /// The leader's disk hangs or is full for long, and perhaps those of its replicas.
+    SickDisk,
     /// The leader starts again with an AOF that is old, cut or damaged, while its replica is cut off.
     SpoiledAof,
     /// The leader starts again with all the files of its data as they were before.
@@ -64,7 +68,7 @@ pub enum Plot {
 
 impl Plot {
     /// The plots of which a seed chooses. Those with most variants come several times.
-    pub(super) const ALL: [Plot; 24] = [
+    pub(super) const ALL: [Plot; 25] = [
         Plot::Storm,
         Plot::Storm,
         Plot::Storm,
@@ -89,6 +93,7 @@ impl Plot {
         Plot::UnansweredSource,
         Plot::FalseClaim,
         Plot::DeadReplica,
+        Plot::SickDisk,
     ];
 }
 
@@ -124,6 +129,7 @@ impl Fleet {
             }
             Plot::Restarts => self.restart_shard(shard),
             Plot::FailingDisks => self.fail_disks(shard),
+            Plot::SickDisk => self.sicken_disk(shard),
             Plot::SpoiledAof => self.spoil_aof(shard),
             Plot::OldFiles => self.put_old_files_back(shard),
             Plot::Expiry => self.let_key_expire(shard),
