@@ -35,6 +35,8 @@ pub struct Kind {
     pub name: &'static str,
     pub(super) play: fn(&mut Scene),
     pub(super) storage: Storage,
+    /// Further directives of both servers.
+    pub(super) directives: &'static [(&'static str, &'static str)],
     pub(super) shards: usize,
     /// The primary of each replica.
     pub(super) replicas: &'static [usize],
@@ -53,15 +55,15 @@ pub const KINDS: &[Kind] = {
     use Storage::*;
     const TWO: &[usize] = &[PRIMARY, PRIMARY];
     const FOREIGN: &[usize] = &[OTHER_PRIMARY];
+    const LOOP: Kind =
+        Kind { further_loss_ms: CRASHES_OF_LOOP * LAST_WRITES_MS, ..kind("crash_loop", crash_loop, Aof) };
     &[
         Kind { down_limit_ms: Some(300), ..kind("crash", crash, Snapshots) },
         kind("restart", restart, Aof),
         kind("restart_without_aof", restart, Snapshots),
-        Kind {
-            replicas: TWO,
-            further_loss_ms: CRASHES_OF_LOOP * LAST_WRITES_MS,
-            ..kind("crash_loop", crash_loop, Aof)
-        },
+        Kind { replicas: TWO, ..LOOP },
+        // The Helm chart and the compose file let a replica with data of any age stand for election.
+        Kind { name: "crash_loop_any_age", directives: &[("cluster-replica-validity-factor", "0")], ..LOOP },
         kind("frozen_disk", frozen_disk, AofOnSickDisk),
         kind("full_disk", full_disk, AofOnSickDisk),
         kind("frozen_process", frozen_process, Snapshots),
@@ -91,6 +93,7 @@ const fn kind(name: &'static str, play: fn(&mut Scene), storage: Storage) -> Kin
         name,
         play,
         storage,
+        directives: &[],
         shards: 3,
         replicas: &[PRIMARY],
         victims: 1,
@@ -127,10 +130,9 @@ fn restart(scene: &mut Scene) {
 
 /// Whichever node is the primary crashes, about every five seconds.
 fn crash_loop(scene: &mut Scene) {
+    let shard: Vec<usize> = [PRIMARY].into_iter().chain(REPLICA..scene.nodes().end).collect();
     for _ in 0..CRASHES_OF_LOOP {
-        scene.kill(
-            primary_among(&[PRIMARY, REPLICA, SECOND_REPLICA], RECOVERY).expect("the shard has a primary"),
-        );
+        scene.kill(primary_among(&shard, RECOVERY).expect("the shard has a primary"));
         scene.pause(0..1000);
         scene.start_all();
         scene.pause(3500..5500);

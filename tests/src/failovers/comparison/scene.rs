@@ -83,6 +83,7 @@ impl Scene {
         let setup =
             Setup::of(server).cores(2).cluster().with("protected-mode", "no").with("save", SAVE_POINTS);
         let setup = if kind.storage == Storage::Snapshots { setup } else { setup.with("appendonly", "yes") };
+        let setup = kind.directives.iter().fold(setup, |setup, (name, value)| setup.with(name, value));
         let (mut setups, disk, freezer) =
             (vec![setup.clone(); kind.nodes()], Disk::mount(16), TempDir::new("freezer"));
         if kind.storage == Storage::AofOnSickDisk {
