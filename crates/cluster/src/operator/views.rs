@@ -14,6 +14,7 @@ use crate::{
     ClientKind, ClusterError, ClusterState, CorePorts, EndpointType, Family, NodeFlags, NodeId, ShardId,
 };
 use slot::{Slot, SlotRange, SlotSet, SLOTS};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
@@ -205,7 +206,7 @@ impl Cluster {
             line
         };
         let Lines::ByCore { asked } = lines else { return vec![line(Reader::Client(client))] };
-        let served = &node.replica_of().map_or(node, |primary| &self.nodes[primary]).slots;
+        let served = self.shown_slots(node.replica_of().unwrap_or(key));
         let ports: BTreeSet<u16> =
             served.iter().map_while(|slot| node.core_ports.of_slot(slot, client)).collect();
         let Some(&first) = ports.first() else { return vec![line(Reader::Client(client))] };
@@ -291,13 +292,10 @@ impl Cluster {
     /// CLUSTER SLOTS.
     pub fn slots(&self, family: Family) -> Vec<SlotRangeView> {
         let mut ranges: Vec<(NodeKey, SlotRange)> = Vec::new();
-        for slot in Slot::all() {
-            let Some(owner) = self.slots.owner(slot) else { continue };
-            match ranges.last_mut() {
-                Some((key, range)) if *key == owner && range.last.next() == Some(slot) => range.last = slot,
-                _ => ranges.push((owner, SlotRange::one(slot))),
-            }
+        for (key, _) in self.nodes.iter() {
+            ranges.extend(self.shown_slots(key).ranges().map(|ends| (key, range(ends))));
         }
+        ranges.sort_unstable_by_key(|(_, range)| range.first);
         let mut nodes: BTreeMap<NodeKey, Vec<NodeView>> = BTreeMap::new();
         ranges
             .into_iter()
@@ -327,7 +325,7 @@ impl Cluster {
                 nodes.sort_by_key(|(_, node)| (node.slots.is_empty(), node.is_replica(), node.id));
                 ShardView {
                     id,
-                    slots: nodes[0].1.slots.ranges().map(range).collect(),
+                    slots: self.shown_slots(nodes[0].0).ranges().map(range).collect(),
                     nodes: nodes.into_iter().map(|(key, node)| self.shard_node(key, node, family)).collect(),
                 }
             })
@@ -379,6 +377,21 @@ impl Cluster {
             }
         }
         views
+    }
+
+    /// Returns the slots for which clients are sent to a node. Imported slots count for their source until nodes.conf has them.
+    fn shown_slots(&self, key: NodeKey) -> Cow<'_, SlotSet> {
+        let mut shown = Cow::Borrowed(&self.nodes[key].slots);
+        for (imported, source) in self.moves.imports.unsaved_imports(&self.view()) {
+            if key == self.myself {
+                shown.to_mut().difference_with(imported);
+            } else if key == source {
+                let mut taken = imported.clone();
+                taken.intersect_with(&self.me().slots);
+                shown.to_mut().union_with(&taken);
+            }
+        }
+        shown
     }
 
     fn replicas_by_name(&self, primary: NodeKey) -> Vec<(NodeKey, &Node)> {
@@ -458,16 +471,14 @@ impl Cluster {
             " {flags} {primary_id} {} {} {epoch} {link}",
             node.ping_sent_ms, node.pong_received_ms
         ));
+        let slots = if reader == Reader::File { Cow::Borrowed(&node.slots) } else { self.shown_slots(key) };
         let of_core: Option<SlotSet> = match reader {
             Reader::OfCore { client, .. } => Some(
-                node.slots
-                    .iter()
-                    .filter(|&slot| node.core_ports.of_slot(slot, client) == Some(port))
-                    .collect(),
+                slots.iter().filter(|&slot| node.core_ports.of_slot(slot, client) == Some(port)).collect(),
             ),
             _ => None,
         };
-        for ends in of_core.as_ref().unwrap_or(&node.slots).ranges() {
+        for ends in of_core.as_ref().unwrap_or(&slots).ranges() {
             put(format_args!(" {}", range(ends)));
         }
         if is_myself {

@@ -111,7 +111,7 @@ pub struct SyncStatus {
     pub copy: Option<u64>,
     /// Whether this node's copy is in that set.
     pub is_member: bool,
-    /// The nodes that store the record.
+    /// The nodes that store the record. A new list is shown only when no majority of the old one is needed.
     pub voters: Vec<NodeId>,
     /// What the shard, or the start of the mode, waits for: a sentence on one line.
     pub waits_for: Option<String>,

@@ -53,7 +53,7 @@ impl SyncCommit {
             members: record.members.iter().copied().collect(),
             copy: self.report.copy,
             is_member: self.own_copy(cx).is_some_and(|own| record.members.contains(&own)),
-            voters: record.all_voters().collect(),
+            voters: record.voters.iter().copied().collect(),
             waits_for: self
                 .why_change_waits(cx, shard)
                 .or_else(|| self.why_shard_waits(cx, shard))
