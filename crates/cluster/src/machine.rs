@@ -35,6 +35,7 @@ use crate::membership::health::Evaluation;
 use crate::membership::links::{Link, Links, MAX_STRANGER_MESSAGE};
 use crate::membership::nodes::{Node, NodeKey, Nodes, Role};
 use crate::membership::reports::Reports;
+use crate::membership::standstill::Standstill;
 use crate::moves::SlotMoves;
 use crate::node_id::NodeId;
 use crate::ownership::inheritance::Inheritance;
@@ -105,6 +106,8 @@ pub struct Cluster {
     pub(crate) writes_paused: bool,
     /// Whether this node is silent on the bus because none of its data cores gets anything done (`stuck_cores.rs`).
     pub(crate) is_silent: bool,
+    /// The wait of writes after the bus has stood still, while it lasts.
+    pub(crate) standstill: Option<Standstill>,
     /// Whether the process is about to end (`succession.rs`).
     pub(crate) is_stopping: bool,
     /// Whether this replica stops, or has stopped, while its primary went on. It is stored in nodes.conf.
@@ -228,6 +231,7 @@ impl Cluster {
             saves: Saves::default(),
             writes_paused: false,
             is_silent: false,
+            standstill: None,
             is_stopping: false,
             stopped_first: false,
             stats: Stats::default(),
@@ -287,6 +291,7 @@ impl Cluster {
             self.ping_a_random_node(now_ms);
         }
         self.check_every_node(now_ms);
+        self.tick_standstill(now_ms);
         self.tick_manual_failover(now_ms);
         self.tick_late_failover(now_ms);
         self.review_stopped_first();

@@ -13,4 +13,5 @@ pub mod nodes;
 pub mod ping;
 pub mod receive;
 pub mod reports;
+pub mod standstill;
 pub mod stuck_cores;

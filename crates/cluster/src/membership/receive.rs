@@ -408,6 +408,9 @@ impl Cluster {
 
     /// Handles FAIL (section 5.5).
     fn receive_fail(&mut self, now_ms: u64, sender: NodeKey, about: Option<NodeKey>, header: &Header) {
+        if let Some(standstill) = self.standstill.as_mut().filter(|_| about == Some(self.myself)) {
+            standstill.note_failed(self.ticks);
+        }
         let Some(about) = about.filter(|&about| about != self.myself) else { return };
         if !self.nodes[about].has_failed() {
             let (from, about_label) = (self.nodes[sender].label(), self.nodes[about].label());

@@ -14,9 +14,13 @@
 //!    that go on find a routing map in which the cluster is down, and refuse commands until we have had time to hear of
 //!    a successor (`health.rs`).
 //! 2. A silent node does not stand for election, because no vote could reach it.
+//!
+//! The opposite case, a bus that stands still while the cores serve, enters the machine here, too. `standstill.rs` decides it.
 
 use crate::machine::Cluster;
+use crate::membership::standstill::{self, Standstill};
 use crate::{LinkId, LogLevel};
+use canary::{is_planted, Bug};
 
 /// For how many node timeouts all data cores may be stuck.
 const STUCK_TIMEOUTS: u64 = 4;
@@ -41,5 +45,30 @@ impl Cluster {
         };
         self.log(LogLevel::Warning, text);
         self.finish_turn(now_ms);
+    }
+
+    /// Returns for how long after a tick the cores may take writes, or `None` if no election can replace this node.
+    pub fn lease_ms(&self) -> Option<u64> {
+        standstill::lease_ms(&self.view()).filter(|_| !is_planted(Bug::WritesWithStalledBus))
+    }
+
+    /// Notes that the last tick is longer ago than [`Cluster::lease_ms`] allowed.
+    pub fn handle_standstill(&mut self, now_ms: u64) {
+        let text = "The cluster bus has stood still for the node timeout: writes wait until this node knows whether it was replaced.";
+        self.log(LogLevel::Warning, text.to_owned());
+        self.standstill = Some(Standstill::new(&self.view()));
+        self.todo.routing = true;
+        self.finish_turn(now_ms);
+    }
+
+    pub(crate) fn tick_standstill(&mut self, now_ms: u64) {
+        let Some(mut standstill) = self.standstill.take() else { return };
+        match standstill.tick(&self.view()) {
+            Some(to_ping) => {
+                to_ping.into_iter().for_each(|key| self.ping(now_ms, key));
+                self.standstill = Some(standstill);
+            }
+            None => self.todo.routing = true,
+        }
     }
 }

@@ -71,7 +71,7 @@ pub struct RoutingMap {
     pub sync: crate::SyncStatus,
     /// Where the clients of the plain port are served, if this node has one.
     pub plain: Option<crate::PlainRoute>,
-    /// Whether writes wait, because the others may take this node for crashed (`crashes.rs`).
+    /// Whether writes wait, because the others may take this node for crashed (`crashes.rs`), or have replaced it (`standstill.rs`).
     pub holds_writes: bool,
 }
 
@@ -345,7 +345,7 @@ impl Cluster {
             nodes,
             sync: self.sync.status().clone(),
             plain: view.plain_route(),
-            holds_writes: self.crashes.holds_writes(),
+            holds_writes: self.crashes.holds_writes() || self.standstill.is_some(),
         }
     }
 }

@@ -21,6 +21,7 @@ mod replicas;
 mod resharding;
 mod shell;
 mod small;
+mod standstill;
 mod succession;
 mod sync_commit;
 mod sync_shell;

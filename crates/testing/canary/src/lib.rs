@@ -110,6 +110,10 @@ pub enum Bug {
     HistoriesIgnored,
     /// A replica takes over before the node timeout without evidence that it is current.
     FastWithoutEvidence,
+    /// A report reaches its client before all cores have applied what it shows.
+    ReportsAhead,
+    /// A primary takes writes although its bus has stood still for the node timeout.
+    WritesWithStalledBus,
     /// A node stops although it has the last current copy of its shard.
     LastCopyStops,
     /// With `cluster-stale-failover no`, a replica that has missed writes is elected.

@@ -1,0 +1,87 @@
+//! A bus that has stood still for the node timeout: the others may have replaced this primary, and it has not heard of that.
+//!
+//! ```text
+//!     each tick renews a lease --no tick--> the cores hold writes --the bus goes on--> pings --a majority answers--> writes go on
+//! ```
+//!
+//! 1. Only a primary that an election can replace needs the lease. Sync commit has its own rules.
+//! 2. Only the answer to a ping from after the standstill counts. A voter that knows of a successor names it, and the writes that
+//!    have waited are redirected.
+//! 3. Writes also wait while an election may be under way, but in all for two node timeouts at most. By then, a node without a
+//!    majority refuses them (`health.rs`).
+//!
+//! Not here: the clock of the lease. The shell has one that steps of the wall clock do not move.
+
+use crate::membership::nodes::NodeKey;
+use crate::view::View;
+use crate::LinkId;
+use std::collections::BTreeMap;
+
+/// The shortest lease. It outlasts some ticks, whatever the node timeout is.
+const MIN_LEASE_MS: u64 = 500;
+/// For how many ticks writes still wait when a majority has answered. The news of an election comes meanwhile.
+const SETTLE_TICKS: u64 = 2;
+/// How often an unanswered ping is repeated. The target of a move leaves some unanswered.
+const REPEAT_TICKS: u64 = 5;
+/// How many ticks the best replica may take from the failure of its primary to its election.
+const ELECTION_TICKS: u64 = 15;
+
+/// Rule 1: returns for how long after a tick this node may take writes, or `None` if there is no limit.
+pub(crate) fn lease_ms(cx: &View<'_>) -> Option<u64> {
+    let can_be_replaced = cx.me().owns_slots()
+        && !cx.facts.has_record
+        && cx.replicas().any(|(_, replica)| !replica.no_failover)
+        && cx.has_quorum(|key, _| key != cx.myself);
+    can_be_replaced.then(|| cx.settings.node_timeout_ms.max(MIN_LEASE_MS))
+}
+
+/// The time after a standstill, in which writes wait.
+#[derive(Debug)]
+pub(crate) struct Standstill {
+    /// The link to each node that was pinged, and how many pings that link had carried before.
+    asked: BTreeMap<NodeKey, (LinkId, u64)>,
+    /// The ticks at which the wait ends at the earliest, and at the latest.
+    earliest: u64,
+    latest: u64,
+}
+
+impl Standstill {
+    pub fn new(cx: &View<'_>) -> Standstill {
+        Standstill {
+            asked: BTreeMap::new(),
+            earliest: 0,
+            latest: cx.ticks + ELECTION_TICKS.max(2 * cx.timeout_ticks()),
+        }
+    }
+
+    /// Notes that the others have declared this node failed.
+    pub fn note_failed(&mut self, ticks: u64) {
+        self.earliest = ticks + ELECTION_TICKS;
+    }
+
+    /// Lets a tick pass. Returns the nodes to ping, or `None` if the wait is over.
+    pub fn tick(&mut self, cx: &View<'_>) -> Option<Vec<NodeKey>> {
+        let has_answered =
+            |&(link, pings): &(LinkId, u64)| cx.links.get(link).is_some_and(|link| link.pongs > pings);
+        if !cx.has_quorum(|key, _| key == cx.myself || self.asked.get(&key).is_some_and(has_answered)) {
+            self.earliest = self.earliest.max(cx.ticks + 1 + SETTLE_TICKS);
+        }
+        let is_confirmed = cx.ticks >= self.earliest && !cx.has_candidate(cx.myself);
+        if is_confirmed || cx.ticks >= self.latest || !cx.me().owns_slots() {
+            return None;
+        }
+        self.asked.retain(|_, (link, _)| cx.links.is_up(*link));
+        let mut to_ping = Vec::new();
+        for (key, node) in
+            cx.others().filter(|(_, node)| node.is_voter() || node.replica_of() == Some(cx.myself))
+        {
+            let Some(link) = node.outbound.filter(|&link| cx.links.is_up(link)) else { continue };
+            let is_repeated = |asked| !has_answered(asked) && cx.ticks.is_multiple_of(REPEAT_TICKS);
+            if self.asked.get(&key).is_none_or(is_repeated) {
+                self.asked.entry(key).or_insert((link, cx.links.get(link).map_or(0, |link| link.pings)));
+                to_ping.push(key);
+            }
+        }
+        Some(to_ping)
+    }
+}
