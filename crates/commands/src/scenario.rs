@@ -283,6 +283,7 @@ impl MiniNode {
             Run::Replication(handler) => {
                 let mut cx = ReplicationExec {
                     facts: &self.replication,
+                    routing: None,
                     session: &self.session,
                     config: &self.config,
                     now: self.now,

@@ -100,7 +100,7 @@ impl Engine {
         // This is how most commands find a node.
         let is_open = self.gates == Gates::OPEN
             && session.subscriptions.is_none()
-            && !(session.is_import() && self.is_demoted())
+            && (!session.is_import() || self.facts.role().is_primary())
             && slot.map_or(!matches!(row.run, Run::Cluster(_)), |slot| self.serves(row, args, slot));
         let passes = is_open
             && match caller {

@@ -124,6 +124,7 @@ impl Engine {
             let (facts, session) = (&*cx.facts.replication, &*cx.session);
             handler(
                 &mut ReplicationExec {
+                    routing: cx.facts.routing.as_deref(),
                     facts,
                     session,
                     config: cx.config,

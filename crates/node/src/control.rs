@@ -29,6 +29,8 @@ pub struct ControlRequest {
     pub session: Session,
     /// Exactly one command.
     pub command: OwnedBatch,
+    /// The routing map of that core, in a cluster.
+    pub routing: Option<Arc<cluster::RoutingMap>>,
     /// No write of the client has a higher log number.
     pub highest: u64,
 }

@@ -11,6 +11,7 @@
 
 mod blocked;
 mod busy;
+mod cluster_cache;
 pub mod connection;
 pub mod control;
 pub mod core;
@@ -22,6 +23,7 @@ mod plan;
 mod prefetch;
 mod presence;
 mod pushes;
+mod reports;
 mod searches;
 pub mod share;
 mod spare;

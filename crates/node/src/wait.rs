@@ -14,6 +14,7 @@
 //! | [`Wait::Data`] | its connection | the home of a key claims it, or its time is over |
 //! | [`Queue::Gate`] | [`Parked`] | [`Event::GateOpened`], [`Event::ScriptIsStuck`], or its client has left (`presence.rs`, `half_closed.rs`) |
 //! | [`Queue::Room`] | [`Parked`] | [`Event::RoomInOrder`] |
+//! | [`Queue::Report`] | [`Parked`] | [`Event::ReportsHold`] |
 //! | [`Queue::Tick`] | [`Parked`] | [`Event::Tick`], at random |
 //! | [`Queue::Migration`] | [`Parked`] | [`Event::RoomForMigration`] |
 //! | [`Queue::AllKeys`] | [`Parked`] | the batch before it is done with all keys |
@@ -57,6 +58,8 @@ pub enum Queue {
     Gate,
     /// For room to make an entry of the order.
     Room,
+    /// For the other cores to apply what the last reply shows (`reports.rs`).
+    Report,
     /// For another try, after their tour was called off.
     Tick,
     /// For room for the payloads of MIGRATE.
@@ -75,6 +78,8 @@ pub enum Event {
     GateOpened,
     /// No ring of shares is crowded.
     RoomInOrder,
+    /// All cores have applied what reports show, or have had their time.
+    ReportsHold,
     /// A tenth of a second has passed.
     Tick,
     /// A MIGRATE has come or ended.

@@ -21,6 +21,7 @@ mod overrun;
 mod presence;
 mod pushes;
 mod relocate;
+mod reports;
 mod script_slots;
 mod shares;
 mod shown;

@@ -24,7 +24,7 @@ fn other(port: u16) -> RoutingNode {
 }
 
 /// All slots are this node's (7000); there are two others.
-fn map(change: impl FnOnce(&mut RoutingMap)) -> Arc<RoutingMap> {
+pub fn map(change: impl FnOnce(&mut RoutingMap)) -> Arc<RoutingMap> {
     let mut map = RoutingMap {
         version: 1,
         state: ClusterState::Ok,

@@ -242,6 +242,8 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         definitions: Default::default(),
         cursors: Default::default(),
         functions: Default::default(),
+        applied: Arc::default(),
+        bus: Arc::default(),
         repeats: Arc::default(),
         last_client_id: Arc::default(),
         command_logs: Arc::default(),

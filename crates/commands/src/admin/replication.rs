@@ -13,7 +13,7 @@ use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, Flags, Run, Trait};
 use crate::framework::words::is;
 use crate::framework::{blocking, Exec, ReplicationAction, ReplicationExec};
-use crate::state::facts::FailoverState;
+use crate::state::facts::{FailoverState, LinkState};
 use rdb::file::{FIELD_EXPIRY, PRODUCERS};
 use rdb::FIRST_VALKEY_VERSION;
 use replication::sync::CopyFacts;
@@ -221,14 +221,14 @@ fn replicaof(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) ->
 
 /// ROLE
 fn role(cx: &mut ReplicationExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    match &cx.facts.primary {
+    match cx.facts.shown_primary(cx.config, cx.routing) {
         Some(primary) => {
             reply.array(5);
             reply.bulk(b"slave");
             reply.bulk(primary.host.as_bytes());
             reply.integer(primary.port.into());
             reply.bulk(primary.link.name().as_bytes());
-            reply.integer(if cx.facts.link_up { primary.processed as i64 } else { -1 });
+            reply.integer(if primary.link == LinkState::Connected { primary.processed as i64 } else { -1 });
         }
         None => {
             let online: Vec<_> =

@@ -128,7 +128,9 @@ fn hello(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     reply.bulk(b"mode");
     reply.bulk(if cx.session.sees_cluster(cx.config) { b"cluster" } else { b"standalone" });
     reply.bulk(b"role");
-    reply.bulk(if cx.facts.replication.is_replica { b"replica" } else { b"master" });
+    // HELLO cannot wait for the other cores, on which the next write may run.
+    let is_primary = cx.facts.role().is_primary() && !cx.facts.node.applied.has_replica();
+    reply.bulk(if is_primary { b"master" } else { b"replica" });
     reply.bulk(b"modules");
     reply.array(0);
     if let Some(zone) = zone {

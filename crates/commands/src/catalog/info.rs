@@ -510,8 +510,9 @@ fn replication(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     let facts = &cx.facts.replication;
     let seconds_since = |ms: u64| cx.now.unix_ms().saturating_sub(ms) / 1000;
     report.section("Replication");
-    report.field("role", if facts.primary.is_some() { "slave" } else { "master" });
-    if let Some(primary) = &facts.primary {
+    let primary = facts.shown_primary(cx.config, cx.facts.routing.as_deref());
+    report.field("role", if primary.is_some() { "slave" } else { "master" });
+    if let Some(primary) = &primary {
         write_primary(report, cx, primary, &seconds_since);
     }
     report.field("connected_slaves", facts.replicas.len());
@@ -541,7 +542,7 @@ fn replication(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     report.field("repl_backlog_size", cx.config.number(Id::ReplBacklogSize));
     report.field("repl_backlog_first_byte_offset", first);
     report.field("repl_backlog_histlen", length);
-    if facts.primary.is_some() {
+    if primary.is_some() {
         report.field("stream_commands_failed", facts.stream_commands_failed);
         report.field("stream_commands_unknown", facts.stream_commands_unknown);
         report.field("stream_stopped", u8::from(facts.stopped_by.is_some()));

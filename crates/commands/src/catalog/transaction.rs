@@ -54,6 +54,9 @@ pub const TABLE: &[Command] = &[
 
 /// Bytes that a queued argument takes beside its own.
 const ARGUMENT: usize = 8;
+/// A transaction that shows the cluster after so many commands goes to the bus command by command. As one request, it could keep
+/// the bus from its heartbeats.
+const MOST_ON_BUS: usize = 32;
 
 impl Transaction {
     /// Queues a command. `first` is the slot of its first key. After an error nothing will run, and nothing is kept.
@@ -97,7 +100,8 @@ impl Transaction {
             }
             Run::Cluster(_) => {
                 self.elsewhere += 1;
-                self.on_cluster += 1;
+                let is_too_long = self.len() > MOST_ON_BUS && crate::admin::cluster::only_shows_cluster(row);
+                self.on_cluster += usize::from(!is_too_long);
             }
         }
     }

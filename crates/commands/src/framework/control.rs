@@ -211,6 +211,8 @@ pub enum ReplicationAction {
 pub struct ReplicationExec<'a> {
     /// The node's current primary and replicas.
     pub facts: &'a crate::state::facts::ReplicationFacts,
+    /// The routing map of the client's core, in a cluster.
+    pub routing: Option<&'a cluster::RoutingMap>,
     /// The client's session.
     pub session: &'a Session,
     /// The configuration in force.

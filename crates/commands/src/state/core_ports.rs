@@ -59,7 +59,7 @@ impl Session {
     }
 
     /// Returns how CLUSTER NODES and CLUSTER REPLICAS list a node for this client.
-    pub(crate) fn node_lines(&self) -> Lines {
+    pub fn node_lines(&self) -> Lines {
         match self.sees_cores_in_nodes() {
             true => Lines::ByCore { asked: self.core_of_port },
             false => Lines::ByNode,

@@ -2,19 +2,25 @@
 //!
 //! Not here: the counters that they hold (`statistics.rs`).
 
+mod applied;
+mod bus;
 mod certificates;
 mod persistence;
 mod replication;
+mod role;
 mod scale;
 mod shell;
 mod stop;
 
+pub use self::applied::{Applied, Versions};
+pub use self::bus::BusFacts;
 pub use self::certificates::{CertificateFacts, Certificates};
 pub use self::persistence::{JournalFacts, PersistenceFacts, WriteFacts};
 pub use self::replication::{
     FailoverState, LinkClient, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, ReplicationFacts, SyncFacts,
     Traffic,
 };
+pub use self::role::Role;
 pub use self::scale::Scale;
 pub use self::shell::Shell;
 pub use self::stop::StopDeadline;
@@ -55,6 +61,10 @@ pub struct NodeFacts {
     pub cores: u8,
     /// The memory in which the keys of all cores lie.
     pub memory: keyspace::NodeMemory,
+    /// What each core has applied of the control plane's changes.
+    pub applied: Arc<Applied>,
+    /// What the cluster bus shows the cores.
+    pub bus: Arc<BusFacts>,
     /// The ports that lead to single cores.
     pub core_ports: CorePorts,
     /// The changes that clients have sent to these ports.
@@ -193,9 +203,22 @@ pub struct CoreFacts {
     pub replication: Arc<ReplicationFacts>,
     /// Cluster facts for INFO and the gates; `None` in standalone mode.
     pub routing: Option<Arc<cluster::RoutingMap>>,
+    /// The version of the routing map that writes need ([`BusFacts::routing_for_writes`]).
+    pub routing_for_writes: u64,
 }
 
 impl CoreFacts {
+    /// Returns the node's role.
+    #[inline]
+    pub fn role(&self) -> Role {
+        Role::of(&self.replication, self.routing.as_deref())
+    }
+
+    /// Returns whether the bus has stood still for so long that this primary may have been replaced.
+    pub fn is_bus_stalled(&self) -> bool {
+        self.routing.as_ref().is_some_and(|map| map.version < self.routing_for_writes)
+    }
+
     /// Returns the routing map if this node [hides](cluster::RoutingMap::hides) the keys of other shards' slots. Keys that
     /// MIGRATE brings are whole, so only a shard with atomic migrations does.
     pub fn hiding(&self) -> Option<&Arc<cluster::RoutingMap>> {

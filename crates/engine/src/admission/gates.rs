@@ -269,7 +269,9 @@ impl Engine {
             },
             Gate::Replicas if gates.no_replicas && writes => CommandError::NoReplicas,
             Gate::ReadOnly if gates.read_only && writes => CommandError::ReadOnly,
-            Gate::ReadOnly if session.is_import() && self.is_demoted() => CommandError::ReadOnly,
+            Gate::ReadOnly if session.is_import() && !self.facts.role().is_primary() => {
+                CommandError::ReadOnly
+            }
             Gate::Stale if gates.stale && !flags.has(Flags::STALE) => CommandError::MasterDown,
             // A share comes from a core that has opened already.
             Gate::Loading if gates.loading == Loading::Over => match caller {
@@ -315,7 +317,7 @@ impl Engine {
         let (status, facts) = (&routing.sync, &self.facts.replication);
         match facts.sync.periods.stage() {
             Stage::Off if !status.is_on => SyncGate::Open,
-            _ if facts.is_replica => SyncGate::Replica,
+            _ if self.facts.role().follows() => SyncGate::Replica,
             _ if status.is_on && !status.leads && role_changes => SyncGate::Pause,
             _ if status.is_on && !status.leads => SyncGate::Down,
             _ if status.lacks_replicas => SyncGate::NoReplicas,
@@ -399,11 +401,6 @@ impl Engine {
         let mut has_keys = false;
         request.for_each_key(session, |_, _| has_keys = true);
         self.facts.node.scripts.stuck().filter(|_| !has_keys)
-    }
-
-    /// Whether this node is a replica, or about to be one. The cluster knows that before it lets held writes go on.
-    pub(super) fn is_demoted(&self) -> bool {
-        self.facts.replication.is_replica || self.facts.routing.as_ref().is_some_and(|map| map.is_replica)
     }
 
     /// Whether a command may change a key of a slot that is held, or all keys. Reads count if they are held, too.

@@ -91,7 +91,9 @@ impl Core {
         match query.end_wave(&self.engine.facts.node.definitions, self.engine.now.unix_ms()) {
             Next::Wave => self.begin_wave(batch, query),
             Next::Rest => self.searches.rest(batch, query, &self.engine),
-            Next::Reply => self.word_reply(batch, Gathered { query: Some(Ok(query)), ..Gathered::default() }),
+            Next::Reply => {
+                self.word_reply(batch, Gathered { query: Some(Ok(query)), ..Gathered::default() }, false)
+            }
             Next::Again => self.departures.push_back(batch),
             Next::Tour => {
                 batch.work = Some(Box::new(Work::AtOnce));

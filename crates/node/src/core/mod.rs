@@ -46,6 +46,7 @@ use self::memory::{background, client_memory, evict, waste};
 use self::replication::{errand, loading, roles};
 use crate::blocked::Blocked;
 use crate::busy::Busy;
+use crate::cluster_cache::ClusterCache;
 use crate::connection::Connection;
 use crate::control::{FromControl, ToAdmin, ToCluster, ToControl, ToReplication};
 use crate::loans::Loans;
@@ -54,6 +55,7 @@ use crate::message::{Batch, ConnId, Message};
 use crate::output::{Output, Replies};
 pub use crate::pushes::Post;
 use crate::pushes::Pushes;
+use crate::reports::Reports;
 use crate::searches::Searches;
 use crate::spare::SpareBuffers;
 use crate::tours::Tours;
@@ -162,6 +164,8 @@ pub struct Core {
     /// [`Core::is_calm`], as found before the commands that run now.
     calm: bool,
     roles: roles::Roles,
+    reports: Reports,
+    cluster_cache: ClusterCache,
     loading: Option<Box<loading::Loading>>,
 }
 
@@ -247,8 +251,11 @@ impl Core {
             clients: client_memory::ClientLimit::default(),
             calm: false,
             roles: roles::Roles::default(),
+            reports: Reports::new(setup.core, setup.cores),
+            cluster_cache: ClusterCache::default(),
             loading: None,
         };
+        core.reports.note_applied(&core.engine.facts, None);
         core.set_gates();
         core.measure_room();
         core
@@ -351,6 +358,7 @@ impl Core {
             ("claims", self.blocked.is_settled()),
             ("busy keys", self.busy.is_empty()),
             ("jobs", !self.parked.has(Queue::Step)),
+            ("reports", !self.parked.has(Queue::Report)),
             ("queries", self.searches.is_empty()),
             ("migrations", self.migrations.is_empty() && !self.parked.has(Queue::Migration)),
             ("a script", !self.parked.has(Queue::Script)),
@@ -385,6 +393,10 @@ impl Core {
             self.open_core();
             self.order.admits = Admits::Nobody;
         }
+        if std::mem::take(&mut self.roles.has_new_lease) {
+            self.set_gates();
+            self.run_ready();
+        }
         self.look_at_memory();
         self.look_at_clients();
         self.look_at_log();
@@ -394,6 +406,10 @@ impl Core {
         }
         if self.engine.gates.pause.until_ms != 0 && now.unix_ms() >= self.engine.gates.pause.until_ms {
             self.end_pause();
+            self.run_ready();
+        }
+        if self.parked.has(Queue::Report) && !self.reports_wait(true) {
+            self.wake(Event::ReportsHold);
             self.run_ready();
         }
         if self.blocked.first_deadline().is_some_and(|at| at <= now.unix_ms()) {
@@ -531,6 +547,7 @@ impl Core {
                 self.tell(ToAdmin::ConfigApplied(number));
             }
             FromControl::Routing(map) => {
+                self.reports.note_routing(map.version);
                 self.roles.pending.routing = Some(map);
             }
             FromControl::LibrariesShared(version) => {
@@ -729,8 +746,11 @@ impl Core {
                 self.end_stranded_clients();
             }
             let before = self.engine.facts.routing.clone();
-            let changes_gates = before.as_ref().is_some_and(|old| old.holds_writes != map.holds_writes);
+            let changes_gates = was_replica != map.is_replica
+                || self.engine.facts.is_bus_stalled()
+                || before.as_ref().is_some_and(|old| old.holds_writes != map.holds_writes);
             self.engine.set_routing(map);
+            self.reports.note_applied(&self.engine.facts, None);
             self.follow_plain_route(before.as_ref().and_then(|old| old.plain.as_ref()));
             if changes_gates || self.engine.gates.sync != self.sync_gate() {
                 self.set_gates();

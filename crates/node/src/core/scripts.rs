@@ -104,7 +104,8 @@ impl Core {
     fn ask_cluster_for_script(&mut self, batch: &Batch, command: OwnedBatch, protocol: Protocol) {
         let session = Session { protocol, transaction: None, ..batch.session.clone() };
         let conn = ConnId::of_errand(0);
-        self.tell(Box::new(ControlRequest { core: self.id, conn, session, command, highest: 0 }));
+        let routing = self.engine.facts.routing.clone();
+        self.tell(Box::new(ControlRequest { core: self.id, conn, session, command, routing, highest: 0 }));
     }
 
     fn start_tour_of_script(&mut self, commands: OwnedBatch) {

@@ -37,6 +37,21 @@ impl Core {
         }
     }
 
+    /// Gives back a batch whose last reply is a report, or parks it until the report holds on all cores.
+    pub(super) fn pass_report(&mut self, batch: Box<Batch>, shows_role: bool) -> Option<Box<Batch>> {
+        // No core applies a change while a transaction has all keys.
+        if batch.has_all_keys() || !self.reports_wait(shows_role) {
+            return Some(batch);
+        }
+        self.park(batch, Wait::In(Queue::Report));
+        None
+    }
+
+    pub(super) fn reports_wait(&mut self, shows_role: bool) -> bool {
+        let (applied, now_ms) = (&self.engine.facts.node.applied, self.engine.now.unix_ms());
+        self.reports.must_wait(applied, now_ms, shows_role, self.parked.has(Queue::Report))
+    }
+
     /// Lets the batches go on that have waited for an event. They run when the caller is done ([`Core::run_ready`]).
     pub(super) fn wake(&mut self, event: Event) {
         match event {
@@ -45,6 +60,7 @@ impl Core {
                 self.departures.append(&mut self.parked.take(Queue::Gate));
             }
             Event::RoomInOrder => self.departures.append(&mut self.parked.take(Queue::Room)),
+            Event::ReportsHold => self.departures.append(&mut self.parked.take(Queue::Report)),
             Event::Tick => {
                 self.parked.gate_ticks =
                     self.parked.gate_ticks.saturating_add(self.parked.has(Queue::Gate).into());

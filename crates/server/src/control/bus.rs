@@ -7,6 +7,9 @@
 //!
 //!     cores, admin, timer, links --events--> queue --> Cluster --outputs--> links, files, cores
 //!
+//! Clients cannot starve the bus. The cores cache the replies that clients poll, and other requests wait in a queue of their own,
+//! behind all events. A busy driver pauses, so that links and ticks can make events.
+//!
 //! A reply to an operator waits until the cores have applied the routing that the command has changed (rule R3), until
 //! nodes.conf is saved, and until the replicas know of new slots.
 
@@ -52,6 +55,7 @@ use parts::PartLinks;
 use protection::Demands;
 use relay_check::RelayCheck;
 use requests::Requests;
+use runtime::clock::{boot_us, mono_us};
 use runtime::control::{
     lock_file, replace_file, spawn_executor, Ctx, Durability, Executor, FileLock, ListenOptions,
 };
@@ -72,6 +76,11 @@ use watch::Watch;
 const TICK: Duration = Duration::from_millis(100);
 /// Events that are handled before their outputs are carried out together.
 const MOST_TOGETHER: usize = 64;
+/// For how long the driver works before it pauses, microseconds.
+const LONGEST_BUSY_US: u64 = 2_000;
+/// The pause, in which the tasks of the links and of the timer run. A mere yield does not make every executor poll its sockets.
+const PAUSE: Duration = Duration::from_micros(50);
+
 /// What the executor needs at its start.
 pub struct Parts {
     /// The configuration in force.
@@ -294,15 +303,26 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
         led_us: None,
     };
     let mut membership = None;
-    while let Some(event) = inbox.recv().await {
-        driver.handle(event).await;
-        for _ in 1..MOST_TOGETHER {
+    let mut busy_since_us = mono_us();
+    loop {
+        if inbox.is_empty() && !driver.requests.has_queued() {
+            let Some(event) = inbox.recv().await else { break };
+            busy_since_us = mono_us();
+            driver.take(event).await;
+        } else if mono_us() >= busy_since_us + LONGEST_BUSY_US {
+            driver.cx.sleep(PAUSE).await;
+            busy_since_us = mono_us();
+        }
+        // Requests do not count: each client has one at most.
+        let mut handled = 0;
+        while handled < MOST_TOGETHER {
             let Some(event) = inbox.try_pop() else { break };
-            driver.handle(event).await;
+            handled += usize::from(driver.take(event).await);
         }
         driver.try_to_stop().await;
         driver.carry_out().await;
         driver.publish().await;
+        driver.run_queued(busy_since_us + LONGEST_BUSY_US).await;
         driver.end_stream().await;
         driver.arrived.hand_over(&driver.cores);
         driver.tell_membership(&mut membership);
@@ -338,8 +358,35 @@ impl Driver {
         }
     }
 
+    /// Handles an event, after it has outdated what the cores have cached. Returns false for a request, which is only queued.
+    async fn take(&mut self, event: ToBus) -> bool {
+        let is_request = matches!(event, ToBus::Core { message: ToCluster::Request(_), .. });
+        match event {
+            _ if is_request => {}
+            // The maps show the offsets of other nodes, which change without a save or a new routing.
+            ToBus::Tick | ToBus::Config(..) | ToBus::Replication(_) => self.facts.bus.note_map_change(),
+            _ => self.facts.bus.note_change(),
+        }
+        self.handle(event).await;
+        !is_request
+    }
+
+    /// Lets the cores take writes for another node timeout. If the lease has run out, they first get a routing that holds writes.
+    fn renew_lease(&mut self, now_ms: u64) {
+        let (bus, now_us) = (&self.facts.bus, boot_us());
+        if bus.is_lease_over(now_us) {
+            self.cluster.handle_standstill(now_ms);
+            bus.resume_at(self.cluster.routing_version());
+        }
+        bus.set_lease(self.cluster.lease_ms().map(|ms| now_us.saturating_add(ms.saturating_mul(1_000))));
+    }
+
     async fn handle(&mut self, event: ToBus) {
         let now_ms = self.clock.now_ms();
+        // After a standstill, messages may come before the next tick.
+        if matches!(event, ToBus::Tick) || self.facts.bus.is_lease_over(boot_us()) {
+            self.renew_lease(now_ms);
+        }
         match event {
             ToBus::Tick => {
                 self.links.values_mut().for_each(|link| link.outflow.handle_tick());
@@ -364,7 +411,7 @@ impl Driver {
                 self.config = config;
                 let _ = self.admin.push(ToAdmin::BusConfigApplied(number)).await;
             }
-            ToBus::Core { core, message: ToCluster::Request(request) } => self.request(core, *request).await,
+            ToBus::Core { message: ToCluster::Request(request), .. } => self.requests.queue(*request),
             ToBus::Core { core, message: ToCluster::RoutingApplied(version) } => {
                 self.applied[usize::from(core)] = version;
                 let all = self.applied.iter().copied().min().unwrap_or(version);
@@ -463,6 +510,9 @@ impl Driver {
     /// Carries out all outputs of the state machine, in their order.
     async fn carry_out(&mut self) {
         while let Some(output) = self.later.pop_front().or_else(|| self.cluster.poll_output()) {
+            if matches!(output, Output::Save { .. } | Output::Routing(_)) {
+                self.facts.bus.note_map_change();
+            }
             match output {
                 Output::Save { version, text, fsync } => self.save(version, text, fsync),
                 Output::Routing(map) => {

@@ -134,6 +134,8 @@ pub struct State {
     tick_at_us: u64,
     /// Whether that tick is a late one, because nothing is due before. Any other turn ends that.
     dozes: bool,
+    /// When the core has last looked at the lease of the bus, unix milliseconds.
+    lease_seen_ms: u64,
     /// Whether this turn has had a tick.
     has_ticked: bool,
     /// Before the next turn is over (DEBUG SLEEP), microseconds.
@@ -167,6 +169,13 @@ impl App {
     }
 
     fn begin_at(&mut self, now: node::Now) {
+        // The lease has a clock of its own, which a busy core reads once in a millisecond.
+        if self.bus.is_some()
+            && std::mem::replace(&mut self.state.lease_seen_ms, now.unix_ms()) != now.unix_ms()
+        {
+            let version = self.core.facts().node.bus.routing_for_writes(runtime::clock::boot_us());
+            self.core.set_routing_for_writes(version);
+        }
         self.core.begin_turn(now);
         let is_behind = self.lines.is_log_behind() || self.is_control_behind();
         self.core.set_log_behind(is_behind);
@@ -332,7 +341,11 @@ impl App {
     fn push_control(&mut self) {
         while let Some(message) = self.core.poll_control() {
             let message = match message {
-                ToControl::Cluster(ToCluster::Publish(_)) => self.hold_published(message),
+                ToControl::Cluster(ToCluster::Publish(_)) => {
+                    // The publisher's next CLUSTER INFO counts these messages.
+                    self.core.facts().node.bus.note_change();
+                    self.hold_published(message)
+                }
                 _ => Some(message),
             };
             self.state.control.extend(message);

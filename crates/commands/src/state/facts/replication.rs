@@ -105,6 +105,8 @@ pub struct LoadFacts {
 /// The primary that a node follows.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PrimaryFacts {
+    /// The node id of the primary, once the cluster has had replication follow it.
+    pub id: Option<cluster::NodeId>,
     /// The name or address of the primary.
     pub host: String,
     /// The port of the primary.

@@ -32,6 +32,8 @@ pub enum Verdict {
     Busy,
     /// Clients get `-CLUSTERDOWN`.
     ClusterDown,
+    /// Writes wait, because the cluster bus stands still.
+    BusStalled,
     /// A primary without slots, such as a new node that is about to become a replica.
     NoSlots,
     /// A replica in a full sync.
@@ -48,15 +50,15 @@ pub enum Verdict {
 
 impl Verdict {
     /// Returns the state of the node by its role alone.
-    fn of_role(facts: &CoreFacts) -> Verdict {
+    fn of_role(facts: &CoreFacts, config: &Config) -> Verdict {
         let (replication, routing) = (&facts.replication, facts.routing.as_deref());
-        // The cluster changes a role a moment before replication does.
-        let is_replica = replication.is_replica || routing.is_some_and(|map| map.is_replica);
-        let link = replication.primary.as_ref().map(|primary| primary.link);
+        let is_replica = !facts.role().is_primary();
+        let link = replication.shown_primary(config, routing).map(|primary| primary.link);
         match routing {
             _ if facts.node.stop.is_set() => Verdict::Stopping,
             _ if replication.loading => Verdict::Loading,
             _ if facts.node.scripts.stuck().is_some() => Verdict::Busy,
+            _ if facts.is_bus_stalled() => Verdict::BusStalled,
             Some(map) if map.state != ClusterState::Ok => Verdict::ClusterDown,
             _ if is_replica && replication.stopped_by.is_some() => Verdict::StreamStopped,
             _ if is_replica => match link {
@@ -86,7 +88,7 @@ impl Verdict {
             }
             route => route == Some(&PlainRoute::SeveralShards),
         };
-        let of_role = match Verdict::of_role(facts) {
+        let of_role = match Verdict::of_role(facts, config) {
             Verdict::NoSlots if config.cluster_witness() => Verdict::Witness,
             verdict => verdict,
         };
@@ -127,6 +129,7 @@ impl Verdict {
             Verdict::Unwritable => ("unwritable", "the node cannot write to its directory"),
             Verdict::Busy => ("busy", "a script keeps the node busy"),
             Verdict::ClusterDown => ("cluster_down", "the cluster is down, or has not formed yet"),
+            Verdict::BusStalled => ("bus_stalled", "the cluster bus stands still"),
             Verdict::NoSlots => ("no_slots", "the node has no slots and no primary"),
             Verdict::Syncing => ("syncing", "the replica is in a full sync"),
             Verdict::LinkDown => ("link_down", "the replica has no link to its primary"),
@@ -161,18 +164,27 @@ mod tests {
 
     #[test]
     fn a_replica_is_ready_only_while_it_follows_the_stream() {
-        assert_eq!(Verdict::of_role(&replica(LinkState::Connected, None)), Verdict::Follows);
-        assert_eq!(Verdict::of_role(&replica(LinkState::Sync, None)), Verdict::Syncing);
-        assert_eq!(Verdict::of_role(&replica(LinkState::Handshake, None)), Verdict::LinkDown);
-        assert_eq!(Verdict::of_role(&replica(LinkState::Connected, Some("FOO"))), Verdict::StreamStopped);
+        assert_eq!(
+            Verdict::of_role(&replica(LinkState::Connected, None), &Config::default()),
+            Verdict::Follows
+        );
+        assert_eq!(Verdict::of_role(&replica(LinkState::Sync, None), &Config::default()), Verdict::Syncing);
+        assert_eq!(
+            Verdict::of_role(&replica(LinkState::Handshake, None), &Config::default()),
+            Verdict::LinkDown
+        );
+        assert_eq!(
+            Verdict::of_role(&replica(LinkState::Connected, Some("FOO")), &Config::default()),
+            Verdict::StreamStopped
+        );
     }
 
     #[test]
     fn a_node_that_stops_is_not_ready() {
         let facts = CoreFacts::default();
-        assert_eq!(Verdict::of_role(&facts), Verdict::Serves);
+        assert_eq!(Verdict::of_role(&facts, &Config::default()), Verdict::Serves);
         facts.node.stop.set(Some(1));
-        assert_eq!(Verdict::of_role(&facts), Verdict::Stopping);
+        assert_eq!(Verdict::of_role(&facts, &Config::default()), Verdict::Stopping);
     }
 
     #[test]

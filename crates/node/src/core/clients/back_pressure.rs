@@ -70,10 +70,17 @@ impl Core {
         if !self.runnable.is_empty() {
             return Some(self.engine.now.unix_ms());
         }
-        [self.blocked.first_deadline(), self.held.look_at_ms, self.plain.next_look_ms(self.engine.now)]
-            .into_iter()
-            .flatten()
-            .min()
+        // A core that applies a change wakes no other.
+        let reports = self.parked.has(crate::wait::Queue::Report).then(|| self.engine.now.unix_ms() + 1);
+        [
+            reports,
+            self.blocked.first_deadline(),
+            self.held.look_at_ms,
+            self.plain.next_look_ms(self.engine.now),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// At the beginning of a turn: asks how much has moved for those who are held back, if it is time.

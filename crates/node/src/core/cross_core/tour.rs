@@ -303,7 +303,7 @@ impl Core {
             batch.work = Some(Box::new(Work::Gathered(Box::new(gathered))));
             return self.ask_control(batch);
         }
-        self.word_reply(batch, gathered);
+        self.word_reply(batch, gathered, false);
     }
 
     /// A tour was called off.
@@ -329,13 +329,13 @@ impl Core {
     pub(crate) fn informed(&mut self, conn: ConnId) {
         let Some(mut batch) = self.take_answered(conn) else { return };
         match batch.work.take().map(|work| *work) {
-            Some(Work::Gathered(gathered)) => self.word_reply(batch, *gathered),
+            Some(Work::Gathered(gathered)) => self.word_reply(batch, *gathered, true),
             work => unreachable!("it waits with {work:?}"),
         }
     }
 
-    /// Words the reply of a tour, and the batch goes on.
-    pub(crate) fn word_reply(&mut self, mut batch: Box<Batch>, gathered: Gathered) {
+    /// Words the reply of a tour, and the batch goes on. `is_informed` says that the reply shows facts of the hub.
+    pub(crate) fn word_reply(&mut self, mut batch: Box<Batch>, gathered: Gathered, is_informed: bool) {
         if batch.wants_report() {
             return self.finish_report(batch, gathered);
         }
@@ -349,6 +349,7 @@ impl Core {
         self.engine.run_as(session, reply, args, &found, How::default(), finish);
         self.pass_on(session.id);
         batch.pass_command();
-        self.departures.push_back(batch);
+        let goes_on = if is_informed { self.pass_report(batch, true) } else { Some(batch) };
+        self.departures.extend(goes_on);
     }
 }

@@ -11,6 +11,7 @@
 //! 1. A batch owns its bytes; it is in one place: in a message, in a tour, or parked (`crate::wait`).
 //! 2. After a disconnect the batch runs to its end, unless it has waited (`crate::presence`); its replies are dropped at home.
 
+use crate::cluster_cache::{Cached, Key};
 use crate::connection::{Connection, Whereabouts};
 use crate::control::ControlRequest;
 use crate::core::step::{Holding, Step};
@@ -107,6 +108,7 @@ impl Core {
             Detour::Home => match run() {
                 Run::Transaction(_) if !runs_on_cluster(&batch.session) => self.begin_transaction(batch),
                 Run::EveryCore(tour) => return self.start_tour(batch, tour),
+                Run::Cluster(_) => return self.ask_cluster(batch),
                 _ => self.ask_control(batch),
             },
         }
@@ -170,6 +172,35 @@ impl Core {
         self.put_back(connection);
     }
 
+    /// Answers a batch's next command from the cache, or has it wait for the bus. The batch comes back if it goes on at once.
+    fn ask_cluster(&mut self, mut batch: Box<Batch>) -> Option<Box<Batch>> {
+        let (index, row) =
+            table().find(batch.commands.args(batch.next)).expect("a planned command has a row");
+        if row.has(Trait::ListsSlots) {
+            batch.session.has_read_slots = true;
+        } else if row.has(Trait::ListsNodes) {
+            batch.session.has_read_slots &= batch.session.sees_cores_in_nodes();
+        }
+        // A bus that stands still outdates nothing, and its last map may name this node in place of a successor.
+        let uses_cache = self.connections.contains_key(&batch.conn) && !self.engine.facts.is_bus_stalled();
+        let key = Key::of((index, row), &batch.session).filter(|_| uses_cache);
+        match key.and_then(|key| self.cluster_cache.look_up(key, batch.conn, &self.engine.facts.node.bus)) {
+            None => self.ask_control(batch),
+            Some(Cached::Asked(_)) => {
+                batch.asked_us = self.engine.now.unix_us;
+                self.park(batch, Wait::ControlPlane);
+            }
+            Some(Cached::Reply(mut cached)) => {
+                self.answer(&mut batch, |_, reply| {
+                    reply.append(cached.take_segments());
+                    true
+                });
+                return self.pass_report(batch, false);
+            }
+        }
+        None
+    }
+
     /// Asks the control plane about a batch's next command.
     pub(crate) fn ask_control(&mut self, mut batch: Box<Batch>) {
         batch.asked_us = self.engine.now.unix_us;
@@ -178,21 +209,19 @@ impl Core {
         }
         let mut command = OwnedBatch::new();
         command.push(batch.commands.args(batch.next));
-        match crate::core::table().find(command.args(0)) {
-            Some((_, row)) if row.has(Trait::ListsSlots) => batch.session.has_read_slots = true,
-            Some((_, row)) if row.has(Trait::ListsNodes) => {
-                batch.session.has_read_slots &= batch.session.sees_cores_in_nodes()
-            }
-            _ => {}
-        }
+        let routing = self.engine.facts.routing.clone();
         let Batch { conn, highest, ref session, .. } = *batch;
-        let request = ControlRequest { core: self.id, conn, session: session.clone(), command, highest };
+        let request =
+            ControlRequest { core: self.id, conn, session: session.clone(), command, routing, highest };
         self.tell(Box::new(request));
         self.park(batch, Wait::ControlPlane);
     }
 
     /// The control plane answered a connection's command.
     pub(crate) fn control_replied(&mut self, conn: ConnId, answer: Reply) {
+        for other in self.cluster_cache.handle_reply(conn, &answer) {
+            self.control_replied(other, answer.clone());
+        }
         if let Some(batch) = self.take_answered(conn) {
             self.go_on_with_answer(batch, answer);
         }
@@ -220,6 +249,9 @@ impl Core {
     fn go_on_with_answer(&mut self, mut batch: Box<Batch>, mut answer: Reply) {
         let args = batch.commands.args(batch.next);
         let has = |what: Trait| self.engine.find(args).row.is_some_and(|(_, row)| row.has(what));
+        let run = self.engine.find(args).row.map(|(_, row)| row.run);
+        let shows_role = matches!(run, Some(Run::Replication(_))) && !has(Trait::WaitsForReplicas);
+        let is_report = shows_role || matches!(run, Some(Run::Cluster(_) | Run::Transaction(_)));
         let ends_transaction = has(Trait::EndsTransaction);
         if !has(Trait::WaitsForReplicas) {
             let took_us = self.engine.now.unix_us.saturating_sub(batch.asked_us);
@@ -238,7 +270,8 @@ impl Core {
         if batch.transaction.is_none() {
             batch.session.close |= self.has_lost_rights(&mut batch.session);
         }
-        self.travel(batch);
+        let goes_on = if is_report { self.pass_report(batch, shows_role) } else { Some(batch) };
+        goes_on.into_iter().for_each(|batch| self.travel(batch));
     }
 
     /// CLIENT PAUSE is over: everybody who waited goes on, in order.

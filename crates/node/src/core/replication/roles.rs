@@ -66,6 +66,8 @@ pub(crate) struct Roles {
     /// Writes are held back because the log is not read fast enough: this core's, or that of all cores.
     log_is_long: bool,
     log_is_behind: bool,
+    /// Whether the lease of the bus has run out, or has begun again, since the last turn.
+    pub has_new_lease: bool,
     /// This node is a replica that takes writes of its clients.
     pub takes_own_keys: bool,
     pub own_keys: OwnKeys,
@@ -76,13 +78,21 @@ impl Core {
     /// New facts of replication.
     pub(crate) fn take_role(&mut self, version: u64, facts: Arc<ReplicationFacts>) {
         let old = &self.engine.facts.replication;
+        if !facts.has_rules_of(old, &self.engine.config) {
+            self.reports.note_rules(version);
+        }
         let ends_failover = old.failover == FailoverState::InProgress && facts.failover != old.failover;
         if facts.is_replica == old.is_replica && !ends_failover && self.roles.pending.role.is_none() {
-            self.engine.facts.replication = facts;
-            self.roles.applied.push(version);
-            return self.set_gates();
+            return self.apply_facts(version, facts);
         }
         self.roles.pending.role = Some((version, facts));
+    }
+
+    fn apply_facts(&mut self, version: u64, facts: Arc<ReplicationFacts>) {
+        self.engine.facts.replication = facts;
+        self.roles.applied.push(version);
+        self.reports.note_applied(&self.engine.facts, Some(version));
+        self.set_gates();
     }
 
     /// How many keys are here, once no slot is lent.
@@ -95,9 +105,7 @@ impl Core {
         if let Some((version, facts)) = self.roles.pending.role.take() {
             let demoted = facts.is_replica && !self.engine.facts.replication.is_replica;
             let promoted = !facts.is_replica && self.engine.facts.replication.is_replica;
-            self.engine.facts.replication = facts;
-            self.roles.applied.push(version);
-            self.set_gates();
+            self.apply_facts(version, facts);
             // In a cluster, the routing map is the last to show the role.
             if promoted && self.engine.facts.routing.is_none() {
                 self.end_stranded_clients();
@@ -147,26 +155,26 @@ impl Core {
     pub(crate) fn set_gates(&mut self) {
         self.review_listeners();
         let (facts, settings) = (&self.engine.facts.replication, &self.engine.settings);
-        let before = self.engine.gates;
+        let (before, role) = (self.engine.gates, self.engine.facts.role());
         let (now_ms, sync) = (self.engine.now.unix_ms(), self.sync_gate());
         let is_read_only = settings.replica_read_only || sync == SyncGate::Replica;
         let good_replicas = facts.replicas_within(self.engine.config.min_replicas_max_lag(), now_ms);
         // An AOF that is turned off ends only when it has all earlier changes.
         let has_aof = self.engine.config.appendonly() || facts.persistence.journal.is_some();
         let replies_wait = facts.sync.periods.stage() != Stage::Off || has_aof;
-        self.engine.log.keep_slot_numbers(replies_wait && !facts.is_replica);
+        self.engine.log.keep_slot_numbers(replies_wait && !role.follows());
         self.engine.gates = Gates {
             sync,
             plain: self.plain_gate(),
-            disk: facts.persistence.refusal(&self.engine.config).filter(|_| !facts.is_replica),
+            disk: facts.persistence.refusal(&self.engine.config).filter(|_| role.is_primary()),
             disk_stalls: facts.persistence.is_stalled
                 && !facts.replicas.is_empty()
-                && !facts.is_replica
+                && role.is_primary()
                 && !self.engine.config.cluster_enabled(),
-            no_replicas: !facts.is_replica && good_replicas < settings.min_replicas,
-            read_only: facts.is_replica && is_read_only,
-            redirects: facts.is_replica && !self.engine.config.cluster_enabled(),
-            stale: facts.is_replica && !facts.link_up && !settings.serve_stale_data,
+            no_replicas: role.is_primary() && good_replicas < settings.min_replicas,
+            read_only: !role.is_primary() && is_read_only,
+            redirects: role.follows() && !self.engine.config.cluster_enabled(),
+            stale: role.follows() && !facts.link_up && !settings.serve_stale_data,
             loading: match before.loading {
                 _ if !facts.loading && facts.load_is_ending => Loading::Over,
                 _ if !facts.loading => Loading::No,
@@ -181,10 +189,11 @@ impl Core {
                 || self.roles.log_is_long
                 || self.plain.awaits_listeners()
                 || self.engine.facts.routing.as_ref().is_some_and(|map| map.holds_writes)
-                || !facts.is_replica && facts.persistence.holds_writes(&self.engine.config),
+                || self.engine.facts.is_bus_stalled()
+                || !role.follows() && facts.persistence.holds_writes(&self.engine.config),
             ..before
         };
-        self.roles.takes_own_keys = facts.is_replica && !is_read_only;
+        self.roles.takes_own_keys = role.follows() && !is_read_only;
         let waited_for_load = matches!(before.loading, Loading::Since(_) | Loading::Over)
             && before.loading != self.engine.gates.loading;
         let waited_for_sync = before.sync.lets_wait() && sync != before.sync;
@@ -207,6 +216,12 @@ impl Core {
             self.wake(Event::GateOpened);
             self.run_ready();
         }
+    }
+
+    /// Has writes wait until the core has applied this version of the routing map. Looked at when the next turn begins.
+    pub fn set_routing_for_writes(&mut self, version: u64) {
+        self.roles.has_new_lease |=
+            std::mem::replace(&mut self.engine.facts.routing_for_writes, version) != version;
     }
 
     /// Returns whether this core takes its node for a replica.

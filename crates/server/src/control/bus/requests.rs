@@ -11,6 +11,8 @@
 //! 2. Some requests need to know how many keys there are. The cores hold writes while they count, and until the change
 //!    of the request is in force: a key that is written meanwhile would be lost. Such requests run one after the other.
 //!    Other requests do not wait for them.
+//! 3. A reply that only shows the cluster waits for nothing here. It follows the routing that it shows to the client's core, which
+//!    holds it until all cores have applied that (`reports.rs` in `node`).
 
 use super::holds::Question;
 use super::Driver;
@@ -19,12 +21,15 @@ use commands::exec::{ExportOrder, ToCount};
 use commands::{ClusterExec, CommandError, Run, Table};
 use node::{ConnId, ControlRequest, FromControl};
 use resp::Reply;
+use runtime::mailbox::Refused;
 use slot::SlotSet;
 use std::collections::VecDeque;
 
 /// Requests that are not answered yet.
 #[derive(Default)]
 pub(super) struct Requests {
+    /// Requests that have not run yet, at most one of each client.
+    queued: VecDeque<ControlRequest>,
     waiting: Vec<Waiting>,
     /// Requests that need the number of keys. Writes are held for the first one.
     counting: VecDeque<(u8, ControlRequest, ToCount)>,
@@ -64,6 +69,14 @@ impl Requests {
         }
     }
 
+    pub fn queue(&mut self, request: ControlRequest) {
+        self.queued.push_back(request);
+    }
+
+    pub fn has_queued(&self) -> bool {
+        !self.queued.is_empty()
+    }
+
     /// Lets the replies go that wait for this name.
     pub fn end_lookup(&mut self, name: &str, has_address: bool) {
         for waiting in &mut self.waiting {
@@ -78,8 +91,23 @@ impl Requests {
 }
 
 impl Driver {
-    /// Runs a request, or queues it if it needs the number of keys.
-    pub(super) async fn request(&mut self, core: u8, request: ControlRequest) {
+    /// Runs queued requests until this time of the monotonic clock, but at least one.
+    pub(super) async fn run_queued(&mut self, until_us: u64) {
+        while let Some(request) = self.requests.queued.pop_front() {
+            let row = Table::standard().find(request.command.args(0));
+            if !row.is_some_and(|(_, row)| commands::only_shows_cluster(row)) {
+                self.facts.bus.note_map_change();
+            }
+            self.request(request.core, request).await;
+            if runtime::clock::mono_us() >= until_us {
+                break;
+            }
+        }
+        self.carry_out().await;
+    }
+
+    /// Runs a request, or has it wait if it needs the number of keys.
+    async fn request(&mut self, core: u8, request: ControlRequest) {
         if let Some(keys) = self.run_request(core, &request, None) {
             self.requests.counting.push_back((core, request, keys));
             if self.requests.counting.len() == 1 && self.requests.held_until.is_none() {
@@ -207,7 +235,12 @@ impl Driver {
             match is_due && is_saved && is_confirmed && waiting.version <= applied {
                 true => {
                     let message = Inbound::Node(FromControl::Reply(waiting.conn, waiting.reply));
-                    let _ = self.cores[usize::from(waiting.core)].push(message).await;
+                    let core = &self.cores[usize::from(waiting.core)];
+                    // A busy core may have more clients than room in its mailbox, and the bus does not wait for it.
+                    if let Err(Refused::Full(message)) = core.try_push(message) {
+                        let core = core.clone();
+                        self.cx.spawn_kept(async move { drop(core.push(message).await) });
+                    }
                 }
                 false => kept.push(waiting),
             }

@@ -97,6 +97,14 @@ impl Cores {
         }
     }
 
+    /// Sends all cores the current facts if these change what commands meet.
+    pub(super) fn tell_if_rules_changed(&self) {
+        let (facts, config) = (self.replication.get().facts(), self.env.config());
+        if !self.state.borrow().told.as_ref().is_some_and(|told| told.has_rules_of(&facts, &config)) {
+            self.tell();
+        }
+    }
+
     /// Waits until all cores use this version of the facts or a newer one. Returns the highest log number that any core
     /// had drawn by then.
     pub async fn applied(&self, version: u64) -> u64 {

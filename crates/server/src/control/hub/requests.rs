@@ -17,7 +17,7 @@ impl Hub {
         let tells = Table::standard().find(request.command.args(0)).map(|(_, row)| (row.name, row.run));
         let go_on = match tells {
             Some((_, Run::EveryCore(_))) => Self::inform,
-            Some(("role", _)) => Self::run_request,
+            Some(("role", _)) => Self::answer_role,
             _ => return self.run_request(core, request),
         };
         if self.log.stream().has_passed(highest) {
@@ -45,6 +45,12 @@ impl Hub {
         self.env.outbox.send(core, FromControl::Informed(request.conn));
     }
 
+    /// Answers ROLE behind the facts that the reply shows.
+    fn answer_role(&self, core: u8, request: ControlRequest) {
+        self.cores.tell_if_rules_changed();
+        self.run_request(core, request);
+    }
+
     /// Runs a command's handler and the action that it asks for, and answers the client.
     fn run_request(&self, core: u8, request: ControlRequest) {
         let args = request.command.args(0);
@@ -52,6 +58,7 @@ impl Hub {
         let (config, facts) = (self.env.config(), self.replication.facts());
         let mut exec = ReplicationExec {
             facts: &facts,
+            routing: request.routing.as_deref(),
             session: &request.session,
             config: &config,
             now: crate::core::commands_now(),

@@ -263,6 +263,7 @@ impl Imports {
     pub fn kill_link(&self, id: u64) {
         for open in self.open.borrow().values().filter(|open| open.link.id == id) {
             open.fail("The link of the source is closed by CLIENT KILL");
+            self.replication.list_import(&open.link, false);
         }
     }
 

@@ -58,6 +58,7 @@ impl Primary {
     /// Returns what INFO shows, if the stream is applied up to the offset `processed`.
     pub fn facts(&self, processed: u64) -> PrimaryFacts {
         PrimaryFacts {
+            id: self.id.as_ref().and_then(|id| cluster::NodeId::parse(id.as_bytes())),
             host: self.host.clone(),
             port: self.port,
             link: self.link,
