@@ -1,13 +1,11 @@
 //! Asks cluster nodes what they know of their cluster, and runs redis-cli.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::process::{Command, Output};
 use std::time::Duration;
 
 use crate::client::{Client, ClientError};
 use crate::needs::redis_tool;
-use crate::program::Kind;
 use crate::reply::Value;
 use crate::server::Server;
 use crate::wait;
@@ -52,10 +50,6 @@ pub fn own_all_slots(server: &Server) {
             other => Err(format!("{other:?}")),
         }
     });
-    if server.program().kind == Kind::Ringslot {
-        // CLUSTER INFO can be ahead of the cores. This changes nothing on a primary, and is answered when all have the routing.
-        client.call(&["CLUSTER", "REPLICATE", "NO", "ONE"]).ok();
-    }
 }
 
 /// Returns how many commands the cores of a node have run, and how many of these came from other cores.
@@ -246,18 +240,6 @@ pub fn await_in_sync_set(server: &Server, members: usize) {
         let info = server.client().call(&["INFO", "replication"]).text();
         let lines = ["sync_commit_is_member:1", &format!("sync_commit_members:{members}")];
         lines.iter().all(|line| info.contains(line)).then_some(()).ok_or(info)
-    });
-}
-
-/// Waits until the record of a node's shard has so many voters, and no change of them is under way. INFO counts a new voter
-/// sooner, while a failover still needs a majority of the old list.
-#[track_caller]
-pub fn await_sync_voters(node_dir: &Path, count: usize) {
-    wait::until_ok("the voters are settled", AGREE, || {
-        let text = std::fs::read_to_string(node_dir.join("nodes.conf")).map_err(|error| error.to_string())?;
-        let (_, record) = text.split_once(" syncShard1 ").unwrap_or_default();
-        let lists: Vec<&str> = record.split(':').skip(5).take(2).collect();
-        matches!(lists[..], [voters, ""] if voters.split(',').count() == count).then_some(()).ok_or(text)
     });
 }
 

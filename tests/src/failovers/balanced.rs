@@ -5,7 +5,6 @@ use super::cluster::{shows, Cluster, PLAIN_PORT, RECOVERY};
 use super::network::ip_of;
 use super::{CLIENTS, PATIENCE};
 use crate::client::Client;
-use crate::nodes::await_sync_voters;
 use crate::random::Random;
 use crate::server::TempDir;
 use crate::wait;
@@ -81,7 +80,6 @@ pub fn run(faults: usize, seed: u64, check: impl FnOnce(&Verdict)) {
     let (mut account, mut random) = (Account::new(), Random::new(seed));
     account.connect = Balancer::connect;
     await_whole();
-    (0..NODES).for_each(|node| await_sync_voters(&cluster.dir_of(node), NODES));
     std::thread::scope(|scope| {
         let _closer = Closer(&account);
         for number in 0..CLIENTS {

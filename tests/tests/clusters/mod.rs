@@ -11,6 +11,7 @@ mod local_cluster;
 mod mixed_failovers;
 mod one_address;
 mod pods;
+mod reports;
 mod restart;
 mod rolling_upgrade;
 mod safe_shutdown;

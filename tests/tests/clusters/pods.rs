@@ -79,12 +79,7 @@ fn roles_move_back_after_a_restart_and_not_after_a_failover_of_an_operator() {
     wait::until(PATIENCE, || is_primary(&primary).then_some(())).expect("the role moves back");
     primary.await_log("This replica takes its primary's place, to spread the cluster: zone");
     await_info(&primary, "cluster_state:ok");
-    // A replica stops following before it claims the slots, so ROLE changes first.
-    let value = wait::until_ok("it has the slots", PATIENCE, || {
-        let reply = primary.client().call(&["GET", &key]);
-        nodes::moved_to(&reply).map_or(Ok(reply.text()), |port| Err(format!("it redirects to {port}")))
-    });
-    assert_eq!(value, "old");
+    assert_eq!(primary.client().call(&["GET", &key]).text(), "old");
     wait::until(PATIENCE, || (!is_primary(&replica)).then_some(())).expect("the other node hears of it");
 
     wait::until_ok("the failover of an operator", PATIENCE, || {

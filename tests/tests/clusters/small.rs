@@ -68,7 +68,6 @@ fn a_primary_a_replica_and_a_witness_fail_over_with_sync_commit() {
         let primary = servers.remove(servers.iter().position(is_primary).expect("one serves"));
         nodes::await_in_sync_set(&primary, 2);
         await_field(&primary, "INFO replication", "sync_commit_voters:3");
-        nodes::await_sync_voters(servers[0].dir(), 3);
         await_field(&servers[0], "INFO replication", "sync_commit_is_member:1");
         let stopped = primary.crash();
         assert_eq!(served(&servers, "INCR key").integer(), round);
@@ -93,7 +92,6 @@ fn the_last_of_two_voters_of_sync_commit_goes_on_when_the_other_is_forgotten() {
     nodes::add_replica(&replica, &kept);
     nodes::await_in_sync_set(&kept, 2);
     await_field(&kept, "INFO replication", "sync_commit_voters:2");
-    nodes::await_sync_voters(kept.dir(), 2);
     let id = nodes::my_id(&mut lost.client());
     drop((lost.crash(), replica.crash()));
     await_field(&kept, "INFO replication", "cannot change until more voters answer");

@@ -109,10 +109,7 @@ fn links_are_listed_and_killed_as_clients() {
             assert_eq!(class == "master", address == format!("127.0.0.1:{}", primary.port()));
             let kill = format!("CLIENT KILL {by} {}", if by == "ID" { &id } else { &address });
             assert_eq!(call(&mut client, &kill).integer(), 1, "{kill}");
-            // Core 0 lists the links, and may hear of the end after the client's core.
-            let is_gone =
-                || call(&mut client, &format!("CLIENT LIST ID {id}")).text().is_empty().then_some(());
-            wait::until(PATIENCE, is_gone).expect("CLIENT LIST drops the killed link");
+            assert_eq!(call(&mut client, &format!("CLIENT LIST ID {id}")).text(), "");
             assert_ne!(link(&mut client, class, flag).0, id, "there is a new link");
         }
     }

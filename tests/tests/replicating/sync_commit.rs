@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ringslot_tests::client::{Client, ClientError};
 use ringslot_tests::nodes::{
-    add_replica, agree, await_sync_voters, await_synchronization, create, moved_to, own_all_slots, AGREE,
+    add_replica, agree, await_synchronization, create, moved_to, own_all_slots, AGREE,
 };
 use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::program::Program;
@@ -66,7 +66,6 @@ fn cluster(setup: &Setup) -> (Vec<Server>, Server) {
     add_replica(&replica, &primaries[0]);
     for server in [&primaries[0], &replica] {
         await_info(server, &["sync_commit_members:2", "sync_commit_voters:3"]);
-        await_sync_voters(server.dir(), 3);
     }
     // Only primaries that know the replica can vote for it.
     let all: Vec<&Server> = primaries.iter().chain([&replica]).collect();

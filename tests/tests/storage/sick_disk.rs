@@ -155,7 +155,8 @@ fn hands_over(how: &str, directives: &[(&str, &str)]) {
     let (sick, mut count) = (servers.remove(0), 0);
     if directives.contains(&("sync-commit", "yes")) {
         nodes::await_in_sync_set(&sick, 3);
-        servers.iter().for_each(|replica| nodes::await_sync_voters(replica.dir(), 3));
+        let has_voters = || info(&mut sick.client(), "replication", "sync_commit_voters") == "3";
+        wait::until(PATIENCE, || has_voters().then_some(())).expect("all nodes vote");
     }
     count_until(ports[1], &mut count, || true);
     spoil(&sick, how);

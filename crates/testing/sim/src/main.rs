@@ -33,6 +33,8 @@ enum Part {
     Growing,
     /// Only clusters that spread their roles over machines and zones
     Spreading,
+    /// Only reports that clients poll, and buses that stand still
+    Reports,
     /// Only rollouts, each with a mishap
     Rollouts,
     /// Only clusters that share directives and libraries
@@ -158,6 +160,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Forming => fleet::run_forming(seed).map(print),
         Part::Growing => fleet::run_growing(seed).map(print),
         Part::Spreading => fleet::run_spreading(seed).map(print),
+        Part::Reports => fleet::run_reports(seed).and_then(|_| fleet::run_standstill(seed)).map(print),
         Part::Rollouts => fleet::run_rollout(seed).map(print),
         Part::Settings => fleet::run_settings(seed, options.length / SECRET_PART).map(print),
         Part::Types => fleet::run_further_types(seed).map(print),
@@ -182,6 +185,8 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
                 fleet::run_lost_slots,
                 fleet::run_forming,
                 fleet::run_atomic_move,
+                fleet::run_reports,
+                fleet::run_standstill,
                 fleet::run_spreading,
                 fleet::run_rollout,
             ] {

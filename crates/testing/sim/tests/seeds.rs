@@ -266,6 +266,16 @@ fn a_primary_keeps_no_keys_of_slots_that_it_has_lost_before_its_load() {
 }
 
 #[test]
+fn each_report_is_true_for_the_next_command() {
+    run_all(0..4, fleet::run_reports);
+}
+
+#[test]
+fn a_primary_whose_bus_stands_still_acknowledges_nothing_beside_its_successor() {
+    run_all(0..4, fleet::run_standstill);
+}
+
+#[test]
 fn of_two_replicas_that_stand_at_once_only_one_wins_an_epoch() {
     assert!(run_all(0..10, fleet::run_rivals).iter().all(|run| run.failovers > 0));
 }
@@ -452,6 +462,16 @@ mod canary {
             fleet::run_spreading,
             &["never stop changing", "is not spread"],
         );
+    }
+
+    #[test]
+    fn a_report_ahead_of_a_core_is_noticed() {
+        assert_found(Bug::ReportsAhead, 0..40, fleet::run_reports, &["contradicts its reply"]);
+    }
+
+    #[test]
+    fn a_write_while_the_bus_stands_still_is_noticed() {
+        assert_found(Bug::WritesWithStalledBus, 0..1, fleet::run_standstill, &["beside its successor"]);
     }
 
     #[test]
