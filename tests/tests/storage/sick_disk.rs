@@ -12,31 +12,10 @@ use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A file `frozen`, `full` or `slow-fsync` in the server's directory spoils the calls on all files but the standard output.
-const LIBRARY: &str = r#"
-#define _GNU_SOURCE
-#include <errno.h>
-#include <sys/stat.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-
-static void hold(const char *flag) { while (!access(flag, F_OK)) usleep(10000); }
-ssize_t write(int fd, const void *bytes, size_t length) {
-    struct stat file;
-    if (fd > 2 && !fstat(fd, &file) && S_ISREG(file.st_mode)) {
-        hold("frozen");
-        if (!access("full", F_OK)) { errno = ENOSPC; return -1; }
-    }
-    return syscall(SYS_write, fd, bytes, length);
-}
-int fsync(int fd) { hold("frozen"); hold("slow-fsync"); return syscall(SYS_fsync, fd); }
-int fdatasync(int fd) { return fsync(fd); }
-"#;
-
 /// Returns the setup of a node whose disk can be spoiled, and the directory of its library.
 fn setup() -> (Setup, TempDir) {
     let dir = TempDir::new("sick");
-    let setup = Setup::subject(2).env("LD_PRELOAD", &preload::compile(LIBRARY, dir.path()));
+    let setup = Setup::subject(2).env("LD_PRELOAD", &preload::compile(preload::SICK_DISK, dir.path()));
     (
         setup
             .with("appendonly", "yes")

@@ -2,7 +2,7 @@
 
 use super::scene::{note, primary_among, replicate, tell, Scene};
 use crate::failovers::cluster::RECOVERY;
-use crate::process::{freeze, terminate, thaw};
+use crate::process::{freeze, kill, terminate, thaw};
 use std::time::Duration;
 
 /// The primaries are the first nodes, and the replicas follow them. These numbers hold for three shards.
@@ -69,7 +69,7 @@ pub const KINDS: &[Kind] = {
         kind("frozen_process", frozen_process, Snapshots),
         Kind { chance_ms: NEXT_PINGS_MS, ..kind("partition", partition, Snapshots) },
         Kind { further_loss_ms: 0, ..kind("sigterm", sigterm, Snapshots) },
-        Kind { further_loss_ms: 0, ..kind("failover_twice", failover_twice, Snapshots) },
+        Kind { replicas: TWO, further_loss_ms: 0, ..kind("failover_twice", failover_twice, Snapshots) },
         Kind { replicas: TWO, ..kind("switch_back", switch_back, Snapshots) },
         Kind {
             shards: 7,
@@ -171,9 +171,9 @@ fn sigterm(scene: &mut Scene) {
     scene.pause(100..3000);
 }
 
-/// The replica is promoted by hand twice, with a switch back in between.
+/// Each of two replicas is promoted by hand, with a switch back in between.
 fn failover_twice(scene: &mut Scene) {
-    [REPLICA, PRIMARY, REPLICA].into_iter().for_each(|node| promote(scene, node));
+    [REPLICA, PRIMARY, SECOND_REPLICA].into_iter().for_each(|node| promote(scene, node));
 }
 
 /// The primary gets its role back from one replica, and then both crash.
@@ -185,6 +185,7 @@ fn switch_back(scene: &mut Scene) {
 
 /// Three of seven primaries crash at once, so each replica needs all votes.
 fn three_primaries(scene: &mut Scene) {
+    (0..3).for_each(|primary| scene.signal(primary, kill));
     (0..3).for_each(|primary| scene.kill(primary));
     (7..10).for_each(|replica| await_successor(&[replica]));
 }

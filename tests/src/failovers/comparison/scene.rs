@@ -18,29 +18,11 @@ const SAVE_POINTS: &str = "3600 1 300 100 60 10000";
 /// The pause between two looks at the nodes.
 const LOOK: Duration = Duration::from_millis(200);
 
-/// While the file FLAG is there, writes and fsyncs of files below DISK wait.
-const FREEZER: &str = r#"
-#include <stdio.h>
-#include <string.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-
-static int thawed(int fd) {
-    char link[32], file[sizeof DISK] = "";
-    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    while (!access(FLAG, F_OK) && readlink(link, file, sizeof file - 1) > 0 && !strcmp(file, DISK)) usleep(20000);
-    return fd;
-}
-ssize_t write(int fd, const void *bytes, size_t length) { return syscall(SYS_write, thawed(fd), bytes, length); }
-int fsync(int fd) { return syscall(SYS_fsync, thawed(fd)); }
-int fdatasync(int fd) { return syscall(SYS_fdatasync, thawed(fd)); }
-"#;
-
 pub struct Scene {
     pub cluster: Cluster,
     /// The disk of the first primary, with [`Storage::AofOnSickDisk`]. It is dropped after the nodes.
     pub disk: Disk,
-    freezer: TempDir,
+    _library: TempDir,
     kind: &'static Kind,
     random: Random,
 }
@@ -84,16 +66,20 @@ impl Scene {
             Setup::of(server).cores(2).cluster().with("protected-mode", "no").with("save", SAVE_POINTS);
         let setup = if kind.storage == Storage::Snapshots { setup } else { setup.with("appendonly", "yes") };
         let setup = kind.directives.iter().fold(setup, |setup, (name, value)| setup.with(name, value));
-        let (mut setups, disk, freezer) =
-            (vec![setup.clone(); kind.nodes()], Disk::mount(16), TempDir::new("freezer"));
+        let (mut setups, disk, library) =
+            (vec![setup.clone(); kind.nodes()], Disk::mount(16), TempDir::new("library"));
         if kind.storage == Storage::AofOnSickDisk {
-            let (dir, flag) = (disk.path().display().to_string(), freezer.path().join("frozen"));
-            let source = format!("#define DISK {dir:?}\n#define FLAG {flag:?}{FREEZER}");
+            let preloaded = preload::compile(preload::SICK_DISK, library.path());
             setups[PRIMARY] =
-                setup.with("dir", &dir).env("LD_PRELOAD", &preload::compile(&source, freezer.path()));
+                setup.with("dir", &disk.path().display().to_string()).env("LD_PRELOAD", &preloaded);
         }
-        let scene =
-            Scene { cluster: Cluster::of(setups, false), disk, freezer, kind, random: Random::new(seed) };
+        let scene = Scene {
+            cluster: Cluster::of(setups, false),
+            disk,
+            _library: library,
+            kind,
+            random: Random::new(seed),
+        };
         scene.form();
         scene
     }
@@ -197,7 +183,7 @@ impl Scene {
 
     /// Lets the disk stand still while `during` runs.
     pub fn freeze_disk(&self, during: impl FnOnce()) {
-        let flag = self.freezer.path().join("frozen");
+        let flag = self.disk.path().join("frozen");
         fs::write(&flag, "").expect("our own directory");
         during();
         fs::remove_file(flag).expect("it was written");
