@@ -21,6 +21,8 @@ const PERSISTENCE: [Directives; 4] = [
     &[("save", "")],
 ];
 
+const NO_SYNC_DELAY: (&str, &str) = ("repl-diskless-sync-delay", "0");
+
 #[derive(Debug)]
 pub(super) struct Layout {
     pub shards: usize,
@@ -48,7 +50,7 @@ impl Layout {
             directives.push(("repl-backlog-size", "16kb"));
         }
         if world.random_below(3) == 0 {
-            directives.push(("repl-diskless-sync-delay", "0"));
+            directives.push(NO_SYNC_DELAY);
         }
         Layout { shards, homes, node_timeout_us: timeout_s * SECOND_US, directives }
     }
@@ -60,7 +62,7 @@ impl Layout {
             shards,
             homes: (0..nodes).map(|host| host % shards).collect(),
             node_timeout_us: DEFAULT_TIMEOUT_S * SECOND_US,
-            directives: PERSISTENCE[seed as usize % PERSISTENCE.len()].to_vec(),
+            directives: [PERSISTENCE[seed as usize % PERSISTENCE.len()], &[NO_SYNC_DELAY]].concat(),
         }
     }
 

@@ -154,7 +154,7 @@ impl Outages {
         let follows = node.role == Role::Replica(Some(leader))
             && needed.host == leader
             && needed.sent_us > node.joined_us;
-        (host == leader || follows) && needed.is_in(&site.copy_of(host))
+        (host == leader && node.role == Role::Primary || follows) && needed.is_in(&site.copy_of(host))
     }
 }
 
