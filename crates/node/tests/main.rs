@@ -18,6 +18,7 @@ mod loading;
 mod moves;
 mod open_slots;
 mod overrun;
+mod plain;
 mod presence;
 mod pushes;
 mod relocate;

@@ -146,7 +146,7 @@ pub fn is_note(text: &[u8]) -> bool {
 }
 
 /// Takes a note of the primary. Any other text is passed over.
-pub(crate) fn take_note(node: &NodeFacts, text: &[u8], now_ms: u64) {
+pub fn take_note(node: &NodeFacts, text: &[u8], now_ms: u64) {
     let mut words = text.strip_prefix(PREFIX).unwrap_or_default().splitn(2, |&byte| byte == b' ');
     match (words.next(), words.next()) {
         (Some(kind @ (b"loaded" | b"evaluated")), Some(body)) => {
