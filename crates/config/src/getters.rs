@@ -377,6 +377,8 @@ impl Config {
         shutdown_timeout: u32 = ShutdownTimeout;
         /// Ringslot only: for how many seconds a node that stops redirects clients after it has lost its slots.
         shutdown_redirect_time: u32 = ShutdownRedirectTime;
+        /// Ringslot only: for how many seconds the files stay that a full sync has put aside. With 0 it puts none aside.
+        repl_aside_ttl: u64 = ReplAsideTtl;
         /// After how many milliseconds a script or function can be killed.
         busy_reply_threshold: u64 = BusyReplyThreshold;
         /// How many bytes the scripts and functions of a core may use.

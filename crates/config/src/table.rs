@@ -78,6 +78,7 @@ table! {
     SnapshotFormat => choice("snapshot-format", SNAPSHOT_FORMAT, "rdb").used(),
     RdbUnknownTypes => choice("rdb-unknown-types", &[("refuse", 0), ("skip", 1)], "refuse").used(),
     ReplayErrors => choice("replay-errors", &[("stop", 0), ("skip", 1)], "stop").used(),
+    ReplAsideTtl => integer("repl-aside-ttl", 0, 2147483647, 604800).used(),
     AofWriteBeforeReply => yes_no("aof-write-before-reply", true).used(),
     ScriptMemoryLimit => memory("script-memory-limit", 1048576, I64_MAX, 1073741824).used(),
     ClusterSecret => text_or_unset("cluster-secret").check(Check::ClusterSecret).sensitive().used(),

@@ -140,6 +140,8 @@ pub const OF_NODE: &[Metric] = &[
     metric("redis_aof_delayed_fsync", "aof_delayed_fsync", "Fsyncs of the AOF that took more than two seconds."),
     metric("ringslot_aof_delayed_fsyncs_total", "aof_delayed_fsync", "Fsyncs of the AOF that took more than two seconds."),
     metric("ringslot_disk_trouble_seconds", "disk_trouble_seconds", "Seconds for which the disk has hung or failed; 0 if it works."),
+    metric("ringslot_aside_sets", "aside_sets", "Sets of files that full syncs have put aside, because the primary may lack their writes."),
+    metric("ringslot_aside_failures_total", "aside_failures", "Full syncs that have replaced such data without putting it aside."),
     metric("ringslot_stalled_jobs", "stalled_jobs", "Kinds of background jobs that have made no progress for ten seconds."),
     metric("ringslot_aof_rewrites_total", "aof_rewrites", "Rewrites of the AOF."),
     metric("ringslot_aof_rewrite_failures", "aof_rewrites_consecutive_failures", "Rewrites of the AOF that have failed since the last good one."),

@@ -127,6 +127,8 @@ pub enum FromControl {
     /// Tell under this number how many keys the core holds, in one slot or in all. While all cores hold writes back,
     /// the sum is what there is.
     CountKeys(u64, Option<Slot>),
+    /// A question of the hub with this number, which [`ToReplication::Keys`] answers.
+    TellKeys(u64),
     /// Give these to clients of this core. They come from another node.
     Push(Vec<Arc<Push>>),
     /// Tell clients that have asked for it about slots on their way.
@@ -205,6 +207,13 @@ pub enum ToReplication {
     Ran(Ran),
     /// All cores have taken this cut.
     CutTaken(u64),
+    /// The answer to [`FromControl::TellKeys`].
+    Keys {
+        /// The number of the question.
+        version: u64,
+        /// How many keys the core has.
+        count: u64,
+    },
     /// The core begins to write its keys for a snapshot.
     SnapshotBegins {
         /// The id of the snapshot.

@@ -1,6 +1,7 @@
 //! Replication and sync commit.
 
 mod acknowledgements;
+mod aside;
 mod mixed_writes;
 mod propagation;
 mod replay;

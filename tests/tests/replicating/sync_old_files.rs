@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::replicating::aside;
 use crate::replicating::sync_commit::{await_info, await_members, served, setup, shard, NEVER};
 use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::replicas::count;
@@ -93,6 +94,21 @@ fn a_primary_with_an_old_snapshot_and_the_name_of_its_copy_makes_way() {
     let stopped = primary.crash();
     old.iter().for_each(|(name, bytes)| fs::write(stopped.dir().join(name), bytes).expect(name));
     check_takeover(stopped, &replica);
+}
+
+#[test]
+fn a_member_that_is_too_late_for_a_primary_with_old_files_puts_its_own_aside() {
+    let (primary, replica) = shard(with_aof());
+    write(&primary);
+    let (member, stopped) = (replica.crash(), primary.crash());
+    spoil(&aof_file(stopped.dir(), "incr.aof"), |bytes, at| bytes.truncate(at));
+    fs::remove_file(stopped.dir().join("nodes.conf.offset")).expect("the watermark is there");
+    let primary = stopped.with("cluster-node-timeout", "500").start_again();
+    served(&primary, &["SET", "later", "1"]);
+    let member = member.start_again();
+    member.await_log("That data is put aside");
+    let (rescue, _place) = aside::open(&aside::sets(member.dir())[0]);
+    assert_eq!(rescue.client().call(&["GET", "third"]).text(), "third");
 }
 
 #[test]

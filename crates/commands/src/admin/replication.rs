@@ -109,6 +109,12 @@ fn replconf(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
             }
             // Ringslot's own, for sync commit.
             b"sync-copy" => facts.copy = Some(CopyFacts::parse(value).ok_or(CommandError::Syntax)?),
+            // Ringslot's own, with the version of the reply. The user of a replica may lack the right to INFO.
+            b"history" if value == b"1" => {
+                let history = &cx.facts.replication;
+                reply.bulk(replication::Offered::info(history.id, history.former).as_bytes());
+                return Ok(());
+            }
             b"ack" | b"getack" => return Ok(()),
             b"rdb-only" => match integer(value)? {
                 only @ 0..=1 => facts.snapshot_only = only == 1,

@@ -394,6 +394,13 @@ fn persistence(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     let disk = cx.facts.node.health.disk();
     report.field("disk_status", disk.trouble.map_or("ok", |trouble| trouble.texts().0));
     report.field("disk_trouble_seconds", disk.trouble_ms.div_ceil(1000));
+    report.field("aside_failures", facts.aside.failures);
+    report.field("aside_sets", facts.aside.sets.len());
+    for (number, set) in facts.aside.sets.into_iter().enumerate() {
+        let ttl = seconds(set.expiry_ms.map(|expiry_ms| expiry_ms.saturating_sub(now_ms) / 1000));
+        let fields = [("name", Value::from(set.name)), ("bytes", set.bytes.into()), ("ttl", ttl.into())];
+        report.row("aside_set", number, fields);
+    }
     let stalled = cx.facts.node.stalls.stalled();
     report.field("stalled_jobs", stalled.len());
     for (number, (kind, seconds)) in stalled.into_iter().enumerate() {

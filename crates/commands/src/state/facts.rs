@@ -15,7 +15,7 @@ mod stop;
 pub use self::applied::{Applied, Versions};
 pub use self::bus::BusFacts;
 pub use self::certificates::{CertificateFacts, Certificates};
-pub use self::persistence::{JournalFacts, PersistenceFacts, WriteFacts};
+pub use self::persistence::{AsideFacts, AsideSet, JournalFacts, PersistenceFacts, WriteFacts};
 pub use self::replication::{
     FailoverState, LinkClient, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, ReplicationFacts, SyncFacts,
     Traffic,

@@ -579,6 +579,7 @@ impl Core {
             FromControl::StopMigrate(version, slots) => self.stop_migrate(version, slots),
             FromControl::KeepExports(slots) => self.engine.keep_exported(&slots),
             FromControl::CountKeys(version, slot) => self.count_keys(version, slot),
+            FromControl::TellKeys(version) => self.roles.pending.keys_for_hub = Some(version),
             FromControl::Push(pushes) => self.deliver(&pushes),
             FromControl::SlotsMove(notice) => self.tell_of_moves(&notice),
         }

@@ -248,6 +248,17 @@ pub fn create_directory(path: &Path) -> io::Result<()> {
     simulate(|disk| disk.create_directory(path)).unwrap_or_else(|| fs::create_dir(path))
 }
 
+/// Removes an empty directory.
+pub fn remove_directory(path: &Path) -> io::Result<()> {
+    simulate(|disk| disk.remove_directory(path)).unwrap_or_else(|| fs::remove_dir(path))
+}
+
+/// Returns how many more bytes the file system of a path takes, if it tells that. A simulated disk does not.
+pub fn free_bytes(path: &Path) -> Option<u64> {
+    let about = simulated::here().is_none().then(|| rustix::fs::statvfs(path))?.ok()?;
+    (about.f_blocks > 0).then(|| about.f_bavail.saturating_mul(about.f_frsize))
+}
+
 /// Returns the paths of all names in a directory.
 pub fn list(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let real = || fs::read_dir(directory)?.map(|entry| entry.map(|entry| entry.path())).collect();

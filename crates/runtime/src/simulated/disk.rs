@@ -190,6 +190,16 @@ impl Disk {
         self.add_name(path, Entry::Directory)
     }
 
+    pub fn remove_directory(&mut self, path: &Path) -> io::Result<()> {
+        self.begin(Call::Other)?;
+        let path = self.directory(path)?;
+        if !self.names.list(&path).is_empty() {
+            return Err(error(libc::ENOTEMPTY));
+        }
+        self.names.change(vec![(path, None)]);
+        Ok(())
+    }
+
     pub fn open(&mut self, path: &Path) -> io::Result<Inode> {
         self.begin(Call::Open)?;
         self.file(path)

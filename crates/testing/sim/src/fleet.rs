@@ -15,6 +15,7 @@
 //! 3. After each fault, a node has to be able to start from the disk, with what it has confirmed (`promises.rs`).
 
 mod adder;
+mod aside;
 mod atomic_moves;
 mod cache;
 mod checks;
@@ -228,6 +229,15 @@ pub fn run_kills(seed: u64) -> Result<Summary, Failure> {
     let mut fleet = Fleet::new(seed, false);
     fleet.settings.appendfsync.get_or_insert("everysec");
     fleet.run_scenario(Fleet::kill_again_and_again)
+}
+
+/// Gives a node with writes of its own full syncs among faults, and checks that it has put these writes aside.
+pub fn run_aside(seed: u64) -> Result<Summary, Failure> {
+    let mut fleet = Fleet::new(seed, false);
+    if fleet.settings.appendfsync.is_none() {
+        fleet.settings.save = "3600 1";
+    }
+    fleet.run_scenario(Fleet::diverge_again_and_again)
 }
 
 /// Lets the clients of a standalone node send one request at a time, and checks that none has to wait for a core's tick.

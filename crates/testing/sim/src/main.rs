@@ -175,9 +175,10 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
             let run = || SyncRun { plot, is_off: options.off }.run(seed).map(print);
             options.plant.map_or_else(run, |(bug, _)| with_bug(bug, run))
         }
-        Part::Disks => {
-            fleet::run_kills(seed).and_then(|_| fleet::run_disk(seed, options.length / DISK_PART)).map(print)
-        }
+        Part::Disks => fleet::run_aside(seed)
+            .and_then(|_| fleet::run_kills(seed))
+            .and_then(|_| fleet::run_disk(seed, options.length / DISK_PART))
+            .map(print),
         Part::Clusters => {
             for scenario in [
                 fleet::run_load,

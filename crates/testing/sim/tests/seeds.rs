@@ -129,6 +129,12 @@ in_chunks!(
 );
 
 #[test]
+fn a_full_sync_does_not_destroy_the_only_copy() {
+    let runs = run_all(0..12, fleet::run_aside);
+    assert!(runs.iter().all(|run| run.promises_checked > 0) && runs.iter().any(|run| run.faults > 0));
+}
+
+#[test]
 fn a_node_with_an_aof_loses_no_acknowledged_write_when_it_is_killed() {
     assert!(run_all(0..16, fleet::run_kills).iter().all(|run| run.promises_checked > 0));
 }

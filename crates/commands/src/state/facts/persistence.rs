@@ -25,10 +25,32 @@ pub struct PersistenceFacts {
     pub expired_keys: u64,
     /// The journal, if there is one.
     pub journal: Option<JournalFacts>,
+    /// The data that full syncs have put aside.
+    pub aside: AsideFacts,
     /// Why the journal cannot be written.
     pub fault: Option<DiskFault>,
     /// Whether a write to the AOF has hung for long.
     pub is_stalled: bool,
+}
+
+/// The data that full syncs have put aside.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct AsideFacts {
+    /// The sets of files, oldest first.
+    pub sets: Vec<AsideSet>,
+    /// How many full syncs have gone on without the set that they needed.
+    pub failures: u64,
+}
+
+/// The files that one full sync has put aside.
+#[derive(Clone, Debug, PartialEq)]
+pub struct AsideSet {
+    /// The name of their directory.
+    pub name: String,
+    /// Their size.
+    pub bytes: u64,
+    /// When they are deleted, in unix milliseconds.
+    pub expiry_ms: Option<u64>,
 }
 
 impl PersistenceFacts {

@@ -41,6 +41,8 @@ pub(crate) struct Pending {
     pub held_slots: Vec<(u64, Arc<SlotSet>)>,
     /// Questions for the number of keys.
     counts: Vec<(u64, Option<Slot>)>,
+    /// The hub's last such question.
+    pub keys_for_hub: Option<u64>,
     /// A new routing map.
     pub routing: Option<Arc<cluster::RoutingMap>>,
     /// Slots that another node has taken over.
@@ -51,6 +53,7 @@ impl Pending {
     pub fn is_empty(&self) -> bool {
         (self.role.is_none() && self.holds.is_empty() && self.counts.is_empty())
             && (self.routing.is_none() && self.drops.is_empty() && self.held_slots.is_empty())
+            && self.keys_for_hub.is_none()
     }
 }
 
@@ -122,6 +125,9 @@ impl Core {
         }
         for (version, slots) in std::mem::take(&mut self.roles.pending.held_slots) {
             self.hold_slots(version, slots);
+        }
+        if let Some(version) = self.roles.pending.keys_for_hub.take() {
+            self.tell(ToReplication::Keys { version, count: self.keys() as u64 });
         }
         for (version, slot) in std::mem::take(&mut self.roles.pending.counts) {
             let (keyspace, databases) = (&self.engine.keyspace, self.engine.keyspace.databases_with_keys());

@@ -34,6 +34,8 @@ struct State {
     held: HashMap<u8, (u64, u64)>,
     /// The same for the demands to stop MIGRATE, without a log number.
     migrate_stopped: HashMap<u8, (u64, u64)>,
+    /// The same for the questions for keys, with their count.
+    keys: HashMap<u8, (u64, u64)>,
     /// The last cut that all cores have taken.
     cut_taken: u64,
     /// The tickets of the errands that are done, each with the first error with which it was answered.
@@ -69,6 +71,10 @@ impl Cores {
 
     pub(super) fn handle_migrate_stopped(&self, core: u8, version: u64) {
         self.state.borrow_mut().migrate_stopped.insert(core, (version, 0));
+    }
+
+    pub(super) fn handle_keys(&self, core: u8, version: u64, count: u64) {
+        self.state.borrow_mut().keys.insert(core, (version, count));
     }
 
     pub(super) fn handle_cut_taken(&self, cut: u64) {
@@ -142,6 +148,13 @@ impl Cores {
     /// Waits until no MIGRATE has a key of the slots of a demand.
     pub async fn migrate_stopped(&self, version: u64) {
         self.answered(version, |state| &state.migrate_stopped).await;
+    }
+
+    /// Returns whether any core has a key.
+    pub async fn have_keys(&self) -> bool {
+        let version = self.env.new_number();
+        self.env.outbox.send_all(|| FromControl::TellKeys(version));
+        self.answered(version, |state| &state.keys).await > 0
     }
 
     /// Waits until every core has answered the question with this number, or a later one. Returns their highest log number.

@@ -331,6 +331,7 @@ impl Hub {
                 self.storage.handle_flushed(all)
             }
             ToReplication::Snapshot(part) => self.snapshots.handle_part(part),
+            ToReplication::Keys { version, count } => self.cores.handle_keys(core, version, count),
             ToReplication::CutTaken(cut) => self.cores.handle_cut_taken(cut),
             ToReplication::Dropped { version, highest } => {
                 self.log.hurry(highest);

@@ -358,7 +358,7 @@ impl Replication {
         let up = self.upstream.borrow();
         let Some(primary) = &up.primary else { return };
         let silent_ms = runtime::clock::unix_ms().saturating_sub(primary.heard_ms);
-        let is_loading = self.loading.is_under_way();
+        let is_loading = self.loading.is_under_way() || self.storage.is_putting_aside();
         let is_silent = primary.link != LinkState::Connect && !is_loading && silent_ms > timeout_ms;
         if second && is_loading {
             primary.tell(b"\n".to_vec());

@@ -18,6 +18,7 @@ mod cluster;
 mod failover;
 mod feed;
 mod follow;
+mod fork;
 mod full_sync;
 mod halt;
 mod offer;

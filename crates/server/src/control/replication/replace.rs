@@ -9,6 +9,7 @@
 //! 2. When the old keys are deleted, the load runs to its end, even if the link is lost or the role is to change. It
 //!    needs nothing but the file, and the file may be the last copy of the data.
 //! 3. With `repl-diskless-load`, the file is in memory.
+//! 4. Unless the new data is known to have all writes of this node, the old keys are put aside first.
 
 use super::follow::End;
 use super::standing::Standing;
@@ -18,7 +19,7 @@ use crate::control::storage::explain;
 use crate::messages::ToBus;
 use node::KeysHere;
 use rdb::file::{Inspector, Unreadable};
-use replication::ReplicationId;
+use replication::{Offered, ReplicationId};
 use runtime::control::DataFile;
 use std::sync::Arc;
 
@@ -27,6 +28,8 @@ pub struct Payload {
     /// The history that the snapshot belongs to, and its offset there.
     id: ReplicationId,
     offset: u64,
+    /// Whether the snapshot is known to have all writes of this node.
+    has_own_writes: bool,
     file: DataFile,
     /// Checks everything that is written to the file.
     inspector: Inspector,
@@ -46,7 +49,8 @@ impl Replication {
         let file =
             file.map_err(|error| End::Data(format!("there is no room for the master's data: {error}")))?;
         let inspector = self.loading.inspector();
-        Ok(Payload { id, offset, file, inspector, block: Vec::new() })
+        let has_own_writes = self.is_covered_by(Offered::new(id, offset)).await;
+        Ok(Payload { id, offset, has_own_writes, file, inspector, block: Vec::new() })
     }
 
     /// Adds received bytes to a snapshot, and writes them to its file when there are enough. Fails like
@@ -63,18 +67,23 @@ impl Replication {
     /// Deletes this node's keys, and loads those of the primary from a complete file. Fails without a change if the
     /// file cannot be read, or if it has no keys and that is not allowed.
     pub(super) async fn replace_keys(&self, payload: Payload) -> Result<(), End> {
-        let Payload { id, offset, file, inspector, .. } = payload;
+        let Payload { id, offset, has_own_writes, file, inspector, .. } = payload;
         let keys = inspector.keys().map_err(unreadable)?;
         // DEBUG RELOAD saves and loads the old keys first.
         self.env.until(|| !self.upstream.borrow().is_paused).await;
         // A leader in sync commit has all that was committed.
-        let accepts_empty = self.with_primary(|primary| {
-            std::mem::take(&mut primary.accepts_empty) || primary.sync.term.is_some()
-        });
+        let accepts_empty = self.with_primary(|primary| primary.accepts_empty || primary.sync.term.is_some());
         if !accepts_empty && keys == 0 {
             self.env.tell_bus(ToBus::PrimaryIsEmpty);
             return Err(End::Link("it has no keys, and we have some".to_string()));
         }
+        if !has_own_writes {
+            if self.cores.have_keys().await {
+                self.storage.put_aside(file.length()).await;
+            }
+            self.env.until(|| !self.upstream.borrow().is_paused).await;
+        }
+        self.with_primary(|primary| primary.accepts_empty = false);
         self.delete_old_keys(file.length()).await;
         tracing::info!("MASTER <-> REPLICA sync: Loading DB in memory");
         let loaded =
@@ -92,6 +101,8 @@ impl Replication {
         self.loading.end();
         self.snapshots.consider();
         tracing::info!("MASTER <-> REPLICA sync: Finished with success");
+        // The link was not read since the end of the snapshot.
+        self.with_primary(|primary| primary.heard_ms = runtime::clock::unix_ms());
         self.begin_stream();
         Ok(())
     }

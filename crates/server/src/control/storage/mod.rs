@@ -8,6 +8,7 @@
 //! The decisions are those of [`Saves`] and of [`::aof::Appender`]. The rest of this folder has the files and the clock.
 
 mod aof;
+mod aside;
 mod background;
 mod copy_name;
 mod loading;
@@ -26,6 +27,7 @@ pub use loading::{explain, Loading};
 pub use restart::Stored;
 
 use self::aof::{Aof, Orders};
+use self::aside::Aside;
 use self::copy_name::Naming;
 use self::saves::Saves;
 use super::hub::cores::Cores;
@@ -68,6 +70,7 @@ pub struct Storage {
     aof: RefCell<Option<Aof>>,
     orders: RefCell<Orders>,
     naming: Naming,
+    aside: Rc<Aside>,
     /// The highest log numbers for which an import has waited: to be written, and to be fsynced.
     awaited: Cell<(u64, u64)>,
     /// Wakes the writer of the AOF.
@@ -92,6 +95,7 @@ impl Storage {
             aof: RefCell::new(None),
             orders: RefCell::default(),
             naming: Naming::default(),
+            aside: Rc::new(Aside::new(&base.env)),
             awaited: Cell::default(),
             to_write: Signal::default(),
             write_worker: Worker::new("journal"),
@@ -117,6 +121,7 @@ impl Storage {
             loaded_keys: loaded_keys.saturating_sub(expired_keys),
             expired_keys,
             journal: self.aof_facts(),
+            aside: self.aside.facts(),
             fault: self.with_appender(|aof| aof.fault()).flatten().map(DiskFault::Journal),
             is_stalled: self.is_stalled(),
         }
@@ -127,6 +132,7 @@ impl Storage {
         self.look_at_save_points();
         self.wake_writer();
         self.look_at_growth();
+        self.aside.handle_tick();
         self.naming.wake();
     }
 

@@ -24,6 +24,8 @@ pub struct Saves<C> {
     /// When the last snapshot began, and whether it failed.
     tried_ms: u64,
     pub has_failed: bool,
+    /// Whether a snapshot was cancelled since the last one that was written.
+    pub is_cancelled: bool,
     /// Whether the snapshot that is wanted, and the one that is being written, has no caller who would learn of its failure.
     is_unwatched: (bool, bool),
     /// Whether such a snapshot has failed since the last one that was written. Then clients may not write, as in Redis.
@@ -43,6 +45,7 @@ impl<C> Saves<C> {
             changes_saved: 0,
             tried_ms: 0,
             has_failed: false,
+            is_cancelled: false,
             is_unwatched: (false, false),
             refuses_writes: false,
         }
@@ -89,7 +92,7 @@ impl<C> Saves<C> {
     pub fn handle_saved(&mut self, path: PathBuf, changes: u64, now_ms: u64) -> Vec<C> {
         (self.last, self.saved_ms, self.changes_saved) = (path, now_ms, changes);
         self.last_save_s = self.started_ms.map(|started_ms| now_ms.saturating_sub(started_ms) / 1000);
-        (self.has_failed, self.refuses_writes) = (false, false);
+        (self.has_failed, self.refuses_writes, self.is_cancelled) = (false, false, false);
         self.end()
     }
 
@@ -113,7 +116,7 @@ impl<C> Saves<C> {
 
     /// Gives up the snapshot that is being written, or that is wanted. Returns all clients that waited.
     pub fn cancel(&mut self) -> Vec<C> {
-        (self.is_wanted, self.is_unwatched.0) = (false, false);
+        (self.is_wanted, self.is_unwatched.0, self.is_cancelled) = (false, false, true);
         self.served.append(&mut self.waiting);
         self.end()
     }

@@ -114,6 +114,7 @@ impl Storage {
         // The last order may not be carried out yet, so what there is says little.
         self.orders.borrow_mut().turns += 1;
         self.env.operations.push(Operation::TurnAof);
+        self.aside.handle_config();
         self.feed_commit_point();
         self.wake_writer();
     }
