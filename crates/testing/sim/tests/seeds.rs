@@ -313,6 +313,12 @@ fn with_sync_commit_a_dead_replica_stops_writes_for_less_than_a_node_timeout() {
 }
 
 #[test]
+fn with_sync_commit_a_leader_with_a_sick_disk_hands_over() {
+    let run = SyncRun { plot: Some(Plot::SickDisk), is_off: false };
+    assert!(run_all(0..3, |seed| run.run(seed)).iter().any(|run| run.failovers > 0));
+}
+
+#[test]
 fn with_sync_commit_old_or_spoiled_files_of_a_primary_lose_nothing() {
     for plot in [Plot::SpoiledAof, Plot::OldFiles] {
         let runs = run_all(1..4, |seed| SyncRun { plot: Some(plot), is_off: false }.run(seed));
