@@ -272,7 +272,6 @@ fn promote(scene: &mut Scene, node: usize) {
         primary_among(&[node], MANUAL_FAILOVER)
     };
     crate::wait::until(RECOVERY, attempt).expect("the node is promoted");
-    scene.await_whole();
     scene.pause(500..2000);
 }
 
