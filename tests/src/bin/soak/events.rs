@@ -35,6 +35,7 @@ pub const EVENTS: &[Event] = &[
     event("crash-primary", EVERYWHERE, Alone, roles::crash_primary),
     event("crash-replica", EVERYWHERE, Alone, roles::crash_replica),
     event("replace-primary", EVERYWHERE, Alone, roles::replace_primary),
+    event("full-disk", CLUSTERS, Alone, roles::fill_disk),
 ];
 
 /// Whether another event may happen at the same time.

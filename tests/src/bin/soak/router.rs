@@ -13,7 +13,7 @@ use crate::soak::{Outcome, Soak};
 pub const SLOTS: usize = 16384;
 /// The errors with which a node says that a command has not run, and may run later or elsewhere.
 const NOT_NOW: &[&str] =
-    &["MOVED", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "READONLY", "MASTERDOWN", "NOREPLICAS"];
+    &["MOVED", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "READONLY", "MASTERDOWN", "NOREPLICAS", "MISCONF"];
 /// The pause after a failure.
 const PAUSE: Duration = Duration::from_millis(100);
 

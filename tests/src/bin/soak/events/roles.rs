@@ -6,6 +6,7 @@
 use std::time::{Duration, Instant};
 
 use ringslot_tests::random::Random;
+use rustix::process::{getrlimit, prlimit, Pid, Resource, Rlimit};
 
 use super::any_shard;
 use super::jobs::begin_any;
@@ -84,15 +85,35 @@ pub fn replace_primary(soak: &Soak, random: &mut Random) -> Outcome {
     soak.upset(harm, || {
         crash(soak, &shard, shard.primary, random)?;
         if soak.setting.is_cluster() {
-            let leads = |node: &&Node| node.info().is_ok_and(|info| info.text("role") == "master");
-            soak.await_that("an election", || {
-                shard.replicas.iter().any(leads).then_some(()).ok_or("no replica leads".to_owned())
-            })?;
+            await_election(soak, &shard)?;
         } else {
             successor.call(&["REPLICAOF", "NO", "ONE"])?;
             lead_to(soak, &shard, successor)?;
         }
         soak.fleet.start(soak, shard.primary)
+    })
+}
+
+/// Lets a primary write to no file until it has handed over.
+pub fn fill_disk(soak: &Soak, random: &mut Random) -> Outcome {
+    let (shard, usual) = (any_shard(soak, random)?, getrlimit(Resource::Fsize));
+    let pid = Pid::from_raw(shard.primary.pid() as i32).ok_or("the primary does not run")?;
+    let limit = |limit| prlimit(Some(pid), Resource::Fsize, limit).map_err(|error| error.to_string());
+    soak.upset(Harm::Outage, || {
+        limit(Rlimit { current: Some(0), ..usual })?;
+        await_election(soak, &shard)?;
+        limit(usual)?;
+        soak.await_that("the recovery of the disk", || match shard.primary.info()?.text("disk_status") {
+            "ok" => Ok(()),
+            status => Err(status.to_owned()),
+        })
+    })
+}
+
+fn await_election(soak: &Soak, shard: &Shard) -> Outcome {
+    let leads = |node: &&Node| node.info().is_ok_and(|info| info.text("role") == "master");
+    soak.await_that("an election", || {
+        shard.replicas.iter().any(leads).then_some(()).ok_or("no replica leads".to_owned())
     })
 }
 
