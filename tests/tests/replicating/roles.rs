@@ -99,6 +99,28 @@ fn a_failover_exchanges_two_nodes_without_a_full_synchronisation(peer: &Program)
     }
 }
 
+#[test]
+fn a_replica_that_has_missed_the_deletion_of_all_keys_follows() {
+    let one = server(Program::subject(), 2, &[("repl-backlog-size", "16384")]);
+    let other = server(Program::subject(), 2, &[]);
+    let (mut primary, mut replica) = (one.client(), other.client());
+    primary.call(&["SET", "job", "1"]).ok();
+    follow(&mut replica, one.port());
+    assert_same(&mut primary, &mut replica);
+
+    primary.call(&["ACL", "SETUSER", "default", "-psync", "-sync"]).ok();
+    wait::until(DEADLINE, || (count(&mut primary, "replication", "connected_slaves") == 0).then_some(()))
+        .expect("the link ends");
+    let offset = count(&mut primary, "replication", "master_repl_offset");
+    while count(&mut primary, "replication", "repl_backlog_first_byte_offset") <= offset + 1 {
+        primary.call(&["SET", "job", &"x".repeat(50_000)]).ok();
+    }
+    assert_eq!(primary.call(&["DEL", "job"]).integer(), 1);
+    primary.call(&["ACL", "SETUSER", "default", "+@all"]).ok();
+    assert_same(&mut primary, &mut replica);
+    assert_eq!(count(&mut primary, "stats", "sync_full"), 2);
+}
+
 /// That leaves time for SENTINEL FAILOVER.
 #[test]
 fn a_replica_keeps_its_keys_while_a_restarted_primary_has_none() {

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! 1. The old keys are deleted only when all of the new data is here and this version can read it. If the new data has
-//!    no keys, that has to be allowed, too.
+//!    no keys, that has to be allowed, too, unless it continues the history of the old ones: then clients have deleted them.
 //! 2. When the old keys are deleted, the load runs to its end, even if the link is lost or the role is to change. It
 //!    needs nothing but the file, and the file may be the last copy of the data.
 //! 3. With `repl-diskless-load`, the file is in memory.
@@ -73,7 +73,7 @@ impl Replication {
         self.env.until(|| !self.upstream.borrow().is_paused).await;
         // A leader in sync commit has all that was committed.
         let accepts_empty = self.with_primary(|primary| primary.accepts_empty || primary.sync.term.is_some());
-        if !accepts_empty && keys == 0 {
+        if !accepts_empty && !has_own_writes && keys == 0 {
             self.env.tell_bus(ToBus::PrimaryIsEmpty);
             return Err(End::Link("it has no keys, and we have some".to_string()));
         }
