@@ -442,7 +442,7 @@ impl Cluster {
             let copy = self.nodes[*key].copy;
             let may_get_more =
                 has_crashed && copy.history.is_some() && !copy.is_unlinked && !self.sync.is_on();
-            !self.election.silent_siblings.contains(key) && !may_get_more
+            !self.election.silent_siblings.contains(key) && !may_get_more || self.crashes.has_crashed(*key)
         };
         self.election.may_begin_early && self.election.rank == 0 && self.competitors().iter().all(has_told)
     }

@@ -82,7 +82,7 @@ fn a_cluster_that_forms_itself_replaces_its_only_primary_also_with_a_witness() {
 fn a_cluster_made_by_hand_keeps_its_rules_until_it_is_told_and_gets_them_back() {
     let mut world = World::with_replicas(1, 2);
     world.run_while(SOON, "the primary votes alone", |world| voters(world, 0).is_empty());
-    assert!(!world.node(0).info_text().contains("messages_module"));
+    assert_eq!(world.referee.sent(0, cluster::Protocol::Voters), None);
     set_vote(&mut world, Some(true));
     await_voters(&mut world, &[0, 1, 2]);
     set_vote(&mut world, None);
