@@ -257,6 +257,8 @@ impl Cluster {
         let changes_shard = self.me().shard != self.nodes[primary].shard;
         // A replica that stays behind must not count on this one when it decides to migrate.
         self.todo.announce |= changes_shard && self.is_replica();
+        // A successor tells its due offsets only to the replicas that it knows, and voters suspect a crash only if they know one.
+        self.todo.announce |= !changes_shard && self.me().replica_of() != Some(primary);
         // Within a shard, the keys here are an older copy of the primary's. From another shard, they are of no use.
         match changes_shard {
             true => self.histories.leave_shard(),

@@ -12,6 +12,7 @@
 //!    full synchronisation would delete the last copy of it. This ends when another node has taken its place, when every
 //!    live replica has told that it has no more data, or by CLUSTER FAILOVER TAKEOVER on this node. It asks no replica while
 //!    one with a better copy may yet answer. Silent replicas get a node timeout for that, unless the AOF has every write.
+//!    They get longer while other nodes reach them.
 //! 2. A replica with `cluster-replica-no-failover` is not asked. A primary with it asks no replica before it stops.
 //! 3. Time is counted in ticks: clocks are often set when machines start, and a jump of the clock must not cost data.
 //! 4. The replicas that we had when we stopped need not be the ones with the data now. The primary that we replaced may
@@ -55,6 +56,8 @@ const FRESH_NEWS: u64 = 10;
 const PATIENCE: u64 = 20;
 /// For how many node timeouts a replica that has stopped first leaves the shard to its primary (rule 8).
 const PRIMARY_MAY_START: u64 = 10;
+/// For how many node timeouts a primary that came back waits for a replica that only other nodes reach (rule 1).
+const LINK_MAY_HEAL: u64 = 4;
 
 #[derive(Debug, Default)]
 pub(crate) enum Succession {
@@ -401,6 +404,10 @@ impl Cluster {
     fn rivals_of<'a>(&'a self, holder: &'a Node, waited: u64) -> impl Iterator<Item = &'a Node> + use<'a> {
         let is_intact = !self.sync.is_on() && self.histories.is_intact(self.settings.aof_outlasts.as_deref());
         let awaits = waited * TICK_MS <= self.settings.node_timeout_ms && !is_intact;
+        let timeout = self.settings.node_timeout_ms / TICK_MS;
+        let awaits_link = waited <= timeout.saturating_mul(LINK_MAY_HEAL) && !is_intact;
+        // Each node sends its gossip at least once in half a node timeout.
+        let is_recent = move |tick: u64| self.ticks - tick <= timeout - timeout / 4;
         let others = self.nodes.iter().filter(|(key, _)| *key != self.myself).map(|(_, node)| node);
         others.filter(move |node| {
             let is_of_shard = node.shard == self.me().shard && !node.owns_slots();
@@ -415,7 +422,9 @@ impl Cluster {
                 }
                 (true, _) => is_of_shard && is_better && node.copy.history.is_some() && awaits,
                 // nodes.conf tells the health that this replica had at another time, so it does not count.
-                (false, Some(_)) => is_of_shard && awaits,
+                (false, Some(_)) => {
+                    is_of_shard && (awaits || awaits_link && node.answers_others_at.is_some_and(is_recent))
+                }
                 (false, None) => !node.owns_slots() && awaits,
             }
         })

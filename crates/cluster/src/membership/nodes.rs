@@ -86,6 +86,8 @@ pub(crate) struct Node {
     pub vote: Option<Vote>,
     /// The tick at which we learnt that this node, a replica, has become a primary.
     pub promoted_at: Option<u64>,
+    /// The last tick at which gossip has told that this node answers the pings of another.
+    pub answers_others_at: Option<u64>,
     pub config_epoch: u64,
     /// The offset in the node's headers, and what else it has told of its data. Only `best_copy.rs` compares these.
     pub offset: u64,
@@ -132,6 +134,7 @@ impl Node {
             data_received_ms: 0,
             vote: None,
             promoted_at: None,
+            answers_others_at: None,
             config_epoch: 0,
             offset: 0,
             copy: DataCopy::default(),

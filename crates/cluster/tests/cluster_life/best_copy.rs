@@ -100,6 +100,35 @@ fn a_primary_that_came_back_waits_for_the_replica_with_the_best_copy() {
 }
 
 #[test]
+fn a_primary_that_came_back_waits_longer_for_a_replica_that_others_reach() {
+    for heals in [true, false] {
+        let mut world = world(1);
+        let kept = writes(&world, 3);
+        world.cut(&[0], &[3]);
+        world.members[0].data.truncate(1);
+        restart(&mut world, &[0]);
+        world.run_while(2 * NODE_TIMEOUT, "it waits", |world| !world.is_ok(0));
+        if heals {
+            world.heal();
+            serves(&mut world, 3, &kept);
+        } else {
+            serves(&mut world, 0, &kept[..1]);
+        }
+    }
+}
+
+#[test]
+fn all_nodes_know_the_replicas_of_a_successor_at_once() {
+    let mut world = world(2);
+    world.with_node(3, |cluster, now| cluster.failover(now, FailoverKind::Coordinated).unwrap());
+    world.run_until(1000, "it takes over", |world| world.leads(3));
+    world.run_for(100);
+    for (node, replica) in (0..9).flat_map(|node| [(node, 0), (node, 6)]) {
+        assert_eq!(world.line(node, &world.id(replica)).unwrap()[3], world.id(3), "{}", world.describe());
+    }
+}
+
+#[test]
 fn a_replica_that_lags_behind_an_open_link_leaves_its_primary_the_node_timeout() {
     for comes_back in [true, false] {
         let mut world = world(1);
