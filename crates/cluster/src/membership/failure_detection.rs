@@ -23,6 +23,9 @@ use crate::membership::nodes::{Health, NodeKey};
 use crate::wire::codec::{kind, Body};
 use crate::{LogLevel, MessageFlags};
 
+/// A node sends on two links, so its report can overtake an older heartbeat that denies it, by about so long.
+const OVERTAKING_MS: u64 = 200;
+
 impl Cluster {
     fn report_validity_ms(&self) -> u64 {
         self.settings.node_timeout_ms.saturating_mul(2)
@@ -33,11 +36,14 @@ impl Cluster {
         if !self.nodes[reporter].is_voter() {
             return;
         }
+        let is_unlinked = self.nodes.get(about).is_some() && !self.view().is_linked(about);
         let Some(node) = self.nodes.get_mut(about) else { return };
         let is_news = if is_failing {
             node.failure_reports.insert(reporter, now_ms).is_none()
         } else {
-            node.failure_reports.remove(&reporter).is_some()
+            let is_fresh = node.failure_reports.get(&reporter).is_some_and(|&ms| now_ms < ms + OVERTAKING_MS);
+            let stays = is_unlinked && is_fresh;
+            !stays && node.failure_reports.remove(&reporter).is_some()
         };
         if is_news {
             let what = if is_failing { "as not reachable" } else { "is back online" };

@@ -45,6 +45,21 @@ fn every_ping_and_meet_is_answered_on_its_own_socket() {
 }
 
 #[test]
+fn an_overtaken_heartbeat_does_not_take_back_the_report_of_a_crash() {
+    let mut machine = TestMachine::new();
+    let voter = machine.join('a', |header| (header.slots, header.config_epoch) = (slots(100..200), 2));
+    let crashed = machine.join('b', |_| {});
+    machine.cluster.handle_link_closed(machine.now, crashed.to, LinkEnd::InOrder);
+    let tell = |machine: &mut TestMachine, flags| {
+        log(&machine.say(&voter, voter.from, ping_about(vec![gossip(crashed.id, flags)])))
+    };
+    assert!(tell(&mut machine, NodeFlags::MASTER.with(NodeFlags::PFAIL)).contains("as not reachable"));
+    assert!(!tell(&mut machine, NodeFlags::MASTER).contains("is back online"));
+    machine.tick(300);
+    assert!(tell(&mut machine, NodeFlags::MASTER).contains("is back online"));
+}
+
+#[test]
 fn what_we_send_is_what_the_reference_wants() {
     let mut machine = TestMachine::new();
     let puppet = machine.join('a', |_| {});
