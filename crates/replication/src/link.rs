@@ -357,8 +357,8 @@ fn reply_to(asked: AwaitedReply, line: &[u8]) -> Result<Option<Event<'static>>, 
     let is_error = line.first() == Some(&b'-');
     match asked {
         AwaitedReply::Ping => {
-            // The primary is alive, and wants a password first.
-            let fine = [&b"+"[..], b"-NOAUTH", b"-NOPERM", b"-ERR operation not permitted"];
+            // The primary is alive, and wants a password first. Or its disk fails, and it needs a replica to hand over to.
+            let fine = [&b"+"[..], b"-NOAUTH", b"-NOPERM", b"-MISCONF", b"-ERR operation not permitted"];
             match fine.iter().any(|start| line.starts_with(start)) {
                 true => Ok(None),
                 false => Err(LinkError::Ping(text(line))),
@@ -529,7 +529,8 @@ mod tests {
         assert!(matches!(refuses(format!("{start}$-1\r\n").as_bytes()), LinkError::Unexpected(_)));
         assert!(matches!(refuses(format!("{start}$EOF:short\r\n").as_bytes()), LinkError::Unexpected(_)));
         let mut link = Link::new(Greeting { login: Some(Login::new(None, b"x")), ..Greeting::default() });
-        assert!(matches!(talk(&mut link, &[b"-MISCONF x\r\n"]), Err(LinkError::Ping(_))));
+        assert!(matches!(talk(&mut link, &[b"-BUSY x\r\n"]), Err(LinkError::Ping(_))));
+        assert_eq!(talk(&mut Link::new(Greeting::default()), &[b"-MISCONF x\r\n"]), Ok(vec![]));
         let mut link = Link::new(Greeting { login: Some(Login::new(None, b"x")), ..Greeting::default() });
         assert!(matches!(talk(&mut link, &[b"+PONG\r\n-WRONGPASS\r\n"]), Err(LinkError::Auth(_))));
     }
