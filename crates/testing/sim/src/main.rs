@@ -53,7 +53,7 @@ enum Part {
     Small,
     /// Only clusters with default settings, whose lost writes and time without service are judged
     Failovers,
-    /// Only clusters of 200 nodes, in which a third of the primaries die at once. A seed needs minutes, and 6 GB
+    /// Only clusters of 200 nodes, in which a third of the primaries die at once. A seed needs minutes, and 8 GB
     Large,
 }
 

@@ -300,6 +300,18 @@ in_chunks!(
     from_10: 10..20,
 );
 
+#[test]
+fn with_default_settings_failovers_are_quick_and_lose_only_what_they_may() {
+    // In the last seed, the replicas lose their links while the disk of their primary is full.
+    let runs = run_all((0..8).chain([274]), fleet::run_failovers);
+    assert!(runs.iter().any(|run| run.failovers > 0 && run.lost > 0), "{runs:#?}");
+}
+
+#[test]
+fn a_third_of_the_primaries_are_replaced_together() {
+    assert!(run_all(0..2, |seed| fleet::run_mass_failure(seed, 24)).iter().all(|run| run.failovers >= 4));
+}
+
 /// In these, a shutdown outlasts the faults while `min-sync-replicas` needs the node.
 #[test]
 fn known_seeds_of_sync_commit_pass() {
@@ -392,6 +404,14 @@ mod canary {
         };
         assert_found(Bug::ClosedLinkIsCrash, 0..80, without_resets, &["have only broken"]);
         assert_found(Bug::ResetIsCrash, 0..80, fleet::run_small, &["were only reset"]);
+    }
+
+    #[test]
+    fn a_successor_with_a_worse_copy_is_noticed() {
+        // About one seed in a hundred has the pattern. The first one here is known to.
+        for (bug, known) in [(Bug::HistoriesIgnored, 18), (Bug::FastWithoutEvidence, 73)] {
+            assert_found(bug, known..1_000, fleet::run_failovers, &["a write is lost"]);
+        }
     }
 
     #[test]

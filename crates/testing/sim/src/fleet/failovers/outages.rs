@@ -2,7 +2,8 @@
 //!
 //! 1. If a majority of the voters is sound, and each shard has a sound node with a current copy, each shard acknowledges a write
 //!    within two node timeouts and [`ELECTION_US`] of the last disturbance. The number of failed primaries does not matter.
-//! 2. In a calm cluster, CLUSTER FAILOVER or the crash of one process stops writes for [`BRIEF_US`] at most.
+//! 2. In a calm cluster, CLUSTER FAILOVER or the crash of one process stops writes for [`BRIEF_US`] at most. No disk
+//!    must have been sick lately, because a node distrusts such a disk for a while.
 //! 3. While all disks of a shard are sick and nothing else happens, no node gets back the role that it has given away.
 //!
 //! Rule 1 needs all shards, because by default a cluster does not serve without one of them. It does not apply while single
@@ -10,7 +11,7 @@
 
 use super::losses::FAST_LOSS_US;
 use super::seconds;
-use super::site::{Role, Site, Trouble};
+use super::site::{Node, Role, Site, Trouble};
 use super::writers::{Write, Writers};
 use crate::fleet::SECOND_US;
 
@@ -41,6 +42,8 @@ pub(super) struct Outages {
     unwell_us: u64,
     /// The time of the last disturbance to which rule 2 applies.
     brief_us: u64,
+    /// When a disk was last seen sick.
+    sick_us: u64,
     longest_us: u64,
 }
 
@@ -52,7 +55,7 @@ pub(super) fn bound_us(site: &Site) -> u64 {
 impl Outages {
     pub fn new(site: &Site) -> Outages {
         let shards = vec![Shard::default(); site.layout.shards];
-        Outages { shards, excused_us: 0, unwell_us: 0, brief_us: 0, longest_us: 0 }
+        Outages { shards, excused_us: 0, unwell_us: 0, brief_us: 0, sick_us: 0, longest_us: 0 }
     }
 
     /// Returns the longest time without service to which a rule has applied, microseconds.
@@ -75,7 +78,8 @@ impl Outages {
 
     /// Applies rule 2 to the disturbance that is about to be made, if the cluster is calm.
     pub fn expect_brief(&mut self, site: &Site) {
-        self.brief_us = if self.is_calm(site) { site.now_us() } else { 0 };
+        let applies = self.is_calm(site) && site.now_us() > self.sick_us + bound_us(site);
+        self.brief_us = if applies { site.now_us() } else { 0 };
     }
 
     /// Notes that a manual failover may begin.
@@ -108,6 +112,9 @@ impl Outages {
         let is_well = |host: usize| !site.nodes[host].has(|_| true) && self.is_current(site, host);
         if now_us > served_us + BRIEF_US / 2 || !(0..site.nodes.len()).all(is_well) {
             self.unwell_us = now_us;
+        }
+        if site.nodes.iter().any(Node::has_sick_disk) {
+            self.sick_us = now_us;
         }
         if !self.can_serve(site) {
             self.excused_us = self.excused_us.max(now_us);

@@ -107,6 +107,8 @@ impl Node {
 
 pub(super) struct Site {
     world: World,
+    /// A world without hosts, which draws the faults. So a seed keeps its faults when a change makes the nodes draw other numbers.
+    dice: World,
     pub layout: Layout,
     pub nodes: Vec<Node>,
     /// The host that has last begun to lead each shard.
@@ -147,6 +149,7 @@ impl Site {
             }
         };
         Site {
+            dice: World::new(world.random()),
             nodes: layout.homes.iter().enumerate().map(node).collect(),
             leaders: (0..layout.shards).collect(),
             keys: (0..layout.shards).map(|shard| layout.key("tokens:", shard)).collect(),
@@ -166,7 +169,7 @@ impl Site {
     }
 
     pub fn random(&self, bound: u64) -> u64 {
-        self.world.random_below(bound)
+        self.dice.random_below(bound)
     }
 
     pub fn name(&self, host: usize) -> String {
@@ -288,7 +291,7 @@ impl Site {
     pub fn repair(&mut self) {
         let ends_us = self.nodes.iter_mut().flat_map(|node| node.troubles.values_mut());
         for end_us in ends_us.filter(|end_us| **end_us == LASTING) {
-            *end_us = self.world.now_us() + self.world.random_below(SECOND_US);
+            *end_us = self.world.now_us() + self.dice.random_below(SECOND_US);
         }
     }
 
@@ -379,7 +382,7 @@ impl Site {
             return Err(format!("a node whose disk works gives up: {why} (host {host})"));
         }
         self.log(host, format!("stops: {why}"));
-        self.begin(host, Trouble::Killed, self.random(2 * SECOND_US));
+        self.begin(host, Trouble::Killed, self.world.random_below(2 * SECOND_US));
         Ok(None)
     }
 
