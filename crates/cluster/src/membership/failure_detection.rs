@@ -36,7 +36,7 @@ impl Cluster {
         if !self.nodes[reporter].is_voter() {
             return;
         }
-        let is_unlinked = self.nodes.get(about).is_some() && !self.view().is_linked(about);
+        let is_unlinked = !self.view().is_linked(about);
         let Some(node) = self.nodes.get_mut(about) else { return };
         let is_news = if is_failing {
             node.failure_reports.insert(reporter, now_ms).is_none()
