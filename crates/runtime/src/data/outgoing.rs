@@ -320,7 +320,7 @@ mod tests {
     #[test]
     fn what_is_received_goes_straight_behind_what_is_there() {
         let mut incoming = Incoming::new(vec![7; 10], 5, 20);
-        assert_eq!(incoming.append(&[8, 8]), []);
+        assert!(incoming.append(&[8, 8]).is_empty());
         let mut value = 0;
         while !incoming.is_done() {
             let (at, length) = target(&incoming.entry(Target::descriptor(0), 0));
