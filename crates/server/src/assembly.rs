@@ -132,6 +132,7 @@ pub fn assemble(
             lines: Arc::clone(&lines),
             tls: Arc::clone(&tls),
             loads,
+            stored_at_ms: stored.as_ref().and_then(|stored| stored.written_ms),
             stored_offset: stored.as_ref().and_then(|stored| stored.offset),
             seed: random_u64()?,
             listen: listening::bus_addresses(config)?,

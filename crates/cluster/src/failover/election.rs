@@ -388,7 +388,8 @@ impl Cluster {
     fn is_data_too_old(&self, now_ms: u64) -> bool {
         let timeout = self.settings.node_timeout_ms;
         let factor = u64::from(self.settings.replica_validity_factor);
-        let age = now_ms.saturating_sub(self.replication.last_heard_ms);
+        let age =
+            now_ms.saturating_sub(self.replication.last_heard_ms.max(self.replication_orders.led_until_ms));
         let age = if age > timeout { age - timeout } else { age };
         factor != 0
             && age > self.settings.ping_replica_period_ms.saturating_add(timeout.saturating_mul(factor))

@@ -84,6 +84,8 @@ pub(crate) struct ReplicationOrders {
     /// The routing version from which on the data cores know our role.
     role_version: u64,
     promotion: Option<Promotion>,
+    /// When this node has crashed as a primary, if it was back soon (rule 10 of `succession.rs`); otherwise 0.
+    pub led_until_ms: u64,
 }
 
 impl Cluster {

@@ -30,6 +30,8 @@
 //!    `cluster-stale-failover` is off.
 //! 9. With sync commit, rule 1 holds for the members of the in-sync set: a copy cannot always tell that its files are old or cut.
 //!    A primary that is no member leaves the shard to the record.
+//! 10. Without fast failover, a primary that is back within the node timeout would still lead. So if it has been replaced, it
+//!     counts as a replica that has lost its link at the crash, and may stand if its successor fails before they have synchronised.
 //!
 //! `election.rs` has what a replica does when a primary without data lets it synchronise.
 
@@ -98,6 +100,15 @@ impl Cluster {
             self.accept_empty_primary();
         }
         self.finish_turn(now_ms);
+    }
+
+    /// Tells when the data was last written that this node loads at its start (rule 10).
+    pub fn handle_stored_at(&mut self, now_ms: u64, written_ms: u64) {
+        // An idle primary writes only with its pings.
+        let away_ms = now_ms.abs_diff(written_ms).saturating_sub(self.settings.ping_replica_period_ms);
+        if self.leads() && self.settings.notices_crashes && away_ms <= self.settings.node_timeout_ms {
+            self.replication_orders.led_until_ms = written_ms;
+        }
     }
 
     /// Notes that this node will stop soon, and so must not be promoted (rule 7). Call it before the last snapshot begins.
@@ -389,8 +400,9 @@ impl Cluster {
                 && !self.has_refused(key)
         };
         let able = || self.nodes.replicas_of(self.myself).filter(is_able);
-        if self.came_back() {
-            let better = able().filter(|(_, node)| best_copy::is_better(node, self.me()));
+        if let Succession::CameBack { waited, .. } = self.succession {
+            let better =
+                able().filter(|(_, node)| self.rivals_of(self.me(), waited).any(|rival| rival.id == node.id));
             return better
                 .max_by(|(_, one), (_, other)| best_copy::precedence(one, other))
                 .map(|(key, _)| key);
@@ -416,9 +428,9 @@ impl Cluster {
                 _ if self.sync.is_on() && !self.sync.may_succeed(node.id) => false,
                 // A member that has just started may not know its offset yet.
                 (has_told, _) if self.sync.is_on() && (!has_told || node.offset == 0) => awaits,
-                // What a replica has beyond an intact AOF was not acknowledged, and a sick replica may never take over.
+                // A sick replica may never manage to take over, so it gets as long as a silent one.
                 (true, Some(primary)) if primary == self.myself => {
-                    is_better && !(is_intact && node.copy.is_sick)
+                    is_better && (!node.copy.is_sick || awaits || self.sync.is_on())
                 }
                 (true, _) => is_of_shard && is_better && node.copy.history.is_some() && awaits,
                 // nodes.conf tells the health that this replica had at another time, so it does not count.

@@ -170,6 +170,34 @@ fn a_better_copy_wins_although_its_node_has_restarted() {
 }
 
 #[test]
+fn a_primary_that_came_back_does_not_wait_for_ever_for_a_sick_replica() {
+    let mut world = world(2);
+    world.members[3].data.lags = true;
+    (world.members[6].data.is_sick, world.members[6].disk.hangs_at) = (true, Some("vars"));
+    world.run_for(500);
+    let kept = writes(&world, 3);
+    world.members[0].data.is_persistent = false;
+    restart(&mut world, &[0]);
+    world.run_for(3 * NODE_TIMEOUT);
+    serves(&mut world, 3, &kept);
+}
+
+#[test]
+fn a_primary_that_is_back_soon_replaces_a_successor_that_has_died() {
+    for (away_ms, stands) in [(500, true), (20_000, false)] {
+        let mut world = world(1);
+        world.kill(0);
+        world.run_until(500, "it is replaced", |world| world.leads(3));
+        world.run_for(100);
+        world.kill(3);
+        world.start(0);
+        world.with_node(0, |cluster, now| cluster.handle_stored_at(now, now - away_ms));
+        world.run_for(3 * NODE_TIMEOUT);
+        assert_eq!(world.leads(0) && world.is_ok(0), stands, "{}", world.describe());
+    }
+}
+
+#[test]
 fn health_decides_between_equal_copies() {
     for (sick, sound, crashes) in [(3, 6, true), (6, 3, true), (3, 6, false), (6, 3, false)] {
         let mut world = world(2);

@@ -259,6 +259,12 @@ pub fn free_bytes(path: &Path) -> Option<u64> {
     (about.f_blocks > 0).then(|| about.f_bavail.saturating_mul(about.f_frsize))
 }
 
+/// Returns when a file was last written, in unix milliseconds. A simulated disk does not tell that.
+pub fn modified_ms(path: &Path) -> Option<u64> {
+    let modified = simulated::here().is_none().then(|| fs::metadata(path))?.ok()?.modified().ok()?;
+    modified.duration_since(std::time::UNIX_EPOCH).ok()?.as_millis().try_into().ok()
+}
+
 /// Returns the paths of all names in a directory.
 pub fn list(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let real = || fs::read_dir(directory)?.map(|entry| entry.map(|entry| entry.path())).collect();

@@ -106,6 +106,8 @@ pub struct Parts {
     /// The replication offset of the data that the node has stored, if there is any. A primary with older data than its
     /// replicas must not serve before it has asked them.
     pub stored_offset: Option<u64>,
+    /// When that data was last written, in unix milliseconds.
+    pub stored_at_ms: Option<u64>,
     /// The seed of the state machine's random choices.
     pub seed: u64,
     /// The addresses on which the bus listens.
@@ -186,6 +188,10 @@ fn save_at_start(
     if parts.loads {
         cluster.await_keys();
     }
+    parts
+        .stored_at_ms
+        .into_iter()
+        .for_each(|at_ms| cluster.handle_stored_at(runtime::clock::unix_ms(), at_ms));
     cluster.handle_loaded(runtime::clock::unix_ms(), parts.stored_offset);
     cluster.handle_routing_applied(runtime::clock::unix_ms(), version);
     while let Some(output) = cluster.poll_output() {

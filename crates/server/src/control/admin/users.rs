@@ -100,8 +100,10 @@ fn load_ledger(config: &mut Config, filed: &mut Filed) -> Result<SharedUsers, St
     let unsaved_lines = config.aclfile().map(|aclfile| {
         // A line that was edited after a change is not outdated by it. The time alone does not tell: a mounted file has a new
         // one at each start.
-        let (edited_ms, earlier) =
-            (modified_ms(path(aclfile)).unwrap_or(0), read_known_lines(&lines_file, config));
+        let (edited_ms, earlier) = (
+            runtime::control::modified_ms(path(aclfile)).unwrap_or(0),
+            read_known_lines(&lines_file, config),
+        );
         for entry in ledger.entries().filter(|entry| entry.stamp() < edited_ms) {
             filed.go_back(entry.name(), &earlier, config.users());
         }
@@ -132,11 +134,6 @@ fn read_known_lines(file: &std::path::Path, config: &Config) -> Filed {
         );
         Filed::default()
     })
-}
-
-fn modified_ms(file: &std::path::Path) -> Option<u64> {
-    let modified = std::fs::metadata(file).ok()?.modified().ok()?;
-    modified.duration_since(std::time::UNIX_EPOCH).ok()?.as_millis().try_into().ok()
 }
 
 fn read_acl_file(config: &Config) -> Result<Filed, String> {

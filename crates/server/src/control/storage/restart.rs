@@ -20,7 +20,7 @@ use config::Config;
 use node::KeysHere;
 use replication::sync::Lasts;
 use replication::ReplicationId;
-use runtime::control::{file_length, is_forbidden, DataFile};
+use runtime::control::{file_length, is_forbidden, modified_ms, DataFile};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -38,6 +38,8 @@ pub struct Stored {
     pub length: u64,
     /// The replication offset of the data, for the cluster; 0 if it is not known, and `None` if there is no data.
     pub offset: Option<u64>,
+    /// When the data was last written, in unix milliseconds, if that is known.
+    pub written_ms: Option<u64>,
     /// The replication id of the snapshot, if that is to be loaded and tells one.
     id: Option<ReplicationId>,
 }
@@ -52,12 +54,14 @@ impl Stored {
                 let files = manifest.files().map(|file| directory.join(path(&file.name)));
                 let length = files.map(|file| measure(&file)).sum::<Result<u64, String>>()?;
                 let last = manifest.increments().last().map(|file| directory.join(path(&file.name)));
+                let written_ms = last.as_deref().and_then(modified_ms);
                 let offset =
                     last.filter(|_| config.cluster_enabled()).map_or(Ok(None), |last| read_end(&last))?;
                 return Ok(Some(Stored {
                     manifest: Some(manifest),
                     length,
                     offset: Some(offset.unwrap_or(0)),
+                    written_ms,
                     id: None,
                 }));
             }
@@ -68,7 +72,13 @@ impl Stored {
         let offset = facts.as_ref().map(|facts| facts.offset.unwrap_or(0));
         let id = facts.and_then(|facts| ReplicationId::parse(facts.replication_id?.as_bytes()));
         let is_needed = length.is_some() || config.appendonly();
-        Ok(is_needed.then_some(Stored { manifest: None, length: length.unwrap_or(0), offset, id }))
+        Ok(is_needed.then_some(Stored {
+            manifest: None,
+            length: length.unwrap_or(0),
+            offset,
+            written_ms: modified_ms(&dump),
+            id,
+        }))
     }
 
     /// Returns the data as [`replication::sync::CopyName::fits`] takes it. `boot` is the kernel's boot id.
