@@ -277,7 +277,7 @@ fn what_a_library_registers_has_the_limit() {
     let code = "#!lua name=a\nlocal s = ('x'):rep(2^20) for i = 1, 100 do
         redis.register_function{function_name = 'f' .. i, callback = redis.log, description = s} end";
     let error = load(&mut scripting(), code).unwrap_err();
-    assert_eq!(error.text(), b"Error registering functions: ERR not enough memory");
+    assert_eq!(&*error.text(), b"Error registering functions: ERR not enough memory");
 }
 
 /// The replies are those of Debian's Redis 7.0.15. The reference passes the line ends on, which breaks the protocol.
@@ -454,7 +454,7 @@ fn the_code_of_a_library_is_killed_when_it_takes_too_long() {
     assert!(matches!(scripting.resume(Answer::Go), Wish::Pause));
     assert!(matches!(scripting.resume(Answer::Kill), Wish::Ended));
     let error = scripting.end_library().unwrap_err();
-    assert_eq!(error.text(), b"Error registering functions: ERR FUNCTION LOAD timeout");
+    assert_eq!(&*error.text(), b"Error registering functions: ERR FUNCTION LOAD timeout");
     assert_eq!(run(&mut scripting, "return 1"), ":1\r\n");
 }
 
