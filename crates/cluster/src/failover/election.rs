@@ -461,7 +461,10 @@ impl Cluster {
 
     fn request_votes(&mut self, now_ms: u64) {
         let Some(epoch) = self.current_epoch.checked_add(1 + self.unheard_epochs()) else { return };
-        let asks_at_once = self.manual.is_ready() && self.is_all_saved();
+        // If we then failed to save the epoch, a sick primary could not save the higher one with which it ends its pause.
+        let asks_at_once = self.manual.is_ready()
+            && self.is_all_saved()
+            && !self.nodes[self.primary_or_myself()].copy.is_sick;
         self.current_epoch = epoch;
         // This is our vote for ourselves. If we win we are a voter at once, and another candidate may still ask for
         // votes in this epoch.

@@ -47,6 +47,8 @@ use std::collections::BTreeSet;
 
 /// Ticks between two requests: as many as a manual failover may take.
 const ASK_EVERY: u64 = 50;
+/// Ticks between two lines in the log while a node that came back has no replica to ask.
+const REMIND_EVERY: u64 = 200;
 /// For how many ticks other nodes may tell us that they are our replicas. This costs nothing, because no primary serves
 /// earlier.
 const INTRODUCTIONS: u64 = WRITABLE_DELAY_MS / TICK_MS;
@@ -261,10 +263,17 @@ impl Cluster {
         if !self.leads() || !may_be_outdone {
             return self.end_succession();
         }
+        if self.ticks.is_multiple_of(REMIND_EVERY) && self.successor().is_none() {
+            let text = "This node serves nobody, because a replica may have newer data and does not take over. Send that replica CLUSTER \
+                        FAILOVER FORCE, or give its data up by CLUSTER FAILOVER TAKEOVER on this node.";
+            self.log(LogLevel::Warning, text.to_owned());
+        }
         // A replica that had failed before the restart is worth the wait only if no other has more data than this node.
         let is_best = |&key: &NodeKey| {
             self.sync.is_on()
-                || self.rivals_of(&self.nodes[key], waited).all(|node| node.has_failed() || node.no_failover)
+                || self
+                    .rivals_of(&self.nodes[key], waited)
+                    .all(|node| node.has_failed() && !node.has_told_shard || node.no_failover)
         };
         let Some(successor) = self.successor().filter(|key| self.ticks >= ask_at && is_best(key)) else {
             return;
@@ -394,7 +403,7 @@ impl Cluster {
             !node.no_failover
                 && !node.has_failed()
                 && !node.is_suspected()
-                && node.data_received_ms > 0
+                && node.has_told_shard
                 && (node.offset > 0 || self.sync.is_on() && !self.came_back())
                 && self.sync.may_succeed(node.id)
                 && !self.has_refused(key)
@@ -423,8 +432,9 @@ impl Cluster {
         let others = self.nodes.iter().filter(|(key, _)| *key != self.myself).map(|(_, node)| node);
         others.filter(move |node| {
             let is_of_shard = node.shard == self.me().shard && !node.owns_slots();
-            let is_better = best_copy::is_better(node, holder) && !node.has_failed();
-            match (node.data_received_ms > 0, node.replica_of()) {
+            // A node that is back keeps its FAIL from nodes.conf for a moment after its first heartbeat.
+            let is_better = best_copy::is_better(node, holder) && (!node.has_failed() || awaits);
+            match (node.has_told_shard, node.replica_of()) {
                 _ if self.sync.is_on() && !self.sync.may_succeed(node.id) => false,
                 // A member that has just started may not know its offset yet.
                 (has_told, _) if self.sync.is_on() && (!has_told || node.offset == 0) => awaits,
@@ -432,7 +442,7 @@ impl Cluster {
                 (true, Some(primary)) if primary == self.myself => {
                     is_better && (!node.copy.is_sick || awaits || self.sync.is_on())
                 }
-                (true, _) => is_of_shard && is_better && node.copy.history.is_some() && awaits,
+                (true, _) => is_of_shard && is_better && awaits,
                 // nodes.conf tells the health that this replica had at another time, so it does not count.
                 (false, Some(_)) => {
                     is_of_shard && (awaits || awaits_link && node.answers_others_at.is_some_and(is_recent))

@@ -198,6 +198,24 @@ fn a_primary_that_is_back_soon_replaces_a_successor_that_has_died() {
 }
 
 #[test]
+fn an_empty_successor_waits_for_its_former_primary_although_that_is_marked_as_failed() {
+    // The former primary comes back at each phase of the ticks, when only the node timeout still holds the successor.
+    for phase in (0..100).step_by(25) {
+        let mut world = world(1);
+        let kept = writes(&world, 0);
+        world.kill(0);
+        world.run_until(500, "it is replaced", |world| world.leads(3));
+        world.run_for(100);
+        (world.members[3].data.is_persistent, world.members[3].settings.node_timeout_ms) = (false, 15_000);
+        restart(&mut world, &[3]);
+        world.run_for(2500 + phase);
+        world.start(0);
+        world.run_for(1000);
+        serves(&mut world, 0, &kept);
+    }
+}
+
+#[test]
 fn health_decides_between_equal_copies() {
     for (sick, sound, crashes) in [(3, 6, true), (6, 3, true), (3, 6, false), (6, 3, false)] {
         let mut world = world(2);
