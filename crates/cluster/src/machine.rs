@@ -350,6 +350,7 @@ impl Cluster {
             self.evidence.note_end(now_ms, link);
         }
         if let Some(key) = self.forget_link(link) {
+            self.nodes.get_mut(key).into_iter().for_each(|node| node.seen_alive_at = Some(self.ticks));
             if end == LinkEnd::InOrder {
                 self.crashes.note_end_in_order(key);
             }

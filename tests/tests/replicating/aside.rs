@@ -130,7 +130,15 @@ fn fall_behind(program: Program, rights: &str) {
         sync(&replica, &primary);
     }
     assert_eq!(count(&mut primary.client(), "stats", "sync_full"), 3);
-    assert_eq!((counts(&replica), count(&mut replica.client(), "persistence", "rdb_saves")), ([0, 0], 0));
+    assert_eq!(counts(&replica), [0, 0]);
+}
+
+#[test]
+fn the_snapshot_has_the_new_keys_after_a_full_sync() {
+    let (primary, replica) = (primary(), node(&[SAVES]));
+    sync(&replica, &primary);
+    wait::until(DEADLINE, || replica.dir().join("dump.rdb").exists().then_some(())).expect("it is saved");
+    assert_eq!(call(&replica.crash().start_again(), "GET shared").text(), "new");
 }
 
 #[test]

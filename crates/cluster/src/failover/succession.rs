@@ -12,7 +12,7 @@
 //!    full synchronisation would delete the last copy of it. This ends when another node has taken its place, when every
 //!    live replica has told that it has no more data, or by CLUSTER FAILOVER TAKEOVER on this node. It asks no replica while
 //!    one with a better copy may yet answer. Silent replicas get a node timeout for that, unless the AOF has every write.
-//!    They get longer while other nodes reach them.
+//!    They get longer while other nodes reach them, or while they load their data.
 //! 2. A replica with `cluster-replica-no-failover` is not asked. A primary with it asks no replica before it stops.
 //! 3. Time is counted in ticks: clocks are often set when machines start, and a jump of the clock must not cost data.
 //! 4. The replicas that we had when we stopped need not be the ones with the data now. The primary that we replaced may
@@ -60,7 +60,7 @@ const FRESH_NEWS: u64 = 10;
 const PATIENCE: u64 = 20;
 /// For how many node timeouts a replica that has stopped first leaves the shard to its primary (rule 8).
 const PRIMARY_MAY_START: u64 = 10;
-/// For how many node timeouts a primary that came back waits for a replica that only other nodes reach (rule 1).
+/// For how many node timeouts a primary that came back waits for a replica that loads, or that only other nodes reach (rule 1).
 const LINK_MAY_HEAL: u64 = 4;
 
 #[derive(Debug, Default)]
@@ -444,10 +444,10 @@ impl Cluster {
                 }
                 (true, _) => is_of_shard && is_better && awaits,
                 // nodes.conf tells the health that this replica had at another time, so it does not count.
-                (false, Some(_)) => {
-                    is_of_shard && (awaits || awaits_link && node.answers_others_at.is_some_and(is_recent))
+                (false, _) if is_of_shard => {
+                    awaits || awaits_link && node.seen_alive_at.is_some_and(is_recent)
                 }
-                (false, None) => !node.owns_slots() && awaits,
+                (false, primary) => primary.is_none() && !node.owns_slots() && awaits,
             }
         })
     }

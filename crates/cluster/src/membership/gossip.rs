@@ -87,7 +87,7 @@ impl Cluster {
         let has_reports = self.count_reports(now_ms, key) > 0;
         let Some(node) = self.nodes.get_mut(key) else { return };
         if entry.ping_sent_s == 0 {
-            node.answers_others_at = Some(self.ticks);
+            node.seen_alive_at = Some(self.ticks);
         }
         if node.ping_sent_ms == 0 && !has_reports {
             let pong_ms = u64::from(entry.pong_received_s) * 1000;

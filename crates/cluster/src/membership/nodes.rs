@@ -86,8 +86,9 @@ pub(crate) struct Node {
     pub vote: Option<Vote>,
     /// The tick at which we learnt that this node, a replica, has become a primary.
     pub promoted_at: Option<u64>,
-    /// The last tick at which gossip has told that this node answers the pings of another.
-    pub answers_others_at: Option<u64>,
+    /// The last tick at which gossip has told that this node answers the pings of another, or at which it has accepted a link and
+    /// closed it, as a node does that loads its data.
+    pub seen_alive_at: Option<u64>,
     pub config_epoch: u64,
     /// The offset in the node's headers, and what else it has told of its data. Only `best_copy.rs` compares these.
     pub offset: u64,
@@ -134,7 +135,7 @@ impl Node {
             data_received_ms: 0,
             vote: None,
             promoted_at: None,
-            answers_others_at: None,
+            seen_alive_at: None,
             config_epoch: 0,
             offset: 0,
             copy: DataCopy::default(),

@@ -216,6 +216,18 @@ fn an_empty_successor_waits_for_its_former_primary_although_that_is_marked_as_fa
 }
 
 #[test]
+fn an_empty_primary_waits_longer_for_a_replica_that_loads() {
+    let mut world = world(1);
+    let kept = writes(&world, 3);
+    (world.members[0].data.is_persistent, world.members[3].applies_routing) = (false, false);
+    restart(&mut world, &[0, 3]);
+    world.run_while(3 * NODE_TIMEOUT, "it serves nobody", |world| !world.is_ok(0));
+    world.members[3].applies_routing = true;
+    restart(&mut world, &[3]);
+    serves(&mut world, 3, &kept);
+}
+
+#[test]
 fn health_decides_between_equal_copies() {
     for (sick, sound, crashes) in [(3, 6, true), (6, 3, true), (3, 6, false), (6, 3, false)] {
         let mut world = world(2);

@@ -10,6 +10,7 @@
 //!    needs nothing but the file, and the file may be the last copy of the data.
 //! 3. With `repl-diskless-load`, the file is in memory.
 //! 4. Unless the new data is known to have all writes of this node, the old keys are put aside first.
+//! 5. A node that relies on snapshots saves one afterwards. Otherwise a restart before the next save point would find the old keys.
 
 use super::follow::End;
 use super::standing::Standing;
@@ -99,6 +100,9 @@ impl Replication {
         self.upstream.borrow_mut().db = facts.stream_db;
         self.loading.set_whole_data(true);
         self.loading.end();
+        if keys > 0 && !self.env.config().save().is_empty() && !self.env.config().appendonly() {
+            self.storage.want_save(None);
+        }
         self.snapshots.consider();
         tracing::info!("MASTER <-> REPLICA sync: Finished with success");
         // The link was not read since the end of the snapshot.
