@@ -88,6 +88,21 @@ fn a_frozen_disk_keeps_no_reader_out_and_shows_in_the_ping_of_sentinel() {
 }
 
 #[test]
+fn a_rewrite_on_a_frozen_disk_holds_up_no_full_sync() {
+    let (setup, _library) = setup();
+    let (server, replica) = (setup.start(), Setup::subject(1).start());
+    server.client().pipeline(&[vec!["SET", "key", "1"], vec!["WAITAOF", "1", "0", "0"]]);
+    spoil(&server, "frozen");
+    assert!(!server.client().call(&["BGREWRITEAOF"]).is_error());
+    follow(&mut replica.client(), server.port());
+    let has_key = || matches!(replica.client().call(&["EXISTS", "key"]), Value::Integer(1));
+    wait::until(PATIENCE, || has_key().then_some(())).expect("a full sync");
+    mend(&server, "frozen");
+    server.await_log("Background AOF rewrite finished successfully");
+    assert_eq!(server.crash().start_again().client().call(&["GET", "key"]).text(), "1");
+}
+
+#[test]
 fn a_node_outlives_a_nodes_conf_that_cannot_be_written() {
     let (setup, _library) = setup();
     let server = setup.with("appendonly", "no").cluster().start();

@@ -134,6 +134,15 @@ impl Storage {
         self.look_at_growth();
         self.aside.handle_tick();
         self.naming.wake();
+        if self.yields_to_replicas() {
+            self.repeat_save();
+            self.repeat_rewrite();
+        }
+    }
+
+    /// Returns whether a full sync goes before saves and rewrites. These would hang, and a hand-over may need that replica.
+    fn yields_to_replicas(&self) -> bool {
+        self.is_stalled() && self.replication.get().wants_snapshot()
     }
 
     /// Notes that the data in memory is that of the files.
@@ -150,7 +159,9 @@ impl Storage {
     /// Starts the task that writes the snapshot with this number, if one is wanted. A save comes before a rewrite.
     pub fn plan_snapshot(self: &Rc<Self>, id: u64) -> Option<Plan> {
         let ((file, items), config) = (mailbox(usize::MAX, Notify::Task), self.env.config());
-        let purpose = if self.saves.borrow().is_wanted {
+        let purpose = if self.yields_to_replicas() {
+            return None;
+        } else if self.saves.borrow().is_wanted {
             self.spawn(Rc::clone(self).save(id, items));
             self.saves.borrow_mut().handle_begun(unix_ms());
             tracing::info!("Background saving started");
