@@ -179,6 +179,12 @@ impl Cluster {
         if !is_manual && self.may_primary_still_write(now_ms, primary) {
             return self.log_obstacle(now_ms, "The master still sends its replication stream.");
         }
+        // The votes of a minority would only be kept from a sibling.
+        let is_reached = |_, node: &Node| !node.is_silent_for(now_ms, self.settings.node_timeout_ms);
+        if !is_manual && !self.view().has_quorum(is_reached) {
+            self.election.request = None;
+            return self.log_obstacle(now_ms, "This replica does not reach a majority of the voters.");
+        }
         let timeout = self.election_timeout_ms();
         if self.election.start_ms == 0 {
             self.schedule_election(now_ms, is_manual);

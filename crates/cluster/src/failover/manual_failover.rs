@@ -194,13 +194,20 @@ impl Cluster {
         self.log(LogLevel::Notice, format!("Manual failover requested by replica {label}."));
     }
 
-    /// Handles MFSTART from our primary, which could not ask at our client port (`sick_primary.rs`). Other servers ignore that.
-    pub(crate) fn relieve_sick_primary(&mut self, now_ms: u64, sender: NodeKey) {
-        let is_asked = self.me().replica_of() == Some(sender) && self.nodes[sender].copy.is_sick;
-        if is_asked && !self.settings.no_failover && matches!(self.manual, ManualFailover::None) {
-            // If this replica cannot take over, the primary asks another one.
-            let _ = self.begin_failover(now_ms, FailoverKind::Coordinated);
-        }
+    /// Handles MFSTART from our primary, which could not ask at our client port. It is sick (`sick_primary.rs`), or has come back with
+    /// less data than we have (`succession.rs`). Other servers ignore that.
+    pub(crate) fn relieve_primary(&mut self, now_ms: u64, sender: NodeKey) {
+        let is_free = !self.settings.no_failover && matches!(self.manual, ManualFailover::None);
+        let kind = match &self.nodes[sender] {
+            _ if !is_free || self.me().replica_of() != Some(sender) => return,
+            primary if primary.copy.is_sick => FailoverKind::Coordinated,
+            primary if !self.replication.is_linked && best_copy::is_better(self.me(), primary) => {
+                FailoverKind::Force
+            }
+            _ => return,
+        };
+        // If this replica cannot take over, the primary asks another one.
+        let _ = self.begin_failover(now_ms, kind);
     }
 
     /// Learns the final offset of our primary, which has paused its writes for us (section 3.4, step 2).

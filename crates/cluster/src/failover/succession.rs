@@ -6,7 +6,8 @@
 //! ```
 //!
 //! The bus has no message by which a primary could ask to be replaced, and replicas that run Redis would not know a new
-//! one. So we ask as an operator would: with CLUSTER FAILOVER, on the replica's client port.
+//! one. So we ask as an operator would: with CLUSTER FAILOVER, on the replica's client port. If that is refused, a node that came back
+//! sends MFSTART, which only Ringslot understands from a primary.
 //!
 //! 1. A primary that came back serves no client and lets no replica synchronise while a replica may have more data: a
 //!    full synchronisation would delete the last copy of it. This ends when another node has taken its place, when every
@@ -69,7 +70,7 @@ pub(crate) enum Succession {
     Unwanted,
     /// This node has slots, and a replica may have more data. `offset` is what this node has loaded, if there was anything.
     /// It has `waited` for so many ticks while it had contact with a majority of the voters.
-    CameBack { ask_at: u64, offset: Option<u64>, waited: u64 },
+    CameBack { ask_at: u64, offset: Option<u64>, waited: u64, attempts: usize },
     /// This node is about to stop.
     Leaving(Search),
 }
@@ -95,7 +96,7 @@ impl Cluster {
     pub fn handle_loaded(&mut self, now_ms: u64, offset: Option<u64>) {
         let is_unchecked = self.sync.is_on() && is_planted(Bug::LeadsWithLess);
         if self.me().owns_slots() && !is_unchecked && self.nodes.iter().any(|(key, _)| key != self.myself) {
-            self.succession = Succession::CameBack { ask_at: self.ticks, offset, waited: 0 };
+            self.succession = Succession::CameBack { ask_at: self.ticks, offset, waited: 0, attempts: 0 };
             self.stage(Output::RefuseReplicas(true));
         }
         if offset.is_none() {
@@ -212,7 +213,7 @@ impl Cluster {
     pub fn handle_failover_refused(&mut self, now_ms: u64, ip: &str, port: u16) {
         let is_there = |node: &Node| node.ip == ip && self.settings.asking_port(node) == port;
         let key = self.nodes.replicas_of(self.myself).find(|(_, node)| is_there(node)).map(|(key, _)| key);
-        if let Some(key) = key.filter(|&key| self.sick_primary.has_asked(key)) {
+        if let Some(key) = key.filter(|&key| self.sick_primary.has_asked(key) || self.came_back()) {
             self.send_past_disk(key, Body::ManualFailoverStart);
         }
         if let (Some(key), Succession::Leaving(search)) = (key, &mut self.succession) {
@@ -246,7 +247,7 @@ impl Cluster {
 
     /// Asks a replica to take over if it is time to, and ends the search when it is over. Called at each tick.
     pub(crate) fn seek_successor(&mut self, now_ms: u64) {
-        let (ask_at, offset, waited) = match self.succession {
+        let (ask_at, offset, waited, attempts) = match self.succession {
             Succession::Unwanted
                 if self.is_stopping || matches!(self.manual, ManualFailover::Granted { .. }) =>
             {
@@ -254,11 +255,11 @@ impl Cluster {
             }
             Succession::Unwanted => return self.step(|parts, cx| parts.sick_primary.tick(cx, parts.sync)),
             Succession::Leaving(_) => return self.seek_before_stop(now_ms),
-            Succession::CameBack { ask_at, offset, waited } => (ask_at, offset, waited),
+            Succession::CameBack { ask_at, offset, waited, attempts } => (ask_at, offset, waited, attempts),
         };
         let view = self.view();
         let waited = waited + u64::from(view.has_quorum(|key, _| key == self.myself || view.is_linked(key)));
-        self.succession = Succession::CameBack { ask_at, offset, waited };
+        self.succession = Succession::CameBack { ask_at, offset, waited, attempts };
         let may_be_outdone = self.ticks < INTRODUCTIONS || self.rivals_of(self.me(), waited).next().is_some();
         if !self.leads() || !may_be_outdone {
             return self.end_succession();
@@ -278,7 +279,9 @@ impl Cluster {
         let Some(successor) = self.successor().filter(|key| self.ticks >= ask_at && is_best(key)) else {
             return;
         };
-        self.succession = Succession::CameBack { ask_at: self.ticks + ASK_EVERY, offset, waited };
+        self.succession =
+            Succession::CameBack { ask_at: self.ticks + ASK_EVERY, offset, waited, attempts: attempts + 1 };
+        let successor = self.in_place_of(successor, waited, attempts);
         let label = self.nodes[successor].label();
         let text = match offset {
             None => format!(
@@ -291,6 +294,20 @@ impl Cluster {
             ),
         };
         self.ask_to_take_over(successor, text);
+    }
+
+    /// Returns the replica that a node which came back asks after so many attempts have failed. The `best` one may not reach the
+    /// voters, so equal copies take turns with it. In the end worse ones do, too.
+    fn in_place_of(&self, best: NodeKey, waited: u64, attempts: usize) -> NodeKey {
+        let takes_less = waited > self.view().timeout_ticks() * LINK_MAY_HEAL && !self.sync.is_on();
+        let will_do = |&key: &NodeKey| {
+            let node = &self.nodes[key];
+            let is_good = takes_less || !best_copy::is_better(&self.nodes[best], node);
+            key != best && is_good && best_copy::is_better(node, self.me()) && self.sync.may_succeed(node.id)
+        };
+        let turns: Vec<NodeKey> =
+            [best].into_iter().chain(self.listening_replicas().filter(will_do)).collect();
+        turns[attempts % turns.len()]
     }
 
     /// Takes the next step of the search before a stop (rules 5 and 6).

@@ -103,7 +103,7 @@ impl Cluster {
             (Body::ManualFailoverStart, Some(sender)) => {
                 self.learn_role(sender, &header);
                 self.grant_manual_failover(now_ms, sender);
-                self.relieve_sick_primary(now_ms, sender);
+                self.relieve_primary(now_ms, sender);
             }
         }
     }

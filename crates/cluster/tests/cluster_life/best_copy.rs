@@ -228,6 +228,23 @@ fn an_empty_primary_waits_longer_for_a_replica_that_loads() {
 }
 
 #[test]
+fn a_replica_that_reaches_too_few_voters_leaves_the_shard_to_its_sibling() {
+    for (apart, sibling, comes_back) in [(3, 6, false), (6, 3, false), (3, 6, true), (6, 3, true)] {
+        let mut world = world(2);
+        world.cut(&[apart], if comes_back { &[1, 2] } else { &[1] });
+        world.run_for(2 * NODE_TIMEOUT);
+        [3, 6].into_iter().for_each(|index| world.stream(index));
+        let kept = writes(&world, sibling);
+        world.members[0].data.is_persistent = false;
+        match comes_back {
+            true => restart(&mut world, &[0]),
+            false => world.kill(0),
+        }
+        serves(&mut world, sibling, &kept);
+    }
+}
+
+#[test]
 fn health_decides_between_equal_copies() {
     for (sick, sound, crashes) in [(3, 6, true), (6, 3, true), (3, 6, false), (6, 3, false)] {
         let mut world = world(2);
