@@ -13,6 +13,8 @@
 //!    again only under an epoch above that of the election. A majority of the voters knows that epoch.
 //! 3. That epoch must not beat a successor that serves. So the replica and the voters get time to tell of its claim. They tell it on
 //!    their own links, which may be back later than ours. So a replica that does not answer is awaited for a node timeout.
+//! 4. A sick disk may never take that epoch. Its node then lets its clients go on, as Redis does, and draws the epoch when it can.
+//!    Until then rule 1 protects the writes, if the disk lets any through.
 //!
 //! With sync commit, the record protects the writes.
 
@@ -57,6 +59,8 @@ struct Pause {
     /// For how many ticks in a row the voters have answered after the timeout, in a cluster that is up.
     waited: u64,
     answers: Answers,
+    /// Whether clients go on before the higher epoch is drawn (rule 4).
+    is_lifted: bool,
 }
 
 impl LateFailover {
@@ -133,14 +137,16 @@ impl Cluster {
         if !self.sync.has_record() {
             let epoch = self.late_failover.pause.as_ref().map_or(epoch, |earlier| earlier.epoch);
             let (offset, answers) = (Some(offset), Answers::default());
-            self.late_failover.pause = Some(Pause { replica, offset, epoch, waited: 0, answers });
+            self.late_failover.pause =
+                Some(Pause { replica, offset, epoch, waited: 0, answers, is_lifted: false });
         }
     }
 
     /// Returns whether writes are held although no replica is being waited for. A cluster that is down refuses them.
     pub(crate) fn awaits_outcome(&self) -> bool {
         self.late_failover.withholds_claim()
-            || self.late_failover.pause.is_some() && self.state() == ClusterState::Ok
+            || self.late_failover.pause.as_ref().is_some_and(|pause| !pause.is_lifted)
+                && self.state() == ClusterState::Ok
     }
 
     /// Asks for what the two nodes need to know, and ends a pause that has timed out. Called at each tick.
@@ -167,7 +173,7 @@ impl Cluster {
             let followed = self.nodes.get(pause.replica).and_then(|node| node.replica_of());
             let has_told = has_answered(pause.replica) && followed.is_none_or(|key| key == self.myself);
             let has_waited = has_told || pause.waited * TICK_MS > self.settings.node_timeout_ms;
-            // While the disk hangs, the pause goes on, and serves the next replica that asks.
+            pause.is_lifted |= has_waited && self.replication.is_sick && !self.is_all_saved();
             if has_waited && self.is_all_saved() {
                 // Rule 2. `ResumeWrites` waits for the disk.
                 let Some(epoch) = self.draw_epoch() else { return };

@@ -450,7 +450,7 @@ impl Cluster {
         others.filter(move |node| {
             let is_of_shard = node.shard == self.me().shard && !node.owns_slots();
             // A node that is back keeps its FAIL from nodes.conf for a moment after its first heartbeat.
-            let is_better = best_copy::is_better(node, holder) && (!node.has_failed() || awaits);
+            let is_better = best_copy::is_better(node, holder) && (!node.has_failed() || awaits_link);
             match (node.has_told_shard, node.replica_of()) {
                 _ if self.sync.is_on() && !self.sync.may_succeed(node.id) => false,
                 // A member that has just started may not know its offset yet.
@@ -459,7 +459,7 @@ impl Cluster {
                 (true, Some(primary)) if primary == self.myself => {
                     is_better && (!node.copy.is_sick || awaits || self.sync.is_on())
                 }
-                (true, _) => is_of_shard && is_better && awaits,
+                (true, _) => is_of_shard && is_better && awaits_link,
                 // nodes.conf tells the health that this replica had at another time, so it does not count.
                 (false, _) if is_of_shard => {
                     awaits || awaits_link && node.seen_alive_at.is_some_and(is_recent)

@@ -223,7 +223,12 @@ fn an_empty_primary_waits_longer_for_a_replica_that_loads() {
     restart(&mut world, &[0, 3]);
     world.run_while(3 * NODE_TIMEOUT, "it serves nobody", |world| !world.is_ok(0));
     world.members[3].applies_routing = true;
-    restart(&mut world, &[3]);
+    // The replica is heard before it answers, so the primary still takes it for failed.
+    world.kill(3);
+    world.cut_one_way(&[0], &[3]);
+    world.run_for(100);
+    world.heal();
+    world.start(3);
     serves(&mut world, 3, &kept);
 }
 

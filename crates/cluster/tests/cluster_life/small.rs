@@ -220,6 +220,9 @@ fn a_replica_of_another_server_gets_no_vote() {
     world.run_for(NODE_TIMEOUT);
     [1, 2].into_iter().for_each(|index| world.members[index].data.is_stopped = true);
     world.run_for(NODE_TIMEOUT);
+    // As other servers do, this one asks although it has no hope: for it, the dead primary is the only voter.
+    let patient = Settings { node_timeout_ms: 100 * NODE_TIMEOUT, ..world.node(3).settings().clone() };
+    world.with_node(3, |cluster, now| cluster.set_settings(patient, now));
     world.kill(0);
     world.run_until(SOON, "a voter serves", |world| serves(world, 1) || serves(world, 2));
     assert!(world.members[1].log.contains("it does not know the list of voters"));

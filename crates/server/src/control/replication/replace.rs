@@ -78,12 +78,11 @@ impl Replication {
             self.env.tell_bus(ToBus::PrimaryIsEmpty);
             return Err(End::Link("it has no keys, and we have some".to_string()));
         }
-        if !has_own_writes {
-            if self.cores.have_keys().await {
-                self.storage.put_aside(file.length()).await;
-            }
-            self.env.until(|| !self.upstream.borrow().is_paused).await;
+        let had_keys = self.cores.have_keys().await;
+        if had_keys && !has_own_writes {
+            self.storage.put_aside(file.length()).await;
         }
+        self.env.until(|| !self.upstream.borrow().is_paused).await;
         self.with_primary(|primary| primary.accepts_empty = false);
         self.delete_old_keys(file.length()).await;
         tracing::info!("MASTER <-> REPLICA sync: Loading DB in memory");
@@ -100,7 +99,7 @@ impl Replication {
         self.upstream.borrow_mut().db = facts.stream_db;
         self.loading.set_whole_data(true);
         self.loading.end();
-        if keys > 0 && !self.env.config().save().is_empty() && !self.env.config().appendonly() {
+        if (keys > 0 || had_keys) && !self.env.config().save().is_empty() && !self.env.config().appendonly() {
             self.storage.want_save(None);
         }
         self.snapshots.consider();
