@@ -194,6 +194,9 @@ impl Cluster {
         self.nodes.get_mut(sender).into_iter().for_each(|node| node.copy = message.copy);
         if self.me().replica_of() == Some(sender) {
             self.evidence.receive(now_ms, link, message);
+            if message.due.is_some() {
+                self.replication_orders.led_until_ms = 0;
+            }
         }
     }
 

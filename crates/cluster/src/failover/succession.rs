@@ -32,7 +32,7 @@
 //! 9. With sync commit, rule 1 holds for the members of the in-sync set: a copy cannot always tell that its files are old or cut.
 //!    A primary that is no member leaves the shard to the record.
 //! 10. Without fast failover, a primary that is back within the node timeout would still lead. So if it has been replaced, it
-//!     counts as a replica that has lost its link at the crash, and may stand if its successor fails before they have synchronised.
+//!     counts as a replica that has lost its link at the crash, and may stand, unless it has heard its successor serve.
 //!
 //! `election.rs` has what a replica does when a primary without data lets it synchronise.
 
@@ -63,6 +63,8 @@ const PATIENCE: u64 = 20;
 const PRIMARY_MAY_START: u64 = 10;
 /// For how many node timeouts a primary that came back waits for a replica that loads, or that only other nodes reach (rule 1).
 const LINK_MAY_HEAL: u64 = 4;
+/// The same if it has no data of its shard. There is a limit because a proxy before a dead node looks like a node that loads.
+const ONLY_COPY_MAY_LOAD: u64 = 40;
 
 #[derive(Debug, Default)]
 pub(crate) enum Succession {
@@ -443,14 +445,16 @@ impl Cluster {
         let is_intact = !self.sync.is_on() && self.histories.is_intact(self.settings.aof_outlasts.as_deref());
         let awaits = waited * TICK_MS <= self.settings.node_timeout_ms && !is_intact;
         let timeout = self.settings.node_timeout_ms / TICK_MS;
-        let awaits_link = waited <= timeout.saturating_mul(LINK_MAY_HEAL) && !is_intact;
+        let timeouts = if self.histories.is_foreign() { ONLY_COPY_MAY_LOAD } else { LINK_MAY_HEAL };
+        let awaits_link = waited <= timeout.saturating_mul(timeouts) && !is_intact;
         // Each node sends its gossip at least once in half a node timeout.
         let is_recent = move |tick: u64| self.ticks - tick <= timeout - timeout / 4;
         let others = self.nodes.iter().filter(|(key, _)| *key != self.myself).map(|(_, node)| node);
         others.filter(move |node| {
             let is_of_shard = node.shard == self.me().shard && !node.owns_slots();
+            let is_awaited = awaits || awaits_link && node.seen_alive_at.is_some_and(is_recent);
             // A node that is back keeps its FAIL from nodes.conf for a moment after its first heartbeat.
-            let is_better = best_copy::is_better(node, holder) && (!node.has_failed() || awaits_link);
+            let is_better = best_copy::is_better(node, holder) && (!node.has_failed() || is_awaited);
             match (node.has_told_shard, node.replica_of()) {
                 _ if self.sync.is_on() && !self.sync.may_succeed(node.id) => false,
                 // A member that has just started may not know its offset yet.
@@ -459,11 +463,9 @@ impl Cluster {
                 (true, Some(primary)) if primary == self.myself => {
                     is_better && (!node.copy.is_sick || awaits || self.sync.is_on())
                 }
-                (true, _) => is_of_shard && is_better && awaits_link,
+                (true, _) => is_of_shard && is_better && is_awaited,
                 // nodes.conf tells the health that this replica had at another time, so it does not count.
-                (false, _) if is_of_shard => {
-                    awaits || awaits_link && node.seen_alive_at.is_some_and(is_recent)
-                }
+                (false, _) if is_of_shard => is_awaited,
                 (false, primary) => primary.is_none() && !node.owns_slots() && awaits,
             }
         })

@@ -221,14 +221,9 @@ fn an_empty_primary_waits_longer_for_a_replica_that_loads() {
     let kept = writes(&world, 3);
     (world.members[0].data.is_persistent, world.members[3].applies_routing) = (false, false);
     restart(&mut world, &[0, 3]);
-    world.run_while(3 * NODE_TIMEOUT, "it serves nobody", |world| !world.is_ok(0));
+    world.run_while(6 * NODE_TIMEOUT, "it serves nobody", |world| !world.is_ok(0));
     world.members[3].applies_routing = true;
-    // The replica is heard before it answers, so the primary still takes it for failed.
-    world.kill(3);
-    world.cut_one_way(&[0], &[3]);
-    world.run_for(100);
-    world.heal();
-    world.start(3);
+    restart(&mut world, &[3]);
     serves(&mut world, 3, &kept);
 }
 
@@ -247,6 +242,29 @@ fn a_replica_that_reaches_too_few_voters_leaves_the_shard_to_its_sibling() {
         }
         serves(&mut world, sibling, &kept);
     }
+}
+
+#[test]
+fn a_former_primary_that_has_heard_its_successor_serve_does_not_stand_unsynced() {
+    let mut world = world(1);
+    world.kill(0);
+    world.run_until(500, "it is replaced", |world| world.leads(3));
+    world.start(0);
+    world.members[0].data.is_stopped = true;
+    world.with_node(0, |cluster, now| cluster.handle_stored_at(now, now - 500));
+    world.run_for(1000);
+    world.kill(3);
+    world.run_while(3 * NODE_TIMEOUT, "it waits", |world| !world.leads(0));
+}
+
+#[test]
+fn a_sick_primary_whose_successor_finds_no_majority_lets_its_clients_go_on() {
+    let mut world = world(1);
+    [0, 1].into_iter().for_each(|voter| world.members[voter].disk.hangs_at = Some("vars"));
+    world.members[0].data.is_sick = true;
+    world.run_until(1000, "it holds its writes", |world| world.members[0].data.is_paused());
+    world.run_until(30_000, "the pause ends", |world| !world.members[0].data.is_paused());
+    assert!(world.leads(0));
 }
 
 #[test]
