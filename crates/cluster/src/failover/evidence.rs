@@ -16,6 +16,7 @@
 use super::best_copy::History;
 use super::copy_messages::CopyMessage;
 use crate::membership::health::WRITABLE_DELAY_MS;
+use crate::membership::nodes::{Health, Node, NodeKey};
 use crate::step::{Step, View};
 use crate::wire::protocols::ModuleMessage;
 use crate::LinkId;
@@ -30,33 +31,36 @@ const RECOVERY_MS: u64 = 300;
 /// The side of the primary.
 #[derive(Debug, Default)]
 pub(crate) struct DueOffsets {
-    /// The last offset of the stream, and the last one that was told as due. Each has its time.
+    /// The last offset of the stream with its time, and the offset that is due.
     sampled: (u64, u64),
-    told: (u64, u64),
-    /// How many replicas were following then.
-    followers: usize,
+    due: u64,
+    /// The last message: its offset and history, and how many replicas got it.
+    told: (u64, Option<History>, usize),
+    told_ms: u64,
 }
 
 impl DueOffsets {
-    /// Takes the present offset of this node, and tells its replicas what is due.
-    pub fn handle_offset(&mut self, cx: &mut Step<'_>, now_ms: u64) {
+    /// Takes the present offset of this node's stream.
+    pub fn handle_offset(&mut self, offset: u64, now_ms: u64) {
+        let (earlier, earlier_ms) = std::mem::replace(&mut self.sampled, (offset, now_ms));
+        self.due = if now_ms.abs_diff(earlier_ms) <= SAMPLE_MS { earlier } else { offset };
+    }
+
+    /// Tells the replicas what is due, if one of them lacks that or it is time to repeat it.
+    pub fn tell(&mut self, cx: &mut Step<'_>, now_ms: u64) {
         let myself = cx.me();
-        let (earlier, earlier_ms) = std::mem::replace(&mut self.sampled, (myself.offset, now_ms));
         if !myself.owns_slots() || !cx.settings.notices_crashes || cx.facts.came_back || cx.facts.has_record {
             return;
         }
-        let due = if now_ms.abs_diff(earlier_ms) <= SAMPLE_MS { earlier } else { myself.offset };
-        let followers =
-            cx.replicas().filter(|(_, node)| node.copy.history.is_some() && !node.copy.is_unlinked).count();
-        if due == self.told.0 && followers == self.followers && now_ms.abs_diff(self.told.1) < REPEAT_MS {
-            return;
-        }
-        (self.told, self.followers) = ((due, now_ms), followers);
-        for (key, _) in cx
-            .replicas()
-            .filter(|(_, node)| node.notices_crashes && !node.is_suspected() && !node.has_failed())
-        {
-            cx.send(key, ModuleMessage::Copy(CopyMessage { copy: myself.copy, due: Some(due) }), false);
+        let listens = |&(key, node): &(NodeKey, &Node)| {
+            node.notices_crashes && node.health == Health::Online && cx.is_linked(key)
+        };
+        let replicas: Vec<NodeKey> = cx.replicas().filter(listens).map(|(key, _)| key).collect();
+        let news = (self.due, myself.copy.history, replicas.len());
+        if std::mem::replace(&mut self.told, news) != news || now_ms.abs_diff(self.told_ms) >= REPEAT_MS {
+            self.told_ms = now_ms;
+            let message = CopyMessage { copy: myself.copy, due: Some(self.due) };
+            replicas.into_iter().for_each(|key| cx.send(key, ModuleMessage::Copy(message), false));
         }
     }
 }

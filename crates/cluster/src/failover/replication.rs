@@ -117,7 +117,8 @@ impl Cluster {
             self.replication_orders.accepts_empty = false;
             self.election.primary_is_empty = false;
         }
-        self.step(|parts, cx| parts.due_offsets.handle_offset(cx, now_ms));
+        self.due_offsets.handle_offset(replication.offset, now_ms);
+        self.step(|parts, cx| parts.due_offsets.tell(cx, now_ms));
         self.step_manual_failover(now_ms);
         // With the rest of the stream, this replica may have become current.
         primary.into_iter().for_each(|primary| self.fail_if_agreed(now_ms, primary));

@@ -244,6 +244,9 @@ impl Cluster {
         // 6. The sender's role.
         self.learn_role(sender, header);
         self.follow_top_primary();
+        if self.nodes[sender].replica_of() == Some(self.myself) {
+            self.step(|parts, cx| parts.due_offsets.tell(cx, now_ms));
+        }
         if !self.settings.allows_stale_failover {
             self.step(|parts, cx| parts.stale.note_heartbeat(cx, parts.reports, sender));
         }

@@ -64,6 +64,8 @@ impl Replication {
     /// Tells the replicas of a snapshot the offset of its cut, which the stream has reached. From here on, these replicas
     /// get the whole stream.
     pub fn begin_full_sync(&self, plan: &Plan) {
+        // The history may have begun with this snapshot. A replica is current only when the bus has told it of that.
+        self.tell_cluster();
         let (mut down, id, offset) =
             (self.downstream.borrow_mut(), self.log.history().id(), self.log.offset());
         for (_, replica) in down.replicas.iter_mut().filter(|(key, _)| plan.members.contains(key)) {
