@@ -15,6 +15,7 @@ fn node(timeout_ms: &str) -> Server {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn a_frozen_primary_acknowledges_nothing_beside_a_successor_that_serves_as_soon_as_it_says_so() {
     let [primary, second, third, replica] = ["1000"; 4].map(node);
     create(&[&primary, &second, &third]);
