@@ -23,9 +23,9 @@ const MOST_IDS: usize = 32;
 /// What the data under a replication id is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Origin {
-    /// It was stored by another server or an older version.
+    /// The data comes from another server or an older version.
     Unknown,
-    /// It is not the data of this shard.
+    /// The data does not belong to this shard.
     Foreign,
     Of(History),
 }

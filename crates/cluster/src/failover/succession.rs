@@ -71,7 +71,7 @@ pub(crate) enum Succession {
     #[default]
     Unwanted,
     /// This node has slots, and a replica may have more data. `offset` is what this node has loaded, if there was anything.
-    /// It has `waited` for so many ticks while it had contact with a majority of the voters.
+    /// `waited` counts the ticks with links to a majority of the voters, and `attempts` the requests to replicas.
     CameBack { ask_at: u64, offset: Option<u64>, waited: u64, attempts: usize },
     /// This node is about to stop.
     Leaving(Search),

@@ -30,7 +30,7 @@ pub(crate) const UNDO_DELAY_MS: u64 = 2_000;
 pub(crate) struct Crashes {
     /// The nodes whose end of our link was closed, and that have not answered since.
     closed: BTreeSet<NodeKey>,
-    /// Those of them that have refused a new link, and the nodes of whose crash a FAIL message has told.
+    /// The nodes that have refused a new link after closing one, or that a FAIL message has named as crashed.
     refusing: BTreeSet<NodeKey>,
     /// Rule 5: the nodes that have closed a link in order, and have neither answered nor made a new one since.
     left_in_order: BTreeSet<NodeKey>,

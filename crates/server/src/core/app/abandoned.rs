@@ -41,7 +41,7 @@ impl App {
         {
             core.handle_closed(conn);
         }
-        // Those that wait for sync commit go after two node timeouts.
+        // Replies that wait for sync commit are dropped after two node timeouts.
         state.held_replies.retain(|replies| core.is_half_closed(replies.conn).is_some());
     }
 }
