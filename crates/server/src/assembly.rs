@@ -244,6 +244,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         cursors: Default::default(),
         functions: Default::default(),
         applied: Arc::default(),
+        active_cores: Arc::default(),
         bus: Arc::default(),
         repeats: Arc::default(),
         last_client_id: Arc::default(),

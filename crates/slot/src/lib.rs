@@ -17,11 +17,13 @@
 //! Follows the Redis Cluster specification, "Key distribution model" and "Hash tags".
 
 mod crc16;
+mod homes;
 mod range;
 mod set;
 mod tag;
 
 pub use self::crc16::crc16;
+pub use homes::{ones, Homes};
 pub use range::{ParseRangeError, SlotRange};
 pub use set::{Ranges, SlotSet, Slots};
 pub use tag::tag_of;
@@ -128,7 +130,8 @@ pub fn slot_of(key: &[u8]) -> Slot {
 /// CLUSTER SLOTS short when it lists cores.
 pub const SLOTS_IN_A_ROW: usize = 128;
 
-/// Returns the core that holds a slot when the slot is not lent to another. `cores` is the number of cores of the node.
+/// Returns the slice of a slot: the number of the core that holds the slot while all cores are active. [`Homes`] tells where
+/// a slice is at present. `cores` is the number of cores of the node.
 #[inline]
 pub fn home_of(slot: Slot, cores: u8) -> u8 {
     (slot.index() / SLOTS_IN_A_ROW % usize::from(cores)) as u8
@@ -138,23 +141,6 @@ pub fn home_of(slot: Slot, cores: u8) -> u8 {
 pub fn rows_of(core: u8, cores: u8) -> impl Iterator<Item = Slot> {
     let end = if core < cores { SLOT_COUNT / SLOTS_IN_A_ROW } else { 0 };
     (usize::from(core)..end).step_by(usize::from(cores)).map(|row| Slot((row * SLOTS_IN_A_ROW) as u16))
-}
-
-/// The results of [`home_of`] for one number of cores. A look-up needs no division, and the table has two cache lines.
-#[derive(Clone, Debug)]
-pub struct Homes([u8; SLOT_COUNT / SLOTS_IN_A_ROW]);
-
-impl Homes {
-    /// Makes the table of a node with this number of cores.
-    pub fn new(cores: u8) -> Homes {
-        Homes(std::array::from_fn(|row| home_of(Slot((row * SLOTS_IN_A_ROW) as u16), cores)))
-    }
-
-    /// Returns the home core of a slot.
-    #[inline]
-    pub fn of(&self, slot: Slot) -> u8 {
-        self.0[slot.index() / SLOTS_IN_A_ROW]
-    }
 }
 
 /// Returns the part of a key that is hashed: its tag if it has one, and otherwise the whole key.

@@ -2,6 +2,7 @@
 //!
 //! Not here: the counters that they hold (`statistics.rs`).
 
+mod active_cores;
 mod applied;
 mod bus;
 mod certificates;
@@ -12,6 +13,7 @@ mod scale;
 mod shell;
 mod stop;
 
+pub use self::active_cores::ActiveCores;
 pub use self::applied::{Applied, Versions};
 pub use self::bus::BusFacts;
 pub use self::certificates::{CertificateFacts, Certificates};
@@ -59,6 +61,8 @@ pub struct NodeFacts {
     pub io_engine_reason: &'static str,
     /// Number of data cores.
     pub cores: u8,
+    /// Which of them are active.
+    pub active_cores: Arc<ActiveCores>,
     /// The memory in which the keys of all cores lie.
     pub memory: keyspace::NodeMemory,
     /// What each core has applied of the control plane's changes.

@@ -1,0 +1,33 @@
+//! Which cores are active, for threads and commands that take no part in moving slices.
+
+use slot::Homes;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+/// Where the slices were after the last change. This is a hint (rule R3): a core passes on what is for a slice that has left.
+#[derive(Debug, Default)]
+pub struct ActiveCores {
+    /// `None` before the first change: a node starts with all cores active.
+    homes: Mutex<Option<Homes>>,
+    changes: AtomicU64,
+}
+
+impl ActiveCores {
+    /// Returns how often slices have moved. A copy of [`ActiveCores::homes`] is current while this number stays the same.
+    #[inline]
+    pub fn changes(&self) -> u64 {
+        self.changes.load(Ordering::Acquire)
+    }
+
+    /// Returns the homes of the slots in a node with this number of cores.
+    pub fn homes(&self, cores: u8) -> Homes {
+        let homes = self.homes.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        homes.unwrap_or_else(|| Homes::new(cores))
+    }
+
+    /// Notes that slices have moved.
+    pub fn set(&self, homes: Homes) {
+        *self.homes.lock().unwrap_or_else(PoisonError::into_inner) = Some(homes);
+        self.changes.fetch_add(1, Ordering::Release);
+    }
+}
