@@ -174,6 +174,7 @@ def start_cluster(program: Path) -> list[subprocess.Popen[bytes]]:
     for port in PORTS:
         (WORK / str(port)).mkdir()
         lines = [f"port {port}", f"admin-port {port + 1000}", "cores 2", "cluster-enabled yes", "appendonly yes"]
+        lines.append("min-active-cores all")
         lines += [f"requirepass {PASSWORD}", f"masterauth {PASSWORD}", "repl-diskless-sync-delay 0", user]
         (WORK / f"{port}.conf").write_text("\n".join([*lines, "maxmemory 1gb", "slowlog-log-slower-than -1"]))
         processes.append(start(str(port), program, WORK / f"{port}.conf", cwd=WORK / str(port)))

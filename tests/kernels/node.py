@@ -26,6 +26,7 @@ class Node:
         """Starts the process, and waits until it has loaded its data. Fails if it has taken the wrong engine."""
         command = f"ringslot --port {self.port} --dir /data/{self.port} --cores {CORES} --protected-mode no"
         # The node has to choose io_uring by itself.
+        command += " --min-active-cores all"
         command += " --io-engine epoll" if self.engine == "epoll" else ""
         self.pid = int(self.guest.run(f"su ringslot -c 'exec {command} {self.options}' >/dev/console 2>&1 & echo $!"))
         self.client = self.connect()

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
+use crate::active_cores;
 use crate::client::{Address, Client};
 use crate::nodes;
 use crate::process;
@@ -86,6 +87,9 @@ impl Launcher {
         };
         let up = wait::until(UP_DEADLINE, || launcher.ports.iter().all(|p| serves(*p)).then_some(()));
         assert!(up.is_some(), "the local cluster is not up after {UP_DEADLINE:?}\n{}", launcher.log());
+        if program.kind == Kind::Ringslot && cores > 1 {
+            launcher.ports.iter().for_each(|&port| active_cores::configure(&mut Client::to_port(port)));
+        }
         launcher
     }
 

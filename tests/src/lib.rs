@@ -23,6 +23,7 @@
 //! 3. Each process is ended by its pid when the value that started it is dropped, also after a panic.
 //! 4. Random choices come from a seed that the test prints.
 
+pub mod active_cores;
 pub mod certificates;
 pub mod client;
 pub mod compare;

@@ -34,6 +34,8 @@ pub struct Program {
     pub version: (u32, u32),
     /// The last part of that version: 4 for 7.2.4.
     pub patch: u32,
+    /// Whether this is the server under test, and no peer, earlier release or program that is measured.
+    pub is_subject: bool,
 }
 
 /// A release of Redis: (7, 2, 4).
@@ -44,7 +46,7 @@ impl Program {
     pub fn subject() -> Program {
         let path = existing(subject::path(), "it is named as the server under test");
         crate::containers::follow_the_run();
-        Program::at(&path)
+        Program { is_subject: true, ..Program::at(&path) }
     }
 
     /// Returns the reference. If it is missing, panics and says what to do.
@@ -80,7 +82,7 @@ impl Program {
         let (major, minor, patch) =
             version_in(&text).unwrap_or_else(|| panic!("{} -v tells no v=x.y.z: {text:?}", path.display()));
         let kind = if text.contains("ringslot=") { Kind::Ringslot } else { Kind::Redis };
-        Program { path: path.into(), kind, version: (major, minor), patch }
+        Program { path: path.into(), kind, version: (major, minor), patch, is_subject: false }
     }
 }
 

@@ -22,6 +22,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::Mutex;
 use std::time::Duration;
 
+use crate::active_cores;
 use crate::certificates::{Authority, Certificate, Credentials};
 use crate::client::{Address, Client};
 use crate::containers;
@@ -192,6 +193,9 @@ impl Setup {
         }
         if self.program.kind == Kind::Ringslot {
             all.push(("cores".into(), self.cores.to_string()));
+            if self.program.is_subject && self.directives.iter().all(|(name, _)| name != "min-active-cores") {
+                all.extend(active_cores::directive().map(|(name, value)| (name.into(), value.into())));
+            }
             containers::follow_the_run();
             if containers::suites_use_epoll() {
                 all.push(("io-engine".into(), "epoll".into()));

@@ -23,4 +23,4 @@ pub(crate) mod transaction;
 
 pub use scripts::{script_name, ScriptName, Scripts};
 pub use session::{ReplyMode, Session, StreamErrors};
-pub use switches::Switches;
+pub use switches::{CoreChoice, Switches};

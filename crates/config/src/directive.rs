@@ -132,6 +132,7 @@ pub enum Check {
     Ipv6,
     TitleTemplate,
     ErrorRate,
+    ActiveCores,
 }
 
 impl Directive {

@@ -221,7 +221,16 @@ impl Config {
         self.text(Id::BfErrorRate).and_then(crate::value::error_rate).expect("it was checked when it was set")
     }
 
+    /// Ringslot only: returns how many cores never park. The number may be above that of the node's cores.
+    pub fn min_active_cores(&self) -> u8 {
+        self.text(Id::MinActiveCores)
+            .and_then(crate::value::active_cores)
+            .expect("it was checked when it was set")
+    }
+
     yes_no_getters! {
+        /// Ringslot only, for tests: whether cores park and wake at random, as after `DEBUG ACTIVE-CORES random`.
+        random_active_cores = RandomActiveCores;
         /// Whether clients of other machines are refused while there is no password.
         protected_mode = ProtectedMode;
         /// Whether the process goes to the background.

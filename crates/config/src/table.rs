@@ -54,6 +54,8 @@ table! {
     AuthTimeout => integer("auth-timeout", 0, I32_MAX, 60).used(),
     MaxUnauthenticatedClients => integer("max-unauthenticated-clients", 1, U32_MAX, 1000).used(),
     Cores => integer("cores", 0, 1024, 0).immutable().used(),
+    MinActiveCores => text("min-active-cores", "1").check(Check::ActiveCores).own().used(),
+    RandomActiveCores => yes_no("random-active-cores", false).hidden().used(),
     IoEngine => choice("io-engine", &[("auto", 0), ("uring", 1), ("epoll", 2)], "auto").immutable().used(),
     ClusterJoin => special("cluster-join", Special::ClusterJoin).own().used(),
     ClusterShards => integer("cluster-shards", 0, 16384, 0).own().used(),

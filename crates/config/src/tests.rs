@@ -90,7 +90,7 @@ fn names_and_defaults_are_those_of_redis() {
                        shutdown-redirect-time 3\nrepl-aside-ttl 604800\npromotion-closes-dotnet-clients yes\n\
                        cluster-replicas-vote auto\ncluster-witness no\ncluster-fast-failover yes\nplain-port 0\ntls-plain-port 0\n\
                        admin-show-values no\ncluster-replace-lost-shards no\ncluster-spread yes\ncluster-stale-failover yes\n\
-                       config-cluster no\nshutdown-keeps-last-copy no\n\
+                       config-cluster no\nmin-active-cores 1\nshutdown-keeps-last-copy no\n\
                        sync-commit no\nsync-commit-lease -1\nmin-sync-replicas 0\n\
                        bf-error-rate 0.01\nbf-expansion-factor 2\nbf-initial-size 100\n\
                        bf.bloom-capacity 100\nbf.bloom-expansion 2\nbf.bloom-fp-rate 0.01\n\

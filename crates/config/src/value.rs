@@ -141,6 +141,15 @@ pub(crate) fn error_rate(text: &[u8]) -> Option<f64> {
     std::str::from_utf8(text).ok()?.parse().ok().filter(|&rate| 0.0 < rate && rate < 1.0)
 }
 
+/// Reads the value of `min-active-cores`. `all` gives a number above that of the cores of any node.
+pub(crate) fn active_cores(text: &[u8]) -> Option<u8> {
+    if text.eq_ignore_ascii_case(b"all") {
+        return Some(u8::MAX);
+    }
+    let number: u16 = std::str::from_utf8(text).ok()?.parse().ok()?;
+    (1..=1024).contains(&number).then(|| u8::try_from(number).unwrap_or(u8::MAX))
+}
+
 /// The most addresses that `bind` may have, as in Redis.
 const MOST_ADDRESSES: usize = 16;
 /// A host name must be shorter than this to fit into messages of the cluster bus.
@@ -559,6 +568,9 @@ fn check(check: Check, value: &Value) -> Result<(), BadValue> {
             bad("Invalid IPv6 address")
         }
         Check::ErrorRate if error_rate(text).is_none() => bad("argument must be a number between 0 and 1"),
+        Check::ActiveCores if active_cores(text).is_none() => {
+            bad("argument must be 'all' or a number between 1 and 1024")
+        }
         Check::TitleTemplate if !is_title_template(text) => {
             bad("template format is invalid or contains unknown variables")
         }

@@ -57,6 +57,8 @@ pub const OF_NODE: &[Metric] = &[
     metric("redis_cpu_sys_main_thread_seconds_total", "used_cpu_sys_main_thread", "CPU time of all cores in the kernel."),
     metric("redis_cpu_user_main_thread_seconds_total", "used_cpu_user_main_thread", "CPU time of all cores outside the kernel."),
     metric("ringslot_cores", "cores", "Threads that run commands."),
+    metric("ringslot_active_cores", "active_cores", "Cores that are not parked."),
+    metric("ringslot_active_cores_changes_total", "active_cores_changes", "How often cores have parked or woken."),
 
     // Clients.
     metric("redis_connected_clients", "connected_clients", "Clients that are connected."),

@@ -31,7 +31,9 @@ fn main() -> ExitCode {
     let options = from_command_line(parse, USAGE);
     if let Some(server) = &options.play {
         let fault = Fault { kind: options.kinds[0], seed: options.seed };
-        println!("{}", play(fault, &Program::at(server)).encode());
+        let mut program = Program::at(server);
+        program.is_subject = !program.is_valkey();
+        println!("{}", play(fault, &program).encode());
         return ExitCode::SUCCESS;
     }
     let (text, has_passed) = report(&play_all(&options));

@@ -27,6 +27,7 @@ pub use digest::are_same;
 use crate::error::CommandError;
 use crate::framework::table::{Command, EveryCore, Flags, Run};
 use crate::framework::{Exec, Gathered, Visit};
+use crate::state::CoreChoice;
 use datatypes::list;
 use keyspace::Entry;
 use resp::{parse_integer, Args, Reply};
@@ -44,6 +45,7 @@ const MOST_PACKED: u64 = (1 << 32) - (1 << 20);
 
 enum Request<'a> {
     Help,
+    ActiveCores(CoreChoice),
     ChangeReplId,
     /// The process ends at once, as after a bug.
     Crash,
@@ -88,6 +90,7 @@ fn parse(args: Args<'_>) -> Result<Request<'_>> {
     let sub = args.get(1);
     Ok(match (sub.to_ascii_lowercase().as_slice(), args.len()) {
         (b"help", 2) => Request::Help,
+        (b"active-cores", 3) => Request::ActiveCores(core_choice(args.get(2))?),
         (b"change-repl-id", 2) => Request::ChangeReplId,
         (b"digest", 2) => Request::Digest,
         (b"digest-value", _) => Request::DigestValue,
@@ -119,6 +122,16 @@ fn parse(args: Args<'_>) -> Result<Request<'_>> {
         (b"sleep-core", 4) => Request::SleepCore(microseconds(args.get(2)), leading_integer(args.get(3))),
         _ => return Err(CommandError::unknown_or_arity("DEBUG", sub)),
     })
+}
+
+/// DEBUG ACTIVE-CORES (number | AUTO | RANDOM)
+fn core_choice(text: &[u8]) -> Result<CoreChoice> {
+    match (text.to_ascii_lowercase().as_slice(), parse_integer(text)) {
+        (b"auto", _) => Ok(CoreChoice::Auto),
+        (b"random", _) => Ok(CoreChoice::Random),
+        (_, Some(cores @ 1..=255)) => Ok(CoreChoice::Fixed(cores as u8)),
+        _ => Err(CommandError::NotInteger),
+    }
 }
 
 /// DEBUG REPLYBUFFER PEAK-RESET-TIME (NEVER | RESET | milliseconds), DEBUG REPLYBUFFER RESIZING (0 | 1)
@@ -225,6 +238,9 @@ fn check(cx: &Exec<'_>, args: Args<'_>) -> Result {
     }
     match parse(args)? {
         Request::Populate(keys) => keys.check(cx),
+        Request::ActiveCores(CoreChoice::Fixed(cores)) if cores > cx.facts.node.cores => {
+            Err(CommandError::NotInteger)
+        }
         _ => Ok(()),
     }
 }
@@ -263,6 +279,7 @@ fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
         Request::Sleep(us) => visit.facts.sleep_us = us,
         Request::SleepCore(us, core) if core == i64::from(visit.core) => visit.facts.sleep_us = us,
         Request::SleepCore(..)
+        | Request::ActiveCores(_)
         | Request::DropClusterPacketFilter(_)
         | Request::Error(_)
         | Request::Help
@@ -326,6 +343,10 @@ fn finish(cx: &mut Exec<'_>, args: Args<'_>, mut gathered: Gathered, reply: &mut
             (cx.facts.node.shell.log)(&format!("DEBUG LOG: {}", String::from_utf8_lossy(text)));
             reply.ok();
         }
+        Request::ActiveCores(choice) => {
+            cx.facts.node.debug.choose_cores(choice);
+            reply.ok();
+        }
         Request::DropClusterPacketFilter(kind) => {
             cx.facts.node.debug.drop_messages(kind);
             reply.ok();
@@ -353,6 +374,8 @@ fn finish(cx: &mut Exec<'_>, args: Args<'_>, mut gathered: Gathered, reply: &mut
 }
 
 const HELP: &[&str] = &[
+    "ACTIVE-CORES (<number>|AUTO|RANDOM)",
+    "    Keeps so many cores active, lets the load decide, or parks and wakes cores all the time.",
     "ASSERT",
     "    Ends the process as a bug does, without saving anything.",
     "CHANGE-REPL-ID",

@@ -226,6 +226,8 @@ fn server(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     report.field("ringslot_version", env!("CARGO_PKG_VERSION"));
     report.field("io_engine_reason", node.io_engine_reason);
     report.field("cores", node.cores);
+    report.field("active_cores", u64::from(node.active_cores.homes(node.cores).holders().count_ones()));
+    report.field("active_cores_changes", node.active_cores.changes());
     let verdict = Verdict::of(cx.facts, cx.config);
     report.field("ready", u8::from(verdict.is_ready()));
     report.field("health", verdict.texts().0);

@@ -1,12 +1,25 @@
-//! Settings of DEBUG that the cluster's links follow.
+//! Settings of DEBUG that hold for the whole node.
 
-use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU32, AtomicU8, Ordering::Relaxed};
+
+/// How the number of active cores is chosen (DEBUG ACTIVE-CORES).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CoreChoice {
+    /// The load and `min-active-cores` decide.
+    Auto,
+    /// This number of cores is active, from 1 to the node's cores.
+    Fixed(u8),
+    /// The number changes several times a second.
+    Random,
+}
 
 /// What DEBUG has set for the whole node.
 #[derive(Debug, Default)]
 pub struct Switches {
     /// One more than the number of the dropped type; 0 if none is dropped.
     dropped: AtomicU32,
+    /// A fixed number of active cores, 0 for [`CoreChoice::Auto`], or `u8::MAX` for [`CoreChoice::Random`].
+    active_cores: AtomicU8,
 }
 
 impl Switches {
@@ -19,6 +32,25 @@ impl Switches {
     /// Returns the type of the messages that are ignored.
     pub fn dropped_messages(&self) -> Option<u16> {
         self.dropped.load(Relaxed).checked_sub(1).map(|kind| kind as u16)
+    }
+
+    /// Sets how the number of active cores is chosen. Core 0 follows at its next tick, or earlier.
+    pub fn choose_cores(&self, choice: CoreChoice) {
+        let code = match choice {
+            CoreChoice::Auto => 0,
+            CoreChoice::Fixed(cores) => cores,
+            CoreChoice::Random => u8::MAX,
+        };
+        self.active_cores.store(code, Relaxed);
+    }
+
+    /// Returns how the number of active cores is chosen.
+    pub fn core_choice(&self) -> CoreChoice {
+        match self.active_cores.load(Relaxed) {
+            0 => CoreChoice::Auto,
+            u8::MAX => CoreChoice::Random,
+            cores => CoreChoice::Fixed(cores),
+        }
     }
 }
 
