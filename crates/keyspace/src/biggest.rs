@@ -51,6 +51,13 @@ pub(crate) struct Biggest {
     walk: Option<(u16, Cursor)>,
 }
 
+/// Which keys a list may lack: those up to its bound, and those that its walk has not reached.
+#[derive(Clone, Copy)]
+pub(crate) struct Coverage {
+    bound: i64,
+    walk: Option<(u16, Cursor)>,
+}
+
 impl Default for Biggest {
     fn default() -> Biggest {
         Biggest { keys: Vec::new(), bound: LEAST_BIG as i64, walk: None }
@@ -94,6 +101,17 @@ impl Biggest {
     /// Takes out the keys of slots that leave this core.
     pub fn leave(&mut self, leaves: impl Fn(Slot) -> bool) -> Vec<Listed> {
         self.keys.extract_if(.., |key| leaves(key.place.slot)).collect()
+    }
+
+    pub fn coverage(&self) -> Coverage {
+        Coverage { bound: self.bound, walk: self.walk }
+    }
+
+    /// Keeps rule 1 true for a slice that comes from a list with this coverage.
+    pub fn limit_coverage(&mut self, other: Coverage) {
+        self.bound = self.bound.max(other.bound);
+        let walks = self.walk.into_iter().chain(other.walk);
+        self.walk = walks.min_by_key(|(db, cursor)| (*db, cursor.slot(), cursor.prefix()));
     }
 
     /// Adds the keys of slots that have come.

@@ -55,7 +55,7 @@ impl<'k> Bulk<'k> {
         clock: AccessClock,
     ) {
         self.keyspace.prefetch_insertion(db, at);
-        let record = Unlinked::create(&mut self.keyspace.memory, Draft { key, value, expiry, clock });
+        let record = Unlinked::create(self.keyspace.memory.of(at.slot), Draft { key, value, expiry, clock });
         if self.waiting.len() < AHEAD {
             return self.waiting.push((db, at, record));
         }

@@ -6,16 +6,16 @@
 //!
 //! One pointer leads to a record and one reference to a segment, so the walk can move each when it meets it. The
 //! walk looks at every record once and moves those in chosen pages to the fullest pages. Records that lie in pages of
-//! other cores are moved to this core's own pages on the way (rule R11).
+//! other slices are moved to their own slice's pages on the way (rule R11). Each slice has rounds of its own, which move with it.
 //!
 //! 1. A step is bounded: one segment, or a few chunks, at a time.
 //! 2. A round that gained little is not repeated before more memory is unused.
 //! 3. Records above [`MAX_SLAB`] lie in pages of the general allocator. When it wastes much, a round moves them, too
 //!    ([`Defragmenter::gather`]).
 
-use crate::database::Database;
+use crate::database::{Database, GROUP};
 use crate::keyspace::Moves;
-use crate::memory::{Memory, MAX_SLAB};
+use crate::memory::{Arena, Memory, MAX_SLAB};
 use crate::value::Progress;
 use datatypes::gather::IsSparse;
 use slot::{Slot, SLOT_COUNT};
@@ -33,9 +33,20 @@ const LEVELS: usize = 64;
 /// Rounds for large records that are left out at most, where they gain nothing.
 const MOST_SKIPPED: u32 = 120;
 
-/// The state of a round.
-#[derive(Default)]
+/// The rounds of a core's slices. One slice after the other gets the steps.
 pub(crate) struct Defragmenter {
+    /// The rounds, in the order of their slices.
+    rounds: Vec<Round>,
+    /// The slices before this one have had their turn.
+    next_slice: u8,
+    /// The blocks that all rounds have looked at.
+    pub moves: Moves,
+}
+
+/// The state of the rounds of one slice.
+#[derive(Default)]
+pub(crate) struct Round {
+    slice: u8,
     next: NextStep,
     /// Unused bytes that the last round left behind.
     left: usize,
@@ -46,17 +57,16 @@ pub(crate) struct Defragmenter {
     /// Chunks of the heap that are to be evacuated.
     heap: Vec<usize>,
     /// Whether free pages are to be given back, however few they are.
-    pub is_asked: bool,
-    /// The blocks that all rounds have looked at.
-    pub moves: Moves,
-    /// Large records are to be moved out of sparse pages, too.
+    is_asked: bool,
+    /// The blocks that this round has looked at.
+    moves: Moves,
+    /// Set if this round, and if the next one, moves large records out of sparse pages, too.
+    sparse: Option<IsSparse>,
     gathers: Option<IsSparse>,
     /// How many calls of [`Defragmenter::gather`] are ignored after a round that gained little, and how many of them are
     /// left.
     skipped: u32,
     skips: u32,
-    /// `moves` when the round began.
-    before: Moves,
 }
 
 #[derive(Default, Clone, Copy)]
@@ -111,23 +121,52 @@ enum NextStep {
 type Tables<'a> = &'a mut [Option<Box<Database>>];
 
 impl Defragmenter {
+    pub fn new(slice: u8) -> Defragmenter {
+        Defragmenter {
+            rounds: vec![Round { slice, ..Round::default() }],
+            next_slice: 0,
+            moves: Moves::default(),
+        }
+    }
+
     /// Returns whether a round has begun and not ended.
     pub fn is_busy(&self) -> bool {
-        self.next != NextStep::BeginRound
+        self.rounds.iter().any(|round| round.next != NextStep::BeginRound)
+    }
+
+    fn position(&self, slice: u8) -> usize {
+        self.rounds.partition_point(|round| round.slice < slice)
+    }
+
+    /// Takes out the round of a slice that leaves.
+    pub fn leave(&mut self, slice: u8) -> Round {
+        self.rounds.remove(self.position(slice))
+    }
+
+    /// Takes over the round of a slice that arrives.
+    pub fn join(&mut self, round: Round) {
+        self.rounds.insert(self.position(round.slice), round);
+    }
+
+    /// Has free pages given back, however few they are.
+    pub fn ask_for_trim(&mut self) {
+        self.rounds.iter_mut().for_each(|round| round.is_asked = true);
     }
 
     /// Has the next round move large records out of the pages that are sparse. It is called again and again while the general
     /// allocator wastes much: after a round that gained little, most calls do nothing.
     pub fn gather(&mut self, is_sparse: IsSparse) {
-        match self.skips {
-            0 => self.gathers = Some(is_sparse),
-            _ => self.skips -= 1,
+        for round in &mut self.rounds {
+            match round.skips {
+                0 => round.gathers = Some(is_sparse),
+                _ => round.skips -= 1,
+            }
         }
     }
 
     /// Forgets that earlier rounds have gained little.
     pub fn skip_none(&mut self) {
-        (self.skipped, self.skips) = (0, 0);
+        self.rounds.iter_mut().for_each(|round| (round.skipped, round.skips) = (0, 0));
     }
 
     /// Goes on with the round, as [`crate::Keyspace::defragment`] describes it.
@@ -139,12 +178,23 @@ impl Defragmenter {
         home: impl Fn(Slot) -> bool,
     ) -> Progress {
         let mut progress = Progress::default();
-        while progress.steps < budget && !progress.done {
-            self.go_on(memory, tables, budget, &home, &mut progress);
+        let first = self.position(self.next_slice);
+        for round in &mut self.rounds[first..] {
+            (self.next_slice, progress.done) = (round.slice, false);
+            while !progress.done {
+                if progress.steps >= budget {
+                    return progress;
+                }
+                self.moves += round.go_on(memory, tables, budget, &home, &mut progress);
+            }
         }
-        progress
+        self.next_slice = 0;
+        Progress { done: true, ..progress }
     }
+}
 
+impl Round {
+    /// Takes one step, and returns the blocks that it has looked at.
     fn go_on(
         &mut self,
         memory: &mut Memory,
@@ -152,7 +202,8 @@ impl Defragmenter {
         budget: usize,
         home: impl Fn(Slot) -> bool,
         progress: &mut Progress,
-    ) {
+    ) -> Moves {
+        let arena = memory.arena(self.slice);
         // Chunks cost steps because their page heads, or their blocks, are looked at.
         progress.steps += match self.next {
             NextStep::Survey(_) | NextStep::ChoosePages(_) | NextStep::EndEvacuation(_) => CHUNKS * 32,
@@ -160,52 +211,56 @@ impl Defragmenter {
             _ => 0,
         };
         match self.next {
-            NextStep::BeginRound => progress.done = !self.begin(memory),
-            NextStep::Survey(from) => self.survey(memory, from),
-            NextStep::ChoosePages(from) => self.choose_pages(memory, from),
+            NextStep::BeginRound => progress.done = !self.begin(arena),
+            NextStep::Survey(from) => self.survey(arena, from),
+            NextStep::ChoosePages(from) => self.choose_pages(arena, from),
             NextStep::ChooseHeapChunks => match self.heap.pop() {
-                Some(index) => memory.heap.set_evacuation(index, true),
+                Some(index) => arena.heap.set_evacuation(index, true),
                 None => self.next = NextStep::MoveBlocks { db: 0, slot: 0, at: 0 },
             },
             NextStep::MoveBlocks { db, slot, at } => {
-                self.move_blocks(memory, tables, (db, slot, at), budget, home, progress);
+                memory.sparse = self.sparse;
+                let moves = self.move_blocks(memory, tables, (db, slot, at), budget, home, progress);
+                self.moves += moves;
+                return moves;
             }
-            NextStep::EndEvacuation(from) => self.end_evacuation(memory, from),
-            NextStep::Trim => match memory.trim_step() {
+            NextStep::EndEvacuation(from) => self.end_evacuation(arena, from),
+            NextStep::Trim => match arena.trim_step() {
                 Some(pages) => progress.steps += 1 + pages * TRIM_COST,
                 None => {
-                    if memory.sparse.take().is_some() {
+                    if self.sparse.take().is_some() {
                         self.note_gain();
                     }
-                    self.left = memory.fragmentation().1;
+                    self.left = arena.fragmentation().1;
                     self.next = NextStep::BeginRound;
                     progress.done = true;
                 }
             },
         }
+        Moves::default()
     }
 
     /// Starts a round if enough memory is unused. Returns whether there is something to do.
-    fn begin(&mut self, memory: &mut Memory) -> bool {
-        memory.sparse = self.gathers.take();
-        self.before = self.moves;
-        let (resident, unused) = memory.fragmentation();
+    fn begin(&mut self, arena: &mut Arena) -> bool {
+        self.sparse = self.gathers.take();
+        self.moves = Moves::default();
+        let (resident, unused) = arena.fragmentation();
         let grown = unused > self.left + self.left / 4 + LEAST_UNUSED;
         // A round that ran while keys were being deleted left more behind than it had to. So `left` shrinks little by
         // little, and another round comes within seconds.
         self.left = unused.min(self.left - self.left / 512);
         // A round for large records walks over all keys anyway, so a smaller gain is worth it.
-        let has_gain = match memory.sparse {
+        let has_gain = match self.sparse {
             Some(_) => unused > LEAST_UNUSED.max(resident / 32),
             None => grown && unused * 8 >= resident,
         };
         if !has_gain {
-            if memory.sparse.is_some() {
+            if self.sparse.is_some() {
                 self.next = NextStep::MoveBlocks { db: 0, slot: 0, at: 0 };
                 return true;
             }
             // Where whole pages are free, as after FLUSHALL, nothing has to be moved.
-            let idle = memory.slab.idle();
+            let idle = arena.slab.idle();
             let is_asked = std::mem::take(&mut self.is_asked);
             let worth_it = is_asked || idle > LEAST_UNUSED && idle * 8 > resident;
             if worth_it {
@@ -221,60 +276,59 @@ impl Defragmenter {
     /// Decides after a round for large records how many are left out: more and more while they move less than one of a
     /// hundred keys.
     fn note_gain(&mut self) {
-        let moved = self.moves.moved_keys - self.before.moved_keys;
-        let kept = self.moves.kept_keys - self.before.kept_keys;
+        let (moved, kept) = (self.moves.moved_keys, self.moves.kept_keys);
         self.skipped = if moved * 100 < kept { (2 * self.skipped + 1).min(MOST_SKIPPED) } else { 0 };
         self.skips = self.skipped;
     }
 
     /// Counts how full the pages of each class are, and sets the limits after the last chunk.
-    fn survey(&mut self, memory: &Memory, from: usize) {
+    fn survey(&mut self, arena: &Arena, from: usize) {
         for index in from..from + CHUNKS {
-            memory.slab.survey(index, |_, class, live, capacity| {
+            arena.slab.survey(index, |_, class, live, capacity| {
                 let occupied = &mut self.survey[class][level(live, capacity)];
                 occupied.live += usize::from(live);
                 occupied.room += usize::from(capacity);
             });
         }
         self.next = NextStep::Survey(from + CHUNKS);
-        if from + CHUNKS >= memory.slab.chunks() {
+        if from + CHUNKS >= arena.slab.chunks() {
             self.limits = self.survey.drain(..).map(|levels| limit(&levels)).collect();
             self.next = NextStep::ChoosePages(0);
         }
     }
 
     /// Starts to evacuate the sparsest pages of each class: as many as the fullest ones can take the records of.
-    fn choose_pages(&mut self, memory: &mut Memory, from: usize) {
+    fn choose_pages(&mut self, arena: &mut Arena, from: usize) {
         let mut chosen = Vec::new();
         for index in from..from + CHUNKS {
-            memory.slab.survey(index, |page, class, live, capacity| {
+            arena.slab.survey(index, |page, class, live, capacity| {
                 if self.limits[class].chooses(live, capacity) {
                     chosen.push((page, class));
                 }
             });
         }
-        chosen.into_iter().for_each(|(page, class)| memory.slab.evacuate(page, class));
+        chosen.into_iter().for_each(|(page, class)| arena.slab.evacuate(page, class));
         self.next = NextStep::ChoosePages(from + CHUNKS);
-        if from + CHUNKS >= memory.slab.chunks() {
-            self.heap = memory.heap.sparse_chunks();
+        if from + CHUNKS >= arena.slab.chunks() {
+            self.heap = arena.heap.sparse_chunks();
             self.next = NextStep::ChooseHeapChunks;
         }
     }
 
     /// Lets pages and chunks that could not be emptied be allocated from again. The numbers count the chunks of the
     /// slab first, then those of the heap.
-    fn end_evacuation(&mut self, memory: &mut Memory, from: usize) {
-        let slab = memory.slab.chunks();
+    fn end_evacuation(&mut self, arena: &mut Arena, from: usize) {
+        let slab = arena.slab.chunks();
         let end = if from < slab { (from + CHUNKS).min(slab) } else { from + 1 };
         for index in from..end {
             match index.checked_sub(slab) {
-                None => memory.slab.end_evacuation(index),
-                Some(index) => memory.heap.set_evacuation(index, false),
+                None => arena.slab.end_evacuation(index),
+                Some(index) => arena.heap.set_evacuation(index, false),
             }
         }
         // A chunk that the slab gets meanwhile moves the heap's numbers up by one. It is not being evacuated, so
         // nothing is left out. No chunk goes meanwhile.
-        self.next = match end >= slab + memory.heap.chunks() {
+        self.next = match end >= slab + arena.heap.chunks() {
             true => NextStep::Trim,
             false => NextStep::EndEvacuation(end),
         };
@@ -289,22 +343,28 @@ impl Defragmenter {
         budget: usize,
         home: impl Fn(Slot) -> bool,
         progress: &mut Progress,
-    ) {
+    ) -> Moves {
+        let mut moves = Moves::default();
         while progress.steps < budget {
             let Some(database) = tables.get_mut(db) else {
                 self.next = NextStep::EndEvacuation(0);
-                return;
+                return moves;
             };
             let Some(database) = database else {
                 (db, slot, at) = (db + 1, 0, 0);
                 continue;
             };
             let number = Slot::new(slot as u16).expect("the walk stays below the number of slots");
-            if let Some(table) = database.slots.get_mut(slot).filter(|table| table.keys > 0 && home(number)) {
-                let before = self.moves.moved;
-                let (next, looked_at) = table.relocate(memory, at, &mut self.moves);
+            if memory.owner_for(number) != self.slice || database.groups[slot / GROUP] == 0 {
+                // The walk passes the rest of the group.
+                slot = slot / GROUP * GROUP + GROUP - 1;
+            } else if let Some(table) =
+                database.slots.get_mut(slot).filter(|table| table.keys > 0 && home(number))
+            {
+                let before = moves.moved;
+                let (next, looked_at) = table.relocate(memory.of(number), at, &mut moves);
                 progress.steps += looked_at;
-                progress.changed += (self.moves.moved - before) as usize;
+                progress.changed += (moves.moved - before) as usize;
                 at = next;
                 if next >> crate::cursor::PREFIX_BITS == 0 {
                     continue;
@@ -317,6 +377,7 @@ impl Defragmenter {
             }
         }
         self.next = NextStep::MoveBlocks { db, slot, at };
+        moves
     }
 }
 

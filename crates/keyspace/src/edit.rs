@@ -58,7 +58,7 @@ impl<'v> Spot<'v> {
         let value = match self.record {
             None => T::empty_in(std::mem::take(scratch)),
             Some(record) if record.value_type() != T::TYPE => return Err(WrongType),
-            Some(record) => match record.lend(T::TYPE, memory, scratch) {
+            Some(record) => match record.lend(T::TYPE, memory.of(self.key.place.slot), scratch) {
                 Parts::Compact(form, bytes) => T::from_compact(form, bytes),
                 Parts::Large(large) => T::from_large(large),
             },
@@ -102,7 +102,7 @@ impl<T: Collection> Edit<'_, T> {
         }
         match (value.into_parts(), record) {
             (Parts::Large(large), Some(record)) if record.is_boxed() => {
-                record.return_large(&mut self.spot.keyspace.memory, large);
+                record.return_large(self.spot.keyspace.memory.of(self.spot.key.place.slot), large);
                 if self.changed {
                     let (db, slot) = (self.spot.db, self.spot.key.place.slot);
                     self.spot.keyspace.changed(db, slot, record, record.is_volatile());

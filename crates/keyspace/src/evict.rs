@@ -149,9 +149,9 @@ impl Keyspace {
         mut f: impl FnMut(u16, &[u8]),
     ) -> Evicted {
         let mut evicted = Evicted::default();
-        let used = self.memory().used;
+        let used = self.used_memory();
         let mut sample = std::mem::take(&mut self.eviction_sample);
-        while used - self.memory().used < demand.bytes && evicted.steps < demand.steps {
+        while used - self.used_memory() < demand.bytes && evicted.steps < demand.steps {
             let drawn = sample.draw(self, victims, now_ms, &home, true);
             evicted.steps += drawn.steps;
             evicted.are_rare = drawn.are_rare;
@@ -162,7 +162,7 @@ impl Keyspace {
             evicted.merit = Some(best);
             let bar = victims.bar(best, now_ms).max(demand.bar);
             for Candidate { merit, db, record } in sample.candidates.drain(..) {
-                if merit < bar || used - self.memory().used >= demand.bytes + SPARE {
+                if merit < bar || used - self.used_memory() >= demand.bytes + SPARE {
                     break;
                 }
                 f(db, record.key());

@@ -95,7 +95,23 @@ impl Keyspace {
     }
 }
 
+/// How far the walk is in the tables of a slice that moves.
+pub(crate) struct BegunTables(BTreeMap<(u16, u16), Begun>);
+
 impl ExpiryWalk {
+    /// Takes out what the walk knows of slots that get another home.
+    pub fn leave(&mut self, leaves: impl Fn(Slot) -> bool) -> BegunTables {
+        let all = std::mem::take(&mut self.begun).into_iter();
+        let (gone, kept) = all.partition(|((_, slot), _)| Slot::new(*slot).is_some_and(&leaves));
+        self.begun = kept;
+        BegunTables(gone)
+    }
+
+    /// Takes over what [`ExpiryWalk::leave`] returned.
+    pub fn join(&mut self, tables: BegunTables) {
+        self.begun.extend(tables.0);
+    }
+
     /// Forgets how far the walk is in its tables: a planted bug.
     pub fn begin_anew(&mut self) {
         self.begun.values_mut().for_each(|begun| begun.prefix = 0);

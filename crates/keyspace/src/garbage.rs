@@ -27,7 +27,7 @@ pub(crate) const FREE_STEP: usize = 2 << 20;
 /// Tables and values that nobody needs any more and that are not freed yet.
 #[derive(Default)]
 pub(crate) struct Garbage {
-    pub tables: Vec<Table>,
+    pub tables: Vec<(Slot, Table)>,
     /// Tables whose keys are named before they are freed.
     pub dropped: Vec<RemovedTable>,
     /// What is removed, while a snapshot may need it.
@@ -73,7 +73,7 @@ impl Garbage {
     pub fn discard_table(&mut self, node: MemoryId, db: u16, slot: Slot, table: Table) {
         match &mut self.kept {
             Some(kept) => kept.tables.push(RemovedTable::new(node, db, slot, table)),
-            None => self.tables.push(table),
+            None => self.tables.push((slot, table)),
         }
     }
 
@@ -95,7 +95,7 @@ impl Garbage {
     pub fn waiting(&self) -> usize {
         let dropped = self.dropped.iter().map(|dropped| dropped.table().keys);
         let in_tables: usize =
-            self.tables.iter().map(|table| table.keys).chain(dropped).map(|n| n as usize).sum();
+            self.tables.iter().map(|(_, table)| table.keys).chain(dropped).map(|n| n as usize).sum();
         in_tables
             + self.buffers.len()
             + self.collections.len()

@@ -7,7 +7,7 @@
 //! 1. What is dropped at once (by FLUSHALL, with a slot, or as a huge value) is put aside as garbage (`garbage.rs`),
 //!    which [`Keyspace::background`] frees step by step.
 //! 2. A slot that is lent or borrowed is a slot as any other. Its tables come and go by pointer (rule R5), and its
-//!    blocks stay in the pages of the core that made them (rule R11).
+//!    blocks stay in the pages in which they were made (rule R11).
 
 use crate::adaptive::Adaptive;
 use crate::biggest::Biggest;
@@ -54,9 +54,8 @@ pub struct Setup {
     pub hash_seed: u64,
 }
 
-/// How much memory a keyspace uses, and for what. Records and segments are counted on the core in whose pages they lie.
-/// A large value is added where it was made and subtracted where it is freed, so one core's numbers may be negative,
-/// and only the sum over all cores has a meaning.
+/// How much memory a keyspace uses, and for what. Records and segments are counted for the slice in whose pages they lie.
+/// While keys are lent, only the sum over all cores has a meaning.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MemoryUse {
     /// Bytes in use: records, tables and large values.
@@ -145,7 +144,7 @@ pub struct Keyspace {
     pub(crate) expiry_walk: ExpiryWalk,
     pub(crate) replacements: u64,
     pub(crate) eviction_sample: Sample,
-    defragmenter: Defragmenter,
+    pub(crate) defragmenter: Defragmenter,
     pub(crate) stats: Stats,
     pub(crate) expired: Vec<ExpiredKey>,
     /// The state of the generator of [`Keyspace::random_number`].
@@ -172,13 +171,13 @@ impl Keyspace {
     pub fn in_node(node: &NodeMemory, setup: Setup) -> Keyspace {
         Keyspace {
             setup,
-            memory: Memory::new(node, setup.core),
+            memory: Memory::new(node, setup.core, setup.cores),
             databases: (0..setup.databases).map(|_| None).collect(),
             garbage: Garbage::default(),
             expiry_walk: ExpiryWalk::default(),
             replacements: 0,
             eviction_sample: Sample::default(),
-            defragmenter: Defragmenter::default(),
+            defragmenter: Defragmenter::new(setup.core),
             stats: Stats::default(),
             expired: Vec::new(),
             random: setup.hash_seed ^ u64::from(setup.core) << 56,
@@ -310,7 +309,7 @@ impl Keyspace {
     /// Inserts a key that is not there.
     pub(crate) fn insert_record(&mut self, db: u16, at: Place, draft: Draft<'_>) -> Record {
         self.adaptive.iter_mut().for_each(|adaptive| adaptive.prefetch_trace(db, at));
-        let new = Unlinked::create(&mut self.memory, draft);
+        let new = Unlinked::create(self.memory.of(at.slot), draft);
         let record = self.link(db, at, new);
         if self.adaptive.is_some() {
             self.note_inserted(db, at, record);
@@ -324,7 +323,7 @@ impl Keyspace {
         let (seed, record) = (self.setup.hash_seed, new.record());
         let Keyspace { memory, databases, .. } = self;
         let database = databases[usize::from(db)].get_or_insert_with(Database::new);
-        database.slots[at.slot.index()].insert(memory, &|key| hash(seed, key), at.hash, new);
+        database.slots[at.slot.index()].insert(memory.of(at.slot), &|key| hash(seed, key), at.hash, new);
         database.groups[at.slot.index() / GROUP] += 1;
         database.keys += 1;
         self.changed(db, at.slot, record, false);
@@ -336,7 +335,7 @@ impl Keyspace {
     pub(crate) fn link_one_of_many(&mut self, db: u16, at: Place, new: Unlinked) {
         let Keyspace { memory, databases, .. } = self;
         if let Some(database) = &mut databases[usize::from(db)] {
-            database.slots[at.slot.index()].make_room(memory, at.hash);
+            database.slots[at.slot.index()].make_room(memory.of(at.slot), at.hash);
         }
         self.link(db, at, new);
     }
@@ -414,7 +413,7 @@ impl Keyspace {
         }
         // SAFETY: the table gets the new record below, and only compares the old one.
         #[allow(unsafe_code)]
-        let (record, boxed) = unsafe { old.replace(&mut self.memory, draft) };
+        let (record, boxed) = unsafe { old.replace(self.memory.of(at.slot), draft) };
         self.garbage.discard(boxed);
         if record != old {
             self.database(db).slots[at.slot.index()].repoint(at.hash, old, record);
@@ -470,7 +469,7 @@ impl Keyspace {
             _ => {
                 // With an expiry, or without, the record has another size. So it is made anew with the same value.
                 let (clock, mut bytes) = (record.clock(), Vec::new());
-                let value = record.take_value(&mut self.memory).into_new(&mut bytes);
+                let value = record.take_value(self.memory.of(at.slot)).into_new(&mut bytes);
                 self.replace_record(db, at, record, Draft { key: key.bytes, value, expiry, clock });
             }
         }
@@ -509,7 +508,7 @@ impl Keyspace {
         let (old, end) = (string.bytes.len(), offset + bytes.len());
         let len = old.max(end);
         if string.shared.is_some() {
-            record.edit_box(&mut self.memory, |buffer| {
+            record.edit_box(self.memory.of(key.place.slot), |buffer| {
                 if len > buffer.capacity() {
                     buffer.reserve_exact(with_room(len) - buffer.len());
                 }
@@ -549,7 +548,7 @@ impl Keyspace {
         if self.pins.has(db, at, record) {
             self.keep_pinned(db, at, record);
         }
-        let boxed = self.unlink(db, at, record).free(&mut self.memory);
+        let boxed = self.unlink(db, at, record).free(self.memory.of(at.slot));
         self.garbage.discard(boxed);
     }
 
@@ -580,9 +579,9 @@ impl Keyspace {
         let Keyspace { memory, databases, garbage, .. } = self;
         let database = databases[usize::from(db)].as_mut().expect("the record was found in it");
         let table = &mut database.slots[at.slot.index()];
-        let unlinked = table.remove(memory, at.hash, record);
+        let unlinked = table.remove(memory.of(at.slot), at.hash, record);
         if table.is_hollow() {
-            garbage.tables.push(std::mem::replace(table, Table::EMPTY));
+            garbage.tables.push((at.slot, std::mem::replace(table, Table::EMPTY)));
         }
         database.groups[at.slot.index() / GROUP] -= 1;
         database.keys -= 1;
@@ -598,8 +597,8 @@ impl Keyspace {
     pub(crate) fn take_record(&mut self, db: u16, at: Place, record: Record) -> OwnedRecord {
         let (expiry, clock) = (record.expiry(), record.clock());
         let unlinked = self.unlink(db, at, record);
-        let value = record.take_value(&mut self.memory);
-        let nothing = unlinked.free(&mut self.memory);
+        let value = record.take_value(self.memory.of(at.slot));
+        let nothing = unlinked.free(self.memory.of(at.slot));
         debug_assert!(nothing.is_none());
         OwnedRecord { value, expiry, clock }
     }
@@ -733,7 +732,8 @@ impl Keyspace {
         self.keep_all_pinned(|_, of| of == slot);
         self.watch.lose(slot);
         self.replacements += 1;
-        let LentSlot { parts, pins, .. } = self.detach(slot);
+        let LentSlot { parts, pins, large, .. } = self.detach(slot);
+        self.memory.of(slot).count_large(large);
         self.pins.join(pins);
         self.observer.note(0, Change::Slot(slot));
         parts
@@ -830,7 +830,7 @@ impl Keyspace {
 
     /// Lets [`Keyspace::defragment`] give all free pages back to the system, also if they are few (MEMORY PURGE).
     pub fn give_free_pages_back(&mut self) {
-        self.defragmenter.is_asked = true;
+        self.defragmenter.ask_for_trim();
     }
 
     /// Lets [`Keyspace::defragment`] move large records out of sparse pages of the general allocator. The caller repeats this
@@ -868,9 +868,9 @@ impl Keyspace {
                 return true;
             }
             // The table is taken out while the values of its records are added to the garbage.
-            let Some(mut table) = garbage.tables.pop() else { return false };
+            let Some((slot, mut table)) = garbage.tables.pop() else { return false };
             let before = freed;
-            let more = table.drop_segment(memory, |memory, record| {
+            let more = table.drop_segment(memory.of(slot), |memory, record| {
                 freed += 1;
                 garbage.discard(record.free(memory));
             });
@@ -878,7 +878,7 @@ impl Keyspace {
             garbage.freed += (freed - before) as u64;
             freed += 1;
             if more {
-                garbage.tables.push(table);
+                garbage.tables.push((slot, table));
             }
         }
     }
@@ -951,24 +951,26 @@ impl Keyspace {
         self.garbage.reusable.handle_tick();
     }
 
-    /// Returns the blocks that were freed here and belong to other cores. Each chain must be sent to its owner.
+    /// Returns the blocks that were freed here and belong to slices elsewhere. Each chain must be sent to the holder of its slice.
     pub fn take_foreign_frees(&mut self) -> impl Iterator<Item = FreeChain> + '_ {
         self.memory.take_foreign()
     }
 
     /// Takes back blocks of this core that another core freed. [`Keyspace::background`] takes back the rest of a long
-    /// chain.
+    /// chain. If its slice has left, [`Keyspace::take_foreign_frees`] returns the chain again.
     pub fn give_back(&mut self, chain: FreeChain) {
         self.memory.give_back(chain);
     }
 
     /// Returns how much memory the keyspace uses, and for what.
     pub fn memory(&self) -> MemoryUse {
-        let usage = self.memory.usage();
-        MemoryUse {
-            used: usage.used + self.adaptive.as_ref().map_or(0, |adaptive| adaptive.bytes()),
-            ..usage
-        }
+        MemoryUse { used: self.used_memory(), ..self.memory.usage() }
+    }
+
+    /// Returns [`MemoryUse::used`], without a look at each slice.
+    #[inline]
+    pub fn used_memory(&self) -> i64 {
+        self.memory.used() + self.adaptive.as_ref().map_or(0, |adaptive| adaptive.bytes())
     }
 
     /// Returns whether a control thread should populate a chunk. There is no further request until

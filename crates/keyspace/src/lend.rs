@@ -5,7 +5,7 @@
 //!     lend_all()   --LentKeys--> borrow_all .. return_all --LentKeys--> take_back_all
 //! ```
 //!
-//! Tables come and go by pointer (rule R5); their blocks stay in the pages of the core that made them (rule R11). Who
+//! Tables come and go by pointer (rule R5); their blocks stay in the pages in which they were made (rule R11). Who
 //! waits for keys, or watches them, goes with them, and so do their changes. A keyspace panics if it is given keys of another node.
 
 use crate::biggest::Listed;
@@ -27,6 +27,8 @@ pub struct LentSlot {
     slot: Slot,
     pub(crate) parts: Vec<(u16, Table)>,
     interest: Interest,
+    /// By how many bytes a borrower has changed the large values.
+    pub(crate) large: i64,
     pub(crate) pins: Vec<pin::Entry>,
     big: Vec<Listed>,
     changes: Vec<Change>,
@@ -45,6 +47,11 @@ pub struct LentKeys {
     node: MemoryId,
     /// The core whose keys they are.
     home: u8,
+    slices: u64,
+    /// Bytes of large values that the receiver has to count, each with a slot of their row.
+    large: Vec<(Slot, i64)>,
+    /// Tables that are not freed yet. They go to the core that has their pages.
+    garbage: Vec<(Slot, Table)>,
     databases: Vec<Option<Box<Database>>>,
     /// Who waits for the keys or watches them, if anybody does.
     watch: Option<Box<Watch>>,
@@ -60,6 +67,20 @@ impl LentKeys {
     pub fn home(&self) -> u8 {
         self.home
     }
+
+    /// Returns the slices of that core, one bit each.
+    pub fn slices(&self) -> u64 {
+        self.slices
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.databases.iter().flatten().all(|database| database.keys == 0)
+    }
+}
+
+/// Returns the first slot of each row of some slices.
+fn rows_of(slices: u64, cores: u8) -> impl Iterator<Item = Slot> {
+    slot::ones(slices).flat_map(move |slice| slot::rows_of(slice, cores))
 }
 
 impl Keyspace {
@@ -77,6 +98,7 @@ impl Keyspace {
             slot,
             parts,
             interest,
+            large: if self.holds(slot) { 0 } else { self.memory.take_large(slot) },
             pins,
             big: self.biggest.leave(|of| of == slot),
             changes: self.observer.leave(|of| of == slot, false),
@@ -86,6 +108,7 @@ impl Keyspace {
     /// Takes over a slot that arrives from another core, or comes back.
     pub fn attach(&mut self, lent: LentSlot) {
         self.memory.accept(lent.node);
+        self.memory.of(lent.slot).count_large(lent.large);
         self.watch.join(lent.slot, lent.interest);
         self.pins.join(lent.pins);
         self.biggest.join(lent.big);
@@ -103,24 +126,56 @@ impl Keyspace {
             self.expiry_walk.begin_anew();
         }
         LentKeys {
-            node: self.memory.id(),
-            home: self.setup().core,
             watch: self.watch.split_off(SlotSet::full),
             databases: self.databases.iter_mut().map(Option::take).collect(),
             big: self.biggest.leave(|_| true),
             changes: self.take_changes(),
-            replacements: 0,
+            ..self.hull(self.slices())
+        }
+    }
+
+    fn hull(&self, slices: u64) -> LentKeys {
+        LentKeys {
+            node: self.memory.id(),
+            home: self.setup().core,
+            slices,
+            large: Vec::new(),
+            garbage: Vec::new(),
+            databases: Vec::new(),
+            watch: None,
+            big: Vec::new(),
+            changes: Vec::new(),
+            replacements: self.replacements,
             are_replaced: false,
         }
+    }
+
+    /// Takes out the keys of a slice that gets another home.
+    pub(crate) fn split_off_keys(&mut self, slice: u8) -> LentKeys {
+        let databases = self.databases.iter().map(|_| None).collect();
+        let garbage = self.take_garbage(1 << slice);
+        self.return_all(LentKeys { databases, garbage, ..self.hull(1 << slice) })
+    }
+
+    fn take_garbage(&mut self, slices: u64) -> Vec<(Slot, Table)> {
+        let is_theirs = self.slots_of(slices);
+        self.garbage.tables.extract_if(.., |(slot, _)| is_theirs(*slot)).collect()
+    }
+
+    /// Takes over all that comes with keys, but for their tables.
+    fn join(&mut self, lent: &mut LentKeys) {
+        self.memory.accept(lent.node);
+        self.watch.merge(lent.watch.take());
+        self.biggest.join(std::mem::take(&mut lent.big));
+        self.observer.join(std::mem::take(&mut lent.changes));
+        self.garbage.tables.append(&mut lent.garbage);
+        lent.large.drain(..).for_each(|(slot, bytes)| self.memory.of(slot).count_large(bytes));
     }
 
     /// Takes over all keys of another core, until [`Keyspace::return_all`]. What comes back is an empty hull, which has to
     /// be given to that function.
     pub fn borrow_all(&mut self, mut lent: LentKeys) -> LentKeys {
-        self.memory.accept(lent.node);
-        self.watch.merge(lent.watch.take());
-        self.biggest.join(std::mem::take(&mut lent.big));
-        self.observer.join(std::mem::take(&mut lent.changes));
+        self.join(&mut lent);
         lent.replacements = self.replacements;
         self.exchange_rows(&mut lent);
         lent
@@ -129,31 +184,36 @@ impl Keyspace {
     /// Gives another core's keys back to what [`Keyspace::borrow_all`] has returned.
     pub fn return_all(&mut self, mut lent: LentKeys) -> LentKeys {
         self.memory.accept(lent.node);
-        let (home, cores) = (lent.home, self.setup().cores);
-        let is_theirs = |slot: Slot| slot::home_of(slot, cores) == home;
-        lent.watch = self.watch.split_off(|| SlotSet::of_home(home, cores));
+        let (cores, is_theirs) = (self.setup().cores, self.slots_of(lent.slices));
+        lent.watch = self.watch.split_off(|| {
+            let mut slots = SlotSet::new();
+            slot::ones(lent.slices).for_each(|slice| slots.union_with(&SlotSet::of_home(slice, cores)));
+            slots
+        });
+        let large = rows_of(lent.slices, cores).map(|first| (first, self.memory.take_large(first)));
+        lent.large = large.filter(|(_, bytes)| *bytes != 0).collect();
         lent.big = self.biggest.leave(is_theirs);
         lent.changes = self.observer.leave(is_theirs, true);
         lent.are_replaced = lent.replacements != self.replacements;
+        if lent.are_replaced {
+            lent.garbage = self.take_garbage(lent.slices);
+        }
         self.exchange_rows(&mut lent);
         lent
     }
 
     /// Takes this core's keys back.
-    pub fn take_back_all(&mut self, lent: LentKeys) {
-        self.memory.accept(lent.node);
+    pub fn take_back_all(&mut self, mut lent: LentKeys) {
+        self.join(&mut lent);
         debug_assert!(lent.home == self.setup().core, "they belong to core {}", lent.home);
         self.databases = lent.databases;
         if lent.are_replaced {
             self.replacements += 1;
             self.revisit_begun_tables();
         }
-        self.biggest.join(lent.big);
-        self.observer.join(lent.changes);
-        self.watch.merge(lent.watch);
     }
 
-    /// Exchanges the tables of all groups of slots that are at home on the core of `lent`.
+    /// Exchanges the tables of all groups of slots in the slices of `lent`.
     fn exchange_rows(&mut self, lent: &mut LentKeys) {
         let cores = self.setup().cores;
         for (mine, theirs) in self.databases.iter_mut().zip(&mut lent.databases) {
@@ -163,7 +223,7 @@ impl Keyspace {
             }
             let (mine, theirs) =
                 (mine.get_or_insert_with(Database::new), theirs.get_or_insert_with(Database::new));
-            for first in slot::rows_of(lent.home, cores) {
+            for first in rows_of(lent.slices, cores) {
                 mine.exchange_group(theirs, first.index() / GROUP);
             }
         }

@@ -29,6 +29,7 @@ mod region;
 mod removed;
 mod reuse;
 mod sizes;
+mod slice;
 mod spot;
 mod table;
 #[cfg(test)]
@@ -59,6 +60,7 @@ pub use pin::{Pin, Pinned};
 pub use place::{are_equal, hash, locate_in, Key, Place};
 pub use removed::{Removed, RemovedKey, RemovedTable};
 pub use sizes::Sizes;
+pub use slice::Slice;
 pub use spot::Spot;
 pub use table::{prefetch, prefetch_for_write};
 pub use value::{

@@ -8,34 +8,45 @@
 //!
 //! Slab and heap take memory from the system in chunks of 2 MB (`chunk.rs`).
 //!
-//! Rule R11 of the architecture holds here. Every page of a slab and every chunk of a heap belongs to one core, and
-//! only that core touches its lists and counts. A block that another core frees goes back to its owner on a
-//! [`FreeChain`], which links the freed blocks through their own bytes. Pages outlive their core (`memory/node.rs`).
+//! Rule R11 of the architecture holds here.
+//!
+//! 1. Each slice has an [`Arena`], which moves with it. Only the core that holds the slice touches the arena's lists and counts.
+//! 2. A block is allocated in the arena of its slot. For a borrowed slot, a core uses the arena of its first slice. A core without
+//!    a slice uses the node's common arena, which has a lock, so that nothing ever has to come back to a parked core.
+//! 3. A block whose slice is elsewhere goes back on a [`FreeChain`], which links the freed blocks through their own bytes.
+//! 4. Bytes outside of the slices' arenas are counted by rows of slots. What a borrower has counted goes home with the loan.
+//! 5. Pages outlive their core (`memory/node.rs`).
 //!
 //! Not here: what is in a block (`record.rs`, `table.rs`) and which pages to evacuate (`defragment.rs`).
 
 #![allow(unsafe_code)]
 
+mod arena;
 mod heap;
 mod node;
 mod slab;
 
+pub(crate) use arena::Arena;
 pub(crate) use heap::{Heap, GRANULE};
 pub(crate) use node::MemoryId;
 pub use node::NodeMemory;
 pub(crate) use slab::{Slab, MAX_SLAB};
 
-use crate::chunk::{Chunk, CHUNK};
+use crate::chunk::Chunk;
 use crate::keyspace::MemoryUse;
 use datatypes::gather::IsSparse;
-use slab::{PAGE, PAGES};
+use slot::{Slot, SLOTS_IN_A_ROW, SLOT_COUNT};
 use std::alloc::{alloc, dealloc, handle_alloc_error, Layout};
 use std::ptr::{null_mut, NonNull};
 
 /// Blocks that a core takes back at once when a chain of them arrives: each may miss the cache.
 const TAKEN_BACK_AT_ONCE: usize = 256;
 
-/// Freed blocks on their way back to the core that owns them. A chain that is dropped leaks its blocks.
+const ROWS: usize = SLOT_COUNT / SLOTS_IN_A_ROW;
+/// The owner of the pages of the common arena. No slice has this number.
+const COMMON: u8 = u64::BITS as u8;
+
+/// Freed blocks on their way back to the slice that owns them. A chain that is dropped leaks its blocks.
 #[must_use]
 pub struct FreeChain {
     node: MemoryId,
@@ -47,38 +58,63 @@ pub struct FreeChain {
     segments: *mut u8,
 }
 
-// SAFETY: the chain refers to blocks that nobody uses any more; its owner core alone follows it.
+// SAFETY: the chain refers to blocks that nobody uses any more; only the holder of its slice follows it.
 unsafe impl Send for FreeChain {}
 
 impl FreeChain {
-    /// Returns the core that must get the chain.
+    /// Returns the slice whose holder must get the chain.
     pub fn owner(&self) -> u8 {
         self.owner
+    }
+}
+
+/// The memory of a slice that is between two cores.
+pub(crate) struct SliceMemory {
+    node: NodeMemory,
+    slice: u8,
+    /// The arena, until a core has taken it.
+    arena: Option<Box<Arena>>,
+    returned: Vec<FreeChain>,
+}
+
+impl Drop for SliceMemory {
+    fn drop(&mut self) {
+        self.arena.take().into_iter().for_each(|arena| self.node.keep(*arena));
     }
 }
 
 /// The memory of one core.
 pub(crate) struct Memory {
     node: NodeMemory,
-    core: u8,
-    pub(crate) slab: Slab,
-    pub(crate) heap: Heap,
-    /// Bytes of records and values that the general allocator holds.
-    pub(crate) large: i64,
+    /// The arenas that are here, by the number of their slice, and a bit for each of them.
+    arenas: [Option<Box<Arena>>; COMMON as usize],
+    slices: u64,
+    /// For each row of slots: its slice, and the owner of the arena in which this core allocates for it (rule 2).
+    slice_of_row: [u8; ROWS],
+    owner_of_row: [u8; ROWS],
+    /// The slot for which blocks are allocated and bytes are counted.
+    slot: Slot,
+    /// Bytes in use: those in `arenas`, and `large`.
+    used: i64,
+    /// For each row: bytes in the general allocator and in the common arena.
+    large: [i64; ROWS],
     /// The most of these bytes that one value or record has taken since [`Keyspace`](crate::Keyspace) has looked.
     pub(crate) grown: i64,
     /// A populated chunk for the next need.
     spare: Option<Chunk>,
     /// A chunk has been asked for, and has not come yet.
     is_chunk_asked: bool,
-    /// Blocks of other cores that were freed here, a chain for each owner.
+    /// Blocks of absent slices that were freed here, a chain for each owner.
     foreign: Vec<FreeChain>,
-    /// Blocks of this core that others freed and that are not taken back yet.
+    /// Blocks of this core's slices that others freed and that are not taken back yet.
     returned: Vec<FreeChain>,
-    /// The chunk that [`Memory::trim_step`] looks at next: those of the slab first, then those of the heap.
-    trim_at: usize,
     /// While large records are moved out of sparse pages: which pages are sparse.
     pub(crate) sparse: Option<IsSparse>,
+}
+
+#[inline(always)]
+fn row_of(slot: Slot) -> usize {
+    slot.index() / SLOTS_IN_A_ROW % ROWS
 }
 
 fn large_layout(size: usize) -> Layout {
@@ -94,21 +130,92 @@ fn take_chunk(spare: &mut Option<Chunk>) -> (Chunk, bool) {
 }
 
 impl Memory {
-    pub(crate) fn new(node: &NodeMemory, core: u8) -> Memory {
+    /// Makes the memory of a core, which holds the slice with its own number.
+    pub(crate) fn new(node: &NodeMemory, core: u8, cores: u8) -> Memory {
+        let mut slice_of_row = [0; ROWS];
+        for slice in 0..cores {
+            slot::rows_of(slice, cores).for_each(|first| slice_of_row[row_of(first)] = slice);
+        }
         Memory {
             node: node.join(core),
-            core,
-            slab: Slab::new(core),
-            heap: Heap::new(core),
-            large: 0,
+            arenas: std::array::from_fn(|slice| {
+                (slice == usize::from(core)).then(|| Box::new(Arena::new(core)))
+            }),
+            slices: 1 << core,
+            slice_of_row,
+            owner_of_row: [core; ROWS],
+            slot: Slot::MIN,
+            used: 0,
+            large: [0; ROWS],
             grown: 0,
             spare: None,
             is_chunk_asked: false,
             foreign: Vec::new(),
             returned: Vec::new(),
-            trim_at: 0,
             sparse: None,
         }
+    }
+
+    /// Returns the memory, set to allocate and to count for this slot. Every change of a record or a table begins with this call.
+    #[inline(always)]
+    pub(crate) fn of(&mut self, slot: Slot) -> &mut Memory {
+        self.slot = slot;
+        self
+    }
+
+    #[inline]
+    pub(crate) fn slices(&self) -> u64 {
+        self.slices
+    }
+
+    #[inline]
+    pub(crate) fn holds(&self, slot: Slot) -> bool {
+        self.slices >> self.slice_of_row[row_of(slot)] & 1 == 1
+    }
+
+    /// Returns the owner of the arena in which this core allocates for a slot.
+    #[inline(always)]
+    pub(crate) fn owner_for(&self, slot: Slot) -> u8 {
+        self.owner_of_row[row_of(slot)]
+    }
+
+    /// Returns the arena of a slice. Panics unless the slice is here.
+    pub(crate) fn arena(&mut self, slice: u8) -> &mut Arena {
+        self.arenas[usize::from(slice)].as_mut().expect("the slice is here")
+    }
+
+    #[inline]
+    fn current_arena(&self) -> Option<&Arena> {
+        self.arenas.get(usize::from(self.owner_for(self.slot)))?.as_deref()
+    }
+
+    pub(crate) fn give_slice(&mut self, slice: u8) -> SliceMemory {
+        self.used -= self.arena(slice).used();
+        self.set_slices(self.slices & !(1 << slice));
+        SliceMemory {
+            node: self.node.clone(),
+            slice,
+            arena: self.arenas[usize::from(slice)].take(),
+            returned: self.returned.extract_if(.., |chain| chain.owner == slice).collect(),
+        }
+    }
+
+    pub(crate) fn take_slice(&mut self, mut memory: SliceMemory) {
+        self.accept(memory.node.id);
+        let slice = memory.slice;
+        self.arenas[usize::from(slice)] = memory.arena.take();
+        self.used += self.arena(slice).used();
+        self.set_slices(self.slices | 1 << slice);
+        self.returned.append(&mut memory.returned);
+        self.returned.extend(self.foreign.extract_if(.., |chain| chain.owner == slice));
+    }
+
+    fn set_slices(&mut self, slices: u64) {
+        let first = slot::ones(slices).next().unwrap_or(COMMON);
+        self.owner_of_row =
+            self.slice_of_row.map(|slice| if slices >> slice & 1 == 1 { slice } else { first });
+        self.slices = slices;
+        self.spare.take_if(|_| slices == 0);
     }
 
     pub(crate) fn node(&self) -> &NodeMemory {
@@ -125,7 +232,7 @@ impl Memory {
         assert!(id == self.node.id, "these keys belong to another node");
     }
 
-    /// Returns whether a record of this size lies in memory that is being evacuated, or that belongs to another core.
+    /// Returns whether a record of this size lies in memory that is being evacuated, or that belongs to another slice.
     ///
     /// # Safety
     /// `block` is a live record's.
@@ -134,41 +241,74 @@ impl Memory {
         match size > MAX_SLAB {
             true => self.sparse.is_some_and(|is_sparse| is_sparse(block)),
             // SAFETY: records of this size are in a slab.
-            false => unsafe { self.slab.should_move(block) },
+            false => self.current_arena().is_some_and(|arena| unsafe { arena.slab.should_move(block) }),
         }
+    }
+
+    /// Does the same for a block of a heap.
+    ///
+    /// # Safety
+    /// `block` is in use.
+    pub(crate) unsafe fn should_move_block(&self, block: NonNull<u8>) -> bool {
+        // SAFETY: the caller's promise.
+        self.current_arena().is_some_and(|arena| unsafe { arena.heap.should_move(block) })
+    }
+
+    #[inline]
+    pub(crate) fn used(&self) -> i64 {
+        self.used
     }
 
     pub(crate) fn usage(&self) -> MemoryUse {
-        let (records, tables) = (self.slab.used, self.heap.used);
-        let mapped = (self.slab.touched_pages * PAGE + self.heap.chunk_count * CHUNK) as i64;
-        MemoryUse {
-            used: records + tables + self.large,
-            records,
-            tables,
-            large: self.large,
-            mapped,
-            unused: mapped - records - tables,
-        }
+        let sum = |of: fn(&Arena) -> i64| self.arenas.iter().flatten().map(|arena| of(arena)).sum::<i64>();
+        let (records, tables) = (sum(|arena| arena.slab.used), sum(|arena| arena.heap.used));
+        let (large, mapped) = (self.used - records - tables, sum(|arena| arena.mapped() as i64));
+        MemoryUse { used: self.used, records, tables, large, mapped, unused: mapped - records - tables }
     }
 
-    /// Returns whether to ask for a populated chunk: one will be needed soon, and none is on its way. A small keyspace gets no
-    /// huge pages, so that it stays small.
+    /// Returns whether to ask for a populated chunk: the arena that was used last will need one soon, and none is on its way.
     pub(crate) fn poll_chunk_request(&mut self) -> bool {
-        let chunks = self.slab.chunks() + self.heap.chunks();
-        let is_needed = self.spare.is_none() && self.slab.free_pages < PAGES / 8 && chunks >= 3;
+        let is_needed = self.spare.is_none() && self.current_arena().is_some_and(Arena::wants_chunk);
         is_needed && !std::mem::replace(&mut self.is_chunk_asked, true)
     }
 
     /// Keeps the populated chunk that was asked for, until the next need.
     pub(crate) fn supply(&mut self, chunk: Chunk) {
-        (self.spare, self.is_chunk_asked) = (Some(chunk), false);
+        (self.spare, self.is_chunk_asked) = ((self.slices != 0).then_some(chunk), false);
     }
 
     /// Counts bytes outside the slab that a value or a record takes.
     #[inline(always)]
     pub(crate) fn add_large(&mut self, bytes: i64) {
-        self.large += bytes;
+        self.count_large(bytes);
         self.grown = self.grown.max(bytes);
+    }
+
+    /// Changes the count of bytes outside of the slices' arenas.
+    #[inline(always)]
+    pub(crate) fn count_large(&mut self, bytes: i64) {
+        self.large[row_of(self.slot)] += bytes;
+        self.used += bytes;
+    }
+
+    /// Takes out that count for the row of a slot, so that another core can go on with it (rule 4).
+    pub(crate) fn take_large(&mut self, slot: Slot) -> i64 {
+        let bytes = std::mem::take(&mut self.large[row_of(slot)]);
+        self.used -= bytes;
+        bytes
+    }
+
+    /// Allocates or frees in the common arena.
+    #[cold]
+    #[inline(never)]
+    fn in_common<T>(&mut self, f: impl FnOnce(&mut Arena) -> T) -> T {
+        let mut arena = self.node.common();
+        let before = arena.used();
+        let result = f(&mut arena);
+        let bytes = arena.used() - before;
+        drop(arena);
+        self.count_large(bytes);
+        result
     }
 
     /// Returns a block for a record of `size` bytes, which are not initialised.
@@ -177,7 +317,12 @@ impl Memory {
         if size > MAX_SLAB {
             return self.alloc_large(size);
         }
-        self.slab.alloc(size, &mut self.spare)
+        let owner = self.owner_for(self.slot);
+        let Some(Some(arena)) = self.arenas.get_mut(usize::from(owner)) else {
+            return self.in_common(move |arena| arena.slab.alloc(size, &mut None));
+        };
+        self.used += (size.div_ceil(8) * 8) as i64;
+        arena.slab.alloc(size, &mut self.spare)
     }
 
     #[cold]
@@ -198,13 +343,15 @@ impl Memory {
         // SAFETY: the caller's promise.
         unsafe {
             if size > MAX_SLAB {
-                self.large -= size as i64;
+                self.count_large(-(size as i64));
                 dealloc(block.as_ptr(), large_layout(size));
                 return;
             }
             let owner = slab::owner_of(block);
-            if owner == self.core {
-                self.slab.free(block);
+            if let Some(Some(arena)) = self.arenas.get_mut(usize::from(owner)) {
+                self.used -= arena.slab.free(block);
+            } else if owner == COMMON {
+                self.in_common(move |arena| arena.slab.free(block));
             } else {
                 let chain = self.foreign_chain(owner);
                 block.cast::<*mut u8>().write(chain.records);
@@ -215,7 +362,12 @@ impl Memory {
 
     /// Returns a block of the heap, of `granules` and not initialised. Its first eight bytes are the heap's.
     pub(crate) fn alloc_block(&mut self, granules: usize) -> NonNull<u8> {
-        self.heap.alloc(granules, &mut self.spare)
+        let owner = self.owner_for(self.slot);
+        let Some(Some(arena)) = self.arenas.get_mut(usize::from(owner)) else {
+            return self.in_common(move |arena| arena.heap.alloc(granules, &mut None));
+        };
+        self.used += (granules * GRANULE) as i64;
+        arena.heap.alloc(granules, &mut self.spare)
     }
 
     /// Frees a block of the heap.
@@ -227,8 +379,10 @@ impl Memory {
         // SAFETY: the caller's promise. The link lies behind the first eight bytes, which are the owner's.
         unsafe {
             let owner = heap::owner_of(block);
-            if owner == self.core {
-                self.heap.free(block);
+            if let Some(Some(arena)) = self.arenas.get_mut(usize::from(owner)) {
+                self.used -= arena.heap.free(block);
+            } else if owner == COMMON {
+                self.in_common(move |arena| arena.heap.free(block));
             } else {
                 let chain = self.foreign_chain(owner);
                 block.add(8).cast::<*mut u8>().write(chain.segments);
@@ -261,7 +415,10 @@ impl Memory {
     /// Takes back blocks that another core freed: at once if they are few, else the rest by [`Memory::take_back`].
     pub(crate) fn give_back(&mut self, chain: FreeChain) {
         self.accept(chain.node);
-        assert_eq!(chain.owner, self.core, "a chain of freed blocks came to the wrong core");
+        if self.slices >> chain.owner & 1 == 0 {
+            // The slice has left, so the chain is passed on.
+            return self.foreign.push(chain);
+        }
         self.returned.push(chain);
         self.take_back(TAKEN_BACK_AT_ONCE);
     }
@@ -276,13 +433,13 @@ impl Memory {
                 while !chain.records.is_null() && taken < budget {
                     let block = NonNull::new_unchecked(chain.records);
                     chain.records = block.cast::<*mut u8>().read();
-                    self.slab.free(block);
+                    self.used -= self.arena(chain.owner).slab.free(block);
                     taken += 1;
                 }
                 while !chain.segments.is_null() && taken < budget {
                     let block = NonNull::new_unchecked(chain.segments);
                     chain.segments = block.add(8).cast::<*mut u8>().read();
-                    self.heap.free(block);
+                    self.used -= self.arena(chain.owner).heap.free(block);
                     taken += 1;
                 }
             }
@@ -293,38 +450,11 @@ impl Memory {
         }
         taken
     }
-
-    /// Looks at one chunk and gives its unused memory back to the system, beyond a small reserve. Returns how many
-    /// pages that were, or `None` after the last chunk; then the next call begins with the first one again.
-    pub(crate) fn trim_step(&mut self) -> Option<usize> {
-        let resident = |memory: &Memory| memory.slab.touched_pages + memory.heap.chunk_count * PAGES;
-        let before = resident(self);
-        if self.trim_at < self.slab.chunks() {
-            self.slab.trim(self.trim_at);
-        } else if self.trim_at - self.slab.chunks() < self.heap.chunks() {
-            self.heap.trim(self.trim_at - self.slab.chunks());
-        } else {
-            self.trim_at = 0;
-            return None;
-        }
-        self.trim_at += 1;
-        Some(before - resident(self))
-    }
-
-    /// Returns the bytes of the slab's pages that are not free and of the heap's chunks, and how many of these bytes
-    /// are unused.
-    pub(crate) fn fragmentation(&self) -> (usize, usize) {
-        let used = usize::try_from(self.slab.used + self.heap.used).unwrap_or(0);
-        let mapped = (self.slab.chunk_count + self.heap.chunk_count) * CHUNK;
-        let resident = mapped - self.slab.free_pages * PAGE;
-        (resident, resident.saturating_sub(used))
-    }
 }
 
 impl Drop for Memory {
     fn drop(&mut self) {
-        let slab = std::mem::replace(&mut self.slab, Slab::new(self.core));
-        self.node.keep(slab, std::mem::replace(&mut self.heap, Heap::new(self.core)));
+        self.arenas.iter_mut().filter_map(Option::take).for_each(|arena| self.node.keep(*arena));
     }
 }
 
@@ -342,10 +472,10 @@ mod tests {
     #[test]
     #[cfg_attr(miri, ignore = "it fills megabytes")]
     fn each_chunk_is_asked_for_once() {
-        let mut memory = Memory::new(&Default::default(), 0);
+        let mut memory = Memory::new(&Default::default(), 0, 1);
         let requests_until = |memory: &mut Memory, chunks: usize| {
             let mut requests = 0;
-            while memory.slab.chunks() < chunks {
+            while memory.arena(0).slab.chunks() < chunks {
                 memory.alloc_record(MAX_SLAB);
                 requests += usize::from(memory.poll_chunk_request());
             }
@@ -361,7 +491,7 @@ mod tests {
     #[test]
     fn foreign_blocks_go_home_by_a_chain() {
         let node = NodeMemory::default();
-        let (mut ours, mut theirs) = (Memory::new(&node, 0), Memory::new(&node, 1));
+        let (mut ours, mut theirs) = (Memory::new(&node, 0, 2), Memory::new(&node, 1, 2));
         // SAFETY: each block is freed once.
         unsafe {
             for _ in 0..10 {
@@ -370,14 +500,14 @@ mod tests {
                 ours.free_block(block);
             }
         }
-        assert_eq!((ours.slab.used, ours.heap.used), (0, 0));
-        assert_eq!((theirs.slab.used, theirs.heap.used), (400, 1280));
+        assert_eq!((ours.usage().records, ours.usage().tables), (0, 0));
+        assert_eq!((theirs.usage().records, theirs.usage().tables), (400, 1280));
         let chains: Vec<FreeChain> = ours.take_foreign().collect();
         assert_eq!(chains.len(), 1);
         for chain in chains {
             assert_eq!(chain.owner(), 1);
             theirs.give_back(chain);
         }
-        assert_eq!((theirs.slab.used, theirs.heap.used), (0, 0));
+        assert_eq!((theirs.usage().records, theirs.usage().tables), (0, 0));
     }
 }

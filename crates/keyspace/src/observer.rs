@@ -59,8 +59,12 @@ impl Observer {
         let is_theirs =
             |change: &mut Change| matches!(*change, Change::Key(slot, _) | Change::Slot(slot) if goes(slot));
         let mut theirs: Vec<Change> = self.changes.extract_if(.., is_theirs).collect();
-        theirs.extend((is_whole_core && self.changes.contains(&Change::All)).then_some(Change::All));
+        theirs.extend((is_whole_core && self.has_change_of_all()).then_some(Change::All));
         theirs
+    }
+
+    pub fn has_change_of_all(&self) -> bool {
+        self.changes.contains(&Change::All)
     }
 
     pub fn join(&mut self, mut changes: Vec<Change>) {

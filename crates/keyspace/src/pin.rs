@@ -89,6 +89,10 @@ impl Pins {
         !self.is_empty() && self.entries.iter().any(|entry| entry.is_at(db, place, record.key()))
     }
 
+    pub fn has_any_in(&self, is_meant: impl Fn(Slot) -> bool) -> bool {
+        self.entries.iter().any(|entry| is_meant(entry.place.slot))
+    }
+
     /// Gives the pins of a key the value that the key is about to lose.
     pub fn keep(&mut self, db: u16, place: Place, key: &[u8], value: &Arc<OwnedValue>) {
         for entry in self.entries.iter_mut().filter(|entry| entry.is_at(db, place, key)) {

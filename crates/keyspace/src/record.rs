@@ -507,7 +507,7 @@ impl Record {
         assert!(self.has_buffer());
         // SAFETY: as in `Entry::string`; nobody else refers to the field while the caller edits.
         let buffer = unsafe { &mut *self.0.as_ptr().add(8).cast::<Arc<Vec<u8>>>() };
-        memory.large -= buffer.capacity() as i64;
+        memory.count_large(-(buffer.capacity() as i64));
         edit(Arc::make_mut(buffer));
         memory.add_large(buffer.capacity() as i64);
         // SAFETY: the head of a live record.
@@ -543,7 +543,7 @@ impl Record {
             field.write(null_mut());
             boxed
         };
-        memory.large -= boxed.memory();
+        memory.count_large(-boxed.memory());
         Some(boxed)
     }
 
@@ -596,7 +596,7 @@ impl Record {
             }
             _ => 0,
         };
-        memory.large += boxed.memory();
+        memory.count_large(boxed.memory());
         // SAFETY: `take_box` has left null in the field of this type.
         unsafe { self.put_box(boxed) };
         moved

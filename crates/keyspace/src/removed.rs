@@ -127,7 +127,9 @@ impl Keyspace {
     pub fn free_table(&mut self, removed: RemovedTable) {
         self.memory.accept(removed.node);
         let table = Arc::into_inner(removed.table);
-        self.garbage.tables.extend(table.map(|it| it.into_inner().unwrap_or_else(PoisonError::into_inner)));
+        self.garbage
+            .tables
+            .extend(table.map(|it| (removed.slot, it.into_inner().unwrap_or_else(PoisonError::into_inner))));
     }
 
     /// Frees a value, unless it has another reader: at once if that is quick, else by [`Keyspace::background`].
@@ -142,7 +144,7 @@ impl Keyspace {
     /// Takes the value out of a record, which then has to be freed or overwritten without a look at its value.
     pub(crate) fn take_key(&mut self, db: u16, place: Place, record: Record) -> RemovedKey {
         let (expiry, clock, memory) = (record.expiry(), record.clock(), record.entry().memory());
-        let (key, value) = (record.key().to_vec(), Arc::new(record.take_value(&mut self.memory)));
+        let (key, value) = (record.key().to_vec(), Arc::new(record.take_value(self.memory.of(place.slot))));
         RemovedKey { db, place, key, value, expiry, clock, memory }
     }
 }

@@ -109,7 +109,9 @@ impl Spot<'_> {
     /// Makes a string [`Form::Raw`], if the key is there. Its bytes stay, so that is no change of the key.
     pub fn make_raw(self) {
         match self.record {
-            Some(record) if record.is_boxed() => record.edit_box(&mut self.keyspace.memory, |_| ()),
+            Some(record) if record.is_boxed() => {
+                record.edit_box(self.keyspace.memory.of(self.key.place.slot), |_| ())
+            }
             Some(record) => record.overwrite(0, &[]),
             None => {}
         }

@@ -76,7 +76,7 @@ pub fn prefetch_for_write(at: *const u8) {
 /// was moved.
 fn relocate_block(memory: &mut Memory, block: NonNull<u8>, granules: usize) -> Option<NonNull<u8>> {
     // SAFETY: the block is live.
-    if !unsafe { memory.heap.should_move(block) } {
+    if !unsafe { memory.should_move_block(block) } {
         return None;
     }
     let to = memory.alloc_block(granules);
@@ -635,7 +635,7 @@ mod tests {
     #[cfg_attr(miri, ignore = "it takes its many keys")]
     fn uneven_hashes_cost_no_more_memory() {
         for shared in [0, 7, 8, 9, 10, 18, 20, 24] {
-            let (mut memory, mut table) = (Memory::new(&Default::default(), 0), Table::EMPTY);
+            let (mut memory, mut table) = (Memory::new(&Default::default(), 0, 1), Table::EMPTY);
             let count = 20_000u64;
             let mut state = 42u64;
             let mut hashes = Vec::new();
@@ -653,9 +653,9 @@ mod tests {
                 add(&mut memory, &mut table, hash);
             }
             assert!(
-                memory.heap.used < 40 * count as i64 + 20_000,
+                memory.arena(0).heap.used < 40 * count as i64 + 20_000,
                 "{} bytes, {shared} bits",
-                memory.heap.used
+                memory.arena(0).heap.used
             );
             let mut walked = Vec::new();
             let mut at = 0;
@@ -680,22 +680,22 @@ mod tests {
                 drop(record.free(memory));
             }) {}
             assert_eq!(left, hashes.len().div_ceil(3));
-            assert_eq!((memory.heap.used, memory.slab.used), (0, 0));
+            assert_eq!((memory.arena(0).heap.used, memory.arena(0).slab.used), (0, 0));
         }
     }
 
     /// When a chunk of the heap is evacuated, its segments and nodes move to another one, and the chunk is unmapped.
     #[test]
     fn a_chunk_of_the_heap_is_emptied() {
-        let (mut memory, mut table) = (Memory::new(&Default::default(), 0), Table::EMPTY);
+        let (mut memory, mut table) = (Memory::new(&Default::default(), 0, 1), Table::EMPTY);
         // The filler leaves the table just enough room in the first chunk.
         let filler = memory.alloc_block(30_000);
         let hashes: Vec<u64> = (0..1500).map(|n: u64| n.wrapping_mul(0x9e37_79b9_7f4a_7c15)).collect();
         hashes.iter().for_each(|&hash| add(&mut memory, &mut table, hash));
-        assert_eq!(memory.heap.chunks(), 1);
+        assert_eq!(memory.arena(0).heap.chunks(), 1);
         let another = memory.alloc_block(30_000);
-        assert_eq!(memory.heap.chunks(), 2);
-        memory.heap.set_evacuation(0, true);
+        assert_eq!(memory.arena(0).heap.chunks(), 2);
+        memory.arena(0).heap.set_evacuation(0, true);
         let (mut at, mut moves) = (0, Moves::default());
         while at >> PREFIX_BITS == 0 {
             at = table.relocate(&mut memory, at, &mut moves).0;
@@ -705,14 +705,14 @@ mod tests {
         // SAFETY: it came from there, and nothing was in it.
         unsafe { memory.free_block(filler) };
         let mut before = memory.usage().mapped;
-        memory.heap.set_evacuation(0, false);
-        while memory.trim_step().is_some() {}
+        memory.arena(0).heap.set_evacuation(0, false);
+        while memory.arena(0).trim_step().is_some() {}
         before -= memory.usage().mapped;
         assert_eq!(before, 2 << 20, "the first chunk is unmapped");
         assert!(hashes.iter().all(|&hash| table.find(hash, &hash.to_le_bytes()).is_some()));
         while table.drop_segment(&mut memory, |memory, record| drop(record.free(memory))) {}
         // SAFETY: as above.
         unsafe { memory.free_block(another) };
-        assert_eq!((memory.heap.used, memory.slab.used), (0, 0));
+        assert_eq!((memory.arena(0).heap.used, memory.arena(0).slab.used), (0, 0));
     }
 }

@@ -343,8 +343,8 @@ impl Watch {
         if self.count == 0 && self.touched.is_empty() {
             return None;
         }
-        debug_assert!(self.deferred.is_empty(), "a script keeps its slots");
         let (slots, mut part) = (slots(), Box::<Watch>::default());
+        debug_assert!(self.deferred.iter().all(|(of, _)| !slots.contains(*of)), "a script keeps its slots");
         for (here, there) in [(&mut self.slots, &mut part.slots), (&mut self.waited, &mut part.waited)] {
             there.clone_from(here);
             there.intersect_with(&slots);

@@ -130,10 +130,10 @@ pub(super) struct Curve {
 }
 
 impl Curve {
-    pub fn new(cores: u8, only_volatile: bool) -> Curve {
+    pub fn new(only_volatile: bool) -> Curve {
         Curve {
             zeros: LEAST_ZEROS,
-            most_keys: (KEYS.0 / usize::from(cores)).max(KEYS.1),
+            most_keys: KEYS.0,
             only_volatile,
             rooms: [f64::MAX; 4],
             keys: Vec::new(),
@@ -146,6 +146,11 @@ impl Curve {
             hand: 0,
             compared: Vec::new(),
         }
+    }
+
+    /// Sets how many cores share the keys of the node.
+    pub fn set_cores(&mut self, cores: u8) {
+        self.most_keys = (KEYS.0 / usize::from(cores)).max(KEYS.1);
     }
 
     /// Sets the bytes that keys have on this core, and how many of `maxmemory` are this core's in all.

@@ -100,7 +100,7 @@ fn facts_of(record: Record) -> Facts {
 
 impl Adaptive {
     /// If this is the first core with the policy, the node's time begins at `tick`.
-    fn new(shared: &Arc<Shared>, cores: u8, only_volatile: bool, tick: u16) -> Adaptive {
+    fn new(shared: &Arc<Shared>, only_volatile: bool, tick: u16) -> Adaptive {
         let mut of_node = shared.model.lock().unwrap_or_else(PoisonError::into_inner);
         let (model, users) = of_node.get_or_insert_with(|| {
             shared.time.store(u64::from(tick) << FRACTION, Relaxed);
@@ -122,7 +122,7 @@ impl Adaptive {
             has_evicted: false,
             spared: 0,
             most_spared: 0,
-            curve: Curve::new(cores, only_volatile),
+            curve: Curve::new(only_volatile),
         }
     }
 
@@ -184,11 +184,29 @@ impl Keyspace {
     /// by it, the clocks of the last policy keep their order.
     pub fn set_adaptive(&mut self, only_volatile: Option<bool>, now: AccessClock) {
         if self.adaptive.as_ref().map(|adaptive| adaptive.only_volatile) != only_volatile {
-            let (shared, cores, tick) =
-                (self.memory.node().adaptive(), self.setup().cores, Uses::of(now).tick);
-            self.adaptive = only_volatile.map(|only| Box::new(Adaptive::new(shared, cores, only, tick)));
-            self.tell_work();
+            let (shared, tick) = (self.memory.node().adaptive(), Uses::of(now).tick);
+            self.adaptive = only_volatile.map(|only| Box::new(Adaptive::new(shared, only, tick)));
+            self.adapt_to_slices();
         }
+    }
+
+    /// Returns how many cores would hold slices if each had as many as this one.
+    fn equal_cores(&self) -> u8 {
+        (self.setup().cores / self.slices().count_ones().max(1) as u8).max(1)
+    }
+
+    /// Fits the policy to the slices that the keyspace holds. The traces of a slice do not move with it.
+    pub(crate) fn adapt_to_slices(&mut self) {
+        let (used, cores, is_parked) = (self.memory.used(), self.equal_cores(), self.slices() == 0);
+        let Some(adaptive) = &mut self.adaptive else { return };
+        adaptive.curve.set_cores(cores);
+        adaptive.traces.shrink(most_traces(used));
+        if is_parked {
+            // Counts fade with further reads, which a parked core does not get.
+            adaptive.curve.forget_misses();
+            adaptive.curve.forget_keys();
+        }
+        self.tell_work();
     }
 
     /// Returns the clock of a new key under a policy that counts uses, with this counter if it brings one.
@@ -215,7 +233,7 @@ impl Keyspace {
     /// Moves the node's time on by this core's insertions, and ends a round if that is due.
     #[inline(never)]
     fn tell_work(&mut self) {
-        let (used, cores) = (self.memory.usage().used, u64::from(self.setup().cores));
+        let (used, cores) = (self.memory.used(), u64::from(self.equal_cores()));
         let Keyspace { adaptive: Some(adaptive), databases, .. } = self else { return };
         let Adaptive {
             shared,
@@ -306,7 +324,7 @@ impl Keyspace {
 
     /// Tells the policy how many bytes of `maxmemory` are this core's: for its keys, and in all. To be called in each tick.
     pub fn set_room(&mut self, for_keys: i64, in_all: i64) {
-        let (used, cores) = (self.memory.usage().used, usize::from(self.setup().cores));
+        let (used, cores) = (self.memory.used(), usize::from(self.equal_cores()));
         let Some(adaptive) = &mut self.adaptive else { return };
         adaptive.curve.set_room(for_keys as f64, in_all as f64);
         adaptive.most_spared = (for_keys.max(0) as usize / SPARED_PART).saturating_mul(cores);

@@ -8,7 +8,7 @@
 //!     block   granules of 64 bytes: size, size of the block before, used or free; then contents
 //! ```
 //!
-//! 1. A chunk's head names the core that owns the chunk. Other cores read nothing else of the head.
+//! 1. A chunk's head names the slice that owns the chunk. Other cores read nothing else of the head.
 //! 2. The first eight bytes of a block stay the heap's own, even while the slot whose table it holds is lent.
 //! 3. The free blocks of a chunk that is being evacuated are in no bin, so no new block is allocated in it.
 
@@ -48,9 +48,9 @@ struct Block {
     prev: *mut Block,
 }
 
-/// The heap of one core.
+/// The heap of one slice.
 pub(crate) struct Heap {
-    core: u8,
+    owner: u8,
     chunks: Vec<Option<NonNull<u8>>>,
     bins: [*mut Block; BINS],
     /// A bit for each bin that is not empty.
@@ -90,7 +90,7 @@ unsafe fn next_block(block: *mut Block) -> Option<*mut Block> {
     }
 }
 
-/// Returns the core that owns a block.
+/// Returns the slice that owns a block.
 ///
 /// # Safety
 /// `block` is a block of a heap, of any core, and its owner has not got it back yet.
@@ -101,9 +101,9 @@ pub(super) unsafe fn owner_of(block: NonNull<u8>) -> u8 {
 }
 
 impl Heap {
-    pub(super) fn new(core: u8) -> Heap {
+    pub(super) fn new(owner: u8) -> Heap {
         Heap {
-            core,
+            owner,
             chunks: Vec::new(),
             bins: [null_mut(); BINS],
             bin_map: [0; BINS.div_ceil(64)],
@@ -191,7 +191,7 @@ impl Heap {
         self.chunk_count += 1;
         // SAFETY: the chunk is ours and empty.
         unsafe {
-            base.cast::<ChunkHead>().write(ChunkHead { owner: self.core, evacuating: false, live: 0 });
+            base.cast::<ChunkHead>().write(ChunkHead { owner: self.owner, evacuating: false, live: 0 });
             let block = base.as_ptr().add(GRANULE).cast::<Block>();
             (*block).size = (GRANULES - 1) as u16;
             (*block).prev_size = 0;
@@ -243,11 +243,11 @@ impl Heap {
         }
     }
 
-    /// Frees a block.
+    /// Frees a block, and returns its bytes.
     ///
     /// # Safety
     /// `block` is a block of this heap, in use until now, and nobody uses it any more.
-    pub(super) unsafe fn free(&mut self, block: NonNull<u8>) {
+    pub(super) unsafe fn free(&mut self, block: NonNull<u8>) -> i64 {
         // SAFETY: the caller's promise; neighbours are inside of the same chunk, which is this core's.
         unsafe {
             let mut block: *mut Block = block.as_ptr().cast();
@@ -286,6 +286,7 @@ impl Heap {
             if !evacuating {
                 self.bin(block);
             }
+            (size * GRANULE) as i64
         }
     }
 
@@ -358,7 +359,7 @@ impl Heap {
         }
     }
 
-    /// Returns whether a block should be moved: its chunk is being evacuated, or belongs to another core.
+    /// Returns whether a block should be moved: its chunk is being evacuated, or belongs to another slice.
     ///
     /// # Safety
     /// `block` is a block of a heap, of any core, and in use.
@@ -367,7 +368,7 @@ impl Heap {
         // SAFETY: the chunk of a block in use has a head.
         unsafe {
             let head = head_of(block.as_ptr());
-            (*head).owner != self.core || (*head).evacuating
+            (*head).owner != self.owner || (*head).evacuating
         }
     }
 }
@@ -389,7 +390,7 @@ mod tests {
 
     #[test]
     fn heap_blocks_do_not_overlap_and_join_when_freed() {
-        let mut memory = Memory::new(&Default::default(), 0);
+        let mut memory = Memory::new(&Default::default(), 0, 1);
         let mut state = 1234567;
         let mut live: Vec<(NonNull<u8>, usize, u8)> = Vec::new();
         let rounds = if cfg!(miri) { 200 } else { 20_000 };
@@ -411,12 +412,15 @@ mod tests {
                 }
             }
         }
-        assert_eq!(memory.heap.used as usize, live.iter().map(|(_, n, _)| n * GRANULE).sum::<usize>());
+        assert_eq!(
+            memory.arena(0).heap.used as usize,
+            live.iter().map(|(_, n, _)| n * GRANULE).sum::<usize>()
+        );
         for (block, _, _) in live {
             // SAFETY: as above.
             unsafe { memory.free_block(block) };
         }
-        for base in memory.heap.chunks.iter().flatten() {
+        for base in memory.arena(0).heap.chunks.iter().flatten() {
             // SAFETY: the first block of our chunk.
             unsafe {
                 assert_eq!((*head_of(base.as_ptr())).live, 0);
@@ -424,6 +428,6 @@ mod tests {
                 assert_eq!(usize::from((*first).size), GRANULES - 1);
             }
         }
-        while memory.trim_step().is_some() {}
+        while memory.arena(0).trim_step().is_some() {}
     }
 }

@@ -4,12 +4,12 @@
 //! 1. A keyspace that ends leaves its pages here. They are unmapped when the last keyspace of the node has ended.
 //! 2. Whatever carries pointers outside of a keyspace has the [`MemoryId`], and a keyspace of another node refuses it. So no
 //!    pointer is followed when its pages are gone.
-//! 3. Each core joins once, so the number of a core names the owner of a page.
+//! 3. Each core joins once, and makes the arena of the slice with its number. So that number names the owner of a page.
 
-use super::{Heap, Slab};
+use super::{Arena, COMMON};
 use crate::adaptive;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Tells the memories of the nodes in one process apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,20 +20,26 @@ pub(crate) struct MemoryId(u32);
 pub struct NodeMemory {
     pub(super) id: MemoryId,
     cores: Arc<Mutex<Cores>>,
+    common: Arc<Mutex<Arena>>,
     adaptive: Arc<adaptive::Shared>,
 }
 
 #[derive(Default)]
 struct Cores {
     joined: Vec<u8>,
-    ended: Vec<(Slab, Heap)>,
+    ended: Vec<Arena>,
 }
 
 impl Default for NodeMemory {
     fn default() -> NodeMemory {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         let id = NEXT.fetch_add(1, Ordering::Relaxed).try_into().expect("no process makes so many nodes");
-        NodeMemory { id: MemoryId(id), cores: Arc::default(), adaptive: Arc::default() }
+        NodeMemory {
+            id: MemoryId(id),
+            cores: Arc::default(),
+            common: Arc::new(Mutex::new(Arena::new(COMMON))),
+            adaptive: Arc::default(),
+        }
     }
 }
 
@@ -57,8 +63,13 @@ impl NodeMemory {
         &self.adaptive
     }
 
-    /// Keeps the pages of a core that ends.
-    pub(super) fn keep(&self, slab: Slab, heap: Heap) {
-        self.cores.lock().unwrap_or_else(PoisonError::into_inner).ended.push((slab, heap));
+    /// Locks the arena in which cores without a slice allocate.
+    pub(super) fn common(&self) -> MutexGuard<'_, Arena> {
+        self.common.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Keeps the pages of a slice that ends.
+    pub(super) fn keep(&self, arena: Arena) {
+        self.cores.lock().unwrap_or_else(PoisonError::into_inner).ended.push(arena);
     }
 }

@@ -8,7 +8,7 @@
 //!     page    64 KB of blocks of one class (8, 16, .. 512 bytes); the free blocks form a list
 //! ```
 //!
-//! 1. A page's head names the core that owns the page. Other cores read nothing else of the head. The name never
+//! 1. A page's head names the slice that owns the page. Other cores read nothing else of the head. The name never
 //!    changes while a block of the page is in use.
 //! 2. Pages with a free block are on the list of their class, from which the slab allocates.
 //! 3. A page that is being evacuated is on no list, so no new block is allocated in it. When its last block is
@@ -69,9 +69,9 @@ struct SlabChunk {
     touched: u32,
 }
 
-/// The slab of one core.
+/// The slab of one slice.
 pub(crate) struct Slab {
-    core: u8,
+    owner: u8,
     /// The first page on the list of each class.
     classes: [*mut Page; CLASSES],
     chunks: Vec<Option<SlabChunk>>,
@@ -111,7 +111,7 @@ unsafe fn page_base(page: *mut Page) -> *mut u8 {
     page.cast::<u8>().with_addr(chunk + number * PAGE)
 }
 
-/// Returns the core that owns a block.
+/// Returns the slice that owns a block.
 ///
 /// # Safety
 /// `block` is a block of a slab, of any core, and its owner has not got it back yet.
@@ -122,9 +122,9 @@ pub(super) unsafe fn owner_of(block: NonNull<u8>) -> u8 {
 }
 
 impl Slab {
-    pub(super) fn new(core: u8) -> Slab {
+    pub(super) fn new(owner: u8) -> Slab {
         Slab {
-            core,
+            owner,
             classes: [null_mut(); CLASSES],
             chunks: Vec::new(),
             first_free: 0,
@@ -165,12 +165,12 @@ impl Slab {
         }
     }
 
-    /// Frees a block.
+    /// Frees a block, and returns its bytes.
     ///
     /// # Safety
     /// `block` is a block of this slab, in use until now, and nobody uses it any more.
     #[inline]
-    pub(super) unsafe fn free(&mut self, block: NonNull<u8>) {
+    pub(super) unsafe fn free(&mut self, block: NonNull<u8>) -> i64 {
         // SAFETY: the caller's promise. A block has room for the link of two bytes.
         unsafe {
             let (page, block) = (page_of(block.as_ptr()), block.as_ptr());
@@ -190,6 +190,7 @@ impl Slab {
             } else if (*page).state == 0 {
                 self.list(page);
             }
+            size as i64
         }
     }
 
@@ -269,7 +270,7 @@ impl Slab {
             let base = chunk.base.as_ptr().add(number * PAGE);
             let page = page_of(base);
             page.write(Page {
-                owner: self.core,
+                owner: self.owner,
                 class: class as u8,
                 state: 0,
                 _spare: 0,
@@ -363,7 +364,7 @@ impl Slab {
 
     /// Starts to evacuate a page that [`Slab::survey`] showed, unless the page has become free or belongs to
     /// another class meanwhile. The survey may be a few calls old: chunks are unmapped by
-    /// [`Memory::trim_step`](super::Memory::trim_step) alone, which is not called in between.
+    /// [`Arena::trim_step`](super::Arena::trim_step) alone, which is not called in between.
     pub(crate) fn evacuate(&mut self, page: PageRef, class: usize) {
         // SAFETY: chunks that were surveyed are still mapped, so the head can be read.
         unsafe {
@@ -399,7 +400,7 @@ impl Slab {
         }
     }
 
-    /// Returns whether a block should be moved: its page is being evacuated, or belongs to another core.
+    /// Returns whether a block should be moved: its page is being evacuated, or belongs to another slice.
     ///
     /// # Safety
     /// `block` is a block of a slab, of any core, and in use.
@@ -408,7 +409,7 @@ impl Slab {
         // SAFETY: the page of a block in use has a head. The state of another core's page is not read.
         unsafe {
             let page = page_of(block.as_ptr());
-            (*page).owner != self.core || (*page).state == EVACUATING
+            (*page).owner != self.owner || (*page).state == EVACUATING
         }
     }
 
@@ -442,7 +443,7 @@ mod tests {
 
     #[test]
     fn records_do_not_overlap_and_pages_are_used_again() {
-        let mut memory = Memory::new(&Default::default(), 3);
+        let mut memory = Memory::new(&Default::default(), 0, 1);
         let mut state = 88172645463325252;
         let mut live: Vec<(NonNull<u8>, usize, u8)> = Vec::new();
         let rounds = if cfg!(miri) { 300 } else { 60_000 };
@@ -476,6 +477,7 @@ mod tests {
         }
         assert_eq!(memory.usage().used, 0);
         assert!(memory
+            .arena(0)
             .slab
             .chunks
             .iter()

@@ -440,7 +440,7 @@ mod tests {
     /// Looking at eight entries at a time must give the same result as looking at one at a time.
     #[test]
     fn eight_at_a_time_agree_with_one_at_a_time() {
-        let mut memory = Memory::new(&Default::default(), 0);
+        let mut memory = Memory::new(&Default::default(), 0, 1);
         let mut state = 7u64;
         for &granules in if cfg!(miri) { &[2, 3][..] } else { &[2, 3, 9, 40][..] } {
             let segment = Segment::create(&mut memory, granules, 0);

@@ -164,7 +164,7 @@ impl Core {
     pub fn used_memory(&self) -> i64 {
         let facts = &self.engine.facts;
         let of_search = facts.indexes.memory() + if self.id == 0 { facts.node.cursors.memory() } else { 0 };
-        self.engine.keyspace.memory().used + of_search as i64 + self.client_memory().total
+        self.engine.keyspace.used_memory() + of_search as i64 + self.client_memory().total
             - self.clients.excused
             + CORE_BYTES
     }
@@ -203,7 +203,7 @@ impl Core {
             let merit = engine.keyspace.merit_of_victims(victims, engine.now.unix_ms(), |slot| {
                 may_remove(locks, &engine.facts.routing, slot)
             });
-            fullness.merit = Some((merit, engine.keyspace.memory().used));
+            fullness.merit = Some((merit, engine.keyspace.used_memory()));
         }
     }
 
@@ -212,7 +212,7 @@ impl Core {
         let (limit, cores) = (self.engine.settings.maxmemory as i64, i64::from(self.cores));
         let others = self.fullness.elsewhere.used.max((cores - 1) * CORE_BYTES);
         let free = limit - self.used_memory() - others - self.fullness.unused;
-        let for_keys = (self.engine.keyspace.memory().used + free / cores).max(0);
+        let for_keys = (self.engine.keyspace.used_memory() + free / cores).max(0);
         let in_all = i128::from(for_keys) * i128::from(limit)
             / i128::from((limit - cores * CORE_BYTES).max(for_keys).max(1));
         self.engine.keyspace.set_room(if limit == 0 { i64::MAX } else { for_keys }, in_all as i64);
@@ -264,7 +264,7 @@ impl Core {
         }
         let unused = self.engine.settings.victims.map_or(0, |_| self.fullness.unused);
         let excess = self.used_by_node() + unused - limit as i64;
-        let used = self.engine.keyspace.memory().used;
+        let used = self.engine.keyspace.used_memory();
         if self.fullness.merit.is_none_or(|(_, then)| used - then > then.abs() / GROWN) {
             self.look_at_victims();
         }
@@ -300,7 +300,7 @@ impl Core {
             return true;
         }
         let (elsewhere, is_far) = (fullness.elsewhere, excess > limit / FAR_ABOVE);
-        let (now_ms, before) = (engine.now.unix_ms(), engine.keyspace.memory().used);
+        let (now_ms, before) = (engine.now.unix_ms(), engine.keyspace.used_memory());
         let (merit, overrun) = (fullness.merit.map(|(merit, _)| merit), fullness.overrun(used, limit));
         if engine.may_free_removed() && overrun <= 0 {
             // Flushed keys make room as soon as the snapshot has written them.
@@ -350,7 +350,7 @@ impl Core {
             },
         );
         facts.totals.evicted += evicted.keys;
-        let freed = before - keyspace.memory().used;
+        let freed = before - keyspace.used_memory();
         let is_enough = freed >= wanted;
         fullness.waits_for = (is_enough && wanted < excess).then_some(elsewhere.used);
         fullness.has_no_victims = evicted.found_none;

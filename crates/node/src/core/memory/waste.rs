@@ -52,7 +52,7 @@ impl Core {
     /// Notes that keys of so many bytes were evicted.
     pub(crate) fn note_evicted(&mut self, bytes: i64) {
         self.waste.evicted += bytes;
-        if self.waste.evicted >= LOOK_AFTER_BYTES.max(self.engine.keyspace.memory().used / LOOK_AFTER) {
+        if self.waste.evicted >= LOOK_AFTER_BYTES.max(self.engine.keyspace.used_memory() / LOOK_AFTER) {
             let shell = self.engine.facts.node.shell;
             self.look_at_waste((shell.resident_bytes)() as i64);
             if self.waste.is_much {
