@@ -32,7 +32,7 @@ pub use control::{
 };
 pub use event::{Event, Happened};
 pub use exec::{Effects, Exec, Now, Told};
-pub use later::{Later, ScriptStop, Steps};
+pub use later::{Later, Steps};
 pub use limits::TypeLimits;
 pub use lookup::{Row, Table};
 pub use removal::Removal;

@@ -52,7 +52,7 @@ pub use framework::{blocking, dump, event, exec, joined, later, patch, rights, t
 pub use framework::{
     ClientRow, Clients, ClusterExec, Command, ControlAction, ControlExec, Effects, Event, Exec, Gathered,
     Happened, Later, NoClients, Now, RankedKey, Removal, ReplicationAction, ReplicationExec, Row, Run,
-    ScriptStop, SlotFigures, Steps, Table, ToCount, Told, TypeLimits, Visit, Wait,
+    SlotFigures, Steps, Table, ToCount, Told, TypeLimits, Visit, Wait,
 };
 pub use resp::write_command;
 pub use state::command_log;

@@ -15,7 +15,6 @@ mod exports;
 mod functions;
 mod lend;
 mod random;
-mod reaching;
 mod renames;
 mod samples;
 mod script;
@@ -25,7 +24,6 @@ mod sizes;
 mod snapshot;
 mod stopwatch;
 mod transaction;
-mod undo;
 
 pub use admission::{
     BusLoad, Caller, Gates, KeysAre, Loading, Pause, PlainGate, Request, ScriptRights, Shut, SyncGate,
@@ -48,7 +46,8 @@ use replication::sync::Changed;
 use replication::CoreLog;
 use resp::{Args, OwnedBatch, Reply};
 use samples::Samples;
-pub use script::{BusyKey, Scripts};
+pub use script::{BusyKey, CoreState, Scope, ScriptStop};
+use script::{Scripts, UNKNOWN_CORE};
 pub use settings::Settings;
 use slot::{Slot, SlotSet};
 pub use snapshot::{Snapshot, Written};
@@ -88,6 +87,37 @@ pub struct How {
     pub goes_with_next: bool,
     /// Clients that monitor have seen the command: it was tried before.
     pub is_shown: bool,
+}
+
+/// What a command gets beside its arguments.
+pub enum Input {
+    /// Most commands need nothing else.
+    None,
+    /// RESTORE gets the value of a payload that was read in steps.
+    Restored(Box<Restored>),
+    /// A script, or a transaction that is tried, gets the state of its core.
+    Script(CoreState),
+}
+
+/// What has become of a command that has run.
+#[derive(Debug)]
+pub enum Outcome {
+    /// The command is answered, with its result or an error.
+    Answered,
+    /// The command waits for a key, or has to be done in steps.
+    Later(Box<Later>),
+    /// The command calls a script, which has stopped before its end.
+    Script(ScriptStop),
+    /// The command is the EXEC of a trial that was rolled back. It has to be planned again.
+    PlanAgain,
+}
+
+impl Outcome {
+    /// Whether the command is answered.
+    #[inline]
+    pub fn is_answered(&self) -> bool {
+        matches!(self, Outcome::Answered)
+    }
 }
 
 /// The name under which a key is kept busy. It must be given back.
@@ -131,10 +161,6 @@ pub struct Engine {
     served: Option<Box<SlotSet>>,
     /// A source of randomness.
     pub random: Random,
-    /// Why the command that has just run is not answered.
-    pub later: Option<Later>,
-    /// The value that the next command restores, if its payload was read in steps.
-    pub restored: Option<Restored>,
     /// The changes of the command that is running.
     pub effects: Effects,
     /// Who listens to what.
@@ -148,7 +174,7 @@ pub struct Engine {
     /// The other cores whose keys are here, all of them.
     pub guests: Vec<LentCore>,
     /// Scripts, and the one that runs.
-    pub scripts: Scripts,
+    scripts: Scripts,
     /// The transaction that has run last.
     pub last_transaction: Option<Box<Transaction>>,
     /// Huge values of snapshots that were given up.
@@ -180,8 +206,6 @@ impl Engine {
             log: CoreLog::default(),
             gates: Gates::OPEN,
             random: Random::new(seed),
-            later: None,
-            restored: None,
             effects,
             snapshot: None,
             lent_snapshot: None,
@@ -229,8 +253,8 @@ impl Engine {
         Found { row, first }
     }
 
-    /// Runs a command that is admitted, and whose keys are here. Whether it is answered: if not,
-    /// [`Engine::later`] tells why.
+    /// Runs a command that is admitted, and whose keys are here.
+    #[inline(always)]
     pub fn run(
         &mut self,
         session: &mut Session,
@@ -238,37 +262,77 @@ impl Engine {
         args: Args<'_>,
         found: &Found,
         how: How,
-    ) -> bool {
+        input: Input,
+    ) -> Outcome {
+        match input {
+            Input::None => self.dispatch(session, reply, args, found, how, &UNKNOWN_CORE),
+            Input::Script(core) => self.dispatch(session, reply, args, found, how, &core),
+            Input::Restored(restored) => self.run_restore(session, reply, args, found, how, *restored),
+        }
+    }
+
+    /// Runs a command's handler, script or transaction.
+    fn dispatch(
+        &mut self,
+        session: &mut Session,
+        reply: &mut Reply,
+        args: Args<'_>,
+        found: &Found,
+        how: How,
+        core: &CoreState,
+    ) -> Outcome {
         self.look_at_audience();
         let (_, row) = found.row.expect("a planned command has a row");
-        let (Run::Keys(handler)
-        | Run::Here(handler)
-        | Run::Shard(handler)
-        | Run::Slot(_, handler)
-        | Run::Origin(handler)) = row.run
-        else {
-            if let Run::Script(call) = row.run {
+        match row.run {
+            Run::Keys(handler)
+            | Run::Here(handler)
+            | Run::Shard(handler)
+            | Run::Slot(_, handler)
+            | Run::Origin(handler) => {
+                self.run_as(session, reply, args, found, how, |cx, reply| handler(cx, args, reply))
+            }
+            Run::Script(_) => {
                 self.note_begun(session, row);
                 let shown_before = session.shown.number;
-                let is_answered = self.run_script(session, reply, args, found, call, how);
-                match is_answered {
-                    true => self.note_any_shown(session, row),
+                let outcome = self.run_script(session, reply, args, found, how, core);
+                match outcome {
+                    Outcome::Answered => self.note_any_shown(session, row),
                     // The script may be undone and then refused.
-                    false => session.shown.number = shown_before,
+                    _ => session.shown.number = shown_before,
                 }
-                return is_answered;
+                outcome
             }
-            assert!(matches!(row.run, Run::Transaction(_)), "{} does not run on one core", row.name);
-            self.note_shown_by_exec(session);
-            if !self.run_transaction(session, reply, args, found) {
-                return false;
+            Run::Transaction(_) => {
+                self.note_shown_by_exec(session);
+                let outcome = self.run_transaction(session, reply, args, found, core);
+                if outcome.is_answered() && self.effects.is_monitored() {
+                    self.show(session.db, session, args);
+                }
+                outcome
             }
-            if self.effects.is_monitored() {
-                self.show(session.db, session, args);
-            }
-            return true;
+            _ => unreachable!("{} does not run on one core", row.name),
+        }
+    }
+
+    /// Runs a RESTORE whose payload has been read.
+    #[cold]
+    fn run_restore(
+        &mut self,
+        session: &mut Session,
+        reply: &mut Reply,
+        args: Args<'_>,
+        found: &Found,
+        how: How,
+        restored: Restored,
+    ) -> Outcome {
+        self.look_at_audience();
+        let Some(Run::Keys(handler)) = found.row.map(|(_, row)| row.run) else {
+            unreachable!("RESTORE has a key")
         };
-        self.run_as(session, reply, args, found, how, |cx, reply| handler(cx, args, reply))
+        self.run_as(session, reply, args, found, how, |cx, reply| {
+            *cx.restored = Some(restored);
+            handler(cx, args, reply)
+        })
     }
 
     /// Does the same as [`Engine::run`] with another handler than the command's own.
@@ -281,7 +345,7 @@ impl Engine {
         found: &Found,
         how: How,
         handler: impl FnOnce(&mut Exec<'_>, &mut Reply) -> Result<(), CommandError>,
-    ) -> bool {
+    ) -> Outcome {
         let (index, row) = found.row.expect("a planned command has a row");
         let (mark, mode) = (reply.mark(), begin_command(session));
         session.last_command = index;
@@ -289,28 +353,19 @@ impl Engine {
         if row.is_write() && self.has_snapshot() {
             self.write_before(db, row, args);
         }
-        let result = self.with_exec(session, found, how, |cx| handler(cx, reply));
+        let mut later = None;
+        let result = self.call_handler(session, found, how, &mut later, |cx| handler(cx, reply));
         if let Err(error) = &result {
             reply.truncate(mark);
             self.write_error(reply, error);
             session.note_error(error);
         }
-        if session.stream.is_some() || session.in_exec {
-            // A primary's stream and a transaction wait for no key.
-            let waits = self.later.take_if(|later| matches!(later, Later::Key(_)));
-            waits.into_iter().for_each(|_| reply.null_array());
-        }
-        if self.later.is_some() {
-            // A command that waits is answered and counted when it is served. CLIENT REPLY SKIP holds until then.
-            session.spent_ns += self.stopwatch.lap();
-            session.reply_mode = mode;
-            if matches!(self.later, Some(Later::Steps(_))) {
-                self.note_any_shown(session, row);
-            } else if matches!(self.later, Some(Later::Key(_))) && !self.effects.logged.is_empty() {
-                // XREADGROUP has made its consumer.
-                self.log_effects(db, args);
+        if let Some(later) = later {
+            if let Some(later) = self.put_off(later, session, reply, row, args) {
+                // CLIENT REPLY SKIP holds until the command is answered.
+                session.reply_mode = mode;
+                return Outcome::Later(later);
             }
-            return false;
         }
         match () {
             () if how.is_counted => self.counters(index).ns += self.stopwatch.lap(),
@@ -337,7 +392,32 @@ impl Engine {
             false => self.log_effects(db, args),
         }
         after_command(session, reply, mark, mode, row);
-        true
+        Outcome::Answered
+    }
+
+    /// Handles a command that asks to be answered later, and is counted then. Returns `None` if it is answered at once instead.
+    #[cold]
+    fn put_off(
+        &mut self,
+        later: Later,
+        session: &mut Session,
+        reply: &mut Reply,
+        row: &Command,
+        args: Args<'_>,
+    ) -> Option<Box<Later>> {
+        match later {
+            // A primary's stream and a transaction wait for no key.
+            Later::Key(_) if session.stream.is_some() || session.in_exec => {
+                reply.null_array();
+                return None;
+            }
+            // XREADGROUP has made its consumer.
+            Later::Key(_) if !self.effects.logged.is_empty() => self.log_effects(session.db, args),
+            Later::Key(_) => {}
+            Later::Steps(_) => self.note_any_shown(session, row),
+        }
+        session.spent_ns += self.stopwatch.lap();
+        Some(Box::new(later))
     }
 
     /// How keys are looked at now: nothing expires while writes are held back (rule R3), nor on a replica. Commands
@@ -368,6 +448,19 @@ impl Engine {
         how: How,
         run: impl FnOnce(&mut Exec<'_>) -> R,
     ) -> R {
+        self.call_handler(session, found, how, &mut None, run)
+    }
+
+    /// Calls a handler, which may ask in `later` to be answered later.
+    #[inline]
+    fn call_handler<R>(
+        &mut self,
+        session: &mut Session,
+        found: &Found,
+        how: How,
+        later: &mut Option<Later>,
+        run: impl FnOnce(&mut Exec<'_>) -> R,
+    ) -> R {
         let mut access = self.access(session);
         if session.stream.is_some() {
             // A key is there until the primary says that it is not.
@@ -384,7 +477,7 @@ impl Engine {
                 other => other,
             };
         }
-        let Engine { keyspace, random, config, settings, facts, effects, now, later, restored, .. } = self;
+        let Engine { keyspace, random, config, settings, facts, effects, now, .. } = self;
         let mut exec = Exec {
             keys: View::new(keyspace, session.db, now.unix_ms(), access),
             session,
@@ -397,7 +490,7 @@ impl Engine {
             first_key: found.first,
             later,
             may_take_steps: !how.at_once,
-            restored,
+            restored: &mut None,
         };
         run(&mut exec)
     }
@@ -492,8 +585,8 @@ impl Engine {
     pub fn log_expired(&mut self) {
         for gone in self.keyspace.take_expired() {
             self.facts.totals.expired += 1;
-            self.scripts.note_expired(&gone);
             self.log_removed(&gone);
+            self.scripts.rollback.note_expired(gone);
         }
     }
 

@@ -5,8 +5,8 @@
 //! A script may find that it needs keys of other cores. So a transaction with scripts is *tried*, if it names one slot and all its
 //! commands can be undone. If the trial fails, EXEC is planned again, and gets all keys of the node.
 
-use super::{after_command, begin_command, Engine, Found, How, KeysAre, Request, Shut};
-use commands::{Later, ReplyMode, Run, Session, Transaction};
+use super::{after_command, begin_command, CoreState, Engine, Found, How, KeysAre, Outcome, Request, Shut};
+use commands::{ReplyMode, Run, Session, Transaction};
 use resp::{Args, Reply};
 use slot::Slot;
 
@@ -14,14 +14,15 @@ use slot::Slot;
 const MULTI: usize = 15;
 
 impl Engine {
-    /// Runs the transaction of a session, which has one. Nothing runs if a watched key has changed. Returns whether EXEC is answered.
+    /// Runs the transaction of a session, which has one. Nothing runs if a watched key has changed.
     pub(crate) fn run_transaction(
         &mut self,
         session: &mut Session,
         reply: &mut Reply,
         args: Args<'_>,
         exec: &Found,
-    ) -> bool {
+        core: &CoreState,
+    ) -> Outcome {
         let (index, row) = exec.row.expect("a planned command has a row");
         let begun = self.stopwatch.begun();
         let (mark, mode) = (reply.mark(), begin_command(session));
@@ -37,16 +38,17 @@ impl Engine {
         if watched.as_ref().is_some_and(|watched| watched.have_changed(&self.keyspace, now_ms)) {
             reply.null_array();
         } else {
-            let is_trial = self.keyspace.setup().cores > 1 && transaction.may_be_tried(watched.as_deref());
+            let is_trial = transaction.may_be_tried(watched.as_deref());
             reply.array(transaction.len());
             let is_hopeless = is_trial && self.has_reaching_script(&transaction, session.db);
-            if is_hopeless || !self.run_queued(session, reply, (&transaction, is_trial), index, &mut slot) {
+            if is_hopeless
+                || !self.run_queued(session, reply, (&transaction, is_trial), index, &mut slot, core)
+            {
                 transaction.give_up_trying();
                 reply.truncate(mark);
                 (session.transaction, session.watched) = (Some(transaction), watched);
                 (session.reply_mode, (session.asking, session.caching)) = (mode, flags);
-                self.later = Some(Later::Again);
-                return false;
+                return Outcome::PlanAgain;
             }
         }
         if is_skipped && session.reply_mode == ReplyMode::Off {
@@ -62,7 +64,7 @@ impl Engine {
         }
         after_command(session, reply, mark, mode, row);
         self.last_transaction = Some(transaction);
-        true
+        Outcome::Answered
     }
 
     fn has_reaching_script(&self, transaction: &Transaction, db: u16) -> bool {
@@ -81,6 +83,7 @@ impl Engine {
         (transaction, is_trial): (&Transaction, bool),
         exec: u16,
         slot: &mut Option<Slot>,
+        core: &CoreState,
     ) -> bool {
         (session.in_exec, self.samples.in_whole) = (true, true);
         self.log.begin_transaction();
@@ -100,8 +103,9 @@ impl Engine {
                 self.refuse(session, reply, found.row, &error);
                 return true;
             }
+            let how = How { at_once: true, ..How::default() };
             (!is_trial || self.keep_for_trial(session, queued.1, args))
-                && self.run(session, reply, args, &found, How { at_once: true, ..How::default() })
+                && self.dispatch(session, reply, args, &found, how, core).is_answered()
         });
         assert!(lasts || is_trial, "nothing waits in a transaction");
         if is_trial {

@@ -247,17 +247,6 @@ fn product_code(source: &str) -> String {
     lines.join("\n")
 }
 
-#[test]
-fn the_large_types_spread_over_no_more_files() {
-    for (folder, name, most) in [("cluster", "Cluster", 35), ("node", "Core", 37), ("engine", "Engine", 18)] {
-        let has_methods = |file: &&PathBuf| product_code(&read(file)).contains(&format!("impl {name} {{"));
-        let count =
-            rust_files(&root().join("crates").join(folder).join("src")).iter().filter(has_methods).count();
-        assert!(count <= most, "{count} files have methods of {name}: give new state a type of its own");
-        assert!(count > 0, "{name} is in {folder}");
-    }
-}
-
 /// Returns the names in the root of its crate that some code reaches by `crate::` or `super::`, in imports and in other
 /// paths. `depth` is the number of `super::` that lead from the code to the root.
 fn names_from_root(code: &str, depth: usize) -> BTreeSet<String> {

@@ -23,20 +23,6 @@ pub enum Later {
     Key(Wait),
     /// The command is done in steps.
     Steps(Steps),
-    /// The command runs a script, which has stopped.
-    Script(ScriptStop),
-    /// The command has changed nothing, and has to be planned again.
-    Again,
-}
-
-/// Why a script has stopped before its end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ScriptStop {
-    /// The script has run for a while. It goes on when the command runs again. Nothing else may run on its core
-    /// meanwhile.
-    TakesLong,
-    /// The script needs all keys of the node, and has changed nothing yet.
-    NeedsAllKeys,
 }
 
 /// The work that `node` does in steps for a command.

@@ -15,6 +15,7 @@
 
 use super::cross_core::alone::Running;
 use super::replication::errand::Errand;
+use super::step::Holding;
 use super::{table, Core};
 use crate::control::ControlRequest;
 use crate::locks::Holder;
@@ -23,14 +24,27 @@ use crate::output::Output;
 use crate::plan::Plan;
 use crate::wait::{Event, Queue, Wait};
 use cluster::LogLevel;
-use commands::{Command, Run, ScriptStop, Session};
+use commands::{Command, Run, Session};
+use engine::{CoreState, Scope, ScriptStop};
 use resp::{OwnedBatch, Protocol};
 
 impl Core {
+    /// Returns what a script that begins or is resumed has to know about this core.
+    pub(super) fn state_for_script(&self, holding: Holding<'_>) -> CoreState {
+        let is_free = self.busy.is_empty() && !self.locks.has_taken_slots() && !self.tours.has_lent_keys();
+        let scope = match holding {
+            Holding::Slots(_) => Scope::Loan,
+            _ if is_free => Scope::Core,
+            _ => Scope::NamedSlots,
+        };
+        let clock = self.engine.gates.busy_script.map(|_| self.engine.now);
+        CoreState { scope, busy: self.busy.all(), clock }
+    }
+
     /// A batch's next command runs a script, which has stopped before its end.
     pub(super) fn script_has_stopped(&mut self, batch: &mut Batch, why: ScriptStop) {
         match why {
-            ScriptStop::TakesLong => {
+            ScriptStop::Suspended => {
                 if !self.locks.exclusive() {
                     self.locks.take_core();
                 }
@@ -75,9 +89,7 @@ impl Core {
         self.look_at_time_of_script();
         batch.work = None;
         let found = self.engine.find(batch.commands.args(batch.next));
-        self.engine.scripts.clock = self.engine.gates.busy_script.map(|_| self.engine.now);
-        self.carry_out_next(&mut batch, &found, Plan::Run);
-        self.engine.scripts.clock = None;
+        self.carry_out_next(&mut batch, &found, Plan::Run, Holding::Nothing);
         if batch.work.is_some() {
             self.keep_script(batch);
             return true;
@@ -169,7 +181,7 @@ impl Core {
 
     /// Writes to the log what scripts have said.
     pub(super) fn log_of_scripts(&mut self) {
-        for (level, text) in std::mem::take(&mut self.engine.scripts.lines) {
+        for (level, text) in self.engine.take_script_lines() {
             let level = match level {
                 script::LogLevel::Debug => LogLevel::Debug,
                 script::LogLevel::Verbose => LogLevel::Verbose,

@@ -11,14 +11,14 @@ use crate::message::{Batch, Work};
 use crate::plan::{Detour, Plan, Planner};
 use commands::table::Trait;
 use commands::{Command, CommandError, Later, Run, Session, Transaction};
-use engine::{after_command, begin_command, Found, How, KeysAre, Request};
+use engine::{after_command, begin_command, Found, How, Input, KeysAre, Outcome, Request};
 use resp::{Args, Reply};
 use slot::Slot;
 
 /// Bytes of a transaction beyond which nothing more is queued, whatever `client-query-buffer-limit` says.
 const MOST_QUEUED: usize = 512 << 20;
 
-/// What has become of a command.
+/// What has become of a batch's next command.
 #[derive(Debug)]
 pub(super) enum Step {
     /// The command is answered, with its result or an error.
@@ -114,7 +114,8 @@ impl Core {
         Planner { engine, homes, locks, busy, all_held, claimed: self.blocked.served_slot() }
     }
 
-    /// Does what the plan for a command says, as far as that can be done here and now.
+    /// Does what the plan for a command says, as far as that can be done here and now. Returns the detour of a command
+    /// that has not run.
     #[inline(always)]
     pub(super) fn carry_out(
         &mut self,
@@ -123,22 +124,21 @@ impl Core {
         args: Args<'_>,
         found: &Found,
         how: How,
-    ) -> Step {
+    ) -> Result<Outcome, Detour> {
         if !matches!(plan, Plan::Run) {
             self.engine.measure_unread();
         }
         match plan {
-            Plan::Run if self.execute(session, reply, args, found, how) => {}
-            Plan::Run => return Step::Unanswered,
+            Plan::Run => return Ok(self.execute(session, reply, args, found, how)),
             Plan::Queue => self.queue(session, reply, args, found),
             Plan::Refuse(error) => self.engine.refuse(session, reply, found.row, &error),
             Plan::HangUp => {
                 reply.clear();
                 session.close = true;
             }
-            Plan::Detour(detour) => return Step::Detour(detour),
+            Plan::Detour(detour) => return Err(detour),
         }
-        Step::Answered
+        Ok(Outcome::Answered)
     }
 
     /// Plans the next command of a batch, and carries the plan out.
@@ -168,11 +168,10 @@ impl Core {
             }
             plan => plan,
         };
-        self.carry_out_next(batch, &found, plan)
+        self.carry_out_next(batch, &found, plan, holding)
     }
 
-    /// Runs a command, and serves who waited for what it changed. Whether it is answered. The caller has begun the stopwatch,
-    /// or another command has just ended.
+    /// Runs a command for which nothing is locked. The caller has begun the stopwatch, or another command has just ended.
     pub(super) fn execute(
         &mut self,
         session: &mut Session,
@@ -180,40 +179,47 @@ impl Core {
         args: Args<'_>,
         found: &Found,
         how: How,
-    ) -> bool {
-        let is_script = found.row.is_some_and(|(_, row)| match row.run {
-            Run::Transaction(_) => {
-                session.transaction.as_ref().is_some_and(|queued| queued.may_be_tried(None))
-            }
-            run => matches!(run, Run::Script(_)),
-        });
-        if is_script && !self.engine.has_script() {
-            self.engine.scripts.core_is_free =
-                self.busy.is_empty() && !self.locks.has_taken_slots() && !self.tours.has_lent_keys();
-            self.engine.scripts.busy = self.busy.all();
+    ) -> Outcome {
+        if needs_core_state(session, found) {
+            let input = Input::Script(self.state_for_script(Holding::Nothing));
+            return self.execute_with(session, reply, args, found, how, input);
         }
-        let is_answered = self.engine.run(session, reply, args, found, how);
-        if is_script && !self.engine.scripts.lines.is_empty() {
+        self.execute_with(session, reply, args, found, how, Input::None)
+    }
+
+    /// Runs a command, and serves the clients that have waited for what it changed.
+    #[inline(always)]
+    fn execute_with(
+        &mut self,
+        session: &mut Session,
+        reply: &mut Reply,
+        args: Args<'_>,
+        found: &Found,
+        how: How,
+        input: Input,
+    ) -> Outcome {
+        let is_script = matches!(input, Input::Script(_));
+        let outcome = self.engine.run(session, reply, args, found, how, input);
+        if is_script {
             self.log_of_scripts();
         }
         // A command without an answer has news, too. One that waits may have missed its key or made a consumer, and a script
         // that begins again elsewhere has told caches of changes that were undone.
         self.pass_on(session.id);
-        if !is_answered {
-            return false;
+        if !outcome.is_answered() {
+            return outcome;
         }
         if self.roles.takes_own_keys && session.stream.is_none() {
             self.note_own_keys(session.db, found, args);
         }
-        let has_changed_databases =
-            is_script && std::mem::take(&mut self.engine.scripts.has_changed_databases);
+        let has_changed_databases = is_script && self.engine.take_changed_databases();
         if has_changed_databases {
             self.waiters.follow_replacements(self.engine.keyspace.replacements());
         }
         if has_changed_databases || self.engine.keyspace.has_touched() {
             self.wake_waiters();
         }
-        true
+        outcome
     }
 
     /// Keeps a command for the transaction's EXEC.
@@ -233,38 +239,51 @@ impl Core {
 
     /// Carries out a plan for the next command of a batch. If the command is answered, the one behind it is next. If it has run
     /// without an answer, the batch knows why.
-    pub(super) fn carry_out_next(&mut self, batch: &mut Batch, found: &Found, plan: Plan) -> Step {
+    pub(super) fn carry_out_next(
+        &mut self,
+        batch: &mut Batch,
+        found: &Found,
+        plan: Plan,
+        holding: Holding<'_>,
+    ) -> Step {
+        let Batch { commands, session, reply, next, .. } = &mut *batch;
+        let result = match plan {
+            Plan::Run => Ok(self.run_next(batch, found, holding)),
+            plan => self.carry_out(plan, (session, reply), commands.args(*next), found, How::default()),
+        };
+        result.map_or_else(Step::Detour, |outcome| self.note_outcome(batch, outcome))
+    }
+
+    /// Runs the next command of a batch, with the result of its earlier steps and at the time of its transaction.
+    fn run_next(&mut self, batch: &mut Batch, found: &Found, holding: Holding<'_>) -> Outcome {
         let at_once = batch.atomic || batch.session.in_exec;
         let mut how = How { at_once, is_shown: batch.wait.is_some(), ..How::default() };
+        let mut input = match needs_core_state(&batch.session, found) {
+            true => Input::Script(self.state_for_script(holding)),
+            false => Input::None,
+        };
+        match batch.work.take().map(|work| *work) {
+            Some(Work::Restored(restored)) => input = Input::Restored(Box::new(restored)),
+            Some(Work::AtOnce) => how.at_once = true,
+            Some(work) => unreachable!("its command {work:?}: it does not run"),
+            None => {}
+        }
         let now = self.engine.now;
-        if matches!(plan, Plan::Run) {
-            match batch.work.take().map(|work| *work) {
-                Some(Work::Restored(restored)) => self.engine.restored = Some(restored),
-                Some(Work::AtOnce) => how.at_once = true,
-                Some(work) => unreachable!("its command {work:?}: it does not run"),
-                None => {}
-            }
-            if let Some(running) = batch.transaction.as_mut().filter(|running| running.has_all_keys) {
-                self.engine.now = *running.now.get_or_insert(now);
-            }
-            self.engine.begin_measuring();
-            self.engine.facts.totals.commands_from_cores += u64::from(batch.origin != self.id);
+        if let Some(running) = batch.transaction.as_mut().filter(|running| running.has_all_keys) {
+            self.engine.now = *running.now.get_or_insert(now);
         }
-        let Batch { commands, session, reply, next, .. } = &mut *batch;
-        let step = self.carry_out(plan, (session, reply), commands.args(*next), found, how);
-        (self.engine.restored, self.engine.now) = (None, now);
-        match step {
-            Step::Answered => self.command_ended(batch),
-            Step::Unanswered => self.tell_why_not_answered(batch),
-            Step::Detour(_) => {}
-        }
-        step
+        self.engine.begin_measuring();
+        self.engine.facts.totals.commands_from_cores += u64::from(batch.origin != self.id);
+        let Batch { commands, session, reply, next, .. } = batch;
+        let outcome = self.execute_with(session, reply, commands.args(*next), found, how, input);
+        self.engine.now = now;
+        outcome
     }
 
     /// Answers the next command of a batch with an error, without running it.
     pub(super) fn refuse_next(&mut self, batch: &mut Batch, error: CommandError) {
         let found = self.engine.find(batch.commands.args(batch.next));
-        self.carry_out_next(batch, &found, Plan::Refuse(error));
+        self.carry_out_next(batch, &found, Plan::Refuse(error), Holding::Nothing);
     }
 
     /// The batch's next command has been answered: it waits no more, and the one behind it is next.
@@ -277,14 +296,21 @@ impl Core {
         }
     }
 
-    /// Tells a batch why its next command, which has just run, is not answered.
-    pub(super) fn tell_why_not_answered(&mut self, batch: &mut Batch) {
-        match self.engine.later.take().expect("there is a reason") {
-            Later::Key(wait) => self.take_tickets(batch, wait),
-            Later::Steps(steps) => batch.work = Some(Box::new(Work::Begin(steps))),
-            Later::Script(why) => self.script_has_stopped(batch, why),
-            Later::Again => {}
+    /// Notes in a batch what has become of its next command, which has just run.
+    pub(super) fn note_outcome(&mut self, batch: &mut Batch, outcome: Outcome) -> Step {
+        match outcome {
+            Outcome::Answered => {
+                self.command_ended(batch);
+                return Step::Answered;
+            }
+            Outcome::Later(later) => match *later {
+                Later::Key(wait) => self.take_tickets(batch, wait),
+                Later::Steps(steps) => batch.work = Some(Box::new(Work::Begin(steps))),
+            },
+            Outcome::Script(why) => self.script_has_stopped(batch, why),
+            Outcome::PlanAgain => {}
         }
+        Step::Unanswered
     }
 
     /// Answers a batch's next command in place of its handler; `write` says whether it has succeeded.
@@ -307,6 +333,15 @@ impl Core {
         after_command(session, reply, mark, mode, row);
         batch.pass_command();
     }
+}
+
+/// Whether a command calls a script, or is the EXEC of a transaction that is tried.
+#[inline(always)]
+fn needs_core_state(session: &Session, found: &Found) -> bool {
+    found.row.is_some_and(|(_, row)| match row.run {
+        Run::Transaction(_) => session.transaction.as_ref().is_some_and(|queued| queued.may_be_tried(None)),
+        run => matches!(run, Run::Script(_)),
+    })
 }
 
 /// The first words of a request that a browser was tricked into (cross-protocol scripting).

@@ -8,7 +8,7 @@ use commands::facts::CoreFacts;
 use commands::problems::Problem;
 use commands::statistics::Totals;
 use commands::{Now, ReplyMode, Run, Session, Table};
-use engine::{Engine, How};
+use engine::{Engine, How, Input};
 use indicatif::ProgressBar;
 use keyspace::Keyspace;
 use resp::{Args, Limits, Partial, Reply};
@@ -64,7 +64,7 @@ impl Trial {
         let how = How { at_once: true, ..How::default() };
         let error = match row.run {
             Run::Keys(_) if row.is_write() => {
-                self.engine.run(session, &mut self.reply, args, &found, how);
+                self.engine.run(session, &mut self.reply, args, &found, how, Input::None);
                 let keyspace = &mut self.engine.keyspace;
                 let _ = row.for_each_key(args, |at| {
                     keyspace.remove(0, keyspace.locate(args.get(at)), args.get(at));

@@ -13,12 +13,12 @@
 //!    client would wait for ever.
 
 use crate::connection::{BigValue, Connection, Share, INPUT_KEPT};
-use crate::core::step::Step;
 use crate::core::{table, Core};
 use crate::message::ConnId;
 use crate::output::Output;
 use crate::presence::Delay;
 use cluster::LogLevel;
+use engine::Outcome;
 use engine::{Found, How};
 use keyspace::{are_equal, Key};
 use resp::{ProtocolError, State};
@@ -287,13 +287,13 @@ impl Core {
             let next = scratch.found.get(i + 1).filter(|_| self.cores == 1 || i + 1 != divisible);
             let how = How { goes_with_next: self.engine.goes_with(found, next), ..How::default() };
             match self.carry_out(plan, (&mut connection.session, &mut connection.out), args, found, how) {
-                Step::Answered => self.push_behind_reply(connection),
-                step => {
+                Ok(Outcome::Answered) => self.push_behind_reply(connection),
+                result => {
                     // Commands before it have run here.
-                    connection.pull.pieces += u64::from(i > 0 && matches!(step, Step::Detour(_)));
+                    connection.pull.pieces += u64::from(i > 0 && result.is_err());
                     let mut rest = self.depart(connection, batch.to_owned(bytes, i));
-                    if matches!(step, Step::Unanswered) {
-                        self.tell_why_not_answered(&mut rest);
+                    if let Ok(outcome) = result {
+                        self.note_outcome(&mut rest, outcome);
                     }
                     return self.departures.push_back(rest);
                 }

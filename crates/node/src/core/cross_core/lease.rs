@@ -268,7 +268,6 @@ impl Core {
             })
             .collect();
         let mut ended = Vec::with_capacity(batches.len());
-        let had_loan = std::mem::replace(&mut self.engine.scripts.has_loan, true);
         for (mut batch, until) in batches {
             // A client that waits for one of these keys is served before the next command.
             if batch.atomic || !self.engine.keyspace.has_touched() {
@@ -276,7 +275,6 @@ impl Core {
             }
             ended.push(batch);
         }
-        self.engine.scripts.has_loan = had_loan;
         let lent = lent.into_iter().map(|slot| (slot, self.engine.keyspace.detach(slot))).collect();
         self.give_back(&loan, lent, has_own);
         for batch in ended {

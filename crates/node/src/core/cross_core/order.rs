@@ -11,7 +11,6 @@
 //! 3. What stands in the order is not held back by pauses, held writes or a long log: the owner has asked before. A
 //!    command that this core refuses for itself (moved, out of memory, read only) takes no other with it.
 
-use crate::core::step::Step;
 use crate::core::{Core, Found};
 use crate::loans::Taker;
 use crate::locks::{Admits, Delayed, Waiter};
@@ -23,7 +22,7 @@ use crate::wait::Wait;
 use commands::joined::join;
 use commands::Session;
 use cross_core::order::Place;
-use engine::{Caller, How, KeysAre, Request};
+use engine::{Caller, How, KeysAre, Outcome, Request};
 use resp::{Args, Mark, OwnedBatch, Reply};
 use std::collections::{HashMap, VecDeque};
 
@@ -251,10 +250,10 @@ impl Core {
             self.engine.log.set_tag(piece.tag);
         }
         match self.carry_out(plan, (session, reply), args, found, how) {
-            Step::Answered => Ok(()),
-            Step::Unanswered => unreachable!("it ends at once"),
-            Step::Detour(Detour::Wait(Wait::BusyKey(db, key))) => Err(Late::Busy(db, key)),
-            Step::Detour(_) => Err(Late::Slots),
+            Ok(Outcome::Answered) => Ok(()),
+            Ok(_) => unreachable!("it ends at once"),
+            Err(Detour::Wait(Wait::BusyKey(db, key))) => Err(Late::Busy(db, key)),
+            Err(_) => Err(Late::Slots),
         }
     }
 

@@ -23,7 +23,7 @@ pub enum Why {
     OtherKeys,
     /// The script changes values that are not worth copying.
     LargeValues,
-    /// The script has borrowed slots, and does not end within its slice.
+    /// The script has borrowed slots, and does not end within its first step.
     TakesLong,
 }
 
