@@ -373,7 +373,7 @@ miri: compiler ## Look for undefined behaviour in unsafe code; half an hour
 	@scripts/install/miri.sh
 	export CARGO_TARGET_DIR="$(TARGET)/miri" MIRIFLAGS="-Zmiri-permissive-provenance"
 	cargo +nightly miri test -p ringslot-keyspace --lib
-	cargo +nightly miri test -p ringslot-runtime --lib -- spsc:: data::buffers:: data::outgoing:: data::relief::
+	cargo +nightly miri test -p ringslot-runtime --lib -- spsc:: mesh:: data::buffers:: data::outgoing:: data::relief::
 
 .PHONY: bench
 bench: compiler redis $(if $(BENCH_ARGS),,node) $(if $(filter vectors search,$(or $(BENCH_ARGS),vectors)),bench-python)

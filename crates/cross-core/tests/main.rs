@@ -2,5 +2,5 @@
 
 #![cfg(loom)]
 
-mod baton;
 mod order;
+mod sleep;

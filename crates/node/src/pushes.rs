@@ -28,6 +28,8 @@ pub struct Pushes {
     sending: VecDeque<ConnId>,
     /// To how many of them something may be sent in this turn.
     left: usize,
+    /// Whether connections have got pushes in this turn.
+    has_delivered: bool,
     /// Pushes that this core alone delivers, until somebody may notice, or the end of the turn.
     here: Vec<Arc<Push>>,
     /// Pushes that other cores have to deliver, too, until the end of the turn.
@@ -48,7 +50,17 @@ impl Pushes {
 
     /// Begins a turn.
     pub fn begin_turn(&mut self) {
-        self.left = SENT_A_TURN;
+        (self.left, self.has_delivered) = (SENT_A_TURN, false);
+    }
+
+    /// Notes that connections of this core get pushes.
+    pub fn note_delivery(&mut self) {
+        self.has_delivered = true;
+    }
+
+    /// Returns whether connections of this core have got pushes in this turn.
+    pub fn has_delivered(&self) -> bool {
+        self.has_delivered
     }
 
     /// Adds a push that a command of the client with the id `by` has made on the core with this number.

@@ -1,7 +1,8 @@
 //! Threads, rings, files and timers: the only crate that names io-uring, glommio and tokio.
 //!
 //!     data       one thread a core, each with a raw io_uring or with epoll: client connections
-//!     spsc       rings of messages between the cores, and who must be woken
+//!     spsc       a ring of messages from one thread to another
+//!     mesh       the rings between the cores, and who must be woken
 //!     mailbox    bounded queues between the cores and the control plane, both ways
 //!     control    executors of async tasks for everything that may take milliseconds
 //!     processors which processors there are, and how many cores they are good for
@@ -23,6 +24,7 @@ pub mod doctor;
 pub mod mailbox;
 pub mod memory;
 pub mod memory_limit;
+pub mod mesh;
 pub mod processors;
 pub mod simulated;
 mod sockets;

@@ -1,28 +1,11 @@
-//! Rings between cores: bounded, single producer, single consumer, and the mesh built of them.
+//! A bounded ring with a single producer and a single consumer. Pushed messages become visible at `publish`, once a batch.
 //!
-//!     core a                          core b
-//!     push_request(b) --requests a>b--> drain        may be full: the caller parks the message (R6)
-//!     drain           <--answers b>a--- push_answer  never refused
-//!     push_share(b)   --shares a>b----> drain_shares only while b is not `crowded`
-//!
-//! Each ordered pair of cores has a ring for requests, one for answers, and one for shares: what stands in an order that
-//! all cores follow, and is looked at on its own before anything else. Answers are what a peer has already
-//! counted on: grants, returns, replies. They exist only for requests that were accepted, of which a
-//! connection has one in flight, so their number is bounded by the connections; where a burst of them is
-//! longer than the ring, the rest waits in a queue at the sender and goes first at the next flush.
-//! Counting places a peer was tried and dropped: a batch that travels a > b > c is answered by c, and a
-//! lease is given back by who never was asked, so no pair of cores can count for itself.
-//!
-//! Pushed messages become visible at `publish`, once a batch. `cross_core::baton` has the flags by which no core sleeps on a
-//! message (rule R6).
-//!
-//! Not here: how a sleeper is woken (`data::Io::peer_wake`), and what the messages mean (`node`).
+//! Not here: which cores have rings to each other (`mesh`).
 
-use cross_core::baton::{Flags, Line, Published};
+use cross_core::sleep::Line;
 use std::cell::UnsafeCell;
-use std::collections::VecDeque;
 use std::mem::MaybeUninit;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 
 struct Shared<T> {
@@ -30,6 +13,8 @@ struct Shared<T> {
     head: Line<AtomicUsize>,
     /// Next place to write; written by the producer only.
     tail: Line<AtomicUsize>,
+    /// Whether the producer is gone.
+    is_closed: AtomicBool,
     mask: usize,
     places: Box<[UnsafeCell<MaybeUninit<T>>]>,
 }
@@ -58,6 +43,7 @@ pub fn ring<T>(capacity: usize) -> (Producer<T>, Consumer<T>) {
     let shared = Arc::new(Shared {
         head: Line(AtomicUsize::new(0)),
         tail: Line(AtomicUsize::new(0)),
+        is_closed: AtomicBool::new(false),
         mask: capacity - 1,
         places,
     });
@@ -163,6 +149,7 @@ impl<T> Drop for Producer<T> {
     fn drop(&mut self) {
         // A pushed message must at least be dropped, by the consumer or by `Shared`.
         self.publish();
+        self.shared.is_closed.store(true, Ordering::Release);
     }
 }
 
@@ -193,6 +180,11 @@ impl<T> Consumer<T> {
         self.shared.tail.0.load(Ordering::Acquire) != self.head
     }
 
+    /// Whether the producer is gone, and all its messages are taken.
+    pub fn has_ended(&self) -> bool {
+        self.shared.is_closed.load(Ordering::Acquire) && !self.has_messages()
+    }
+
     fn take(&mut self) -> Option<T> {
         if self.head == self.tail_seen {
             self.tail_seen = self.shared.tail.0.load(Ordering::Acquire);
@@ -214,227 +206,6 @@ impl<T> Drop for Consumer<T> {
     fn drop(&mut self) {
         // A panic inside `pop_batch` leaves the shared head behind ours; `Shared` must not drop twice.
         self.release();
-    }
-}
-
-/// Places that a ring for shares has at least, while its receiver is not `crowded`.
-pub const SHARES_FREE: usize = 256;
-
-/// Builds the rings of `n` cores and deals each core its [`Endpoints`]: for messages `T` and shares `S`.
-pub struct Mesh<T, S> {
-    endpoints: Vec<Option<Endpoints<T, S>>>,
-    flags: Arc<Flags>,
-}
-
-impl<T, S> Mesh<T, S> {
-    /// `capacity` requests may be under way from one core to another, and as many answers and shares.
-    pub fn new(cores: usize, capacity: usize) -> Mesh<T, S> {
-        let flags = Arc::new(Flags::new(cores));
-        // Sending ends by sender, receiving ends by receiver; both in the order of the peers.
-        let mut outs: Vec<Vec<_>> = (0..cores).map(|_| Vec::new()).collect();
-        let mut ins: Vec<Vec<_>> = (0..cores).map(|_| Vec::new()).collect();
-        for (from, outs) in outs.iter_mut().enumerate() {
-            for (_, ins) in ins.iter_mut().enumerate().filter(|(to, _)| *to != from) {
-                let (request, requests) = ring(capacity);
-                let (answer, answers) = ring(capacity);
-                let (share, shares) = ring(capacity.max(2 * SHARES_FREE));
-                outs.push((request, answer, share));
-                ins.push((requests, answers, shares));
-            }
-        }
-        let link = |((requests_out, answers_out, shares_out), (requests_in, answers_in, shares_in))| {
-            Some(Link {
-                requests_out,
-                answers_out,
-                shares_out,
-                requests_in,
-                answers_in,
-                shares_in,
-                answers_waiting: VecDeque::new(),
-                is_owed: false,
-            })
-        };
-        let endpoints = |(core, (outs, ins)): (usize, (Vec<_>, Vec<_>))| {
-            let mut peers: Vec<Option<Link<T, S>>> = outs.into_iter().zip(ins).map(link).collect();
-            peers.insert(core, None);
-            Some(Endpoints { core, flags: flags.clone(), peers, first: 0 })
-        };
-        Mesh { endpoints: outs.into_iter().zip(ins).enumerate().map(endpoints).collect(), flags }
-    }
-
-    /// Returns the flags that tell which cores sleep.
-    pub fn flags(&self) -> Arc<Flags> {
-        Arc::clone(&self.flags)
-    }
-
-    /// The ends of one core, to be moved to its thread. Each can be taken once.
-    pub fn take(&mut self, core: usize) -> Endpoints<T, S> {
-        self.endpoints[core].take().expect("each core takes its endpoints once")
-    }
-}
-
-/// Both directions between this core and one peer.
-struct Link<T, S> {
-    requests_out: Producer<T>,
-    answers_out: Producer<T>,
-    shares_out: Producer<S>,
-    requests_in: Consumer<T>,
-    answers_in: Consumer<T>,
-    shares_in: Consumer<S>,
-    /// Answers for which the ring had no place, oldest first.
-    answers_waiting: VecDeque<T>,
-    /// Shares have been published for this core, and it is not woken for them yet.
-    is_owed: bool,
-}
-
-/// One core's ends of all its rings.
-pub struct Endpoints<T, S> {
-    core: usize,
-    flags: Arc<Flags>,
-    /// By peer; `None` at our own place.
-    peers: Vec<Option<Link<T, S>>>,
-    /// The peer that is served first, moving on at each drain so that none is always last.
-    first: usize,
-}
-
-/// How a message arrived.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Lane {
-    /// By `push_request`: it owes the sender one answer.
-    Request,
-    /// By `push_answer`: it ends one of our requests.
-    Answer,
-}
-
-impl<T, S> Endpoints<T, S> {
-    /// Returns the number of this core.
-    pub fn core(&self) -> usize {
-        self.core
-    }
-
-    /// How many cores the mesh has.
-    pub fn cores(&self) -> usize {
-        self.peers.len()
-    }
-
-    /// Queues a request for a peer. Gives it back where the ring is full: park it, stop reading what feeds
-    /// it, and try again on a later turn.
-    ///
-    /// # Panics
-    /// Where `to` is this core.
-    pub fn push_request(&mut self, to: usize, message: T) -> Result<(), T> {
-        self.peers[to].as_mut().expect("a core sends nothing to itself").requests_out.push(message)
-    }
-
-    /// Queues what a peer counts on (answer, grant, return). Never refused, and in order.
-    ///
-    /// # Panics
-    /// Where `to` is this core.
-    pub fn push_answer(&mut self, to: usize, message: T) {
-        let link = self.peers[to].as_mut().expect("a core sends nothing to itself");
-        if !link.answers_waiting.is_empty() {
-            link.answers_waiting.push_back(message);
-        } else if let Err(message) = link.answers_out.push(message) {
-            link.answers_waiting.push_back(message);
-        }
-    }
-
-    /// Queues a share for a peer that was not [`crowded`](Self::crowded) in this turn.
-    ///
-    /// # Panics
-    /// Where `to` is this core, or has no room.
-    pub fn push_share(&mut self, to: usize, share: S) {
-        let link = self.peers[to].as_mut().expect("a core sends nothing to itself");
-        assert!(link.shares_out.push(share).is_ok(), "there is room for the shares of a turn");
-    }
-
-    /// Shows the peers the shares that were pushed. The next [`publish`](Self::publish) names these peers.
-    pub fn publish_shares(&mut self) {
-        for link in self.peers.iter_mut().flatten() {
-            link.is_owed |= link.shares_out.publish();
-        }
-    }
-
-    /// The peers with little room for shares, one bit each.
-    pub fn crowded(&mut self) -> u64 {
-        let links = self.peers.iter_mut().enumerate();
-        let full =
-            links.filter_map(|(peer, link)| (link.as_mut()?.shares_out.room() < SHARES_FREE).then_some(peer));
-        full.fold(0, |peers, peer| peers | 1 << peer)
-    }
-
-    /// Whether shares have arrived that are not drained.
-    #[inline]
-    pub fn has_shares(&self) -> bool {
-        self.peers.iter().flatten().any(|link| link.shares_in.has_messages())
-    }
-
-    /// Hands out all shares that have arrived.
-    pub fn drain_shares(&mut self, mut each: impl FnMut(S)) {
-        for link in self.peers.iter_mut().flatten() {
-            link.shares_in.pop_batch(usize::MAX, &mut each);
-        }
-    }
-
-    /// Hands out what has arrived: all answers first (they free what others wait for), then at most
-    /// `limit` requests a peer. Returns how many messages there were.
-    pub fn drain(&mut self, limit: usize, mut each: impl FnMut(usize, Lane, T)) -> usize {
-        let mut count = 0;
-        let peers = self.peers.len();
-        for i in 0..peers {
-            let from = (self.first + i) % peers;
-            if let Some(link) = &mut self.peers[from] {
-                let answers =
-                    link.answers_in.pop_batch(usize::MAX, |message| each(from, Lane::Answer, message));
-                count += answers;
-            }
-        }
-        for i in 0..peers {
-            let from = (self.first + i) % peers;
-            if let Some(link) = &mut self.peers[from] {
-                count += link.requests_in.pop_batch(limit, |message| each(from, Lane::Request, message));
-            }
-        }
-        self.first = (self.first + 1) % peers.max(1);
-        count
-    }
-
-    /// Whether anything has arrived and is not drained.
-    pub fn has_messages(&self) -> bool {
-        let waits = |link: &Link<T, S>| {
-            link.answers_in.has_messages() || link.requests_in.has_messages() || link.shares_in.has_messages()
-        };
-        self.peers.iter().flatten().any(waits)
-    }
-
-    /// Whether the core has to have another turn: messages wait to be drained, or answers for which a ring had no place.
-    pub fn has_work(&self) -> bool {
-        self.peers.iter().flatten().any(|link| !link.answers_waiting.is_empty()) || self.has_messages()
-    }
-
-    /// Shows the peers everything that was pushed in this turn. The caller has to see to those of them that sleep.
-    pub fn publish(&mut self) -> Published {
-        let mut published = Published::default();
-        for (peer, link) in self.peers.iter_mut().enumerate() {
-            let Some(link) = link else { continue };
-            while let Some(message) = link.answers_waiting.pop_front() {
-                if let Err(message) = link.answers_out.push(message) {
-                    link.answers_waiting.push_front(message);
-                    break;
-                }
-            }
-            let requests = link.requests_out.publish();
-            let answers = link.answers_out.publish();
-            let shares = link.shares_out.publish() | std::mem::take(&mut link.is_owed);
-            published.asked |= u64::from(requests || shares) << peer;
-            published.answered |= u64::from(answers) << peer;
-        }
-        published
-    }
-
-    /// Returns the peers that sleep, one bit each.
-    pub fn asleep(&self) -> u64 {
-        self.flags.asleep()
     }
 }
 

@@ -1,12 +1,12 @@
 //! Two data cores that talk by the mesh, sleep, wake each other, and hear mailboxes.
 
 use crate::support::engines;
-use cross_core::baton::{cores_in, Flags};
+use cross_core::sleep::cores_in;
 use runtime::clock::Now;
 use runtime::data::*;
 use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
-use runtime::spsc::{Endpoints, Lane, Mesh};
-use std::sync::{mpsc, Arc};
+use runtime::mesh::{Endpoints, Lane, Mesh};
+use std::sync::mpsc;
 use std::time::Duration;
 
 const MORE_THAN_A_RING: usize = 100;
@@ -14,7 +14,6 @@ const MORE_THAN_A_RING: usize = 100;
 /// Sends so many requests, a window at a time, and answers the peer's. Done, it reports and waits for stop.
 struct Pinger {
     ends: Endpoints<usize, ()>,
-    flags: Arc<Flags>,
     control: Receiver<Order>,
     report: mpsc::Sender<(usize, usize)>,
     window: usize,
@@ -87,12 +86,10 @@ impl CoreApp for Pinger {
         self.drain();
         let peer = 1 - self.ends.core();
         while self.to_send > 0 && self.sent - self.answered < self.window {
-            if self.ends.push_request(peer, self.sent).is_err() {
-                break;
-            }
+            self.ends.push_request(peer, self.sent);
             (self.sent, self.to_send) = (self.sent + 1, self.to_send - 1);
         }
-        for peer in cores_in(self.flags.take(self.ends.publish().all())) {
+        for peer in cores_in(self.ends.publish()) {
             io.peer_wake(peer);
         }
         if self.to_send == 0 && self.sent == self.answered && self.sent > 0 && !self.told {
@@ -106,11 +103,11 @@ impl CoreApp for Pinger {
     }
 
     fn may_sleep(&mut self) -> bool {
-        self.flags.raise(self.ends.core(), || self.ends.has_work())
+        self.ends.may_sleep()
     }
 
     fn woke(&mut self) {
-        self.flags.lower(self.ends.core());
+        self.ends.woke();
     }
 }
 
@@ -125,10 +122,9 @@ fn cores_sleep_and_wake_each_other_without_losing_a_message() {
             let config = LoopConfig::new(core).unwrap();
             let (order, control) = mailbox(8, Notify::Core(config.bell()));
             orders.push(order);
-            let (ends, flags, report) = (mesh.take(core), mesh.flags(), report.clone());
+            let (ends, report) = (mesh.take(core), report.clone());
             let app = move || Pinger {
                 ends,
-                flags,
                 control,
                 report,
                 window: 0,

@@ -14,14 +14,13 @@ use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use commands::core_ports::CorePorts;
 use commands::facts::{NodeFacts, PrimaryFacts, Shell};
 use config::Config;
-use cross_core::baton::Batons;
 use cross_core::order::Order;
 use node::{Core, Message, Setup, Share};
 use replication::log::Sealed;
 use runtime::control::Executor;
 use runtime::data::{Bell, Relief};
 use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
-use runtime::spsc::Mesh;
+use runtime::mesh::Mesh;
 use runtime::{random_u64, Engine};
 use std::error::Error;
 use std::mem::ManuallyDrop;
@@ -32,7 +31,7 @@ use std::sync::{Arc, OnceLock};
 const MAILBOX: usize = 4096;
 /// Batches of the log that may wait to be merged. The cores keep further batches, and count their bytes.
 const LOG: usize = 256;
-/// Messages that a ring between two cores holds.
+/// Messages that a ring between two cores holds when it has grown to its full size.
 const RING: usize = 1024;
 
 /// The running control plane of a node.
@@ -141,9 +140,9 @@ pub fn assemble(
         })?),
     };
     let mut mesh: Mesh<Message, Share> = Mesh::new(cores, RING);
-    let batons = Arc::new(Batons::new(mesh.flags()));
+    let sleepers = Sleepers::new(cores);
     let hub = hub::Parts {
-        sleepers: Sleepers(Arc::clone(&batons)),
+        sleepers: sleepers.clone(),
         node: Arc::clone(&facts),
         config: Arc::clone(config),
         cores: core_boxes.clone(),
@@ -194,7 +193,7 @@ pub fn assemble(
             routing: bus.as_ref().map(|bus| Arc::clone(&bus.first_routing)),
             loads,
         };
-        let (mesh, batons) = (mesh.take(number), Arc::clone(&batons));
+        let (mesh, sleepers) = (mesh.take(number), sleepers.clone());
         let (admin, order, lines) = (to_admin.clone(), Arc::clone(&order), Arc::clone(&lines));
         let bus = bus.as_ref().map(|_| to_bus.clone());
         let (hub, log, desk) = (to_hub.clone(), log.clone(), Arc::clone(&desk));
@@ -209,7 +208,6 @@ pub fn assemble(
         let make_app = move || App {
             core: ManuallyDrop::new(make_core()),
             mesh,
-            batons,
             inbox,
             bus,
             admin,
@@ -225,7 +223,7 @@ pub fn assemble(
             clear_ports,
             state: State::default(),
         };
-        apps.push(Box::new(|| Owner::new(make_app())));
+        apps.push(Box::new(|| Owner::new(make_app(), sleepers)));
     }
     let access = Access { cores: core_boxes, config: published, tls };
     Ok((ControlPlane { bus, admin: to_admin, access, failure, _executor: executor }, apps))

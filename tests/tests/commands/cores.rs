@@ -701,22 +701,3 @@ fn load(server: &Server, keys: &[String], pipelines: u64, seed: u64) {
     together(pipelines, workers);
     println!("{sent:?} commands sent, {answered:?} replies read, the slowest after {slowest:?} ms");
 }
-
-#[test]
-fn a_lone_client_is_served_by_the_thread_of_its_own_core() {
-    let server = two_cores();
-    let (mut client, (first, second)) = (client(&server), keys_of_both_cores(1));
-    let mut count = 0;
-    wait::until_ok("turns that were taken for a sleeping core", HANG, || {
-        count += 1;
-        let value = count.to_string();
-        client.call(&["MSET", &first[0], &value, &second[0], &value]).ok();
-        for key in [&first[0], &second[0]] {
-            assert_eq!(client.call(&["GET", key]).text(), value);
-        }
-        match ringslot_tests::nodes::sum_of_cores(&client.call(&["INFO", "cores"]).text(), "helped_turns=") {
-            10.. => Ok(()),
-            turns => Err(format!("{turns} turns")),
-        }
-    });
-}

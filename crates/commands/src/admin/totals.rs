@@ -31,7 +31,6 @@ pub(crate) fn add_core(visit: &mut Visit<'_>, gathered: &mut Gathered) {
         entries: totals.entries,
         commands_from_cores: totals.commands_from_cores,
         clients_from_cores: totals.clients_from_cores,
-        helped_turns: totals.helped_turns,
         awake_us: totals.awake_us,
         cpu_us: totals.user_us + totals.system_us,
     }];

@@ -9,7 +9,7 @@
 //!    HELLO's own AUTH.
 
 use crate::error::{CommandError, Way};
-use crate::framework::table::{Categories, Command, Cost, Flags, Handler, Run, Trait};
+use crate::framework::table::{Categories, Command, Flags, Handler, Run, Trait};
 use crate::framework::Exec;
 use crate::state::acl_log::{Attempt, Refused};
 use crate::state::{hand_over, ReplyMode};
@@ -43,7 +43,6 @@ pub const TABLE: &[Command] = &[
         .arity(-1)
         .flags(&[Flags::FAST])
         .with_trait(Trait::ChecksHealth)
-        .costing(Cost::Arguments)
         .tips(TO_ALL_SHARDS)
         .while_subscribed(),
     row("quit", quit).arity(-1).flags(ALWAYS).with_trait(Trait::NeverQueued).while_subscribed(),

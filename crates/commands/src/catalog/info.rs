@@ -624,7 +624,7 @@ fn cores(report: &mut Report, _: &Exec<'_>, totals: &Totals) {
             ("entries", row.entries.into()),
             ("commands_from_cores", row.commands_from_cores.into()),
             ("clients_from_cores", row.clients_from_cores.into()),
-            ("helped_turns", row.helped_turns.into()),
+            ("helped_turns", 0u64.into()),
         ];
         report.row("core", row.core, columns);
     }

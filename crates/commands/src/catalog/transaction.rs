@@ -11,7 +11,7 @@
 
 use crate::error::{CommandError, Way};
 use crate::framework::rights::{log_denial, permit};
-use crate::framework::table::{through, Categories, Command, Cost, Flags, KeySpec, Run, Trait};
+use crate::framework::table::{through, Categories, Command, Flags, KeySpec, Run, Trait};
 use crate::framework::{ClusterExec, Exec, Table, ToCount};
 use crate::spec::key_flags::RO;
 use crate::state::transaction::{Slots, Transaction, WatchedKey};
@@ -34,11 +34,9 @@ pub const TABLE: &[Command] = &[
     row("multi", Run::Here(multi))
         .flags(&[Flags::NO_MULTI])
         .with_trait(Trait::BeginsTransaction)
-        .costing(Cost::Arguments)
         .with_trait(Trait::NeverQueued),
     Command::running("exec", Run::Transaction(exec_on_cluster))
         .with_trait(Trait::EndsTransaction)
-        .costing(Cost::Arguments)
         .arity(1)
         .flags(&[Flags::NOSCRIPT, Flags::LOADING, Flags::STALE, Flags::SKIP_SLOWLOG])
         .acl(Categories::TRANSACTION),

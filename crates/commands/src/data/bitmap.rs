@@ -32,7 +32,7 @@ const FAST: Flags = Flags::FAST;
 const READS: &[KeySpec] = &[at(1, &[RO, ACCESS])];
 
 pub const TABLE: &[Command] = &[
-    Command::linear("bitcount", bitcount).arity(-2).keys(READS).flags(&[READONLY]).acl(BITMAP),
+    Command::new("bitcount", bitcount).arity(-2).keys(READS).flags(&[READONLY]).acl(BITMAP),
     Command::new("bitfield", bitfield)
         .arity(-2)
         .keys(&[at(1, &[RW, ACCESS, UPDATE, VARIABLE_FLAGS])
@@ -46,7 +46,7 @@ pub const TABLE: &[Command] = &[
         .flags(&[WRITE, DENYOOM])
         .acl(BITMAP),
     Command::new("bitpos", bitpos).arity(-3).keys(READS).flags(&[READONLY]).acl(BITMAP),
-    Command::cheap("getbit", getbit).arity(3).keys(READS).flags(&[READONLY, FAST]).acl(BITMAP),
+    Command::new("getbit", getbit).arity(3).keys(READS).flags(&[READONLY, FAST]).acl(BITMAP),
     Command::new("setbit", setbit)
         .arity(4)
         .keys(&[at(1, &[RW, ACCESS, UPDATE])])

@@ -33,40 +33,40 @@ const CHANGES: &[KeySpec] = &[at(1, &[RW, UPDATE])];
 const VARIES: &[&str] = &["nondeterministic_output"];
 
 pub const TABLE: &[Command] = &[
-    Command::cheap("expire", expire)
+    Command::new("expire", expire)
         .arity(-3)
         .changing(Changes::Expiry(|args, _| is_above(args, 0)))
         .keys(CHANGES)
         .flags(&[WRITE, FAST])
         .acl(KEYSPACE),
-    Command::cheap("expireat", expireat)
+    Command::new("expireat", expireat)
         .arity(-3)
         .changing(Changes::Expiry(|args, now_ms| is_above(args, now_ms / 1000)))
         .keys(CHANGES)
         .flags(&[WRITE, FAST])
         .acl(KEYSPACE),
-    Command::cheap("expiretime", expiretime).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE),
-    Command::cheap("persist", persist)
+    Command::new("expiretime", expiretime).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE),
+    Command::new("persist", persist)
         .arity(2)
         .changing(Changes::Expiry(|_, _| true))
         .keys(CHANGES)
         .flags(&[WRITE, FAST])
         .acl(KEYSPACE),
-    Command::cheap("pexpire", pexpire)
+    Command::new("pexpire", pexpire)
         .arity(-3)
         .changing(Changes::Expiry(|args, _| is_above(args, 0)))
         .keys(CHANGES)
         .flags(&[WRITE, FAST])
         .acl(KEYSPACE),
-    Command::cheap("pexpireat", pexpireat)
+    Command::new("pexpireat", pexpireat)
         .arity(-3)
         .changing(Changes::Expiry(is_above))
         .keys(CHANGES)
         .flags(&[WRITE, FAST])
         .acl(KEYSPACE),
-    Command::cheap("pexpiretime", pexpiretime).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE),
-    Command::cheap("pttl", pttl).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE).tips(VARIES),
-    Command::cheap("ttl", ttl).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE).tips(VARIES),
+    Command::new("pexpiretime", pexpiretime).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE),
+    Command::new("pttl", pttl).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE).tips(VARIES),
+    Command::new("ttl", ttl).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(KEYSPACE).tips(VARIES),
 ];
 
 /// Returns whether the time in a command's arguments is above a number.

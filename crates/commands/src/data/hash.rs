@@ -54,19 +54,19 @@ const ANY_OUTPUT: &[&str] = &["nondeterministic_output"];
 
 /// The hash commands. None is `cheap`: each may find many fields that have expired.
 pub const TABLE: &[Command] = &[
-    Command::linear("hdel", hdel)
+    Command::new("hdel", hdel)
         .arity(-3)
         .changing(Changes::Named)
         .member(2)
         .keys(&[at(1, &[RW, DELETE])])
         .flags(&[WRITE, FAST])
         .acl(HASH),
-    Command::linear("hexists", hexists).arity(3).member(2).keys(ASKED).flags(&[READONLY, FAST]).acl(HASH),
+    Command::new("hexists", hexists).arity(3).member(2).keys(ASKED).flags(&[READONLY, FAST]).acl(HASH),
     Command::new("hexpire", expire::hexpire).arity(-6).keys(UPDATED).flags(&[WRITE, FAST]).acl(HASH),
     Command::new("hexpireat", expire::hexpireat).arity(-6).keys(UPDATED).flags(&[WRITE, FAST]).acl(HASH),
     Command::new("hexpiretime", expire::hexpiretime).arity(-5).keys(READ).flags(&[READONLY, FAST]).acl(HASH),
-    Command::linear("hget", hget).arity(3).member(2).keys(READ).flags(&[READONLY, FAST]).acl(HASH),
-    Command::linear("hgetall", hgetall).arity(2).keys(READ).flags(&[READONLY]).acl(HASH).tips(ANY_ORDER),
+    Command::new("hget", hget).arity(3).member(2).keys(READ).flags(&[READONLY, FAST]).acl(HASH),
+    Command::new("hgetall", hgetall).arity(2).keys(READ).flags(&[READONLY]).acl(HASH).tips(ANY_ORDER),
     Command::new("hgetdel", combined::hgetdel)
         .arity(-5)
         .keys(&[at(1, &[RW, ACCESS, DELETE])])
@@ -77,24 +77,24 @@ pub const TABLE: &[Command] = &[
         .keys(&[at(1, &[RW, ACCESS, UPDATE]).noted("RW and UPDATE because it changes the TTL")])
         .flags(&[WRITE, FAST])
         .acl(HASH),
-    Command::linear("hincrby", hincrby)
+    Command::new("hincrby", hincrby)
         .arity(4)
         .changing(Changes::NamedInPairs)
         .member(2)
         .keys(RAISED)
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(HASH),
-    Command::linear("hincrbyfloat", hincrbyfloat)
+    Command::new("hincrbyfloat", hincrbyfloat)
         .arity(4)
         .changing(Changes::NamedInPairs)
         .member(2)
         .keys(RAISED)
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(HASH),
-    Command::linear("hkeys", hkeys).arity(2).keys(READ).flags(&[READONLY]).acl(HASH).tips(ANY_ORDER),
-    Command::linear("hlen", hlen).arity(2).keys(ASKED).flags(&[READONLY, FAST]).acl(HASH),
-    Command::linear("hmget", hmget).arity(-3).member(2).keys(READ).flags(&[READONLY, FAST]).acl(HASH),
-    Command::linear("hmset", hmset)
+    Command::new("hkeys", hkeys).arity(2).keys(READ).flags(&[READONLY]).acl(HASH).tips(ANY_ORDER),
+    Command::new("hlen", hlen).arity(2).keys(ASKED).flags(&[READONLY, FAST]).acl(HASH),
+    Command::new("hmget", hmget).arity(-3).member(2).keys(READ).flags(&[READONLY, FAST]).acl(HASH),
+    Command::new("hmset", hmset)
         .arity(-4)
         .changing(Changes::NamedInPairs)
         .member(2)
@@ -117,7 +117,7 @@ pub const TABLE: &[Command] = &[
         .acl(HASH)
         .tips(ANY_OUTPUT),
     Command::new("hscan", hscan).arity(-3).keys(READ).flags(&[READONLY]).acl(HASH).tips(ANY_OUTPUT),
-    Command::linear("hset", hset)
+    Command::new("hset", hset)
         .arity(-4)
         .changing(Changes::NamedInPairs)
         .member(2)
@@ -125,16 +125,16 @@ pub const TABLE: &[Command] = &[
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(HASH),
     Command::new("hsetex", combined::hsetex).arity(-6).keys(UPDATED).flags(&[WRITE, DENYOOM, FAST]).acl(HASH),
-    Command::linear("hsetnx", hsetnx)
+    Command::new("hsetnx", hsetnx)
         .arity(4)
         .changing(Changes::NamedInPairs)
         .member(2)
         .keys(&[at(1, &[RW, INSERT])])
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(HASH),
-    Command::linear("hstrlen", hstrlen).arity(3).member(2).keys(ASKED).flags(&[READONLY, FAST]).acl(HASH),
+    Command::new("hstrlen", hstrlen).arity(3).member(2).keys(ASKED).flags(&[READONLY, FAST]).acl(HASH),
     Command::new("httl", expire::httl).arity(-5).keys(READ).flags(&[READONLY, FAST]).acl(HASH),
-    Command::linear("hvals", hvals).arity(2).keys(READ).flags(&[READONLY]).acl(HASH).tips(ANY_ORDER),
+    Command::new("hvals", hvals).arity(2).keys(READ).flags(&[READONLY]).acl(HASH).tips(ANY_ORDER),
 ];
 
 /// Returns the time by which fields expire (rule 2).

@@ -28,12 +28,12 @@ const WRITE: Flags = Flags::WRITE;
 const DENYOOM: Flags = Flags::DENYOOM;
 
 pub const TABLE: &[Command] = &[
-    Command::linear("pfadd", pfadd)
+    Command::new("pfadd", pfadd)
         .arity(-2)
         .keys(&[at(1, &[RW, INSERT])])
         .flags(&[WRITE, DENYOOM, Flags::FAST])
         .acl(HYPERLOGLOG),
-    Command::linear("pfcount", pfcount)
+    Command::new("pfcount", pfcount)
         .arity(-2)
         .keys(&[through(1, -1, 1, &[RW, ACCESS]).noted(
             "RW because it may change the internal representation of the key, and propagate to replicas",

@@ -52,14 +52,14 @@ pub const TABLE: &[Command] = &[
     .flags(&[READONLY, FAST])
     .acl(KEYSPACE)
     .tips(&["request_policy:all_shards", "response_policy:agg_sum"]),
-    Command::cheap("del", del)
+    Command::new("del", del)
         .joined(Joined::Sum)
         .arity(-2)
         .keys(&[through(1, -1, 1, &[RM, DELETE])])
         .flags(&[WRITE])
         .acl(KEYSPACE)
         .tips(SUMMED),
-    Command::cheap("exists", exists)
+    Command::new("exists", exists)
         .joined(Joined::Sum)
         .arity(-2)
         .keys(&[through(1, -1, 1, &[RO])])
@@ -122,7 +122,7 @@ pub const TABLE: &[Command] = &[
     .arity(3)
     .flags(&[WRITE, FAST])
     .acl(KEYSPACE.or(DANGEROUS)),
-    Command::cheap("touch", touch)
+    Command::new("touch", touch)
         .with_trait(Trait::Touches)
         .joined(Joined::Sum)
         .arity(-2)
@@ -130,8 +130,8 @@ pub const TABLE: &[Command] = &[
         .flags(&[READONLY, FAST])
         .acl(KEYSPACE)
         .tips(SUMMED),
-    Command::cheap("type", type_of).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(KEYSPACE),
-    Command::cheap("unlink", del)
+    Command::new("type", type_of).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(KEYSPACE),
+    Command::new("unlink", del)
         .joined(Joined::Sum)
         .arity(-2)
         .keys(&[through(1, -1, 1, &[RM, DELETE])])

@@ -70,9 +70,9 @@ pub const TABLE: &[Command] = &[
         .keys(MOVES)
         .flags(&[WRITE, DENYOOM, BLOCKING])
         .acl(LIST),
-    Command::linear("lindex", lindex).arity(3).keys(READS).flags(&[READONLY]).acl(LIST),
+    Command::new("lindex", lindex).arity(3).keys(READS).flags(&[READONLY]).acl(LIST),
     Command::new("linsert", linsert).arity(5).keys(INSERTS).flags(&[WRITE, DENYOOM]).acl(LIST),
-    Command::cheap("llen", llen).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(LIST),
+    Command::new("llen", llen).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(LIST),
     Command::new("lmove", take::lmove)
         .arity(5)
         .changing(changes::MOVES)
@@ -80,30 +80,30 @@ pub const TABLE: &[Command] = &[
         .flags(&[WRITE, DENYOOM])
         .acl(LIST),
     Command::new("lmpop", take::lmpop).arity(-4).keys(TAKES_FROM_FIRST).flags(&[WRITE]).acl(LIST),
-    Command::linear("lpop", take::lpop)
+    Command::new("lpop", take::lpop)
         .arity(-2)
         .changing(changes::POPS_LEFT)
         .keys(TAKES)
         .flags(&[WRITE, FAST])
         .acl(LIST),
     Command::new("lpos", lpos).arity(-3).keys(READS).flags(&[READONLY]).acl(LIST),
-    Command::cheap("lpush", lpush)
+    Command::new("lpush", lpush)
         .arity(-3)
         .changing(changes::PUSHES_LEFT)
         .keys(INSERTS)
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(LIST),
-    Command::cheap("lpushx", lpushx)
+    Command::new("lpushx", lpushx)
         .arity(-3)
         .changing(changes::PUSHES_LEFT)
         .keys(INSERTS)
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(LIST),
-    Command::linear("lrange", lrange).arity(4).keys(READS).flags(&[READONLY]).acl(LIST),
-    Command::linear("lrem", lrem).arity(4).keys(DELETES).flags(&[WRITE]).acl(LIST),
-    Command::linear("lset", lset).arity(4).keys(&[at(1, &[RW, UPDATE])]).flags(&[WRITE, DENYOOM]).acl(LIST),
-    Command::linear("ltrim", ltrim).arity(4).changing(changes::TRIMS).keys(DELETES).flags(&[WRITE]).acl(LIST),
-    Command::linear("rpop", take::rpop)
+    Command::new("lrange", lrange).arity(4).keys(READS).flags(&[READONLY]).acl(LIST),
+    Command::new("lrem", lrem).arity(4).keys(DELETES).flags(&[WRITE]).acl(LIST),
+    Command::new("lset", lset).arity(4).keys(&[at(1, &[RW, UPDATE])]).flags(&[WRITE, DENYOOM]).acl(LIST),
+    Command::new("ltrim", ltrim).arity(4).changing(changes::TRIMS).keys(DELETES).flags(&[WRITE]).acl(LIST),
+    Command::new("rpop", take::rpop)
         .arity(-2)
         .changing(changes::POPS_RIGHT)
         .keys(TAKES)
@@ -115,13 +115,13 @@ pub const TABLE: &[Command] = &[
         .keys(MOVES)
         .flags(&[WRITE, DENYOOM])
         .acl(LIST),
-    Command::cheap("rpush", rpush)
+    Command::new("rpush", rpush)
         .arity(-3)
         .changing(changes::PUSHES_RIGHT)
         .keys(INSERTS)
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(LIST),
-    Command::cheap("rpushx", rpushx)
+    Command::new("rpushx", rpushx)
         .arity(-3)
         .changing(changes::PUSHES_RIGHT)
         .keys(INSERTS)

@@ -52,14 +52,14 @@ const ANY_ORDER: &[&str] = &["nondeterministic_output_order"];
 const ANY_OUTPUT: &[&str] = &["nondeterministic_output"];
 
 pub const TABLE: &[Command] = &[
-    Command::cheap("sadd", sadd)
+    Command::new("sadd", sadd)
         .arity(-3)
         .changing(Changes::Named)
         .member(2)
         .keys(&[at(1, &[RW, INSERT])])
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(SET),
-    Command::cheap("scard", scard).arity(2).keys(ASKED).flags(&[READONLY, FAST]).acl(SET),
+    Command::new("scard", scard).arity(2).keys(ASKED).flags(&[READONLY, FAST]).acl(SET),
     Command::new("sdiff", algebra::sdiff)
         .arity(-2)
         .keys(READ_ALL)
@@ -79,16 +79,16 @@ pub const TABLE: &[Command] = &[
         .keys(&[at(1, &[RW, UPDATE]), through(2, -1, 1, &[RO, ACCESS])])
         .flags(&[WRITE, DENYOOM])
         .acl(SET),
-    Command::cheap("sismember", sismember).arity(3).member(2).keys(ASKED).flags(&[READONLY, FAST]).acl(SET),
-    Command::linear("smembers", smembers).arity(2).keys(READ).flags(&[READONLY]).acl(SET).tips(ANY_ORDER),
-    Command::cheap("smismember", smismember).arity(-3).member(2).keys(READ).flags(&[READONLY, FAST]).acl(SET),
+    Command::new("sismember", sismember).arity(3).member(2).keys(ASKED).flags(&[READONLY, FAST]).acl(SET),
+    Command::new("smembers", smembers).arity(2).keys(READ).flags(&[READONLY]).acl(SET).tips(ANY_ORDER),
+    Command::new("smismember", smismember).arity(-3).member(2).keys(READ).flags(&[READONLY, FAST]).acl(SET),
     Command::new("smove", smove)
         .arity(4)
         .changing(Changes::Named)
         .keys(&[at(1, &[RW, ACCESS, DELETE]), at(2, &[RW, INSERT])])
         .flags(&[WRITE, FAST])
         .acl(SET),
-    Command::linear("spop", random::spop)
+    Command::new("spop", random::spop)
         .arity(-2)
         .keys(&[at(1, &[RW, ACCESS, DELETE])])
         .flags(&[WRITE, FAST])
@@ -100,7 +100,7 @@ pub const TABLE: &[Command] = &[
         .flags(&[READONLY])
         .acl(SET)
         .tips(ANY_OUTPUT),
-    Command::cheap("srem", srem)
+    Command::new("srem", srem)
         .arity(-3)
         .changing(Changes::Named)
         .member(2)

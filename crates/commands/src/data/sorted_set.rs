@@ -81,22 +81,22 @@ pub const TABLE: &[Command] = &[
         .keys(TAKES_FROM_ANY)
         .flags(&[WRITE, FAST, BLOCKING])
         .acl(ZSET),
-    Command::cheap("zadd", zadd)
+    Command::new("zadd", zadd)
         .arity(-4)
         .changing(Changes::Named)
         .member(3)
         .keys(&[at(1, &[RW, UPDATE])])
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(ZSET),
-    Command::cheap("zcard", zcard).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(ZSET),
-    Command::cheap("zcount", range::zcount).arity(4).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
+    Command::new("zcard", zcard).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(ZSET),
+    Command::new("zcount", range::zcount).arity(4).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
     Command::new("zdiff", algebra::zdiff).arity(-3).keys(READS_COUNTED).flags(&[READONLY]).acl(ZSET),
     Command::new("zdiffstore", algebra::zdiffstore)
         .arity(-4)
         .keys(STORES_COUNTED)
         .flags(&[WRITE, DENYOOM])
         .acl(ZSET),
-    Command::cheap("zincrby", zincrby)
+    Command::new("zincrby", zincrby)
         .arity(4)
         .changing(Changes::Named)
         .member(3)
@@ -116,14 +116,14 @@ pub const TABLE: &[Command] = &[
         .acl(ZSET),
     Command::new("zlexcount", range::zlexcount).arity(4).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
     Command::new("zmpop", pop::zmpop).arity(-4).keys(TAKES_FROM_COUNTED).flags(&[WRITE]).acl(ZSET),
-    Command::cheap("zmscore", zmscore).arity(-3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
-    Command::linear("zpopmax", pop::zpopmax)
+    Command::new("zmscore", zmscore).arity(-3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
+    Command::new("zpopmax", pop::zpopmax)
         .arity(-2)
         .changing(pop::HIGHEST)
         .keys(TAKES)
         .flags(&[WRITE, FAST])
         .acl(ZSET),
-    Command::linear("zpopmin", pop::zpopmin)
+    Command::new("zpopmin", pop::zpopmin)
         .arity(-2)
         .changing(pop::LOWEST)
         .keys(TAKES)
@@ -135,16 +135,16 @@ pub const TABLE: &[Command] = &[
         .flags(&[READONLY])
         .acl(ZSET)
         .tips(ANY_OUTPUT),
-    Command::linear("zrange", range::zrange).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
+    Command::new("zrange", range::zrange).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
     Command::new("zrangebylex", range::zrangebylex).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
-    Command::linear("zrangebyscore", range::zrangebyscore).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
+    Command::new("zrangebyscore", range::zrangebyscore).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
     Command::new("zrangestore", range::zrangestore)
         .arity(-5)
         .keys(&[at(1, &[OW, UPDATE]), at(2, &[RO, ACCESS])])
         .flags(&[WRITE, DENYOOM])
         .acl(ZSET),
-    Command::cheap("zrank", zrank).arity(-3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
-    Command::cheap("zrem", zrem)
+    Command::new("zrank", zrank).arity(-3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
+    Command::new("zrem", zrem)
         .arity(-3)
         .changing(Changes::Named)
         .member(2)
@@ -157,28 +157,28 @@ pub const TABLE: &[Command] = &[
         .keys(DELETES)
         .flags(&[WRITE])
         .acl(ZSET),
-    Command::linear("zremrangebyrank", range::zremrangebyrank)
+    Command::new("zremrangebyrank", range::zremrangebyrank)
         .arity(4)
         .changing(range::IN_RANKS)
         .keys(DELETES)
         .flags(&[WRITE])
         .acl(ZSET),
-    Command::linear("zremrangebyscore", range::zremrangebyscore)
+    Command::new("zremrangebyscore", range::zremrangebyscore)
         .arity(4)
         .changing(range::IN_SCORES)
         .keys(DELETES)
         .flags(&[WRITE])
         .acl(ZSET),
-    Command::linear("zrevrange", range::zrevrange).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
+    Command::new("zrevrange", range::zrevrange).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
     Command::new("zrevrangebylex", range::zrevrangebylex).arity(-4).keys(READS).flags(&[READONLY]).acl(ZSET),
-    Command::linear("zrevrangebyscore", range::zrevrangebyscore)
+    Command::new("zrevrangebyscore", range::zrevrangebyscore)
         .arity(-4)
         .keys(READS)
         .flags(&[READONLY])
         .acl(ZSET),
-    Command::cheap("zrevrank", zrevrank).arity(-3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
+    Command::new("zrevrank", zrevrank).arity(-3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
     Command::new("zscan", zscan).arity(-3).keys(READS).flags(&[READONLY]).acl(ZSET).tips(ANY_OUTPUT),
-    Command::cheap("zscore", zscore).arity(3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
+    Command::new("zscore", zscore).arity(3).member(2).keys(READS).flags(&[READONLY, FAST]).acl(ZSET),
     Command::new("zunion", algebra::zunion).arity(-3).keys(READS_COUNTED).flags(&[READONLY]).acl(ZSET),
     Command::new("zunionstore", algebra::zunionstore)
         .arity(-4)

@@ -73,7 +73,7 @@ pub const TABLE: &[Command] = &[
         .keys(&[at(1, &[RW, UPDATE, DELETE])])
         .flags(&[WRITE, FAST])
         .acl(STREAM),
-    Command::linear("xadd", add::xadd)
+    Command::new("xadd", add::xadd)
         .arity(-5)
         .changing(add::ADDS)
         .keys(UPDATED)
@@ -102,7 +102,7 @@ pub const TABLE: &[Command] = &[
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(STREAM),
     Command::container("xinfo", XINFO),
-    Command::cheap("xlen", xlen).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(STREAM),
+    Command::new("xlen", xlen).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(STREAM),
     Command::new("xnack", release::xnack).arity(-7).keys(UPDATED).flags(&[WRITE, FAST]).acl(STREAM),
     Command::new("xpending", pending::xpending)
         .arity(-3)
@@ -110,7 +110,7 @@ pub const TABLE: &[Command] = &[
         .flags(&[READONLY])
         .acl(STREAM)
         .tips(ANY_OUTPUT),
-    Command::linear("xrange", xrange).arity(-4).keys(READ).flags(&[READONLY]).acl(STREAM),
+    Command::new("xrange", xrange).arity(-4).keys(READ).flags(&[READONLY]).acl(STREAM),
     Command::new("xread", read::xread)
         .arity(-4)
         .keys(&[after_streams(1)])
@@ -123,7 +123,7 @@ pub const TABLE: &[Command] = &[
         .keys_found_by(read::keys)
         .flags(&[BLOCKING, WRITE])
         .acl(STREAM),
-    Command::linear("xrevrange", xrevrange).arity(-4).keys(READ).flags(&[READONLY]).acl(STREAM),
+    Command::new("xrevrange", xrevrange).arity(-4).keys(READ).flags(&[READONLY]).acl(STREAM),
     Command::new("xsetid", xsetid).arity(-3).keys(UPDATED).flags(&[WRITE, DENYOOM, FAST]).acl(STREAM),
     Command::new("xtrim", add::xtrim)
         .arity(-4)

@@ -44,89 +44,85 @@ const OVERWRITES: &[KeySpec] = &[at(1, &[OW, UPDATE])];
 const TO_MANY_SHARDS: &[&str] = &["request_policy:multi_shard", "response_policy:all_succeeded"];
 
 pub const TABLE: &[Command] = &[
-    Command::linear("append", append)
+    Command::new("append", append)
         .arity(3)
         .keys(&[at(1, &[RW, INSERT])])
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(STRING),
-    Command::cheap("decr", decr).arity(2).keys(CHANGES).flags(&[WRITE, DENYOOM, FAST]).acl(STRING),
-    Command::cheap("decrby", decrby).arity(3).keys(CHANGES).flags(&[WRITE, DENYOOM, FAST]).acl(STRING),
-    Command::cheap("delex", compare::delex)
+    Command::new("decr", decr).arity(2).keys(CHANGES).flags(&[WRITE, DENYOOM, FAST]).acl(STRING),
+    Command::new("decrby", decrby).arity(3).keys(CHANGES).flags(&[WRITE, DENYOOM, FAST]).acl(STRING),
+    Command::new("delex", compare::delex)
         .arity(-2)
         .keys(&[at(1, &[RW, DELETE, VARIABLE_FLAGS])])
         .flags(&[WRITE, FAST])
         .acl(STRING),
-    Command::cheap("delifeq", compare::delifeq)
+    Command::new("delifeq", compare::delifeq)
         .arity(3)
         .keys(&[at(1, &[RM, DELETE])])
         .flags(&[WRITE, FAST])
         .acl(STRING),
-    Command::linear("digest", compare::digest).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(STRING),
-    Command::cheap("get", get).steady().arity(2).keys(READS).flags(&[READONLY, FAST]).acl(STRING),
-    Command::cheap("getdel", getdel)
+    Command::new("digest", compare::digest).arity(2).keys(READS).flags(&[READONLY, FAST]).acl(STRING),
+    Command::new("get", get).steady().arity(2).keys(READS).flags(&[READONLY, FAST]).acl(STRING),
+    Command::new("getdel", getdel)
         .arity(2)
         .keys(&[at(1, &[RW, ACCESS, DELETE])])
         .flags(&[WRITE, FAST])
         .acl(STRING),
-    Command::cheap("getex", getex)
+    Command::new("getex", getex)
         .arity(-2)
         .keys(&[at(1, &[RW, ACCESS, UPDATE]).noted("RW and UPDATE because it changes the TTL")])
         .flags(&[WRITE, FAST])
         .acl(STRING),
-    Command::linear("getrange", getrange).arity(4).keys(READS).flags(&[READONLY]).acl(STRING),
-    Command::cheap("getset", getset).arity(3).keys(CHANGES).flags(&[WRITE, DENYOOM, FAST]).acl(STRING),
-    Command::cheap("incr", incr).steady().arity(2).keys(CHANGES).flags(&[WRITE, DENYOOM, FAST]).acl(STRING),
-    Command::cheap("incrby", incrby).arity(3).keys(CHANGES).flags(&[WRITE, DENYOOM, FAST]).acl(STRING),
-    Command::linear("incrbyfloat", incrbyfloat)
+    Command::new("getrange", getrange).arity(4).keys(READS).flags(&[READONLY]).acl(STRING),
+    Command::new("getset", getset).arity(3).keys(CHANGES).flags(&[WRITE, DENYOOM, FAST]).acl(STRING),
+    Command::new("incr", incr).steady().arity(2).keys(CHANGES).flags(&[WRITE, DENYOOM, FAST]).acl(STRING),
+    Command::new("incrby", incrby).arity(3).keys(CHANGES).flags(&[WRITE, DENYOOM, FAST]).acl(STRING),
+    Command::new("incrbyfloat", incrbyfloat)
         .arity(3)
         .keys(CHANGES)
         .flags(&[WRITE, DENYOOM, FAST])
         .acl(STRING),
-    Command::linear("increx", increx::increx)
-        .arity(-2)
-        .keys(CHANGES)
-        .flags(&[WRITE, DENYOOM, FAST])
-        .acl(STRING),
+    Command::new("increx", increx::increx).arity(-2).keys(CHANGES).flags(&[WRITE, DENYOOM, FAST]).acl(STRING),
     Command::new("lcs", lcs)
         .arity(-3)
         .keys(&[through(1, 1, 1, &[RO, ACCESS])])
         .flags(&[READONLY])
         .acl(STRING),
-    Command::cheap("mget", mget)
+    Command::new("mget", mget)
         .joined(Joined::Elements)
         .arity(-2)
         .keys(&[through(1, -1, 1, &[RO, ACCESS])])
         .flags(&[READONLY, FAST])
         .acl(STRING)
         .tips(&["request_policy:multi_shard"]),
-    Command::cheap("mset", mset)
+    Command::new("mset", mset)
         .joined(Joined::Same)
         .arity(-3)
         .keys(&[through(1, -1, 2, &[OW, UPDATE])])
         .flags(&[WRITE, DENYOOM])
         .acl(STRING)
         .tips(TO_MANY_SHARDS),
-    Command::cheap("msetex", msetex)
+    Command::new("msetex", msetex)
         .arity(-4)
         .keys(&[KeySpec { find: Find::KeyNum { at: 0, first: 1, step: 2 }, ..at(1, &[OW, UPDATE]) }])
         .flags(&[WRITE, DENYOOM])
         .acl(STRING)
         .tips(TO_MANY_SHARDS),
-    Command::cheap("msetnx", msetnx)
+    Command::new("msetnx", msetnx)
         .arity(-3)
         .keys(&[through(1, -1, 2, &[OW, INSERT])])
         .flags(&[WRITE, DENYOOM])
         .acl(STRING),
-    Command::cheap("psetex", psetex).arity(4).keys(OVERWRITES).flags(&[WRITE, DENYOOM]).acl(STRING),
-    Command::cheap("set", set)
+    Command::new("psetex", psetex).arity(4).keys(OVERWRITES).flags(&[WRITE, DENYOOM]).acl(STRING),
+    Command::new("set", set)
         .steady()
         .arity(-3)
         .keys(&[at(1, &[RW, ACCESS, UPDATE, VARIABLE_FLAGS])
             .noted("RW and ACCESS due to the optional `GET` argument")])
         .flags(&[WRITE, DENYOOM])
         .acl(STRING),
-    Command::cheap("setex", setex).arity(4).keys(OVERWRITES).flags(&[WRITE, DENYOOM]).acl(STRING),
-    Command::cheap("setnx", setnx)
+    Command::new("setex", setex).arity(4).keys(OVERWRITES).flags(&[WRITE, DENYOOM]).acl(STRING),
+    Command::new("setnx", setnx)
         .arity(3)
         .keys(&[at(1, &[OW, INSERT])])
         .flags(&[WRITE, DENYOOM, FAST])
@@ -136,7 +132,7 @@ pub const TABLE: &[Command] = &[
         .keys(&[at(1, &[RW, UPDATE])])
         .flags(&[WRITE, DENYOOM])
         .acl(STRING),
-    Command::cheap("strlen", strlen).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(STRING),
+    Command::new("strlen", strlen).arity(2).keys(&[at(1, &[RO])]).flags(&[READONLY, FAST]).acl(STRING),
     Command::new("substr", getrange).arity(4).keys(READS).flags(&[READONLY]).acl(STRING),
 ];
 

@@ -49,21 +49,21 @@ pub(crate) const TABLE: &[Command] = &[
         .keys(&[at(1, &[RW, DELETE])])
         .flags(&[WRITE, MODULE])
         .changing(Changes::Extension(write::undo_of_named)),
-    Command::cheap("vsetattr", write::vsetattr)
+    Command::new("vsetattr", write::vsetattr)
         .arity(4)
         .keys(UPDATES)
         .flags(&[WRITE, MODULE, FAST])
         .changing(Changes::Extension(write::undo_of_named)),
     Command::new("vsim", similar::vsim).arity(-4).keys(READS).flags(&[READONLY, MODULE]),
-    Command::cheap("vcard", read::vcard).arity(2).keys(READS).flags(&[READONLY, MODULE, FAST]),
-    Command::cheap("vdim", read::vdim).arity(2).keys(READS).flags(&[READONLY, MODULE, FAST]),
-    Command::linear("vemb", read::vemb).arity(-3).keys(READS).flags(&[READONLY, MODULE, FAST]),
-    Command::linear("vgetattr", read::vgetattr).arity(3).keys(READS).flags(&[READONLY, MODULE, FAST]),
-    Command::cheap("vinfo", read::vinfo).arity(2).keys(READS).flags(&[READONLY, MODULE, FAST]),
-    Command::cheap("vismember", read::vismember).arity(3).keys(READS).flags(&[READONLY, MODULE]),
-    Command::linear("vlinks", read::vlinks).arity(-3).keys(READS).flags(&[READONLY, MODULE, FAST]),
+    Command::new("vcard", read::vcard).arity(2).keys(READS).flags(&[READONLY, MODULE, FAST]),
+    Command::new("vdim", read::vdim).arity(2).keys(READS).flags(&[READONLY, MODULE, FAST]),
+    Command::new("vemb", read::vemb).arity(-3).keys(READS).flags(&[READONLY, MODULE, FAST]),
+    Command::new("vgetattr", read::vgetattr).arity(3).keys(READS).flags(&[READONLY, MODULE, FAST]),
+    Command::new("vinfo", read::vinfo).arity(2).keys(READS).flags(&[READONLY, MODULE, FAST]),
+    Command::new("vismember", read::vismember).arity(3).keys(READS).flags(&[READONLY, MODULE]),
+    Command::new("vlinks", read::vlinks).arity(-3).keys(READS).flags(&[READONLY, MODULE, FAST]),
     Command::new("vrandmember", read::vrandmember).arity(-2).keys(READS).flags(&[READONLY, MODULE]),
-    Command::linear("vrange", read::vrange).arity(-4).keys(READS).flags(&[READONLY, MODULE]),
+    Command::new("vrange", read::vrange).arity(-4).keys(READS).flags(&[READONLY, MODULE]),
 ];
 
 /// The values that EF may have.

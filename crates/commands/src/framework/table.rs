@@ -2,11 +2,11 @@
 //!
 //! A row carries everything that COMMAND INFO answers and that `engine`, `node` and `apply` ask. The texts
 //! for people (summary, complexity, arguments) are in `spec/docs.rs`, so that the rows stay small. Flags and traits are in
-//! `spec/flags.rs`, key specifications in `spec/keys.rs`, costs in `spec/cost.rs`, and the look-up by name is in `lookup.rs`.
+//! `spec/flags.rs`, key specifications in `spec/keys.rs`, and the look-up by name is in `lookup.rs`.
 //!
 //! ```text
-//! Command::cheap("getdel", getdel).arity(2).keys(&[at(1, TAKES)]).flags(&[WRITE, FAST]).acl(STRING),
-//!     cost, name, handler, arity with the name, where keys stand, flags, category
+//! Command::new("getdel", getdel).arity(2).keys(&[at(1, TAKES)]).flags(&[WRITE, FAST]).acl(STRING),
+//!     name, handler, arity with the name, where keys stand, flags, category
 //! ```
 //!
 //! 1. A row is built by `const` functions, in any order. Whatever follows from something else (categories
@@ -15,7 +15,6 @@
 //! 2. Keys are found by the plain range if there is one ([`Command::key_range`]): a few additions. Only
 //!    commands with `movablekeys` need their specifications read, or have a function that finds their keys.
 
-pub use crate::spec::cost::Cost;
 pub use crate::spec::flags::{Categories, Flags, KeyFlags, Trait};
 pub use crate::spec::keys::{at, through, Begin, Find, KeyRange, KeySpec, KeysNotFound};
 
@@ -149,8 +148,6 @@ pub struct Command {
     /// Whether the command changes only how the later commands of its client run.
     pub is_for_session: bool,
     traits: Traits,
-    /// What the cost of a call grows with, if it has a bound.
-    cost: Option<Cost>,
     /// How the replies become one, if each core can run the command for its own keys.
     pub joined: Option<Joined>,
     /// Hints for proxies and clients.
@@ -165,16 +162,6 @@ impl Command {
     /// A command that runs where its keys are.
     pub const fn new(name: &'static str, handler: Handler) -> Command {
         Command::running(name, Run::Keys(handler))
-    }
-
-    /// As [`Command::new`], for a command whose cost grows only with its arguments ([`Cost::Arguments`]).
-    pub const fn cheap(name: &'static str, handler: Handler) -> Command {
-        Command::new(name, handler).costing(Cost::Arguments)
-    }
-
-    /// As [`Command::new`], for a command whose cost also grows with the values of its keys ([`Cost::Values`]).
-    pub const fn linear(name: &'static str, handler: Handler) -> Command {
-        Command::new(name, handler).costing(Cost::Values)
     }
 
     /// A command that runs where `run` says.
@@ -196,7 +183,6 @@ impl Command {
             while_subscribed: false,
             is_for_session: false,
             traits: Traits::NONE,
-            cost: None,
             joined: None,
             tips: &[],
             run,
@@ -273,17 +259,6 @@ impl Command {
     pub const fn with_trait(mut self, what: Trait) -> Command {
         self.traits = self.traits.with(what);
         self
-    }
-
-    /// Says that the cost of a call has a bound, so that the call need not wake a sleeping core.
-    pub const fn costing(mut self, cost: Cost) -> Command {
-        self.cost = Some(cost);
-        self
-    }
-
-    /// Returns what the cost of a call grows with, or `None` if it has no bound.
-    pub fn cost(&self, args: Args<'_>) -> Option<Cost> {
-        self.cost.map(|cost| cost.with(args))
     }
 
     /// Says that the command changes only how the later commands of its client run.
@@ -600,24 +575,6 @@ mod tests {
             .with_trait(Trait::KeepsCaching);
         assert!(row.has(Trait::ReachesOtherDatabases) && row.has(Trait::KeepsCaching));
         assert!(!row.has(Trait::Touches));
-    }
-
-    #[test]
-    fn a_digest_costs_as_much_as_its_value() {
-        let cost = |line: &str| {
-            let batch = OwnedBatch::of(&line.split(' ').collect::<Vec<_>>());
-            Table::standard().find(batch.args(0))?.1.cost(batch.args(0))
-        };
-        assert_eq!([cost("SET k v IFEQ w"), cost("DELEX k IFNE w")], [Some(Cost::Arguments); 2]);
-        assert_eq!([cost("SET k v GET IFDEQ 0"), cost("DELEX k ifdne 0")], [Some(Cost::Values); 2]);
-    }
-
-    #[test]
-    fn a_command_of_bounded_cost_neither_waits_nor_reaches_other_keys() {
-        let others = Table::standard().rows().filter(|row| row.cost.is_some() && !row.ends_at_once());
-        let mut names: Vec<_> = others.map(|row| row.name).collect();
-        names.sort_unstable();
-        assert_eq!(names, ["exec", "multi", "ping"]);
     }
 
     #[test]

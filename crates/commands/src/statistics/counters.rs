@@ -34,8 +34,6 @@ pub struct CoreRow {
     pub commands_from_cores: u64,
     /// Clients that moved here from other cores.
     pub clients_from_cores: u64,
-    /// Turns that other cores took for this one.
-    pub helped_turns: u64,
     /// For how long the core's thread did not sleep, in microseconds.
     pub awake_us: u64,
     /// For how long it ran, in microseconds.
@@ -54,8 +52,6 @@ pub struct Totals {
     pub commands_from_cores: u64,
     /// Clients that moved here from other cores, because all their keys are here.
     pub clients_from_cores: u64,
-    /// Turns that the threads of other cores took for this one while it slept.
-    pub helped_turns: u64,
     /// Connections accepted.
     pub connections: u64,
     /// Connections refused (maxclients, protected mode).
@@ -199,7 +195,6 @@ impl Totals {
         self.commands += other.commands;
         self.entries += other.entries;
         self.commands_from_cores += other.commands_from_cores;
-        self.helped_turns += other.helped_turns;
         self.clients_from_cores += other.clients_from_cores;
         self.connections += other.connections;
         self.rejected_connections += other.rejected_connections;

@@ -20,9 +20,8 @@
 //! | | `blocked.rs`, `pushes.rs`, `hearing.rs` | clients that wait for keys (R7), and Pub/Sub (R14) |
 //! | | `inquiry.rs`, `plain.rs` | what the admin port asks; clients of a plain port, which follow the primary |
 //! | `cross_core` | `travel.rs`, `divide.rs`, `order.rs` | commands for other cores (R8), and the node's order |
-//! | | `helped.rs` | turns that another thread takes while the core sleeps (R15) |
 //! | | `lease.rs`, `tour.rs`, `alone.rs` | commands that need slots of several cores (R5), every core (R4) or all keys |
-//! | `replication` | `roles.rs`, `write_pause.rs`, `promotion.rs`, `errand.rs`, `loading.rs`, `hand_over.rs`, `own_keys.rs` | what replication asks for |
+//! | `replication` | `roles.rs`, `write_pause.rs`, `promotion.rs`, `errand.rs`, `short_errand.rs`, `loading.rs`, `hand_over.rs`, `own_keys.rs` | what replication asks for |
 //! | | `lost_slots.rs` | keys of slots that another node has taken over |
 //! | `memory` | `background.rs`, `missed.rs`, `evict.rs`, `waste.rs`, `client_memory.rs` | expiry, eviction, defragmentation, timeouts |
 //!
@@ -41,7 +40,7 @@ mod step;
 mod wait;
 
 use self::clients::{back_pressure, hearing, input, inquiry, listing, plain, relocate};
-use self::cross_core::{divide, helped, order};
+use self::cross_core::{divide, order};
 use self::memory::{background, client_memory, evict, waste};
 use self::replication::{errand, loading, roles};
 use crate::blocked::Blocked;
@@ -153,7 +152,6 @@ pub struct Core {
     waiters: Waiters,
     blocked: Blocked,
     hearing: hearing::Hearing,
-    helped: helped::Helped,
     /// Keys whose writes wait.
     busy: Busy,
     migrations: migrate::Room,
@@ -242,7 +240,6 @@ impl Core {
             waiters: Waiters::default(),
             blocked: Blocked::default(),
             hearing: hearing::Hearing::default(),
-            helped: helped::Helped::default(),
             busy: Busy::default(),
             migrations: migrate::Room::default(),
             system_is_short: false,

@@ -19,7 +19,7 @@
 //!    completions cannot be; stale `ConnId`s (a reply from another core) are known by their generation.
 //! 5. Bytes given to `on_data` are in a buffer of the core and are valid for the call only.
 //!
-//! Not here: what bytes mean, who owns which slot, output limits (`node`); queues between cores (`spsc`).
+//! Not here: what bytes mean, who owns which slot, output limits (`node`); queues between cores (`mesh`).
 
 mod alarm;
 mod bell;
@@ -342,7 +342,7 @@ pub trait CoreApp {
     fn end_of_turn(&mut self, io: &mut dyn Io) -> Turn;
 
     /// Asked before sleeping (R6): raise the sleep flag and look at the inbound rings once more; false where
-    /// something waits. `cross_core::baton::Batons::put_down` does both.
+    /// something waits. `mesh::Endpoints::may_sleep` does both.
     fn may_sleep(&mut self) -> bool {
         true
     }

@@ -7,25 +7,22 @@
 //!     callbacks of the ring --> Core::handle_*        end_of_turn: mesh -> run_runnable -> entries -> seal
 //!                                                       -> messages, verbs, sends, control -> wakes
 //!
-//! 1. A request for which a ring has no room waits here, in order; there is at most one for each
-//!    connection (rule R8). What the control plane has no room for waits likewise.
+//! 1. A request for which a ring has no room waits in the mesh, in order; there is at most one for each
+//!    connection (rule R8). What the control plane has no room for waits here.
 //! 2. The shared words are those of rule R11: the order's last number and one line a core.
 //! 3. A connection with TLS has a handshake or a link (`encrypted`), through which its bytes pass in both directions.
 //! 4. A connection belongs to the node or to the relays (`relays.rs`), which get the same calls.
 
 mod abandoned;
 mod encryption;
-mod help;
 mod log;
 mod relays;
 mod send;
+mod short_errand;
 mod snapshot;
 mod sync_commit;
 
-pub use help::Sleepers;
-
 use super::encrypted::{End, Handshakes, Link, Links};
-use super::help_pace::HelpPace;
 use super::lines::Lines;
 use super::load::Load;
 use super::memory_watch::MemoryWatch;
@@ -36,18 +33,18 @@ use crate::encryption::Tls;
 use crate::health::Verdict;
 use crate::listening::ClearPorts;
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
+use canary::{is_planted, Bug};
 use cluster::LogLevel;
-use cross_core::baton::Batons;
 use cross_core::order::Order;
 use node::core::TICK_MS;
-use node::{Core, Errand, FromControl, Message, Newcomer, Output, Replies, Share, ToCluster, ToControl};
+use node::{Core, FromControl, Message, Newcomer, Output, Replies, Share, ToCluster, ToControl};
 use replication::log::Sealed;
 use replication::HeldReplies;
 use resp::{Protocol, Reply};
 use runtime::control::Socket;
 use runtime::data::{CloseReason, ConnId, CoreApp, Io, Peer, Sent, Turn};
 use runtime::mailbox::{Receiver, Refused, Sender};
-use runtime::spsc::Endpoints;
+use runtime::mesh::Endpoints;
 use std::collections::{HashMap, VecDeque};
 use std::mem::ManuallyDrop;
 use std::sync::Arc;
@@ -61,15 +58,12 @@ const CONTROL_KEPT: usize = 64;
 /// How long a stop waits for batches and replies that are under way, microseconds.
 const STOP_GRACE_US: u64 = 2_000_000;
 
-/// The application of a core: everything that the core's thread owns. While that thread sleeps, another one may take a
-/// turn with it (`help.rs`).
+/// The application of a core: everything that the core's thread owns.
 pub struct App {
     /// The core. It is not dropped when the thread ends: to free every key would take long, and the process ends anyway.
     pub core: ManuallyDrop<Core>,
     /// This core's ends of the rings between cores.
     pub mesh: Endpoints<Message, Share>,
-    /// The applications of the cores that sleep.
-    pub batons: Arc<Batons<App>>,
     /// From the control plane.
     pub inbox: Receiver<Inbound>,
     /// To the cluster's executor; none in standalone mode.
@@ -105,9 +99,6 @@ pub struct App {
 pub struct State {
     turn_begun: bool,
     mail: bool,
-    /// What the hub has left here while the core slept. It stands before all mail.
-    errand: Option<Box<Errand>>,
-    waiting: Vec<VecDeque<Message>>,
     /// Messages that were taken from the rings, until the core has done what stands before them in the order.
     taken: Vec<(u8, Message)>,
     control: VecDeque<ToControl>,
@@ -142,8 +133,6 @@ pub struct State {
     sleep_us: u64,
     /// When this core goes on with a snapshot.
     snapshot_pace: SnapshotPace,
-    /// When this core takes the turns of others.
-    help_pace: HelpPace,
     /// Whether this core has time for the work at the desk.
     load: Load,
 }
@@ -208,7 +197,7 @@ impl App {
     fn unread(&self, io: &dyn Io) -> u64 {
         let all = u64::MAX >> (64 - self.mesh.cores());
         // This core has read all that was there when its turn began, and may be asleep for no other.
-        let quiet = self.mesh.asleep() | 1 << self.mesh.core();
+        let quiet = self.mesh.asleep(all) | 1 << self.mesh.core();
         all & !quiet | io.with_news(all & quiet)
     }
 
@@ -265,10 +254,6 @@ impl App {
     }
 
     fn read_mail(&mut self, io: &mut dyn Io) {
-        if let Some(errand) = self.state.errand.take() {
-            self.follow();
-            self.core.handle_control(FromControl::Run(errand));
-        }
         if !std::mem::take(&mut self.state.mail) {
             return;
         }
@@ -312,23 +297,10 @@ impl App {
 
     /// Hands messages to the other cores, in order, as far as there is room.
     fn push_messages(&mut self) {
-        let State { waiting, .. } = &mut self.state;
-        if waiting.len() < self.mesh.cores() {
-            waiting.resize_with(self.mesh.cores(), VecDeque::new);
-        }
         while let Some((to, message)) = self.core.poll_message() {
-            let to = usize::from(to);
             match message.is_answer() {
-                true => self.mesh.push_answer(to, message),
-                false => waiting[to].push_back(message),
-            }
-        }
-        for (to, queue) in waiting.iter_mut().enumerate() {
-            while let Some(message) = queue.pop_front() {
-                if let Err(message) = self.mesh.push_request(to, message) {
-                    queue.push_front(message);
-                    break;
-                }
+                true => self.mesh.push_answer(to.into(), message),
+                false => self.mesh.push_request(to.into(), message),
             }
         }
     }
@@ -524,7 +496,7 @@ impl App {
         let is_quiet = !self.core.is_sending()
             && self.state.control.is_empty()
             && self.state.relays.all.is_idle()
-            && self.state.waiting.iter().all(VecDeque::is_empty);
+            && !self.mesh.has_waiting_requests();
         self.core.clients_under_way().filter(|_| is_quiet)
     }
 
@@ -575,7 +547,6 @@ impl App {
             self.state.relays.all.handle_received(conn.to_u64(), bytes, io.now().mono_us);
         } else if self.state.stopping_since_us.is_none() {
             self.state.snapshot_pace.note_received(io.now().mono_us);
-            self.state.help_pace.note(1, bytes.len());
             self.begin();
             self.follow();
             let before = self.core.parsed();
@@ -702,7 +673,6 @@ impl CoreApp for App {
         }
         let mut taken = std::mem::take(&mut self.state.taken);
         self.mesh.drain(REQUESTS_A_TURN, |from, _lane, message| taken.push((from as u8, message)));
-        self.state.help_pace.note(taken.len(), 0);
         self.follow();
         for (from, message) in taken.drain(..) {
             self.core.handle_message(from, message);
@@ -740,7 +710,8 @@ impl CoreApp for App {
         }
         self.push_control();
         self.push_log();
-        let has_helped = self.mesh.cores() > 1 && self.attend_to_sleepers(io, !more);
+        let sleepers = slot::ones(self.mesh.publish()).filter(|_| !is_planted(Bug::SenderWakesNobody));
+        sleepers.for_each(|peer| io.peer_wake(peer.into()));
         if self.core.take_need_of_others() {
             self.exchange_memory();
             let me = io.core();
@@ -756,7 +727,7 @@ impl CoreApp for App {
         }
         match self.state.stopping_since_us {
             Some(since_us) => self.stop_turn(io, since_us, runnable),
-            None if has_helped || self.core.has_pushes() || self.core.is_due_in_order() => Turn::MoreWork,
+            None if self.core.has_pushes() || self.core.is_due_in_order() => Turn::MoreWork,
             None if more || writes || sleeps || was_behind && !self.is_control_behind() => Turn::MoreWork,
             None => Turn::Idle { deadline: self.next_wait(io) },
         }

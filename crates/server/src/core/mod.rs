@@ -2,12 +2,11 @@
 
 mod app;
 pub(crate) mod encrypted;
-mod help_pace;
 pub(crate) mod lines;
 mod load;
 pub(crate) mod memory_watch;
 mod owner;
 mod snapshot_pace;
 
-pub use app::{commands_now, App, Sleepers, State};
-pub use owner::Owner;
+pub use app::{commands_now, App, State};
+pub use owner::{Owner, Sleepers};

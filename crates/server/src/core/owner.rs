@@ -1,38 +1,69 @@
-//! The thread to which a core belongs. It has the core's application while it is awake, and leaves it in the core's baton
-//! while it sleeps.
+//! The thread to which a core belongs. On a replica, it leaves the core's application with the hub while it sleeps.
+//!
+//! The hub reads the primary's stream. If it woke a core for each write, and the core woke the hub with the result, a lightly
+//! loaded replica would sleep three times for a write. So the hub runs short errands by itself. It never waits for an
+//! application, and a core that wakes waits for one such errand at most.
 
 use super::App;
-use cross_core::baton::Batons;
+use cross_core::sleep::Line;
+use node::Errand;
 use runtime::clock::Now;
 use runtime::control::Socket;
 use runtime::data::{CloseReason, ConnId, CoreApp, Io, Peer, Sent, Turn};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+type Sleeper = Option<Box<App>>;
+
+const IS_ASLEEP: &str = "an application is with its owner or among the sleepers";
+
+/// The applications of a replica's sleeping cores.
+#[derive(Clone)]
+pub struct Sleepers(Arc<[Line<Mutex<Sleeper>>]>);
+
+impl Sleepers {
+    /// Makes an empty place for each core.
+    pub fn new(cores: usize) -> Sleepers {
+        Sleepers((0..cores).map(|_| Line::default()).collect())
+    }
+
+    /// Runs an errand if it is short and its core sleeps, and gives it back otherwise. Returns the core if the caller has to wake it.
+    pub fn run(&self, core: u8, errand: Box<Errand>) -> Result<impl Iterator<Item = usize>, Box<Errand>> {
+        match self.0[usize::from(core)].0.try_lock().as_deref_mut() {
+            Ok(Some(app)) => Ok(app.run_short_errand(errand)?.then_some(usize::from(core)).into_iter()),
+            _ => Err(errand),
+        }
+    }
+
+    fn lock(&self, core: usize) -> MutexGuard<'_, Sleeper> {
+        self.0[core].0.lock().expect("a panic of the hub ends the process")
+    }
+}
 
 /// What the loop of a core calls.
 pub struct Owner {
-    /// `None` while the thread sleeps.
+    /// `None` while the thread of a replica sleeps.
     app: Option<Box<App>>,
     core: usize,
-    batons: Arc<Batons<App>>,
+    sleepers: Sleepers,
 }
 
 impl Owner {
     /// Makes the owner of an application.
-    pub fn new(app: App) -> Owner {
-        Owner { core: app.mesh.core(), batons: Arc::clone(&app.batons), app: Some(Box::new(app)) }
+    pub fn new(app: App, sleepers: Sleepers) -> Owner {
+        Owner { core: app.mesh.core(), sleepers, app: Some(Box::new(app)) }
     }
 
     /// Shows the core, whether it sleeps or not.
     pub fn look_at<R>(&self, look: impl FnOnce(&node::Core) -> R) -> R {
         match &self.app {
             Some(app) => look(&app.core),
-            None => self.batons.look_at(self.core, |app| look(&app.core)).expect("it is in its baton"),
+            None => look(&self.sleepers.lock(self.core).as_ref().expect(IS_ASLEEP).core),
         }
     }
 
-    /// Ends it, and returns the application.
+    /// Ends the owner, and returns the application.
     pub fn into_app(self) -> App {
-        *self.app.unwrap_or_else(|| self.batons.pick_up(self.core))
+        *self.app.or_else(|| self.sleepers.lock(self.core).take()).expect(IS_ASLEEP)
     }
 
     #[inline(always)]
@@ -79,13 +110,17 @@ impl CoreApp for Owner {
     }
 
     fn may_sleep(&mut self) -> bool {
-        self.app = self.app.take().and_then(|app| self.batons.put_down(self.core, app).err());
-        self.app.is_none()
+        let sleeps = self.app().mesh.may_sleep();
+        if sleeps && self.app().core.is_replica() {
+            *self.sleepers.lock(self.core) = self.app.take();
+        }
+        sleeps
     }
 
     fn woke(&mut self) {
         if self.app.is_none() {
-            self.app.insert(self.batons.pick_up(self.core)).core.end_helped_turn();
+            self.app = self.sleepers.lock(self.core).take();
         }
+        self.app().mesh.woke();
     }
 }

@@ -10,14 +10,8 @@ use std::cell::Cell;
 pub enum Bug {
     /// A core runs what has come before it has done its shares of earlier entries.
     ListensFirst,
-    /// A helper leaves the flag of a sleeping core down, and does not wake the core.
-    HelperLeavesFlagDown,
-    /// A helped turn runs what has come before it has done the shares of earlier entries.
-    HelperListensFirst,
-    /// A core sleeps on after a helped turn that has left it something to send.
-    SleepsOnWork,
-    /// A core sleeps on after a helped turn has given a push to a client whose last send has not been seen to end.
-    SleepsOnSend,
+    /// A sender takes the flag of a sleeping core down, and does not wake the core.
+    SenderWakesNobody,
     /// A core whose keys are lent forgets that the receiver of its snapshot has taken some of it.
     LenderDropsAcknowledgements,
     /// Expiry begins its slot anew whenever all keys of the core are lent.

@@ -98,8 +98,6 @@ pub struct Summary {
     pub hand_overs: u64,
     /// Starts of nodes with more than one core.
     pub starts_with_cores: u64,
-    /// Turns that cores took for sleeping ones, under a light load.
-    pub helped_turns: u64,
     /// Snapshots that were saved.
     pub snapshots: u64,
     /// Rewrites of an AOF that were completed.

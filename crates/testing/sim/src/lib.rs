@@ -25,4 +25,4 @@ mod queues;
 mod shipping;
 pub mod world;
 
-pub use world::{run, run_with_help, run_with_long_hold, Failure};
+pub use world::{run, run_with_long_hold, Failure};

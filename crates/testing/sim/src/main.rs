@@ -144,18 +144,16 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         |part| vec![part],
     );
     parts.into_iter().try_for_each(|part| match part {
-        Part::Cores => {
-            sim::run(seed).and_then(|()| sim::run_with_help(seed)).and_then(|()| match seed % 100 {
-                0 => sim::busy::run(seed),
-                1..=20 => sim::crowd::run(seed),
-                21..=30 => sim::listeners::run(seed),
-                31..=35 => fleet::run_light_load(seed).map(drop),
-                36 => fleet::run_cache(seed).map(drop),
-                37..=46 => fleet::run_search(seed).map(drop),
-                47..=79 => sim::run_with_long_hold(seed),
-                _ => Ok(()),
-            })
-        }
+        Part::Cores => sim::run(seed).and_then(|()| match seed % 100 {
+            0 => sim::busy::run(seed),
+            1..=20 => sim::crowd::run(seed),
+            21..=30 => sim::listeners::run(seed),
+            31..=35 => fleet::run_light_load(seed).map(drop),
+            36 => fleet::run_cache(seed).map(drop),
+            37..=46 => fleet::run_search(seed).map(drop),
+            47..=79 => sim::run_with_long_hold(seed),
+            _ => Ok(()),
+        }),
         Part::Crowds => sim::crowd::run(seed),
         Part::Forming => fleet::run_forming(seed).map(print),
         Part::Growing => fleet::run_growing(seed).map(print),

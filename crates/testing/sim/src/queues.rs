@@ -21,9 +21,8 @@ pub const QUEUES: [Key; 4] = ["a", "e", "i", "m"];
 const MORE_CLIENTS: usize = 8;
 
 /// Runs a seed, and fails if one of the checks does.
-pub fn run(seed: u64, helps: bool) -> Result<(), Failure> {
+pub fn run(seed: u64) -> Result<(), Failure> {
     let mut world = World::new(seed, World::queue_op);
-    world.helps = helps;
     if seed % 32 >= 24 {
         (0..MORE_CLIENTS).for_each(|_| world.connect_anywhere(World::disturbing_op));
     }

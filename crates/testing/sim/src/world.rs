@@ -5,9 +5,8 @@
 //! 3. As in production, messages and replies leave a core only after its seal (rule R1).
 //!
 //! `workload` makes the commands of the clients. `hold` holds their writes for a while. `replay` compares the log with
-//! the keys in the end. `help` has the turns that one core takes for another.
+//! the keys in the end.
 
-mod help;
 mod hold;
 mod inquiries;
 mod long_hold;
@@ -82,10 +81,6 @@ pub(crate) struct World {
     inquiries: inquiries::Inquiries,
     /// Whether a turn takes everything that has come for the core, as under load. Otherwise it takes one thing.
     has_full_turns: bool,
-    /// Whether most messages are delivered in helped turns.
-    pub(crate) helps: bool,
-    /// Whether a client sends its next pipeline only when it has all answers.
-    awaits_answers: bool,
     /// Keys on their way to another server.
     shipments: VecDeque<Shipment>,
     /// Keys with their values that have arrived at another server, and how many times.
@@ -97,16 +92,7 @@ const TICKS: usize = 200;
 
 /// Runs a seed, and fails if a checker finds something wrong.
 pub fn run(seed: u64) -> Result<(), Failure> {
-    run_workload(seed, false)
-}
-
-/// Does the same as [`run`], and lets the cores take each other's turns.
-pub fn run_with_help(seed: u64) -> Result<(), Failure> {
-    run_workload(seed, true)
-}
-
-fn run_workload(seed: u64, helps: bool) -> Result<(), Failure> {
-    catch_panic(|| interleave(seed, helps)).unwrap_or_else(|what| Err(Failure { seed, what }))
+    catch_panic(|| interleave(seed)).unwrap_or_else(|what| Err(Failure { seed, what }))
 }
 
 /// Calls a function. If it panics, returns the message of the panic as an error.
@@ -118,16 +104,14 @@ pub(crate) fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, String> {
 }
 
 /// Runs the workload that belongs to a seed, and checks the answers, the keys and the log.
-fn interleave(seed: u64, helps: bool) -> Result<(), Failure> {
+fn interleave(seed: u64) -> Result<(), Failure> {
     if seed % 4 == 3 {
-        return queues::run(seed, helps);
+        return queues::run(seed);
     }
     let mut world = match seed % 4 {
         1 => World::new(seed, World::leaving_op),
-        2 if helps => World::with_cheap_commands(seed),
         _ => World::new(seed, World::op),
     };
-    world.helps = helps;
     world.inquiries.planned = if seed % 7 == 5 { 4 } else { 0 };
     world.use_scripts_sometimes(seed);
     world.use_trials_sometimes(seed);
@@ -228,8 +212,6 @@ impl World {
             hold: Hold::Over,
             inquiries: Default::default(),
             has_full_turns: false,
-            helps: false,
-            awaits_answers: false,
             shipments: VecDeque::new(),
             away: BTreeMap::new(),
             random,
@@ -404,7 +386,7 @@ impl World {
     fn client_sends(&mut self) {
         let number = self.pick_client();
         let (step, client) = (self.step, &mut self.clients[number]);
-        if client.gone || self.awaits_answers && client.answered < client.events.len() {
+        if client.gone {
             return;
         }
         for op in client.plan.pop_front().unwrap_or_default() {
@@ -467,9 +449,6 @@ impl World {
     fn deliver(&mut self, from: usize, to: usize) {
         if self.busy == Some(to) {
             return;
-        }
-        if self.helps && self.random.below(4) > 0 {
-            return self.help(to);
         }
         if self.has_full_turns && self.random.below(4) == 0 {
             return self.full_turn(to);

@@ -41,13 +41,6 @@ in_chunks!(
     known_seeds: [12_697, 151_530, 905_892, 2_124_157],
 );
 
-in_chunks!(
-    cores_that_take_each_others_turns_agree,
-    |seeds| run_all(seeds, sim::run_with_help),
-    from_0: 0..500,
-    from_500: 500..1_000,
-);
-
 #[test]
 fn clients_that_give_up_in_a_long_hold_make_way() {
     run_all(0..600, sim::run_with_long_hold);
@@ -73,7 +66,7 @@ fn a_full_cache_keeps_the_keys_in_use() {
 
 #[test]
 fn no_core_sleeps_on_a_message_a_reply_or_a_push() {
-    assert!(run_all(0..40, fleet::run_light_load).iter().any(|run| run.helped_turns > 20));
+    run_all(0..40, fleet::run_light_load);
 }
 
 #[test]
@@ -453,17 +446,8 @@ mod canary {
     }
 
     #[test]
-    fn a_helper_that_listens_before_it_has_caught_up_is_noticed() {
-        // Few seeds have the pattern. The first one here is known to.
-        let seeds = [1_886].into_iter().chain((2..20_000).step_by(4));
-        assert_found(Bug::HelperListensFirst, seeds, sim::run_with_help, &["no order", "the node holds"]);
-    }
-
-    #[test]
     fn a_core_that_is_left_asleep_is_noticed() {
-        for bug in [Bug::HelperLeavesFlagDown, Bug::SleepsOnWork, Bug::SleepsOnSend] {
-            assert_found(bug, 0..40, fleet::run_light_load, &["a core sleeps on"]);
-        }
+        assert_found(Bug::SenderWakesNobody, 0..40, fleet::run_light_load, &["a core sleeps on"]);
     }
 
     #[test]

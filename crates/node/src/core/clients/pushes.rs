@@ -123,7 +123,7 @@ impl Core {
     /// Gives pushes to the clients of this core that are among their receivers.
     pub(crate) fn deliver(&mut self, pushes: &[Arc<Push>]) {
         let core = self.id;
-        self.helped.has_delivered = true;
+        self.pushes.note_delivery();
         for group in pushes.chunk_by(|a, b| Receivers::are_same_on(core, &a.to, &b.to)) {
             self.deliver_together(group);
         }

@@ -2,7 +2,6 @@
 
 pub(crate) mod alone;
 pub(crate) mod divide;
-pub(crate) mod helped;
 pub(crate) mod lease;
 pub(crate) mod order;
 pub(crate) mod tour;

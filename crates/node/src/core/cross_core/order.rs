@@ -71,11 +71,6 @@ impl Order {
         self.guest = Some(guest);
     }
 
-    /// Returns the tasks of the shares that wait.
-    pub fn tasks(&self) -> impl Iterator<Item = &Task> {
-        self.waiting.iter().map(|(_, share)| &share.task)
-    }
-
     /// Whether nothing waits.
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty() && self.kept.is_empty()

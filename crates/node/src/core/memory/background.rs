@@ -165,6 +165,25 @@ impl Core {
         expiry.map_or(most, |at| (at + 1).saturating_sub(now.unix_ms()).min(most)).max(TICK_MS)
     }
 
+    /// Returns whether a turn would run nothing but what has just come.
+    pub(crate) fn is_at_rest(&self, now: commands::Now) -> bool {
+        self.is_calm()
+            && self.locks.idle()
+            && self.parked.is_empty()
+            && self.departures.is_empty()
+            && self.loans.are_over()
+            && self.tours.are_over()
+            && self.searches.is_empty()
+            && self.blocked.is_settled()
+            && !self.waiters.has_ready()
+            && !self.order.has_late_commands()
+            && !self.order.is_visited
+            && self.order.admits == crate::locks::Admits::All
+            && self.roles.pending.is_empty()
+            && self.loading.is_none()
+            && self.next_wait_ms().is_none_or(|at| at > now.unix_ms())
+    }
+
     /// Does the part of a tick for which the core has to be open.
     pub(crate) fn look_after_keys(&mut self) {
         let now_ms = self.engine.now.unix_ms();
@@ -211,13 +230,7 @@ impl Core {
         }
         let loads = self.loading.is_some() && self.load_some();
         let drops = self.engine.keyspace.has_unnamed() && self.log_some_drops();
-        // What indexing costs is not known before, so it is left to the core's own thread.
-        let indexes = self.has_indexing()
-            && if self.helped.is_under_way() {
-                self.engine.keyspace.has_changes()
-            } else {
-                self.search_some()
-            };
+        let indexes = self.has_indexing() && self.search_some();
         works || frees || loads || drops || indexes || self.fullness.is_evicting
     }
 

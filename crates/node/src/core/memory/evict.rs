@@ -286,7 +286,7 @@ impl Core {
     /// Evicts keys that use so many bytes. Returns false if commands that need memory have to be refused.
     fn evict(&mut self, excess: i64, limit: i64) -> bool {
         let used = self.used_by_node();
-        let Core { engine, locks, fullness, helped, .. } = self;
+        let Core { engine, locks, fullness, .. } = self;
         let replication = &engine.facts.replication;
         // With sync commit, a replica has to keep what it has acknowledged.
         let is_copy = engine.gates.sync == engine::SyncGate::Replica;
@@ -340,7 +340,7 @@ impl Core {
         let evicted = keyspace.evict(
             victims,
             now_ms,
-            Demand { bytes, steps: helped.eviction_steps(budget), bar },
+            Demand { bytes, steps: budget, bar },
             |slot| may_remove(locks, &facts.routing, slot),
             |db, key| {
                 log.append_in(log.change_of(key), db, |bytes| {

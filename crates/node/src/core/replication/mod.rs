@@ -7,4 +7,5 @@ pub(crate) mod lost_slots;
 pub(crate) mod own_keys;
 pub(crate) mod promotion;
 pub(crate) mod roles;
+mod short_errand;
 pub(crate) mod write_pause;

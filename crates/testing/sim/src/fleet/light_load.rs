@@ -1,4 +1,4 @@
-//! A node whose cores mostly sleep, so that they take each other's turns (rule R15).
+//! A node whose cores mostly sleep, so that each message has to wake its receiver (rule R6).
 //!
 //! One client sends something at a time. If a core sleeps on a message, a reply or a push, its next tick mends that. So each
 //! answer has to be right, and to come long before a tick would bring it.
@@ -71,8 +71,6 @@ impl Fleet {
                 }
             }
         }
-        let process = self.hosts[0].process.as_ref().ok_or("the node has ended")?;
-        self.summary.helped_turns = process.of_cores(|core| core.facts().totals.helped_turns).sum();
         Ok(())
     }
 
