@@ -8,15 +8,15 @@
 //! Parts come in any order, but between a part that ends within an entry and the next of the same core there must be
 //! nothing. What others send meanwhile is kept: they stop by themselves when too much is on its way.
 
-use node::{SnapshotPart, SnapshotState};
+use node::{SnapshotPart, SnapshotState, SnapshotTally};
 use std::collections::VecDeque;
 
 /// Puts the parts of a snapshot in an order.
 #[derive(Debug)]
 pub struct Joiner {
     id: u64,
-    /// Cores that will send more.
-    missing: usize,
+    slices: u8,
+    tally: SnapshotTally,
     /// The core whose entry is not whole.
     within: Option<u8>,
     waiting: VecDeque<SnapshotPart>,
@@ -25,11 +25,12 @@ pub struct Joiner {
 }
 
 impl Joiner {
-    /// For the snapshot of this cut, of so many cores.
-    pub fn new(id: u64, cores: u8) -> Joiner {
+    /// For the snapshot of this cut, of so many slices.
+    pub fn new(id: u64, slices: u8) -> Joiner {
         Joiner {
             id,
-            missing: usize::from(cores),
+            slices,
+            tally: SnapshotTally::default(),
             within: None,
             waiting: VecDeque::new(),
             ready: VecDeque::new(),
@@ -48,7 +49,7 @@ impl Joiner {
         while let Some(at) = self.waiting.iter().position(|part| may_follow(self.within, part)) {
             let part = self.waiting.remove(at).expect("just found");
             self.within = (part.state == SnapshotState::Within).then_some(part.core);
-            self.missing -= usize::from(part.state == SnapshotState::Complete);
+            self.tally.add(part.tally);
             self.is_broken |= part.state == SnapshotState::Broken;
             self.ready.push_back(part);
         }
@@ -59,9 +60,9 @@ impl Joiner {
         self.ready.pop_front()
     }
 
-    /// Whether every core has sent its last part, and all were taken.
+    /// Whether all parts of all slices have come, and were taken.
     pub fn is_complete(&self) -> bool {
-        self.missing == 0 && self.ready.is_empty()
+        self.tally.is_complete(self.slices) && self.ready.is_empty()
     }
 
     /// Whether it can never be complete: another cut is needed.
@@ -95,9 +96,9 @@ mod tests {
                 id: 1,
                 core,
                 bytes: vec![number as u8],
-                keys: 0,
-                newer: Default::default(),
                 state,
+                tally: SnapshotTally { finished: u8::from(state == Complete), ..Default::default() },
+                ..Default::default()
             });
             order.extend(std::iter::from_fn(|| joiner.poll_part()).map(|part| part.bytes[0]));
         }
@@ -106,25 +107,23 @@ mod tests {
     }
 
     #[test]
+    fn it_waits_for_every_core_that_has_held_a_slice() {
+        let mut joiner = Joiner::new(1, 1);
+        for (core, finished, moves, given) in [(2, 1, 2, 0), (0, 0, 0, 1), (1, 0, 0, 1)] {
+            assert!(!joiner.is_complete());
+            let tally = SnapshotTally { finished, moves, given };
+            joiner.handle_part(SnapshotPart { id: 1, core, state: Complete, tally, ..Default::default() });
+            assert!(joiner.poll_part().is_some());
+        }
+        assert!(joiner.is_complete());
+    }
+
+    #[test]
     fn one_broken_core_breaks_it() {
         let mut joiner = Joiner::new(1, 2);
-        joiner.handle_part(SnapshotPart {
-            id: 7,
-            core: 0,
-            bytes: Vec::new(),
-            keys: 0,
-            newer: Default::default(),
-            state: Broken,
-        });
+        joiner.handle_part(SnapshotPart { id: 7, state: Broken, ..Default::default() });
         assert!(!joiner.is_broken(), "that was another snapshot");
-        joiner.handle_part(SnapshotPart {
-            id: 1,
-            core: 0,
-            bytes: Vec::new(),
-            keys: 0,
-            newer: Default::default(),
-            state: Broken,
-        });
+        joiner.handle_part(SnapshotPart { id: 1, state: Broken, ..Default::default() });
         assert!(joiner.is_broken());
     }
 }

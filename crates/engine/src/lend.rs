@@ -1,32 +1,38 @@
-//! All keys of a core, lent to another one that needs every key of the node for a while.
+//! Keys on their way to another core, with their indexes and the state of a running snapshot.
 //!
 //! ```text
-//!     lend_all --> borrow_all .. commands of one client .. return_all --> take_back_all
+//!     for good:     give_slice --> take_slice
+//!     for a while:  lend_all --> borrow_all .. commands of one client .. return_all --> take_back_all
 //! ```
 //!
-//! A snapshot that the lender is writing goes with its keys: what is changed is written to it before, as at home. What its
-//! receiver says meanwhile waits at home ([`Missed`]).
+//! A snapshot that the lender is writing goes with its keys: what is changed is written to it before, as at home.
 
-use super::{Engine, Snapshot};
-use canary::{is_planted, Bug};
+use super::Engine;
+use crate::snapshot::{SliceSnapshot, Snapshot};
 use commands::indexing::LentIndexes;
 use keyspace::LentKeys;
 
-/// The messages for a snapshot that have come while it was lent.
-pub(crate) struct Missed {
-    pub id: u64,
-    /// How many bytes its receiver has taken.
-    pub taken: usize,
-    /// Whether nobody wants it any more.
-    pub is_ended: bool,
+/// A slice that moves to another core. It must arrive there.
+#[must_use]
+pub struct Slice {
+    keys: keyspace::Slice,
+    indexes: LentIndexes,
+    snapshot: Option<SliceSnapshot>,
+}
+
+impl Slice {
+    /// Returns which slice it is.
+    pub fn number(&self) -> u8 {
+        self.keys.number()
+    }
 }
 
 /// The keys of one core, with their indexes and the snapshot that it is writing. They must come back to it.
 #[must_use]
 pub struct LentCore {
     keys: LentKeys,
-    /// `None` while the borrower uses them.
-    indexes: Option<LentIndexes>,
+    /// Empty while the borrower uses the indexes.
+    indexes: LentIndexes,
     snapshot: Option<Box<Snapshot>>,
 }
 
@@ -36,6 +42,11 @@ impl LentCore {
         self.keys.home()
     }
 
+    /// Returns the slices that the core holds.
+    pub fn slices(&self) -> u64 {
+        self.keys.slices()
+    }
+
     /// Returns the snapshot that the core is writing.
     pub(crate) fn snapshot(&mut self) -> Option<&mut Snapshot> {
         self.snapshot.as_deref_mut()
@@ -43,27 +54,55 @@ impl LentCore {
 }
 
 impl Engine {
+    /// Returns whether a slice of this core can move at present. The caller checks that none of its slots is locked or lent.
+    pub fn may_give_slice(&self, slice: u8) -> bool {
+        self.keyspace.may_give_slice(slice) && !self.has_borrowed_keys() && !self.snapshot_keeps_slice(slice)
+    }
+
+    /// Takes out a slice that may move.
+    pub fn give_slice(&mut self, slice: u8) -> Slice {
+        let indexes = self.facts.indexes.give_slice(slice, &mut self.keyspace);
+        let snapshot = self.give_walk(slice);
+        Slice { keys: self.keyspace.give_slice(slice), indexes, snapshot }
+    }
+
+    /// Takes over a slice from another core.
+    pub fn take_slice(&mut self, Slice { keys, indexes, snapshot }: Slice) {
+        let number = keys.number();
+        self.follow_catalog();
+        self.facts.indexes.take_slice(indexes, &mut self.keyspace);
+        self.keyspace.take_slice(keys);
+        snapshot.into_iter().for_each(|snapshot| self.take_walk(number, snapshot));
+    }
+
+    /// Has a core without slices observe the keys of all indexes, before it gets any key. Tours that change the indexes may have
+    /// left it out.
+    #[inline]
+    pub fn follow_catalog(&mut self) {
+        if self.keyspace.slices() == 0 && !self.has_borrowed_keys() {
+            self.facts.indexes.follow(&self.facts.node.definitions.catalog(), &mut self.keyspace);
+        }
+    }
+
     /// Takes out all keys of this core. No slot of it may be lent, and no key busy.
     pub fn lend_all(&mut self) -> LentCore {
-        let snapshot = self.snapshot.take();
-        self.lent_snapshot = snapshot.as_ref().map(|lent| Missed { id: lent.id, taken: 0, is_ended: false });
-        let indexes = Some(self.facts.indexes.lend(self.keyspace.setup().core));
-        LentCore { keys: self.keyspace.lend_all(), indexes, snapshot }
+        let indexes = self.facts.indexes.lend(self.keyspace.slices());
+        LentCore { keys: self.keyspace.lend_all(), indexes, snapshot: self.lend_snapshot() }
     }
 
     /// Takes over all keys of another core, until [`Engine::return_all`].
-    pub fn borrow_all(&mut self, lent: LentCore) {
-        let LentCore { keys, indexes, snapshot } = lent;
-        indexes.into_iter().for_each(|indexes| self.facts.indexes.borrow(indexes));
+    pub fn borrow_all(&mut self, LentCore { keys, indexes, snapshot }: LentCore) {
+        self.follow_catalog();
+        self.facts.indexes.borrow(indexes);
         let hull = self.keyspace.borrow_all(keys);
-        self.guests.push(LentCore { keys: hull, indexes: None, snapshot });
+        self.guests.push(LentCore { keys: hull, indexes: LentIndexes::default(), snapshot });
     }
 
     /// Gives back what was borrowed from other cores.
     pub fn return_all(&mut self) -> Vec<LentCore> {
         let guests = std::mem::take(&mut self.guests);
         let give_back = |LentCore { keys, snapshot, .. }| {
-            let indexes = Some(self.facts.indexes.give_back(keys.home()));
+            let indexes = self.facts.indexes.give_back(keys.slices());
             LentCore { keys: self.keyspace.return_all(keys), indexes, snapshot }
         };
         guests.into_iter().map(give_back).collect()
@@ -72,33 +111,26 @@ impl Engine {
     /// Takes this core's keys back.
     pub fn take_back_all(&mut self, lent: LentCore) {
         self.keyspace.take_back_all(lent.keys);
-        let (indexes, catalog) =
-            (lent.indexes.expect("they have come back"), self.facts.node.definitions.catalog());
-        self.facts.indexes.take_back(indexes, &catalog, &mut self.keyspace);
-        self.snapshot = lent.snapshot;
-        let Some(Missed { id, taken, is_ended }) = self.lent_snapshot.take() else { return };
-        if is_ended {
-            self.end_snapshot(id);
-        } else if !is_planted(Bug::LenderDropsAcknowledgements) {
-            self.snapshot_taken(id, taken);
-        }
-        // The borrower may have written keys before it changed them.
-        self.send_written();
+        let catalog = self.facts.node.definitions.catalog();
+        self.facts.indexes.take_back(lent.indexes, &catalog, &mut self.keyspace);
+        self.take_back_snapshot(lent.snapshot);
     }
 
-    /// Whether keys of other cores are here.
+    /// Returns whether all keys of other cores are here.
+    #[inline]
     pub fn has_borrowed_keys(&self) -> bool {
         !self.guests.is_empty()
     }
 
-    /// Whether this core's snapshot is lent with its keys.
-    pub fn has_lent_snapshot(&self) -> bool {
-        self.lent_snapshot.is_some()
+    /// Returns whether this core holds or has borrowed every slice of the node.
+    pub fn has_all_slices(&self) -> bool {
+        let here = self.guests.iter().fold(self.keyspace.slices(), |here, guest| here | guest.slices());
+        here.count_ones() == u32::from(self.keyspace.setup().cores)
     }
 
-    /// Whether a snapshot may lack keys that are here.
+    /// Returns whether a snapshot may lack keys that are here.
     #[inline]
     pub(crate) fn has_snapshot(&self) -> bool {
-        self.snapshot.is_some() || self.has_borrowed_keys()
+        self.writes_snapshot() || self.has_borrowed_keys()
     }
 }

@@ -39,7 +39,7 @@ use commands::{
 use config::Config;
 pub use confined::is_confined;
 use keyspace::{Access, Expired, ExpiredKey, Keyspace, Pin, Place, Touch, View};
-pub use lend::LentCore;
+pub use lend::{LentCore, Slice};
 pub use quanta::Clock;
 pub use random::Random;
 use replication::sync::Changed;
@@ -50,9 +50,7 @@ pub use script::{BusyKey, CoreState, Scope, ScriptStop};
 use script::{Scripts, UNKNOWN_CORE};
 pub use settings::Settings;
 use slot::{Slot, SlotSet};
-pub use snapshot::{Snapshot, Written};
-pub use snapshot::{SnapshotFormat, SnapshotPart, SnapshotState, SNAPSHOT_AHEAD};
-use std::collections::VecDeque;
+pub use snapshot::{SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally, SNAPSHOT_AHEAD};
 use std::sync::Arc;
 pub use stopwatch::{Begun, Stopwatch};
 
@@ -165,22 +163,16 @@ pub struct Engine {
     pub effects: Effects,
     /// Who listens to what.
     pub audience: Arc<Audience>,
-    /// The snapshot that is being written.
-    pub snapshot: Option<Box<Snapshot>>,
-    /// What the control plane has said of that snapshot while it is lent with the keys.
-    lent_snapshot: Option<lend::Missed>,
+    /// What this core writes of a snapshot.
+    snapshots: snapshot::Snapshots,
     /// The slots that move atomically to other nodes.
     exports: exports::Exports,
     /// The other cores whose keys are here, all of them.
-    pub guests: Vec<LentCore>,
+    guests: Vec<LentCore>,
     /// Scripts, and the one that runs.
     scripts: Scripts,
     /// The transaction that has run last.
     pub last_transaction: Option<Box<Transaction>>,
-    /// Huge values of snapshots that were given up.
-    pub unread: Vec<Reading>,
-    /// Parts of snapshots for the control plane.
-    pub parts: VecDeque<SnapshotPart>,
     /// Whether all keys of a database were deleted in this turn, and whether those of all databases were.
     pub flushed: Option<bool>,
 }
@@ -207,14 +199,11 @@ impl Engine {
             gates: Gates::OPEN,
             random: Random::new(seed),
             effects,
-            snapshot: None,
-            lent_snapshot: None,
+            snapshots: snapshot::Snapshots::default(),
             exports: exports::Exports::default(),
             guests: Vec::new(),
             scripts: Scripts::default(),
             last_transaction: None,
-            unread: Vec::new(),
-            parts: VecDeque::new(),
             flushed: None,
         }
     }
@@ -241,8 +230,7 @@ impl Engine {
 
     /// Whether a slot is at home on this core.
     pub fn is_home(&self, slot: Slot) -> bool {
-        let setup = self.keyspace.setup();
-        slot::home_of(slot, setup.cores) == setup.core
+        self.keyspace.holds(slot)
     }
 
     /// Looks a command up and finds where its first key is.

@@ -43,7 +43,7 @@ pub use crate::core::{
 };
 pub use crate::output::{Output, Replies};
 pub use commands::Now;
-pub use engine::{BusLoad, Random, SnapshotFormat, SnapshotPart, SnapshotState};
+pub use engine::{BusLoad, Random, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally};
 pub use message::{ConnId, Cut, Message};
 pub use replication::log::Sealed;
 pub use share::Share;

@@ -67,8 +67,8 @@ pub enum Message {
     Abandoned(Box<[ConnId]>),
     /// To its home: a client has written this key to a replica, and it will expire.
     OwnKey(Box<OwnKey>),
-    /// To every core: a round of the query with this name.
-    Ask(u64, Box<commands::indexing::Ask>),
+    /// To the holder of some slices: a wave of a query.
+    Ask(Box<crate::searches::Asked>),
     /// Answer, to the core of a query.
     Told(Box<crate::searches::Answered>),
     /// Answer, to a client's own core: a key that it waits for is ready.

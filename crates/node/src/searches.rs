@@ -1,7 +1,7 @@
-//! The queries that a core has begun, and the jobs that it does for the queries of all cores.
+//! The queries that a core has begun (`queries.rs`), and the jobs that it does for the queries of all cores (`jobs.rs`).
 //!
 //! ```text
-//!     the client's core --Message::Ask--> every core: a job, in steps at the ends of turns --Message::Told--> the client's core
+//!     the client's core --Message::Ask--> each core with slices: a job, in steps --Message::Told--> the client's core
 //! ```
 //!
 //! 1. The cores work side by side, and no core is closed. So a query shows no single moment: it has every document that matches
@@ -10,235 +10,208 @@
 //! 3. A connection has one query at most, so asks go by the ring that always has room.
 //! 4. In a cluster, MIGRATE deletes no key while a job that has begun may still come to it. No further job begins meanwhile.
 //! 5. Queries of clients that have closed are cancelled before they keep new clients out (`half_closed.rs`). Deletions are not.
+//! 6. Asks and answers name their slices. An ask follows a slice that has left, and a job is split when some of its slices move.
 //!
-//! Not here: what a job does (`commands::indexing`); the core's part (`core/jobs.rs`).
+//! Not here: what a job does (`commands::indexing`); what the core does with an [`Action`] (`core/searches.rs`).
 
-use crate::control::PartReply;
-use crate::message::{Batch, ConnId};
-use commands::indexing::{Ask, Gaps, Job, Owners, Query, Step, Task, Told};
-use commands::CommandError;
+mod jobs;
+mod queries;
+
+pub use jobs::SliceJobs;
+
+use crate::control::{PartReply, PartRequest};
+use crate::locks::Locks;
+use crate::message::{Batch, ConnId, Message, Work};
+use commands::indexing::{Answer, Ask, Job, Next, Query, Wave};
 use engine::Engine;
-use std::collections::{HashMap, VecDeque};
+use jobs::Jobs;
+use queries::{Queries, Running};
+use slot::Homes;
+use std::collections::VecDeque;
 
-/// The budget of a step, for about a millisecond.
-const STEP: usize = 20_000;
-/// So many jobs end in a turn at most.
-const JOBS: usize = 16;
-/// For how long a query rests before it asks again by the same routing map.
-const REST_MS: u64 = 20;
+/// The wave of a query: its core, and its number there.
+#[derive(Clone, Copy)]
+struct WaveId {
+    core: u8,
+    number: u64,
+}
 
-/// The answer of a core to a query.
+/// A wave of a query, for some slices.
+pub struct Asked {
+    wave: WaveId,
+    slices: u64,
+    ask: Ask,
+}
+
+/// The answer of some slices to a wave.
 pub struct Answered {
-    /// The name of the query.
-    pub query: u64,
-    /// The answer.
-    pub told: Told,
-    /// What it leaves to other nodes.
-    pub gaps: Gaps,
+    wave: u64,
+    answer: Answer,
     /// No change that it shows has a higher log number.
     pub highest: u64,
+}
+
+/// What the core has to do for its searches.
+pub(crate) enum Action {
+    /// To send a message to another core.
+    Send(u8, Message),
+    /// To have another node asked.
+    AskNode(Box<PartRequest>),
+    /// To answer the next command of a batch.
+    Reply(Box<Batch>, Box<Query>),
+    /// To plan the next command of a batch again.
+    Resume(Box<Batch>),
+    /// To let MIGRATE delete its keys (rule 4).
+    ReleaseKeys,
+    /// To wake the parked cores, because a query or an index takes long.
+    WakeCores,
 }
 
 /// The queries and jobs of a core.
 #[derive(Default)]
 pub(crate) struct Searches {
-    /// Each with the number of answers that its wave lacks.
-    queries: HashMap<u64, (Box<Batch>, Query, usize)>,
-    /// Each with the end of its rest, and the version of the routing map at the beginning.
-    resting: VecDeque<(Box<Batch>, Query, u64, Option<u64>)>,
-    owners: Owners,
-    /// Whether a MIGRATE waits for jobs (rule 4).
-    keys_wait: bool,
-    /// Each with the core and the name of its query.
-    jobs: VecDeque<(u8, u64, Job)>,
-    ended: VecDeque<(u8, Answered)>,
-    /// Whether the core lends no slots for the sake of a step (rule 2).
-    pub has_closed: bool,
+    queries: Queries,
+    jobs: Jobs,
+    actions: VecDeque<Action>,
 }
 
 impl Searches {
-    /// Whether nothing is under way.
+    /// Returns whether nothing is under way.
     #[inline]
     pub fn is_empty(&self) -> bool {
-        self.jobs.is_empty()
-            && self.ended.is_empty()
-            && self.queries.is_empty()
-            && self.resting.is_empty()
-            && !self.has_closed
-            && !self.keys_wait
+        self.jobs.is_idle() && self.queries.is_empty() && self.actions.is_empty()
     }
 
-    /// Whether jobs wait for their next steps.
-    pub fn has_jobs(&self) -> bool {
-        !self.jobs.is_empty()
+    /// Returns whether jobs or actions wait.
+    pub fn has_work(&self) -> bool {
+        self.jobs.has_any() || !self.actions.is_empty()
     }
 
-    /// Returns the slots of each node, in a cluster.
-    pub fn owners(&mut self, engine: &Engine) -> &Owners {
-        engine.facts.routing.iter().for_each(|routing| self.owners.follow(routing));
-        &self.owners
-    }
-
-    /// Keeps a query until its wave has so many answers. Returns it if that is none.
-    pub fn begin_wave(
-        &mut self,
-        name: u64,
-        batch: Box<Batch>,
-        query: Query,
-        awaited: usize,
-    ) -> Option<(Box<Batch>, Query)> {
-        if awaited == 0 {
-            return Some((batch, query));
-        }
-        self.queries.insert(name, (batch, query, awaited));
-        None
-    }
-
-    pub fn handle_ask(&mut self, from: u8, name: u64, ask: Ask, here: u8) {
-        self.jobs.push_back((from, name, Job::new(ask, here)));
-    }
-
-    /// Returns the query if this was the last answer to its wave.
-    pub fn handle_answer(&mut self, answered: Answered) -> Option<(Box<Batch>, Query)> {
-        self.count_answer(answered.query, |batch, query| {
-            batch.highest = batch.highest.max(answered.highest);
-            query.handle_answer(answered.told, answered.gaps);
-        })
-    }
-
-    /// Does the same for the answer of another node.
-    pub fn handle_part(&mut self, part: PartReply) -> Option<(Box<Batch>, Query)> {
-        self.count_answer(part.query, |_, query| query.handle_reply(part.node, part.reply))
-    }
-
-    fn count_answer(
-        &mut self,
-        name: u64,
-        take: impl FnOnce(&mut Batch, &mut Query),
-    ) -> Option<(Box<Batch>, Query)> {
-        let (batch, query, awaited) = self.queries.get_mut(&name).expect("it waits for all answers");
-        take(batch, query);
-        *awaited -= 1;
-        (*awaited == 0).then(|| self.queries.remove(&name))?.map(|(batch, query, _)| (batch, query))
-    }
-
-    /// Keeps a query between two waves.
-    pub fn rest(&mut self, batch: Box<Batch>, query: Query, engine: &Engine) {
-        self.resting.push_back((batch, query, engine.now.unix_ms() + REST_MS, routing_version(engine)));
-    }
-
-    /// Returns a query whose rest has ended. A clock that has jumped back ends it, too.
-    pub fn poll_rested(&mut self, engine: &Engine) -> Option<(Box<Batch>, Query)> {
-        let rested = self.resting.pop_front_if(|(.., until_ms, version)| {
-            !(1..=REST_MS).contains(&until_ms.saturating_sub(engine.now.unix_ms()))
-                || *version != routing_version(engine)
-        });
-        rested.map(|(batch, query, ..)| (batch, query))
-    }
-
-    /// Returns whether MIGRATE may delete keys. If not, it has to wait for [`Searches::end_wait_of_keys`] (rule 4).
+    /// Returns whether MIGRATE may delete keys. If not, it has to wait for [`Action::ReleaseKeys`] (rule 4).
     pub fn lets_keys_leave(&mut self) -> bool {
-        let is_free = !self.keeps_keys();
-        self.keys_wait |= !is_free;
-        is_free
+        self.jobs.lets_keys_leave()
     }
 
-    /// Returns whether a MIGRATE has waited, and may go on now.
-    pub fn end_wait_of_keys(&mut self) -> bool {
-        self.keys_wait && !self.keeps_keys() && std::mem::take(&mut self.keys_wait)
+    /// Begins the query of a batch's next command.
+    pub fn begin(&mut self, (batch, query): (Box<Batch>, Query), engine: &Engine, homes: &Homes) {
+        self.begin_wave(Running { batch, query: Box::new(query) }, engine, homes);
     }
 
-    fn keeps_keys(&self) -> bool {
-        self.jobs.iter().any(|(.., job)| job.keeps_keys())
+    /// Begins a job for the slices that this core holds, and asks the holders of the others.
+    pub fn handle_ask(&mut self, Asked { wave, slices, ask }: Asked, engine: &Engine, homes: &Homes) {
+        let (here, mut of_core) = (slices & engine.keyspace.slices(), [0_u64; u64::BITS as usize]);
+        for slice in slot::ones(slices & !here) {
+            of_core[usize::from(homes.of_slice(slice))] |= 1 << slice;
+        }
+        for core in slot::ones(homes.holders()).filter(|&core| of_core[usize::from(core)] != 0) {
+            let asked = Asked { wave, slices: of_core[usize::from(core)], ask: ask.clone() };
+            self.actions.push_back(Action::Send(core, Message::Ask(Box::new(asked))));
+        }
+        if here != 0 {
+            self.jobs.add(wave, Job::new(ask, here));
+        }
+    }
+
+    /// Some slices have answered a query of this core.
+    pub fn handle_answer(
+        &mut self,
+        Answered { wave, answer, highest }: Answered,
+        engine: &Engine,
+        homes: &Homes,
+    ) {
+        let ended = self.queries.count_answers(wave, answer.slices.count_ones() as usize, |running| {
+            running.batch.highest = running.batch.highest.max(highest);
+            running.query.handle_answer(answer.told, answer.gaps);
+        });
+        ended.into_iter().for_each(|running| self.end_wave(running, engine, homes));
+    }
+
+    /// Another node has answered a query of this core, or will not.
+    pub fn handle_part(&mut self, part: PartReply, engine: &Engine, homes: &Homes) {
+        let ended = self
+            .queries
+            .count_answers(part.query, 1, |running| running.query.handle_reply(part.node, part.reply));
+        ended.into_iter().for_each(|running| self.end_wave(running, engine, homes));
     }
 
     /// Cancels the queries of clients that have closed (rule 5). They fail as at their timeout.
     pub fn cancel(&self, has_closed: impl Fn(ConnId) -> bool) {
-        for (batch, query, _) in self.queries.values() {
-            if has_closed(batch.conn) && !matches!(query.ask.task, Task::Delete) {
-                query.ask.cancel.set();
-            }
-        }
+        self.queries.cancel(has_closed);
     }
 
-    /// Ends the jobs whose time is over, and all of them if a script has the core for long.
-    pub fn give_up(&mut self, engine: &Engine) {
-        let (now_ms, ended) = (engine.now.unix_ms(), &mut self.ended);
-        self.jobs.retain(|&(from, query, ref job)| {
-            let error = match engine.gates.busy_script {
-                Some(is_function) => CommandError::busy_script(is_function),
-                None if job.ask.is_over(now_ms) => CommandError::query_timeout(),
-                None => return true,
-            };
-            ended.push_back((
-                from,
-                Answered { query, told: Told::Failed(error), gaps: Gaps::default(), highest: 0 },
-            ));
-            false
-        });
+    /// Takes out the work on slices that move to another core.
+    pub fn give_jobs(&mut self, slices: u64) -> SliceJobs {
+        self.jobs.give(slices)
     }
 
-    /// Does the short jobs and a step of a long one, or else a step of a scan. All slots of the core have to be here.
-    pub fn step(&mut self, engine: &mut Engine) {
-        let budget = engine.facts.node.scale.of(STEP);
-        if self.jobs.is_empty() {
-            return engine.facts.indexes.scan_some(&engine.keyspace, budget);
+    /// Takes over the work on slices that have come from another core.
+    pub fn take_jobs(&mut self, jobs: SliceJobs) {
+        self.jobs.take(jobs);
+    }
+
+    /// Indexes what has changed, and does a step for queries. Returns whether there is more to do at once.
+    pub fn step(&mut self, engine: &mut Engine, locks: &mut Locks, homes: &Homes) -> bool {
+        self.jobs.give_up(engine);
+        while let Some(running) = self.queries.poll_rested(engine) {
+            self.begin_wave(running, engine, homes);
         }
-        for _ in 0..JOBS {
-            let next = self.jobs.iter().position(|(.., job)| !self.keys_wait || job.keeps_keys());
-            let Some((from, query, mut job)) = next.and_then(|at| self.jobs.remove(at)) else { break };
-            match step_of(&mut job, engine, budget) {
-                Some(told) => {
-                    let gaps = job.into_gaps(engine.keyspace.setup().cores);
-                    self.ended.push_back((from, Answered { query, told, gaps, highest: 0 }));
+        let mut has_more = self.jobs.step(engine, locks);
+        self.actions.extend(self.jobs.take_long().then_some(Action::WakeCores));
+        self.actions.extend(self.jobs.end_wait_of_keys().then_some(Action::ReleaseKeys));
+        while let Some((wave, answer)) = self.jobs.poll_answer() {
+            let answered = Answered { wave: wave.number, answer, highest: 0 };
+            match wave.core == engine.keyspace.setup().core {
+                true => {
+                    self.handle_answer(answered, engine, homes);
+                    // The next wave may have begun.
+                    has_more |= self.jobs.has_any();
                 }
-                None => return self.jobs.push_back((from, query, job)),
+                false => self.actions.push_back(Action::Send(wave.core, Message::Told(Box::new(answered)))),
+            }
+        }
+        has_more
+    }
+
+    /// Returns the next thing for the core to do.
+    pub fn poll_action(&mut self) -> Option<Action> {
+        self.actions.pop_front()
+    }
+
+    /// Asks the cores and the nodes of the next wave of a query.
+    fn begin_wave(&mut self, mut running: Running, engine: &Engine, homes: &Homes) {
+        let (keyspace::Setup { core, cores, .. }, now_ms) = (engine.keyspace.setup(), engine.now.unix_ms());
+        let Running { batch, query } = &mut running;
+        let Wave { here, others } =
+            query.begin_wave(self.queries.owners(engine), batch.commands.args(batch.next), now_ms);
+        let awaited = others.len() + here.as_ref().map_or(0, |_| usize::from(cores));
+        if awaited == 0 {
+            return self.end_wave(running, engine, homes);
+        }
+        let (index, timeout_ms, cancel) =
+            (query.ask.index, query.ask.until_ms.saturating_sub(now_ms), query.ask.cancel.clone());
+        let number = self.queries.await_answers(running, awaited);
+        for (node, command) in others {
+            let request =
+                PartRequest { query: number, index, node, command, timeout_ms, cancel: cancel.clone() };
+            self.actions.push_back(Action::AskNode(Box::new(request)));
+        }
+        if let Some(ask) = here {
+            let slices = u64::MAX >> (u64::BITS - u32::from(cores));
+            self.handle_ask(Asked { wave: WaveId { core, number }, slices, ask }, engine, homes);
+        }
+    }
+
+    /// Goes on with a query whose wave has all answers.
+    fn end_wave(&mut self, mut running: Running, engine: &Engine, homes: &Homes) {
+        match running.query.end_wave(&engine.facts.node.definitions, engine.now.unix_ms()) {
+            Next::Wave => self.begin_wave(running, engine, homes),
+            Next::Rest => self.queries.rest(running, engine),
+            Next::Reply => self.actions.push_back(Action::Reply(running.batch, running.query)),
+            Next::Again => self.actions.push_back(Action::Resume(running.batch)),
+            Next::Tour => {
+                running.batch.work = Some(Box::new(Work::AtOnce));
+                self.actions.push_back(Action::Resume(running.batch));
             }
         }
     }
-
-    /// Frees, compacts and links a little in the indexes of a core. Returns whether there is more of that.
-    pub fn tidy(engine: &mut Engine) -> bool {
-        let Engine { facts, keyspace, .. } = engine;
-        facts.indexes.catch_up(keyspace);
-        if facts.indexes.has_work() {
-            facts.indexes.tidy(keyspace, facts.node.scale.of(STEP / 4));
-        }
-        facts.indexes.has_work()
-    }
-
-    /// Returns the next answer, with the core that waits for it.
-    pub fn poll_answer(&mut self) -> Option<(u8, Answered)> {
-        self.ended.pop_front()
-    }
-}
-
-fn routing_version(engine: &Engine) -> Option<u64> {
-    engine.facts.routing.as_ref().map(|routing| routing.version)
-}
-
-fn step_of(job: &mut Job, engine: &mut Engine, budget: usize) -> Option<Told> {
-    let deletes = matches!(job.ask.task, Task::Delete);
-    if deletes && (!engine.may_expire() || engine.gates.slots_held) {
-        // The tour behind this job waits or is refused, as a write has to.
-        return Some(job.leave_undone());
-    }
-    if deletes {
-        engine.look_at_audience();
-        engine.before_removals();
-    }
-    let Engine { facts, keyspace, log, now, .. } = engine;
-    let deleted = &mut |key: &[u8]| {
-        facts.totals.dirty += 1;
-        log.append_in(log.change_of(key), 0, |bytes| {
-            commands::write_command(bytes, [b"UNLINK", key]);
-            1
-        });
-    };
-    let (indexes, routing) = (&mut facts.indexes, facts.routing.as_deref());
-    let told = job.step(&mut Step { indexes, keyspace, routing, now_ms: now.unix_ms(), deleted }, budget);
-    if deletes {
-        engine.after_removals();
-    }
-    told
 }

@@ -1,4 +1,4 @@
-//! The documents of one definition on one core.
+//! The documents of one definition in one slice.
 //!
 //! ```text
 //!     table        key <-> number, and for each number its record: the terms and values of the document
@@ -30,7 +30,7 @@ use slot::Slot;
 use std::sync::Arc;
 use vectors::{Hnsw, Store};
 
-/// The documents of one definition on one core.
+/// The documents of one definition in one slice.
 pub struct Index {
     definition: Arc<Definition>,
     /// Tells this index from the one that replaces it.

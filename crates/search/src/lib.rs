@@ -1,9 +1,9 @@
 //! Search: indexes over hashes and JSON documents, and the queries of FT.SEARCH and FT.AGGREGATE, without keys, cores or time.
 //!
 //! ```text
-//!     FT.CREATE --> Definition --> an Index on each core <-- update, remove: the keys that have changed
+//!     FT.CREATE --> Definition --> an Index for each slice <-- update, remove: the keys that have changed
 //!                       |               |
-//!     FT.SEARCH ---> Request --> a Run on each, in steps --> Part --merge--> Answer --> reply
+//!     FT.SEARCH ---> Request --> a Run on each core, in steps --> Part --merge--> Answer --> reply
 //!
 //!     definition   text   index        what is indexed, how text becomes words, and where they are kept
 //!     query   request   pipeline       the query language, the options of the commands, and the stages of an aggregation
@@ -40,7 +40,7 @@ pub use error::Error;
 pub use index::Index;
 pub use info::{write_info, Figures};
 pub use request::{CursorOptions, Request};
-pub use run::{Run, Statistics};
+pub use run::{Corpus, Run, Statistics};
 
 /// The budget for which a step takes about a millisecond.
 pub const STEP: usize = 20_000;

@@ -1,4 +1,4 @@
-//! A request at work on one index, in steps between which the index may change in any way.
+//! A request at work on the indexes of some slices, one after the other, in steps between which they may change in any way.
 //!
 //! ```text
 //!     candidates: bitmaps for the clauses --> shortcut: only the few that can win --> walk by number: check, read, keep --> Part
@@ -9,6 +9,7 @@
 //! 3. The walk passes each number once, and a key keeps its number. So a document that matches all the time is found once.
 //! 4. What is returned of a document is read in the step in which it has matched.
 //! 5. A shortcut holds as long as the documents that it has chosen stay as they are. Otherwise the walk begins again with all.
+//! 6. The best rows of the finished indexes bound the search in the next one: a document that ranks behind them is only counted.
 
 mod candidates;
 mod leaves;
@@ -31,22 +32,38 @@ use candidates::{Candidates, Found};
 use matcher::Matcher;
 use roaring::RoaringBitmap;
 use score::Scoring;
-use sink::Sink;
+use sink::{Sink, Unread};
 use std::cell::Cell;
 use std::sync::Arc;
 
-/// A request at work on one index.
+/// The work of beginning with an index, for each clause.
+const CLAUSE_COST: usize = 6;
+
+/// A request at work on the indexes of some slices.
 pub struct Run {
     request: Arc<Request>,
-    statistics: Option<Arc<Statistics>>,
+    scoring: Scoring,
+    /// The result of the finished indexes, and how many they are.
+    finished: Sink,
+    finished_count: usize,
     progress: Option<Progress>,
 }
 
+/// What a step of a run reads.
+pub struct Corpus<'a> {
+    /// Returns the index of a slice.
+    pub index_of: &'a dyn Fn(u8) -> &'a Index,
+    /// The values of the keys.
+    pub documents: &'a dyn Documents,
+    /// The time, in unix milliseconds.
+    pub now_ms: u64,
+}
+
+/// How far a run is with one index.
 struct Progress {
     /// The index that this is about, and its version at the beginning.
     identity: Arc<()>,
     began_at: u64,
-    scoring: Scoring,
     candidates: Candidates,
     walk: Option<Walk>,
 }
@@ -71,32 +88,73 @@ struct Chosen {
 }
 
 impl Run {
-    /// Begins. Without statistics, scores come from those of the one index.
-    pub fn new(request: Arc<Request>, statistics: Option<Arc<Statistics>>) -> Run {
-        Run { request, statistics, progress: None }
+    /// Begins. A request that needs statistics has to get the sum of all indexes.
+    pub fn new(request: Arc<Request>, statistics: Option<&Statistics>) -> Run {
+        let scoring = Scoring::new(&request, statistics);
+        Run { request, scoring, finished: Sink::default(), finished_count: 0, progress: None }
     }
 
-    /// Does a step, and returns the part if it was the last. With another index than before, the run begins again. Fails beyond a
-    /// limit, and if the index has another definition than the request.
-    pub fn step(
+    /// Does a step with the slices that are `left`, one bit each, from the lowest on, and clears the bits of those that it finishes.
+    /// A slice that has another index than in the step before begins again. Fails beyond a limit, and if an index has another
+    /// definition than the request.
+    pub fn step(&mut self, corpus: &Corpus<'_>, left: &mut u64, budget: usize) -> Result<()> {
+        let (budget, mut work) = (budget.max(1), 0);
+        let indexes = self.finished_count + left.count_ones() as usize;
+        for slice in slot::ones(*left) {
+            if work >= budget || !self.step_in(corpus, slice, indexes, &mut work, budget)? {
+                break;
+            }
+            *left &= !(1 << slice);
+            (self.progress, self.finished_count) = (None, self.finished_count + 1);
+        }
+        let read = |Unread { slice, number }| {
+            let matcher = Matcher::new(&self.request, &self.scoring, corpus, slice);
+            matcher.subject(number).map(|subject| matcher.read_returned(&subject)).transpose()
+        };
+        let begun =
+            self.progress.as_mut().and_then(|progress| progress.walk.as_mut()).map(|walk| &mut walk.sink);
+        begun.into_iter().chain([&mut self.finished]).try_for_each(|sink| sink.end_step(&self.request, read))
+    }
+
+    /// Has the next step begin again with the index that is not finished.
+    pub fn restart_index(&mut self) {
+        self.progress = None;
+    }
+
+    /// Returns the result of the finished indexes.
+    pub fn into_part(self) -> Part {
+        self.finished.into_part()
+    }
+
+    /// Does a step with one of so many `indexes`, and adds its cost to `spent`. Returns whether the index is finished.
+    fn step_in(
         &mut self,
-        index: &Index,
-        documents: &dyn Documents,
-        now_ms: u64,
+        corpus: &Corpus<'_>,
+        slice: u8,
+        indexes: usize,
+        spent: &mut usize,
         budget: usize,
-    ) -> Result<Option<Part>> {
-        let (request, budget) = (&*self.request, budget.max(1));
+    ) -> Result<bool> {
+        let (request, index) = (&*self.request, (corpus.index_of)(slice));
         self.progress.take_if(|progress| !Arc::ptr_eq(&progress.identity, &index.identity));
-        if self.progress.is_none()
-            && !Arc::ptr_eq(&request.definition, index.definition())
-            && request.definition != *index.definition()
-        {
-            return Err(Error::new("The index was changed during the query"));
+        if self.progress.is_none() {
+            if !Arc::ptr_eq(&request.definition, index.definition())
+                && request.definition != *index.definition()
+            {
+                return Err(Error::new("The index was changed during the query"));
+            }
+            *spent += CLAUSE_COST * request.query.nodes.len();
+            // Most indexes lack a rare term. For a common one, the look would only add to the work.
+            let is_rare = self.finished.total() < self.finished_count as u64;
+            if index.table.shown() == 0
+                || is_rare && !candidates::may_match(request, request.query.root, index)
+            {
+                return Ok(true);
+            }
         }
         let progress = self.progress.get_or_insert_with(|| Progress {
             identity: index.identity.clone(),
             began_at: index.table.version(),
-            scoring: Scoring::new(request, self.statistics.as_deref(), index),
             candidates: Candidates::new(request, index),
             walk: None,
         });
@@ -104,29 +162,33 @@ impl Run {
         let found = match progress.walk {
             Some(_) => None,
             None => match progress.candidates.step(request, index, &mut work, budget) {
-                None => return Ok(None),
+                None => return Ok(false),
                 found => found,
             },
         };
         let matcher = Matcher {
-            request,
-            index,
-            documents,
-            now_ms,
-            shows_all: documents.shows_all(index.slots()),
+            shows_all: corpus.documents.shows_all(index.slots()),
             began_at: progress.began_at,
             known: progress.candidates.known(),
-            scoring: &progress.scoring,
+            bound: self.finished.bound(request),
+            indexes,
             work: Cell::new(work),
+            ..Matcher::new(request, &self.scoring, corpus, slice)
         };
         if let Some(found) = found {
-            progress.walk = Some(Walk::begin(found, &matcher, budget));
+            if progress.walk.insert(Walk::begin(found, &matcher, budget)).chosen.is_some() {
+                // The sooner the chosen documents are read, the less can happen to them.
+                *spent += matcher.work.take();
+            }
         }
-        let part = progress.walk.as_mut().expect("the candidates are found").step(&matcher, budget)?;
-        if part.is_some() {
-            self.progress = None;
+        let walk = progress.walk.as_mut().expect("the candidates are found");
+        let is_finished = walk.step(&matcher, budget)?;
+        *spent += matcher.work.get();
+        if is_finished {
+            let total = walk.chosen.as_ref().and_then(|chosen| chosen.total);
+            *spent += self.finished.add(request, std::mem::take(&mut walk.sink), total)?;
         }
-        Ok(part)
+        Ok(is_finished)
     }
 }
 
@@ -136,10 +198,6 @@ impl Walk {
             Walk { found, seen: matcher.began_at, chosen: None, next: 0, sink: Sink::new(matcher.request) };
         walk.add_changed(matcher);
         walk.chosen = shortcut::choose(&mut walk.found, matcher, budget);
-        if walk.chosen.is_some() {
-            // The sooner they are read, the less can happen to them.
-            matcher.work.set(0);
-        }
         walk
     }
 
@@ -152,16 +210,16 @@ impl Walk {
         }
     }
 
-    fn step(&mut self, matcher: &Matcher<'_>, budget: usize) -> Result<Option<Part>> {
+    /// Returns whether the walk has ended.
+    fn step(&mut self, matcher: &Matcher<'_>, budget: usize) -> Result<bool> {
         if self.chosen.is_none() {
             self.add_changed(matcher);
         }
         let numbers = self.chosen.as_ref().map_or(&self.found.numbers, |chosen| &chosen.numbers);
-        let mut is_done = true;
         for (nth, number) in numbers.range(self.next..).enumerate() {
             if nth > 0 && matcher.work.get() >= budget {
-                (self.next, is_done) = (number, false);
-                break;
+                self.next = number;
+                return Ok(false);
             }
             let subject = matcher.accept(number, self.found.is_exact);
             let is_kept = subject.as_ref().map(|subject| self.sink.offer(matcher, subject)).transpose()?;
@@ -170,11 +228,9 @@ impl Walk {
             };
             if !self.chosen.as_ref().is_none_or(is_as_chosen) {
                 (self.chosen, self.next, self.sink) = (None, 0, Sink::new(matcher.request));
-                return Ok(None);
+                return Ok(false);
             }
         }
-        self.sink.end_step(matcher)?;
-        let total = self.chosen.as_ref().and_then(|chosen| chosen.total);
-        Ok(is_done.then(|| std::mem::take(&mut self.sink).into_part(total)))
+        Ok(true)
     }
 }

@@ -28,8 +28,13 @@ impl SlotSet {
 
     /// Returns the set of the slots whose home is `core`, in a node with this number of cores.
     pub fn of_home(core: u8, cores: u8) -> SlotSet {
+        SlotSet::of_slices(1_u64.unbounded_shl(core.into()), cores)
+    }
+
+    /// Returns the slots of some slices, one bit each, in a node with this number of cores.
+    pub fn of_slices(slices: u64, cores: u8) -> SlotSet {
         let mut set = SlotSet::new();
-        for first in rows_of(core, cores) {
+        for first in crate::ones(slices).flat_map(|slice| rows_of(slice, cores)) {
             set.words[first.index() / 64..][..SLOTS_IN_A_ROW / 64].fill(u64::MAX);
         }
         set

@@ -1,8 +1,8 @@
-//! Search on a node: the definitions that all cores share, and the indexes that each has of its own keys.
+//! Search on a node: the definitions that all cores share, and the indexes that each slice has of its own keys.
 //!
 //! ```text
 //!     FT.CREATE --tour--> Definitions --each core's visit--> Indexes <--changed keys-- the keyspace's observer
-//!     FT.SEARCH --> Query --an Ask for each core--> Job, in steps --Told--> Query --> the reply
+//!     FT.SEARCH --> Query --an Ask for each active core--> Job, in steps --Told--> Query --> the reply
 //! ```
 //!
 //! Not here: what is in an index, and the language of queries (the crate `search`); how asks reach the cores (`node`).
@@ -21,7 +21,7 @@ pub(crate) use cursors::Cursor;
 pub use cursors::Cursors;
 pub use definitions::{Catalog, Defined, Definitions};
 pub use indexes::{Indexes, LentIndexes};
-pub use job::{Job, Step};
+pub use job::{Answer, Job, Step};
 pub use query::{Ask, Cancel, Next, Query, Task, Told, Wave};
 pub(crate) use scope::has_all_slots;
 pub use scope::{Gaps, Scope};

@@ -100,6 +100,6 @@ impl Engine {
 
     /// Whether all keys of the node are on this core.
     fn has_all_keys(&self) -> bool {
-        self.guests.len() + 1 == usize::from(self.keyspace.setup().cores)
+        self.has_all_slices()
     }
 }

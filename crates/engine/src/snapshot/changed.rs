@@ -4,19 +4,20 @@
 //! each slot one table by the hash that the key has anyway, and one buffer with the keys.
 
 use keyspace::Key;
-use slot::Slot;
+use slot::{Slot, SLOTS_IN_A_ROW as ROW};
 
 /// How many places a new table has.
 const FIRST_PLACES: usize = 8;
 
-/// How many slots get their room together. There may be thousands of databases.
-const GROUP: usize = 128;
-
-/// The changed keys of all databases.
-#[derive(Default)]
+/// The changed keys of one slice in all databases.
 pub(super) struct Changed {
-    /// The slots of all databases in a row, in groups. A group without changed keys may be empty or missing.
-    groups: Vec<Vec<Keys>>,
+    /// The slice's rows of slots, one database after the other. A row without changed keys may be empty or missing, since there may
+    /// be thousands of databases.
+    rows: Vec<Vec<Keys>>,
+    slice: u8,
+    cores: u8,
+    /// How many rows the slice has in a database.
+    rows_of_database: usize,
 }
 
 /// The changed keys of one slot.
@@ -35,11 +36,6 @@ struct Noted {
     tag: u32,
     length: u32,
     at: usize,
-}
-
-/// Returns the group of a slot, and its place there.
-fn group_of(db: u16, slot: usize) -> (usize, usize) {
-    ((usize::from(db) * usize::from(slot::SLOTS) + slot) / GROUP, slot % GROUP)
 }
 
 fn tag_of(key: &Key<'_>) -> u32 {
@@ -75,6 +71,10 @@ impl Keys {
 }
 
 impl Changed {
+    pub fn new(slice: u8, cores: u8) -> Changed {
+        Changed { rows: Vec::new(), slice, cores, rows_of_database: slot::rows_of(slice, cores).count() }
+    }
+
     /// Returns whether a slot has changed keys.
     pub fn has_any(&self, db: u16, slot: Slot) -> bool {
         self.keys(db, slot).is_some()
@@ -86,12 +86,12 @@ impl Changed {
 
     /// Adds a key. Returns whether it is new.
     pub fn insert(&mut self, db: u16, key: &Key<'_>) -> bool {
-        let (group, at) = group_of(db, key.place.slot.index());
-        if self.groups.len() <= group {
-            self.groups.resize_with(group + 1, Vec::new);
+        let (row, at) = self.place_of(db, key.place.slot);
+        if self.rows.len() <= row {
+            self.rows.resize_with(row + 1, Vec::new);
         }
-        self.groups[group].resize_with(GROUP, Keys::default);
-        let keys = &mut self.groups[group][at];
+        self.rows[row].resize_with(ROW, Keys::default);
+        let keys = &mut self.rows[row][at];
         if 4 * keys.count >= 3 * keys.places.len() {
             keys.grow();
         }
@@ -109,23 +109,34 @@ impl Changed {
 
     /// Returns the keys of a slot, and forgets them.
     pub fn take(&mut self, db: u16, slot: Slot) -> Keys {
-        let (group, at) = group_of(db, slot.index());
-        self.groups.get_mut(group).and_then(|group| group.get_mut(at)).map(std::mem::take).unwrap_or_default()
+        let (row, at) = self.place_of(db, slot);
+        self.rows.get_mut(row).and_then(|row| row.get_mut(at)).map(std::mem::take).unwrap_or_default()
     }
 
-    /// Forgets the keys of some slots.
+    /// Forgets the keys of some slots, which may include slots of other slices.
     pub fn forget(&mut self, db: u16, slots: std::ops::Range<usize>) {
-        let known = (self.groups.len() * GROUP).saturating_sub(usize::from(db) * usize::from(slot::SLOTS));
-        for (group, at) in (slots.start..slots.end.min(known)).map(|slot| group_of(db, slot)) {
-            if let Some(keys) = self.groups.get_mut(group).and_then(|group| group.get_mut(at)) {
-                *keys = Keys::default();
-            }
+        if slots.is_empty() || self.rows.len() <= usize::from(db) * self.rows_of_database {
+            return;
+        }
+        for first in
+            (slots.start / ROW..slots.end.div_ceil(ROW)).filter_map(|row| Slot::new((row * ROW) as u16))
+        {
+            let (row, _) = self.place_of(db, first);
+            let within = slots.start.saturating_sub(first.index())..ROW.min(slots.end - first.index());
+            let row = self.rows.get_mut(row).filter(|_| slot::home_of(first, self.cores) == self.slice);
+            row.and_then(|row| row.get_mut(within)).unwrap_or_default().fill_with(Keys::default);
         }
     }
 
     fn keys(&self, db: u16, slot: Slot) -> Option<&Keys> {
-        let (group, at) = group_of(db, slot.index());
-        self.groups.get(group)?.get(at).filter(|keys| keys.count > 0)
+        let (row, at) = self.place_of(db, slot);
+        self.rows.get(row)?.get(at).filter(|keys| keys.count > 0)
+    }
+
+    /// Returns the row of a slot of the slice, and its place there.
+    fn place_of(&self, db: u16, slot: Slot) -> (usize, usize) {
+        let row = (slot.index() / ROW) as u8 / self.cores;
+        (usize::from(db) * self.rows_of_database + usize::from(row), slot.index() % ROW)
     }
 }
 
@@ -140,7 +151,7 @@ mod tests {
 
     #[test]
     fn keys_are_told_apart_although_their_hashes_are_equal() {
-        let mut changed = Changed::default();
+        let mut changed = Changed::new(0, 3);
         let names: Vec<Vec<u8>> = (0..200).map(|length| vec![b'k'; length]).collect();
         let keys = || names.iter().map(|name| key(name, 7, name.len() as u64 % 5 * 63));
         for key in keys() {
@@ -153,11 +164,12 @@ mod tests {
 
     #[test]
     fn only_the_named_slots_of_one_database_are_forgotten() {
-        let mut changed = Changed::default();
+        let mut changed = Changed::new(0, 3);
         let all = [(0, 1), (0, 2), (0, 3), (2, 2)].map(|(db, slot)| (db, key(b"k", slot, 0)));
         assert!(all.iter().all(|(db, key)| changed.insert(*db, key)));
         changed.forget(0, 0..3);
         changed.forget(1, 0..3);
+        changed.forget(2, 3..1000);
         assert_eq!(all.map(|(db, key)| changed.contains(db, &key)), [false, false, true, true]);
     }
 }

@@ -1,7 +1,7 @@
 //! Where the databases of a cut are after SWAPDB. A snapshot names each database by the number that it had at the cut.
 
 /// Two lists that undo each other. They are empty until the first exchange.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Databases {
     at_cut: Vec<u16>,
     now: Vec<u16>,

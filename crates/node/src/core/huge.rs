@@ -10,8 +10,7 @@
 use super::Core;
 use commands::table::Trait;
 use commands::{Command, Session};
-use engine::Written;
-use keyspace::{Key, Pinned};
+use keyspace::Key;
 use resp::Args;
 use std::collections::BTreeSet;
 
@@ -59,18 +58,13 @@ impl Core {
 
     /// Lets values go that nobody reads any more.
     pub(super) fn end_unread(&mut self) {
-        for reading in std::mem::take(&mut self.engine.unread) {
-            match self.engine.keyspace.pinned(&reading.pin) {
-                Pinned::Away => self.engine.unread.push(reading),
-                _ => self.end_reading(reading),
-            }
-        }
+        self.engine.take_ended_readings().into_iter().for_each(|reading| self.end_reading(reading));
         self.run_ready();
     }
 
     /// Whether this core has a snapshot that it has not finished, here or lent with its keys.
     pub fn has_snapshot(&self) -> bool {
-        self.engine.snapshot.is_some() || self.engine.has_lent_snapshot()
+        self.engine.writes_snapshot() || self.engine.has_lent_snapshot()
     }
 
     /// Whether a snapshot is being made whose receiver takes more, or for which commands wait.
@@ -97,15 +91,8 @@ impl Core {
             return false;
         }
         if self.engine.has_huge() {
-            return match self.engine.write_huge(|hold| self.busy.is_awaited(hold)) {
-                Written::Some => true,
-                Written::Nothing => false,
-                Written::All(reading) => {
-                    // The turn is sealed, so the writes that have waited run in the next one.
-                    self.engine.unread.push(reading);
-                    true
-                }
-            };
+            // The turn is sealed, so the writes that have waited for the value run in the next one.
+            return self.engine.write_huge(|hold| self.busy.is_awaited(hold));
         }
         let Some((db, huge)) = self.engine.walk_on() else { return false };
         // Whoever needs all keys waits until no core has a busy key. Among many huge values, that moment would never come.
@@ -118,6 +105,6 @@ impl Core {
             }
         }
         self.engine.send_written();
-        self.engine.snapshot.is_some()
+        self.engine.writes_snapshot()
     }
 }

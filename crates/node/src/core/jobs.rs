@@ -1,4 +1,4 @@
-//! Commands that take many turns: DUMP and RESTORE of huge values, queries (`crate::searches`), and MIGRATE, which has a file
+//! Commands that take many turns: DUMP and RESTORE of huge values, and MIGRATE, which has a file
 //! of its own (`migrate.rs`; rule R13).
 //!
 //! ```text
@@ -14,14 +14,11 @@
 //! 3. A value that is made from a payload is made apart, and stored at once when it is whole: its key is not busy.
 
 use super::Core;
-use crate::control::{PartReply, PartRequest, ToCluster};
 use crate::message::{Batch, Message, Work};
-use crate::searches::{Answered, Searches};
 use crate::wait::{Event, Queue, Wait};
 use commands::dump::value::limits_for;
-use commands::indexing::{Next, Query, Wave};
 use commands::later::{Dumping, Restoring};
-use commands::{Gathered, Steps};
+use commands::Steps;
 use engine::Reading;
 use keyspace::{Key, Pin, Pinned};
 
@@ -43,116 +40,6 @@ impl Core {
             self.run_ready();
         }
         self.parked.has(Queue::Step)
-    }
-
-    /// Asks the cores and the nodes of the next wave of a batch's query.
-    pub(super) fn begin_wave(&mut self, batch: Box<Batch>, mut query: Query) {
-        let (name, now_ms) = (self.next_name(), self.engine.now.unix_ms());
-        let owners = self.searches.owners(&self.engine);
-        let Wave { here, others } = query.begin_wave(owners, batch.commands.args(batch.next), now_ms);
-        let awaited = others.len() + here.as_ref().map_or(0, |_| usize::from(self.cores));
-        let timeout_ms = query.ask.until_ms.saturating_sub(now_ms);
-        for (node, command) in others {
-            self.tell(ToCluster::AskForPart(Box::new(PartRequest {
-                query: name,
-                index: query.ask.index,
-                node,
-                command,
-                timeout_ms,
-                cancel: query.ask.cancel.clone(),
-            })));
-        }
-        if let Some(ask) = here {
-            let id = self.id;
-            for core in (0..self.cores).filter(|&core| core != id) {
-                self.send(core, Message::Ask(name, Box::new(ask.clone())));
-            }
-            self.searches.handle_ask(id, name, ask, id);
-        }
-        let ended = self.searches.begin_wave(name, batch, query, awaited);
-        self.end_wave(ended);
-    }
-
-    /// A core has answered a query of this one.
-    pub(super) fn take_answer(&mut self, answered: Answered) {
-        let ended = self.searches.handle_answer(answered);
-        self.end_wave(ended);
-    }
-
-    /// Another node has answered a query of this core, or will not.
-    pub(super) fn take_part(&mut self, part: PartReply) {
-        let ended = self.searches.handle_part(part);
-        self.end_wave(ended);
-    }
-
-    /// Goes on with a query whose wave has ended, if there is one.
-    fn end_wave(&mut self, ended: Option<(Box<Batch>, Query)>) {
-        let Some((mut batch, mut query)) = ended else { return };
-        match query.end_wave(&self.engine.facts.node.definitions, self.engine.now.unix_ms()) {
-            Next::Wave => self.begin_wave(batch, query),
-            Next::Rest => self.searches.rest(batch, query, &self.engine),
-            Next::Reply => {
-                self.word_reply(batch, Gathered { query: Some(Ok(query)), ..Gathered::default() }, false)
-            }
-            Next::Again => self.departures.push_back(batch),
-            Next::Tour => {
-                batch.work = Some(Box::new(Work::AtOnce));
-                self.departures.push_back(batch);
-            }
-        }
-    }
-
-    /// Indexes what has changed, does a step for queries, and passes their answers on. Whether there is more to do now.
-    pub(super) fn search_some(&mut self) -> bool {
-        let has_closed = self.searches.has_closed;
-        if self.accept_paused {
-            self.searches.cancel(|conn| self.connections.get(&conn).is_some_and(|it| it.lingers));
-        }
-        self.searches.give_up(&self.engine);
-        let mut has_ready = false;
-        while let Some((batch, query)) = self.searches.poll_rested(&self.engine) {
-            self.begin_wave(batch, query);
-            has_ready = true;
-        }
-        let mut has_more = self.step_in_indexes();
-        has_ready |= has_closed && !self.searches.has_closed;
-        if self.searches.end_wait_of_keys() {
-            self.wake(Event::GateOpened);
-            has_ready = true;
-        }
-        while let Some((core, answered)) = self.searches.poll_answer() {
-            match core == self.id {
-                true => self.take_answer(answered),
-                false => self.send(core, Message::Told(Box::new(answered))),
-            }
-            has_ready = true;
-        }
-        if has_ready {
-            self.run_ready();
-            // These commands may have changed keys, or begun queries.
-            has_more |= self.searches.has_jobs() || self.engine.keyspace.has_changes();
-        }
-        has_more
-    }
-
-    /// Does the work in indexes for which the core has to be open. Whether there is more to do now.
-    pub(super) fn step_in_indexes(&mut self) -> bool {
-        let is_open = !self.locks.exclusive();
-        let is_untidy = is_open && Searches::tidy(&mut self.engine);
-        let needs_slots =
-            |core: &Core| is_open && (core.searches.has_jobs() || core.engine.facts.indexes.is_scanning());
-        if needs_slots(self) {
-            self.searches.has_closed = true;
-            if !self.locks.close() {
-                return is_untidy;
-            }
-            self.searches.step(&mut self.engine);
-            self.pass_on(0);
-        }
-        if std::mem::take(&mut self.searches.has_closed) {
-            self.locks.open();
-        }
-        is_untidy || needs_slots(self)
     }
 
     /// Begins to read a value in steps: until the end of it, writes of its key wait. None if there is no such key,

@@ -15,7 +15,7 @@
 //! | folder | files | what they do |
 //! |---|---|---|
 //! | | `step.rs`, `wait.rs` | one command, from its plan to the engine; batches that cannot go on |
-//! | | `jobs.rs`, `migrate.rs`, `huge.rs`, `scripts.rs` | commands that take many turns (R13) |
+//! | | `jobs.rs`, `migrate.rs`, `huge.rs`, `scripts.rs`, `searches.rs` | commands that take many turns (R13) |
 //! | `clients` | `input.rs`, `back_pressure.rs`, `half_closed.rs`, `relocate.rs`, `listing.rs`, `access.rs` | connections, from bytes to commands |
 //! | | `blocked.rs`, `pushes.rs`, `hearing.rs` | clients that wait for keys (R7), and Pub/Sub (R14) |
 //! | | `inquiry.rs`, `plain.rs` | what the admin port asks; clients of a plain port, which follow the primary |
@@ -36,6 +36,7 @@ mod memory;
 pub(crate) mod migrate;
 pub(crate) mod replication;
 mod scripts;
+mod searches;
 mod step;
 mod wait;
 
@@ -383,9 +384,6 @@ impl Core {
         if canary::is_planted(canary::Bug::ListensFirst) {
             self.order.listens_first = true;
         }
-        if let Some(snapshot) = &mut self.engine.snapshot {
-            snapshot.now_ms = now.unix_ms();
-        }
         if std::mem::take(&mut self.order.is_visited) {
             self.open_core();
             self.order.admits = Admits::Nobody;
@@ -508,8 +506,8 @@ impl Core {
             Message::Tried(tried) => self.blocked.end_trial(&tried.0, tried.1),
             Message::Look(look) => self.waiters.touch(look.0, look.1),
             Message::OwnKey(key) => drop(self.roles.own_keys.insert(*key)),
-            Message::Ask(name, ask) => self.searches.handle_ask(from, name, *ask, self.id),
-            Message::Told(answered) => self.take_answer(*answered),
+            Message::Ask(asked) => self.tell_searches(Searches::handle_ask, *asked),
+            Message::Told(answered) => self.tell_searches(Searches::handle_answer, *answered),
             Message::Claim(claim) => self.claimed_by(from, *claim),
             Message::Claimed(claimed) => self.claim_answered(*claimed),
             Message::Read(number) => self.is_asked_to_read(from, number),
@@ -555,7 +553,7 @@ impl Core {
                 self.unshared.definitions = version;
                 self.replying.extend(self.unshared.release());
             }
-            FromControl::Part(part) => self.take_part(*part),
+            FromControl::Part(part) => self.tell_searches(Searches::handle_part, *part),
             FromControl::Chunk(chunk) => self.engine.keyspace.supply_chunk(chunk),
             FromControl::Process(process) => {
                 self.engine.facts.process = process;
@@ -655,7 +653,7 @@ impl Core {
     pub fn poll_control(&mut self) -> Option<ToControl> {
         self.control
             .pop_front()
-            .or_else(|| self.engine.parts.pop_front().map(|part| ToReplication::Snapshot(part).into()))
+            .or_else(|| self.engine.poll_snapshot_part().map(|part| ToReplication::Snapshot(part).into()))
     }
 
     /// The next batch of the log.

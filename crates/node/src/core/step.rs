@@ -64,7 +64,7 @@ impl Core {
             // A value that the command would change and that the snapshot lacks is written first. If it is huge, the
             // command waits.
             (Some((_, row)), Plan::Run | Plan::Detour(Detour::Reach))
-                if self.engine.snapshot.is_some() && self.read_before_all(session, row, args) =>
+                if self.engine.writes_snapshot() && self.read_before_all(session, row, args) =>
             {
                 self.look_closely(session, args, found)
             }
@@ -75,7 +75,7 @@ impl Core {
     /// Whether nothing is locked, busy or still to be written: that is how most commands find a core. While one connection's
     /// commands run here, only a client served by [`Core::wake_waiters`] can change it.
     pub(super) fn is_calm(&self) -> bool {
-        self.locks.are_free() && self.busy.is_calm() && self.engine.snapshot.is_none()
+        self.locks.are_free() && self.busy.is_calm() && !self.engine.writes_snapshot()
     }
 
     /// Whether a command plainly needs no other core.

@@ -9,6 +9,9 @@ use crate::query::{Id, Node, Proximity};
 use crate::request::Request;
 use roaring::RoaringBitmap;
 
+/// The most tags of a clause that [`may_match`] looks up, since it cannot pause.
+const FEW_TAGS: usize = 4;
+
 /// The candidates of a query.
 pub struct Found {
     pub numbers: RoaringBitmap,
@@ -131,6 +134,24 @@ impl Candidates {
             combine(&nodes[parent.id], &mut parent.set, set, index);
         }
         None
+    }
+}
+
+/// Returns false if an index lacks a word or a tag that a clause needs. This costs far less than to find no candidate.
+pub fn may_match(request: &Request, id: Id, index: &Index) -> bool {
+    match &request.query.nodes[id] {
+        Node::Nothing => false,
+        Node::Word { text, stem, stemmed, .. } => {
+            index.words.exactly(text).next().is_some()
+                || *stemmed != 0 && index.words.variants(text, *stem).next().is_some()
+        }
+        Node::Tags { field, tags } if tags.len() <= FEW_TAGS => {
+            tags.iter().any(|tag| index.tags(*field).exactly(tag).next().is_some())
+        }
+        Node::And(children, _) => children.iter().all(|&child| may_match(request, child, index)),
+        Node::Or(children) => children.iter().any(|&child| may_match(request, child, index)),
+        Node::Weighted(child, _) => may_match(request, *child, index),
+        _ => true,
     }
 }
 

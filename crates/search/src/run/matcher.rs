@@ -3,6 +3,7 @@
 use super::leaves::Known;
 use super::proximity;
 use super::score::{Scorer, Scoring};
+use super::Corpus;
 use crate::content::{Documents, Root};
 use crate::definition::Kind;
 use crate::index::{distance_cost, Index, Record, Section, GAP, SCORE};
@@ -18,6 +19,7 @@ const ARRAY_GAP: u64 = 100;
 /// What a step of a run works with.
 pub struct Matcher<'a> {
     pub request: &'a Request,
+    pub slice: u8,
     pub index: &'a Index,
     pub documents: &'a dyn Documents,
     pub now_ms: u64,
@@ -26,6 +28,10 @@ pub struct Matcher<'a> {
     pub began_at: u64,
     pub known: &'a [Option<Known>],
     pub scoring: &'a Scoring,
+    /// The rank of the last row that the finished indexes give to the result, if they fill it.
+    pub bound: Option<&'a [u8]>,
+    /// How many indexes the run searches.
+    pub indexes: usize,
     pub work: Cell<usize>,
 }
 
@@ -57,6 +63,30 @@ struct Text<'a> {
 }
 
 impl<'a> Matcher<'a> {
+    /// Returns a matcher that knows nothing of earlier steps.
+    pub fn new(request: &'a Request, scoring: &'a Scoring, corpus: &'a Corpus<'_>, slice: u8) -> Matcher<'a> {
+        Matcher {
+            request,
+            slice,
+            index: (corpus.index_of)(slice),
+            documents: corpus.documents,
+            now_ms: corpus.now_ms,
+            shows_all: false,
+            began_at: 0,
+            known: &[],
+            scoring,
+            bound: None,
+            indexes: 1,
+            work: Cell::new(0),
+        }
+    }
+
+    /// Returns whether a row whose rank begins like this comes behind all that the finished indexes give to the result.
+    #[inline]
+    pub fn is_beyond_bound(&self, rank: &[u8]) -> bool {
+        self.bound.is_some_and(|bound| rank > bound)
+    }
+
     #[inline]
     pub fn spend(&self, work: usize) {
         self.work.set(self.work.get() + work);
@@ -195,7 +225,7 @@ impl<'a> Matcher<'a> {
 
     /// Returns the terms of a clause, unless the document may have newer ones.
     fn known(&self, id: Id, subject: &Subject<'_>) -> Option<&'a Known> {
-        self.known[id].as_ref().filter(|_| subject.version <= self.began_at)
+        self.known.get(id)?.as_ref().filter(|_| subject.version <= self.began_at)
     }
 
     fn has_tag(&self, id: Id, field: usize, subject: &Subject<'_>, matches: impl Fn(&[u8]) -> bool) -> bool {

@@ -69,20 +69,24 @@ impl Statistics {
             .zip(&other.with_word)
             .for_each(|(sum, more)| *sum = sum.saturating_add(*more));
     }
-}
 
-impl Index {
-    /// Returns what the scores of a request need to know of this index.
-    pub fn statistics(&self, request: &Request) -> Statistics {
-        let count = |node: &Node| match node {
-            Node::Word { text, stem, stemmed, .. } => {
-                let variants = self.words.variants(text, *stem).filter(|_| *stemmed != 0);
-                self.words.exactly(text).chain(variants).map(|(_, term)| term.documents.len() as u64).sum()
+    /// Adds what the scores of a request need to know of an index. Returns the work.
+    pub fn count(&mut self, request: &Request, index: &Index) -> usize {
+        let (nodes, words) = (&request.query.nodes, &index.words);
+        self.documents += index.table.shown() as u64;
+        self.words += index.table.words();
+        self.with_word.resize(nodes.len(), 0);
+        for (node, sum) in nodes.iter().zip(&mut self.with_word) {
+            if let Node::Word { text, stem, stemmed, .. } = node {
+                let variants = words.variants(text, *stem).filter(|_| *stemmed != 0);
+                *sum += words
+                    .exactly(text)
+                    .chain(variants)
+                    .map(|(_, term)| term.documents.len() as u64)
+                    .sum::<u64>();
             }
-            _ => 0,
-        };
-        let with_word = request.query.nodes.iter().map(count).collect();
-        Statistics { documents: self.table.shown() as u64, words: self.table.words(), with_word }
+        }
+        super::CLAUSE_COST * nodes.len()
     }
 }
 
@@ -95,12 +99,11 @@ pub struct Scoring {
 }
 
 impl Scoring {
-    pub fn new(request: &Request, summed: Option<&Statistics>, index: &Index) -> Scoring {
+    pub fn new(request: &Request, summed: Option<&Statistics>) -> Scoring {
         let (scorer, has_text) = (request.scorer, request.query.has_text());
-        if !request.needs_statistics() {
+        let Some(statistics) = summed.filter(|_| request.needs_statistics()) else {
             return Scoring { scorer, has_text, rarities: Vec::new(), average_length: 1.0 };
-        }
-        let statistics = summed.cloned().unwrap_or_else(|| index.statistics(request));
+        };
         let all = statistics.documents.max(1) as f64;
         let rarity = |(node, &with_word): (&Node, &u64)| {
             let some = (with_word as f64).clamp(1.0, all);

@@ -4,7 +4,7 @@ use super::matcher::{Matcher, Subject};
 use crate::answer::Part;
 use crate::error::Result;
 use crate::limits::{RESULT_BYTES, ROWS};
-use crate::pipeline::{write_rank, Groups, Row, Stage};
+use crate::pipeline::{write_rank, Groups, Pairs, Row, Stage};
 use crate::request::Request;
 use crate::value::Value;
 use std::cmp::Ordering;
@@ -35,8 +35,13 @@ pub struct Sink {
 
 struct Kept {
     row: Row,
-    /// The number of the document, until what is returned of it has been read.
-    unread: Option<u32>,
+    unread: Option<Unread>,
+}
+
+/// The document of a row, until what is returned of it has been read.
+pub struct Unread {
+    pub slice: u8,
+    pub number: u32,
 }
 
 impl Ord for Kept {
@@ -92,14 +97,14 @@ impl Sink {
         }
         self.total += 1;
         // The key is seldom in the cache, and is needed only to break a tie.
-        if self.is_too_late(plan.keep) {
+        if self.is_too_late(matcher) {
             return Ok(true);
         }
         self.row.rank.extend_from_slice(subject.record.key());
         if let Some(grouping) = request.grouping() {
             self.row.fields = matcher.read_returned(subject)?;
             self.groups.add(grouping, &self.row)?;
-        } else if !self.is_too_late(plan.keep) {
+        } else if !self.is_too_late(matcher) {
             if !reads_first {
                 matcher.read_columns(subject, &mut self.row.values)?;
             }
@@ -109,8 +114,10 @@ impl Sink {
     }
 
     /// Returns whether a row whose rank begins like that of the present one cannot be among the best.
-    fn is_too_late(&self, keep: usize) -> bool {
-        self.kept.len() >= keep && self.kept.peek().is_none_or(|worst| self.row.rank > worst.row.rank)
+    fn is_too_late(&self, matcher: &Matcher<'_>) -> bool {
+        matcher.is_beyond_bound(&self.row.rank)
+            || self.kept.len() >= matcher.request.plan.keep
+                && self.kept.peek().is_none_or(|worst| self.row.rank > worst.row.rank)
     }
 
     fn keep<'a>(&mut self, matcher: &Matcher<'a>, subject: &Subject<'a>) -> Result<()> {
@@ -121,7 +128,8 @@ impl Sink {
         self.bytes -= spare.as_ref().map_or(0, Row::memory);
         let mut row = std::mem::replace(&mut self.row, spare.unwrap_or_default());
         subject.record.key().clone_into(&mut row.key);
-        let unread = (keep <= READ_LATE_MAX).then_some(subject.number);
+        let unread =
+            (keep <= READ_LATE_MAX).then_some(Unread { slice: matcher.slice, number: subject.number });
         if unread.is_none() {
             row.fields = matcher.read_returned(subject)?;
         }
@@ -132,15 +140,19 @@ impl Sink {
     }
 
     /// Reads what is returned of the rows that this step has kept, before their documents can change.
-    pub fn end_step(&mut self, matcher: &Matcher<'_>) -> Result<()> {
-        if matcher.request.plan.keep > READ_LATE_MAX {
+    pub fn end_step(
+        &mut self,
+        request: &Request,
+        read: impl Fn(Unread) -> Result<Option<Pairs>>,
+    ) -> Result<()> {
+        if request.plan.keep > READ_LATE_MAX {
             return Ok(());
         }
         let mut all = std::mem::take(&mut self.kept).into_vec();
         for kept in &mut all {
-            if let Some(subject) = kept.unread.take().and_then(|number| matcher.subject(number)) {
+            if let Some(fields) = kept.unread.take().map_or(Ok(None), &read)? {
                 self.bytes -= kept.row.memory();
-                kept.row.fields = matcher.read_returned(&subject)?;
+                kept.row.fields = fields;
                 self.bytes += kept.row.memory();
                 RESULT_BYTES.check(self.bytes)?;
             }
@@ -149,14 +161,40 @@ impl Sink {
         Ok(())
     }
 
-    /// Returns the part. `total` is the number of matches if the sink has not seen all.
-    pub fn into_part(self, total: Option<u64>) -> Part {
-        let rows = self.kept.into_iter().map(|kept| kept.row).collect();
-        Part {
-            total: total.unwrap_or(self.total),
-            best_score: self.best_score,
-            rows,
-            groups: self.groups.into_groups(),
+    /// Returns how many documents have counted.
+    pub fn total(&self) -> u64 {
+        self.total
+    }
+
+    /// Returns the rank of the worst row, if the sink has as many rows as the request keeps.
+    pub fn bound(&self, request: &Request) -> Option<&[u8]> {
+        self.kept.peek().filter(|_| self.kept.len() >= request.plan.keep).map(|worst| &worst.row.rank[..])
+    }
+
+    /// Adds the sink of another index. `total` is the number of matches if that sink has not seen all. Returns the work.
+    pub fn add(&mut self, request: &Request, other: Sink, total: Option<u64>) -> Result<usize> {
+        let (total, best_score) =
+            (self.total + total.unwrap_or(other.total), self.best_score.max(other.best_score));
+        if self.total == 0 {
+            *self = Sink { total, best_score, ..other };
+            return Ok(0);
         }
+        (self.total, self.best_score, self.bytes) = (total, best_score, self.bytes + other.bytes);
+        let groups = other.groups.into_groups();
+        let work = other.kept.len() + KEEP_COST * groups.len();
+        if let Some(grouping) = request.grouping() {
+            groups.into_iter().try_for_each(|group| self.groups.merge(grouping, group))?;
+        }
+        self.kept.extend(other.kept);
+        while self.kept.len() > request.plan.keep {
+            self.bytes -= self.kept.pop().map_or(0, |worst| worst.row.memory());
+        }
+        ROWS.check(self.kept.len())?;
+        RESULT_BYTES.check(self.bytes).map(|()| work)
+    }
+
+    pub fn into_part(self) -> Part {
+        let rows = self.kept.into_iter().map(|kept| kept.row).collect();
+        Part { total: self.total, best_score: self.best_score, rows, groups: self.groups.into_groups() }
     }
 }

@@ -6,7 +6,7 @@
 use datatypes::extension::Extension;
 use datatypes::hash::{Hash, Limits, SetExpiry};
 use resp::{Protocol, Reply};
-use search::{Answer, Content, Definition, Documents, Error, Index, Part, Request, Run, Statistics};
+use search::{Answer, Content, Corpus, Definition, Documents, Error, Index, Part, Request, Run, Statistics};
 use slot::{slot_of, Slot};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -138,20 +138,27 @@ impl Node {
         let request = self.request(command)?;
         let statistics = request.needs_statistics().then(|| {
             let (mut sum, mut bytes) = (Statistics::default(), Vec::new());
-            self.indexes.iter().for_each(|index| sum.add(&index.statistics(&request)));
+            self.indexes.iter().for_each(|index| _ = sum.count(&request, index));
             sum.encode(&mut bytes);
-            Arc::new(Statistics::decode(&bytes).expect("statistics are read as they were written"))
+            Statistics::decode(&bytes).expect("statistics are read as they were written")
         });
         let mut parts = Vec::new();
-        for at in 0..self.indexes.len() {
-            let mut run = Run::new(request.clone(), statistics.clone());
-            let mut bytes = Vec::new();
-            loop {
-                match run.step(&self.indexes[at], &self.keys, self.keys.now_ms, budget)? {
-                    Some(part) => break part.encode(&mut bytes),
-                    None => between(self),
+        // One core has the third index, and another one all others.
+        let all = u64::MAX >> (64 - self.indexes.len());
+        for mut left in [all & !0b100, all & 0b100] {
+            let (mut run, mut bytes) = (Run::new(request.clone(), statistics.as_ref()), Vec::new());
+            while left != 0 {
+                let index_of = &|slice: u8| &self.indexes[usize::from(slice)];
+                run.step(
+                    &Corpus { index_of, documents: &self.keys, now_ms: self.keys.now_ms },
+                    &mut left,
+                    budget,
+                )?;
+                if left != 0 {
+                    between(self);
                 }
             }
+            run.into_part().encode(&mut bytes);
             parts.push(Part::decode(&bytes).expect("a part is read as it was written"));
         }
         request.merge(parts)

@@ -3,7 +3,7 @@
 
 use crate::model::{joined, sorted, text, State};
 use commands::TypeLimits;
-use node::{Cut, Sealed, SnapshotFormat, SnapshotPart, SnapshotState};
+use node::{Cut, Sealed, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally};
 use rdb::file::EntryReader;
 use rdb::Value;
 use std::collections::BTreeMap;
@@ -31,9 +31,11 @@ impl Snapshot {
         self.parts.push(part);
     }
 
-    /// Returns how many cores have written their last part. A core must not write another one after it.
-    pub fn ended(&self) -> usize {
-        self.parts.iter().filter(|part| part.state != SnapshotState::More).count()
+    /// Returns whether so many slices are written, or the snapshot was given up.
+    pub fn has_ended(&self, slices: u8) -> bool {
+        let mut tally = SnapshotTally::default();
+        self.parts.iter().for_each(|part| tally.add(part.tally));
+        tally.is_complete(slices) || self.parts.iter().any(|part| part.state == SnapshotState::Broken)
     }
 
     /// Returns the keys of the snapshot. Fails if it was given up, if a part cannot be read, or if a key is there twice.

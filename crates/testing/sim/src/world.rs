@@ -248,7 +248,7 @@ impl World {
     /// Runs until all commands are answered and the snapshot is written. Fails if some work does not end.
     pub(crate) fn run_to_rest(&mut self) -> Result<(), String> {
         self.settle()?;
-        while self.log_has_cut() && self.snapshot.ended() < self.cores.len() {
+        while self.log_has_cut() && !self.snapshot.has_ended(self.cores.len() as u8) {
             self.count_step()?;
             self.run_all_cores();
         }

@@ -1,17 +1,21 @@
-//! A round of a query at work on the index of one core, in steps.
+//! A round of a query at work on some slices of one core, in steps.
+//!
+//! A job takes one slice after the other, from the lowest on. The slices behind the current one can be split off at any time.
 
 use super::indexes::{Indexes, Keys};
 use super::query::{Ask, Task, Told};
 use super::scope::{Gaps, Sight};
+use crate::error::CommandError;
 use cluster::RoutingMap;
 use keyspace::Keyspace;
-use search::Run;
+use search::{Corpus, Run, Statistics};
+use slot::{ones, SlotSet};
 use std::sync::Arc;
 
 /// What the deletion of a key costs, in units of [`search::STEP`].
 const DELETION: usize = 40;
 
-/// What a step works with. All slots of the job's home have to be here.
+/// What a step works with. All slots of the job's slices have to be here.
 pub struct Step<'a> {
     /// The indexes that the core has.
     pub indexes: &'a mut Indexes,
@@ -25,23 +29,67 @@ pub struct Step<'a> {
     pub deleted: &'a mut dyn FnMut(&[u8]),
 }
 
-/// An ask at work on the index of one core.
+/// The answer of a job.
+#[derive(Debug)]
+pub struct Answer {
+    /// The slices that it covers, one bit each.
+    pub slices: u64,
+    /// What they have told.
+    pub told: Vec<Told>,
+    /// What they leave to other nodes.
+    pub gaps: Gaps,
+}
+
+/// An ask at work on some slices. Sets of slices have one bit for each.
 pub struct Job {
-    /// What it is to do.
-    pub ask: Ask,
-    home: u8,
-    /// The generation of the index with which the work has begun.
-    generation: u64,
+    ask: Ask,
+    /// The slices that the answer covers, and those of them that are not finished.
+    slices: u64,
+    left: u64,
     sight: Option<Box<Sight>>,
-    run: Option<Run>,
-    /// Where the deletion goes on.
-    cursor: u32,
+    current: Option<Current>,
+    work: Work,
+}
+
+/// The slice at which a step has ended, as its index was at the first such step.
+struct Current {
+    slice: u8,
+    generation: u64,
+    /// The slots with documents.
+    filled: Box<SlotSet>,
+}
+
+/// What a job has done so far.
+enum Work {
+    Told(Vec<Told>),
+    Counted(Statistics),
+    Run(Box<Run>),
+    /// Where the deletion goes on in the current slice.
+    Deleted(u32),
 }
 
 impl Job {
     /// Returns the job before its first step.
-    pub fn new(ask: Ask, home: u8) -> Job {
-        Job { ask, home, generation: 0, sight: None, run: None, cursor: 0 }
+    pub fn new(ask: Ask, slices: u64) -> Job {
+        let work = match &ask.task {
+            Task::Figures => Work::Told(Vec::new()),
+            Task::Statistics(_) => Work::Counted(Statistics::default()),
+            Task::Run(request, statistics) => {
+                Work::Run(Box::new(Run::new(Arc::clone(request), statistics.as_deref())))
+            }
+            Task::Delete => Work::Deleted(0),
+        };
+        Job { ask, slices, left: slices, sight: None, current: None, work }
+    }
+
+    /// Returns what the job is to do.
+    pub fn ask(&self) -> &Ask {
+        &self.ask
+    }
+
+    /// Returns the slices that are not finished. Without any, the job has its answer.
+    pub fn left(&self) -> u64 {
+        self.left
     }
 
     /// Returns whether it has begun in a cluster, so that no key may leave for another node.
@@ -49,56 +97,133 @@ impl Job {
         self.sight.is_some()
     }
 
+    /// Returns a job for some of the slices that are left, and keeps the others. What is done goes with the current slice.
+    pub fn split_off(&mut self, slices: u64) -> Job {
+        let takes_current = slices.trailing_zeros() == self.left.trailing_zeros();
+        let fresh = Job::new(self.ask.clone(), if takes_current { self.left & !slices } else { slices });
+        self.slices &= !fresh.slices;
+        self.left &= !fresh.slices;
+        match takes_current {
+            true => std::mem::replace(self, fresh),
+            false => fresh,
+        }
+    }
+
     /// Ends a deletion on a node that may not write now. In a cluster, all its slots are missed.
-    pub fn leave_undone(&mut self) -> Told {
-        self.sight =
-            self.ask.scope.clone().map(|scope| Box::new(Sight::new(scope, None, &Default::default())));
-        Told::Deleted
+    pub fn leave_undone(&mut self) {
+        self.sight = self.ask.scope.clone().map(|scope| Box::new(Sight::new(scope, None)));
+        self.left = 0;
     }
 
-    /// Returns what the answer leaves to other nodes.
-    pub fn into_gaps(self, cores: u8) -> Gaps {
-        self.sight.map_or_else(Gaps::default, |sight| sight.into_gaps(self.home, cores))
+    /// Ends the job with an error.
+    pub fn fail(&mut self, error: CommandError) {
+        self.end_with(Told::Failed(error));
     }
 
-    /// Does a step of about this budget. Returns the answer if it was the last.
-    pub fn step(&mut self, step: &mut Step<'_>, budget: usize) -> Option<Told> {
-        let Step { indexes, keyspace, routing, now_ms, deleted } = step;
-        indexes.catch_up(keyspace);
-        indexes.scan_one(self.home, self.ask.index, keyspace, budget);
-        let Some(local) = indexes.get(self.home, self.ask.index) else { return Some(Told::Gone) };
-        let has_lost_slots = self.sight.as_ref().zip(*routing).is_some_and(|(sight, map)| !sight.holds(map));
-        if std::mem::replace(&mut self.generation, local.generation) != local.generation || has_lost_slots {
-            (self.sight, self.run, self.cursor) = (None, None, 0);
-        }
-        if local.scan.is_some() && !matches!(self.ask.task, Task::Figures) {
-            return None;
-        }
-        if let (Some(scope), None) = (&self.ask.scope, &self.sight) {
-            self.sight = Some(Box::new(Sight::new(Arc::clone(scope), *routing, local.index.slots())));
-        }
-        let sight = self.sight.as_deref();
-        let told = match &self.ask.task {
-            Task::Figures => Some(Told::Figures(Box::new(local.index.figures()), local.progress())),
-            Task::Statistics(request) => Some(Told::Statistics(local.index.statistics(request))),
-            Task::Run(request, statistics) => {
-                let run = self.run.get_or_insert_with(|| Run::new(Arc::clone(request), statistics.clone()));
-                match run.step(&local.index, &Keys { keyspace, now_ms: *now_ms, sight }, *now_ms, budget) {
-                    Ok(part) => part.map(|part| Told::Part(Box::new(part))),
-                    Err(error) => Some(Told::Failed(error.into())),
-                }
-            }
-            Task::Delete => {
-                let next = local.index.keys(self.cursor, budget.div_ceil(DELETION), &mut |key| {
-                    let is_shown = sight.is_none_or(|sight| sight.has(slot::slot_of(key)));
-                    if is_shown && keyspace.remove_unnamed(0, key) {
-                        deleted(key);
-                    }
-                });
-                self.cursor = next.unwrap_or(0);
-                next.is_none().then_some(Told::Deleted)
-            }
+    /// Does a step of about this budget.
+    pub fn step(&mut self, step: &mut Step<'_>, budget: usize) {
+        step.indexes.catch_up(step.keyspace);
+        let is_scanned = step.indexes.scan_for(self.left, self.ask.index, step.keyspace, budget);
+        // All slices of a core have the same definitions.
+        let Some(local) = step.indexes.get(self.left.trailing_zeros() as u8, self.ask.index) else {
+            return self.end_with(Told::Gone);
         };
-        sight.and_then(|sight| sight.check().err()).map(Told::Failed).or(told)
+        if !is_scanned && !matches!(self.ask.task, Task::Figures) {
+            return;
+        }
+        self.follow_changes(local.generation, step.routing, step.keyspace.setup().cores);
+        let worked = self.work_some(step, budget);
+        if let Err(error) = self.sight.as_deref().map_or(Ok(()), Sight::check).and(worked) {
+            return self.fail(error);
+        }
+        self.current = ones(self.left).next().and_then(|slice| {
+            self.current.take().filter(|current| current.slice == slice).or_else(|| {
+                let local = step.indexes.get(slice, self.ask.index)?;
+                Some(Current {
+                    slice,
+                    generation: local.generation,
+                    filled: Box::new(local.index.slots().clone()),
+                })
+            })
+        });
+    }
+
+    /// Returns the answer of a job that has no slice left, on a node with so many cores.
+    pub fn into_answer(self, cores: u8) -> Answer {
+        let told = match self.work {
+            Work::Told(told) => told,
+            Work::Counted(statistics) => vec![Told::Statistics(statistics)],
+            Work::Run(run) => vec![Told::Part(Box::new(run.into_part()))],
+            Work::Deleted(_) => vec![Told::Deleted],
+        };
+        let gaps = self.sight.map_or_else(Gaps::default, |sight| sight.into_gaps(self.slices, cores));
+        Answer { slices: self.slices, told, gaps }
+    }
+
+    fn end_with(&mut self, told: Told) {
+        (self.work, self.left, self.sight) = (Work::Told(vec![told]), 0, None);
+    }
+
+    /// Begins the current slice again if its index has another `generation`, or if the node has lost some of its documents. The
+    /// slices that have not begun show the slots that the node has at present.
+    fn follow_changes(&mut self, generation: u64, routing: Option<&RoutingMap>, cores: u8) {
+        let is_outdated = |current: &mut Current| {
+            current.generation != generation
+                || self
+                    .sight
+                    .as_ref()
+                    .zip(routing)
+                    .is_some_and(|(sight, map)| !sight.holds(map, &current.filled))
+        };
+        if let Some(outdated) = self.current.take_if(is_outdated) {
+            self.sight.iter_mut().for_each(|sight| sight.forget_seen(outdated.slice, cores));
+            match &mut self.work {
+                Work::Run(run) => run.restart_index(),
+                Work::Deleted(cursor) => *cursor = 0,
+                Work::Told(_) | Work::Counted(_) => {}
+            }
+        }
+        let not_begun = self.left & !self.current.as_ref().map_or(0, |current| 1 << current.slice);
+        match &mut self.sight {
+            Some(sight) => sight.renew(routing, not_begun, cores),
+            None => self.sight = self.ask.scope.clone().map(|scope| Box::new(Sight::new(scope, routing))),
+        }
+    }
+
+    fn work_some(&mut self, step: &mut Step<'_>, mut budget: usize) -> Result<(), CommandError> {
+        let (indexes, sight, now_ms) = (&*step.indexes, self.sight.as_deref(), step.now_ms);
+        let local = |slice| indexes.get(slice, self.ask.index).expect("a job moves with its slices");
+        if let Work::Run(run) = &mut self.work {
+            let documents = &Keys { keyspace: step.keyspace, now_ms, sight };
+            let corpus = Corpus { index_of: &|slice| &local(slice).index, documents, now_ms };
+            return Ok(run.step(&corpus, &mut self.left, budget)?);
+        }
+        while let Some(slice) = ones(self.left).next().filter(|_| budget > 0) {
+            let index = &local(slice).index;
+            match (&mut self.work, &self.ask.task) {
+                (Work::Told(told), _) => {
+                    told.push(Told::Figures(Box::new(index.figures()), local(slice).progress()))
+                }
+                (Work::Counted(sum), Task::Statistics(request)) => {
+                    budget = budget.saturating_sub(sum.count(request, index))
+                }
+                (Work::Deleted(cursor), _) => {
+                    let next = index.keys(*cursor, budget.div_ceil(DELETION), &mut |key| {
+                        budget = budget.saturating_sub(DELETION);
+                        let is_shown = sight.is_none_or(|sight| sight.has(slot::slot_of(key)));
+                        if is_shown && step.keyspace.remove_unnamed(0, key) {
+                            (step.deleted)(key);
+                        }
+                    });
+                    *cursor = next.unwrap_or(0);
+                    if next.is_some() {
+                        break;
+                    }
+                }
+                (Work::Counted(_) | Work::Run(_), _) => unreachable!("the work is that of the task"),
+            }
+            self.left &= !(1 << slice);
+        }
+        Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! A command that asks an index on every core, from its first round to the parts of its answer.
+//! A command that asks an index in every slice, from its first round to the parts of its answer.
 //!
 //! ```text
 //!     FT.INFO             Figures
@@ -6,7 +6,7 @@
 //!     FT.DROPINDEX DD     Delete
 //! ```
 //!
-//! The statistics of all cores are added before any scores a document, so that scores do not depend on the number of cores.
+//! The statistics of all slices are added before any scores a document, so that scores do not depend on the number of cores.
 //! A round is one wave of asks. In a cluster it may take more (`waves.rs`).
 
 use super::job::{Job, Step};
@@ -20,7 +20,7 @@ use search::{Figures, Part, Request, Statistics};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
-/// What each core is to do with its index.
+/// What each core is to do with its indexes.
 #[derive(Clone, Debug)]
 pub enum Task {
     /// To tell the figures of FT.INFO.
@@ -74,7 +74,7 @@ impl Cancel {
 /// The answer of a core.
 #[derive(Debug)]
 pub enum Told {
-    /// The figures, and the progress of the scan if there is one.
+    /// The figures of one slice, and the progress of the scan if there is one.
     Figures(Box<Figures>, Option<f64>),
     /// The statistics.
     Statistics(Statistics),
@@ -155,11 +155,11 @@ impl Query {
     }
 
     /// Takes the answer of a core of this node.
-    pub fn handle_answer(&mut self, told: Told, gaps: Gaps) {
+    pub fn handle_answer(&mut self, told: Vec<Told>, gaps: Gaps) {
         match &mut self.waves {
-            Some((myself, waves)) => waves.handle_answer(*myself, [told], gaps),
+            Some((myself, waves)) => waves.handle_answer(*myself, told, gaps),
             None => {
-                self.told.push(told);
+                self.told.extend(told);
                 self.gaps.add(gaps);
             }
         }
@@ -226,12 +226,11 @@ impl Query {
     /// Does all rounds at once, with the indexes that are here.
     pub(crate) fn run_at_once(&mut self, mut step: Step<'_>) {
         loop {
-            for home in step.indexes.homes() {
-                let mut job = Job::new(self.ask.clone(), home);
-                self.told.extend(
-                    std::iter::repeat_with(|| job.step(&mut step, search::STEP)).find_map(|told| told),
-                );
+            let mut job = Job::new(self.ask.clone(), step.indexes.slices());
+            while job.left() != 0 {
+                job.step(&mut step, search::STEP);
             }
+            self.told.extend(job.into_answer(step.keyspace.setup().cores).told);
             if self.end_round() != Next::Wave {
                 return;
             }

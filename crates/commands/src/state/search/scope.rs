@@ -1,7 +1,7 @@
 //! The slots for which a node of a cluster answers a query, and what it leaves to other nodes.
 //!
-//! 1. A job shows the slots of its [`Scope`] that the node has when the job begins. The others are *missed*, and asked for again.
-//! 2. No document leaves while a job runs: MIGRATE waits with its deletion, and a job whose slots change hands begins again.
+//! 1. A job shows the slots of its [`Scope`] that the node has when the job begins with their slice. The others are *missed*, and asked for again.
+//! 2. No document leaves while a job runs: MIGRATE waits with its deletion, and a slice whose slots change hands begins again.
 //! 3. A slot that moves key by key has documents on two nodes. The source names the keys that it has looked at, and the target
 //!    is asked afterwards, for all others. So a key that moves in between is shown once.
 
@@ -51,19 +51,17 @@ pub fn has_all_slots(routing: Option<&RoutingMap>) -> bool {
     routing.is_none_or(|routing| routing.served() == SlotSet::full())
 }
 
-/// What a job shows of its core's index.
+/// What a job shows of the indexes of its slices.
 pub(super) struct Sight {
     scope: Arc<Scope>,
     shown: SlotSet,
-    /// The shown slots that had documents at the beginning.
-    filled: SlotSet,
     moving: Vec<(Slot, NodeId)>,
     seen: RefCell<BTreeSet<Vec<u8>>>,
 }
 
 impl Sight {
-    /// Begins with an index that has documents in the `filled` slots. `routing` is `None` on a node that shows nothing now.
-    pub fn new(scope: Arc<Scope>, routing: Option<&RoutingMap>, filled: &SlotSet) -> Sight {
+    /// Begins with the slots that the node has. `routing` is `None` on a node that shows nothing now.
+    pub fn new(scope: Arc<Scope>, routing: Option<&RoutingMap>) -> Sight {
         let (mut shown, mut moving) = (SlotSet::new(), Vec::new());
         let serves = |map: &&RoutingMap| {
             !map.is_replica && (map.state == ClusterState::Ok || map.allow_reads_when_down)
@@ -78,14 +76,30 @@ impl Sight {
             let leaving = routing.migrating.keys().filter(|&&slot| shown.contains(slot));
             moving.extend(leaving.filter_map(|&slot| Some((slot, routing.migrating_to(slot)?.id))));
         }
-        let mut filled = filled.clone();
-        filled.intersect_with(&shown);
-        Sight { scope, shown, filled, moving, seen: RefCell::default() }
+        Sight { scope, shown, moving, seen: RefCell::default() }
     }
 
-    /// Returns whether the node still has the documents with which the job has begun (rule 2).
-    pub fn holds(&self, routing: &RoutingMap) -> bool {
-        let mut gone = self.filled.clone();
+    /// Begins anew in some slices of a node with so many cores, and stays as it is in the others.
+    pub fn renew(&mut self, routing: Option<&RoutingMap>, slices: u64, cores: u8) {
+        let (mut new, slots) =
+            (Sight::new(Arc::clone(&self.scope), routing), SlotSet::of_slices(slices, cores));
+        new.shown.intersect_with(&slots);
+        self.shown.difference_with(&slots);
+        self.shown.union_with(&new.shown);
+        self.moving.retain(|&(slot, _)| !slots.contains(slot));
+        self.moving.extend(new.moving.into_iter().filter(|&(slot, _)| slots.contains(slot)));
+        self.moving.sort_unstable_by_key(|&(slot, _)| slot);
+    }
+
+    /// Forgets the keys that the job has looked at in a slice that begins again.
+    pub fn forget_seen(&mut self, slice: u8, cores: u8) {
+        self.seen.get_mut().retain(|key| home_of(slot::slot_of(key), cores) != slice);
+    }
+
+    /// Returns whether the node still has those of the `filled` slots that the job shows (rule 2).
+    pub fn holds(&self, routing: &RoutingMap, filled: &SlotSet) -> bool {
+        let mut gone = filled.clone();
+        gone.intersect_with(&self.shown);
         gone.difference_with(&routing.mine);
         gone.iter().all(|slot| routing.importing.contains_key(&slot) && self.scope.coming.contains(slot))
     }
@@ -118,13 +132,14 @@ impl Sight {
             .ok_or_else(CommandError::too_many_moving_matches)
     }
 
-    /// Returns the gaps in the slots of this home.
-    pub fn into_gaps(mut self, home: u8, cores: u8) -> Gaps {
+    /// Returns the gaps in these slices.
+    pub fn into_gaps(mut self, slices: u64, cores: u8) -> Gaps {
+        let is_covered = |slot| slices & 1 << home_of(slot, cores) != 0;
         let mut missed = self.scope.slots.clone();
         missed.difference_with(&self.shown);
-        self.moving.retain(|&(slot, _)| home_of(slot, cores) == home);
+        self.moving.retain(|&(slot, _)| is_covered(slot));
         Gaps {
-            missed: missed.iter().filter(|&slot| home_of(slot, cores) == home).collect(),
+            missed: missed.iter().filter(|&slot| is_covered(slot)).collect(),
             moving: self.moving,
             seen: self.seen.into_inner().into_iter().collect(),
         }

@@ -260,6 +260,7 @@ impl Core {
     /// All slots are here: runs the covered commands, and gives the slots back.
     fn run_borrowed(&mut self, borrowed: Borrowed) {
         let Borrowed { loan, batches, lent, has_own, .. } = borrowed;
+        self.engine.follow_catalog();
         let lent: Vec<Slot> = lent
             .into_iter()
             .map(|(slot, content)| {

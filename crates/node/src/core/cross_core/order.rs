@@ -263,7 +263,7 @@ impl Core {
         }
         let plan = |core: &Core| core.planner(has_slots).plan_command(session, request);
         match plan(self) {
-            Plan::Run if self.engine.snapshot.is_some() && self.read_before(session.db, row, args) => {
+            Plan::Run if self.engine.writes_snapshot() && self.read_before(session.db, row, args) => {
                 plan(self)
             }
             plan => plan,

@@ -64,7 +64,7 @@ impl Core {
         }
         found.row.into_iter().for_each(|(_, row)| self.engine.note_begun(&mut batch.session, row));
         if let Some(query) = query {
-            self.begin_wave(batch, query);
+            self.tell_searches(crate::searches::Searches::begin, (batch, query));
             return None;
         }
         let writes = found.row.is_some_and(|(_, row)| row.flags.has(Flags::WRITE.or(Flags::MAY_REPLICATE)));

@@ -294,7 +294,7 @@ impl Snapshots {
     /// Handles a part of the snapshot that a core has written.
     pub fn handle_part(&self, part: SnapshotPart) {
         if let Some(open) = self.open.borrow_mut().as_mut().filter(|open| open.id == part.id) {
-            open.overflow.count_in(part.bytes.len());
+            open.overflow.count_in(part.core, part.bytes.len());
             open.joiner.handle_part(part);
         }
         self.pass_parts_on();

@@ -29,6 +29,8 @@ const MARGIN: usize = 8 << 20;
 pub struct Overflow {
     /// Bytes that the cores have sent and that are in memory, also those that the joiner keeps back.
     in_memory: Cell<usize>,
+    /// The cores that have sent parts, one bit each. A core that stays parked sends none.
+    writers: Cell<u64>,
     /// The parts that may go to the file, oldest first. Those that are sent are gone.
     parts: RefCell<VecDeque<Weak<Part>>>,
     file: Cell<Option<DataFile>>,
@@ -38,7 +40,8 @@ pub struct Overflow {
 
 impl Overflow {
     /// Notes that a core has sent so many bytes.
-    pub fn count_in(&self, bytes: usize) {
+    pub fn count_in(&self, core: u8, bytes: usize) {
+        self.writers.update(|cores| cores | 1 << core);
         self.in_memory.update(|all| all + bytes);
     }
 
@@ -56,7 +59,7 @@ impl Overflow {
 
     /// Begins to move parts to the file, if there are too many.
     pub fn consider(self: &Rc<Self>, env: &Rc<Env>) {
-        if !self.is_full(env) || self.parts.borrow().is_empty() || self.is_taken.replace(true) {
+        if !self.is_full() || self.parts.borrow().is_empty() || self.is_taken.replace(true) {
             return;
         }
         let (overflow, kept) = (Rc::clone(self), Rc::clone(env));
@@ -70,8 +73,8 @@ impl Overflow {
         });
     }
 
-    fn is_full(&self, env: &Env) -> bool {
-        self.in_memory.get() > usize::from(env.outbox.cores()) * SNAPSHOT_AHEAD + MARGIN
+    fn is_full(&self) -> bool {
+        self.in_memory.get() > self.writers.get().count_ones() as usize * SNAPSHOT_AHEAD + MARGIN
     }
 
     async fn write(&self, env: &Env) -> io::Result<()> {
@@ -84,7 +87,7 @@ impl Overflow {
                 unnamed_file(env).await?
             }
         };
-        while self.is_full(env) {
+        while self.is_full() {
             let (parts, pieces) = self.take_oldest();
             if parts.is_empty() {
                 break;
