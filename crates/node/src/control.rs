@@ -7,8 +7,9 @@
 //!          --ToReplication--> links to replicas and to a primary /
 //! ```
 
-use crate::core::{Errand, LoadPart, Loaded, Ran, Shipment, Shipped};
+use crate::core::{Errand, LoadPart, Loaded, Ran};
 use crate::message::{ConnId, Cut};
+use crate::migrate::{Shipment, Shipped};
 use commands::facts::{ProcessFacts, ReplicationFacts};
 use commands::subscribers::Push;
 use commands::{CommandError, Published, Run, Session, Table};

@@ -18,6 +18,7 @@ pub mod core;
 mod loans;
 pub mod locks;
 pub mod message;
+mod migrate;
 mod output;
 mod plan;
 mod prefetch;
@@ -39,8 +40,9 @@ pub use crate::control::{
 };
 pub use crate::core::{
     Answer, ClientMemory, Core, Elsewhere, Errand, Inquiry, KeysHere, Leaver, LoadError, LoadFormat,
-    LoadPart, LoadState, Loaded, Newcomer, Ran, Setup, Shipment, Shipped, MAX_STRING,
+    LoadPart, LoadState, Loaded, Newcomer, Ran, Setup, MAX_STRING,
 };
+pub use crate::migrate::{Shipment, Shipped};
 pub use crate::output::{Output, Replies};
 pub use commands::Now;
 pub use engine::{BusLoad, Random, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally};

@@ -7,8 +7,8 @@
 use crate::control::HeldBy;
 use crate::core::clients::relocate::{Newcomer, Trip};
 use crate::core::cross_core::alone::Running;
-use crate::core::migrate::Moving;
 use crate::core::replication::own_keys::OwnKey;
+use crate::migrate::Moving;
 use crate::presence::{Delay, Presence};
 use crate::share::Commands;
 use crate::waiters::{Ticket, WaitId, WaitedKey};

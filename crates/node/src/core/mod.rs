@@ -33,7 +33,7 @@ pub(crate) mod cross_core;
 mod huge;
 mod jobs;
 mod memory;
-pub(crate) mod migrate;
+mod migrate;
 pub(crate) mod replication;
 mod scripts;
 mod searches;
@@ -52,6 +52,7 @@ use crate::control::{FromControl, ToAdmin, ToCluster, ToControl, ToReplication};
 use crate::loans::Loans;
 use crate::locks::{Admits, Locks, Ready, Waiter};
 use crate::message::{Batch, ConnId, Message};
+use crate::migrate::Migrations;
 use crate::output::{Output, Replies};
 pub use crate::pushes::Post;
 use crate::pushes::Pushes;
@@ -76,7 +77,6 @@ pub use evict::Elsewhere;
 pub use inquiry::{Answer, Inquiry};
 use keyspace::Keyspace;
 pub use loading::{KeysHere, LoadError, LoadFormat, LoadPart, LoadState, Loaded, MAX_STRING};
-pub use migrate::{Shipment, Shipped};
 pub use plain::Leaver;
 use relay::BuildIdHasher;
 pub use relocate::Newcomer;
@@ -155,7 +155,7 @@ pub struct Core {
     hearing: hearing::Hearing,
     /// Keys whose writes wait.
     busy: Busy,
-    migrations: migrate::Room,
+    migrations: Migrations,
     system_is_short: bool,
     fullness: evict::Fullness,
     waste: waste::Waste,
@@ -242,7 +242,7 @@ impl Core {
             blocked: Blocked::default(),
             hearing: hearing::Hearing::default(),
             busy: Busy::default(),
-            migrations: migrate::Room::default(),
+            migrations: Migrations::default(),
             system_is_short: false,
             fullness: evict::Fullness::default(),
             waste: waste::Waste::default(),
@@ -571,7 +571,10 @@ impl Core {
             FromControl::HoldWrites(by, version) => self.roles.pending.holds.push((by, Some(version))),
             FromControl::ReleaseWrites(by) => self.roles.pending.holds.push((by, None)),
             FromControl::HoldSlots(version, slots) => self.roles.pending.held_slots.push((version, slots)),
-            FromControl::StopMigrate(version, slots) => self.stop_migrate(version, slots),
+            FromControl::StopMigrate(version, slots) => {
+                self.migrations.stop(version, slots);
+                self.wake(Event::GateOpened);
+            }
             FromControl::KeepExports(slots) => self.engine.keep_exported(&slots),
             FromControl::CountKeys(version, slot) => self.count_keys(version, slot),
             FromControl::TellKeys(version) => self.roles.pending.keys_for_hub = Some(version),
@@ -619,7 +622,9 @@ impl Core {
         self.answer_roles();
         self.answer_holds();
         self.answer_drops();
-        self.answer_migrate_stop();
+        if let Some(version) = self.migrations.poll_stopped(&self.busy) {
+            self.tell(ToReplication::MigrateStopped(version));
+        }
         if let Some(all) = self.engine.flushed.take() {
             self.tell(ToReplication::Flushed { all });
         }
