@@ -20,9 +20,6 @@ use crate::value::Progress;
 use datatypes::gather::IsSparse;
 use slot::{Slot, SLOT_COUNT};
 
-/// A round begins only if this many more bytes are unused than the last round left. Under Miri a few keys have to be
-/// enough for a round.
-const LEAST_UNUSED: usize = if cfg!(miri) { 32 << 10 } else { 4 << 20 };
 /// Chunks that one call looks at, except while it walks the tables.
 const CHUNKS: usize = 64;
 /// The cost of giving a page of 64 KB back, in steps: the kernel takes some 5 microseconds.
@@ -50,6 +47,8 @@ pub(crate) struct Round {
     next: NextStep,
     /// Unused bytes that the last round left behind.
     left: usize,
+    /// The same for the bytes of free pages.
+    idle_left: usize,
     /// For each class and level: how many records the pages hold, and for how many they have room.
     survey: Vec<[Occupied; LEVELS]>,
     /// For each class: which pages are to be evacuated.
@@ -77,6 +76,7 @@ struct Occupied {
 
 /// Pages below `level` are evacuated, and those above it are not. Of the pages at `level`, as many are kept as hold
 /// `room` records.
+#[derive(Clone)]
 struct Limit {
     level: usize,
     room: usize,
@@ -231,7 +231,7 @@ impl Round {
                     if self.sparse.take().is_some() {
                         self.note_gain();
                     }
-                    self.left = arena.fragmentation().1;
+                    (self.left, self.idle_left) = (arena.fragmentation().1, arena.slab.idle());
                     self.next = NextStep::BeginRound;
                     progress.done = true;
                 }
@@ -244,14 +244,14 @@ impl Round {
     fn begin(&mut self, arena: &mut Arena) -> bool {
         self.sparse = self.gathers.take();
         self.moves = Moves::default();
-        let (resident, unused) = arena.fragmentation();
-        let grown = unused > self.left + self.left / 4 + LEAST_UNUSED;
+        let ((resident, unused), least) = (arena.fragmentation(), arena.least_unused());
+        let grown = unused > self.left + self.left / 4 + least;
         // A round that ran while keys were being deleted left more behind than it had to. So `left` shrinks little by
         // little, and another round comes within seconds.
         self.left = unused.min(self.left - self.left / 512);
         // A round for large records walks over all keys anyway, so a smaller gain is worth it.
         let has_gain = match self.sparse {
-            Some(_) => unused > LEAST_UNUSED.max(resident / 32),
+            Some(_) => unused > least.max(resident / 32),
             None => grown && unused * 8 >= resident,
         };
         if !has_gain {
@@ -260,13 +260,20 @@ impl Round {
                 return true;
             }
             // Where whole pages are free, as after FLUSHALL, nothing has to be moved.
-            let idle = arena.slab.idle();
+            self.idle_left = self.idle_left.min(arena.slab.idle());
+            let idle = arena.slab.idle() - self.idle_left;
             let is_asked = std::mem::take(&mut self.is_asked);
-            let worth_it = is_asked || idle > LEAST_UNUSED && idle * 8 > resident;
+            let worth_it = is_asked || idle > least && idle * 8 > resident;
             if worth_it {
                 self.next = NextStep::Trim;
             }
             return worth_it;
+        }
+        if arena.slab.is_small() {
+            // Most classes have a single page, so their records move to new pages.
+            self.limits = vec![Limit { level: LEVELS * 7 / 8, room: 0 }; MAX_SLAB / 8 + 1];
+            self.next = NextStep::ChoosePages(0);
+            return true;
         }
         self.survey = vec![[Occupied::default(); LEVELS]; MAX_SLAB / 8 + 1];
         self.next = NextStep::Survey(0);
@@ -292,7 +299,7 @@ impl Round {
         }
         self.next = NextStep::Survey(from + CHUNKS);
         if from + CHUNKS >= arena.slab.chunks() {
-            self.limits = self.survey.drain(..).map(|levels| limit(&levels)).collect();
+            self.limits = std::mem::take(&mut self.survey).iter().map(limit).collect();
             self.next = NextStep::ChoosePages(0);
         }
     }

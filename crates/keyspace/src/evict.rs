@@ -27,6 +27,8 @@ pub(crate) const ADAPTIVE_SHARE: usize = 6;
 const LEADING: usize = 4;
 /// Bytes that may be removed beyond what is asked for, so that the next need finds room.
 const SPARE: i64 = 64 << 10;
+/// Where other cores do the same, that is at most one of so many parts of what a core uses.
+const SPARE_PART: i64 = 128;
 
 /// Which keys are worth least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -150,6 +152,8 @@ impl Keyspace {
     ) -> Evicted {
         let mut evicted = Evicted::default();
         let used = self.used_memory();
+        let has_all = self.slices().count_ones() == u32::from(self.setup().cores);
+        let spare = if has_all { SPARE } else { (used / SPARE_PART).clamp(0, SPARE) };
         let mut sample = std::mem::take(&mut self.eviction_sample);
         while used - self.used_memory() < demand.bytes && evicted.steps < demand.steps {
             let drawn = sample.draw(self, victims, now_ms, &home, true);
@@ -162,7 +166,7 @@ impl Keyspace {
             evicted.merit = Some(best);
             let bar = victims.bar(best, now_ms).max(demand.bar);
             for Candidate { merit, db, record } in sample.candidates.drain(..) {
-                if merit < bar || used - self.used_memory() >= demand.bytes + SPARE {
+                if merit < bar || used - self.used_memory() >= demand.bytes + spare {
                     break;
                 }
                 f(db, record.key());

@@ -733,7 +733,7 @@ impl Keyspace {
         self.watch.lose(slot);
         self.replacements += 1;
         let LentSlot { parts, pins, large, .. } = self.detach(slot);
-        self.memory.of(slot).count_large(large);
+        self.memory.join_large(slot, large);
         self.pins.join(pins);
         self.observer.note(0, Change::Slot(slot));
         parts
@@ -971,6 +971,13 @@ impl Keyspace {
     #[inline]
     pub fn used_memory(&self) -> i64 {
         self.memory.used() + self.adaptive.as_ref().map_or(0, |adaptive| adaptive.bytes())
+    }
+
+    /// Returns how many bytes of large values have passed from this core's count to those of others, less those that came. A loan
+    /// that ends does not change the sum of this and [`Keyspace::used_memory`].
+    #[inline]
+    pub fn moved_memory(&self) -> i64 {
+        self.memory.moved
     }
 
     /// Returns whether a control thread should populate a chunk. There is no further request until

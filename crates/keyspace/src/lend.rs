@@ -108,7 +108,7 @@ impl Keyspace {
     /// Takes over a slot that arrives from another core, or comes back.
     pub fn attach(&mut self, lent: LentSlot) {
         self.memory.accept(lent.node);
-        self.memory.of(lent.slot).count_large(lent.large);
+        self.memory.join_large(lent.slot, lent.large);
         self.watch.join(lent.slot, lent.interest);
         self.pins.join(lent.pins);
         self.biggest.join(lent.big);
@@ -169,7 +169,7 @@ impl Keyspace {
         self.biggest.join(std::mem::take(&mut lent.big));
         self.observer.join(std::mem::take(&mut lent.changes));
         self.garbage.tables.append(&mut lent.garbage);
-        lent.large.drain(..).for_each(|(slot, bytes)| self.memory.of(slot).count_large(bytes));
+        lent.large.drain(..).for_each(|(slot, bytes)| self.memory.join_large(slot, bytes));
     }
 
     /// Takes over all keys of another core, until [`Keyspace::return_all`]. What comes back is an empty hull, which has to

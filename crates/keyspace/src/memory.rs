@@ -98,6 +98,8 @@ pub(crate) struct Memory {
     used: i64,
     /// For each row: bytes in the general allocator and in the common arena.
     large: [i64; ROWS],
+    /// How many of these bytes went to the counts of other cores, less those that came.
+    pub(crate) moved: i64,
     /// The most of these bytes that one value or record has taken since [`Keyspace`](crate::Keyspace) has looked.
     pub(crate) grown: i64,
     /// A populated chunk for the next need.
@@ -121,9 +123,9 @@ fn large_layout(size: usize) -> Layout {
     Layout::from_size_align(size, 8).expect("a record is far below the limit")
 }
 
-/// Returns the spare chunk or else a new one in small pages, and whether the chunk is resident.
-fn take_chunk(spare: &mut Option<Chunk>) -> (Chunk, bool) {
-    match spare.take() {
+/// Returns the spare chunk or else a new one in small pages, and whether the chunk is resident. A small slab or heap leaves the spare.
+fn take_chunk(spare: &mut Option<Chunk>, is_small: bool) -> (Chunk, bool) {
+    match spare.take_if(|_| !is_small) {
         Some(chunk) => (chunk, true),
         None => (Chunk::plain(), false),
     }
@@ -139,7 +141,7 @@ impl Memory {
         Memory {
             node: node.join(core),
             arenas: std::array::from_fn(|slice| {
-                (slice == usize::from(core)).then(|| Box::new(Arena::new(core)))
+                (slice == usize::from(core)).then(|| Box::new(Arena::new(core, cores)))
             }),
             slices: 1 << core,
             slice_of_row,
@@ -147,6 +149,7 @@ impl Memory {
             slot: Slot::MIN,
             used: 0,
             large: [0; ROWS],
+            moved: 0,
             grown: 0,
             spare: None,
             is_chunk_asked: false,
@@ -295,7 +298,14 @@ impl Memory {
     pub(crate) fn take_large(&mut self, slot: Slot) -> i64 {
         let bytes = std::mem::take(&mut self.large[row_of(slot)]);
         self.used -= bytes;
+        self.moved += bytes;
         bytes
+    }
+
+    /// Takes over what [`Memory::take_large`] has returned.
+    pub(crate) fn join_large(&mut self, slot: Slot, bytes: i64) {
+        self.of(slot).count_large(bytes);
+        self.moved -= bytes;
     }
 
     /// Allocates or frees in the common arena.
@@ -306,6 +316,9 @@ impl Memory {
         let before = arena.used();
         let result = f(&mut arena);
         let bytes = arena.used() - before;
+        if bytes < 0 {
+            arena.trim_if_idle();
+        }
         drop(arena);
         self.count_large(bytes);
         result
@@ -481,7 +494,7 @@ mod tests {
             }
             requests
         };
-        assert_eq!(requests_until(&mut memory, 3), 0, "a small keyspace stays in small pages");
+        assert_eq!(requests_until(&mut memory, 2), 0, "a small keyspace stays in small pages");
         assert_eq!(requests_until(&mut memory, 6), 1, "the chunk is late");
         memory.supply(Chunk::plain());
         assert_eq!(requests_until(&mut memory, 7), 0, "the spare chunk is taken");

@@ -96,3 +96,6 @@ impl Keyspace {
         self.adapt_to_slices();
     }
 }
+
+#[cfg(test)]
+mod tests;

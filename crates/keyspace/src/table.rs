@@ -708,7 +708,7 @@ mod tests {
         memory.arena(0).heap.set_evacuation(0, false);
         while memory.arena(0).trim_step().is_some() {}
         before -= memory.usage().mapped;
-        assert_eq!(before, 2 << 20, "the first chunk is unmapped");
+        assert!(before > 30_000 * GRANULE as i64, "the first chunk is unmapped");
         assert!(hashes.iter().all(|&hash| table.find(hash, &hash.to_le_bytes()).is_some()));
         while table.drop_segment(&mut memory, |memory, record| drop(record.free(memory))) {}
         // SAFETY: as above.

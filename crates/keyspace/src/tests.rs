@@ -32,6 +32,40 @@ pub(crate) fn two_cores(setup: Setup) -> (Keyspace, Keyspace) {
     )
 }
 
+/// The keyspaces of all cores of a node.
+pub(crate) struct Cores(pub Vec<Keyspace>);
+
+impl Cores {
+    pub fn new(cores: u8) -> Cores {
+        let node = NodeMemory::default();
+        let setup = |core| Setup { core, cores, databases: 2, hash_seed: SEED };
+        Cores((0..cores).map(|core| Keyspace::in_node(&node, setup(core))).collect())
+    }
+
+    fn holder(&self, slice: u8) -> usize {
+        self.0.iter().position(|keys| keys.slices() >> slice & 1 == 1).expect("each slice has a holder")
+    }
+
+    pub fn move_slice(&mut self, slice: u8, to: usize) {
+        let from = self.holder(slice);
+        let slice = self.0[from].give_slice(slice);
+        self.0[to].take_slice(slice);
+    }
+
+    fn move_slot(&mut self, slot: Slot, from: usize, to: usize) {
+        if from != to {
+            let lent = self.0[from].detach(slot);
+            self.0[to].attach(lent);
+        }
+    }
+
+    /// Gives a core the freed blocks of another one, whether it holds their slices or not.
+    fn send_frees(&mut self, from: usize, to: usize) {
+        let chains: Vec<_> = self.0[from].take_foreign_frees().collect();
+        chains.into_iter().for_each(|chain| self.0[to].give_back(chain));
+    }
+}
+
 struct Random(u64);
 
 impl Random {
@@ -58,15 +92,15 @@ fn scanned(keys: &Keyspace, db: u16, budget: usize) -> BTreeMap<Vec<u8>, (Vec<u8
     }
 }
 
-fn insert(keys: &mut Keyspace, db: u16, key: &[u8], value: &[u8], expiry: Option<u64>) {
+pub(crate) fn insert(keys: &mut Keyspace, db: u16, key: &[u8], value: &[u8], expiry: Option<u64>) {
     let at = keys.locate(key);
     keys.insert(db, at, key, NewValue::Copy(value, Form::Auto), expiry, AccessClock::new(1));
 }
 
 /// Does random operations on a keyspace and its twin, with keys of `names` different names. With `tagged` all
-/// are in one slot.
-fn duel(seed: u64, steps: usize, names: u64, tagged: bool) {
-    let (mut random, mut keys, mut twin) = (Random(seed | 1), keyspace(), Twin::new(2));
+/// are in one slot. With several cores, slices move and slots are lent meanwhile.
+fn duel(seed: u64, count: u8, steps: usize, names: u64, tagged: bool) {
+    let (mut random, mut cores, mut twin) = (Random(seed | 1), Cores::new(count), Twin::new(2));
     for step in 0..steps {
         let db = random.below(2) as u16;
         let n = random.below(names);
@@ -80,6 +114,16 @@ fn duel(seed: u64, steps: usize, names: u64, tagged: bool) {
             _ => random.below(40),
         };
         let value = vec![b'a' + (step % 26) as u8; len as usize];
+        let [one, other] = [(); 2].map(|()| random.below(count.into()) as usize);
+        match random.below(many(100, 20)) {
+            0 => cores.move_slice(one as u8, other),
+            1..=5 => cores.send_frees(one, other),
+            _ => {}
+        }
+        let home = cores.holder(slot::home_of(at.slot, count));
+        let runner = if random.below(4) == 0 { one } else { home };
+        cores.move_slot(at.slot, home, runner);
+        let keys = &mut cores.0[runner];
         match random.below(10) {
             0..=4 => {
                 let expiry = (random.below(3) == 0).then(|| random.below(1000));
@@ -118,27 +162,44 @@ fn duel(seed: u64, steps: usize, names: u64, tagged: bool) {
             (found, _) => panic!("{name} is {} there", if found.is_some() { "wrongly" } else { "not" }),
         }
         if (step as u64).is_multiple_of(many(1000, 100)) {
+            keys.gather_large(|_| true);
             keys.defragment(many(10_000, 100_000) as usize, |_| true);
         }
+        cores.move_slot(at.slot, runner, home);
     }
+    (0..count).for_each(|slice| cores.move_slice(slice, 0));
+    for core in 1..count.into() {
+        while cores.0[core].background(100) {}
+        cores.send_frees(core, 0);
+    }
+    let elsewhere: i64 = cores.0[1..].iter().map(Keyspace::used_memory).sum();
+    let keys = &mut cores.0[0];
     for db in 0..2 {
         assert_eq!((keys.len(db), keys.volatile_len(db)), (twin.len(db), twin.volatile_len(db)));
         let expected: BTreeMap<_, _> = twin
             .iter(db)
             .map(|(key, record)| (key.to_vec(), (record.bytes.clone(), record.expiry)))
             .collect();
-        assert_eq!(scanned(&keys, db, many(7, 5_000) as usize), expected);
+        assert_eq!(scanned(keys, db, many(7, 5_000) as usize), expected);
     }
     assert!(keys.dismantle().is_empty());
-    assert_eq!(keys.memory().used, 0);
+    let memory = keys.memory();
+    assert_eq!((memory.used + elsewhere, memory.records, memory.tables), (0, 0, 0));
 }
 
 #[test]
 fn random_operations_agree_with_the_twin() {
     let steps = many(60_000, 150) as usize;
-    duel(1, steps, 50, false);
-    duel(2, steps, 20_000, false);
-    duel(3, steps, 5_000, true);
+    duel(1, 1, steps, 50, false);
+    duel(2, 1, steps, 20_000, false);
+    duel(3, 1, steps, 5_000, true);
+}
+
+#[test]
+fn random_operations_agree_with_the_twin_while_slices_move() {
+    let steps = many(15_000, 100) as usize;
+    duel(4, 3, steps, 2_000, true);
+    duel(6, 5, steps, 3_000, false);
 }
 
 /// A scan shows every key that is there from its beginning to its end exactly once, whatever other keys come

@@ -1,20 +1,32 @@
 //! The pages of one slice: a slab for its records and a heap for its tables.
+//!
+//! A node may have 64 arenas, each with a partly used page for every class and with partly used chunks. So a *small* arena gets no
+//! huge pages, and only the parts of its pages that blocks have reached are resident.
 
 use super::slab::{PAGE, PAGES};
 use super::{Heap, Slab};
 use crate::chunk::CHUNK;
 
+/// So many unused bytes are worth a round of defragmentation: in a node, and at least in a small arena and in a large one, whose
+/// newest huge page may be unused. Under Miri a few keys have to be enough for a round.
+const LEAST_UNUSED: [usize; 3] = if cfg!(miri) { [32 << 10; 3] } else { [4 << 20, 256 << 10, CHUNK] };
+
 /// The pages of one slice.
 pub(crate) struct Arena {
     pub slab: Slab,
     pub heap: Heap,
+    /// How many slices the node has.
+    slices: usize,
     /// The chunk that [`Arena::trim_step`] looks at next: those of the slab first, then those of the heap.
     trim_at: usize,
 }
 
 impl Arena {
-    pub(super) fn new(owner: u8) -> Arena {
-        Arena { slab: Slab::new(owner), heap: Heap::new(owner), trim_at: 0 }
+    pub(super) fn new(owner: u8, slices: u8) -> Arena {
+        let slices = usize::from(slices);
+        // All slices begin a huge page at about the same time. The more they are, the smaller a part of each that has to be.
+        let small = ((slices / 4).clamp(1, 8) * CHUNK) as i64;
+        Arena { slab: Slab::new(owner, small), heap: Heap::new(owner, small / 2), slices, trim_at: 0 }
     }
 
     /// Returns the bytes of the blocks in use.
@@ -24,12 +36,18 @@ impl Arena {
 
     /// Returns the bytes that may be resident.
     pub(super) fn mapped(&self) -> usize {
-        self.slab.touched_pages * PAGE + self.heap.chunk_count * CHUNK
+        self.slab.resident() + self.heap.resident()
     }
 
-    /// Returns whether a populated chunk will be needed soon. A small arena gets no huge pages, so that it stays small.
+    /// Returns whether a populated chunk will be needed soon.
     pub(super) fn wants_chunk(&self) -> bool {
-        self.slab.free_pages < PAGES / 8 && self.slab.chunks() + self.heap.chunks() >= 3
+        self.slab.free_pages < PAGES / 8 && !self.slab.is_small()
+    }
+
+    /// Returns how many unused bytes are worth a round of defragmentation.
+    pub fn least_unused(&self) -> usize {
+        let [of_node, if_small, if_large] = LEAST_UNUSED;
+        (of_node / self.slices).max(if self.slab.is_small() { if_small } else { if_large })
     }
 
     /// Looks at one chunk and gives its unused memory back to the system, beyond a small reserve. Returns how many
@@ -45,14 +63,19 @@ impl Arena {
             return None;
         }
         self.trim_at += 1;
-        Some((before - self.mapped()) / PAGE)
+        Some(before.saturating_sub(self.mapped()) / PAGE)
     }
 
-    /// Returns the bytes of the slab's pages that are not free and of the heap's chunks, and how many of these bytes
-    /// are unused.
+    /// Takes a step of trimming if much is free. This is for the common arena, which has no rounds of defragmentation.
+    pub(super) fn trim_if_idle(&mut self) {
+        if self.slab.idle() + self.heap.resident() - self.heap.used as usize > self.least_unused() {
+            self.trim_step();
+        }
+    }
+
+    /// Returns the resident bytes without the slab's free pages, and how many of these bytes are unused.
     pub fn fragmentation(&self) -> (usize, usize) {
-        let mapped = (self.slab.chunk_count + self.heap.chunk_count) * CHUNK;
-        let resident = mapped - self.slab.free_pages * PAGE;
+        let resident = self.mapped() - self.slab.idle();
         (resident, resident.saturating_sub(self.used() as usize))
     }
 }

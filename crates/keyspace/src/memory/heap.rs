@@ -34,6 +34,8 @@ struct ChunkHead {
     evacuating: bool,
     /// Granules in use.
     live: u32,
+    /// The bytes from the start of the chunk that may be resident.
+    reached: usize,
 }
 
 /// The front of a block: eight bytes that are the heap's, then contents, or the links of a free block.
@@ -55,8 +57,10 @@ pub(crate) struct Heap {
     bins: [*mut Block; BINS],
     /// A bit for each bin that is not empty.
     bin_map: [u64; BINS.div_ceil(64)],
-    /// Chunks that are mapped.
-    pub(super) chunk_count: usize,
+    /// The bytes of all chunks that may be resident.
+    resident: usize,
+    /// The heap is small while it uses fewer bytes (`arena.rs`).
+    small: i64,
     /// Bytes of the blocks in use.
     pub(crate) used: i64,
 }
@@ -101,13 +105,14 @@ pub(super) unsafe fn owner_of(block: NonNull<u8>) -> u8 {
 }
 
 impl Heap {
-    pub(super) fn new(owner: u8) -> Heap {
+    pub(super) fn new(owner: u8, small: i64) -> Heap {
         Heap {
             owner,
             chunks: Vec::new(),
             bins: [null_mut(); BINS],
             bin_map: [0; BINS.div_ceil(64)],
-            chunk_count: 0,
+            resident: 0,
+            small,
             used: 0,
         }
     }
@@ -138,7 +143,12 @@ impl Heap {
                 }
                 self.bin(rest);
             }
-            (*head_of(block.cast())).live += granules as u32;
+            let (head, end) = (head_of(block.cast()), block.addr() % CHUNK + granules * GRANULE);
+            (*head).live += granules as u32;
+            if end > (*head).reached {
+                self.resident += end - (*head).reached;
+                (*head).reached = end;
+            }
             NonNull::new_unchecked(block.cast())
         }
     }
@@ -178,7 +188,8 @@ impl Heap {
     /// Adds a chunk, and returns the one free block that fills it.
     #[cold]
     fn new_chunk(&mut self, spare: &mut Option<Chunk>) -> *mut Block {
-        let (chunk, _) = take_chunk(spare);
+        let (chunk, is_resident) = take_chunk(spare, self.used < self.small);
+        let reached = if is_resident { CHUNK } else { 0 };
         let base = chunk.into_base();
         let index = match self.chunks.iter().position(Option::is_none) {
             Some(hole) => hole,
@@ -188,10 +199,15 @@ impl Heap {
             }
         };
         self.chunks[index] = Some(base);
-        self.chunk_count += 1;
+        self.resident += reached;
         // SAFETY: the chunk is ours and empty.
         unsafe {
-            base.cast::<ChunkHead>().write(ChunkHead { owner: self.owner, evacuating: false, live: 0 });
+            base.cast::<ChunkHead>().write(ChunkHead {
+                owner: self.owner,
+                evacuating: false,
+                live: 0,
+                reached,
+            });
             let block = base.as_ptr().add(GRANULE).cast::<Block>();
             (*block).size = (GRANULES - 1) as u16;
             (*block).prev_size = 0;
@@ -290,7 +306,7 @@ impl Heap {
         }
     }
 
-    /// Gives a chunk without used blocks back to the system, unless it is the only chunk.
+    /// Gives a chunk without used blocks back to the system.
     pub(super) fn trim(&mut self, index: usize) {
         let Some(base) = self.chunks[index] else { return };
         // SAFETY: the chunk is ours; its head is in its first granule and its first block follows.
@@ -299,14 +315,16 @@ impl Heap {
             if (*head).live > 0 || (*head).evacuating {
                 return;
             }
-            // One chunk stays, so that a heap that shrinks and grows does not map and unmap it every time.
-            if self.chunk_count > 1 {
-                self.chunk_count -= 1;
-                self.unbin(base.as_ptr().add(GRANULE).cast());
-                self.chunks[index] = None;
-                drop(Chunk::from_base(base));
-            }
+            self.resident -= (*head).reached;
+            self.unbin(base.as_ptr().add(GRANULE).cast());
+            self.chunks[index] = None;
+            drop(Chunk::from_base(base));
         }
+    }
+
+    /// Returns the bytes that may be resident.
+    pub(super) fn resident(&self) -> usize {
+        self.resident
     }
 
     /// Returns the number of places for chunks, some of which may be empty.
@@ -314,8 +332,11 @@ impl Heap {
         self.chunks.len()
     }
 
-    /// Returns the sparsest chunks: as many as the other chunks have room for.
+    /// Returns the sparsest chunks: as many as the other chunks have room for. A small heap that is half empty moves to new chunks.
     pub(crate) fn sparse_chunks(&self) -> Vec<usize> {
+        if self.used < self.small && self.resident > 2 * self.used as usize {
+            return (0..self.chunks.len()).collect();
+        }
         let mut chunks: Vec<(usize, usize)> = Vec::new();
         for (index, base) in self.chunks.iter().enumerate() {
             let Some(base) = base else { continue };

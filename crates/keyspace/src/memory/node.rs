@@ -37,7 +37,7 @@ impl Default for NodeMemory {
         NodeMemory {
             id: MemoryId(id),
             cores: Arc::default(),
-            common: Arc::new(Mutex::new(Arena::new(COMMON))),
+            common: Arc::new(Mutex::new(Arena::new(COMMON, 1))),
             adaptive: Arc::default(),
         }
     }

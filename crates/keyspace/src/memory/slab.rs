@@ -20,7 +20,7 @@
 #![allow(unsafe_code)]
 
 use super::take_chunk;
-use crate::chunk::{give_pages_back, keep_small, Chunk, CHUNK};
+use crate::chunk::{give_pages_back, keep_small, system_page, Chunk, CHUNK};
 use std::ptr::{null_mut, NonNull};
 
 /// The largest record that lives in the slab, in bytes.
@@ -34,7 +34,7 @@ pub(super) const PAGES: usize = CHUNK / PAGE;
 /// Bytes at the start of a chunk in which the page heads lie, at one of `COLOURS` offsets.
 const HEADS: usize = 8 * 1024;
 const COLOURS: usize = HEADS / (PAGES * size_of::<Page>());
-/// Free pages of a core that stay resident for the next use.
+/// Free pages of a large slab that stay resident for the next use.
 const KEPT_PAGES: usize = 8;
 
 /// The head of a page.
@@ -43,7 +43,8 @@ pub(crate) struct Page {
     owner: u8,
     class: u8,
     state: u8,
-    _spare: u8,
+    /// Whether the memory from `fresh` on is not resident.
+    has_untouched_end: bool,
     /// Blocks in use.
     live: u16,
     capacity: u16,
@@ -79,9 +80,13 @@ pub(crate) struct Slab {
     first_free: usize,
     pub(super) free_pages: usize,
     /// Chunks that are mapped.
-    pub(super) chunk_count: usize,
+    chunk_count: usize,
     /// Pages that may be resident.
-    pub(super) touched_pages: usize,
+    touched_pages: usize,
+    /// Bytes at the ends of these pages that are not resident.
+    untouched: usize,
+    /// The slab is small while it uses fewer bytes (`arena.rs`).
+    small: i64,
     /// Bytes of the blocks in use.
     pub(crate) used: i64,
 }
@@ -122,7 +127,7 @@ pub(super) unsafe fn owner_of(block: NonNull<u8>) -> u8 {
 }
 
 impl Slab {
-    pub(super) fn new(owner: u8) -> Slab {
+    pub(super) fn new(owner: u8, small: i64) -> Slab {
         Slab {
             owner,
             classes: [null_mut(); CLASSES],
@@ -131,6 +136,8 @@ impl Slab {
             free_pages: 0,
             chunk_count: 0,
             touched_pages: 0,
+            untouched: 0,
+            small,
             used: 0,
         }
     }
@@ -155,6 +162,9 @@ impl Slab {
             } else {
                 let offset = (*page).fresh;
                 (*page).fresh = offset + class as u16;
+                if (*page).has_untouched_end {
+                    self.untouched -= class * 8;
+                }
                 offset
             };
             (*page).live += 1;
@@ -239,7 +249,7 @@ impl Slab {
             self.first_free += 1;
         }
         if self.first_free == self.chunks.len() {
-            let (chunk, resident) = take_chunk(spare);
+            let (chunk, resident) = take_chunk(spare, self.is_small());
             let touched = if resident { u32::MAX } else { 0 };
             let new = SlabChunk { base: chunk.into_base(), free: u32::MAX, touched };
             self.free_pages += PAGES;
@@ -259,12 +269,14 @@ impl Slab {
         let chunk = self.chunks[index].as_mut().expect("it was just found or made");
         let number = chunk.free.trailing_zeros() as usize;
         chunk.free &= !(1 << number);
+        let has_untouched_end = chunk.touched >> number & 1 == 0;
         // The first page holds the heads, so the use of any page touches the first one too.
         let touched = chunk.touched | 1 << number | 1;
         self.touched_pages += (touched.count_ones() - chunk.touched.count_ones()) as usize;
         chunk.touched = touched;
         self.free_pages -= 1;
         let first = if number == 0 { HEADS } else { 8 };
+        self.untouched += if has_untouched_end { PAGE - first } else { 0 };
         // SAFETY: the page lies in a chunk of ours and is free, so its head can be written.
         unsafe {
             let base = chunk.base.as_ptr().add(number * PAGE);
@@ -273,7 +285,7 @@ impl Slab {
                 owner: self.owner,
                 class: class as u8,
                 state: 0,
-                _spare: 0,
+                has_untouched_end,
                 live: 0,
                 capacity: ((PAGE - first) / (class * 8)) as u16,
                 free: 0,
@@ -306,6 +318,20 @@ impl Slab {
                 self.list(page);
                 return;
             }
+            self.release(page);
+        }
+    }
+
+    /// Makes a page free for any class.
+    ///
+    /// # Safety
+    /// `page` is this core's, is not listed and has no block in use.
+    unsafe fn release(&mut self, page: *mut Page) {
+        // SAFETY: the caller's promise.
+        unsafe {
+            if (*page).has_untouched_end {
+                self.untouched -= PAGE - usize::from((*page).fresh) * 8;
+            }
             let index = (*page).chunk as usize;
             let chunk = self.chunks[index].as_mut().expect("a page's chunk lives");
             let number = (page_base(page).addr() % CHUNK) / PAGE;
@@ -315,11 +341,37 @@ impl Slab {
         }
     }
 
+    /// Frees the empty pages of a chunk that their classes have kept, and gives the unused ends of the other pages back to the system.
+    fn trim_pages_in_use(&mut self, index: usize) {
+        let Some(SlabChunk { base, free, .. }) = self.chunks[index] else { return };
+        for number in (0..PAGES).filter(|number| free >> number & 1 == 0) {
+            // SAFETY: a page that is not free has a head, which is this core's. No block lies beyond `fresh`.
+            unsafe {
+                let start = base.add(number * PAGE);
+                let page = page_of(start.as_ptr());
+                let reached = usize::from((*page).fresh) * 8;
+                if (*page).live == 0 && (*page).state == LISTED {
+                    self.unlist(page);
+                    self.release(page);
+                } else if !(*page).has_untouched_end && PAGE - reached >= system_page() {
+                    keep_small(base);
+                    give_pages_back(start.add(reached), PAGE - reached);
+                    (*page).has_untouched_end = true;
+                    self.untouched += PAGE - reached;
+                }
+            }
+        }
+    }
+
     /// Gives the free pages of a chunk back to the system, or the whole chunk if all its pages are free, beyond a
     /// small reserve.
     pub(super) fn trim(&mut self, index: usize) {
+        if self.is_small() {
+            self.trim_pages_in_use(index);
+        }
+        let kept = if self.is_small() { 0 } else { KEPT_PAGES };
         let Some(chunk) = &mut self.chunks[index] else { return };
-        if chunk.free == u32::MAX && self.free_pages >= PAGES + KEPT_PAGES {
+        if chunk.free == u32::MAX && self.free_pages >= PAGES + kept {
             self.free_pages -= PAGES;
             self.chunk_count -= 1;
             self.touched_pages -= chunk.touched.count_ones() as usize;
@@ -331,7 +383,7 @@ impl Slab {
         }
         // The first page holds the heads of the others.
         let idle = chunk.free & chunk.touched & !1;
-        if self.free_pages < KEPT_PAGES {
+        if self.free_pages < kept {
             return;
         }
         if idle != 0 {
@@ -411,6 +463,15 @@ impl Slab {
             let page = page_of(block.as_ptr());
             (*page).owner != self.owner || (*page).state == EVACUATING
         }
+    }
+
+    pub(crate) fn is_small(&self) -> bool {
+        self.used < self.small
+    }
+
+    /// Returns the bytes that may be resident.
+    pub(super) fn resident(&self) -> usize {
+        self.touched_pages * PAGE - self.untouched
     }
 
     /// Returns the bytes of free pages that are resident.
