@@ -7,6 +7,7 @@
 //! Active expiry and defragmentation go on where they were, so they come to an end however often a slice moves.
 
 use crate::biggest::Coverage;
+use crate::database::GROUP;
 use crate::defragment::Round;
 use crate::expire::BegunTables;
 use crate::keyspace::Keyspace;
@@ -45,6 +46,13 @@ impl Keyspace {
     #[inline]
     pub fn holds(&self, slot: Slot) -> bool {
         self.memory.holds(slot)
+    }
+
+    /// Returns how many keys of a slice are here in a database, and how many of them have an expiry, or fields with one.
+    pub fn count_slice(&self, db: u16, slice: u8) -> (usize, usize) {
+        let Some(database) = &self.databases[usize::from(db)] else { return (0, 0) };
+        let groups = || slot::rows_of(slice, self.setup().cores).map(|first| first.index() / GROUP);
+        (groups().map(|at| database.groups[at]).sum(), groups().map(|at| database.volatile_groups[at]).sum())
     }
 
     /// Returns a test for the slots of some slices.

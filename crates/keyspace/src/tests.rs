@@ -349,7 +349,7 @@ fn deleting_most_keys_gives_memory_back() {
 #[test]
 #[cfg_attr(miri, ignore = "it takes its many keys")]
 fn free_pages_are_kept_for_later_until_somebody_asks_for_them() {
-    let mut keys = keyspace();
+    let mut keys = Cores::new(1).0.remove(0);
     (0..30_000u64).for_each(|n| insert(&mut keys, 0, format!("k{n}").as_bytes(), &[b'v'; 64], None));
     keys.flush_db(0);
     assert_eq!((keys.waiting_to_be_freed(), keys.stats().lazily_freed), (30_000, 0));

@@ -70,7 +70,8 @@ fn expiry_reaches_the_end_of_a_table_that_moves_after_each_step() {
         cores.move_slice(1, core);
         cores.0[core].active_expire(10, 40, |_| true, |_, _, _| ());
     }
-    assert_eq!((cores.0[1].len(0), cores.0[1].next_expiry().is_some()), (count as usize / 10 * 9, true));
+    let left = count as usize / 10 * 9;
+    assert_eq!([0, 1].map(|slice| cores.0[1].count_slice(0, slice)), [(0, 0), (left, left)]);
 }
 
 #[test]
