@@ -37,4 +37,4 @@ pub use limits::TypeLimits;
 pub use lookup::{Row, Table};
 pub use removal::Removal;
 pub use table::{Command, Run};
-pub use visit::{ClientRow, Clients, Gathered, NoClients, RankedKey, SlotFigures, Visit};
+pub use visit::{ClientRow, Clients, Gathered, NoClients, Onward, RankedKey, SlotFigures, Visit};

@@ -51,8 +51,8 @@ pub use error::{reason, CommandError};
 pub use framework::{blocking, dump, event, exec, joined, later, patch, rights, table};
 pub use framework::{
     ClientRow, Clients, ClusterExec, Command, ControlAction, ControlExec, Effects, Event, Exec, Gathered,
-    Happened, Later, NoClients, Now, RankedKey, Removal, ReplicationAction, ReplicationExec, Row, Run,
-    SlotFigures, Steps, Table, ToCount, Told, TypeLimits, Visit, Wait,
+    Happened, Later, NoClients, Now, Onward, RankedKey, Removal, ReplicationAction, ReplicationExec, Row,
+    Run, SlotFigures, Steps, Table, ToCount, Told, TypeLimits, Visit, Wait,
 };
 pub use resp::write_command;
 pub use state::command_log;

@@ -138,6 +138,11 @@ impl Blocked {
         self.trials.iter().any(|trial| trial.key == *key)
     }
 
+    /// Returns the slots with keys whose tickets wait for a trial.
+    pub fn slots_on_trial(&self) -> impl Iterator<Item = Slot> + '_ {
+        self.trials.iter().map(|trial| trial.slot)
+    }
+
     /// Takes out a trial that is over, of a slot that `is_free`. Returns its key, and the place behind which serving goes on.
     pub fn poll_tried(&mut self, is_free: impl Fn(Slot) -> bool) -> Option<(Slot, WaitedKey, u64)> {
         let at = self.trials.iter().position(|trial| trial.is_over && is_free(trial.slot))?;

@@ -99,6 +99,11 @@ impl Busy {
         self.are_none_wanted() || self.is_behind(*db, key, true)
     }
 
+    /// Returns the slots of the busy keys.
+    pub fn slots(&self) -> impl Iterator<Item = slot::Slot> + '_ {
+        self.keys.keys().map(|key| slot::slot_of(key))
+    }
+
     /// Whether a MIGRATE has a key of one of these slots.
     pub fn migrates_any(&self, slots: &SlotSet) -> bool {
         self.keys.iter().any(|(key, of_name)| {

@@ -50,8 +50,6 @@ pub enum Whereabouts {
 /// A claim that came while the batch was away.
 #[derive(Debug)]
 pub struct Missed {
-    /// The core that claimed.
-    pub home: u8,
     /// The slot of the key.
     pub slot: Slot,
     /// The key.

@@ -20,6 +20,7 @@ pub mod locks;
 pub mod message;
 mod migrate;
 mod output;
+mod parking;
 mod plan;
 mod prefetch;
 mod presence;

@@ -169,6 +169,11 @@ impl Locks {
         !self.held.is_empty() || self.released.iter().any(|(_, queue)| !queue.is_empty())
     }
 
+    /// Returns the slots that are held or waited for.
+    pub fn taken_slots(&self) -> impl Iterator<Item = Slot> + '_ {
+        self.held.keys().copied().chain(self.released.iter().map(|(slot, _)| *slot))
+    }
+
     /// Whether a slot is held, or was released and is still waited for.
     #[inline]
     pub fn is_taken(&self, slot: Slot) -> bool {

@@ -9,6 +9,7 @@ use crate::core::clients::relocate::{Newcomer, Trip};
 use crate::core::cross_core::alone::Running;
 use crate::core::replication::own_keys::OwnKey;
 use crate::migrate::Moving;
+use crate::parking::{Instruction, MovingSlices, Progress};
 use crate::presence::{Delay, Presence};
 use crate::share::Commands;
 use crate::waiters::{Ticket, WaitId, WaitedKey};
@@ -31,6 +32,12 @@ pub enum Message {
     Tour(Box<Tour>),
     /// Request: this connection is yours.
     Newcomer(Box<Newcomer>),
+    /// From core 0: the next step in a change of the active cores.
+    Parking(Instruction),
+    /// To core 0: how far the sender is with that change.
+    ParkingProgress(Progress),
+    /// These slices are yours.
+    Slices(Box<MovingSlices>),
     /// Answer: the batch is home again.
     Done(Box<Batch>),
     /// Answer, to the owner of an entry: all commands of your share have run.
@@ -136,6 +143,17 @@ impl Message {
         !matches!(self, Message::Batch(_) | Message::Tour(_) | Message::Newcomer(_))
     }
 
+    /// Returns the core that has to get the message, if it concerns a key or a page. Its slice may have moved since it was sent.
+    pub(crate) fn home(&self, homes: &slot::Homes) -> Option<u8> {
+        match self {
+            Message::Forget(forgotten) => Some(homes.of(forgotten.0)),
+            Message::Look(look) => Some(homes.of(look.0)),
+            Message::Tried(tried) => Some(homes.of(slot::slot_of(&tried.0.key))),
+            Message::Frees(chain) => Some(homes.of_slice(chain.owner())),
+            _ => None,
+        }
+    }
+
     /// The log number that it carries, if any: what it tells of has no higher one.
     pub(crate) fn highest_mut(&mut self) -> Option<&mut u64> {
         match self {
@@ -151,7 +169,10 @@ impl Message {
             Message::Reopen(reopened) => Some(&mut reopened.highest),
             Message::Lent(lent) => Some(&mut lent.highest),
             Message::Told(answered) => Some(&mut answered.highest),
+            Message::Slices(slices) => Some(&mut slices.highest),
             Message::Closed(_)
+            | Message::Parking(_)
+            | Message::ParkingProgress(_)
             | Message::Frees(_)
             | Message::Register(_)
             | Message::Forget(_)
@@ -314,13 +335,15 @@ pub struct Cut {
     pub exported: Option<std::sync::Arc<slot::SlotSet>>,
 }
 
-/// A visit of every core in ascending order.
+/// A visit of cores in ascending order.
 #[derive(Debug)]
 pub struct Tour {
     /// Its name among those that have cores closed, unique in the node.
     pub name: u64,
     /// Why.
     pub purpose: Purpose,
+    /// The cores that it closes and visits, one bit each. Core 0 is always among them.
+    pub cores: u64,
     /// Whether all cores have been closed for it, and its visit opens each that it has.
     pub locked: bool,
     /// Why it does nothing but open the cores, if that is so.
@@ -335,8 +358,8 @@ pub struct Tour {
 
 impl Tour {
     /// Returns a tour that has not begun.
-    pub fn new(name: u64, purpose: Purpose, locked: bool, batch: Box<Batch>) -> Box<Tour> {
+    pub fn new(name: u64, purpose: Purpose, cores: u64, locked: bool, batch: Box<Batch>) -> Box<Tour> {
         let gathered = Gathered::default();
-        Box::new(Tour { name, purpose, locked, called_off: None, gathered, crossing: 0, batch })
+        Box::new(Tour { name, purpose, cores, locked, called_off: None, gathered, crossing: 0, batch })
     }
 }

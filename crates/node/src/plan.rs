@@ -90,6 +90,8 @@ pub struct Planner<'a> {
     pub all_held: bool,
     /// A slot that is locked for this command.
     pub claimed: Option<Slot>,
+    /// Whether slices are about to move. A script could keep the core for long, so none begins.
+    pub slices_move: bool,
 }
 
 /// Calls the given function with each key of a command, or of all commands of a transaction.
@@ -137,7 +139,11 @@ impl Planner<'_> {
 
     /// The plan for a command that is admitted, and whose slots are here and free.
     #[inline]
-    fn when_here(&self, session: &Session, Request { row, args, slot, .. }: Request<'_>) -> Plan {
+    fn when_here(&self, session: &Session, Request { row, args, slot, caller, .. }: Request<'_>) -> Plan {
+        if self.slices_move && !self.all_held && matches!((row.run, caller), (Run::Script(_), Caller::Client))
+        {
+            return Plan::wait(Wait::In(Queue::Room));
+        }
         let has_keys = slot.is_some() && matches!(row.run, Run::Keys(_) | Run::Script(_));
         if has_keys && !self.busy.is_calm() {
             if self.busy.are_none_wanted() && row.takes_steps() && !session.is_decided() {
@@ -247,7 +253,7 @@ impl Planner<'_> {
     }
 
     fn several_slots(&self, keys: &EachKey<'_>, first: Slot) -> Plan {
-        if self.all_held || self.is_alone() && self.locks.are_free() {
+        if self.all_held || self.homes.are_all_at(self.here()) && self.locks.are_free() {
             return Plan::Run;
         }
         let home = self.homes.of(first);

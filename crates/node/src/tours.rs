@@ -43,6 +43,8 @@ pub struct Tours {
     cuts: Vec<Cut>,
     /// Tours that look at the keys of each core, and wait until these are at home.
     held_up: VecDeque<Box<Tour>>,
+    /// How many tours of this core, for commands and cuts, have not come home.
+    away: usize,
     all_keys: AllKeys,
     has_lent_keys: bool,
 }
@@ -53,9 +55,25 @@ impl Tours {
         self.gathering.is_empty() && self.cuts.is_empty() && self.held_up.is_empty() && !self.has_lent_keys
     }
 
-    /// Keeps a tour until so many cores are closed for it.
-    pub fn gather(&mut self, tour: Box<Tour>, cores: u8) {
-        self.gathering.insert(tour.name, Gathering { tour, missing: cores, keys: Vec::new() });
+    /// Whether this core has begun a tour that has not ended.
+    pub fn has_own(&self) -> bool {
+        self.away > 0 || self.wants_all_keys()
+    }
+
+    /// Counts a tour for a command or a cut that begins.
+    pub fn handle_start(&mut self) {
+        self.away += 1;
+    }
+
+    /// Counts such a tour that has come home.
+    pub fn handle_end(&mut self) {
+        self.away -= 1;
+    }
+
+    /// Keeps a tour until its cores are closed for it.
+    pub fn gather(&mut self, tour: Box<Tour>) {
+        let missing = tour.cores.count_ones() as u8;
+        self.gathering.insert(tour.name, Gathering { tour, missing, keys: Vec::new() });
     }
 
     /// A core is closed for a tour. When all are, returns the tour with the keys that they have lent.

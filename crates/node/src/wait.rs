@@ -14,6 +14,7 @@
 //! | [`Wait::Data`] | its connection | the home of a key claims it, or its time is over |
 //! | [`Queue::Gate`] | [`Parked`] | [`Event::GateOpened`], [`Event::ScriptIsStuck`], or its client has left (`presence.rs`, `half_closed.rs`) |
 //! | [`Queue::Room`] | [`Parked`] | [`Event::RoomInOrder`] |
+//! | [`Queue::Cores`] | [`Parked`] | [`Event::CoresAwake`] |
 //! | [`Queue::Report`] | [`Parked`] | [`Event::ReportsHold`] |
 //! | [`Queue::Tick`] | [`Parked`] | [`Event::Tick`], at random |
 //! | [`Queue::Migration`] | [`Parked`] | [`Event::RoomForMigration`] |
@@ -56,8 +57,10 @@ pub enum Wait {
 pub enum Queue {
     /// For a gate that is shut for a while: CLIENT PAUSE, writes that are held back, a short load.
     Gate,
-    /// For room to make an entry of the order.
+    /// For room to make an entry of the order, or for slices that move.
     Room,
+    /// For the parked cores to wake.
+    Cores,
     /// For the other cores to apply what the last reply shows (`reports.rs`).
     Report,
     /// For another try, after their tour was called off.
@@ -76,8 +79,10 @@ pub enum Queue {
 pub enum Event {
     /// A gate that lets commands wait has opened.
     GateOpened,
-    /// No ring of shares is crowded.
+    /// No ring of shares is crowded, or slices have moved.
     RoomInOrder,
+    /// All cores are active, or have had their time to wake.
+    CoresAwake,
     /// All cores have applied what reports show, or have had their time.
     ReportsHold,
     /// A tenth of a second has passed.
@@ -115,11 +120,6 @@ impl Parked {
     #[inline]
     pub fn has(&self, queue: Queue) -> bool {
         self.count(queue) > 0
-    }
-
-    /// Whether no batch waits in any queue.
-    pub fn is_empty(&self) -> bool {
-        self.queues.iter().all(VecDeque::is_empty)
     }
 
     /// Puts a batch at the end of a queue.

@@ -147,6 +147,26 @@ impl Waiters {
         self.slots.get(&slot).and_then(|keys| keys.get(key)).is_some_and(|queue| queue.on_deletion > 0)
     }
 
+    /// Takes out the waiters of the slots that leave for another core.
+    pub fn split_off(&mut self, leaves: impl Fn(Slot) -> bool) -> Waiters {
+        let (ready, staying): (VecDeque<_>, _) = self.ready.drain(..).partition(|(slot, _)| leaves(*slot));
+        self.ready = staying;
+        Waiters {
+            slots: self.slots.extract_if(|slot, _| leaves(*slot)).collect(),
+            are_ready: ready.iter().filter_map(|(_, key)| self.are_ready.take(key)).collect(),
+            ready,
+            ..*self
+        }
+    }
+
+    /// Adds the waiters of slots that have come from another core. Later tickets stand behind theirs.
+    pub fn merge(&mut self, other: Waiters) {
+        self.slots.extend(other.slots);
+        self.ready.extend(other.ready);
+        self.are_ready.extend(other.are_ready);
+        self.next_place = self.next_place.max(other.next_place);
+    }
+
     /// The keys with waiters.
     pub fn keys(&self) -> impl Iterator<Item = (Slot, &WaitedKey)> {
         self.slots.iter().flat_map(|(slot, keys)| keys.keys().map(|key| (*slot, key)))

@@ -35,16 +35,22 @@ fn a_core_was_busy_for_the_time_that_its_thread_did_not_sleep() {
 }
 
 #[test]
-fn an_idle_core_needs_no_tick_before_a_key_expires() {
+fn only_a_parked_core_without_clients_needs_no_ticks() {
     let mut node = Node::new(2);
-    let next_tick_after = |node: &mut Node, ms: u64| {
-        node.pass_ms(ms);
-        node.tick(1);
-        node.cores[1].next_tick_ms()
+    let needs_ticks_later = |node: &mut Node| {
+        for _ in 0..3 {
+            node.pass_ms(1_000);
+            node.play_ticks(1);
+        }
+        node.cores[1].needs_ticks()
     };
-    next_tick_after(&mut node, 0);
-    node.ask(0, &["SET", &key_of(1, "key"), "v", "PX", "3400"]);
-    assert_eq!([100, 900, 1_000, 1_000].map(|ms| next_tick_after(&mut node, ms)), [100, 100, 1_000, 401]);
-    assert_eq!(next_tick_after(&mut node, 401), 1_000);
-    assert_eq!(node.cores[1].keyspace().len(0), 0);
+    node.ask(0, &["SET", &key_of(1, "key"), "v", "PX", "4000"]);
+    for client in [1, 3] {
+        node.play(1, |core| core.handle_closed(node::ConnId(client)));
+    }
+    assert!(needs_ticks_later(&mut node));
+    node.play(0, |core| core.set_wanted_cores(1));
+    assert_eq!(node.cores[0].keys(), 1);
+    assert!(!needs_ticks_later(&mut node));
+    assert_eq!(node.cores[0].keys(), 0);
 }

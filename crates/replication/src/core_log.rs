@@ -204,6 +204,11 @@ impl CoreLog {
         self.tag = tag;
     }
 
+    /// Returns the highest number under which another core has changed keys that are here.
+    pub fn floor(&self) -> u64 {
+        self.floor
+    }
+
     /// Gives all later changes of this core higher numbers than this one.
     pub fn raise(&mut self, number: u64) {
         self.floor = self.floor.max(number);

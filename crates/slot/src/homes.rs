@@ -51,6 +51,11 @@ impl Homes {
         self.rows[usize::from(slice)]
     }
 
+    /// Returns all cores of the node, one bit each.
+    pub fn all_cores(&self) -> u64 {
+        u64::MAX >> (64 - self.cores)
+    }
+
     /// Returns the cores that hold any slice, one bit each.
     #[inline]
     pub fn holders(&self) -> u64 {

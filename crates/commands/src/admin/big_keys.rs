@@ -22,6 +22,7 @@ pub const TABLE: &[Command] = &[Command::container(
         Command::running("bigkeys|get", Run::EveryCore(GET))
             .arity(-2)
             .with_trait(Trait::LooksAtAllKeys)
+            .with_trait(Trait::SkipsParkedCores)
             .flags(&[Flags::ADMIN, Flags::LOADING, Flags::STALE]),
         Command::running("bigkeys|help", Run::Here(help)).arity(2).flags(&[Flags::LOADING, Flags::STALE]),
     ],

@@ -66,7 +66,7 @@ const fn on_figures(finish: fn(&mut Exec<'_>, Args<'_>, Gathered, &mut Reply) ->
 }
 
 fn add_core(visit: &mut Visit<'_>, _: Args<'_>, gathered: &mut Gathered) {
-    totals::add_core(visit, gathered);
+    totals::add_core(visit, None, gathered);
 }
 
 /// MEMORY DOCTOR

@@ -3,8 +3,8 @@
 use crate::framework::{Gathered, Visit};
 use crate::statistics::CoreRow;
 
-/// Adds the counters of one core.
-pub(crate) fn add_core(visit: &mut Visit<'_>, gathered: &mut Gathered) {
+/// Adds the counters of one core. Keys are counted only in `slice`, if there is one, as DBSIZE does at the port of a core.
+pub(crate) fn add_core(visit: &mut Visit<'_>, slice: Option<u8>, gathered: &mut Gathered) {
     let mut totals = visit.facts.totals.clone();
     let stats = visit.keyspace.stats();
     totals.hits = stats.hits;
@@ -20,7 +20,7 @@ pub(crate) fn add_core(visit: &mut Visit<'_>, gathered: &mut Gathered) {
     totals.mapped_memory = memory.mapped;
     totals.unused_memory = memory.unused;
     let databases = visit.keyspace.setup().databases;
-    totals.databases = (0..databases).map(|db| database(visit, db, &mut totals.stale)).collect();
+    totals.databases = (0..databases).map(|db| database(visit, db, slice, &mut totals.stale)).collect();
     totals.by_core = vec![CoreRow {
         core: visit.core,
         busy: visit.facts.busy,
@@ -40,10 +40,17 @@ pub(crate) fn add_core(visit: &mut Visit<'_>, gathered: &mut Gathered) {
 /// Returns the number of keys of a database, the number of keys with an expiry, and an estimate of the sum of their
 /// remaining times in milliseconds. Adds to `stale` how many keys with an expiry it has looked at, and how many of them
 /// have expired.
-fn database(visit: &Visit<'_>, db: u16, stale: &mut (u64, u64)) -> (u64, u64, u64) {
+fn database(visit: &Visit<'_>, db: u16, slice: Option<u8>, stale: &mut (u64, u64)) -> (u64, u64, u64) {
     /// The average is that of a sample, as in Redis.
     const SAMPLE: usize = 64;
-    let (keys, volatile) = (visit.keyspace.len(db) as u64, visit.keyspace.volatile_len(db) as u64);
+    let (keys, volatile) = match slice {
+        Some(slice) => {
+            let slots = slot::SlotSet::of_home(slice, visit.keyspace.setup().cores);
+            let keys = slots.iter().map(|slot| visit.keyspace.slot_len(db, slot) as u64).sum::<u64>();
+            (keys, keys.min(visit.keyspace.volatile_len(db) as u64))
+        }
+        None => (visit.keyspace.len(db) as u64, visit.keyspace.volatile_len(db) as u64),
+    };
     if volatile == 0 {
         return (keys, 0, 0);
     }

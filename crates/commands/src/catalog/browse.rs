@@ -41,6 +41,7 @@ pub(super) const TABLE: &[Command] = &[Command::container(
         Command::running("browse|keys", Run::EveryCore(EveryCore { locked: false, check, visit, finish }))
             .arity(7)
             .with_trait(Trait::LooksAtAllKeys)
+            .with_trait(Trait::SkipsParkedCores)
             .flags(&[Flags::READONLY, Flags::NOSCRIPT])
             .acl(Categories::KEYSPACE)
             .tips(&["nondeterministic_output"]),

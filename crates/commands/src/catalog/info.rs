@@ -48,12 +48,7 @@ fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
     if wanted.names.contains(KEYSIZES) {
         visit.keyspace.count_sizes(&mut gathered.sizes);
     }
-    // The section `keyspace` agrees with DBSIZE, also at the port of a core.
-    let without_these = (!visit.wants_this_core()).then(|| gathered.totals.databases.clone());
-    add_core(visit, gathered);
-    if let Some(databases) = without_these {
-        gathered.totals.databases = databases;
-    }
+    add_core(visit, visit.only_core(), gathered);
 }
 
 /// The sections that INFO shows without arguments.

@@ -48,6 +48,7 @@ pub const TABLE: &[Command] = &[
         // Otherwise keys that one core has lent to another at that moment would not be counted.
         Run::EveryCore(EveryCore { locked: true, check: no_check, visit: count_here, finish: sum }),
     )
+    .with_trait(Trait::SkipsParkedCores)
     .arity(1)
     .flags(&[READONLY, FAST])
     .acl(KEYSPACE)
@@ -101,6 +102,7 @@ pub const TABLE: &[Command] = &[
         "randomkey",
         Run::EveryCore(EveryCore { locked: true, check: no_check, visit: random_here, finish: pick_random }),
     )
+    .with_trait(Trait::SkipsParkedCores)
     .arity(1)
     .flags(&[READONLY])
     .acl(KEYSPACE)

@@ -1,12 +1,12 @@
 //! SCAN and KEYS: all keys of a database.
 //!
-//! SCAN's cursor is a `keyspace::Cursor`, which begins with a slot. A step visits the cores in order. Each core goes
-//! through its own slots in ascending order, and continues where the one before it stopped:
+//! SCAN's cursor is a `keyspace::Cursor`, which begins with a slot. An iteration takes the slices in order, and the
+//! slots of each in ascending order. So a cursor stays valid when slices move. A step goes to the core that holds its slot:
 //!
 //! ```text
 //!     cursor's slot -> COUNT keys seen?  the cursor stands behind them, the other cores do nothing
 //!                   -> a slot that is lent or locked?  the cursor stands at its start: the next step continues there
-//!                   -> this core's slots end?  on to the next core;  no slot left?  0
+//!                   -> the slice's slots end?  on to the next slice;  no slot left?  0
 //! ```
 //!
 //! 1. If the slot of the cursor is lent at the moment, the step finds nothing and returns the same cursor. At the
@@ -25,12 +25,12 @@ mod stamp;
 use crate::error::CommandError;
 use crate::framework::extension::type_name;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait};
-use crate::framework::visit::ScanStep;
+use crate::framework::visit::{Onward, ScanStep};
 use crate::framework::{Exec, Gathered, Visit};
 use config::glob;
 use keyspace::{Cursor, Entry, View};
 use resp::{Args, Protocol, Reply};
-use slot::{Slot, SLOTS};
+use slot::{Slot, SlotSet};
 use stamp::Stamp;
 use std::ops::Range;
 
@@ -48,6 +48,7 @@ pub const TABLE: &[Command] = &[
         }),
     )
     .arity(2)
+    .with_trait(Trait::SkipsParkedCores)
     .flags(&[Flags::READONLY])
     .acl(Categories::KEYSPACE.or(Categories::DANGEROUS))
     .tips(&["request_policy:all_shards", "nondeterministic_output_order"]),
@@ -78,9 +79,6 @@ const START_AGAIN: u64 = 1 << 52;
 fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
     let stamp = Stamp::of(visit.session, visit.facts);
     let (Some(start), Ok(filter)) = (read_cursor(args.get(1), stamp), Filter::read(args)) else { return };
-    if !visit.wants_this_core() {
-        return;
-    }
     // A cursor in another slot is from an iteration with another pattern, and goes on as that would (rule 3).
     let only = filter.only_slot().filter(|&only| start == Cursor::START || start.slot() == Some(only));
     let step = gathered.scan.get_or_insert(ScanStep {
@@ -94,8 +92,7 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
         return;
     }
     let (may_use_slot, owns_slot) = (visit.may_use_slot, visit.owns_slot);
-    // The cores come in order, and on each core its slots. A client at the port of one core sees only the keys of
-    // that core.
+    // A client at the port of one core sees only the keys of that core's slice.
     let (one_core, cores) = (visit.only_core().is_some(), visit.keyspace.setup().cores);
     let from = |visit: &Visit, home: u8, slot: u16| {
         let of_next_core = || slot::rows_of(home + 1, cores).next().filter(|_| !one_core);
@@ -105,8 +102,10 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
     let mut found = Found::new();
     let routing = visit.facts.hiding().cloned();
     let (mut over, mut ended) = (false, false);
-    if one_core && cursor.slot().is_some_and(|slot| slot::home_of(slot, cores) != visit.core) {
-        cursor = from(visit, visit.core, cursor.slot().map_or(SLOTS, Slot::get));
+    let asked = visit.only_core().zip(cursor.slot());
+    if let Some((slice, slot)) = asked.filter(|&(slice, slot)| slot::home_of(slot, cores) != slice) {
+        let next = slot::rows_of(slice, cores).find(|&first| first > slot && only.is_none());
+        cursor = next.map_or(Cursor::START, |first| Cursor::at_slot(first.get()));
         ended = cursor == Cursor::START;
         over = ended;
     }
@@ -127,11 +126,12 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
     // A cursor beyond the last slot has nothing behind it.
     over |= cursor.slot().is_none();
     ended |= cursor.slot().is_none();
+    gathered.onward = cursor.slot().filter(|_| !over).map_or(Onward::Home, Onward::Slot);
     gathered.scan = Some(ScanStep { cursor, left, over, ended });
     found.add_to(gathered);
 }
 
-/// Returns the first slot with this home, from a number on, that has keys or may have lent them.
+/// Returns the first slot of this slice, from a number on, that has keys or may have lent them.
 fn next_slot(visit: &Visit, home: u8, mut from: u16) -> Option<Slot> {
     let (db, cores) = (visit.session.db, visit.keyspace.setup().cores);
     loop {
@@ -140,12 +140,13 @@ fn next_slot(visit: &Visit, home: u8, mut from: u16) -> Option<Slot> {
         } else {
             visit.keyspace.next_slot_with_keys(db, from)
         }?;
-        if slot::home_of(slot, cores) == home
-            && (visit.keyspace.slot_len(db, slot) > 0 || !(visit.may_use_slot)(slot))
-        {
+        if slot::home_of(slot, cores) != home {
+            from = slot::rows_of(home, cores).find(|&first| first > slot)?.get();
+        } else if visit.keyspace.slot_len(db, slot) > 0 || !(visit.may_use_slot)(slot) {
             return Some(slot);
+        } else {
+            from = slot.get() + 1;
         }
-        from = slot.get() + 1;
     }
 }
 
@@ -313,9 +314,6 @@ impl<'a> Filter<'a> {
 
 /// KEYS pattern, on one core: adds its keys as finished RESP, in one row.
 fn keys_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
-    if !visit.wants_this_core() {
-        return;
-    }
     let pattern = Some(args.get(1)).filter(|pattern| *pattern != b"*");
     let filter = Filter { pattern, type_name: None, count: 0 };
     let (mut found, hiding) = (Found::new(), visit.hiding());
@@ -324,11 +322,14 @@ fn keys_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
         visit.access.expired = keyspace::Expired::Hide;
     }
     let is_hidden = |key: &[u8]| hiding.as_ref().is_some_and(|routing| routing.hides(slot::slot_of(key)));
-    let slots = filter.only_slot().map_or(0..SLOTS, |only| only.get()..only.get() + 1);
-    filter.scan(&mut visit.keys(), Cursor::START, slots, usize::MAX, |candidate| match candidate {
-        Candidate::Matching(key) if !is_hidden(key) => found.push(key),
-        _ => {}
-    });
+    let mut slots = visit.only_slots().unwrap_or_else(SlotSet::full);
+    filter.only_slot().into_iter().for_each(|only| slots.intersect_with(&[only].into_iter().collect()));
+    for range in slots.ranges().map(|(first, last)| first.get()..last.get() + 1) {
+        filter.scan(&mut visit.keys(), Cursor::START, range, usize::MAX, |candidate| match candidate {
+            Candidate::Matching(key) if !is_hidden(key) => found.push(key),
+            _ => {}
+        });
+    }
     found.add_to(gathered);
 }
 

@@ -97,7 +97,12 @@ impl Visit<'_> {
         self.session.only_core()
     }
 
-    /// Whether the client asks for the keys of this core.
+    /// Returns the slots of that core's slice. They are on another core while it is parked.
+    pub fn only_slots(&self) -> Option<slot::SlotSet> {
+        self.only_core().map(|core| slot::SlotSet::of_home(core, self.keyspace.setup().cores))
+    }
+
+    /// Whether the client asks for the clients of this core.
     pub fn wants_this_core(&self) -> bool {
         self.session.asks_for_core(self.core)
     }
@@ -181,9 +186,23 @@ pub struct SlotFigures {
     pub used: crate::statistics::SlotUse,
 }
 
+/// Where a tour goes after a visit. One that locks the cores has to visit all of them.
+#[derive(Clone, Copy, Debug, Default)]
+pub enum Onward {
+    /// To the core with the next higher number.
+    #[default]
+    NextCore,
+    /// To the core of this slot, which is another one.
+    Slot(Slot),
+    /// To the client's core: the reply is complete.
+    Home,
+}
+
 /// The results of all visits. Each command uses the fields that it needs.
 #[derive(Debug, Default)]
 pub struct Gathered {
+    /// Where the tour goes next.
+    pub onward: Onward,
     /// A count or a sum.
     pub count: u64,
     /// Names, lines or keys.

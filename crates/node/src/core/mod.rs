@@ -14,13 +14,14 @@
 //!
 //! | folder | files | what they do |
 //! |---|---|---|
-//! | | `step.rs`, `wait.rs` | one command, from its plan to the engine; batches that cannot go on |
+//! | | `step.rs`, `wait.rs`, `pending.rs` | one command, from its plan to the engine; batches that cannot go on; all that may be under way |
 //! | | `jobs.rs`, `migrate.rs`, `huge.rs`, `scripts.rs`, `searches.rs` | commands that take many turns (R13) |
 //! | `clients` | `input.rs`, `back_pressure.rs`, `half_closed.rs`, `relocate.rs`, `listing.rs`, `access.rs` | connections, from bytes to commands |
 //! | | `blocked.rs`, `pushes.rs`, `hearing.rs` | clients that wait for keys (R7), and Pub/Sub (R14) |
 //! | | `inquiry.rs`, `plain.rs` | what the admin port asks; clients of a plain port, which follow the primary |
 //! | `cross_core` | `travel.rs`, `divide.rs`, `order.rs` | commands for other cores (R8), and the node's order |
 //! | | `lease.rs`, `tour.rs`, `alone.rs` | commands that need slots of several cores (R5), every core (R4) or all keys |
+//! | | `parking.rs` | slices that move when cores park and wake (R15) |
 //! | `replication` | `roles.rs`, `write_pause.rs`, `promotion.rs`, `errand.rs`, `short_errand.rs`, `loading.rs`, `hand_over.rs`, `own_keys.rs` | what replication asks for |
 //! | | `lost_slots.rs` | keys of slots that another node has taken over |
 //! | `memory` | `background.rs`, `missed.rs`, `evict.rs`, `waste.rs`, `client_memory.rs` | expiry, eviction, defragmentation, timeouts |
@@ -34,6 +35,7 @@ mod huge;
 mod jobs;
 mod memory;
 mod migrate;
+mod pending;
 pub(crate) mod replication;
 mod scripts;
 mod searches;
@@ -54,6 +56,7 @@ use crate::locks::{Admits, Locks, Ready, Waiter};
 use crate::message::{Batch, ConnId, Message};
 use crate::migrate::Migrations;
 use crate::output::{Output, Replies};
+use crate::parking::{Coordinator, Participant, COORDINATOR};
 pub use crate::pushes::Post;
 use crate::pushes::Pushes;
 use crate::reports::Reports;
@@ -115,6 +118,9 @@ pub struct Core {
     /// How many commands of clients have been parsed.
     parsed: u64,
     homes: slot::Homes,
+    parking: Participant,
+    /// Only the first of several cores has one.
+    coordinator: Option<Box<Coordinator>>,
     locks: Locks,
     parked: Parked,
     /// This core's part in the node's order, and what it has given to it.
@@ -209,6 +215,9 @@ impl Core {
             round: 1,
             parsed: 0,
             homes: slot::Homes::new(setup.cores),
+            parking: Participant::new(setup.cores),
+            coordinator: (setup.core == COORDINATOR && setup.cores > 1)
+                .then(|| Box::new(Coordinator::new(setup.cores))),
             locks: Locks::default(),
             parked: Parked::default(),
             order: order::Order::default(),
@@ -320,51 +329,6 @@ impl Core {
     /// Returns the core's keys.
     pub fn keyspace(&self) -> &Keyspace {
         &self.engine.keyspace
-    }
-
-    /// Whether no lock is held and no batch, tour or lock waits here.
-    pub fn is_settled(&self) -> bool {
-        self.under_way().is_empty()
-    }
-
-    /// Returns how many clients have commands under way, less the commands that are held back here. The sum over all cores
-    /// is what a stop waits for: commands that are held back never run then. Returns `None` while there is other work.
-    pub fn clients_under_way(&self) -> Option<i64> {
-        let clients = self.connections.values().filter(|conn| !conn.is_idle()).count();
-        self.own_work().is_empty().then(|| clients as i64 - self.parked.count(Queue::Gate) as i64)
-    }
-
-    /// Returns the names of all work that is under way here, for people who look for something that does not end.
-    pub fn under_way(&self) -> Vec<&'static str> {
-        let mut all = self.own_work();
-        all.extend(self.parked.has(Queue::Gate).then_some("paused commands"));
-        all.extend(self.connections.values().any(|conn| !conn.is_idle()).then_some("connections"));
-        all
-    }
-
-    /// Returns the names of the work that is neither a client's nor held back.
-    fn own_work(&self) -> Vec<&'static str> {
-        let all = [
-            ("locks", self.locks.idle()),
-            ("shares", self.order.is_empty()),
-            ("entries", self.entries.is_empty() && !self.parked.has(Queue::Room)),
-            ("loans", self.loans.are_over()),
-            (
-                "tours",
-                self.tours.are_over() && !self.parked.has(Queue::Tick) && !self.parked.has(Queue::AllKeys),
-            ),
-            ("claims", self.blocked.is_settled()),
-            ("busy keys", self.busy.is_empty()),
-            ("jobs", !self.parked.has(Queue::Step)),
-            ("reports", !self.parked.has(Queue::Report)),
-            ("queries", self.searches.is_empty()),
-            ("migrations", self.migrations.is_empty() && !self.parked.has(Queue::Migration)),
-            ("a script", !self.parked.has(Queue::Script)),
-            ("connections that move", self.relocation.is_empty()),
-            ("pushes", self.pushes.is_empty()),
-            ("messages", self.hearing.is_empty()),
-        ];
-        all.into_iter().filter(|(_, is_over)| !is_over).map(|(name, _)| name).collect()
     }
 
     /// Starts or stops keeping the words of what changes.
@@ -485,7 +449,17 @@ impl Core {
     pub fn handle_message(&mut self, from: u8, message: Message) {
         self.review_slow_script();
         debug_assert!(from != self.id);
+        if let Some(home) = message.home(&self.homes).filter(|&home| home != self.id) {
+            return self.send(home, message);
+        }
         match message {
+            Message::Parking(instruction) => self.follow_instruction(instruction),
+            Message::ParkingProgress(progress) => self.take_progress(from, progress),
+            Message::Slices(slices) => {
+                // Messages for these slices may be next.
+                self.parking.handle_slices(*slices);
+                self.go_on_parking();
+            }
             Message::Batch(batch) => self.travel(batch),
             Message::Tour(tour) => self.visit(tour),
             Message::Done(batch) => self.batch_is_home(batch),
@@ -520,6 +494,7 @@ impl Core {
 
     /// Something came from the control plane.
     pub fn handle_control(&mut self, message: FromControl) {
+        let Some(message) = self.parking.handle_control(message) else { return };
         match message {
             FromControl::Reply(conn, reply) if conn.errand().is_some() => {
                 self.engine.handle_reply_to_script(reply)
@@ -586,6 +561,10 @@ impl Core {
 
     /// Connections whose input was longer than their share of the last turn. Whether there are more.
     pub fn run_runnable(&mut self) -> bool {
+        if self.is_parking_due() {
+            self.go_on_parking();
+            self.run_ready();
+        }
         self.go_on_publishing();
         for _ in 0..self.runnable.len() {
             let Some(conn) = self.runnable.pop_front() else { break };
@@ -637,7 +616,7 @@ impl Core {
             request.highest = request.highest.max(self.highest);
         }
         for chain in self.engine.keyspace.take_foreign_frees() {
-            self.messages.push_back((chain.owner(), Message::Frees(chain)));
+            self.messages.push_back((self.homes.of_slice(chain.owner()), Message::Frees(chain)));
         }
         if self.engine.keyspace.poll_chunk_request() {
             self.tell(ToAdmin::ChunkNeeded);

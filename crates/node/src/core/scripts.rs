@@ -125,7 +125,7 @@ impl Core {
         let mut running = Running::of_errand(1);
         running.has_all_keys = true;
         batch.transaction = Some(Box::new(running));
-        let tour = Tour::new(self.next_name(), Purpose::Script, false, batch);
+        let tour = Tour::new(self.next_name(), Purpose::Script, self.homes.all_cores(), false, batch);
         self.send_tour(0, tour);
     }
 

@@ -75,7 +75,10 @@ impl Core {
     /// Whether nothing is locked, busy or still to be written: that is how most commands find a core. While one connection's
     /// commands run here, only a client served by [`Core::wake_waiters`] can change it.
     pub(super) fn is_calm(&self) -> bool {
-        self.locks.are_free() && self.busy.is_calm() && !self.engine.writes_snapshot()
+        self.locks.are_free()
+            && !self.parking.is_changing()
+            && self.busy.is_calm()
+            && !self.engine.writes_snapshot()
     }
 
     /// Whether a command plainly needs no other core.
@@ -84,7 +87,7 @@ impl Core {
         match (row.run, found.slot()) {
             (Run::Here(_), _) => self.cores == 1 || !row.has(Trait::Publishes),
             (Run::Keys(_) | Run::Script(_), Some(slot)) => {
-                self.cores == 1
+                self.homes.are_all_at(self.id)
                     || row.reach.is_none() && row.is_single_key(args) && self.homes.of(slot) == self.id
             }
             _ => false,
@@ -111,7 +114,15 @@ impl Core {
 
     pub(super) fn planner(&self, all_held: bool) -> Planner<'_> {
         let Core { engine, homes, locks, busy, .. } = self;
-        Planner { engine, homes, locks, busy, all_held, claimed: self.blocked.served_slot() }
+        Planner {
+            engine,
+            homes,
+            locks,
+            busy,
+            all_held,
+            claimed: self.blocked.served_slot(),
+            slices_move: self.parking.is_changing(),
+        }
     }
 
     /// Does what the plan for a command says, as far as that can be done here and now. Returns the detour of a command

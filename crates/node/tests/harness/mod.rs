@@ -367,7 +367,7 @@ impl Node {
         let mut more = core.run_runnable();
         more |= core.work_some() | core.write_snapshot();
         self.following.seal(core);
-        more |= core.has_shares() || core.has_pushes();
+        more |= core.is_due_in_order() || core.has_pushes();
         while let Some((to, message)) = core.poll_message() {
             self.messages.push_back((number, to, message));
         }

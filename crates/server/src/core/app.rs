@@ -123,7 +123,7 @@ pub struct State {
     stopping_since_us: Option<u64>,
     /// When the next tick is due, on the monotonic clock; 0 before the first.
     tick_at_us: u64,
-    /// Whether that tick is a late one, because nothing is due before. Any other turn ends that.
+    /// Whether the core has no ticks, because it is parked and has nothing to do.
     dozes: bool,
     /// When the core has last looked at the lease of the bus, unix milliseconds.
     lease_seen_ms: u64,
@@ -464,21 +464,28 @@ impl App {
         }
     }
 
-    fn set_tick(&mut self, io: &mut dyn Io, in_ms: u64) {
-        self.state.tick_at_us = io.now().mono_us + in_ms * 1_000;
-        io.set_deadline(Some(self.state.tick_at_us));
-        if std::mem::replace(&mut self.state.dozes, in_ms > TICK_MS) != self.state.dozes {
-            self.lines.set_dozing(io.core(), self.state.dozes);
+    /// Sets the next tick, or none. A deadline of the ring, unlike a turn's own, also holds while turn follows turn without sleep.
+    fn set_tick(&mut self, io: &mut dyn Io, is_needed: bool) {
+        let at_us = is_needed.then(|| io.now().mono_us + TICK_MS * 1_000);
+        self.state.tick_at_us = at_us.unwrap_or(u64::MAX);
+        io.set_deadline(at_us);
+        if std::mem::replace(&mut self.state.dozes, !is_needed) == is_needed {
+            self.lines.set_dozing(io.core(), !is_needed);
+            // Mail may have come without the bell.
+            self.state.mail = true;
         }
     }
 
-    /// Leaves out the ticks at which nothing would be due. Core 0 has all of them: the cluster counts them as beats.
-    fn doze(&mut self, io: &mut dyn Io) {
-        let State { held_replies, unconfirmed, links, control, .. } = &self.state;
-        let waits = held_replies.count() > 0 || !unconfirmed.is_empty() || !control.is_empty();
-        if io.core() != 0 && !waits && !links.has_review() && self.handshakes.count() == 0 {
-            self.set_tick(io, self.core.next_tick_ms());
-        }
+    fn needs_ticks(&self) -> bool {
+        self.core.needs_ticks()
+            || self.has_unsent()
+            || !self.state.unconfirmed.is_empty()
+            || self.handshakes.count() > 0
+    }
+
+    /// Returns whether something waits here for another thread or another node.
+    fn has_unsent(&self) -> bool {
+        !self.state.control.is_empty() || !self.state.relays.all.is_idle() || self.mesh.has_waiting_requests()
     }
 
     /// When the core wants a turn at the latest, on the monotonic clock. The node counts whole
@@ -493,10 +500,7 @@ impl App {
 
     /// Returns how many clients a stop should wait for, or `None` while something else is under way.
     fn unfinished(&self) -> Option<i64> {
-        let is_quiet = !self.core.is_sending()
-            && self.state.control.is_empty()
-            && self.state.relays.all.is_idle()
-            && !self.mesh.has_waiting_requests();
+        let is_quiet = !self.core.is_sending() && !self.has_unsent();
         self.core.clients_under_way().filter(|_| is_quiet)
     }
 
@@ -648,9 +652,6 @@ impl CoreApp for App {
             self.handshakes.handle_timer(io);
             self.follow_certificates(io, now.mono_us);
             self.lines.set_handshakes(io.core(), self.handshakes.count() as u64);
-            // Mail may have come without the bell.
-            self.state.mail |= self.state.dozes;
-            self.set_tick(io, TICK_MS);
             self.state.has_ticked = true;
         }
     }
@@ -658,12 +659,8 @@ impl CoreApp for App {
     fn end_of_turn(&mut self, io: &mut dyn Io) -> Turn {
         self.begin();
         self.sleep();
-        if self.state.tick_at_us == 0 || self.state.dozes {
-            // Each tick sets the next. A deadline of the ring, unlike a turn's own, also holds while turn follows turn
-            // without sleep.
-            self.state.mail = true;
-            self.set_tick(io, TICK_MS);
-        }
+        // Mail comes without the bell while the core has no ticks.
+        self.state.mail |= self.state.tick_at_us == 0 || self.state.dozes;
         self.read_mail(io);
         if self.handshakes.has_steps() {
             self.shake_hands(io);
@@ -722,8 +719,8 @@ impl CoreApp for App {
         }
         let writes = self.core.may_write_snapshot() && !sleeps && self.write_snapshot(io);
         self.state.turn_begun = false;
-        if std::mem::take(&mut self.state.has_ticked) && !more {
-            self.doze(io);
+        if std::mem::take(&mut self.state.has_ticked) || self.state.tick_at_us == 0 || self.state.dozes {
+            self.set_tick(io, more || self.needs_ticks());
         }
         match self.state.stopping_since_us {
             Some(since_us) => self.stop_turn(io, since_us, runnable),

@@ -14,6 +14,10 @@ pub enum Bug {
     SenderWakesNobody,
     /// A core whose keys are lent forgets that the receiver of its snapshot has taken some of it.
     LenderDropsAcknowledgements,
+    /// Slices move before all cores have finished their entries, loans and tours.
+    SlicesMoveUnprepared,
+    /// A slice moves to another core without the clients that wait for its keys.
+    SliceLeavesWaiters,
     /// Expiry begins its slot anew whenever all keys of the core are lent.
     LoanRestartsExpiry,
     /// A snapshot lacks the keys that are flushed, evicted or dropped with their slot before it has written them.

@@ -29,6 +29,7 @@ pub fn run(seed: u64) -> Result<(), Failure> {
         let mut random = Random::new(seed);
         let cores = 2 + random.below(3);
         let mut world = World::of(cores as usize, random);
+        world.park_by(seed);
         world.disturb_under_load();
         // Every other run has a few kinds of commands only, which then meet more often.
         let kinds: Vec<u64> = match seed % 2 {

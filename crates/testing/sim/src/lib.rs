@@ -26,3 +26,15 @@ mod shipping;
 pub mod world;
 
 pub use world::{run, run_with_long_hold, Failure};
+
+/// Runs the workloads of one node for a seed, on cores that park and wake all the time.
+pub fn run_with_parking(seed: u64) -> Result<(), Failure> {
+    let parking = seed | world::PARKING;
+    let result = run(parking).and_then(|()| match seed % 10 {
+        0 => crowd::run(parking),
+        1 => listeners::run(parking),
+        2 => run_with_long_hold(parking),
+        _ => Ok(()),
+    });
+    result.map_err(|failure| Failure { seed, ..failure })
+}

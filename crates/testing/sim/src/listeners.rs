@@ -51,6 +51,7 @@ fn new_world(seed: u64) -> World {
     let mut random = Random::new(seed);
     let cores = 2 + random.below(3) as u8;
     let mut world = World::of(cores.into(), random);
+    world.park_by(seed);
     // Pushes for a core whose ring is full wait at their sender, and those of other cores may pass them.
     world.shares_room = usize::MAX;
     let mut config = config::Config::default();

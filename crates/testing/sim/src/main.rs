@@ -21,6 +21,8 @@ const LARGE: usize = 200;
 enum Part {
     /// The cores of one node; in some seeds also a crowd on the same keys, a client that listens, or a light load
     Cores,
+    /// The same for cores that park and wake all the time
+    Parking,
     /// Only crowds on the same keys
     Crowds,
     /// A standalone node that is killed, and whose disk fails
@@ -60,7 +62,7 @@ enum Part {
 /// Runs seeds of the simulator until one fails, and prints that failure
 #[derive(Parser)]
 struct Options {
-    /// What each seed runs [default: cores, disks, progress, clusters, sync, small and failovers]
+    /// What each seed runs [default: cores, parking, disks, progress, clusters, sync, small and failovers]
     part: Option<Part>,
     /// Run this one seed
     #[arg(long)]
@@ -134,6 +136,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
     let parts = options.part.map_or(
         vec![
             Part::Cores,
+            Part::Parking,
             Part::Disks,
             Part::Progress,
             Part::Clusters,
@@ -154,6 +157,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
             47..=79 => sim::run_with_long_hold(seed),
             _ => Ok(()),
         }),
+        Part::Parking => sim::run_with_parking(seed),
         Part::Crowds => sim::crowd::run(seed),
         Part::Forming => fleet::run_forming(seed).map(print),
         Part::Growing => fleet::run_growing(seed).map(print),

@@ -10,6 +10,7 @@
 mod hold;
 mod inquiries;
 mod long_hold;
+mod parking;
 pub(crate) mod replay;
 mod workload;
 
@@ -31,6 +32,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 pub use long_hold::run_with_long_hold;
+pub use parking::PARKING;
 
 /// A run that needs more steps than this is stuck.
 const STEPS: u64 = 20_000;
@@ -78,6 +80,8 @@ pub(crate) struct World {
     cut_at: Option<u64>,
     snapshot: cut::Snapshot,
     hold: Hold,
+    /// How often another number of active cores may still be asked for.
+    changes_left: u32,
     inquiries: inquiries::Inquiries,
     /// Whether a turn takes everything that has come for the core, as under load. Otherwise it takes one thing.
     has_full_turns: bool,
@@ -170,6 +174,7 @@ impl World {
         let mut random = Random::new(seed);
         let count = 1 + random.below(4) as usize;
         let mut world = World::of(count, random);
+        world.park_by(seed);
         world.cut_at = (world.random.below(2) == 0).then(|| 1 + world.random.below(100));
         let clients = 2 + world.random.below(2) as usize;
         world.has_full_turns = seed % 16 >= 8;
@@ -210,6 +215,7 @@ impl World {
             cut_at: None,
             snapshot: cut::Snapshot::default(),
             hold: Hold::Over,
+            changes_left: 0,
             inquiries: Default::default(),
             has_full_turns: false,
             shipments: VecDeque::new(),
@@ -352,6 +358,7 @@ impl World {
             return self.turn(core, |core| core.handle_control(FromControl::Cut(CUT)));
         }
         self.advance_hold();
+        self.advance_parking();
         if self.advance_inquiries() {
             return;
         }

@@ -41,6 +41,13 @@ in_chunks!(
     known_seeds: [12_697, 151_530, 905_892, 2_124_157],
 );
 
+in_chunks!(
+    cores_that_park_and_wake_agree,
+    |seeds| run_all(seeds, sim::run_with_parking),
+    from_0: 0..1_000,
+    from_1000: 1_000..2_000,
+);
+
 #[test]
 fn clients_that_give_up_in_a_long_hold_make_way() {
     run_all(0..600, sim::run_with_long_hold);
@@ -367,6 +374,12 @@ mod canary {
         println!("seed {seed}: {first}");
         assert!(signs.iter().any(|sign| first.contains(sign)), "seed {seed}: {what}");
         run_all([seed], run);
+    }
+
+    #[test]
+    fn slices_that_move_too_early_or_without_their_waiters_are_noticed() {
+        assert_found(Bug::SlicesMoveUnprepared, 0..2_000, sim::run_with_parking, &[""]);
+        assert_found(Bug::SliceLeavesWaiters, 0..2_000, sim::run_with_parking, &[""]);
     }
 
     #[test]

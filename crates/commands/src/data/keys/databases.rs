@@ -34,9 +34,15 @@ pub(super) fn flushed(cx: &mut Exec, _: Args, _: Gathered, reply: &mut Reply) ->
 
 /// DBSIZE on one core. Adds the number of its keys.
 pub(super) fn count_here(visit: &mut Visit, _: Args, gathered: &mut Gathered) {
-    if visit.wants_this_core() {
-        gathered.count += count_shown(visit, visit.hiding().as_deref());
-    }
+    let (db, hiding) = (visit.session.db, visit.hiding());
+    gathered.count += match visit.only_slots() {
+        None => count_shown(visit, hiding.as_deref()),
+        Some(slots) => {
+            let shown =
+                slots.iter().filter(|&slot| hiding.as_ref().is_none_or(|routing| !routing.hides(slot)));
+            shown.map(|slot| visit.keyspace.slot_len(db, slot) as u64).sum()
+        }
+    };
 }
 
 /// Returns how many keys of this core clients see. `hiding` is the result of [`Visit::hiding`].

@@ -33,6 +33,7 @@ pub(super) const CLUSTER_SCAN: Command =
         .arity(-2)
         .keys(&[at(1, &[NOT_KEY])])
         .with_trait(Trait::LooksAtAllKeys)
+        .with_trait(Trait::SkipsParkedCores)
         .flags(&[Flags::READONLY])
         .acl(Categories::KEYSPACE)
         .tips(&["nondeterministic_output", "request_policy:special", "response_policy:special"]);

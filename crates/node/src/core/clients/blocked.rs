@@ -146,14 +146,15 @@ impl Core {
         self.blocked.add_deadline(batch.conn, until_ms);
         self.blocked.add_retry(batch.conn, retry_ms);
         self.park(batch, Wait::Data);
-        for Missed { home, slot, key, .. } in missed.into_iter().filter(|missed| missed.number == number) {
-            self.have_look(home, slot, key);
+        for Missed { slot, key, .. } in missed.into_iter().filter(|missed| missed.number == number) {
+            self.have_look(slot, key);
         }
         self.end_waits();
     }
 
     /// Has the home of a key try the clients that wait for it.
-    fn have_look(&mut self, home: u8, slot: Slot, key: WaitedKey) {
+    fn have_look(&mut self, slot: Slot, key: WaitedKey) {
+        let home = self.homes.of(slot);
         match home == self.id {
             true => self.waiters.touch(slot, key),
             false => self.send(home, Message::Look(Box::new((slot, key)))),
@@ -176,7 +177,7 @@ impl Core {
                 continue;
             };
             for (slot, key) in batch.wait.as_ref().map(|wait| wait.keys.clone()).unwrap_or_default() {
-                self.have_look(self.homes.of(slot), slot, key);
+                self.have_look(slot, key);
             }
         }
     }
@@ -257,11 +258,11 @@ impl Core {
     /// Another core has a key ready for one of this core's clients.
     pub(crate) fn claimed_by(&mut self, home: u8, claim: Claim) {
         let Claim { slot, key, wait } = claim;
-        let outcome = self.answer_claim(home, slot, &key, wait);
+        let outcome = self.answer_claim(slot, &key, wait);
         self.send(home, Message::Claimed(Box::new(Claimed { slot, key, wait, outcome })));
     }
 
-    fn answer_claim(&mut self, home: u8, slot: Slot, key: &WaitedKey, wait: WaitId) -> ClaimOutcome {
+    fn answer_claim(&mut self, slot: Slot, key: &WaitedKey, wait: WaitId) -> ClaimOutcome {
         let Some(connection) = self.connections.get_mut(&wait.conn).filter(|c| !c.gone) else {
             return ClaimOutcome::Gone;
         };
@@ -270,7 +271,7 @@ impl Core {
                 ClaimOutcome::Batch(self.take_blocked(wait.conn).expect("just seen"))
             }
             Whereabouts::Away => {
-                connection.missed.push(Missed { home, slot, key: key.clone(), number: wait.number });
+                connection.missed.push(Missed { slot, key: key.clone(), number: wait.number });
                 ClaimOutcome::Later
             }
             _ => ClaimOutcome::Gone,
@@ -330,7 +331,7 @@ impl Core {
                 let claim = Claim { slot, key: key.clone(), wait: ticket.wait };
                 return self.send(ticket.origin, Message::Claim(Box::new(claim)));
             }
-            let outcome = self.answer_claim(self.id, slot, key, ticket.wait);
+            let outcome = self.answer_claim(slot, key, ticket.wait);
             if self.take_outcome(slot, key, ticket.wait, at, outcome) {
                 break;
             }

@@ -138,7 +138,7 @@ impl Core {
             limits.batch_args = share.args;
             let rest = &bytes[done..];
             scratch.batch.clear();
-            let most = if self.cores > 1 { DIVIDED } else { CHUNK }.min(share.commands);
+            let most = if self.homes.are_all_at(self.id) { CHUNK } else { DIVIDED }.min(share.commands);
             let parsed = resp::parse(rest, &mut connection.partial, &limits, most, &mut scratch.batch);
             let last = scratch.batch.commands().last().map_or(0, |frame| frame.end as usize);
             connection.share.commands -= scratch.batch.len();
@@ -259,7 +259,8 @@ impl Core {
         self.look_up(connection.session.db, bytes, scratch);
         // The next command from which on it may be of use to divide them.
         let mut divisible = 0;
-        if self.cores > 1 {
+        let is_alone = self.homes.are_all_at(self.id);
+        if !is_alone {
             self.engine.look_at_audience();
             // A command that was cut in two came with nothing at first.
             connection.pull.pieces += u64::from(!scratch.found.is_empty());
@@ -274,7 +275,7 @@ impl Core {
         self.calm = self.is_calm();
         self.engine.stopwatch.begin();
         for i in 0..scratch.found.len() {
-            if self.cores > 1 && i == divisible {
+            if !is_alone && i == divisible {
                 match self.divide(connection, bytes, scratch, i) {
                     Some(next) => divisible = next,
                     None => return,
@@ -284,7 +285,7 @@ impl Core {
             let found = &found[i];
             let args = batch.args(bytes, i);
             let plan = self.plan(&connection.session, args, found, self.calm);
-            let next = scratch.found.get(i + 1).filter(|_| self.cores == 1 || i + 1 != divisible);
+            let next = scratch.found.get(i + 1).filter(|_| is_alone || i + 1 != divisible);
             let how = How { goes_with_next: self.engine.goes_with(found, next), ..How::default() };
             match self.carry_out(plan, (&mut connection.session, &mut connection.out), args, found, how) {
                 Ok(Outcome::Answered) => self.push_behind_reply(connection),
@@ -336,7 +337,7 @@ impl Core {
                 let key = args.get(at);
                 if place.is_none() || !are_equal(key_before, key) {
                     let new = self.engine.keyspace.locate(key);
-                    if self.cores == 1 {
+                    if self.homes.are_all_at(self.id) {
                         self.engine.keyspace.prefetch_root(db, new);
                     }
                     (key_before, place) = (key, Some(new));

@@ -97,7 +97,13 @@ impl Core {
             return self.park(batch, Wait::In(Queue::Room));
         }
         self.tours.ask_for_all_keys();
-        let tour = Tour::new(self.next_name(), Purpose::Transaction, true, batch);
+        let tour = Tour::new(
+            self.next_name(),
+            Purpose::Transaction,
+            self.homes.holders() | 1 << self.id,
+            true,
+            batch,
+        );
         self.close_cores(tour, false);
     }
 
@@ -290,7 +296,8 @@ impl Core {
         self.return_keys();
         self.reopen_here();
         self.tours.give_up_all_keys();
-        if let Some(next) = self.parked.pop(Queue::AllKeys) {
+        // A batch that has to wait before it asks may need no keys afterwards, so the others must not rely on it.
+        while let Some(next) = self.parked.pop_if(Queue::AllKeys, |_| !self.tours.wants_all_keys()) {
             self.ask_for_all_keys(next);
         }
     }

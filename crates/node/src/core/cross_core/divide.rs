@@ -104,12 +104,19 @@ pub(crate) struct Entries {
     outgoing: Vec<(u8, Share)>,
     /// Cores whose rings are nearly full, one bit each: their commands travel.
     pub crowded: u64,
+    /// Whether slices are about to move. No entry is planned meanwhile.
+    is_held: bool,
 }
 
 impl Entries {
     /// Whether an entry for several cores has to wait for a later turn.
     pub fn must_wait(&self) -> bool {
-        self.crowded != 0 || self.new.len() >= ENTRIES_A_TURN
+        self.crowded != 0 || self.is_held || self.new.len() >= ENTRIES_A_TURN
+    }
+
+    /// Sets whether new entries wait for slices to move.
+    pub fn hold(&mut self, is_held: bool) {
+        self.is_held = is_held;
     }
 
     /// Whether commands are divided and not answered, among which there may be a write.
@@ -269,7 +276,7 @@ impl Core {
         from: usize,
     ) -> Option<usize> {
         let (homes, until) = self.homes_of(&connection.session, bytes, scratch, from);
-        if homes.count_ones() < 2 || homes & self.entries.crowded != 0 {
+        if homes.count_ones() < 2 || homes & self.entries.crowded != 0 || self.entries.is_held {
             return Some(until + 1);
         }
         let frames = &scratch.batch.commands()[from..until];
@@ -403,15 +410,18 @@ impl Core {
     /// Tells which cores, one bit each, have nearly no room for shares.
     pub fn set_crowded(&mut self, cores: u64) {
         self.entries.crowded = cores;
-        if cores == 0 && self.parked.has(Queue::Room) {
+        if cores == 0 && self.parked.has(Queue::Room) && !self.entries.is_held {
             self.wake(Event::RoomInOrder);
             self.run_ready();
         }
     }
 
-    /// Whether the order has work left for this core at the end of a turn. Nothing else would wake the core for it.
+    /// Whether the order, or a change of the active cores, has work left for this core at the end of a turn. Nothing else would wake the core for it.
     pub fn is_due_in_order(&self) -> bool {
-        self.has_shares() || self.entries.current.is_some() || !self.entries.new.is_empty()
+        self.has_shares()
+            || self.entries.current.is_some()
+            || !self.entries.new.is_empty()
+            || self.is_parking_due()
     }
 
     /// The next share for another core. All of them must be published before [`Core::enter`] is called.

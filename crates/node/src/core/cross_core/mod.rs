@@ -4,5 +4,6 @@ pub(crate) mod alone;
 pub(crate) mod divide;
 pub(crate) mod lease;
 pub(crate) mod order;
+mod parking;
 pub(crate) mod tour;
 pub(crate) mod travel;

@@ -7,6 +7,8 @@
 //! opens that core. Whoever reaches a core that is already visited sees the new state; the old state can be seen
 //! nowhere, since every other core is closed until its own visit.
 //!
+//! A tour that only reads keys leaves the parked cores out. SCAN goes straight to the core of its cursor.
+//!
 //! INFO asks the control plane for the facts of replication when it is home again, and is worded then.
 //!
 //! 1. The words of what a tour changed are logged by the first core alone, and sealed before the tour
@@ -22,7 +24,7 @@ use crate::plan::{Detour, Plan};
 use crate::share::{Closing, Share, Task};
 use crate::wait::{Event, Queue, Wait};
 use commands::table::{EveryCore, Flags, Trait};
-use commands::{CommandError, Exec, Gathered, Run, Visit};
+use commands::{CommandError, Exec, Gathered, Onward, Run, Visit};
 use cross_core::order::{Place, Stamp};
 use engine::{How, LentCore};
 use resp::Reply;
@@ -34,7 +36,7 @@ impl Core {
     pub(crate) fn start_tour(&mut self, mut batch: Box<Batch>, tour: EveryCore) -> Option<Box<Batch>> {
         let has_all_keys = batch.has_all_keys();
         let is_locked = tour.locked && !has_all_keys;
-        if is_locked && self.entries.must_wait() {
+        if is_locked && self.entries.must_wait() || self.parking.is_changing() && !has_all_keys {
             self.park(batch, Wait::In(Queue::Room));
             return None;
         }
@@ -69,7 +71,12 @@ impl Core {
         }
         let writes = found.row.is_some_and(|(_, row)| row.flags.has(Flags::WRITE.or(Flags::MAY_REPLICATE)));
         let writes = writes && batch.session.stream.is_none();
-        let begun = Tour::new(self.next_name(), Purpose::Command, is_locked, batch);
+        let cores = match found.row.is_some_and(|(_, row)| row.has(Trait::SkipsParkedCores)) {
+            true => self.homes.holders() | u64::from(has_all_keys) << self.id,
+            false => self.homes.all_cores(),
+        };
+        let begun = Tour::new(self.next_name(), Purpose::Command, cores, is_locked, batch);
+        self.tours.handle_start();
         match is_locked {
             true => self.close_cores(begun, writes),
             false => self.send_tour(0, begun),
@@ -77,19 +84,20 @@ impl Core {
         None
     }
 
-    /// Has all cores closed for a tour.
+    /// Has the cores of a tour closed for it.
     pub(crate) fn close_cores(&mut self, tour: Box<Tour>, writes: bool) {
         // A snapshot without the late part of an MSET would have half of it.
         let is_exact = !matches!(tour.purpose, Purpose::Cut(Cut { snapshot: None, .. }));
         let takes_keys = matches!(tour.purpose, Purpose::Transaction);
         let closing = Closing { tour: tour.name, owner: self.id, writes, takes_keys, is_exact };
-        self.tours.gather(tour, self.cores);
+        let cores = tour.cores;
+        self.tours.gather(tour);
         if self.cores == 1 {
             // There is no order to wait for.
             let stamp = Arc::new(Stamp::at(Place::of(0)));
             return self.handle_share(Share { stamp, task: Task::Close(closing) });
         }
-        let shares = (0..self.cores).map(|core| (core, Task::Close(closing)));
+        let shares = slot::ones(cores).map(|core| (core, Task::Close(closing)));
         self.make_entry(shares.chain([(self.id, Task::Seal(1))]));
     }
 
@@ -147,8 +155,12 @@ impl Core {
 
     /// Starts the tour of a cut.
     pub(crate) fn start_cut(&mut self, cut: Cut) {
+        if self.parking.is_changing() {
+            return self.tours.put_off(cut);
+        }
+        self.tours.handle_start();
         let batch = self.errand_batch(Errand { ticket: cut.id, ..Errand::default() });
-        let tour = Tour::new(self.next_name(), Purpose::Cut(cut), true, batch);
+        let tour = Tour::new(self.next_name(), Purpose::Cut(cut), self.homes.all_cores(), true, batch);
         self.close_cores(tour, false);
     }
 
@@ -189,10 +201,16 @@ impl Core {
             Purpose::Transaction => unreachable!("it visits nobody"),
         }
         self.reopen_after(tour.name);
-        match () {
-            () if self.id + 1 < self.cores => self.send_tour(self.id + 1, tour),
-            () if tour.batch.origin == self.id => self.tour_is_home(tour),
-            () => self.send(tour.batch.origin, Message::Gathered(tour)),
+        let next = match std::mem::take(&mut tour.gathered.onward) {
+            Onward::Slot(_) if tour.batch.has_all_keys() => Some(tour.batch.origin),
+            Onward::Slot(slot) => Some(self.homes.of(slot)),
+            Onward::NextCore => slot::ones(tour.cores & u64::MAX << self.id << 1).next(),
+            Onward::Home => None,
+        };
+        match next {
+            Some(core) => self.send(core, Message::Tour(tour)),
+            None if tour.batch.origin == self.id => self.tour_is_home(tour),
+            None => self.send(tour.batch.origin, Message::Gathered(tour)),
         }
     }
 
@@ -282,6 +300,9 @@ impl Core {
             return self.repeat_tour(tour);
         }
         let Tour { purpose, mut gathered, mut batch, called_off, .. } = *tour;
+        if !matches!(purpose, Purpose::Script) {
+            self.tours.handle_end();
+        }
         let kills_links = !gathered.killed_links.is_empty();
         if kills_links {
             // This core asks the hub next. A message from another core could come behind that question.

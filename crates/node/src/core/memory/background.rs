@@ -24,8 +24,6 @@ use std::sync::Arc;
 
 /// Milliseconds between two calls of [`Core::handle_timer`].
 pub const TICK_MS: u64 = 100;
-/// The same at most for a core that has nothing to do: with clients, whose time limits count seconds, and without.
-const DOZE_MS: (u64, u64) = (1_000, 5_000);
 /// Entries that one tick of the expiry cycle looks at, at most: about two milliseconds.
 const EXPIRE_STEPS: usize = 50_000;
 /// Entries looked at between two looks at how many of them had expired.
@@ -150,38 +148,16 @@ impl Core {
         self.run_ready();
     }
 
-    /// Returns after how many milliseconds the next tick is needed, if nothing comes. To be asked in the turn of a tick.
-    pub fn next_tick_ms(&self) -> u64 {
-        let Engine { facts, keyspace, config, now, .. } = &self.engine;
-        let is_quiet = facts.totals.ops_per_second == 0 && facts.totals.commands == self.upkeep.commands_then;
-        let has_chores = !self.upkeep.was_idle || self.is_near_limit() || !self.roles.own_keys.is_empty();
-        if !is_quiet || has_chores || !self.hearing.is_empty() || !self.is_at_rest(*now) {
-            return TICK_MS;
-        }
-        let most = if self.connections.is_empty() { DOZE_MS.1 } else { DOZE_MS.0 };
-        // If core 0 is stuck, the ticks of this one tell the cluster that the node lives.
-        let most = if config.cluster_enabled() { most.min(config.cluster_node_timeout()) } else { most };
-        let expiry = keyspace.next_expiry().filter(|_| !facts.replication.is_replica);
-        expiry.map_or(most, |at| (at + 1).saturating_sub(now.unix_ms()).min(most)).max(TICK_MS)
-    }
-
-    /// Returns whether a turn would run nothing but what has just come.
-    pub(crate) fn is_at_rest(&self, now: commands::Now) -> bool {
-        self.is_calm()
-            && self.locks.idle()
-            && self.parked.is_empty()
-            && self.departures.is_empty()
-            && self.loans.are_over()
-            && self.tours.are_over()
-            && self.searches.is_empty()
-            && self.blocked.is_settled()
-            && !self.waiters.has_ready()
-            && !self.order.has_late_commands()
-            && !self.order.is_visited
-            && self.order.admits == crate::locks::Admits::All
-            && self.roles.pending.is_empty()
-            && self.loading.is_none()
-            && self.next_wait_ms().is_none_or(|at| at > now.unix_ms())
+    /// Returns whether the core needs ticks. A parked core without clients needs none once its figures show that it is idle.
+    #[inline]
+    pub fn needs_ticks(&self) -> bool {
+        !self.is_parked()
+            || !self.connections.is_empty()
+            || self.facts().totals.ops_per_second != 0
+            || self.facts().totals.commands > self.upkeep.commands_then
+            || !self.upkeep.was_idle
+            || !self.roles.own_keys.is_empty()
+            || !self.is_at_rest(self.now())
     }
 
     /// Does the part of a tick for which the core has to be open.

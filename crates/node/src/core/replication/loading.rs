@@ -7,6 +7,7 @@
 //!    begins, so this ends.
 //! 4. A step reads [`STEP`] bytes, which takes some 0.5 ms. One element that is longer is stored at once.
 //! 5. A key may come twice with the same value: snapshots of version 0.6 can have a huge value twice.
+//! 6. All cores wake for a load. Each stores keys only while it holds its own slice and no other.
 
 use crate::control::ToReplication;
 use crate::core::Core;
@@ -154,6 +155,12 @@ impl Core {
 
     /// Stores some of what has come. Whether there is more to do now.
     pub(crate) fn load_some(&mut self) -> bool {
+        if self.homes.slices_of(self.id) != 1 << self.id {
+            // A snapshot may keep a key busy, and so its slice in place.
+            self.engine.break_snapshot();
+            self.end_unread();
+            return false;
+        }
         if !self.locks.idle() {
             return false;
         }

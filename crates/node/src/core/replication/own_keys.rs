@@ -74,7 +74,13 @@ impl Core {
                 later.push(own);
                 break;
             }
-            if self.locks.is_held(self.engine.keyspace.locate(&own.key).slot) {
+            let slot = slot::slot_of(&own.key);
+            if self.homes.of(slot) != self.id {
+                // The key's slice has moved since the key was noted.
+                self.send(self.homes.of(slot), Message::OwnKey(Box::new(own)));
+                continue;
+            }
+            if self.locks.is_held(slot) {
                 later.push(own);
                 continue;
             }

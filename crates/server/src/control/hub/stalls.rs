@@ -11,8 +11,8 @@ impl Hub {
     pub(super) fn look_for_stalls(&self, facts: &ReplicationFacts, watchdog: &mut Watchdog) {
         let node = &self.env.node;
         let counted = |kind, id, count| Sighting { kind, id, mark: [count, 0, 0] };
-        let expiry =
-            (0..node.cores).map(|core| counted(JobKind::Expiry, core.into(), node.stalls.expiry_of(core)));
+        let active = slot::ones(node.active_cores.homes(node.cores).holders());
+        let expiry = active.map(|core| counted(JobKind::Expiry, core.into(), node.stalls.expiry_of(core)));
         let load = facts.loading.then(|| counted(JobKind::Load, facts.load.started_ms, facts.load.loaded));
         // Before its first byte, a replica may wait for another snapshot of its primary.
         let received =

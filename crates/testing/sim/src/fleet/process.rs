@@ -2,6 +2,7 @@
 
 use super::host::PORT;
 use commands::facts::{NodeFacts, Scale};
+use commands::CoreChoice;
 use config::Config;
 use runtime::data::Bell;
 use runtime::simulated::{HostId, SimulatedCore, World};
@@ -42,6 +43,9 @@ impl Process {
         world.on(host, || {
             lay_cluster_settings_over(&mut config)?;
             let facts = Arc::new(NodeFacts { scale, ..node_facts(&config, None, bells.len()) });
+            // A simulated host shows no load. So half of the processes park and wake their cores at random, and the others keep all.
+            let parks = facts.run_id.ends_with(|digit| digit < '8');
+            facts.debug.choose_cores(if parks { CoreChoice::Random } else { CoreChoice::Fixed(facts.cores) });
             let (control, apps) = assemble(&Arc::new(config), None, Arc::clone(&facts), bells.clone(), &[])
                 .map_err(|error| error.to_string())?;
             let cores = apps.into_iter().zip(bells).enumerate().map(|(number, (app, bell))| {

@@ -1,0 +1,171 @@
+//! The part of every core in a change of the active cores.
+//!
+//! ```text
+//!     running --Prepare--> preparing --its work for several cores has ended--> prepared --Resume--> running
+//! ```
+
+use super::{MovingSlices, Period, Progress};
+use crate::control::FromControl;
+use std::collections::VecDeque;
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+/// How often a core repeats that it wants all cores, while it does.
+const REPEAT_MS: u64 = 100;
+/// For how long commands wait for all cores to wake. Then they run on the cores that there are.
+const PATIENCE_MS: u64 = 1_000;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Stage {
+    #[default]
+    Running,
+    Preparing,
+    Prepared,
+}
+
+/// What one core knows of the change that is under way.
+#[derive(Default)]
+pub struct Participant {
+    stage: Stage,
+    active: u8,
+    /// The sum of the digests of all messages that rule 2 concerns, and that this core has handled.
+    digest: u64,
+    kept: VecDeque<FromControl>,
+    /// The number of active cores for which slices are still to be given away.
+    to_give: Option<u8>,
+    arrived: Vec<MovingSlices>,
+    /// Begins when the core tells the coordinator that it wants all cores.
+    has_asked: Period,
+    /// Begins when commands are found to wait for all cores.
+    patience: Option<Period>,
+    progress: VecDeque<Progress>,
+}
+
+impl Participant {
+    /// Returns the state of a core in a node with so many active cores.
+    pub fn new(active: u8) -> Participant {
+        Participant { active, ..Participant::default() }
+    }
+
+    /// Returns how many cores are active.
+    pub fn active(&self) -> u8 {
+        self.active
+    }
+
+    /// Returns whether the core takes part in a change. It begins no work for several cores then, and no script.
+    #[inline]
+    pub fn is_changing(&self) -> bool {
+        self.stage != Stage::Running
+    }
+
+    /// Returns whether the coordinator waits for [`Participant::handle_prepared`].
+    pub fn is_preparing(&self) -> bool {
+        self.stage == Stage::Preparing
+    }
+
+    /// Returns whether slices are to be given away or taken in.
+    pub fn has_slices_to_move(&self) -> bool {
+        self.to_give.is_some() || !self.arrived.is_empty()
+    }
+
+    /// Returns whether [`Participant::poll_progress`] has a message.
+    #[inline]
+    pub fn has_progress(&self) -> bool {
+        !self.progress.is_empty()
+    }
+
+    /// A change begins.
+    pub fn handle_prepare(&mut self) {
+        self.stage = Stage::Preparing;
+    }
+
+    /// The core's work for several cores has ended.
+    pub fn handle_prepared(&mut self) {
+        self.stage = Stage::Prepared;
+        self.progress.push_back(Progress::Prepared(self.digest));
+    }
+
+    /// The core is to give away the slices that others hold when so many cores are active.
+    pub fn handle_give(&mut self, active: u8) {
+        self.to_give = Some(active);
+    }
+
+    /// Slices have come from another core.
+    pub fn handle_slices(&mut self, slices: MovingSlices) {
+        self.arrived.push(slices);
+    }
+
+    /// The core has taken these slices in, or could not give them away.
+    pub fn handle_held(&mut self, slices: u64) {
+        self.progress.extend((slices != 0).then_some(Progress::Holds(slices)));
+    }
+
+    /// The change is over. Returns the messages of the control plane that have waited for that.
+    pub fn handle_resume(&mut self, active: u8) -> VecDeque<FromControl> {
+        if self.is_preparing() {
+            // The coordinator begins no further change before it has all answers.
+            self.handle_prepared();
+        }
+        (self.stage, self.active, self.to_give) = (Stage::Running, active, None);
+        std::mem::take(&mut self.kept)
+    }
+
+    /// Returns a message of the control plane if the core may handle it now, and keeps it otherwise (rule 2).
+    pub fn handle_control(&mut self, message: FromControl) -> Option<FromControl> {
+        let digest = digest_of(&message);
+        // These two depend on no other message, and would pile up.
+        let may_pass =
+            self.kept.is_empty() || matches!(message, FromControl::Push(_) | FromControl::Process(_));
+        if self.stage != Stage::Prepared || digest.is_none() && may_pass {
+            self.digest = self.digest.wrapping_add(digest.unwrap_or(0));
+            return Some(message);
+        }
+        self.progress.extend(self.kept.is_empty().then_some(Progress::DelaysControl));
+        self.kept.push_back(message);
+        None
+    }
+
+    /// A tick has come, at which commands `are_waiting` for all cores or are not. Returns whether they are to give up.
+    pub fn handle_tick(&mut self, are_waiting: bool, now_ms: u64) -> bool {
+        let patience = self.patience.unwrap_or(Period { since_ms: now_ms, length_ms: PATIENCE_MS });
+        self.patience = (are_waiting && !patience.is_over(now_ms)).then_some(patience);
+        are_waiting && self.patience.is_none()
+    }
+
+    /// Asks the coordinator for all cores, unless that was done a moment ago.
+    pub fn want_all(&mut self, now_ms: u64) {
+        if self.has_asked.is_over(now_ms) {
+            self.has_asked = Period { since_ms: now_ms, length_ms: REPEAT_MS };
+            self.progress.push_back(Progress::WantsAll);
+        }
+    }
+
+    /// Takes the number of [`Participant::handle_give`], and the slices that have come.
+    pub fn poll_moves(&mut self) -> (Option<u8>, Vec<MovingSlices>) {
+        (self.to_give.take(), std::mem::take(&mut self.arrived))
+    }
+
+    /// Returns the next message for the coordinator.
+    pub fn poll_progress(&mut self) -> Option<Progress> {
+        self.progress.pop_front()
+    }
+}
+
+/// Returns a number that stands for a message, if every core gets that message and applies it to the keys that it holds.
+fn digest_of(message: &FromControl) -> Option<u64> {
+    let mut hasher = DefaultHasher::new();
+    // Messages from one sender come in one order, so their kind tells them apart. The bus and the hub both send these first ones.
+    match message {
+        FromControl::DropSlots(slots) => slots.ranges().for_each(|range| range.hash(&mut hasher)),
+        FromControl::HoldWrites(by, _) | FromControl::ReleaseWrites(by) => (*by as u8).hash(&mut hasher),
+        FromControl::Routing(_)
+        | FromControl::AwaitDrops(_)
+        | FromControl::HoldSlots(..)
+        | FromControl::StopMigrate(..)
+        | FromControl::CountKeys(..)
+        | FromControl::TellKeys(_)
+        | FromControl::EndSnapshot(_) => {}
+        _ => return None,
+    }
+    std::mem::discriminant(message).hash(&mut hasher);
+    Some(hasher.finish())
+}
