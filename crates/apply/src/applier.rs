@@ -18,17 +18,23 @@
 //!    command and the window does not count as processed, although other cores have done their parts.
 //! 5. The link of an atomic slot migration is applied in the same way ([`Applier::of_import`]). It may only write to its slots,
 //!    and load functions.
+//! 6. One window runs at a time (`schedule.rs`). Meanwhile the next one is parsed and put together (`window.rs`).
 //!
 //! Not here: the link, its offsets in the primary's count, and acknowledgements (the shell's hub).
 
+mod schedule;
+mod window;
+
+use self::schedule::Schedule;
+use self::window::{Lane, Source, Window};
 use acl::{Name, Renames};
+use commands::facts::ActiveCores;
 pub use commands::problems::{Problem, Problems};
 use commands::table::{Flags, ScriptCall, Trait};
 use commands::{Command, Run, Table};
 use node::{Errand, Ran};
 use resp::{Args, Limits, OwnedBatch, Partial, ProtocolError, State};
-use slot::SlotSet;
-use std::collections::VecDeque;
+use slot::{Homes, SlotSet};
 use std::sync::Arc;
 
 /// Commands parsed at once.
@@ -39,9 +45,6 @@ const WINDOW: usize = 1 << 20;
 const IMPORT_WINDOW: usize = 256 << 10;
 /// Bytes of a transaction that are kept to be applied as one. The stream ends at a longer one: an errand has less than 4 GB.
 const UNIT: usize = 3 << 30;
-
-/// Commands that one core runs with all keys of the node, about. The others wait for less than a millisecond.
-const ALONE: usize = 256;
 
 /// Something for the caller to do.
 #[derive(Debug)]
@@ -67,65 +70,38 @@ pub struct Rules {
     pub skips: bool,
 }
 
-/// Where the next commands go, while a window is put together.
-#[derive(Debug, Default)]
-struct Lane {
-    commands: OwnedBatch,
-    /// Where each command begins in the stream.
-    offsets: Vec<u64>,
-    /// The database of the first and that of the last command.
-    first_db: u16,
-    db: u16,
-    /// Whether there are transactions among the commands.
-    atomic: bool,
-}
-
-impl Lane {
-    fn push(&mut self, Source { db, offset }: Source, args: Args<'_>) {
-        if self.commands.is_empty() {
-            (self.first_db, self.db) = (db, db);
-        }
-        if self.db != db {
-            self.db = db;
-            self.commands.push(OwnedBatch::of(&[b"SELECT", db.to_string().as_bytes()]).args(0));
-        }
-        self.commands.push(args);
-        self.offsets.resize(self.commands.len(), offset);
-    }
-}
-
-/// Where a command stands in the stream, and the database in which it runs.
-#[derive(Clone, Copy, Debug)]
-struct Source {
-    db: u16,
-    offset: u64,
-}
-
 /// A transaction that is being received.
 #[derive(Debug, Default)]
 struct Unit {
     commands: OwnedBatch,
-    sources: Vec<Source>,
-    /// The core that has all of its keys, if it has any.
-    core: Option<u8>,
-    /// Several cores have keys of the transaction.
-    several: bool,
+    /// The source of each command, and whether the command publishes a message.
+    sources: Vec<(Source, bool)>,
+    /// The slices of its keys, one bit each. Their cores may change before the transaction is whole.
+    slices: u64,
     /// One of its commands concerns all cores.
     everywhere: bool,
 }
 
 /// A command's place among the cores.
 enum Place {
-    /// All its keys are here.
-    Core(u8),
-    /// Its keys are on several cores.
-    Several,
+    /// All keys of the command are in these slices, one bit each.
+    Slices(u64),
     /// The command concerns all cores.
     Everywhere,
     /// The command is a message: any core can run it, once the writes before it are made.
     After,
     /// The command means nothing to the cores, or cannot be applied.
     Nowhere,
+}
+
+/// Whether a command was taken into the window.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Taken {
+    Yes,
+    /// The window ends behind the command.
+    AsLast,
+    /// The command has to begin the next window.
+    No,
 }
 
 /// Applies a stream to the cores of a node.
@@ -139,7 +115,7 @@ pub struct Applier {
     /// Whether the stream comes from Valkey. That of an import does, unless its source says otherwise.
     is_of_valkey: bool,
     limits: Limits,
-    /// Received and not wholly in windows that are over; the chunk begins at `front`.
+    /// Received and not wholly in windows; the chunk begins at `front`.
     buffer: Vec<u8>,
     front: usize,
     partial: Partial,
@@ -160,16 +136,19 @@ pub struct Applier {
     offset: u64,
     /// The transaction that is being received.
     unit: Option<Unit>,
-    lanes: Vec<Lane>,
-    /// What one core runs with all keys, if this window is of that kind.
-    alone: Option<Lane>,
-    steps: VecDeque<Step>,
+    /// The slice of each slot.
+    slices: Homes,
+    /// Where the slices are, and how often they had moved when the window got its table.
+    active_cores: Arc<ActiveCores>,
+    moves: u64,
+    /// The window that is being put together, its bytes of the stream, and where it ends so far.
+    window: Window,
+    window_bytes: usize,
+    window_end: Source,
+    schedule: Schedule,
     next_ticket: u64,
-    /// The errands that are out, each with its ticket and the offsets of its commands.
-    running: Vec<(u64, Vec<u64>)>,
-    /// Where the running window ends.
-    window_end: u64,
-    processed: u64,
+    /// What is wrong with the bytes behind the chunk.
+    malformed: Option<ProtocolError>,
     problems: Problems,
     /// The first command at which the stream ends.
     stop: Option<Problem>,
@@ -198,13 +177,15 @@ impl Applier {
             db,
             offset,
             unit: None,
-            lanes: (0..rules.cores).map(|_| Lane::default()).collect(),
-            alone: None,
-            steps: VecDeque::new(),
+            slices: Homes::new(rules.cores),
+            active_cores: Arc::default(),
+            moves: 0,
+            window: Window::new(Homes::new(rules.cores), rules.cores),
+            window_bytes: 0,
+            window_end: Source { db, offset },
+            schedule: Schedule::new(Source { db, offset }),
             next_ticket: 0,
-            running: Vec::new(),
-            window_end: offset,
-            processed: offset,
+            malformed: None,
             problems: Problems::default(),
             stop: None,
         }
@@ -230,24 +211,22 @@ impl Applier {
 
     /// The offset up to which everything is applied.
     pub fn processed(&self) -> u64 {
-        self.processed
+        self.schedule.applied().offset
     }
 
-    /// The database in which the stream goes on after what is processed, once nothing is running.
+    /// The database in which the stream goes on after what is processed.
     pub fn db(&self) -> u16 {
-        self.db
+        self.schedule.applied().db
     }
 
-    /// Bytes that were received and are not applied.
+    /// Bytes that were received and are in no window yet, about.
     pub fn buffered(&self) -> usize {
         self.buffer.len() - self.front + self.big.as_ref().map_or(0, |(big, _)| big.len())
     }
 
     /// Whether all that was received is applied, but a command or transaction cut short, and what follows a stop.
     pub fn is_idle(&self) -> bool {
-        self.running.is_empty()
-            && self.steps.is_empty()
-            && (self.next == self.chunk.len() || self.stop.is_some())
+        self.schedule.is_idle()
     }
 
     /// Returns the commands that could not be applied since the start.
@@ -257,7 +236,7 @@ impl Applier {
 
     /// Returns the command at which the applier has stopped, once no errand is out. It takes no more bytes then.
     pub fn stop(&self) -> Option<&Problem> {
-        self.stop.as_ref().filter(|_| self.running.is_empty())
+        self.stop.as_ref().filter(|_| !self.schedule.is_running())
     }
 
     /// Bytes of the stream have come.
@@ -286,16 +265,14 @@ impl Applier {
 
     /// An errand has ended.
     pub fn handle_ran(&mut self, ran: Ran) -> Result<(), ProtocolError> {
-        let Some(at) = self.running.iter().position(|(ticket, _)| *ticket == ran.ticket) else {
-            return Ok(());
-        };
-        let (_, offsets) = self.running.swap_remove(at);
+        let Some(offsets) = self.schedule.handle_ran(ran.ticket) else { return Ok(()) };
         self.problems.failed += ran.errors.count;
         if let Some(error) = &ran.errors.first {
             let (index, name) = ran.errors.command.unwrap_or_default();
             self.note_problem(Problem::failed(offsets[index], name, &error.to_string()), ran.errors.stops);
             if ran.errors.stops {
-                self.window_end = self.processed;
+                self.close_window();
+                self.schedule.abandon();
             }
         }
         self.advance()
@@ -306,7 +283,10 @@ impl Applier {
         if stops && self.stop.as_ref().is_none_or(|stop| problem.offset < stop.offset) {
             self.stop = Some(problem.clone());
         }
-        self.problems.first.get_or_insert(problem);
+        // The parser may have found a later problem while this command was running.
+        if self.problems.first.as_ref().is_none_or(|first| problem.offset < first.offset) {
+            self.problems.first = Some(problem);
+        }
     }
 
     /// Lets the stream have the names of `rename-command`, too: Redis writes a command as its client has named it.
@@ -319,25 +299,37 @@ impl Applier {
         Applier { is_of_valkey, ..self }
     }
 
-    /// Returns the next thing to do.
-    pub fn poll_step(&mut self) -> Option<Step> {
-        self.steps.pop_front()
+    /// Has the commands go to the cores that hold their slices at the time. Otherwise all cores count as active.
+    pub fn with_active_cores(self, active_cores: &Arc<ActiveCores>) -> Applier {
+        Applier { active_cores: Arc::clone(active_cores), ..self }
     }
 
-    /// Puts the next windows together, as long as none is running.
+    /// Returns the next thing to do. When there is none left, the call puts the next window together. So the caller should send each
+    /// errand before it calls again.
+    pub fn poll_step(&mut self) -> Option<Step> {
+        let step = self.schedule.poll_step();
+        if step.is_none() && self.schedule.windows() == 1 && self.gather() {
+            self.close_window();
+        }
+        step
+    }
+
+    /// Begins the next windows, as long as none is running. Fails when all commands in front of malformed bytes are applied.
     fn advance(&mut self) -> Result<(), ProtocolError> {
-        while self.running.is_empty() {
-            self.processed = self.window_end;
-            if self.stop.is_some() || self.next == self.chunk.len() && !self.parse()? {
-                break;
-            }
+        self.schedule.advance();
+        while !self.schedule.is_running() {
             self.gather();
+            if self.window_bytes == 0 {
+                return self.malformed.filter(|_| self.stop.is_none()).map_or(Ok(()), Err);
+            }
+            self.close_window();
+            self.schedule.advance();
         }
         Ok(())
     }
 
     /// Parses the next commands. Whether there are any.
-    fn parse(&mut self) -> Result<bool, ProtocolError> {
+    fn parse(&mut self) -> bool {
         self.front += self.chunk_end;
         self.base += std::mem::take(&mut self.chunk_end) as u64;
         if self.front > self.buffer.len() / 2 {
@@ -345,35 +337,50 @@ impl Applier {
         }
         self.next = 0;
         self.chunk.clear();
-        if self.big.is_some() {
-            return Ok(false);
+        if self.big.is_some() || self.malformed.is_some() {
+            return false;
         }
         let rest = &self.buffer[self.front..];
-        let progress = resp::parse(rest, &mut self.partial, &self.limits, CHUNK, &mut self.chunk)?;
-        self.chunk_end = progress.consumed;
+        let parsed = resp::parse(rest, &mut self.partial, &self.limits, CHUNK, &mut self.chunk);
+        self.malformed = parsed.as_ref().err().copied();
+        self.chunk_end = parsed.as_ref().map_or(0, |progress| progress.consumed);
         if !self.chunk.is_empty() {
             self.chunk_apart = std::mem::take(&mut self.apart);
         }
-        if let State::Big { len, already } = progress.state {
+        if let Ok(State::Big { len, already }) = parsed.map(|progress| progress.state) {
             let from = self.buffer.len() - already;
             let mut big = Vec::with_capacity((len + 2).min(WINDOW));
             big.extend_from_slice(&self.buffer[from..]);
             self.buffer.truncate(from);
             self.big = Some((big, len + 2));
         }
-        Ok(!self.chunk.is_empty())
+        !self.chunk.is_empty()
     }
 
-    /// Takes commands of the chunk into a window, until it is full or one must run alone.
-    fn gather(&mut self) {
-        let (mut bytes, most) = (0, if self.imported.is_some() { IMPORT_WINDOW } else { WINDOW });
-        while self.next < self.chunk.len() && bytes < most && !self.has_enough_alone() {
-            let frame = self.chunk.commands()[self.next];
+    /// Takes commands into the window. Returns whether the window has to end, and `false` if no command is left.
+    fn gather(&mut self) -> bool {
+        let (moves, cores) = (self.active_cores.changes(), self.rules.cores);
+        if moves != self.moves && self.window.is_empty() {
+            (self.moves, self.window) = (moves, Window::new(self.active_cores.homes(cores), cores));
+        }
+        while self.stop.is_none() && (self.next < self.chunk.len() || self.parse()) {
+            let (chunk, buffer) = (std::mem::take(&mut self.chunk), std::mem::take(&mut self.buffer));
+            let has_to_end = self.gather_from(&chunk, &buffer[self.front..]);
+            (self.chunk, self.buffer) = (chunk, buffer);
+            if has_to_end {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Does the same as [`Applier::gather`] with the rest of a chunk, which was parsed from these bytes.
+    fn gather_from(&mut self, chunk: &resp::Batch, bytes: &[u8]) -> bool {
+        let most = if self.imported.is_some() { IMPORT_WINDOW } else { WINDOW };
+        while let Some(&frame) = chunk.commands().get(self.next) {
             self.offset = self.base + u64::from(frame.start);
-            let chunk = std::mem::take(&mut self.chunk);
-            let buffer = std::mem::take(&mut self.buffer);
-            let args = chunk.args(&buffer[self.front..], self.next);
-            let goes_on = match self.renames.meaning(args.get(0)) {
+            let args = chunk.args(bytes, self.next);
+            let taken = match self.renames.meaning(args.get(0)) {
                 // Ringslot writes the original names.
                 Name::Of(original) if Table::standard().find_name(args.get(0)).is_none() => {
                     let mut command = OwnedBatch::new();
@@ -382,76 +389,75 @@ impl Applier {
                 }
                 _ => self.take(args),
             };
-            (self.chunk, self.buffer) = (chunk, buffer);
-            if !goes_on || self.stop.is_some() {
-                break;
+            if taken == Taken::No || self.stop.is_some() {
+                return true;
             }
-            bytes += (frame.end - frame.start) as usize;
             self.next += 1;
             // Only the first command of a chunk can have had parts that were received apart.
-            self.base += std::mem::take(&mut self.chunk_apart);
+            let apart = std::mem::take(&mut self.chunk_apart);
+            self.base += apart;
+            self.window_bytes += (frame.end - frame.start) as usize + apart as usize;
             if self.unit.is_none() {
-                self.window_end = self.base + u64::from(frame.end);
+                self.window_end = Source { db: self.db, offset: self.base + u64::from(frame.end) };
             }
-            if !self.running.is_empty() {
-                break;
+            if taken == Taken::AsLast || self.window_bytes >= most || self.window.is_full(self.has_readers) {
+                return true;
             }
         }
-        self.dispatch();
+        false
     }
 
-    /// Takes a command into the window. False if it has to wait until this window is over.
-    fn take(&mut self, args: Args<'_>) -> bool {
+    /// Takes a command into the window, or into the transaction that is being received.
+    fn take(&mut self, args: Args<'_>) -> Taken {
         let is = |name: &[u8]| args.get(0).eq_ignore_ascii_case(name);
-        let is_gathering = self.is_gathering();
         if !self.has_readers && (is(b"multi") || is(b"exec")) {
-            return true;
+            return Taken::Yes;
         }
         match &mut self.unit {
             Some(_) if is(b"exec") => {
                 let unit = self.unit.take().expect("just seen");
-                self.unit = self.take_unit(unit, is_gathering);
-                return self.unit.is_none();
+                let taken = self.take_unit(&unit);
+                self.unit = (taken == Taken::No).then_some(unit);
+                return taken;
             }
             Some(unit) if unit.commands.memory() > UNIT => {
-                self.note_problem(Problem::too_long(self.window_end), true)
+                self.note_problem(Problem::too_long(self.window_end.offset), true)
             }
             Some(_) => self.push_to_unit(args),
             None if is(b"multi") => self.unit = Some(Unit::default()),
-            None if is_gathering && (is(b"replconf") || migration::Step::is_one(args)) => return false,
+            None if !self.window.is_empty() && (is(b"replconf") || migration::Step::is_one(args)) => {
+                return Taken::No
+            }
             None if is(b"replconf") => {
                 if args.try_get(1).is_some_and(|word| word.eq_ignore_ascii_case(b"getack")) {
-                    self.steps.push_back(Step::Acknowledge(self.window_end));
+                    self.schedule.push_step(Step::Acknowledge(self.window_end.offset));
                 }
             }
-            None => return self.take_plain(args, is_gathering),
+            None => return self.take_plain(args),
         }
-        true
+        Taken::Yes
     }
 
-    fn take_plain(&mut self, args: Args<'_>, is_gathering: bool) -> bool {
+    fn take_plain(&mut self, args: Args<'_>) -> Taken {
         let (place, source) = (self.place(args), self.source());
-        let is_several = matches!(place, Place::Several) && self.alone.is_none();
-        if is_several && !self.has_readers && self.divide(args) {
-            return true;
-        }
-        match (place, &mut self.alone) {
-            (Place::Nowhere, _) => {}
-            (Place::Core(_) | Place::Several | Place::After, Some(lane)) => lane.push(source, args),
-            (Place::Core(core), None) => self.lanes[usize::from(core)].push(source, args),
-            (Place::After, None) => match self.only_lane() {
-                Some(core) => self.lanes[usize::from(core)].push(source, args),
-                None => return false,
-            },
-            (Place::Several | Place::Everywhere, _) if is_gathering => return false,
-            (Place::Several, None) => self.alone.insert(Lane::default()).push(source, args),
-            (Place::Everywhere, _) => {
-                let mut lane = Lane::default();
-                lane.push(source, args);
-                self.start(0, lane, false);
+        match place {
+            Place::Nowhere => {}
+            Place::After => self.window.push_message(source, args),
+            Place::Slices(slices) => {
+                let core = self.window.core_of(slices);
+                if core.is_none() && !self.has_readers && self.divide(args) {
+                    return Taken::Yes;
+                }
+                let Some(core) = core.or_else(|| self.window.take_all_keys()) else { return Taken::No };
+                self.window.push(core, source, args);
+            }
+            Place::Everywhere if !self.window.is_empty() => return Taken::No,
+            Place::Everywhere => {
+                self.window.push(0, source, args);
+                return Taken::AsLast;
             }
         }
-        true
+        Taken::Yes
     }
 
     fn push_to_unit(&mut self, args: Args<'_>) {
@@ -460,39 +466,36 @@ impl Applier {
         match place {
             Place::Nowhere => return,
             Place::After => {}
-            Place::Core(core) => unit.several |= unit.core.replace(core).is_some_and(|other| other != core),
-            Place::Several => unit.several = true,
+            Place::Slices(slices) => unit.slices |= slices,
             Place::Everywhere => unit.everywhere = true,
         }
         unit.commands.push(args);
-        unit.sources.push(source);
+        unit.sources.push((source, matches!(place, Place::After)));
     }
 
-    /// Takes a whole transaction into the window. The transaction comes back if it has to wait until this window is over.
-    fn take_unit(&mut self, unit: Unit, is_gathering: bool) -> Option<Unit> {
-        let core = match unit.core {
-            _ if self.rules.cores == 1 => Some(0),
-            _ if unit.several || unit.everywhere => None,
-            Some(core) => Some(core),
-            // The transaction has no keys, only messages.
-            None => self.only_lane(),
-        };
-        let mut own = Lane::default();
-        let lane = match (&mut self.alone, core) {
-            _ if unit.commands.is_empty() => return None,
-            (Some(lane), _) if !unit.everywhere => lane,
-            (None, Some(core)) => &mut self.lanes[usize::from(core)],
-            _ if is_gathering => return Some(unit),
-            (None, None) if !unit.everywhere => self.alone.insert(Lane::default()),
-            _ => &mut own,
-        };
-        // On a lone core nothing comes between the commands of an errand.
-        lane.atomic = self.rules.cores > 1;
-        unit.sources.iter().enumerate().for_each(|(at, &source)| lane.push(source, unit.commands.args(at)));
-        if !own.commands.is_empty() {
-            self.start(0, own, false);
+    /// Takes a whole transaction into the window.
+    fn take_unit(&mut self, unit: &Unit) -> Taken {
+        let window = &mut self.window;
+        let mut core = 0;
+        if unit.everywhere || unit.slices != 0 {
+            let runner = match unit.everywhere {
+                true => window.is_empty().then_some(0),
+                false => window.core_of(unit.slices).or_else(|| window.take_all_keys()),
+            };
+            let Some(runner) = runner else { return Taken::No };
+            core = runner;
+            window.begin_transaction(core);
         }
-        None
+        for (at, &(source, is_message)) in unit.sources.iter().enumerate() {
+            match is_message {
+                true => window.push_message(source, unit.commands.args(at)),
+                false => window.push(core, source, unit.commands.args(at)),
+            }
+        }
+        match unit.everywhere {
+            true => Taken::AsLast,
+            false => Taken::Yes,
+        }
     }
 
     /// Gives each core the keys that it has of a command on several cores. Returns `false` if the command cannot be divided.
@@ -500,11 +503,11 @@ impl Applier {
         let row = Table::standard().find(args).filter(|(_, row)| row.is_write() && row.joined.is_some());
         let Some(step) = row.map(|(_, row)| usize::from(row.key_range().step)) else { return false };
         for at in (1..args.len()).step_by(step) {
-            let core = slot::home_of(slot::slot_of(args.get(at)), self.rules.cores);
+            let core = self.window.homes().of(slot::slot_of(args.get(at)));
             let mut words = vec![args.get(0), args.get(at)];
             words.extend(args.try_get(at + 1).filter(|_| step == 2));
             let source = self.source();
-            self.lanes[usize::from(core)].push(source, OwnedBatch::of(&words).args(0));
+            self.window.push(core, source, OwnedBatch::of(&words).args(0));
         }
         true
     }
@@ -525,7 +528,7 @@ impl Applier {
         if migration::Step::is_one(args) {
             let step = migration::Step::parse(args).ok();
             self.is_of_valkey &= self.imported.is_none() || step != Some(migration::Step::of_ringslot());
-            self.steps.push_back(Step::Import(step));
+            self.schedule.push_step(Step::Import(step));
             return Place::Nowhere;
         }
         let Some((_, row)) = Table::standard().find(args) else {
@@ -545,7 +548,7 @@ impl Applier {
         if matches!(place, Place::Nowhere) && row.has(Trait::SetsSlot) {
             let mut command = OwnedBatch::new();
             command.push(args);
-            self.steps.push_back(Step::SetSlot(command));
+            self.schedule.push_step(Step::SetSlot(command));
         }
         if self.db >= self.rules.databases && !matches!(place, Place::After | Place::Nowhere) {
             self.problems.failed += 1;
@@ -574,13 +577,16 @@ impl Applier {
             is_crossed |= *first.get_or_insert(slot) != slot;
         });
         let slot = first.filter(|&slot| slots.contains(slot) && !is_crossed)?;
-        Some(Place::Core(slot::home_of(slot, self.rules.cores)))
+        Some(Place::Slices(1 << self.slices.of(slot)))
     }
 
     fn place_of(&self, row: &Command, args: Args<'_>) -> Place {
+        let any_slice = Place::Slices(u64::MAX >> (64 - self.rules.cores));
         match row.run {
+            // One core runs everything, so the slots need not be computed.
+            Run::Keys(_) if self.window.homes().are_all_at(0) => return any_slice,
             // The command reads keys that other errands of the same window may be about to change.
-            Run::Keys(_) if row.reach.is_some() => return Place::Several,
+            Run::Keys(_) if row.reach.is_some() => return any_slice,
             Run::Keys(_) => {}
             Run::EveryCore(_) | Run::Script(_) => return Place::Everywhere,
             // FUNCTION DELETE
@@ -589,58 +595,31 @@ impl Applier {
             Run::Here(_) | Run::Shard(_) if row.flags.has(Flags::MAY_REPLICATE) => return Place::After,
             _ => return Place::Nowhere,
         }
-        let (mut home, mut several) = (None, false);
-        let _ = row.for_each_key(args, |at| {
-            let core = slot::home_of(slot::slot_of(args.get(at)), self.rules.cores);
-            several |= home.is_some_and(|home| home != core);
-            home = Some(core);
-        });
-        match (home, several) {
-            (_, true) => Place::Several,
-            (Some(core), _) => Place::Core(core),
-            (None, _) => Place::Core(0),
+        let mut slices = 0;
+        let _ = row.for_each_key(args, |at| slices |= 1 << self.slices.of(slot::slot_of(args.get(at))));
+        Place::Slices(slices.max(1))
+    }
+
+    /// Ends the window, and plans its errands.
+    fn close_window(&mut self) {
+        let Applier { window, schedule, next_ticket, rules, .. } = self;
+        let (alone, is_import, is_of_valkey) =
+            (window.is_alone(), self.imported.is_some(), self.is_of_valkey);
+        let mut plan = |schedule: &mut Schedule, core, lane| {
+            let Lane { commands, offsets, first_db: db, has_transactions, .. } = lane;
+            *next_ticket += 1;
+            let (ticket, stops_at_error) = (*next_ticket, !rules.skips);
+            // Nothing comes between the commands of an errand that has all keys, or of one on a node with one core.
+            let atomic = has_transactions && !alone && rules.cores > 1;
+            let errand =
+                Errand { ticket, db, commands, atomic, alone, stops_at_error, is_import, is_of_valkey };
+            schedule.push_errand(core, errand, offsets);
+        };
+        if let Some(messages) = window.close(|core, lane| plan(schedule, core, lane)) {
+            schedule.push_barrier();
+            plan(schedule, 0, messages);
         }
-    }
-
-    /// Returns the core that runs all of the window so far, if one does.
-    fn only_lane(&self) -> Option<u8> {
-        let mut gathering =
-            (0..self.rules.cores).filter(|&core| !self.lanes[usize::from(core)].commands.is_empty());
-        let first = gathering.next().unwrap_or(0);
-        gathering.next().is_none().then_some(first)
-    }
-
-    fn is_gathering(&self) -> bool {
-        self.alone.is_some() || self.lanes.iter().any(|lane| !lane.commands.is_empty())
-    }
-
-    /// Whether one core has as much to run with all keys as others may wait for.
-    fn has_enough_alone(&self) -> bool {
-        let most = if self.has_readers { ALONE } else { CHUNK };
-        self.alone.as_ref().is_some_and(|lane| lane.commands.len() >= most)
-    }
-
-    fn dispatch(&mut self) {
-        if let Some(lane) = self.alone.take() {
-            self.start(0, lane, true);
-        }
-        for core in 0..self.rules.cores {
-            let lane = std::mem::take(&mut self.lanes[usize::from(core)]);
-            if !lane.commands.is_empty() {
-                self.start(core, lane, false);
-            }
-        }
-    }
-
-    fn start(&mut self, core: u8, lane: Lane, alone: bool) {
-        self.next_ticket += 1;
-        let Lane { commands, offsets, first_db: db, atomic, .. } = lane;
-        self.running.push((self.next_ticket, offsets));
-        let (ticket, stops_at_error) = (self.next_ticket, !self.rules.skips);
-        // Nothing comes between the commands of an errand that has all keys.
-        let (atomic, is_import) = (atomic && !alone, self.imported.is_some());
-        let is_of_valkey = self.is_of_valkey;
-        let errand = Errand { ticket, db, commands, atomic, alone, stops_at_error, is_import, is_of_valkey };
-        self.steps.push_back(Step::Run(core, errand));
+        schedule.end_window(self.window_end);
+        self.window_bytes = 0;
     }
 }

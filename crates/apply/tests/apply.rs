@@ -1,8 +1,11 @@
 //! A replica applies a stream: in order where order can be seen, whole where it must be, and to the byte.
 
-use crate::harness::Node;
+use crate::harness::{key_of, Node};
 use apply::applier::{Applier, Rules, Step};
-use node::{FromControl, Random, ToControl, ToReplication};
+use commands::facts::ActiveCores;
+use node::{FromControl, Ran, Random, ToControl, ToReplication};
+use slot::Homes;
+use std::sync::Arc;
 
 fn rules(cores: u8) -> Rules {
     Rules { cores, databases: 16, skips: false }
@@ -69,7 +72,7 @@ fn random_stream(random: &mut Random, commands: usize, with_transactions: bool) 
 }
 
 #[test]
-fn any_split_and_any_number_of_cores_give_the_same_keys() {
+fn any_split_any_cores_and_any_hint_give_the_same_keys() {
     for seed in 0..50 {
         let is_stored = seed % 2 == 0;
         let mut random = Random::new(seed);
@@ -80,12 +83,18 @@ fn any_split_and_any_number_of_cores_give_the_same_keys() {
 
         let cores = 1 + random.below(4) as u8;
         let mut node = Node::new(cores);
-        let mut applier = match is_stored {
+        let applier = match is_stored {
             true => Applier::of_stored(skipping(cores)),
             false => Applier::new(skipping(cores), 0, 0),
         };
+        let hint = Arc::new(ActiveCores::default());
+        let mut applier = applier.with_active_cores(&hint);
         let mut rest = &stream[..];
         while !rest.is_empty() {
+            if seed % 3 > 0 {
+                let holders = [1, cores, cores, cores].map(|cores| random.below(cores.into()) as u8);
+                hint.set(Homes::from_fn(cores, |slice| holders[usize::from(slice)]));
+            }
             let most = if random.below(2) == 0 { 50 } else { 200_000 };
             let (now, later) = rest.split_at((1 + random.below(most) as usize).min(rest.len()));
             applier.handle_bytes(now).expect("well formed");
@@ -125,6 +134,52 @@ fn cores_seldom_wait_for_each_other() {
         assert_eq!(applier.processed(), stream.len() as u64);
         assert!(errands <= COMMANDS / 100, "{errands} errands");
     }
+}
+
+/// Answers all errands that are due without running them. Returns the core of each, and how many commands it has.
+fn pass_errands(applier: &mut Applier) -> Vec<(u8, usize)> {
+    let steps: Vec<Step> = std::iter::from_fn(|| applier.poll_step()).collect();
+    let pass = |step| {
+        let Step::Run(core, errand) = step else { panic!("{step:?}") };
+        assert!(!errand.alone);
+        applier.handle_ran(Ran { ticket: errand.ticket, errors: Default::default() }).expect("well formed");
+        (core, errand.commands.len())
+    };
+    steps.into_iter().map(pass).collect()
+}
+
+#[test]
+fn a_node_with_one_active_core_gets_one_errand() {
+    let hint = Arc::new(ActiveCores::default());
+    hint.set(Homes::with_active(64, 1));
+    let mut applier = Applier::new(rules(64), 0, 0).with_active_cores(&hint);
+    let stream =
+        "SET a 1\r\nMULTI\r\nINCR b\r\nINCR c\r\nEXEC\r\nPUBLISH news x\r\nRENAME a d\r\n".repeat(100);
+    applier.handle_bytes(stream.as_bytes()).expect("well formed");
+    assert_eq!((pass_errands(&mut applier), applier.is_idle()), (vec![(0, 500)], true));
+}
+
+#[test]
+fn messages_between_writes_run_together_behind_them() {
+    let mut applier = Applier::new(rules(2), 0, 0);
+    let stream =
+        format!("INCR {}\r\nINCR {}\r\nPUBLISH news x\r\n", key_of(0, "a"), key_of(1, "b")).repeat(500);
+    applier.handle_bytes(stream.as_bytes()).expect("well formed");
+    assert_eq!((pass_errands(&mut applier), applier.processed()), (vec![(0, 500), (1, 500)], 0));
+    assert_eq!((pass_errands(&mut applier), applier.processed()), (vec![(0, 500)], stream.len() as u64));
+}
+
+#[test]
+fn what_is_parsed_while_a_window_runs_takes_effect_after_it() {
+    let mut applier = Applier::new(rules(1), 0, 0);
+    applier.handle_bytes(b"SET a 1\r\n").expect("well formed");
+    applier.handle_bytes(b"REPLCONF GETACK *\r\nSELECT 1\r\nNOSUCH\r\n").expect("well formed");
+    let Some(Step::Run(_, errand)) = applier.poll_step() else { panic!("the write is due") };
+    assert!(applier.poll_step().is_none());
+    assert_eq!((applier.problems().unknown, applier.stop(), applier.db()), (1, None, 0));
+    applier.handle_ran(Ran { ticket: errand.ticket, errors: Default::default() }).expect("well formed");
+    assert!(matches!(applier.poll_step(), Some(Step::Acknowledge(9))));
+    assert_eq!((applier.stop().is_some(), applier.db()), (true, 1));
 }
 
 #[test]
@@ -267,7 +322,7 @@ fn a_message_comes_when_the_writes_before_it_are_made() {
     assert_eq!(writes.len(), 2, "one errand for each core: {writes:?}");
     for step in writes {
         let Step::Run(core, errand) = step else { panic!("{step:?}") };
-        assert_eq!(errand.commands.len(), 1, "no message among the writes");
+        assert!((0..errand.commands.len()).all(|at| errand.commands.args(at).get(0) == b"SET"), "{errand:?}");
         node.control(core, FromControl::Run(Box::new(errand)));
     }
     for (_, told) in std::mem::take(&mut node.told) {

@@ -7,8 +7,8 @@ use commands::CommandError;
 use node::{ConnId, Errand, FromControl};
 use resp::Reply;
 use runtime::control::Ctx;
-use runtime::mailbox::Sender;
-use std::cell::RefCell;
+use runtime::mailbox::{Refused, Sender};
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::rc::Rc;
 
@@ -40,15 +40,30 @@ pub struct Outbox {
 
 struct Lane {
     mailbox: Sender<Inbound>,
-    queue: RefCell<VecDeque<FromControl>>,
+    queue: RefCell<VecDeque<Inbound>>,
+    /// Whether a message is in the queue, or waits for room in the mailbox.
+    is_delivering: Cell<bool>,
     filled: Signal,
+}
+
+impl Lane {
+    fn queue(&self, message: Inbound) {
+        self.queue.borrow_mut().push_back(message);
+        self.is_delivering.set(true);
+        self.filled.notify();
+    }
 }
 
 impl Outbox {
     /// Starts a task for each core, which waits for room in the core's mailbox.
     pub fn new(cx: &Ctx, cores: Vec<Sender<Inbound>>, sleepers: Sleepers) -> Outbox {
         let lane = |core| {
-            let lane = Rc::new(Lane { mailbox: core, queue: RefCell::default(), filled: Signal::default() });
+            let lane = Rc::new(Lane {
+                mailbox: core,
+                queue: RefCell::default(),
+                is_delivering: Cell::new(false),
+                filled: Signal::default(),
+            });
             cx.spawn_kept(deliver(Rc::clone(&lane)));
             lane
         };
@@ -62,18 +77,26 @@ impl Outbox {
 
     /// Queues a message for one core.
     pub fn send(&self, core: u8, message: FromControl) {
-        let lane = &self.lanes[usize::from(core)];
-        lane.queue.borrow_mut().push_back(message);
-        lane.filled.notify();
+        self.lanes[usize::from(core)].queue(Inbound::Node(message));
     }
 
-    /// Does the same as [`Outbox::send`] for an errand. If the core sleeps and the errand is short, this thread runs it.
+    /// Sends a core an errand at once, unless earlier messages wait. So the core runs it while the caller prepares the next one.
+    pub fn send_errand(&self, core: u8, errand: Box<Errand>) {
+        let (lane, message) = (&self.lanes[usize::from(core)], Inbound::Node(FromControl::Run(errand)));
+        if lane.is_delivering.get() {
+            lane.queue(message);
+        } else if let Err(Refused::Full(message)) = lane.mailbox.try_push(message) {
+            lane.queue(message);
+        }
+    }
+
+    /// Does the same as [`Outbox::send_errand`]. If the core sleeps and the errand is short, this thread runs it.
     pub fn run(&self, core: u8, errand: Box<Errand>) {
-        let is_first = self.lanes[usize::from(core)].queue.borrow().is_empty();
+        let is_first = !self.lanes[usize::from(core)].is_delivering.get();
         match if is_first { self.sleepers.run(core, errand) } else { Err(errand) } {
             // A core whose mailbox is full wakes anyway.
             Ok(to_wake) => to_wake.for_each(|core| drop(self.lanes[core].mailbox.try_push(Inbound::Wake))),
-            Err(errand) => self.send(core, FromControl::Run(errand)),
+            Err(errand) => self.send_errand(core, errand),
         }
     }
 
@@ -91,9 +114,10 @@ impl Outbox {
 async fn deliver(lane: Rc<Lane>) {
     loop {
         let next = lane.queue.borrow_mut().pop_front();
+        lane.is_delivering.set(next.is_some());
         match next {
             Some(message) => {
-                if lane.mailbox.push(Inbound::Node(message)).await.is_err() {
+                if lane.mailbox.push(message).await.is_err() {
                     return;
                 }
             }

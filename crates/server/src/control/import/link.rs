@@ -80,6 +80,7 @@ impl Imports {
         let rules =
             Rules { cores: self.env.outbox.cores(), databases: config.usable_databases(), skips: false };
         Applier::of_import(rules, Arc::clone(slots), first_ticket)
+            .with_active_cores(&self.env.node.active_cores)
     }
 
     /// Takes the connection of the source, applies what comes, and takes the slots. Fails with the message for operators.
@@ -193,7 +194,7 @@ impl Imports {
                     import.handle_write();
                     open.has_keys.set(true);
                     open.errands.update(|errands| errands + 1);
-                    self.env.outbox.send(core, FromControl::Run(Box::new(errand)));
+                    self.env.outbox.send_errand(core, Box::new(errand));
                 }
                 Step::Import(Some(step)) => import.handle_step(now_ms(), &step),
                 Step::Import(None) => open.refuse(&"the source has sent an unknown CLUSTER SYNCSLOTS"),

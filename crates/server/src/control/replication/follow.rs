@@ -241,7 +241,8 @@ impl Replication {
     /// Begins to apply the stream: from here on, the link brings nothing else.
     pub(super) fn begin_stream(&self) {
         let applier = Applier::new(self.loading.replay_rules(), self.log.offset(), self.upstream.borrow().db);
-        let applier = applier.with_renames(self.env.config().renames());
+        let applier =
+            applier.with_renames(self.env.config().renames()).with_active_cores(&self.env.node.active_cores);
         self.with_primary(|primary| {
             (primary.applier, primary.counted) = (Some(applier.with_valkey(primary.is_valkey)), (0, 0));
             primary.link = LinkState::Connected;
@@ -261,7 +262,7 @@ impl Replication {
         self.env.until(|| !self.upstream.borrow().is_paused).await;
         let result = self.with_primary(|primary| {
             let applier = primary.applier.as_mut()?;
-            primary.unapplied.extend_from_slice(bytes);
+            primary.unapplied.extend(bytes);
             Some(applier.handle_bytes(bytes))
         });
         if let Some(Err(error)) = result {

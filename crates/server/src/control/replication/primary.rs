@@ -8,6 +8,7 @@ use commands::facts::{LinkClient, LinkState, PrimaryFacts};
 use runtime::control::Task;
 use runtime::mailbox::Sender;
 use std::cell::Cell;
+use std::collections::VecDeque;
 
 /// The primary that this node follows.
 #[derive(Default)]
@@ -37,7 +38,7 @@ pub struct Primary {
     /// Whether replication has stopped at a command of this primary (`halt.rs`).
     pub is_halted: bool,
     /// Bytes that the applier has got and not applied yet.
-    pub unapplied: Vec<u8>,
+    pub unapplied: VecDeque<u8>,
     /// The fsynced offset of the last acknowledgement.
     pub told_on_disk: Cell<Option<u64>>,
     /// How many times in a row this node could not use the primary's data.
@@ -100,7 +101,12 @@ impl Replication {
         self.with_primary(|primary| {
             let Some(applier) = &primary.applier else { return false };
             let applied = (applier.processed() - self.log.offset()) as usize;
-            self.log.append_changes(primary.unapplied.drain(..applied).as_slice());
+            let (front, back) = primary.unapplied.as_slices();
+            match front.get(..applied) {
+                Some(commands) => self.log.append_changes(commands),
+                None => self.log.append_changes(&[front, &back[..applied - front.len()]].concat()),
+            }
+            primary.unapplied.drain(..applied);
             applied > 0
         })
     }
@@ -110,7 +116,7 @@ impl Replication {
         self.take_applied();
         let db = self.current_db();
         self.upstream.borrow_mut().db = db;
-        self.with_primary(|primary| (primary.applier, primary.unapplied) = (None, Vec::new()));
+        self.with_primary(|primary| (primary.applier, primary.unapplied) = (None, VecDeque::new()));
     }
 
     /// Counts the commands of the stream that failed here, or that this version does not know. Logs the first of each link

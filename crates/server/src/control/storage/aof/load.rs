@@ -13,7 +13,7 @@ use aof::{Manifest, Piece, Reader, Survey, TornTail};
 use apply::applier::{Applier, Problem, Step};
 use apply::load::{Facts, Loader};
 use config::Id;
-use node::{FromControl, KeysHere, Ran};
+use node::{KeysHere, Ran};
 use runtime::control::DataFile;
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -122,7 +122,7 @@ impl Loading {
         let (length, file) = (file.length(), Arc::new(file));
         let mut reader = Reader::new();
         let applier = Applier::of_stored(self.replay_rules()).with_renames(self.env.config().renames());
-        self.with_load(|load| load.applier = Some(applier));
+        self.with_load(|load| load.applier = Some(applier.with_active_cores(&self.env.node.active_cores)));
         self.with_load(|load| load.imports = std::mem::take(&mut facts.imports));
         let (mut at, mut positions, mut first_skipped) = (0, Positions::default(), None);
         while at < length {
@@ -235,7 +235,7 @@ impl Loading {
     fn run_stored(&self) {
         while let Some(step) = self.with_load(|load| load.applier.as_mut()?.poll_step()) {
             match step {
-                Step::Run(core, errand) => self.env.outbox.send(core, FromControl::Run(Box::new(errand))),
+                Step::Run(core, errand) => self.env.outbox.send_errand(core, Box::new(errand)),
                 Step::Import(import) => self.with_load(|load| load.imports.note(import.as_ref())),
                 Step::Acknowledge(_) | Step::SetSlot(_) => {}
             }
