@@ -7,6 +7,7 @@
 use crate::control::HeldBy;
 use crate::core::clients::relocate::{Newcomer, Trip};
 use crate::core::cross_core::alone::Running;
+use crate::core::cross_core::mixed::Mixed;
 use crate::core::replication::own_keys::OwnKey;
 use crate::migrate::Moving;
 use crate::parking::{Instruction, MovingSlices, Progress};
@@ -213,6 +214,8 @@ pub struct Batch {
     pub wait: Option<Box<KeyWait>>,
     /// Nobody may see some of its commands done and others not.
     pub atomic: bool,
+    /// The commands for which it borrows slots instead of travelling.
+    pub mixed: Mixed,
     /// The transaction that runs command by command, if one does.
     pub transaction: Option<Box<Running>>,
     /// How far its next command is, if that takes steps.

@@ -232,7 +232,7 @@ impl Planner<'_> {
     }
 
     /// Whether a command of this session that publishes has to wait until others are heard.
-    fn listens(&self, session: &Session) -> bool {
+    pub fn listens(&self, session: &Session) -> bool {
         !self.is_alone() && !self.all_held && !session.may_publish
     }
 

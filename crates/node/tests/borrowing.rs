@@ -60,3 +60,30 @@ fn a_client_that_begins_to_wait_gets_what_the_next_one_pushes_with_the_same_slot
     node.settle();
     assert_eq!([0, 2].map(|client| harness::brief(&node.replies(client))), ["$3 job", "$3 job"]);
 }
+
+#[test]
+fn a_message_or_a_script_between_writes_adds_no_trip() {
+    let (here, there) = (key_of(0, "n"), key_of(1, "n"));
+    let unconfined = format!("EVAL repeat(redis.call)('INCR',KEYS[1])until(true)return(1) 1 {there}");
+    for between in ["PUBLISH news x".into(), unconfined] {
+        let group = [format!("INCR {there}"), format!("INCR {here}"), between];
+        let repeated = |times| (0..times).flat_map(|_| group.clone()).collect::<Vec<String>>();
+        assert_eq!(turns(&[&repeated(40)]), turns(&[&repeated(5)]), "{group:?}");
+    }
+}
+
+#[test]
+fn a_script_between_writes_that_needs_more_than_its_slot_runs_once() {
+    let (here, there, unnamed) = (key_of(0, "n"), key_of(1, "n"), key_of(1, "m"));
+    let script = "redis.call('INCR',KEYS[1])return(redis.call('INCR',ARGV[1]))";
+    let pipeline =
+        format!("INCR {there}\r\nINCR {here}\r\nEVAL \"{script}\" 1 {there} {unnamed}\r\n").repeat(10);
+    let [one, two] = [1, 2].map(|cores| {
+        let mut node = Node::new(cores);
+        node.send_bytes(0, pipeline.as_bytes());
+        node.settle();
+        node.text(0)
+    });
+    assert!(one.ends_with(":19\r\n:10\r\n:10\r\n"), "{one}");
+    assert_eq!(two, one);
+}

@@ -2,7 +2,8 @@
 //!
 //! Each writer has keys of its own, on all cores. One listener is there before them, and these must be true:
 //!
-//! 1. A subscriber gets the events of a writer in the order of its commands, whichever of its keys it subscribes to.
+//! 1. A subscriber gets the events of a writer in the order of its commands, whichever of its keys it subscribes to. The messages
+//!    that the writer publishes have their places among them.
 //! 2. A monitor sees all commands of a writer, once and in their order.
 //! 3. A cache that sees a value has been told before of all of its keys that the writer changed earlier.
 
@@ -17,6 +18,8 @@ use std::sync::Arc;
 const KEYS: [[Key; 6]; 2] = [["xa", "xb", "xc", "xd", "xe", "xf"], ["ya", "yb", "yc", "yd", "ye", "yf"]];
 /// How many of the first writer's keys a cache reads before they change. The cache goes on reading the others.
 const CACHED: usize = 3;
+/// The channel with the keys that are set. Writers publish names of keys there, too.
+const SET_EVENTS: &str = "__keyevent@0__:set";
 const PIPELINES: usize = 4;
 /// The listener is the first client, and the writers follow.
 const LISTENER: usize = 0;
@@ -33,7 +36,7 @@ enum Listener {
 /// Runs a seed, and fails if a rule is broken.
 pub fn run(seed: u64) -> Result<(), Failure> {
     let listener = match seed % 6 {
-        0 => Listener::Subscriber("__keyevent@0__:set", "abcdef"),
+        0 => Listener::Subscriber(SET_EVENTS, "abcdef"),
         1 => Listener::Subscriber("__keyspace@0__:?[abc]", "abc"),
         2 => Listener::Monitor,
         _ => Listener::Cache,
@@ -102,13 +105,14 @@ fn plan(random: &mut Random, keys: [Key; 6]) -> VecDeque<Vec<Op>> {
         let (value, mut key) = (format!("<{number}>"), || keys[random.below(6) as usize]);
         let (one, other) = (key(), key());
         number += 1;
-        match random.below(8) {
+        match random.below(9) {
             0..=1 => Op::Get(one),
             2 => Op::MSet(vec![(one, value.clone()), (other, value)]),
+            3 => Op::Publish(SET_EVENTS, one),
             _ => Op::Set(one, value),
         }
     };
-    (0..PIPELINES).map(|_| (0..2 + random.below(5)).map(|_| op(random)).collect()).collect()
+    (0..PIPELINES).map(|_| (0..2 + random.below(10)).map(|_| op(random)).collect()).collect()
 }
 
 fn heard(world: &World) -> String {
@@ -130,10 +134,13 @@ fn check(world: &World, listener: Listener) -> Result<(), String> {
         let ops: Vec<&Op> = world.clients[writer].events.iter().map(|event| &event.op).collect();
         let (told, expected): (Vec<String>, Vec<String>) = match listener {
             Listener::Cache => return check_cache(&heard, &ops),
-            Listener::Subscriber(_, letters) => {
+            Listener::Subscriber(pattern, letters) => {
+                let named = |op: &&Op| match **op {
+                    Op::Publish(channel, key) if channel == pattern => vec![key],
+                    _ => written(op),
+                };
                 let told = heard.lines().map(|line| line.trim_start_matches("__keyspace@0__:"));
-                let expected =
-                    ops.iter().flat_map(|op| written(op)).filter(|key| letters.contains(&key[1..]));
+                let expected = ops.iter().flat_map(named).filter(|key| letters.contains(&key[1..]));
                 (
                     told.filter(|key| keys.contains(key)).map(String::from).collect(),
                     expected.map(String::from).collect(),

@@ -51,6 +51,8 @@ pub enum Op {
     RenameNx(Key, Key),
     Copy(Key, Key),
     Ping,
+    /// PUBLISH with this channel and message.
+    Publish(&'static str, &'static str),
     Keys,
     FlushAll,
     FlushDb,
@@ -179,6 +181,7 @@ impl Op {
             Op::RenameNx(from, to) => put(&["RENAMENX", from, to]),
             Op::Copy(from, to) => put(&["COPY", from, to]),
             Op::Ping => put(&["PING"]),
+            Op::Publish(channel, text) => put(&["PUBLISH", channel, text]),
             Op::Keys => put(&["KEYS", "*"]),
             Op::FlushAll => put(&["FLUSHALL"]),
             Op::FlushDb => put(&["FLUSHDB"]),
@@ -347,6 +350,8 @@ impl State {
                 _ => Answer::Integer(0),
             },
             Op::Ping => Answer::Status("PONG".into()),
+            // The model has no subscribers.
+            Op::Publish(..) => Answer::Integer(0),
             Op::Keys => Answer::Array(keys.keys().map(|key| Answer::Bulk(Some(key.clone()))).collect()),
             Op::FlushAll => {
                 self.databases = Default::default();

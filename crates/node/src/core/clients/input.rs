@@ -13,6 +13,7 @@
 //!    client would wait for ever.
 
 use crate::connection::{BigValue, Connection, Share, INPUT_KEPT};
+use crate::core::cross_core::mixed::Mixed;
 use crate::core::{table, Core};
 use crate::message::ConnId;
 use crate::output::Output;
@@ -293,6 +294,13 @@ impl Core {
                     // Commands before it have run here.
                     connection.pull.pieces += u64::from(i > 0 && result.is_err());
                     let mut rest = self.depart(connection, batch.to_owned(bytes, i));
+                    rest.mixed = Mixed::find(
+                        (&self.engine, &self.homes, self.id),
+                        &connection.session,
+                        bytes,
+                        scratch,
+                        i,
+                    );
                     if let Ok(outcome) = result {
                         self.note_outcome(&mut rest, outcome);
                     }

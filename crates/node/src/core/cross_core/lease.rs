@@ -21,7 +21,7 @@
 //! 7. Slots are borrowed for a moment only. A script that does not end in that moment is undone (`scripts.rs`).
 
 use crate::core::step::{Holding, Step};
-use crate::core::{Core, Found};
+use crate::core::{table, Core, Found};
 use crate::loans::{Borrowed, Taker, Wanted};
 use crate::message::{Batch, Lent, Message, Returned};
 use crate::share::{ChangedKey, Loan, Task};
@@ -41,6 +41,28 @@ impl Core {
     /// Borrows all slots that the next commands of the batch need, and runs them here.
     pub(crate) fn ask_locks(&mut self, batch: Box<Batch>) {
         let wanted = self.wanted_slots(&batch);
+        self.ask_for(batch, wanted);
+    }
+
+    /// Borrows the slots of a batch's mixed commands (`mixed.rs`). There is one try: the commands that are left after it travel.
+    pub(crate) fn borrow_for_mixed(&mut self, mut batch: Box<Batch>) {
+        if batch.mixed.publishes && self.planner(false).listens(&batch.session) {
+            return self.park(batch, Wait::Subscribers);
+        }
+        batch.session.may_publish = false;
+        let until = std::mem::take(&mut batch.mixed).until;
+        let (mut slots, mut changed) = (Vec::new(), Vec::new());
+        for args in (batch.next..until).map(|i| batch.commands.args(i)) {
+            if let Some((_, row)) = table().find(args).filter(|(_, row)| !row.has(Trait::Publishes)) {
+                want_keys(None, row, args, &mut |slot| slots.push((self.homes.of(slot), slot)), &mut changed);
+            }
+        }
+        slots.sort_unstable();
+        slots.dedup();
+        self.ask_for(batch, Wanted { slots, changed, until });
+    }
+
+    fn ask_for(&mut self, batch: Box<Batch>, wanted: Wanted) {
         let are_all_here = wanted.slots.iter().all(|(home, _)| *home == self.id);
         let wait = match self.busy_key_of(&wanted.slots, &wanted.changed) {
             Some((db, key)) => Wait::BusyKey(db, key),
@@ -140,6 +162,9 @@ impl Core {
 
     /// Whether an atomic batch needs locks: its slots are on several cores, or one that is here is taken.
     pub(crate) fn must_lock(&self, batch: &Batch) -> bool {
+        if self.homes.are_all_at(self.id) && self.locks.are_free() && self.busy.is_empty() {
+            return false;
+        }
         let Wanted { slots, .. } = self.wanted_slots(batch);
         let Some(&(first, _)) = slots.first() else { return false };
         if !self.busy.is_empty() {
@@ -219,9 +244,10 @@ impl Core {
         }
         let mut lent = Vec::new();
         if loan.runner != self.id {
+            let mut changed = SlotSet::new();
+            loan.changed.iter().for_each(|(slot, ..)| _ = changed.insert(*slot));
             for slot in loan.slots_of(self.id) {
-                let is_changed = loan.changed.iter().any(|(changed, ..)| *changed == slot);
-                self.engine.write_before_lending(slot, is_changed);
+                self.engine.write_before_lending(slot, changed.contains(slot));
                 lent.push((slot, self.engine.keyspace.detach(slot)));
             }
         }
@@ -290,10 +316,27 @@ impl Core {
     fn run_covered(&mut self, batch: &mut Batch, until: usize, loan: &Loan) {
         while batch.next < until && !batch.session.close && !batch.is_unwanted(self.engine.now) {
             let step = self.step(batch, Holding::Slots(&loan.slots));
+            if batch.transaction.is_some() && self.is_script_of_one_slot(batch) {
+                // The script is undone. At the home of its keys it may take long without stopping the other cores.
+                (batch.transaction, batch.session.in_exec) = (None, false);
+            }
             if !matches!(step, Step::Answered) || self.engine.keyspace.has_touched() && !batch.atomic {
                 break;
             }
         }
+    }
+
+    /// Whether a batch's next command is a script that has not begun, and whose keys are all in one slot.
+    fn is_script_of_one_slot(&self, batch: &Batch) -> bool {
+        if batch.has_begun() {
+            return false;
+        }
+        let args = batch.commands.args(batch.next);
+        let found = self.engine.find(args);
+        let Some((_, row @ Command { run: Run::Script(_), .. })) = found.row else { return false };
+        let mut is_one_slot = true;
+        let _ = row.for_each_key(args, |at| is_one_slot &= Some(slot::slot_of(args.get(at))) == found.slot());
+        is_one_slot
     }
 
     fn give_back(&mut self, loan: &Loan, lent: Vec<(Slot, LentSlot)>, has_own: bool) {

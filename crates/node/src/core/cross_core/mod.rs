@@ -3,6 +3,7 @@
 pub(crate) mod alone;
 pub(crate) mod divide;
 pub(crate) mod lease;
+pub(crate) mod mixed;
 pub(crate) mod order;
 mod parking;
 pub(crate) mod tour;

@@ -40,6 +40,7 @@ impl Core {
             reach: None,
             wait: None,
             atomic: false,
+            mixed: Default::default(),
             transaction: None,
             work: None,
             asked_us: 0,
@@ -98,6 +99,9 @@ impl Core {
             || table().find(batch.commands.args(batch.next)).expect("a planned command has a row").1.run;
         match detour {
             Detour::Wait(wait) => self.park(batch, wait),
+            Detour::Travel(_) | Detour::Lock if batch.next < batch.mixed.until => {
+                self.borrow_for_mixed(batch)
+            }
             Detour::Travel(core) => self.send_on(core, batch),
             Detour::Lock if self.script_needs_all_keys(&batch) => {
                 self.need_all_keys(&mut batch);

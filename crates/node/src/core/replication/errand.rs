@@ -10,6 +10,7 @@
 //! 1. Commands of an errand take effect in their order; those of different errands in any.
 //! 2. An atomic errand over several cores holds all its slots from its first command to its last.
 //! 3. An errand can end with its first command that fails, even in the middle of a transaction.
+//! 4. Slices may move while an errand is on its way or waits. So what it needs never depends on where they are when it starts.
 
 use crate::control::ToReplication;
 use crate::core::cross_core::alone::Running;
@@ -113,6 +114,7 @@ impl Core {
             trip: Default::default(),
             wait: None,
             atomic,
+            mixed: Default::default(),
             transaction: None,
             work: None,
             asked_us: 0,
