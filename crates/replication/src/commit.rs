@@ -137,6 +137,11 @@ impl<R> HeldReplies<R> {
         self.0.back().map(|(number, _)| *number)
     }
 
+    /// Returns the lowest number for which a reply waits.
+    pub fn next_awaited(&self) -> Option<u64> {
+        self.0.front().map(|(number, _)| *number)
+    }
+
     /// Returns the replies that wait.
     pub fn iter(&self) -> impl Iterator<Item = &R> {
         self.0.iter().map(|(_, reply)| reply)

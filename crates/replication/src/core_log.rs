@@ -21,7 +21,7 @@ use std::collections::VecDeque;
 /// The most bytes of memory that are kept for the next transaction.
 const KEPT_FOR_TRANSACTIONS: usize = 1 << 20;
 
-/// A batch begins with room for as much as the last one had, up to this many bytes and units.
+/// A batch begins with room for half as much again as the last ones had, up to this many bytes and units.
 const EXPECTED_BYTES: usize = 64 << 10;
 const EXPECTED_UNITS: usize = 1024;
 
@@ -275,6 +275,8 @@ impl CoreLog {
         if self.wanted {
             if !sealed.units.is_empty() {
                 let (units, bytes) = (sealed.units.len(), sealed.bytes.len());
+                let follow = |expected: usize, last: usize| (expected + last * 3 / 2) / 2 + 1;
+                let (units, bytes) = (follow(self.expected.0, units), follow(self.expected.1, bytes));
                 self.expected = (units.min(EXPECTED_UNITS), bytes.min(EXPECTED_BYTES));
             }
             self.published_bytes += sealed.bytes.len();

@@ -31,7 +31,7 @@ pub use feeder::{Feeder, Misuse, OutputLimit, ReplicaFacts, ReplicaStage, Withou
 pub use gather::{Gather, GATHER_US};
 pub use history::{FullSyncNeeded, History, ReplicationId};
 pub use link::{acknowledgement, Event, Greeting, Link, LinkError};
-pub use merge::{join, Merge, Passed};
+pub use merge::{join, Awaited, Merge, Passed};
 pub use offered::Offered;
 pub use stream::{Appended, Hold, Position, Stream};
 pub use waits::{Acknowledged, Offsets, Wait, Waits};

@@ -23,6 +23,8 @@ const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
 
 /// Bytes that are kept back for a late part at most, about.
 const SPAN_BYTES: usize = 1 << 20;
+/// The memory of a batch with up to so many bytes is kept, to join the next parts in it.
+const SPARE_BYTES: usize = 256 << 10;
 
 /// The point that the merge has just passed. The bytes before it have been written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +33,34 @@ pub enum Passed {
     Cut(u64),
     /// The end of the batch with this number.
     Number(u64),
+}
+
+/// What has to come before a merge can go on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Awaited {
+    /// Any batch may be the next one.
+    #[default]
+    AnyBatch,
+    /// The merge needs all parts of a number.
+    Parts {
+        /// The number.
+        number: u64,
+        /// How many of its parts have come.
+        have_come: usize,
+    },
+    /// The merge can go on.
+    Nothing,
+}
+
+impl Awaited {
+    /// Notes that a batch has come.
+    pub fn handle_batch(&mut self, sealed: &Sealed) {
+        match self {
+            Awaited::Parts { number, .. } if *number != sealed.number => {}
+            Awaited::Parts { have_come, .. } if *have_come + 1 < usize::from(sealed.parts) => *have_come += 1,
+            _ => *self = Awaited::Nothing,
+        }
+    }
 }
 
 /// Puts the cores' batches in order.
@@ -55,6 +85,8 @@ pub struct Merge {
     is_stuck: bool,
     /// The batches that wait so, as one, and how many ticks they have seen.
     span: Option<(Sealed, u32)>,
+    /// A batch that is written. Its memory is likely to be in the cache.
+    spare: Option<Sealed>,
 }
 
 impl Merge {
@@ -102,10 +134,15 @@ impl Merge {
         self.early.len()
     }
 
-    /// Returns how many batches have to come at least before [`Merge::poll`] can go on.
-    pub fn needed(&self) -> usize {
-        let parts = self.early.get(&self.next);
-        parts.map_or(1, |parts| usize::from(parts[0].parts).saturating_sub(parts.len()).max(1))
+    /// Returns what has to come before [`Merge::poll`] can go on. A merge that [is settled](Merge::is_settled) awaits any batch.
+    pub fn awaited(&self) -> Awaited {
+        match self.next == 0 || self.early.is_empty() {
+            true => Awaited::AnyBatch,
+            false => Awaited::Parts {
+                number: self.next,
+                have_come: self.early.get(&self.next).map_or(0, Vec::len),
+            },
+        }
     }
 
     /// Returns how many bytes the waiting batches have. They grow while one core is busy and the others write.
@@ -168,7 +205,11 @@ impl Merge {
         if from < at {
             write(&sealed.bytes[from..at]);
         }
-        Some(Passed::Number(sealed.number))
+        let number = sealed.number;
+        if self.spare.is_none() && sealed.bytes.capacity() <= SPARE_BYTES {
+            self.spare = Some(sealed);
+        }
+        Some(Passed::Number(number))
     }
 
     /// Takes the next batch, together with those that bring its late parts.
@@ -199,10 +240,12 @@ impl Merge {
             self.missing_parts = (self.missing_parts + part.late).saturating_sub(part.completes);
         }
         self.early_bytes -= parts.iter().map(|part| part.bytes.len()).sum::<usize>();
-        match parts.len() {
-            1 => parts.pop(),
-            _ => Some(join(&parts)),
+        if parts.len() == 1 {
+            return parts.pop();
         }
+        let mut whole = self.spare.take().unwrap_or_default();
+        join_into(&mut whole, &parts);
+        Some(whole)
     }
 
     fn write_unit(&mut self, unit: Unit, bytes: &[u8], write: &mut impl FnMut(&[u8])) {
@@ -252,20 +295,25 @@ fn extend_span(span: &mut Sealed, next: &Sealed) {
 /// Joins the parts of an entry to one batch: first the changes that each core made before the entry, then the effects
 /// of the entry's commands, in their order. The effects of one command on several cores become one unit.
 pub fn join(parts: &[Sealed]) -> Sealed {
-    let count = parts.iter().map(|part| part.units.len()).sum();
-    let mut units = Vec::with_capacity(count);
-    parts.iter().for_each(|part| units.extend(part.units_with_bytes()));
+    let mut whole = Sealed::default();
+    join_into(&mut whole, parts);
+    whole
+}
+
+/// Does the same as [`join`] in the memory of an earlier batch.
+fn join_into(whole: &mut Sealed, parts: &[Sealed]) {
+    let mut units = Vec::with_capacity(parts.iter().map(|part| part.units.len()).sum());
+    for part in parts {
+        units.extend(part.units.iter().zip(part.units_with_bytes().map(|(_, bytes)| bytes)));
+    }
     // Small numbers are sorted much faster than the units themselves.
     let mut order: Vec<u64> =
         units.iter().zip(0..).map(|((unit, _), at)| u64::from(unit.tag) << 32 | at).collect();
     order.sort_unstable();
-    let mut whole = Sealed {
-        number: parts[0].number,
-        parts: 1,
-        units: Vec::with_capacity(count),
-        bytes: Vec::with_capacity(parts.iter().map(|part| part.bytes.len()).sum()),
-        ..Sealed::default()
-    };
+    (whole.number, whole.parts, whole.late, whole.completes) = (parts[0].number, 1, 0, 0);
+    whole.units.clear();
+    whole.bytes.clear();
+    whole.bytes.reserve(parts.iter().map(|part| part.bytes.len()).sum());
     for (unit, bytes) in order.into_iter().map(|key| units[key as u32 as usize]) {
         whole.bytes.extend_from_slice(bytes);
         match whole.units.last_mut() {
@@ -274,10 +322,9 @@ pub fn join(parts: &[Sealed]) -> Sealed {
                 last.len += unit.len;
                 last.last_db = unit.last_db;
             }
-            _ => whole.units.push(unit),
+            _ => whole.units.push(*unit),
         }
     }
-    whole
 }
 
 #[cfg(test)]
@@ -399,15 +446,19 @@ mod tests {
     }
 
     #[test]
-    fn the_missing_parts_of_the_next_number_are_needed() {
+    fn only_the_last_part_of_the_next_number_ends_the_wait() {
         let mut merge = Merge::starting_at(1);
         merge.push(sealed(1, &[cut(1)]));
-        let needed = [(3, 4), (2, 3), (2, 3), (2, 3)].map(|(number, parts)| {
-            merge.push(Sealed { parts, ..sealed(number, &[]) });
-            drain(&mut merge);
-            merge.needed()
+        drain(&mut merge);
+        assert_eq!(merge.awaited(), Awaited::AnyBatch);
+        let part = |number| Sealed { parts: 3, ..sealed(number, &[]) };
+        merge.push(part(2));
+        let mut awaited = merge.awaited();
+        let has_ended = [3, 2, 3, 3, 2, 4].map(|number| {
+            awaited.handle_batch(&part(number));
+            awaited == Awaited::Nothing
         });
-        assert_eq!(needed, [1, 2, 1, 3]);
+        assert_eq!(has_ended, [false, false, false, false, true, true]);
     }
 
     #[test]

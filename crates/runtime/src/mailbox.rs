@@ -8,7 +8,7 @@
 //!
 //! 1. A full mailbox refuses: the sender stops reading what feeds it. Nothing is dropped.
 //! 2. Whoever waits registers under the lock that the other side takes, so no wake-up is lost.
-//! 3. The receiver is woken only where the queue was empty, or after as many messages as it has asked for. A refused sender
+//! 3. The receiver is woken only where the queue was empty, or behind a message that was pushed quietly. A refused sender
 //!    is woken only once there is room.
 
 use crate::data::Bell;
@@ -30,8 +30,8 @@ struct State<T> {
     queue: VecDeque<T>,
     capacity: usize,
     receiver: Option<Waker>,
-    /// How many more messages have to come before the receiver is woken; 0 if it has not said.
-    awaited: usize,
+    /// Whether the last message came without waking the receiver.
+    is_quiet: bool,
     /// Tasks whose push found no room.
     senders: Vec<Waker>,
     /// Cores whose push found no room.
@@ -84,7 +84,7 @@ pub fn mailbox<T>(capacity: usize, notify: Notify) -> (Sender<T>, Receiver<T>) {
         queue: VecDeque::with_capacity(capacity.min(1024)),
         capacity: capacity.max(1),
         receiver: None,
-        awaited: 0,
+        is_quiet: false,
         senders: Vec::new(),
         refused: Vec::new(),
         sender_count: 1,
@@ -108,7 +108,7 @@ impl<T> Sender<T> {
             return self.push_locked(state, message);
         }
         state.queue.push_back(message);
-        state.awaited = state.awaited.max(1);
+        state.is_quiet = true;
         Ok(())
     }
 
@@ -148,9 +148,7 @@ impl<T> Sender<T> {
             return Err(Refused::Full(message));
         }
         state.queue.push_back(message);
-        let wakes = state.awaited == 1 || state.awaited == 0 && state.queue.len() == 1;
-        state.awaited = state.awaited.saturating_sub(1);
-        if wakes {
+        if std::mem::take(&mut state.is_quiet) || state.queue.len() == 1 {
             self.0.wake_receiver(state);
         }
         Ok(())
@@ -204,12 +202,6 @@ impl<T> Receiver<T> {
         poll_fn(|cx| self.poll_recv(cx)).await
     }
 
-    /// Has the receiver woken when this many further messages have come, and not before, even if it takes some meanwhile.
-    pub fn wake_after(&mut self, messages: usize) {
-        let mut state = self.0.lock();
-        state.awaited = messages.min(state.capacity - state.queue.len());
-    }
-
     /// Does the same as `recv`, for code that polls.
     pub fn poll_recv(&mut self, cx: &mut Context<'_>) -> Poll<Option<T>> {
         let mut state = self.0.lock();
@@ -249,19 +241,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_receiver_is_woken_after_as_many_messages_as_it_has_asked_for() {
+    fn the_message_behind_a_quiet_one_wakes_the_receiver() {
         let bell = Bell::new().expect("an eventfd");
-        let (sender, mut receiver) = mailbox(4, Notify::Core(bell.clone()));
+        let (sender, _receiver) = mailbox(4, Notify::Core(bell.clone()));
         let wakes = || {
             bell.heard();
             assert_eq!(sender.try_push(()), Ok(()));
             bell.is_rung()
         };
-        receiver.wake_after(3);
-        assert!(!wakes());
-        assert_eq!(receiver.try_pop(), Some(()));
-        assert_eq!([wakes(), wakes()], [false, true]);
-        receiver.wake_after(100);
-        assert_eq!([wakes(), wakes()], [false, true], "the mailbox is full");
+        assert_eq!(sender.try_push_quietly(()), Ok(()));
+        assert!(!bell.is_rung());
+        assert_eq!([wakes(), wakes()], [true, false]);
     }
 }

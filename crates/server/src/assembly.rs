@@ -1,7 +1,7 @@
 //! Starts the executors and cores of a node, and joins them by mailboxes. The node runs on the caller's machine, which
 //! may be a simulated one.
 
-use crate::control::log::Desk;
+use crate::control::log::{Desk, LogInbox};
 use crate::control::storage::Stored;
 use crate::control::{admin, bus, hub};
 use crate::core::encrypted::Handshakes;
@@ -16,7 +16,6 @@ use commands::facts::{NodeFacts, PrimaryFacts, Shell};
 use config::Config;
 use cross_core::order::Order;
 use node::{Core, Message, Setup, Share};
-use replication::log::Sealed;
 use runtime::control::Executor;
 use runtime::data::{Bell, Relief};
 use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
@@ -29,8 +28,6 @@ use std::sync::{Arc, OnceLock};
 
 /// Messages that a mailbox holds. When it is full, senders wait.
 const MAILBOX: usize = 4096;
-/// Batches of the log that may wait to be merged. The cores keep further batches, and count their bytes.
-const LOG: usize = 256;
 /// Messages that a ring between two cores holds when it has grown to its full size.
 const RING: usize = 1024;
 
@@ -108,7 +105,7 @@ pub fn assemble(
     let (to_admin, admin_box) = mailbox::<ToAdmin>(MAILBOX, Notify::Task);
     let (to_bus, bus_box) = mailbox::<ToBus>(MAILBOX, Notify::Task);
     let (to_hub, hub_box) = mailbox::<ToHub>(MAILBOX, Notify::Task);
-    let (log, log_box) = mailbox::<Sealed>(LOG, Notify::Task);
+    let log = Arc::new(LogInbox::default());
     let reliefs = bells.iter().cloned().map(Relief::new).collect();
     let desk = Arc::new(Desk::new(&facts, &lines, core_boxes.clone(), reliefs));
 
@@ -150,7 +147,7 @@ pub fn assemble(
         bus: bus.as_ref().map(|_| to_bus.clone()),
         inbox: hub_box,
         sender: to_hub.clone(),
-        log: log_box,
+        log: Arc::clone(&log),
         desk: Arc::clone(&desk),
         lines: Arc::clone(&lines),
         tls: Arc::clone(&tls),
@@ -196,7 +193,7 @@ pub fn assemble(
         let (mesh, sleepers) = (mesh.take(number), sleepers.clone());
         let (admin, order, lines) = (to_admin.clone(), Arc::clone(&order), Arc::clone(&lines));
         let bus = bus.as_ref().map(|_| to_bus.clone());
-        let (hub, log, desk) = (to_hub.clone(), log.clone(), Arc::clone(&desk));
+        let (hub, log, desk) = (to_hub.clone(), Arc::clone(&log), Arc::clone(&desk));
         let clock = clock.clone();
         let memory = MemoryWatch::new(Arc::clone(&facts.fullness), config);
         let (tls, clear_ports) = (Arc::clone(&tls), ClearPorts::of(config, &facts.core_ports));

@@ -28,7 +28,7 @@ use super::load::Load;
 use super::memory_watch::MemoryWatch;
 use super::snapshot_pace::SnapshotPace;
 use crate::admin_port::Asker;
-use crate::control::log::Desk;
+use crate::control::log::{Desk, LogInbox};
 use crate::encryption::Tls;
 use crate::health::Verdict;
 use crate::listening::ClearPorts;
@@ -38,7 +38,6 @@ use cluster::LogLevel;
 use cross_core::order::Order;
 use node::core::TICK_MS;
 use node::{Core, FromControl, Message, Newcomer, Output, Replies, Share, ToCluster, ToControl};
-use replication::log::Sealed;
 use replication::HeldReplies;
 use resp::{Protocol, Reply};
 use runtime::control::Socket;
@@ -73,7 +72,7 @@ pub struct App {
     /// To the hub.
     pub hub: Sender<ToHub>,
     /// Takes the core's changes, for replicas and the AOF.
-    pub log: Sender<Sealed>,
+    pub log: Arc<LogInbox>,
     /// Where the core does that by itself, at light load.
     pub desk: Arc<Desk>,
     /// The order that all cores follow, and its numbers (rule R1).

@@ -34,10 +34,8 @@ struct Line {
     client_memory: AtomicI64,
     /// Bytes that the greediest of them takes, of those that may be closed.
     greediest_client: AtomicI64,
-    /// Whether replies of the core wait for the commit point.
-    awaits_commit: AtomicBool,
-    /// Whether replies of the core wait for sync commit.
-    awaits_confirmed: AtomicBool,
+    /// The lowest log number for which a reply of the core waits, if one does.
+    awaited_commit: AtomicU64,
     /// How many replies of the core have had to wait for the disk.
     held_replies: AtomicU64,
 }
@@ -55,6 +53,28 @@ struct SyncLine {
     is_told: AtomicBool,
 }
 
+/// The cores whose replies wait, one bit each. So the thread that ends their wait reads no line of another core.
+#[derive(Default)]
+#[repr(align(128))]
+struct WaitingCores(AtomicU64);
+
+impl WaitingCores {
+    fn add(&self, core: usize) {
+        // A thread that removes the core after this load wakes it.
+        if self.0.load(Ordering::SeqCst) & 1 << core == 0 {
+            self.0.fetch_or(1 << core, Ordering::SeqCst);
+        }
+    }
+
+    /// Removes the cores whose wait `is_over`, as they are returned. The caller has to wake them.
+    fn take<'a>(&'a self, is_over: impl Fn(usize) -> bool + 'a) -> impl Iterator<Item = usize> + 'a {
+        let remove = move |core: usize| self.0.fetch_and(!(1 << core), Ordering::SeqCst) & 1 << core != 0;
+        slot::ones(self.0.load(Ordering::SeqCst))
+            .map(usize::from)
+            .filter(move |&core| is_over(core) && remove(core))
+    }
+}
+
 /// The lines of all cores, and what the hub shows them.
 pub struct Lines {
     lines: Box<[Line]>,
@@ -66,6 +86,9 @@ pub struct Lines {
     replies_wait: AtomicBool,
     is_given_up: AtomicBool,
     sync: SyncLine,
+    /// The cores whose replies wait for the commit point, and for sync commit.
+    await_commit: WaitingCores,
+    await_confirmed: WaitingCores,
     /// The count of held replies for which the writer of the AOF waits, or 0, and the writer's task.
     awaited_replies: AtomicU64,
     writer: Mutex<Option<Waker>>,
@@ -85,6 +108,8 @@ impl Lines {
             replies_wait: false.into(),
             is_given_up: false.into(),
             sync: SyncLine::default(),
+            await_commit: WaitingCores::default(),
+            await_confirmed: WaitingCores::default(),
             awaited_replies: 0.into(),
             writer: Mutex::default(),
             unix_path,
@@ -107,19 +132,16 @@ impl Lines {
         self.is_given_up.load(Ordering::SeqCst)
     }
 
-    /// Shows the cores the commit point. Returns the cores whose replies wait for it.
+    /// Shows the cores the commit point. Returns the cores that can send replies because of it.
     pub fn set_commit(&self, commit: Commit) -> impl Iterator<Item = usize> + '_ {
         // The number has to come first: a core that finds that replies wait must not find an old one.
         self.committed.store(commit.number, Ordering::SeqCst);
         self.replies_wait.store(commit.replies_wait, Ordering::SeqCst);
         self.is_given_up.store(commit.is_given_up, Ordering::SeqCst);
-        self.take_waiting(|line| &line.awaits_commit)
-    }
-
-    /// Returns the cores that have set a flag, and clears it.
-    fn take_waiting(&self, flag: fn(&Line) -> &AtomicBool) -> impl Iterator<Item = usize> + '_ {
-        let waits = |flag: &AtomicBool| flag.load(Ordering::SeqCst) && flag.swap(false, Ordering::SeqCst);
-        (0..self.lines.len()).filter(move |&core| waits(flag(&self.lines[core])))
+        let is_for_all = !commit.replies_wait || commit.is_given_up;
+        self.await_commit.take(move |core| {
+            is_for_all || self.lines[core].awaited_commit.load(Ordering::SeqCst) <= commit.number
+        })
     }
 
     /// Shows the cores what sync commit has confirmed. Returns the cores whose replies wait for it.
@@ -128,7 +150,7 @@ impl Lines {
         self.sync.number.store(confirmed.number, Ordering::SeqCst);
         self.sync.round.store(confirmed.round, Ordering::SeqCst);
         self.sync.lease_until_us.store(confirmed.lease_until_us, Ordering::SeqCst);
-        self.take_waiting(|line| &line.awaits_confirmed)
+        self.await_confirmed.take(|_| true)
     }
 
     /// Returns what sync commit has confirmed.
@@ -142,7 +164,7 @@ impl Lines {
 
     /// Does the same as [`Lines::confirmed`]. The core will be woken when that has changed.
     pub fn await_confirmed(&self, core: usize) -> Confirmed {
-        self.lines[core].awaits_confirmed.store(true, Ordering::SeqCst);
+        self.await_confirmed.add(core);
         self.confirmed()
     }
 
@@ -166,14 +188,19 @@ impl Lines {
         self.sync.is_told.store(false, Ordering::SeqCst);
     }
 
-    /// Returns the last log number that is committed. If `awaited` is a higher one, the core will be woken when that has
-    /// changed.
-    pub fn committed(&self, core: usize, awaited: u64) -> u64 {
+    /// Returns the last log number that is committed.
+    pub fn committed(&self) -> u64 {
+        self.committed.load(Ordering::SeqCst)
+    }
+
+    /// Does the same as [`Lines::committed`]. If `awaited` is a higher number, the core will be woken when that is committed.
+    pub fn await_commit(&self, core: usize, awaited: u64) -> u64 {
         let committed = self.committed.load(Ordering::SeqCst);
         if committed >= awaited {
             return committed;
         }
-        self.lines[core].awaits_commit.store(true, Ordering::SeqCst);
+        self.lines[core].awaited_commit.store(awaited, Ordering::SeqCst);
+        self.await_commit.add(core);
         // The number may have changed before the other thread could see that this core waits.
         self.committed.load(Ordering::SeqCst)
     }

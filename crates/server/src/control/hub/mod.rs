@@ -37,7 +37,7 @@ use self::outbox::Outbox;
 use self::watchdog::Watchdog;
 use super::export::Exports;
 use super::import::Imports;
-use super::log::{Desk, Log};
+use super::log::{Desk, Log, LogInbox};
 use super::replication::Replication;
 use super::snapshot::Snapshots;
 use super::storage::{Loading, Storage, Stored};
@@ -49,7 +49,6 @@ use commands::facts::{NodeFacts, PrimaryFacts};
 use commands::health::DiskJudge;
 use config::Config;
 use node::ToReplication;
-use replication::log::Sealed;
 use runtime::control::{Ctx, Task};
 use runtime::mailbox::{Receiver, Sender};
 use std::cell::RefCell;
@@ -79,7 +78,7 @@ pub struct Parts {
     /// A sender to the hub's mailbox, for its own tasks.
     pub sender: Sender<ToHub>,
     /// The log: everything that the cores change.
-    pub log: Receiver<Sealed>,
+    pub log: Arc<LogInbox>,
     /// Where the cores find the stream while the hub sleeps.
     pub desk: Arc<Desk>,
     /// The lines by which the cores see the commit point, and whether too much of the log waits.
@@ -178,7 +177,7 @@ async fn run(cx: Ctx, parts: Parts, hook: Rc<Hook>) {
 impl Hub {
     fn new(
         env: Rc<Env>,
-        log: Receiver<Sealed>,
+        log: Arc<LogInbox>,
         desk: Arc<Desk>,
         events: Sender<ToHub>,
         primary: Option<PrimaryFacts>,

@@ -231,18 +231,23 @@ impl Desk {
         self.reliefs[core].has_stand_in()
     }
 
-    /// Merges a batch. Gives it back if the hub has to do that.
-    pub fn hand_in(&self, sealed: Sealed) -> Result<(), Sealed> {
-        if !self.is_open.load(Ordering::Relaxed) || sealed.bytes.len() > MOST_BYTES || !sealed.is_plain() {
-            return Err(sealed);
+    /// Merges the batches of a turn. Gives back the first one that the hub has to merge, and leaves those behind it.
+    pub fn hand_in(&self, first: Sealed, rest: impl Iterator<Item = Sealed>) -> Option<Sealed> {
+        let is_for_hub = |sealed: &Sealed| sealed.bytes.len() > MOST_BYTES || !sealed.is_plain();
+        if !self.is_open.load(Ordering::Relaxed) || is_for_hub(&first) {
+            return Some(first);
         }
         let mut state = self.lock();
         if !state.is_lent {
-            return Err(sealed);
+            return Some(first);
         }
         let Loan { stream, appender, has_aof, feeds, is_used, .. } = &mut state.loan;
         let before = stream.position();
-        stream.handle_sealed(sealed);
+        stream.handle_sealed(first);
+        let mut rest = rest.peekable();
+        while let Some(sealed) = rest.next_if(|sealed| !is_for_hub(sealed)) {
+            stream.handle_sealed(sealed);
+        }
         let cut = stream.poll_cut(|appended| {
             if *has_aof {
                 appender.handle_stream(appended);
@@ -258,7 +263,7 @@ impl Desk {
         state.is_unsent |= sends && !feeds.is_empty();
         state.is_unwritten |= writes;
         self.unlock(state);
-        Ok(())
+        rest.next()
     }
 
     /// Returns whether something waits to be written or sent.

@@ -12,11 +12,13 @@
 mod desk;
 mod history;
 mod imports;
+mod inbox;
 mod release;
 mod sync_commit;
 
 pub use desk::{Desk, Feed, Loan};
 pub use history::new_id;
+pub use inbox::LogInbox;
 pub use release::Promise;
 
 use self::release::Release;
@@ -35,16 +37,12 @@ use replication::log::Sealed;
 use replication::sync::InSync;
 use replication::{AofProgress, Appended, CommitPoint, Gather, Hold, Merge, Origin, Stream, GATHER_US};
 use runtime::clock::mono_us;
-use runtime::mailbox::Receiver;
 use std::cell::{Cell, Ref, RefCell};
 use std::future::poll_fn;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
-/// After a merge of so many batches the mailbox may have been full, so the next one follows without a pause.
-const MANY_BATCHES: usize = 256;
 /// How long the log waits at most for a writer of the AOF that is busy.
 const MERGED_LATEST: Duration = Duration::from_millis(5);
 
@@ -57,7 +55,7 @@ pub struct Log {
     replication: Peer<Replication>,
     exports: Peer<Exports>,
     /// Everything that the cores have changed, until it is merged.
-    sealed: RefCell<Receiver<Sealed>>,
+    inbox: Arc<LogInbox>,
     /// The batches that are being merged. The list is kept for its room.
     taken: Cell<Vec<Sealed>>,
     stream: RefCell<Stream>,
@@ -85,7 +83,7 @@ impl Log {
         env: &Rc<Env>,
         cores: &Rc<Cores>,
         peers: &Peers,
-        sealed: Receiver<Sealed>,
+        inbox: Arc<LogInbox>,
         desk: Arc<Desk>,
     ) -> Log {
         Log {
@@ -95,7 +93,7 @@ impl Log {
             storage: peers.storage.clone(),
             replication: peers.replication.clone(),
             exports: peers.exports.clone(),
-            sealed: RefCell::new(sealed),
+            inbox,
             stream: RefCell::new(Stream::new(new_id())),
             taken: Cell::default(),
             gather: RefCell::default(),
@@ -151,7 +149,7 @@ impl Log {
         let merge = Merge::starting_at(cut).awaiting_parts(!self.env.config().cluster_enabled());
         self.stream.borrow_mut().merge = Some(merge);
         // The parts for which an earlier merge has waited may never come.
-        self.sealed.borrow_mut().wake_after(1);
+        self.tell_awaited();
     }
 
     /// Has the cores keep no log any more.
@@ -160,13 +158,15 @@ impl Log {
             .cut(Cut { id: self.env.new_number(), keep_log: false, snapshot: None, exported: None })
             .await;
         self.stream.borrow_mut().merge = None;
+        self.tell_awaited();
     }
 
-    /// Puts the log of all cores into one order, and appends it to the stream, until the cores end.
+    /// Puts the log of all cores into one order, and appends it to the stream, until the task is dropped.
     pub async fn merge(&self) {
-        while let Some(first) = poll_fn(|cx| self.poll_sealed(cx)).await {
-            let merged = self.merge_from(first);
-            if merged >= MANY_BATCHES {
+        loop {
+            poll_fn(|cx| self.inbox.poll_due(cx)).await;
+            let (merged, was_full) = self.merge_inbox();
+            if was_full {
                 self.env.cx.yield_now().await;
             } else if let Some(pause) = self.pause_after(merged) {
                 self.env.cx.timeout(pause, self.resume.changed()).await;
@@ -175,13 +175,6 @@ impl Log {
                 futures_lite::future::yield_now().await;
             }
         }
-    }
-
-    /// Takes a batch. If there is none, the task is woken when enough have come that the merge may go on.
-    fn poll_sealed(&self, cx: &mut Context<'_>) -> Poll<Option<Sealed>> {
-        let mut sealed = self.sealed.borrow_mut();
-        sealed.wake_after(self.stream().merge.as_ref().map_or(1, Merge::needed));
-        sealed.poll_recv(cx)
     }
 
     /// Returns how long the merge pauses after this many batches. To be woken for each turn of each core costs more than
@@ -208,10 +201,7 @@ impl Log {
 
     /// Merges the batches of the log that have come, if there are any.
     pub fn merge_waiting(&self) {
-        let first = self.sealed.borrow_mut().try_pop();
-        if let Some(first) = first {
-            self.merge_from(first);
-        }
+        self.merge_inbox();
     }
 
     /// Notes whether the writer of the AOF will soon call [`Log::merge_waiting`].
@@ -221,17 +211,24 @@ impl Log {
         }
     }
 
-    /// Merges a batch of the log and all that have come behind it. Returns how many these were.
-    fn merge_from(&self, first: Sealed) -> usize {
+    /// Merges all batches of the inbox. Returns how many these were, and whether the inbox was full.
+    fn merge_inbox(&self) -> (usize, bool) {
         let mut taken = self.taken.take();
-        taken.push(first);
-        self.sealed.borrow_mut().drain(&mut taken);
+        let was_full = self.inbox.take(&mut taken);
         let merged = taken.len();
         taken.drain(..).for_each(|sealed| self.stream.borrow_mut().handle_sealed(sealed));
         self.taken.set(taken);
-        self.advance();
-        self.tell_whether_behind();
-        merged
+        if merged > 0 {
+            self.advance();
+            self.tell_whether_behind();
+            self.tell_awaited();
+        }
+        (merged, was_full)
+    }
+
+    /// Tells the inbox what the merge waits for. The desk cannot outdate that: only a merge that awaits any batch is lent.
+    fn tell_awaited(&self) {
+        self.inbox.set_awaited(self.stream().merge.as_ref().map(Merge::awaited).unwrap_or_default());
     }
 
     /// Appends to the stream everything that is in order, begins the snapshots whose cuts it meets, and wakes its readers.

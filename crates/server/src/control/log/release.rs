@@ -121,10 +121,11 @@ mod tests {
         assert!(!release.show(at(3)));
         let open = release.promise(2, at(5));
         assert!(!taken_back.keep() && !release.is_ahead());
-        assert_eq!(lines.committed(0, 5), 3);
+        assert_eq!(lines.await_commit(0, 5), 3);
+        assert_eq!(release.show_written(4).count(), 0, "the core waits for more");
         assert!(open.keep() && release.is_ahead());
         assert!(matches!(inbox.try_pop(), Some(Inbound::Wake)));
-        assert_eq!(lines.committed(0, 5), 5);
+        assert_eq!(lines.committed(), 5);
         assert!(release.show(at(5)) && !release.is_ahead());
     }
 }

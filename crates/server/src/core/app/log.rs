@@ -1,7 +1,7 @@
 //! A core's side of the log: its changes leave, and its replies wait for the commit point.
 
 use super::send::send;
-use super::{push, shell, App};
+use super::{shell, App};
 use node::Replies;
 use relay::frames::{self, Kind};
 use runtime::data::Io;
@@ -9,12 +9,12 @@ use runtime::data::Io;
 impl App {
     /// Hands over what the core changed, as far as there is room; what it keeps it counts.
     pub(super) fn push_log(&mut self) {
-        while let Some(sealed) = self.core.poll_sealed() {
-            let left = if self.state.load.is_busy() { Err(sealed) } else { self.desk.hand_in(sealed) };
-            if let Err(sealed) = left.or_else(|sealed| push(&self.log, sealed, &self.bell)) {
-                self.core.unpoll_sealed(sealed);
-                break;
-            }
+        if let Some(first) = self.core.poll_sealed() {
+            let App { core, desk, log, bell, state, .. } = self;
+            let (id, mut rest) = (core.id(), std::iter::from_fn(|| core.poll_sealed()));
+            let for_hub = if state.load.is_busy() { Some(first) } else { desk.hand_in(first, &mut rest) };
+            let left = for_hub.and_then(|first| log.push(std::iter::once(first).chain(rest), id, bell));
+            left.into_iter().for_each(|sealed| core.unpoll_sealed(sealed));
         }
         if self.state.held_replies.count() > 0 {
             // The next fsync may wait for these replies, and has to find their changes.
@@ -69,7 +69,7 @@ impl App {
 
     /// Sends replies that show the changes up to this number, or holds them until the AOF has these.
     pub(super) fn pass_on(&mut self, io: &mut dyn Io, replies: Replies, number: u64) {
-        match self.lines.replies_wait() && self.lines.committed(io.core(), number) < number {
+        match self.lines.replies_wait() && self.lines.committed() < number {
             true => self.hold_for_aof(number, replies),
             false => self.send_now(io, replies),
         }
@@ -99,9 +99,9 @@ impl App {
     /// connection, as they would if the node had crashed.
     #[cold]
     fn send_committed_replies(&mut self, io: &mut dyn Io) {
-        let Some(last) = self.state.held_replies.awaited() else { return };
-        let committed = self.lines.committed(io.core(), last);
-        while let Some(replies) = self.state.held_replies.poll_committed(committed) {
+        while let Some(next) = self.state.held_replies.next_awaited() {
+            let committed = self.lines.await_commit(io.core(), next);
+            let Some(replies) = self.state.held_replies.poll_committed(committed) else { break };
             self.send_now(io, replies);
         }
         if self.lines.is_given_up() {
