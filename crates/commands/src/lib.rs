@@ -44,7 +44,9 @@ pub use admin::persistence::{REWRITE_SCHEDULED, SAVE_SCHEDULED};
 pub use admin::slot_export::begin_export;
 pub use admin::{debug, monitor};
 pub use application::scripting;
-pub use catalog::info::{needs_hub, needs_no_counters, report, shows_clients, whole_report};
+pub use catalog::info::{
+    add_parked_cores, needs_hub, needs_no_counters, report, shows_clients, whole_report,
+};
 pub use catalog::{acl_catalog, carried, problems, TABLE};
 pub use data::migrate;
 pub use error::{reason, CommandError};

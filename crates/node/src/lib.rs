@@ -7,7 +7,7 @@
 //!                                                       '-- not now: the batch is parked (`wait.rs`)
 //!
 //! `server` drives it with real rings and clocks, `sim` with simulated ones; neither decides anything.
-//! The rules R1..R14 named in comments are those of docs/internals/architecture.md.
+//! The rules R1..R15 named in comments are those of docs/internals/architecture.md.
 
 mod blocked;
 mod busy;

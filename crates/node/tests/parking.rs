@@ -143,3 +143,19 @@ fn cores_that_were_woken_for_some_work_park_again() {
     node.settle();
     assert_eq!(keys(&node), [200, 0, 0]);
 }
+
+#[test]
+fn info_counts_parked_cores_without_waking_them() {
+    let mut node = Node::new(2);
+    node.run(1, &[b"GET", key_of(1, "key").as_bytes()]);
+    [1, 3].into_iter().for_each(|client| node.play(1, |core| core.handle_closed(node::ConnId(client))));
+    change(&mut node, 1);
+    while node.cores[1].needs_ticks() {
+        node.pass_ms(1_000);
+        node.play_ticks(1);
+    }
+    assert!(node.ask(0, &["INFO", "commandstats"]).contains("cmdstat_get:calls=1,"));
+    assert!(node.exchange(0, "INFO commandstats\r\n").contains("cmdstat_get:calls=1,"));
+    assert_eq!(node.ask(0, &["CONFIG", "RESETSTAT"]), "+OK\r\n");
+    assert!(!node.ask(0, &["INFO", "commandstats"]).contains("cmdstat_get"));
+}

@@ -34,7 +34,11 @@ pub(crate) fn add_core(visit: &mut Visit<'_>, slice: Option<u8>, gathered: &mut 
         awake_us: totals.awake_us,
         cpu_us: totals.user_us + totals.system_us,
     }];
+    if visit.facts.is_at_rest {
+        visit.facts.node.active_cores.parked_counters.add(visit.core, &totals, &visit.facts.latencies);
+    }
     gathered.totals.add(&totals);
+    gathered.totals.by_core.sort_by_key(|row| row.core);
 }
 
 /// Returns the number of keys of a database, the number of keys with an expiry, and an estimate of the sum of their
@@ -44,13 +48,10 @@ fn database(visit: &Visit<'_>, db: u16, slice: Option<u8>, stale: &mut (u64, u64
     /// The average is that of a sample, as in Redis.
     const SAMPLE: usize = 64;
     let (keys, volatile) = match slice {
-        Some(slice) => {
-            let slots = slot::SlotSet::of_home(slice, visit.keyspace.setup().cores);
-            let keys = slots.iter().map(|slot| visit.keyspace.slot_len(db, slot) as u64).sum::<u64>();
-            (keys, keys.min(visit.keyspace.volatile_len(db) as u64))
-        }
-        None => (visit.keyspace.len(db) as u64, visit.keyspace.volatile_len(db) as u64),
+        Some(slice) => visit.keyspace.count_slice(db, slice),
+        None => (visit.keyspace.len(db), visit.keyspace.volatile_len(db)),
     };
+    let (keys, volatile) = (keys as u64, volatile as u64);
     if volatile == 0 {
         return (keys, 0, 0);
     }

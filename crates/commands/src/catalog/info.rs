@@ -51,6 +51,15 @@ fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
     add_core(visit, visit.only_core(), gathered);
 }
 
+/// If this command is INFO, adds what is known of parked cores. Returns the cores that its tour can leave out, one bit each.
+pub fn add_parked_cores(row: &Command, args: Args<'_>, facts: &CoreFacts, gathered: &mut Gathered) -> u64 {
+    if row.name != "info" {
+        return 0;
+    }
+    let latencies = Wanted::parse(args).has("latencystats").then_some(&mut gathered.latencies);
+    facts.node.active_cores.parked_counters.add_to(&mut gathered.totals, latencies)
+}
+
 /// The sections that INFO shows without arguments.
 const DEFAULT: &[&str] = &[
     "server",

@@ -78,6 +78,7 @@ pub const TABLE: &[Command] = &[
     )
     .arity(-1)
     .flags(&[WRITE])
+    .with_trait(Trait::SkipsParkedCores)
     .acl(KEYSPACE.or(DANGEROUS))
     .tips(EVERYWHERE),
     Command::running(
@@ -86,6 +87,7 @@ pub const TABLE: &[Command] = &[
     )
     .arity(-1)
     .flags(&[WRITE])
+    .with_trait(Trait::SkipsParkedCores)
     .acl(KEYSPACE.or(DANGEROUS))
     .tips(EVERYWHERE),
     Command::new("move", move_to_db)

@@ -153,7 +153,7 @@ pub enum Trait {
     ReachesOtherDatabases,
     /// The command looks at the keys of every core, one core after the other.
     LooksAtAllKeys,
-    /// The command visits the cores only to read their keys, so parked cores sleep on.
+    /// The command visits the cores only for their keys, so parked cores sleep on.
     SkipsParkedCores,
     /// The command also runs on a slot that is moving to another node.
     MovesKeys,

@@ -163,6 +163,8 @@ pub struct SlowScript {
 /// The facts that a core knows of the node and of itself.
 #[derive(Debug, Default)]
 pub struct CoreFacts {
+    /// Whether the core is parked, and has had nothing to do since a tour last visited it. Its counters stay as they are.
+    pub is_at_rest: bool,
     /// Facts of the node.
     pub node: Arc<NodeFacts>,
     /// Facts of the process.

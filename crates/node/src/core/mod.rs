@@ -387,6 +387,7 @@ impl Core {
         is_local: bool,
         refusal: Option<CommandError>,
     ) {
+        self.outdate_counters();
         self.engine.facts.totals.connections += 1;
         let id = self.engine.facts.node.new_client_id();
         let authenticated = !self.engine.config.users().need_login();
@@ -598,6 +599,9 @@ impl Core {
         self.publish();
         self.pass_on_requests();
         self.highest = self.engine.log.seal(number);
+        if self.facts().is_at_rest && self.needs_ticks() {
+            self.outdate_counters();
+        }
         self.answer_roles();
         self.answer_holds();
         self.answer_drops();

@@ -1,5 +1,6 @@
 //! Which cores are active, for threads and commands that take no part in moving slices.
 
+use crate::statistics::ParkedCounters;
 use slot::Homes;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -10,6 +11,8 @@ pub struct ActiveCores {
     /// `None` before the first change: a node starts with all cores active.
     homes: Mutex<Option<Homes>>,
     changes: AtomicU64,
+    /// The counters of the cores that are not active.
+    pub parked_counters: ParkedCounters,
 }
 
 impl ActiveCores {

@@ -156,6 +156,11 @@ impl Core {
 
     /// Brings up to date what depends on the table of homes.
     fn homes_changed(&mut self) {
+        if self.is_parked() {
+            // FLUSHALL, which resets the list, does not visit this core.
+            let now_us = self.now().unix_us;
+            self.engine.facts.hot_keys.reset(now_us);
+        }
         self.look_at_victims();
         self.measure_room();
     }

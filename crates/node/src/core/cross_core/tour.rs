@@ -7,7 +7,7 @@
 //! opens that core. Whoever reaches a core that is already visited sees the new state; the old state can be seen
 //! nowhere, since every other core is closed until its own visit.
 //!
-//! A tour that only reads keys leaves the parked cores out. SCAN goes straight to the core of its cursor.
+//! A tour that concerns only keys leaves the parked cores out. SCAN goes straight to the core of its cursor.
 //!
 //! INFO asks the control plane for the facts of replication when it is home again, and is worded then.
 //!
@@ -75,7 +75,11 @@ impl Core {
             true => self.homes.holders() | u64::from(has_all_keys) << self.id,
             false => self.homes.all_cores(),
         };
-        let begun = Tour::new(self.next_name(), Purpose::Command, cores, is_locked, batch);
+        let mut begun = Tour::new(self.next_name(), Purpose::Command, cores, is_locked, batch);
+        if let Some((_, row)) = found.row {
+            let args = begun.batch.commands.args(begun.batch.next);
+            begun.cores &= !commands::add_parked_cores(row, args, self.facts(), &mut begun.gathered);
+        }
         self.tours.handle_start();
         match is_locked {
             true => self.close_cores(begun, writes),
@@ -230,7 +234,10 @@ impl Core {
         let Some((_, row)) = table().find(args) else { unreachable!("a tour's command has a row") };
         let Run::EveryCore(EveryCore { visit, .. }) = row.run else { unreachable!("{} tours", row.name) };
         self.engine.stopwatch.begin();
-        self.refresh_totals(commands::shows_clients(row, args));
+        // The visit may reset the counters.
+        self.outdate_counters();
+        self.engine.facts.is_at_rest = !self.needs_ticks();
+        self.refresh_totals(commands::shows_clients(row, args) || self.facts().is_at_rest);
         self.engine.look_at_audience();
         self.engine.before_removals();
         let access = self.engine.access(session);

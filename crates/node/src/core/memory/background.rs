@@ -160,6 +160,13 @@ impl Core {
             || !self.is_at_rest(self.now())
     }
 
+    /// Has INFO visit this core again, if it has been leaving the core out.
+    pub(crate) fn outdate_counters(&mut self) {
+        if std::mem::take(&mut self.engine.facts.is_at_rest) {
+            self.facts().node.active_cores.parked_counters.outdate(self.id);
+        }
+    }
+
     /// Does the part of a tick for which the core has to be open.
     pub(crate) fn look_after_keys(&mut self) {
         let now_ms = self.engine.now.unix_ms();
