@@ -13,6 +13,7 @@
 //! 4. All commands of a script run at the time at which it began, so no key expires between two of them. Above
 //!    `busy-reply-threshold` TIME alone shows the clock, so that a loop which waits for it ends.
 //! 5. The script's [`Mode`] says which keys it may use, and whether it may be suspended or rolled back.
+//! 6. A long script on a core with the slices of parked cores is rolled back, too, so that these cores can wake (`waking.rs`).
 
 mod begin;
 mod call;
@@ -22,6 +23,7 @@ mod reaching;
 mod resume;
 mod rollback;
 mod undo;
+mod waking;
 
 use crate::admission::ScriptRights;
 use crate::{after_command, begin_command, Engine, Found, How, Outcome};
@@ -41,6 +43,7 @@ use script::{LogLevel, Scripting, Sha};
 use slot::Slot;
 use std::collections::BTreeMap;
 use undo::Undo;
+use waking::RecordedCalls;
 
 /// The largest buffer for replies of commands that is kept for the next script.
 const KEPT_REPLY: usize = 64 << 10;
@@ -67,6 +70,7 @@ pub(crate) struct Scripts {
     pub(crate) libraries: Option<u64>,
     /// The scripts and functions that begin with all keys of the node.
     reaching: Reaching,
+    recorded_calls: RecordedCalls,
     /// Whether each script that has begun here is confined.
     confined: BTreeMap<Sha, bool>,
     running: Option<Box<Running>>,
@@ -99,8 +103,12 @@ struct Running {
     /// The keys of this core that were busy when the script began.
     busy: Vec<BusyKey>,
     undo: Option<Undo>,
+    /// The one slice that the script has used, as long as it may be rolled back to wake other cores.
+    only_slice: Option<u8>,
     /// How much the script has done, in the unit of [`STEP_WORK`].
     work: u64,
+    /// How many steps have ended because their work or time was used up.
+    full_steps: u32,
     was_suspended: bool,
     /// What commands before the script had told clients and other nodes.
     told: Told,
@@ -205,9 +213,10 @@ impl Engine {
         if !session.in_exec {
             self.log.end_transaction();
         }
+        let copied = self.commit_script(&mut running);
+        self.scripts.recorded_calls.note_end(&running, copied);
         let name = || name_of(running.sha, &running.name);
-        let undo = self.scripts.rollback.end_script(running.undo.take());
-        match undo.map_or(0, |undo| undo.commit(&mut self.keyspace)) {
+        match copied {
             _ if running.work >= STEP_WORK => self.scripts.reaching.note_long(&name()),
             0 if running.was_suspended => {}
             0 => self.scripts.reaching.note_short(name),
@@ -253,7 +262,9 @@ impl Running {
             mode: Mode::AllKeys,
             busy: Vec::new(),
             undo: None,
+            only_slice: None,
             work: 0,
+            full_steps: 0,
             was_suspended: false,
             told: Told::default(),
             began: Now { unix_us: 0 },

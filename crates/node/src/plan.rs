@@ -126,7 +126,10 @@ impl Planner<'_> {
         match (row.run, slot) {
             (Run::Keys(_) | Run::Script(_), Some(slot)) if row.is_single_key(args) => self.one_slot(slot),
             (Run::Keys(_) | Run::Script(_), Some(slot)) => self.several_slots(&each_key(row, args), slot),
-            // A script may use keys that it does not name.
+            // A script may use keys that it does not name, and a parked core has none. Core 0 never parks.
+            (Run::Script(_), None) if !self.all_held && self.homes.holders() & 1 << self.here() == 0 => {
+                Plan::Detour(Detour::Travel(0))
+            }
             (Run::Script(_), None) if !self.all_held && self.locks.is_shut() => {
                 Plan::wait(Wait::Slot(Slot::MIN))
             }

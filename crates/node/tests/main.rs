@@ -17,6 +17,7 @@ mod loading;
 mod moves;
 mod open_slots;
 mod overrun;
+mod parked_scripts;
 mod parking;
 mod plain;
 mod presence;

@@ -241,3 +241,32 @@ fn whoever_reaches_a_key_on_its_way_waits() {
         assert_eq!(node.say(0, &[b"EXISTS", b"{a}k"]), ":1");
     }
 }
+
+#[test]
+fn migrate_follows_slices_that_move_between_its_steps() {
+    let keys: Vec<String> = (0..12).map(|number| format!("key{number}")).collect();
+    let migrate = format!("MIGRATE host 1 \"\" 0 1000 KEYS {}\r\n", keys.join(" "));
+    for ((before, after), steps) in
+        [(4, 1), (1, 4), (3, 2)].into_iter().flat_map(|it| (0..8).map(move |steps| (it, steps)))
+    {
+        let mut node = Node::new(4);
+        node.turn(0, |core| core.set_wanted_cores(before));
+        node.settle();
+        keys.iter().for_each(|key| {
+            assert_eq!(node.say(0, &[b"SETRANGE", key.as_bytes(), b"40000", b"x"]), ":40001")
+        });
+        node.receive(1, migrate.as_bytes());
+        (0..steps).for_each(|_| _ = node.step());
+        node.turn(0, |core| core.set_wanted_cores(after));
+        node.settle();
+        let (core, conn) = node.take_shipment();
+        node.control(
+            core,
+            FromControl::Shipped(conn, Shipped { arrived: vec![true; keys.len()], error: None }),
+        );
+        node.settle();
+        assert_eq!(node.text(1), "+OK\r\n", "from {before} to {after} cores, after {steps} steps");
+        assert_eq!(node.say(0, &[b"DBSIZE"]), ":0");
+        assert!(node.cores.iter().all(|core| core.is_settled()));
+    }
+}

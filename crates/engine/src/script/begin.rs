@@ -134,8 +134,9 @@ impl Engine {
         running.began = self.now;
         running.mode = mode;
         running.busy.clone_from(&core.busy);
-        (running.undo, running.told) = self.begin_undo(may_begin_again);
-        (running.work, running.was_suspended) = (0, false);
+        running.only_slice = self.only_slice_of(&running, how);
+        (running.undo, running.told) = self.begin_undo(may_begin_again || running.only_slice.is_some());
+        (running.work, running.full_steps, running.was_suspended) = (0, 0, false);
         let (keys, values) = ((0..keys).map(|at| named.get(at)), named.from(keys).iter());
         match sha {
             Some(sha) => scripting.begin(&sha, keys, values, session.protocol),

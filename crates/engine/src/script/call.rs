@@ -64,17 +64,22 @@ impl Engine {
         if !running.rights.crosses_slots && self.facts.routing.is_some() {
             running.rights.slot = running.rights.slot.or(slot);
         }
-        match &mut running.undo {
-            _ if commands::only_shows_cluster(row) => return Err(Stop::Gathers),
-            _ if !is_here => Err(Why::OtherKeys),
-            Some(undo) if may_change(row) => {
-                let (now_ms, is_copy) = (self.now.unix_ms(), running.session.stream.is_some());
-                let call = Call { args, now_ms, is_copy, limits: &self.settings.types };
-                undo.keep(&mut self.keyspace, running.session.db, row, &call)
-            }
-            _ => Ok(()),
+        if commands::only_shows_cluster(row) {
+            return Err(Stop::Gathers);
         }
-        .map_err(Stop::NeedsAllKeys)?;
+        if !is_here {
+            return Err(Stop::NeedsAllKeys(Why::OtherKeys));
+        }
+        self.review_waking(running, row, args, slot);
+        if let Some(undo) = running.undo.as_mut().filter(|_| may_change(row)) {
+            let (now_ms, is_copy) = (self.now.unix_ms(), running.session.stream.is_some());
+            let call = Call { args, now_ms, is_copy, limits: &self.settings.types };
+            match undo.keep(&mut self.keyspace, running.session.db, row, &call) {
+                Ok(()) => {}
+                Err(_) if running.mode == Mode::AllKeys => self.forgo_waking(running),
+                Err(why) => return Err(Stop::NeedsAllKeys(why)),
+            }
+        }
         if row.has(Trait::WaitsForReplicas) {
             // What the script writes leaves this node when it has ended, so no replica has it.
             running.reply.integer(0);
@@ -130,14 +135,13 @@ impl Engine {
         if row.has(Trait::WaitsForReplicas) {
             return true;
         }
-        let mut is_here =
-            runs_here(row) || row.has(Trait::ReadsFacts) || commands::needs_no_counters(row, args);
+        let mut is_here = needs_only_its_keys(row, args);
         let _ = row.for_each_key(args, |at| {
             let slot = slot::slot_of(args.get(at));
             is_here &= running.slots.contains(&slot) || scope == Scope::Core && self.is_home(slot);
         });
         let is_busy = |busy: &BusyKey| busy.stops(running.session.db, row, args);
-        is_here && row.reach.is_none() && !running.busy.iter().any(is_busy)
+        is_here && !running.busy.iter().any(is_busy)
     }
 }
 
@@ -176,7 +180,13 @@ pub(crate) fn is_callable(row: &Command) -> bool {
         || row.has(Trait::WaitsForReplicas)
 }
 
-/// Whether a command needs only its keys.
+/// Whether a command needs no other keys than it names, and nothing else from other cores.
+pub(super) fn needs_only_its_keys(row: &Command, args: Args<'_>) -> bool {
+    (runs_here(row) || row.has(Trait::ReadsFacts) || commands::needs_no_counters(row, args))
+        && row.reach.is_none()
+}
+
+/// Whether a command has a handler that runs on one core.
 fn runs_here(row: &Command) -> bool {
     matches!(row.run, Run::Keys(_) | Run::Here(_) | Run::Shard(_) | Run::Slot(..) | Run::Origin(_))
 }

@@ -3,7 +3,7 @@
 //! | mode | keys that the script may use | undo record | if it outlasts its first step |
 //! |---|---|---|---|
 //! | `Confined` | those that its call names | no | it is suspended, unless its caller cannot wait |
-//! | `AllKeys` | all | no | it is suspended |
+//! | `AllKeys` | all | only to wake parked cores (`waking.rs`) | it is suspended |
 //! | `Undoable` | those of its [`Scope`] | yes | it is suspended, or with a loan begins again with all keys |
 //! | `Trial` | those of its [`Scope`] | the transaction's | the transaction begins again with all keys |
 
@@ -93,13 +93,8 @@ impl Engine {
         match scope {
             _ if self.scripts.rollback.has_trial() => Mode::Trial(scope),
             _ if is_confined => Mode::Confined { may_be_suspended: !how.at_once && scope != Scope::Loan },
-            Scope::Core if self.has_all_keys() => Mode::AllKeys,
+            Scope::Core if self.has_all_slices() => Mode::AllKeys,
             _ => Mode::Undoable(scope),
         }
-    }
-
-    /// Whether all keys of the node are on this core.
-    fn has_all_keys(&self) -> bool {
-        self.has_all_slices()
     }
 }

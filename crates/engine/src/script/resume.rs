@@ -151,8 +151,9 @@ impl Engine {
                     }
                 }
             };
-            let is_late = self.stopwatch.read_since(begun) >= STEP_NS;
-            if !runs_to_end && (running.work >= until || is_late || self.scripts.lines.len() >= MOST_LINES) {
+            let is_used_up = running.work >= until || self.stopwatch.read_since(begun) >= STEP_NS;
+            if !runs_to_end && (is_used_up || self.scripts.lines.len() >= MOST_LINES) {
+                running.full_steps = running.full_steps.saturating_add(is_used_up.into());
                 break Some(ScriptStop::Suspended);
             }
         };

@@ -44,14 +44,6 @@ impl Rollback {
     pub(super) fn has_trial(&self) -> bool {
         self.trial.is_some()
     }
-
-    /// Takes the undo record of a script that has ended. Returns it to be committed, unless a trial goes on with it.
-    pub(super) fn end_script(&mut self, undo: Option<Undo>) -> Option<Undo> {
-        self.is_possible = self.has_trial();
-        let Some(trial) = &mut self.trial else { return undo };
-        trial.undo = undo;
-        None
-    }
 }
 
 impl Engine {
@@ -67,6 +59,24 @@ impl Engine {
         (undo, self.effects.told())
     }
 
+    /// Lets the changes of a script last, unless a trial goes on with their record. Returns how many bytes of large values were copied.
+    pub(super) fn commit_script(&mut self, running: &mut Running) -> usize {
+        if let Some(trial) = &mut self.scripts.rollback.trial {
+            trial.undo = running.undo.take();
+            return 0;
+        }
+        self.scripts.rollback.is_possible = false;
+        running.undo.take().map_or(0, |undo| undo.commit(&mut self.keyspace))
+    }
+
+    /// Ends a script, and undoes what it has done.
+    pub(super) fn roll_script_back(&mut self, scripting: &mut Scripting, running: &mut Running) {
+        end_at_once(scripting);
+        // No client gets this result.
+        scripting.write_result(&mut Reply::new(Protocol::Resp2));
+        self.roll_back(running.undo.take(), running.told);
+    }
+
     /// Rolls a script back, and remembers why it needs all keys.
     pub(super) fn begin_again_with_all_keys(
         &mut self,
@@ -74,11 +84,8 @@ impl Engine {
         running: &mut Running,
         why: Why,
     ) {
-        end_at_once(scripting);
-        // Nobody gets this result.
-        scripting.write_result(&mut Reply::new(Protocol::Resp2));
         let copied = running.undo.as_ref().map_or(0, Undo::copied);
-        self.roll_back(running.undo.take(), running.told);
+        self.roll_script_back(scripting, running);
         if running.busy.is_empty() {
             let (reaching, name) = (&mut self.scripts.reaching, name_of(running.sha, &running.name));
             match why == Why::TakesLong || running.mode.has_loan() && why != Why::LargeValues {

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! Of a large collection, a change keeps a [`Patch`] if its command allows that. Any other change keeps a copy, which serves for
-//! all later ones, too. This is done only where a script may find that it needs keys of other cores. Clients that watch such a key
+//! all later ones, too. This is done only where a script may have to begin again. Clients that watch such a key
 //! hear of its changes when the script has ended.
 
 use super::reaching::{Why, MOST};
@@ -44,6 +44,11 @@ impl Undo {
     /// Returns an empty record, which may copy so many bytes of large values.
     pub fn new(allowance: usize) -> Undo {
         Undo { keys: BTreeMap::new(), allowance, copied: 0, patched: 0 }
+    }
+
+    /// Returns whether no change is recorded.
+    pub fn is_empty(&self) -> bool {
+        self.keys.is_empty()
     }
 
     /// Returns how many bytes of large values were copied.

@@ -12,6 +12,8 @@
 //!    needs keys of other cores that it has not named, it begins again when all keys of the node are here (`alone.rs`).
 //! 3. A script that calls INFO or the like waits for a tour. That tour locks nothing, so it waits for nobody.
 //! 4. A script that calls CLUSTER INFO or the like waits for the cluster's thread, whose reply waits for no core.
+//! 5. A long script on a core with the slices of parked cores is rolled back if it can be, and begins again when all cores are
+//!    active. That happens once a call, and before any client gets BUSY, so a SCRIPT KILL in answer to BUSY finds the script.
 
 use super::cross_core::alone::Running;
 use super::replication::errand::Errand;
@@ -83,8 +85,23 @@ impl Core {
                 false => self.start_tour_of_script(command),
             }
         }
-        if !self.engine.script_waits() && std::mem::take(&mut self.engine.facts.kills_script) {
+        let is_killed = !self.engine.script_waits() && std::mem::take(&mut self.engine.facts.kills_script);
+        if is_killed {
             self.engine.kill_script();
+        } else if self.script_should_wake_cores() && self.engine.roll_back_for_waking() {
+            self.want_all_cores();
+            // Caches may have to hear of changes that were undone.
+            self.pass_on(batch.session.id);
+            batch.work = Some(Box::new(Work::AtOnce));
+            self.park(batch, Wait::In(Queue::Cores));
+            self.open_after_script();
+            return true;
+        }
+        if self.active_cores() == self.cores
+            && self.engine.has_long_script()
+            && self.engine.script_spares_other_cores()
+        {
+            self.want_all_cores();
         }
         self.look_at_time_of_script();
         batch.work = None;
@@ -94,6 +111,22 @@ impl Core {
             self.keep_script(batch);
             return true;
         }
+        // A script that is not answered begins again with all keys.
+        self.departures.push_back(batch);
+        self.open_after_script();
+        true
+    }
+
+    /// Whether the suspended script is long, and there are parked cores that can wake (rule 5). None can while a script is stuck.
+    fn script_should_wake_cores(&self) -> bool {
+        self.active_cores() < self.cores
+            && (self.engine.has_long_script() || self.overdue_script_ms().is_some())
+            && !self.engine.script_waits()
+            && self.engine.facts.node.scripts.stuck().is_none()
+    }
+
+    /// Lets other commands run, after the suspended script has ended or was rolled back.
+    fn open_after_script(&mut self) {
         self.engine.facts.slow_script = None;
         if self.engine.gates.busy_script.take().is_some() {
             self.engine.facts.node.scripts.clear_stuck(self.id);
@@ -102,14 +135,11 @@ impl Core {
         if self.locks.has_core(Holder::Script) {
             self.reopen_here();
         }
-        // If it is not answered, it begins again with all keys.
-        self.departures.push_back(batch);
         if self.cores == 1 {
             // A tour that has waited comes before the next script, as it does where there are several cores.
             self.catch_up(0);
         }
         self.run_ready();
-        true
     }
 
     /// Sends a command of a batch's script to the cluster's thread. The reply comes under the name of an errand.
@@ -129,14 +159,16 @@ impl Core {
         self.send_tour(0, tour);
     }
 
-    /// After `busy-reply-threshold`, others are told that a script runs. With 0 they never are.
+    /// Returns for how long the suspended script has run, if that is beyond `busy-reply-threshold`. A threshold of 0 is never reached.
+    fn overdue_script_ms(&self) -> Option<u64> {
+        let ms = self.engine.now.unix_ms().saturating_sub(self.engine.facts.slow_script.as_ref()?.since_ms);
+        (1..=ms).contains(&self.engine.config.busy_reply_threshold()).then_some(ms)
+    }
+
+    /// Begins to answer other clients with BUSY once the script is overdue.
     fn look_at_time_of_script(&mut self) {
-        let Some(script) = &self.engine.facts.slow_script else { return };
-        let ms = self.engine.now.unix_ms().saturating_sub(script.since_ms);
-        let threshold = self.engine.config.busy_reply_threshold();
-        if self.engine.gates.busy_script.is_some() || threshold == 0 || ms < threshold {
-            return;
-        }
+        let ms = self.overdue_script_ms().filter(|_| self.engine.gates.busy_script.is_none());
+        let (Some(ms), Some(script)) = (ms, &self.engine.facts.slow_script) else { return };
         let (kill, name) = (if script.is_function { "FUNCTION KILL" } else { "SCRIPT KILL" }, &script.name);
         let text = format!(
             "Slow script detected: still in execution after {ms} milliseconds. You can try killing the script using the \
@@ -147,8 +179,7 @@ impl Core {
         self.outputs.push_back(Output::Log(LogLevel::Warning, text));
         self.engine.facts.node.scripts.set_stuck(self.id, is_function);
         if self.engine.has_borrowed_keys() {
-            let here = self.id;
-            for core in (0..self.cores).filter(|core| *core != here) {
+            for core in slot::ones(self.homes.holders() & !(1 << self.id)) {
                 self.send(core, Message::SlowScript(is_function));
             }
         }

@@ -205,7 +205,8 @@ impl Op {
             Op::Script(ops) => put(&["EVAL", &format!("return {{{}}}", calls(ops)), "0"]),
             Op::SlowScript(key, ops) => {
                 let (first, others) = (calls(&ops[..1]), calls(&ops[1..]));
-                let text = format!("local first = {first} for _ = 1, 4e5 do end return {{first, {others}}}");
+                // The loop is long enough to wake parked cores.
+                let text = format!("local first = {first} for _ = 1, 9e5 do end return {{first, {others}}}");
                 put(&["EVAL", &text, "1", key]);
             }
             Op::Named(style, ops) => return named_script(*style, ops),
