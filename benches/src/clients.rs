@@ -7,3 +7,4 @@ pub mod open_loop;
 pub mod prober;
 pub mod python;
 pub mod redis_benchmark;
+pub mod shapes;

@@ -18,6 +18,7 @@ mod record;
 mod rounds;
 mod servers;
 mod table;
+mod threads;
 mod train;
 
 use std::process::ExitCode;

@@ -8,6 +8,11 @@ mod cluster {
     pub mod sync;
     pub mod sync_commit;
 }
+mod cores {
+    pub mod busiest_thread;
+    pub mod many_cores;
+    pub mod waking;
+}
 mod cost {
     pub mod command_cost;
     pub mod compare;
@@ -57,6 +62,9 @@ pub enum Measurement {
     Shipped(cost::shipped::Options),
     Jobs(cost::jobs::Options),
     Scaling(cost::scaling::Options),
+    ManyCores(cores::many_cores::Options),
+    Waking(cores::waking::Options),
+    BusiestThread(cores::busiest_thread::Options),
     Types(cost::types::Options),
     FurtherTypes(cost::further_types::Options),
     Vectors(cost::vectors::Options),
@@ -93,6 +101,9 @@ impl Measurement {
             Measurement::Shipped(options) => cost::shipped::run(options),
             Measurement::Jobs(options) => cost::jobs::run(options),
             Measurement::Scaling(options) => cost::scaling::run(options),
+            Measurement::ManyCores(options) => cores::many_cores::run(options),
+            Measurement::Waking(options) => cores::waking::run(options),
+            Measurement::BusiestThread(options) => cores::busiest_thread::run(options),
             Measurement::Types(options) => cost::types::run(options),
             Measurement::FurtherTypes(options) => cost::further_types::run(options),
             Measurement::Vectors(options) => cost::vectors::run(options),

@@ -42,7 +42,11 @@ pub fn with_cores<'a>(sides: &'a [Side], cores: &[usize], io_engine: &'a str) ->
     for Side { name, program } in sides {
         match program.kind {
             Kind::Ringslot => all.extend(cores.iter().map(|&cores| {
-                let name = format!("{name}, {cores} {}", if cores == 1 { "core" } else { "cores" });
+                let name = match cores {
+                    0 => format!("{name}, default"),
+                    1 => format!("{name}, 1 core"),
+                    _ => format!("{name}, {cores} cores"),
+                };
                 WithCores { name, program, cores, io_engine: Some(io_engine) }
             })),
             _ => all.push(WithCores { name: name.clone(), program, cores: 1, io_engine: None }),

@@ -142,7 +142,8 @@ pub fn run(options: Options) -> Outcome {
     let program = programs::ringslot_at(Some(&options.program))?;
     for (cores, snapshot_format) in [(1, "rdb"), (2, "native")] {
         let start = Instant::now();
-        train(setup(&program, cores), snapshot_format);
+        // A parked node takes the paths of one core, which the first round trains.
+        train(setup(&program, cores).with("min-active-cores", "all"), snapshot_format);
         println!("==> trained with `cores {cores}` in {} seconds", start.elapsed().as_secs());
     }
     Ok(())

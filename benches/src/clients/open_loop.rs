@@ -20,7 +20,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 /// How many clients send requests, unless the user chooses.
-const CLIENTS: usize = 50;
+pub const CLIENTS: usize = 50;
 /// How long a server's capacity is measured, unless the user chooses.
 pub const CAPACITY: Duration = Duration::from_secs(4);
 
@@ -113,6 +113,22 @@ pub fn closed_loop(
         load.receive(None);
     }
     load.waits.len() as f64 / start.elapsed().as_secs_f64()
+}
+
+/// Connects clients. Returns a function that lets them send so many requests in turns, each after the reply to the one before.
+pub fn one_at_a_time(port: u16, requests: &impl Requests, count: usize) -> impl FnMut() + '_ {
+    let mut load = Load::connect(port, CLIENTS, requests);
+    let mut send = move |count| {
+        for _ in 0..count {
+            load.send(load.sent % CLIENTS, Instant::now());
+            while load.waits.len() < load.sent {
+                load.receive(None);
+            }
+        }
+    };
+    // The first request of a connection costs more.
+    send(CLIENTS);
+    move || send(count)
 }
 
 /// Returns the rate of a [`closed_loop`] that lasts so long.

@@ -20,7 +20,10 @@ const MOST_CROSSED: f64 = 0.01;
 
 /// Starts the only node of a cluster, and both clients with their keys.
 fn start(program: &Program, cores: usize) -> (Server, [Load; 2]) {
-    let setup = setup(program, cores).cluster().with("cluster-announce-ip", "127.0.0.1");
+    let setup = setup(program, cores)
+        .with("min-active-cores", "all")
+        .cluster()
+        .with("cluster-announce-ip", "127.0.0.1");
     let base = free_row(cores as u16).to_string();
     let server = setup.with("cluster-core-ports", "yes").with("cluster-core-base-port", &base).start();
     own_all_slots(&server);

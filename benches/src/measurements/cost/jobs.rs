@@ -16,8 +16,8 @@ use ringslot_tests::server::Server;
 pub struct Options {
     #[command(flatten)]
     servers: Choice,
-    /// Data cores of Ringslot
-    #[arg(long, value_delimiter = ',', default_value = "1,2,8", value_parser = positive)]
+    /// Data cores of Ringslot; 0 is its default
+    #[arg(long, value_delimiter = ',', default_value = "0,1,16")]
     cores: Vec<usize>,
     /// The value of Ringslot's directive io-engine
     #[arg(long, default_value = "auto")]

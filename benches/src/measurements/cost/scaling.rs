@@ -11,6 +11,7 @@ use crate::table::{cells, figure, head, thousands};
 use crate::Outcome;
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::info;
+use ringslot_tests::server::Setup;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::thread::sleep;
@@ -43,6 +44,9 @@ pub struct Options {
     /// The numbers of cores; by default up to half of the physical processors
     #[arg(long, value_delimiter = ',', value_parser = positive)]
     cores: Vec<usize>,
+    /// Keep all cores active; by default the load decides
+    #[arg(long)]
+    all_active: bool,
     /// Loads of `compare --list`
     #[arg(long, value_delimiter = ',', default_value = "get-p1,get-p16,set-p16", value_parser = by_name)]
     only: Vec<Load>,
@@ -60,12 +64,22 @@ pub struct Options {
 /// Where a server with so many cores runs, and how much load it gets.
 struct Plan {
     cores: usize,
+    all_active: bool,
     placement: Placement,
     /// The physical processors that the server can use.
     processors: usize,
     generators: usize,
     /// By this factor the clients of a load grow, so that the cores have as many each as a single core.
     more_clients: usize,
+}
+
+impl Plan {
+    fn setup(&self, program: &Program) -> Setup {
+        match self.all_active {
+            true => setup(program, self.cores).with("min-active-cores", "all"),
+            false => setup(program, self.cores),
+        }
+    }
 }
 
 fn plans(physical: usize, options: &Options) -> Vec<Plan> {
@@ -78,7 +92,14 @@ fn plans(physical: usize, options: &Options) -> Vec<Plan> {
         let placement = Placement::of_cores(cores);
         let free = if placement.generators.is_empty() { half } else { placement.generators.len() };
         let generators = options.generators.unwrap_or(free.min(GENERATORS_PER_CORE * cores));
-        Plan { cores, placement, processors: cores.min(physical), generators, more_clients: cores.min(half) }
+        Plan {
+            cores,
+            all_active: options.all_active,
+            placement,
+            processors: cores.min(physical),
+            generators,
+            more_clients: cores.min(half),
+        }
     };
     cores.into_iter().map(plan).collect()
 }
@@ -86,7 +107,7 @@ fn plans(physical: usize, options: &Options) -> Vec<Plan> {
 /// Returns the operations a second, the microseconds of CPU time for each, and the parts of the time in which the server's
 /// processors and the busiest generator worked.
 fn under_load(program: &Program, load: &Load, plan: &Plan, seconds: f64) -> [f64; 4] {
-    let target = Target::for_load(load, setup(program, plan.cores), &plan.placement, false);
+    let target = Target::for_load(load, plan.setup(program), &plan.placement, false);
     let clients = load.clients * plan.more_clients;
     let count = plan.generators.min(clients);
     let share = |number| Load { operations: ENDLESS, clients: (clients + number) / count, ..*load };
@@ -149,7 +170,7 @@ fn one_client_table(program: &Program, plans: &[Plan], options: &Options) {
     println!("{}", head("", &format!("cores | {columns}")));
     let results = medians(plans, options.rounds, |plan| {
         // One client leaves the machine idle, so the kernel may choose the processors, as it does in production.
-        let target = Target::for_load(&loads[0], setup(program, plan.cores), &Placement::default(), false);
+        let target = Target::for_load(&loads[0], plan.setup(program), &Placement::default(), false);
         let [get, mget] = loads.map(|load| target.run(&load.scaled(options.seconds)));
         [1e6 / get[1], get[0], 1e6 / mget[1], mget[0]]
     });

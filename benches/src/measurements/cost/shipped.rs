@@ -22,12 +22,15 @@ pub struct Options {
     /// Requests a second
     #[arg(long, value_delimiter = ',', default_value = "1000,10000", value_parser = positive)]
     rates: Vec<usize>,
-    /// Data cores of Ringslot
-    #[arg(long, value_delimiter = ',', default_value = "1,4", value_parser = positive)]
+    /// Data cores of Ringslot; 0 is its default
+    #[arg(long, value_delimiter = ',', default_value = "0,1,16")]
     cores: Vec<usize>,
     /// The value of Ringslot's directive io-engine
     #[arg(long, default_value = "auto")]
     io_engine: String,
+    /// Measure only the setting with an AOF and a replica
+    #[arg(long)]
+    only_replicated: bool,
     /// Length of one measurement
     #[arg(long, default_value_t = 2.0, value_parser = decimal)]
     seconds: f64,
@@ -63,6 +66,9 @@ pub fn run(options: Options) -> Outcome {
     let figures = "requests a second | CPU µs | CPU µs of the replica | p50 µs | p99 µs | p99.9 µs";
     println!("{}", head("setting | server", figures));
     for (name, appendfsync, has_replica) in SETTINGS {
+        if options.only_replicated && !has_replica {
+            continue;
+        }
         let start = |server: &WithCores<'_>| {
             let primary = with_aof(server.setup(), appendfsync).start();
             mixed.fill(&primary);
