@@ -161,7 +161,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Core {{ $labels.core }} of {{ $labels.instance }} is at its limit"
-          description: If the other cores are idle, HOTKEYS GET and SLOWLOG GET show the cause. Otherwise add cores or shards.
+          description: If the other cores are idle or parked, look at HOTKEYS GET, SLOWLOG GET and the free CPUs. Otherwise add cores or shards.
 
       - alert: RingslotCertificateExpires
         expr: ringslot_tls_certificate_remaining_seconds{job=~".*ringslot.*"} < 7 * 86400

@@ -92,7 +92,8 @@ fn look(is_cluster: bool, nodes: &[Node]) -> Seen {
         of_sync_commit(node, &mut add);
         if let Some(figures) = &node.figures {
             of_resources(figures, &mut add);
-            of_cores(&figures.cores, &mut add);
+            let (active, parked) = figures.cores.split_at(figures.active_cores);
+            of_cores(active, !parked.is_empty(), &mut add);
         }
         if let Some(slot) = node.open_slots.iter().min() {
             seen.insert((problems::OPEN_SLOT, format!("slot {slot} on {}", node.address)), None);
@@ -191,14 +192,15 @@ fn of_resources(figures: &Figures, add: &mut impl FnMut(Problem, Option<String>)
     }
 }
 
-fn of_cores(cores: &[Core], add: &mut impl FnMut(Problem, Option<String>)) {
+/// Judges the active cores of a node.
+fn of_cores(cores: &[Core], has_parked: bool, add: &mut impl FnMut(Problem, Option<String>)) {
     let is_busy = |core: &Core| core.busy >= HIGH.into();
     let Some(hot) = cores.iter().position(is_busy) else { return };
     let others = cores.iter().map(|core| core.busy).sum::<f32>() - cores[hot].busy;
     if let Some(starved) = cores.iter().position(|core| is_busy(core) && core.on_cpu < LOW) {
         add(problems::STARVED, Some(format!("core {starved}")));
     } else if cores.iter().all(is_busy) {
-        add(problems::ALL_CORES, None);
+        add(if has_parked { problems::ACTIVE_CORES } else { problems::ALL_CORES }, None);
     } else if others < LOW * (cores.len() - 1) as f32 {
         add(problems::HOT_CORE, Some(format!("core {hot}")));
     }
@@ -332,12 +334,15 @@ mod tests {
             ("connected_clients:10 maxclients:10", NEAR_MAXCLIENTS, "h:1 (100 %)"),
             ("core0:busy_perc=9,cpu_perc=9 core1:busy_perc=99,cpu_perc=99", HOT_CORE, "h:1 (core 1)"),
             ("core0:busy_perc=95,cpu_perc=95", ALL_CORES, "h:1"),
+            ("active_cores:1 core0:busy_perc=95,cpu_perc=95 core1:busy_perc=0", ACTIVE_CORES, "h:1"),
             ("core0:busy_perc=95,cpu_perc=20", STARVED, "h:1 (core 0)"),
             ("master_repl_offset:20971520", LAGGING, "h:2 (20 MiB)"),
         ];
         for (info, problem, place) in cases {
             assert_eq!(causes(&shard(info, "")), [finding(problem, &[place])], "{info}");
         }
+        let parked = "active_cores:2 core0:busy_perc=95,cpu_perc=95 core1:busy_perc=80 core2:busy_perc=0 core3:busy_perc=0";
+        assert_eq!(lasting(&shard(parked, "")), []);
         assert_eq!(lasting(&shard("used_memory:100 maxmemory:100 maxmemory_policy:allkeys-lru", "")), []);
         assert_eq!(lasting(&shard("", "master_link_status:down")), [finding(LINK_DOWN, &["h:2"])]);
         let stopped = [finding(STREAM_STOPPED, &["h:2"]), finding(NO_REPLICA, &["h:1"])];

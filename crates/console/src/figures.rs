@@ -28,6 +28,8 @@ pub struct Figures {
     pub miss_ratios: Option<[f32; 4]>,
     /// Only Ringslot tells of its cores.
     pub cores: Vec<Core>,
+    /// How many of the first cores are active. The others are parked.
+    pub active_cores: usize,
     #[serde(skip)]
     pub signs: Signs,
 }
@@ -88,6 +90,12 @@ impl Figures {
                 .filter(|ratio| (0.0..=1.0).contains(ratio))
                 .unwrap_or(0.0)
         };
+        let cores: Vec<Core> = info.numbered("core").take(MOST_CORES).map(core).collect();
+        let active_cores = match info.number::<usize>("active_cores") {
+            // The cores of version 0.7 and before do not park.
+            0 => cores.len(),
+            active => active.min(cores.len()),
+        };
         let is_replica = info.text("role") == "slave";
         Figures {
             product,
@@ -106,7 +114,8 @@ impl Figures {
             rates: None,
             miss_ratios: (!info.text("miss_ratio_now").is_empty())
                 .then(|| ["half", "now", "double", "quadruple"].map(ratio)),
-            cores: info.numbered("core").take(MOST_CORES).map(core).collect(),
+            cores,
+            active_cores,
             signs: Signs {
                 run_id: printable(info.text("run_id").as_bytes()),
                 databases: info.with_numbers("db").map(|(db, _)| db.into()).collect(),

@@ -272,6 +272,12 @@ pub const ALL_CORES: Problem = problem(
     "All cores of a node are busy",
     "Look under Keys for slow commands. Otherwise give the node more cores, or add a shard.",
 );
+pub const ACTIVE_CORES: Problem = problem(
+    Warning,
+    5,
+    "The active cores are busy, and waking more has not helped",
+    "Look under Keys for a hot key or slow commands. Otherwise free processors on the machine, or add a shard.",
+);
 pub const STARVED: Problem = problem(
     Warning,
     5,
