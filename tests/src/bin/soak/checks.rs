@@ -1,4 +1,4 @@
-//! What is checked between events: replicas have their primary's data, and memory and files stay within bounds.
+//! What is checked between events: replicas have their primary's data, cores park and wake, and memory and files stay within bounds.
 //!
 //! The bounds follow from `maxmemory` alone, while the loads write many times as much. So whatever grows with the writes,
 //! the connections or the events comes to exceed them.
@@ -31,6 +31,11 @@ pub fn all(soak: &Soak) -> Outcome {
     shards.iter().try_for_each(|shard| compare_digests(soak, shard))?;
     soak.comparisons.fetch_add(1, Relaxed);
     stock::check_count(soak, &shards.iter().map(|shard| shard.primary).collect::<Vec<_>>())?;
+    thread::scope(|scope| {
+        let waits: Vec<_> =
+            soak.fleet.nodes.iter().map(|node| scope.spawn(move || await_parking(soak, node))).collect();
+        waits.into_iter().try_for_each(|wait| wait.join().expect("a wait does not panic"))
+    })?;
     let mut most = [0; 3];
     for node in &soak.fleet.nodes {
         let sizes = await_level(soak, node)?;
@@ -76,6 +81,17 @@ fn describe_difference(primary: &Node, replica: &Node) -> String {
     // A replica with sync commit does not show all of its keys.
     let keys = std::panic::catch_unwind(std::panic::AssertUnwindSafe(compare)).ok().and_then(Result::ok);
     format!("the digests of {primary} and of its replica, {replica}, differ{}", keys.unwrap_or_default())
+}
+
+/// Waits until a node has been seen with all cores active, and with one. So no slice is stuck on a core.
+fn await_parking(soak: &Soak, node: &Node) -> Outcome {
+    for (wanted, what) in [(node.info()?.number("cores"), "waking"), (1, "parking")] {
+        soak.await_that(&format!("the {what} of the cores of {node}"), || {
+            // Other numbers are no progress.
+            (node.info()?.number("active_cores") == wanted).then_some(()).ok_or(String::new())
+        })?;
+    }
+    Ok(())
 }
 
 /// Waits until a node is within its bounds. Returns its used memory, its resident memory and the size of its files.

@@ -76,6 +76,8 @@ impl Fleet {
         let authority = Authority::new("soak");
         let credentials = is_cluster.then(|| authority.trusted_by(Some(&authority.issue("client"))));
         let mut setup = Setup::subject(CORES)
+            .with("min-active-cores", "1")
+            .with("random-active-cores", "yes")
             .with("appendonly", "yes")
             .with("auto-aof-rewrite-min-size", &AOF_BYTES.to_string())
             .with("save", "3600 1")
