@@ -6,6 +6,7 @@
 //!     mailbox    bounded queues between the cores and the control plane, both ways
 //!     control    executors of async tasks for everything that may take milliseconds
 //!     processors which processors there are, and how many cores they are good for
+//!     free_processors  how many of them are idle
 //!     thread     pinning, limits, signals, what the process uses
 //!     clock      the time, for those who pass it on as an argument
 //!     simulated  hosts that are not there, for the control plane to run on
@@ -21,6 +22,7 @@ pub mod clock;
 pub mod control;
 pub mod data;
 pub mod doctor;
+pub mod free_processors;
 pub mod mailbox;
 pub mod memory;
 pub mod memory_limit;

@@ -4,6 +4,7 @@
 use crate::control::log::{Desk, LogInbox};
 use crate::control::storage::Stored;
 use crate::control::{admin, bus, hub};
+use crate::core::active_cores::LoadWatch;
 use crate::core::encrypted::Handshakes;
 use crate::core::lines::Lines;
 use crate::core::memory_watch::MemoryWatch;
@@ -178,6 +179,7 @@ pub fn assemble(
     let order = Arc::new(Order::new(0));
     let hash_seed = random_u64()?;
     let clock = runtime::clock::stopwatch();
+    let mut load_watches = LoadWatch::of_cores(cores).into_iter();
     let mut apps: Vec<MakeApp> = Vec::new();
     for (number, (bell, inbox)) in bells.into_iter().zip(inboxes).enumerate() {
         let setup = Setup {
@@ -197,6 +199,7 @@ pub fn assemble(
         let clock = clock.clone();
         let memory = MemoryWatch::new(Arc::clone(&facts.fullness), config);
         let (tls, clear_ports) = (Arc::clone(&tls), ClearPorts::of(config, &facts.core_ports));
+        let load_watch = load_watches.next();
         let make_core = || {
             let mut core = Core::new(setup, crate::core::commands_now());
             core.set_clock(clock);
@@ -214,6 +217,7 @@ pub fn assemble(
             order,
             lines,
             memory,
+            load_watch,
             bell,
             handshakes: Handshakes::new(Arc::clone(&tls)),
             tls,

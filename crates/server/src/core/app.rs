@@ -22,6 +22,7 @@ mod short_errand;
 mod snapshot;
 mod sync_commit;
 
+use super::active_cores::LoadWatch;
 use super::encrypted::{End, Handshakes, Link, Links};
 use super::lines::Lines;
 use super::load::Load;
@@ -81,6 +82,8 @@ pub struct App {
     pub lines: Arc<Lines>,
     /// Tells how full the node is.
     pub memory: MemoryWatch,
+    /// Lets the load decide how many cores are active. A node with one core has none.
+    pub(crate) load_watch: Option<LoadWatch>,
     /// Rings the core when a mailbox has room again.
     pub bell: runtime::data::Bell,
     /// The certificates in force.
@@ -503,6 +506,14 @@ impl App {
         self.core.clients_under_way().filter(|_| is_quiet)
     }
 
+    /// Counts this turn for the number of active cores. Returns whether cores are to park or wake.
+    #[inline]
+    fn watch_load(&mut self, io: &mut dyn Io, has_backlog: bool) -> bool {
+        let App { load_watch: Some(watch), core, desk, .. } = self else { return false };
+        let me = usize::from(core.id());
+        watch.note_turn(core, io, has_backlog, || desk.has_stand_in(me))
+    }
+
     fn stop_turn(&mut self, io: &dyn Io, since_us: u64, runnable: bool) -> Turn {
         let me = usize::from(self.core.id());
         self.lines.set_unfinished(me, self.unfinished().filter(|_| !runnable));
@@ -547,6 +558,7 @@ impl App {
     #[inline]
     fn on_plain(&mut self, io: &mut dyn Io, conn: ConnId, bytes: &[u8]) {
         if self.state.relays.all.has(conn.to_u64()) {
+            self.load_watch.iter_mut().for_each(LoadWatch::note_relayed);
             self.state.relays.all.handle_received(conn.to_u64(), bytes, io.now().mono_us);
         } else if self.state.stopping_since_us.is_none() {
             self.state.snapshot_pace.note_received(io.now().mono_us);
@@ -716,6 +728,7 @@ impl CoreApp for App {
         if self.desk.has_work() {
             self.work_at_desk(io);
         }
+        let more = self.watch_load(io, runnable) || more;
         let writes = self.core.may_write_snapshot() && !sleeps && self.write_snapshot(io);
         self.state.turn_begun = false;
         if std::mem::take(&mut self.state.has_ticked) || self.state.tick_at_us == 0 || self.state.dozes {

@@ -1,5 +1,6 @@
 //! The shell of a data core: everything that runs on a core's thread around the pure `node::Core`.
 
+pub(crate) mod active_cores;
 mod app;
 pub(crate) mod encrypted;
 pub(crate) mod lines;

@@ -14,7 +14,8 @@ impl App {
         }
         // The replies of this turn leave first, and their time is not the snapshot's.
         io.submit();
-        let Some(burst) = pace.begin(mono_us()) else { return false };
+        let began_us = mono_us();
+        let Some(burst) = pace.begin(began_us) else { return false };
         let mut steps = 1;
         let more = loop {
             let more = self.core.write_snapshot();
@@ -25,6 +26,8 @@ impl App {
         };
         self.push_control();
         let is_urgent = self.lines.is_snapshot_urgent() || self.core.is_snapshot_awaited();
-        more && self.state.snapshot_pace.end(burst, is_urgent, mono_us())
+        let now_us = mono_us();
+        self.load_watch.iter_mut().for_each(|watch| watch.note_snapshot(now_us - began_us));
+        more && self.state.snapshot_pace.end(burst, is_urgent, now_us)
     }
 }

@@ -1,0 +1,56 @@
+//! Keeps the controller from repeating a step that has brought nothing, for as long as the load stays the same.
+
+use super::load::Load;
+
+/// The pause after the first failure. Each further one doubles it.
+const FIRST_PAUSE_US: u64 = 2_000_000;
+/// Failures are forgotten so long after the end of their pause.
+const REMEMBERED_US: u64 = 30_000_000;
+/// A load is another one if the CPU time of its commands differs by this factor.
+const OTHER_COST: f64 = 2.0;
+
+/// The failures of the steps in one direction from one number of cores.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct BackOff {
+    failures: u32,
+    until_us: u64,
+    /// The lowest and the highest cost of a command at these failures. Loads that alternate thus count as one.
+    costs_us: (f64, f64),
+    was_overloaded: bool,
+}
+
+impl BackOff {
+    /// Returns how often the step has failed with such a load.
+    pub fn failures(&self, now_us: u64, load: &Load) -> u32 {
+        let costs_us = self.costs_us.0 / OTHER_COST..=self.costs_us.1 * OTHER_COST;
+        let is_same = costs_us.contains(&load.cost_us()) && (self.was_overloaded || !load.is_overloaded);
+        if is_same && self.remembers(now_us) {
+            self.failures
+        } else {
+            0
+        }
+    }
+
+    /// Returns whether the step may be tried.
+    pub fn allows(&self, now_us: u64, load: &Load) -> bool {
+        now_us >= self.until_us || self.failures(now_us, load) == 0
+    }
+
+    /// Counts so many failures with this load, and begins a pause of at most `longest_us`.
+    pub fn note_failures(&mut self, now_us: u64, load: &Load, count: u32, longest_us: u64) {
+        let (failures, cost_us) = (self.failures(now_us, load).saturating_add(count), load.cost_us());
+        if !self.remembers(now_us) {
+            (self.costs_us, self.was_overloaded) = ((cost_us, cost_us), false);
+        }
+        self.costs_us = (self.costs_us.0.min(cost_us), self.costs_us.1.max(cost_us));
+        self.was_overloaded |= load.is_overloaded;
+        self.failures = failures;
+        // With heavy commands, a trial costs little and may gain much.
+        let pause_us = (FIRST_PAUSE_US << (failures - 1).min(16)).min(longest_us);
+        self.until_us = now_us + if load.is_heavy() { pause_us / 2 } else { pause_us };
+    }
+
+    fn remembers(&self, now_us: u64) -> bool {
+        self.failures > 0 && now_us < self.until_us + REMEMBERED_US
+    }
+}
