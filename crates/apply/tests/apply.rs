@@ -183,6 +183,30 @@ fn what_is_parsed_while_a_window_runs_takes_effect_after_it() {
 }
 
 #[test]
+fn transactions_stay_whole_while_slices_move() {
+    let (a, b) = (key_of(0, "a"), key_of(1, "b"));
+    let (mut node, mut random, hint) = (Node::new(4), Random::new(1), Arc::new(ActiveCores::default()));
+    let mut applier = Applier::new(rules(4), 0, 0).with_active_cores(&hint);
+    for round in 1..=100 {
+        for part in [format!("MULTI\r\nINCR {a}\r\n"), format!("INCR {b}\r\nEXEC\r\n")] {
+            hint.set(Homes::with_active(4, 1 + random.below(4) as u8));
+            applier.handle_bytes(part.as_bytes()).expect("well formed");
+        }
+        node.turn(0, |core| core.set_wanted_cores(1 + random.below(4) as u8));
+        (0..random.below(5)).for_each(|_| _ = node.step());
+        let Some(Step::Run(core, errand)) = applier.poll_step() else { panic!("the transaction is due") };
+        let ran = Ran { ticket: errand.ticket, errors: Default::default() };
+        node.turn(core, |core| core.handle_control(FromControl::Run(Box::new(errand))));
+        let seen = node.say(random.below(4) as u8, &[b"MGET", a.as_bytes(), b.as_bytes()]);
+        let values: Vec<&str> = seen.split('$').skip(1).map(str::trim).collect();
+        assert_eq!(values[0], values[1], "round {round}");
+        node.tick_until_settled();
+        assert_eq!(node.ask(0, &["INCRBY", &b, "0"]), format!(":{round}\r\n"));
+        applier.handle_ran(ran).expect("well formed");
+    }
+}
+
+#[test]
 fn offsets_stop_before_what_is_not_whole() {
     let mut node = Node::new(2);
     let mut applier = Applier::new(rules(2), 0, 0);
