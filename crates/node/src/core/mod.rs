@@ -163,7 +163,7 @@ pub struct Core {
     busy: Busy,
     migrations: Migrations,
     system_is_short: bool,
-    fullness: evict::Fullness,
+    eviction: evict::Eviction,
     waste: waste::Waste,
     clients: client_memory::ClientLimit,
     /// [`Core::is_calm`], as found before the commands that run now.
@@ -253,7 +253,7 @@ impl Core {
             busy: Busy::default(),
             migrations: Migrations::default(),
             system_is_short: false,
-            fullness: evict::Fullness::default(),
+            eviction: evict::Eviction::default(),
             waste: waste::Waste::default(),
             clients: client_memory::ClientLimit::default(),
             calm: false,
@@ -264,7 +264,7 @@ impl Core {
         };
         core.reports.note_applied(&core.engine.facts, None);
         core.set_gates();
-        core.measure_room();
+        core.review_eviction();
         core
     }
 
@@ -513,8 +513,7 @@ impl Core {
                 }
                 self.set_gates();
                 self.trim_caches();
-                self.look_at_victims();
-                self.measure_room();
+                self.review_eviction();
                 self.tell(ToAdmin::ConfigApplied(number));
             }
             FromControl::Routing(map) => {

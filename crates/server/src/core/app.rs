@@ -181,9 +181,9 @@ impl App {
 
     /// Tells the other cores how much memory this one uses, and learns the same of them. Returns how much all of them use.
     fn exchange_memory(&mut self) -> i64 {
-        let (used, has_victims) = (self.core.used_memory(), self.core.has_victims());
+        let (used, merit) = (self.core.used_memory(), self.core.merit_of_victims());
         let me = usize::from(self.core.id());
-        let elsewhere = self.lines.exchange_memory(me, used, has_victims, self.core.merit_of_victims());
+        let elsewhere = self.lines.exchange_memory(me, used, merit.is_some(), merit.unwrap_or(0));
         self.core.set_elsewhere(elsewhere);
         if self.core.has_client_limit() {
             let clients = self.core.client_memory();

@@ -161,7 +161,6 @@ impl Core {
             let now_us = self.now().unix_us;
             self.engine.facts.hot_keys.reset(now_us);
         }
-        self.look_at_victims();
-        self.measure_room();
+        self.review_eviction();
     }
 }

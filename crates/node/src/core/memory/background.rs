@@ -68,7 +68,7 @@ impl Core {
     pub(crate) fn make_up_for_closure(&mut self) {
         let Missed { has_tick, snapshot_steps } = std::mem::take(&mut self.upkeep.missed);
         if has_tick {
-            self.look_at_victims();
+            self.review_eviction();
             self.look_after_keys();
         }
         if self.cores == 1 {
@@ -113,8 +113,7 @@ impl Core {
         }
         self.wake(Event::Tick);
         self.look_for_abandoned();
-        self.look_at_victims();
-        self.measure_room();
+        self.review_eviction();
         self.engine.keyspace.age_buffers();
         if self.engine.facts.cron_is_paused {
             self.engine.facts.node.stalls.note_expiry(self.id);
@@ -129,7 +128,7 @@ impl Core {
         if self.id == 0 {
             self.engine.facts.node.cursors.end_idle(now_ms);
         }
-        self.fullness.waits_for = None;
+        self.eviction.handle_tick();
         self.count_operations(now_ms);
         self.look_at_system();
         self.judge_clients();
@@ -214,7 +213,7 @@ impl Core {
         let loads = self.loading.is_some() && self.load_some();
         let drops = self.engine.keyspace.has_unnamed() && self.log_some_drops();
         let indexes = self.has_indexing() && self.search_some();
-        works || frees || loads || drops || indexes || self.fullness.is_evicting
+        works || frees || loads || drops || indexes || self.eviction.is_evicting()
     }
 
     /// Whether this core has indexes, or has to do with queries.

@@ -29,9 +29,20 @@ pub(crate) struct ClientLimit {
     pub excused: i64,
     /// Whether there is a `maxmemory`, and replies may wait for the AOF or for sync commit.
     may_be_held: bool,
+    needs_others: bool,
 }
 
 impl ClientLimit {
+    /// Returns whether other cores have to be woken, because the greediest client is theirs.
+    pub fn needs_others(&self) -> bool {
+        self.needs_others
+    }
+
+    /// Returns [`ClientLimit::needs_others`], and clears it.
+    pub fn poll_need_of_others(&mut self) -> bool {
+        std::mem::take(&mut self.needs_others)
+    }
+
     /// Brings the sum up to date with what a connection takes.
     pub fn count(&mut self, connection: &mut Connection) {
         let bytes = connection.memory() as i64;
@@ -123,6 +134,6 @@ impl Core {
         }
         self.clients.here.greediest = greediest.last().map_or(0, |(bytes, _)| *bytes);
         // Another core has a greedier client.
-        self.fullness.needs_others |= excess > 0 && self.clients.elsewhere.greediest > 0;
+        self.clients.needs_others |= excess > 0 && self.clients.elsewhere.greediest > 0;
     }
 }

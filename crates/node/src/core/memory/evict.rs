@@ -19,11 +19,10 @@
 //!
 //! As in Redis, a node may be above its limit for a while: eviction that takes long is done in steps, beside the commands.
 
-use super::background::may_remove;
-use super::background::CORE_BYTES;
+use super::background::{may_remove, CORE_BYTES};
 use super::waste::PROCESS_BYTES;
-use crate::core::Core;
-use commands::{write_command, LatencyEvent, Removal, Session};
+use crate::locks::Locks;
+use commands::{write_command, Removal};
 use engine::Engine;
 use keyspace::{Demand, Victims, Worth};
 
@@ -61,7 +60,7 @@ pub struct Elsewhere {
     pub used: i64,
     /// Whether some of them may have keys that can be evicted.
     pub has_victims: bool,
-    /// The highest [`Core::merit_of_victims`] of these.
+    /// The highest merit of their victims.
     pub merit: u64,
 }
 
@@ -69,9 +68,32 @@ pub struct Elsewhere {
 /// The others wait for it.
 const UNKNOWN: u64 = u64::MAX;
 
-/// How full the node is.
+/// The parts of a core on which eviction works.
+pub(super) struct Step<'a> {
+    pub engine: &'a mut Engine,
+    pub locks: &'a Locks,
+    /// The bytes of all cores that count for `maxmemory`.
+    pub used: i64,
+    /// The other cores that have keys, one bit each.
+    pub others: u64,
+}
+
+/// The result of [`Eviction::make_room`].
+pub(super) struct Room {
+    /// Whether commands that need memory have to be refused.
+    pub is_full: bool,
+    /// How many bytes were freed, if the core has tried to evict keys.
+    pub freed: Option<i64>,
+}
+
+impl Room {
+    const ACCEPT: Room = Room { is_full: false, freed: None };
+    const REFUSE: Room = Room { is_full: true, freed: None };
+}
+
+/// Decides when a core evicts keys, and how many.
 #[derive(Debug, Default)]
-pub(crate) struct Fullness {
+pub(crate) struct Eviction {
     elsewhere: Elsewhere,
     /// Bytes of the process that no core uses, as far as keys have to make room for them.
     unused: i64,
@@ -84,13 +106,13 @@ pub(crate) struct Fullness {
     /// What the node used, and the merit elsewhere, when this core last woke the others for their better victims.
     left_at: Option<(i64, u64)>,
     /// What the other cores used when this one had evicted its share and began to wait for theirs.
-    pub waits_for: Option<i64>,
+    waits_for: Option<i64>,
     /// Whether clients have heard of the keys that were evicted last.
     is_heard: bool,
     /// Whether eviction goes on in the next turn.
-    pub is_evicting: bool,
-    /// Whether other cores have to evict keys or clients, because this one has none that may go.
-    pub needs_others: bool,
+    is_evicting: bool,
+    /// Whether other cores have to be woken, so that they evict keys.
+    needs_others: bool,
 }
 
 /// Returns for how many steps eviction may go on in a turn: its time grows with the tenacity as in Redis.
@@ -108,30 +130,6 @@ fn share(excess: i64, limit: i64, used: i64) -> i64 {
     (i128::from(excess) * i128::from(used) / i128::from(limit + excess)) as i64
 }
 
-impl Fullness {
-    /// Returns the least merit of keys that this core may evict, in view of the victims of other cores.
-    fn bar(&self, victims: Victims, now_ms: u64) -> u64 {
-        match self.elsewhere {
-            Elsewhere { has_victims: false, .. } => 0,
-            Elsewhere { merit: UNKNOWN, .. } if victims.worth != Worth::Chance => UNKNOWN,
-            Elsewhere { merit, .. } => victims.bar(merit, now_ms),
-        }
-    }
-
-    /// Returns by how many bytes the node has outgrown its leeway since it was last within the limit. It uses `used` bytes.
-    fn overrun(&mut self, used: i64, limit: i64) -> i64 {
-        let least = *self.least_used.insert(self.least_used.map_or(used, |least| least.min(used)));
-        used - least - (limit / LEEWAY).max(LEEWAY_BYTES)
-    }
-
-    /// Has the other cores woken for their better victims, unless they know all of it: cores that wait for a third one
-    /// would wake each other for ever.
-    fn leave_to_others(&mut self, used: i64) {
-        let now = (used, self.elsewhere.merit);
-        self.needs_others |= self.left_at.replace(now) != Some(now);
-    }
-}
-
 /// Returns for how many unused bytes keys have to make room during the next second. `before` is what it was, `resident` is the
 /// memory of the process.
 fn unused(before: i64, resident: i64, limit: i64) -> i64 {
@@ -140,182 +138,137 @@ fn unused(before: i64, resident: i64, limit: i64) -> i64 {
     (before + excess / 4).clamp(0, limit / MOST_UNUSED)
 }
 
-impl Core {
-    /// Brings the part of unused memory up to date, once a second. Where much of it is the allocator's, records are moved
-    /// together.
-    pub(crate) fn look_at_process(&mut self) {
-        let (resident, limit) = (self.engine.facts.process.rss as i64, self.engine.settings.maxmemory as i64);
-        let facts = &self.engine.facts.replication;
-        let backlog = facts.backlog.map_or(0, |(_, length)| length);
-        let journal = facts.persistence.journal.as_ref().map_or(0, |journal| journal.buffered);
-        // The clients of the other cores wait for the same disk and the same replicas.
-        let waiting =
-            (backlog + facts.queued + journal) as i64 + self.clients.excused * i64::from(self.cores);
-        self.fullness.unused = unused(self.fullness.unused, resident - waiting, limit);
-        self.look_at_waste(resident);
+impl Eviction {
+    pub fn elsewhere(&self) -> Elsewhere {
+        self.elsewhere
     }
 
-    /// Returns how many bytes all cores use, as far as they count for `maxmemory`.
-    pub(crate) fn used_by_node(&self) -> i64 {
-        self.used_memory() + self.fullness.elsewhere.used
+    /// Returns the merit of this core's next victims, unless it is known to have none. Higher is better.
+    pub fn merit(&self) -> Option<u64> {
+        (!self.has_no_victims).then(|| self.merit.map_or(UNKNOWN, |(merit, _)| merit))
     }
 
-    /// Returns how many bytes the core uses, as far as they count for `maxmemory`.
-    pub fn used_memory(&self) -> i64 {
-        let facts = &self.engine.facts;
-        let of_search = facts.indexes.memory() + if self.id == 0 { facts.node.cursors.memory() } else { 0 };
-        self.engine.keyspace.used_memory() + of_search as i64 + self.client_memory().total
-            - self.clients.excused
-            + CORE_BYTES
+    /// Returns whether eviction goes on in the next turn.
+    pub fn is_evicting(&self) -> bool {
+        self.is_evicting
     }
 
-    /// Returns whether `maxmemory` is set, so that the cores have to know of each other.
-    pub fn has_memory_limit(&self) -> bool {
-        self.engine.settings.maxmemory != 0
+    /// Returns whether other cores have to be woken, so that they evict keys.
+    pub fn needs_others(&self) -> bool {
+        self.needs_others
     }
 
-    /// Returns whether this core may have keys that can be evicted.
-    pub fn has_victims(&self) -> bool {
-        !self.fullness.has_no_victims
+    /// Returns whether keys may have to be evicted soon, if the node uses `used` bytes.
+    pub fn is_near(&self, used: i64, limit: i64) -> bool {
+        limit != 0 && used + self.unused > limit - limit / NEAR
     }
 
-    /// Returns how good it is that this core's next victims go. Higher is better.
-    pub fn merit_of_victims(&self) -> u64 {
-        self.fullness.merit.map_or(UNKNOWN, |(merit, _)| merit)
+    /// Returns whether eviction takes precedence over commands, if the node uses `used` bytes.
+    pub fn is_far_above(&self, used: i64, limit: i64) -> bool {
+        limit != 0 && used + self.unused - limit > limit / FAR_ABOVE
     }
 
-    /// Returns whether keys may have to be evicted soon.
-    pub(crate) fn is_near_limit(&self) -> bool {
-        let limit = self.engine.settings.maxmemory as i64;
-        limit != 0 && self.used_by_node() + self.fullness.unused > limit - limit / NEAR
+    pub fn handle_elsewhere(&mut self, elsewhere: Elsewhere) {
+        self.elsewhere = elsewhere;
     }
 
-    /// Brings [`Core::merit_of_victims`] up to date, which only other cores need.
-    pub(crate) fn look_at_victims(&mut self) {
-        let is_needed = self.cores > 1 && self.is_near_limit();
-        let Core { engine, locks, fullness, .. } = self;
+    /// Takes the size of the process, once a second.
+    pub fn handle_resident(&mut self, resident: i64, limit: i64) {
+        self.unused = unused(self.unused, resident, limit);
+    }
+
+    /// Ends the wait for the shares of other cores, which may be stuck.
+    pub fn handle_tick(&mut self) {
+        self.waits_for = None;
+    }
+
+    /// Notes whether clients have been told of the keys that were just evicted.
+    pub fn handle_heard(&mut self, is_heard: bool) {
+        self.is_heard = is_heard;
+    }
+
+    /// Returns [`Eviction::needs_others`], and clears it.
+    pub fn poll_need_of_others(&mut self) -> bool {
+        std::mem::take(&mut self.needs_others)
+    }
+
+    /// Brings [`Eviction::merit`] up to date, which only other cores need.
+    pub(super) fn look_at_victims(&mut self, Step { engine, locks, used, others }: &mut Step<'_>) {
+        let is_needed = *others != 0 && self.is_near(*used, engine.settings.maxmemory as i64);
         let Some(victims) = engine.settings.victims.filter(|_| is_needed) else {
-            fullness.merit = None;
+            self.merit = None;
             return;
         };
-        // Otherwise the keys may be those of other cores, or be there.
+        // During a script or a loan of all keys, the keyspace may have the keys of other cores, or lack its own.
         if !locks.exclusive() && !engine.has_script() {
             let merit = engine.keyspace.merit_of_victims(victims, engine.now.unix_ms(), |slot| {
                 may_remove(locks, &engine.facts.routing, slot)
             });
-            fullness.merit = Some((merit, engine.keyspace.used_memory()));
+            self.merit = Some((merit, engine.keyspace.used_memory()));
         }
     }
 
-    /// Tells the estimate of misses which part of `maxmemory` is this core's. It gets an equal share of what is free.
-    pub(crate) fn measure_room(&mut self) {
-        let (limit, cores) = (self.engine.settings.maxmemory as i64, i64::from(self.cores));
-        let others = self.fullness.elsewhere.used.max((cores - 1) * CORE_BYTES);
-        let free = limit - self.used_memory() - others - self.fullness.unused;
-        let for_keys = (self.engine.keyspace.used_memory() + free / cores).max(0);
+    /// Tells the estimate of misses which part of `maxmemory` is this core's. Each core gets an equal share of what is free.
+    pub(super) fn measure_room(&self, Step { engine, used, others, .. }: Step<'_>) {
+        let (limit, cores) = (engine.settings.maxmemory as i64, i64::from(others.count_ones()) + 1);
+        let untold = ((cores - 1) * CORE_BYTES - self.elsewhere.used).max(0);
+        let for_keys = (engine.keyspace.used_memory() + (limit - used - untold - self.unused) / cores).max(0);
         let in_all = i128::from(for_keys) * i128::from(limit)
             / i128::from((limit - cores * CORE_BYTES).max(for_keys).max(1));
-        self.engine.keyspace.set_room(if limit == 0 { i64::MAX } else { for_keys }, in_all as i64);
+        engine.keyspace.set_room(if limit == 0 { i64::MAX } else { for_keys }, in_all as i64);
     }
 
-    /// Returns whether the other cores have to be woken, so that they evict keys or clients of theirs.
-    pub fn take_need_of_others(&mut self) -> bool {
-        std::mem::take(&mut self.fullness.needs_others)
-    }
-
-    /// Returns for how many bytes the next turn would evict keys at most.
-    pub(crate) fn excess_memory(&self) -> usize {
-        if !self.has_memory_limit() || self.engine.settings.victims.is_none() {
-            return 0;
-        }
-        (self.used_by_node() + self.fullness.unused - self.engine.settings.maxmemory as i64).max(0) as usize
-    }
-
-    /// Returns whether the node is so far above its limit that eviction takes precedence over commands.
-    pub(crate) fn is_far_above_limit(&self) -> bool {
-        self.excess_memory() as i64 > self.engine.settings.maxmemory as i64 / FAR_ABOVE
-    }
-
-    /// Returns whether a client's next command has to wait until the other cores have had a turn to evict keys. As in Redis, a cache
-    /// then hears of the keys that its large write has displaced before it gets a later reply.
-    #[inline]
-    pub(crate) fn awaits_eviction(&self, session: &Session) -> bool {
-        session.tracker.is_some()
-            && !session.may_publish
-            && self.fullness.elsewhere.has_victims
-            && !self.is_replica()
-            && self.is_far_above_limit()
-    }
-
-    /// Sets what the other cores use.
-    pub fn set_elsewhere(&mut self, elsewhere: Elsewhere) {
-        self.fullness.elsewhere = elsewhere;
-    }
-
-    /// Evicts keys if the node is above `maxmemory`. Shuts the gate for commands that need memory if that is not possible,
-    /// or if the system has no memory to give.
-    pub(crate) fn look_at_memory(&mut self) {
-        let limit = self.engine.settings.maxmemory;
-        self.fullness.is_evicting = false;
-        self.engine.keyspace.follow_time();
-        self.engine.facts.room = (limit != 0).then(|| self.room_to_reserve(limit));
-        if limit == 0 && !self.engine.gates.out_of_memory && !self.system_is_short {
-            return;
-        }
-        let unused = self.engine.settings.victims.map_or(0, |_| self.fullness.unused);
-        let excess = self.used_by_node() + unused - limit as i64;
-        let used = self.engine.keyspace.used_memory();
-        if self.fullness.merit.is_none_or(|(_, then)| used - then > then.abs() / GROWN) {
-            self.look_at_victims();
+    /// Evicts keys if the node is above `maxmemory`.
+    pub(super) fn make_room(&mut self, mut step: Step<'_>) -> Room {
+        let (limit, victims) = (step.engine.settings.maxmemory as i64, step.engine.settings.victims);
+        let excess = step.used + victims.map_or(0, |_| self.unused) - limit;
+        let of_keys = step.engine.keyspace.used_memory();
+        self.is_evicting = false;
+        if self.merit.is_none_or(|(_, then)| of_keys - then > then.abs() / GROWN) {
+            self.look_at_victims(&mut step);
         }
         if excess <= 0 {
-            (self.fullness.least_used, self.fullness.left_at, self.fullness.waits_for) = (None, None, None);
+            (self.least_used, self.left_at, self.waits_for) = (None, None, None);
             // Keys that come from here on may be such that can go.
-            self.fullness.has_no_victims = false;
+            self.has_no_victims = false;
         }
-        let is_full = limit != 0 && excess > 0 && !self.evict(excess, limit as i64);
-        self.engine.gates.out_of_memory = self.system_is_short || is_full;
+        match limit != 0 && excess > 0 {
+            true => self.evict(step, excess, limit),
+            false => Room::ACCEPT,
+        }
     }
 
-    /// Returns how many bytes a command may take at once. Where keys are evicted, half of the limit can be made free.
-    fn room_to_reserve(&self, limit: u64) -> u64 {
-        let free = (limit as i64 - self.used_by_node()).max(0) as u64;
-        self.engine.settings.victims.map_or(free, |_| free.max(limit / 2))
-    }
-
-    /// Evicts keys that use so many bytes. Returns false if commands that need memory have to be refused.
-    fn evict(&mut self, excess: i64, limit: i64) -> bool {
-        let used = self.used_by_node();
-        let Core { engine, locks, fullness, .. } = self;
+    /// Evicts this core's part of `excess` bytes.
+    fn evict(&mut self, Step { engine, locks, used, .. }: Step<'_>, excess: i64, limit: i64) -> Room {
         let replication = &engine.facts.replication;
         // With sync commit, a replica has to keep what it has acknowledged.
         let is_copy = engine.gates.sync == engine::SyncGate::Replica;
         if replication.is_replica && (is_copy || engine.config.replica_ignore_maxmemory()) {
-            return true;
+            return Room::ACCEPT;
         }
-        let Some(victims) = engine.settings.victims else { return false };
+        let Some(victims) = engine.settings.victims else { return Room::REFUSE };
         // While a script or a transaction runs, or writes wait, nothing may change.
         let is_held = engine.gates.hold_writes() || engine.awaits_term();
         if replication.loading || is_held || engine.has_script() || locks.exclusive() {
-            return true;
+            return Room::ACCEPT;
         }
-        let (elsewhere, is_far) = (fullness.elsewhere, excess > limit / FAR_ABOVE);
+        let (elsewhere, is_far) = (self.elsewhere, excess > limit / FAR_ABOVE);
         let (now_ms, before) = (engine.now.unix_ms(), engine.keyspace.used_memory());
-        let (merit, overrun) = (fullness.merit.map(|(merit, _)| merit), fullness.overrun(used, limit));
+        let (merit, overrun) = (self.merit.map(|(merit, _)| merit), self.overrun(used, limit));
         if engine.may_free_removed() && overrun <= 0 {
             // Flushed keys make room as soon as the snapshot has written them.
-            return true;
+            return Room::ACCEPT;
         }
-        let bar = fullness.bar(victims, now_ms);
-        let are_worse = merit.is_some_and(|merit| merit < bar) && !fullness.has_no_victims;
+        let bar = self.bar(victims, now_ms);
+        let are_worse = merit.is_some_and(|merit| merit < bar) && !self.has_no_victims;
         if are_worse && overrun <= 0 {
-            fullness.leave_to_others(used);
-            return true;
+            self.leave_to_others(used);
+            return Room::ACCEPT;
         }
         let have_as_good = merit.is_none_or(|merit| elsewhere.merit >= victims.bar(merit, now_ms));
         let is_shared = is_far && elsewhere.has_victims && have_as_good && !are_worse;
-        if is_shared && fullness.waits_for == Some(elsewhere.used) {
-            return true;
+        if is_shared && self.waits_for == Some(elsewhere.used) {
+            return Room::ACCEPT;
         }
         let (wanted, bar) = match () {
             () if are_worse => (overrun.min(excess), 0),
@@ -330,7 +283,7 @@ impl Core {
         engine.look_at_audience();
         let tenacity = engine.config.maxmemory_eviction_tenacity();
         let budget = match is_far {
-            true if fullness.is_heard && overrun <= 0 => HEARD_STEPS,
+            true if self.is_heard && overrun <= 0 => HEARD_STEPS,
             true => FAR_ABOVE_US * STEPS_IN_A_US as usize,
             false => steps(tenacity),
         };
@@ -352,19 +305,37 @@ impl Core {
         facts.totals.evicted += evicted.keys;
         let freed = before - keyspace.used_memory();
         let is_enough = freed >= wanted;
-        fullness.waits_for = (is_enough && wanted < excess).then_some(elsewhere.used);
-        fullness.has_no_victims = evicted.found_none;
-        fullness.merit = evicted.merit.map(|merit| (merit, before - freed)).or(fullness.merit);
-        fullness.is_evicting = !is_enough && !evicted.found_none;
+        self.waits_for = (is_enough && wanted < excess).then_some(elsewhere.used);
+        self.has_no_victims = evicted.found_none;
+        self.merit = evicted.merit.map(|merit| (merit, before - freed)).or(self.merit);
+        self.is_evicting = !is_enough && !evicted.found_none;
         let is_left_to_others = !is_enough && evicted.found_none && elsewhere.has_victims;
-        fullness.needs_others |= fullness.waits_for.is_some() || is_left_to_others;
-        self.engine.after_removals();
-        self.note_event(LatencyEvent::EvictionCycle);
-        self.note_evicted(freed);
-        // Clients that keep these keys in their caches hear of it before they get any later reply.
-        self.fullness.is_heard = self.pass_on_eviction();
+        self.needs_others |= self.waits_for.is_some() || is_left_to_others;
+        engine.after_removals();
         let may_find_more = !(evicted.found_none || evicted.are_rare && overrun > 0);
-        is_enough || may_find_more || is_left_to_others && !is_far
+        Room { is_full: !(is_enough || may_find_more || is_left_to_others && !is_far), freed: Some(freed) }
+    }
+
+    /// Returns the least merit of keys that this core may evict, in view of the victims of other cores.
+    fn bar(&self, victims: Victims, now_ms: u64) -> u64 {
+        match self.elsewhere {
+            Elsewhere { has_victims: false, .. } => 0,
+            Elsewhere { merit: UNKNOWN, .. } if victims.worth != Worth::Chance => UNKNOWN,
+            Elsewhere { merit, .. } => victims.bar(merit, now_ms),
+        }
+    }
+
+    /// Returns by how many bytes the node has outgrown its leeway since it was last within the limit. It uses `used` bytes.
+    fn overrun(&mut self, used: i64, limit: i64) -> i64 {
+        let least = *self.least_used.insert(self.least_used.map_or(used, |least| least.min(used)));
+        used - least - (limit / LEEWAY).max(LEEWAY_BYTES)
+    }
+
+    /// Has the other cores woken for their better victims, unless they know all of it: cores that wait for a third one
+    /// would wake each other for ever.
+    fn leave_to_others(&mut self, used: i64) {
+        let now = (used, self.elsewhere.merit);
+        self.needs_others |= self.left_at.replace(now) != Some(now);
     }
 }
 

@@ -3,5 +3,6 @@
 pub(crate) mod background;
 pub(crate) mod client_memory;
 pub(crate) mod evict;
+mod limit;
 pub(crate) mod missed;
 pub(crate) mod waste;

@@ -6,8 +6,7 @@
 //! 1. A core looks at the size of the process each second, and whenever it has evicted a small part of its keys.
 //! 2. While much is wasted, each evicted byte is paid for with a step of defragmentation, at the end of the turn.
 
-use crate::core::Core;
-use commands::LatencyEvent;
+use engine::Engine;
 
 /// Memory that the process may take beyond its keys and clients: its program, threads and tables.
 pub(crate) const PROCESS_BYTES: i64 = 64 << 20;
@@ -32,54 +31,44 @@ pub(crate) struct Waste {
     owed: usize,
 }
 
-impl Core {
-    /// Has records moved together if the process, which takes `resident` bytes, wastes much.
-    pub(crate) fn look_at_waste(&mut self, resident: i64) {
-        let used = self.used_by_node();
-        let (waste, wasted) = (&mut self.waste, resident - used - PROCESS_BYTES);
-        (waste.is_much, waste.lowest, waste.evicted) = (wasted > used / MUCH, waste.lowest.min(wasted), 0);
-        self.engine.keyspace.set_thrifty(waste.is_much && self.engine.settings.maxmemory != 0);
-        if !waste.is_much {
+impl Waste {
+    /// Has records moved together if the process wastes much. It takes `resident` bytes, of which the cores use `used`.
+    pub fn handle_resident(&mut self, resident: i64, used: i64, engine: &mut Engine) {
+        let wasted = resident - used - PROCESS_BYTES;
+        (self.is_much, self.lowest, self.evicted) = (wasted > used / MUCH, self.lowest.min(wasted), 0);
+        engine.keyspace.set_thrifty(self.is_much && engine.settings.maxmemory != 0);
+        if !self.is_much {
             return;
         }
-        if wasted - waste.lowest > used / (2 * MUCH) {
-            waste.lowest = wasted;
-            self.engine.keyspace.expect_sparse_pages();
+        if wasted - self.lowest > used / (2 * MUCH) {
+            self.lowest = wasted;
+            engine.keyspace.expect_sparse_pages();
         }
-        self.engine.keyspace.gather_large(self.engine.facts.node.shell.is_sparse);
+        engine.keyspace.gather_large(engine.facts.node.shell.is_sparse);
     }
 
-    /// Notes that keys of so many bytes were evicted.
-    pub(crate) fn note_evicted(&mut self, bytes: i64) {
-        self.waste.evicted += bytes;
-        if self.waste.evicted >= LOOK_AFTER_BYTES.max(self.engine.keyspace.used_memory() / LOOK_AFTER) {
-            let shell = self.engine.facts.node.shell;
-            self.look_at_waste((shell.resident_bytes)() as i64);
-            if self.waste.is_much {
+    /// Notes that keys of so many bytes were evicted, after which the cores use `used` bytes.
+    pub fn handle_evicted(&mut self, bytes: i64, used: i64, engine: &mut Engine) {
+        self.evicted += bytes;
+        if self.evicted >= LOOK_AFTER_BYTES.max(engine.keyspace.used_memory() / LOOK_AFTER) {
+            let shell = engine.facts.node.shell;
+            self.handle_resident((shell.resident_bytes)() as i64, used, engine);
+            if self.is_much {
                 (shell.give_memory_back)();
             }
         }
-        if self.waste.is_much {
-            self.waste.owed += usize::try_from(bytes).unwrap_or(0);
+        if self.is_much {
+            self.owed += usize::try_from(bytes).unwrap_or(0);
         }
     }
 
-    /// Does some of the defragmentation that eviction owes. Returns whether there is more.
-    pub(crate) fn pay_for_eviction(&mut self) -> bool {
-        if self.waste.owed < LEAST_STEPS || self.locks.exclusive() {
-            return false;
-        }
-        let steps = self.waste.owed.min(MOST_STEPS);
-        self.waste.owed = if self.defragment(steps) { 0 } else { self.waste.owed - steps };
-        self.waste.owed >= LEAST_STEPS
+    /// Returns how many steps of defragmentation this turn should take, if any.
+    pub fn due_steps(&self) -> Option<usize> {
+        (self.owed >= LEAST_STEPS).then(|| self.owed.min(MOST_STEPS))
     }
 
-    /// Goes on with defragmentation for about so many steps. Returns whether the round is over, or none is needed.
-    pub(crate) fn defragment(&mut self, steps: usize) -> bool {
-        let locks = &self.locks;
-        self.engine.begin_measuring();
-        let progress = self.engine.keyspace.defragment(steps, |slot| !locks.is_held(slot));
-        self.note_event(LatencyEvent::DefragmentCycle);
-        progress.done
+    /// Notes that so many steps were taken. Nothing is owed once the round `is_over`.
+    pub fn handle_defragmented(&mut self, steps: usize, is_over: bool) {
+        self.owed = if is_over { 0 } else { self.owed - steps };
     }
 }

@@ -57,6 +57,11 @@ impl Core {
         let has_pushes = self.has_pushes() || self.pushes.has_delivered();
         let sends = !self.replying.is_empty() || !self.outputs.is_empty() || !self.messages.is_empty();
         let goes_on = self.is_due_in_order() || !self.runnable.is_empty() || self.hearing.has_more();
-        has_pushes || sends || goes_on || self.has_leavers() || self.fullness.needs_others
+        has_pushes
+            || sends
+            || goes_on
+            || self.has_leavers()
+            || self.eviction.needs_others()
+            || self.clients.needs_others()
     }
 }

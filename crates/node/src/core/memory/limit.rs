@@ -1,0 +1,137 @@
+//! Counts the memory of a core, and joins the core to eviction (`evict.rs`) and to the defragmentation that follows it (`waste.rs`).
+
+use super::background::CORE_BYTES;
+use super::evict::{Elsewhere, Eviction, Step};
+use crate::core::Core;
+use commands::{LatencyEvent, Session};
+
+impl Core {
+    /// Returns whether `maxmemory` is set, so that the cores have to know of each other.
+    pub fn has_memory_limit(&self) -> bool {
+        self.engine.settings.maxmemory != 0
+    }
+
+    /// Returns how many bytes the core uses, as far as they count for `maxmemory`.
+    pub fn used_memory(&self) -> i64 {
+        let facts = &self.engine.facts;
+        let of_search = facts.indexes.memory() + if self.id == 0 { facts.node.cursors.memory() } else { 0 };
+        let of_clients = self.client_memory().total - self.clients.excused;
+        self.engine.keyspace.used_memory() + of_search as i64 + of_clients + CORE_BYTES
+    }
+
+    fn used_by_node(&self) -> i64 {
+        self.used_memory() + self.eviction.elsewhere().used
+    }
+
+    /// Returns the merit of this core's next victims, unless it has no key that can be evicted. Higher is better.
+    pub fn merit_of_victims(&self) -> Option<u64> {
+        self.eviction.merit()
+    }
+
+    /// Sets what the other cores use.
+    pub fn set_elsewhere(&mut self, elsewhere: Elsewhere) {
+        self.eviction.handle_elsewhere(elsewhere);
+    }
+
+    /// Returns whether the other cores have to be woken, so that they evict keys or clients of theirs.
+    pub fn take_need_of_others(&mut self) -> bool {
+        self.eviction.poll_need_of_others() | self.clients.poll_need_of_others()
+    }
+
+    /// Returns whether keys may have to be evicted soon.
+    pub(crate) fn is_near_limit(&self) -> bool {
+        self.has_memory_limit()
+            && self.eviction.is_near(self.used_by_node(), self.engine.settings.maxmemory as i64)
+    }
+
+    /// Returns whether the node is so far above its limit that eviction takes precedence over commands.
+    pub(crate) fn is_far_above_limit(&self) -> bool {
+        let settings = &self.engine.settings;
+        settings.victims.is_some()
+            && self.eviction.is_far_above(self.used_by_node(), settings.maxmemory as i64)
+    }
+
+    /// Returns whether a client's next command has to wait until the other cores have had a turn to evict keys. As in Redis, a cache
+    /// then hears of the keys that its large write has displaced before it gets a later reply.
+    #[inline]
+    pub(crate) fn awaits_eviction(&self, session: &Session) -> bool {
+        session.tracker.is_some()
+            && !session.may_publish
+            && self.eviction.elsewhere().has_victims
+            && !self.is_replica()
+            && self.is_far_above_limit()
+    }
+
+    fn eviction_step(&mut self) -> (&mut Eviction, Step<'_>) {
+        let (used, others) = (self.used_by_node(), self.homes.holders() & !(1 << self.id));
+        (&mut self.eviction, Step { engine: &mut self.engine, locks: &self.locks, used, others })
+    }
+
+    /// Brings up to date the merit of this core's victims, and its part of `maxmemory`.
+    pub(crate) fn review_eviction(&mut self) {
+        let (eviction, mut step) = self.eviction_step();
+        eviction.look_at_victims(&mut step);
+        eviction.measure_room(step);
+    }
+
+    /// Takes the size of the process into account, once a second.
+    pub(crate) fn look_at_process(&mut self) {
+        let (resident, limit) = (self.engine.facts.process.rss as i64, self.engine.settings.maxmemory as i64);
+        let facts = &self.engine.facts.replication;
+        let backlog = facts.backlog.map_or(0, |(_, length)| length);
+        let journal = facts.persistence.journal.as_ref().map_or(0, |journal| journal.buffered);
+        // The clients of the other cores wait for the same disk and the same replicas.
+        let waiting =
+            (backlog + facts.queued + journal) as i64 + self.clients.excused * i64::from(self.cores);
+        self.eviction.handle_resident(resident - waiting, limit);
+        self.waste.handle_resident(resident, self.used_by_node(), &mut self.engine);
+    }
+
+    /// Evicts keys if the node is above `maxmemory`. Shuts the gate for commands that need memory if that is not possible,
+    /// or if the system has no memory to give.
+    pub(crate) fn look_at_memory(&mut self) {
+        let limit = self.engine.settings.maxmemory;
+        self.engine.keyspace.follow_time();
+        self.engine.facts.room = (limit != 0).then(|| self.room_to_reserve(limit));
+        if limit == 0
+            && !self.engine.gates.out_of_memory
+            && !self.system_is_short
+            && !self.eviction.is_evicting()
+        {
+            return;
+        }
+        let (eviction, step) = self.eviction_step();
+        let room = eviction.make_room(step);
+        if let Some(freed) = room.freed {
+            self.note_event(LatencyEvent::EvictionCycle);
+            self.waste.handle_evicted(freed, self.used_by_node(), &mut self.engine);
+            // Clients that keep these keys in their caches hear of it before they get any later reply.
+            let is_heard = self.pass_on_eviction();
+            self.eviction.handle_heard(is_heard);
+        }
+        self.engine.gates.out_of_memory = self.system_is_short || room.is_full;
+    }
+
+    /// Returns how many bytes a command may take at once. Where keys are evicted, half of the limit can be made free.
+    fn room_to_reserve(&self, limit: u64) -> u64 {
+        let free = (limit as i64 - self.used_by_node()).max(0) as u64;
+        self.engine.settings.victims.map_or(free, |_| free.max(limit / 2))
+    }
+
+    /// Does some of the defragmentation that eviction owes. Returns whether there is more.
+    pub(crate) fn pay_for_eviction(&mut self) -> bool {
+        let Some(steps) = self.waste.due_steps().filter(|_| !self.locks.exclusive()) else { return false };
+        let is_over = self.defragment(steps);
+        self.waste.handle_defragmented(steps, is_over);
+        self.waste.due_steps().is_some()
+    }
+
+    /// Goes on with defragmentation for about so many steps. Returns whether the round is over, or none is needed.
+    pub(crate) fn defragment(&mut self, steps: usize) -> bool {
+        let locks = &self.locks;
+        self.engine.begin_measuring();
+        let progress = self.engine.keyspace.defragment(steps, |slot| !locks.is_held(slot));
+        self.note_event(LatencyEvent::DefragmentCycle);
+        progress.done
+    }
+}
