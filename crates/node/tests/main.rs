@@ -9,6 +9,7 @@ mod busy_script;
 mod bystanders;
 mod clients;
 mod divide;
+mod eviction;
 mod field_expiries;
 mod held;
 mod hold;

@@ -248,7 +248,7 @@ fn a_cache_hears_of_what_its_write_has_evicted_between_that_reply_and_the_next()
     for case in 0..8 {
         let bit = |at: u8| case >> at & 1;
         let limit =
-            ["--cluster-enabled", "no", "--maxmemory", "3mb", "--maxmemory-policy", "volatile-random"];
+            ["--cluster-enabled", "no", "--maxmemory", "2mb", "--maxmemory-policy", "volatile-random"];
         let mut node = Node::started_with(2, None, &limit);
         node.shares_memory = true;
         let (client, large, volatile) = (bit(0), key_of(bit(1), "large"), key_of(bit(2), "v"));

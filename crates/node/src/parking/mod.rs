@@ -65,6 +65,8 @@ pub struct MovingSlices {
     /// Which slices they are, one bit each.
     pub(crate) numbers: u64,
     pub(crate) slices: Vec<engine::Slice>,
+    /// The bytes that the sender goes on counting for `maxmemory`.
+    pub(crate) bytes: i64,
     pub(crate) waiters: Waiters,
     pub(crate) jobs: SliceJobs,
     /// No change of these keys has a higher log number.

@@ -348,7 +348,7 @@ impl Node {
     fn share_memory(&mut self, number: u8) {
         let others = || self.cores.iter().filter(|core| core.id() != number);
         let merit = others().filter_map(Core::merit_of_victims).max();
-        let used = others().map(Core::used_memory).sum();
+        let used = others().map(Core::counted_memory).sum();
         let elsewhere = node::Elsewhere { used, has_victims: merit.is_some(), merit: merit.unwrap_or(0) };
         self.cores[usize::from(number)].set_elsewhere(elsewhere);
     }

@@ -26,6 +26,7 @@ use super::active_cores::LoadWatch;
 use super::encrypted::{End, Handshakes, Link, Links};
 use super::lines::Lines;
 use super::load::Load;
+use super::memory_ledger::MemoryAccount;
 use super::memory_watch::MemoryWatch;
 use super::snapshot_pace::SnapshotPace;
 use crate::admin_port::Asker;
@@ -100,6 +101,7 @@ pub struct App {
 #[derive(Default)]
 pub struct State {
     turn_begun: bool,
+    account: MemoryAccount,
     mail: bool,
     /// Messages that were taken from the rings, until the core has done what stands before them in the order.
     taken: Vec<(u8, Message)>,
@@ -181,17 +183,11 @@ impl App {
 
     /// Tells the other cores how much memory this one uses, and learns the same of them. Returns how much all of them use.
     fn exchange_memory(&mut self) -> i64 {
-        let (used, merit) = (self.core.used_memory(), self.core.merit_of_victims());
-        let me = usize::from(self.core.id());
-        let elsewhere = self.lines.exchange_memory(me, used, merit.is_some(), merit.unwrap_or(0));
-        self.core.set_elsewhere(elsewhere);
-        if self.core.has_client_limit() {
-            let clients = self.core.client_memory();
-            self.core.set_clients_elsewhere(self.lines.exchange_client_memory(me, clients));
-        } else {
-            self.lines.forget_client_memory(me);
-            self.core.set_clients_elsewhere(node::ClientMemory::default());
-        }
+        let (core, account, ledger) = (&mut *self.core, &mut self.state.account, self.lines.memory());
+        let (used, clients) = (core.counted_memory(), core.has_client_limit().then(|| core.client_memory()));
+        let elsewhere = account.exchange(ledger, core.id(), used, core.merit_of_victims());
+        core.set_elsewhere(elsewhere);
+        core.set_clients_elsewhere(account.exchange_clients(ledger, core.id(), clients));
         used + elsewhere.used
     }
 
@@ -704,6 +700,11 @@ impl CoreApp for App {
         self.post();
         self.count_connections(io);
         self.lines.set_changes(io.core(), self.core.changes());
+        let to_evict = self.core.take_need_of_others();
+        if self.mesh.cores() > 1 && (to_evict != 0 || self.core.has_memory_limit() || self.core.is_parked()) {
+            // Other cores must not evict the same bytes again, and a parked core may have no further turn.
+            self.exchange_memory();
+        }
         let was_behind = self.is_control_behind();
         // What a client has published leaves before the client's next commands do.
         self.push_control();
@@ -720,11 +721,7 @@ impl CoreApp for App {
         self.push_log();
         let sleepers = slot::ones(self.mesh.publish()).filter(|_| !is_planted(Bug::SenderWakesNobody));
         sleepers.for_each(|peer| io.peer_wake(peer.into()));
-        if self.core.take_need_of_others() {
-            self.exchange_memory();
-            let me = io.core();
-            (0..self.mesh.cores()).filter(|&peer| peer != me).for_each(|peer| io.peer_wake(peer));
-        }
+        slot::ones(to_evict).for_each(|peer| io.peer_wake(peer.into()));
         if self.desk.has_work() {
             self.work_at_desk(io);
         }

@@ -1,15 +1,13 @@
 //! Counters and flags that each core shows to all other threads without a message. Each core has a line of its own, and
 //! no other core writes there (rule R11).
 
-use node::{BusLoad, ClientMemory, Elsewhere};
+use super::memory_ledger::MemoryLedger;
+use node::BusLoad;
 use replication::sync::Confirmed;
 use replication::Commit;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicU8, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::task::{Poll, Waker};
-
-/// Smaller changes of a core's memory are not told to the others, bytes.
-const MEMORY_STEP: u64 = 4 << 10;
 
 /// The counters and flags of one core, on a cache line of their own.
 #[derive(Default)]
@@ -24,16 +22,6 @@ struct Line {
     changes: AtomicU64,
     /// How many clients have commands under way; `i64::MAX` while the core has other work.
     unfinished: AtomicI64,
-    /// Bytes that count for `maxmemory`.
-    used_memory: AtomicI64,
-    /// Whether no key of the core can be evicted.
-    has_no_victims: AtomicBool,
-    /// How good it is that the core's next victims go.
-    merit_of_victims: AtomicU64,
-    /// Bytes that the core's clients take.
-    client_memory: AtomicI64,
-    /// Bytes that the greediest of them takes, of those that may be closed.
-    greediest_client: AtomicI64,
     /// The lowest log number for which a reply of the core waits, if one does.
     awaited_commit: AtomicU64,
     /// How many replies of the core have had to wait for the disk.
@@ -78,6 +66,7 @@ impl WaitingCores {
 /// The lines of all cores, and what the hub shows them.
 pub struct Lines {
     lines: Box<[Line]>,
+    memory: MemoryLedger,
     is_log_behind: AtomicBool,
     bus_load: AtomicU8,
     is_snapshot_urgent: AtomicBool,
@@ -101,6 +90,7 @@ impl Lines {
     pub fn new(cores: usize, unix_path: String) -> Lines {
         Lines {
             lines: (0..cores).map(|_| Line { unfinished: i64::MAX.into(), ..Line::default() }).collect(),
+            memory: MemoryLedger::default(),
             is_log_behind: false.into(),
             bus_load: (BusLoad::KeepsUp as u8).into(),
             is_snapshot_urgent: false.into(),
@@ -306,59 +296,9 @@ impl Lines {
         self.lines.iter().map(|line| line.changes.load(Ordering::Relaxed)).sum()
     }
 
-    /// Returns how many bytes of all cores count for `maxmemory`.
-    pub fn used_memory(&self) -> u64 {
-        self.lines.iter().map(|line| line.used_memory.load(Ordering::Relaxed)).sum::<i64>().max(0) as u64
-    }
-
-    /// Sets how many bytes of a core count for `maxmemory`, whether it may have keys that can be evicted, and the merit
-    /// of these. Returns the same of all other cores.
-    pub fn exchange_memory(&self, core: usize, used: i64, has_victims: bool, merit: u64) -> Elsewhere {
-        let line = &self.lines[core];
-        tell_if_far(&line.used_memory, used);
-        if line.has_no_victims.load(Ordering::Relaxed) == has_victims {
-            line.has_no_victims.store(!has_victims, Ordering::Relaxed);
-        }
-        if line.merit_of_victims.load(Ordering::Relaxed) != merit {
-            line.merit_of_victims.store(merit, Ordering::Relaxed);
-        }
-        let others = || self.lines.iter().enumerate().filter(|(other, _)| *other != core);
-        let with_victims = others().filter(|(_, line)| !line.has_no_victims.load(Ordering::Relaxed));
-        let merit = with_victims.map(|(_, line)| line.merit_of_victims.load(Ordering::Relaxed)).max();
-        Elsewhere {
-            used: others().map(|(_, line)| line.used_memory.load(Ordering::Relaxed)).sum(),
-            has_victims: merit.is_some(),
-            merit: merit.unwrap_or(0),
-        }
-    }
-
-    /// Sets what the clients of a core take. Returns what those of all other cores take.
-    pub fn exchange_client_memory(&self, core: usize, here: ClientMemory) -> ClientMemory {
-        let line = &self.lines[core];
-        tell_if_far(&line.client_memory, here.total);
-        if line.greediest_client.load(Ordering::Relaxed) != here.greediest {
-            line.greediest_client.store(here.greediest, Ordering::Release);
-        }
-        let mut elsewhere = ClientMemory::default();
-        for (other, line) in self.lines.iter().enumerate().filter(|(other, _)| *other != core) {
-            // In this order: otherwise a client that has just been closed would be in the sum, and not be the greediest.
-            let greediest = line.greediest_client.load(Ordering::Acquire);
-            // Of equal clients, those of the lower core go first. Otherwise each core would close enough for the whole node.
-            let head_start = i64::from(other < core && greediest > 0);
-            elsewhere.greediest = elsewhere.greediest.max(greediest + head_start);
-            elsewhere.total += line.client_memory.load(Ordering::Relaxed);
-        }
-        elsewhere
-    }
-
-    /// Takes back what a core has told of its clients, so that a later limit does not begin with old figures.
-    pub fn forget_client_memory(&self, core: usize) {
-        let line = &self.lines[core];
-        for known in [&line.client_memory, &line.greediest_client] {
-            if known.load(Ordering::Relaxed) != 0 {
-                known.store(0, Ordering::Release);
-            }
-        }
+    /// Returns what the cores tell each other of their memory.
+    pub fn memory(&self) -> &MemoryLedger {
+        &self.memory
     }
 
     /// Counts a tick of a core.
@@ -391,12 +331,5 @@ impl Lines {
     pub fn all_quiet(&self) -> bool {
         let unfinished = self.lines.iter().map(|line| line.unfinished.load(Ordering::Acquire));
         unfinished.fold(0, i64::saturating_add) <= 0
-    }
-}
-
-/// Tells the other cores of a number of bytes, if it is far from what they know.
-fn tell_if_far(known: &AtomicI64, bytes: i64) {
-    if known.load(Ordering::Relaxed).abs_diff(bytes) >= MEMORY_STEP {
-        known.store(bytes, Ordering::Relaxed);
     }
 }

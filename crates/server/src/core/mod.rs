@@ -5,6 +5,7 @@ mod app;
 pub(crate) mod encrypted;
 pub(crate) mod lines;
 mod load;
+mod memory_ledger;
 pub(crate) mod memory_watch;
 mod owner;
 mod snapshot_pace;

@@ -113,11 +113,16 @@ impl Core {
             if numbers == 0 {
                 continue;
             }
+            let before = self.counted_memory();
+            let slices = ones(numbers).map(|slice| self.engine.give_slice(slice)).collect();
+            let bytes = before - self.counted_memory();
+            self.eviction.handle_moved(bytes);
             let moving = MovingSlices {
                 numbers,
                 jobs: self.searches.give_jobs(numbers),
                 waiters: self.waiters.split_off(|slot| numbers & 1 << home_of(slot, cores) != 0),
-                slices: ones(numbers).map(|slice| self.engine.give_slice(slice)).collect(),
+                slices,
+                bytes,
                 highest: self.engine.log.floor(),
             };
             self.homes.set(numbers, core);
@@ -125,9 +130,10 @@ impl Core {
         }
     }
 
-    fn take_slices(&mut self, MovingSlices { numbers, slices, waiters, jobs, highest }: MovingSlices) {
+    fn take_slices(&mut self, MovingSlices { numbers, slices, bytes, waiters, jobs, highest }: MovingSlices) {
         self.engine.log.raise(highest);
         slices.into_iter().for_each(|slice| self.engine.take_slice(slice));
+        self.eviction.handle_moved(-bytes);
         if !is_planted(Bug::SliceLeavesWaiters) {
             self.waiters.merge(waiters);
         }

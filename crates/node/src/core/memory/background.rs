@@ -6,6 +6,7 @@
 //!
 //! Nothing here touches a slot that is locked or lent (rule R11).
 
+use super::evict::startup_memory;
 use super::missed::Missed;
 use crate::connection::Connection;
 use crate::core::replication::hand_over::is_shown_blocked;
@@ -37,9 +38,6 @@ const TIMEOUT_EVERY_MS: u64 = 1_000;
 
 /// Bytes that the system must have left for commands that need memory: more than a core uses from tick to tick.
 const SYSTEM_RESERVE: usize = 64 << 20;
-
-/// The memory of a core without any key, about. It counts as used, as in Redis.
-pub(crate) const CORE_BYTES: i64 = 1 << 20;
 
 /// When what was done last.
 #[derive(Debug, Default)]
@@ -377,7 +375,7 @@ impl Core {
         totals.client_memory = buffers;
         totals.used_memory = used + self.clients.excused;
         totals.excused_memory = self.clients.excused;
-        totals.startup_memory = CORE_BYTES;
+        totals.startup_memory = startup_memory(self.id);
     }
 }
 

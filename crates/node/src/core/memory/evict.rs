@@ -9,6 +9,9 @@
 //! than another's wakes the others and leaves eviction to them. If memory keeps growing, because they are slow or stuck, it
 //! evicts its own keys all the same. Far below the limit no core looks at its victims.
 //!
+//! The cores read each other's bytes at different moments. So bytes that move with a slice or a loan stay in the sender's part of the
+//! sum: no core can see them twice, or miss them. A parked core has no victims, and leaves eviction to the others.
+//!
 //! Victims that are rare are searched for in steps. Commands that need memory run meanwhile, until the leeway is used up.
 //!
 //! The allocator takes more than the keys need, because blocks of freed values stay between others. If the whole process is
@@ -19,7 +22,7 @@
 //!
 //! As in Redis, a node may be above its limit for a while: eviction that takes long is done in steps, beside the commands.
 
-use super::background::{may_remove, CORE_BYTES};
+use super::background::may_remove;
 use super::waste::PROCESS_BYTES;
 use crate::locks::Locks;
 use commands::{write_command, Removal};
@@ -52,6 +55,19 @@ const NEAR: i64 = 4;
 
 /// Keys make room for what nobody uses up to this part of `maxmemory`.
 const MOST_UNUSED: i64 = 5;
+
+/// The memory of a node without any key. It counts as used, as in Redis, and is the same for any number of cores, so that a limit
+/// holds the same keys on every machine.
+const NODE_BYTES: i64 = 1 << 20;
+
+/// Returns a core's part of [`NODE_BYTES`].
+pub(super) fn startup_memory(core: u8) -> i64 {
+    if core == 0 {
+        NODE_BYTES
+    } else {
+        0
+    }
+}
 
 /// What the other cores use, and may give.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -95,6 +111,10 @@ impl Room {
 #[derive(Debug, Default)]
 pub(crate) struct Eviction {
     elsewhere: Elsewhere,
+    /// Whether slices were moving when `elsewhere` was read. No core shows the victims of a slice that is on its way.
+    may_miss_victims: bool,
+    /// Bytes that have left this core with slices, less those that have come.
+    moved: i64,
     /// Bytes of the process that no core uses, as far as keys have to make room for them.
     unused: i64,
     /// Whether this core had no key that could go when it looked last.
@@ -168,8 +188,19 @@ impl Eviction {
         limit != 0 && used + self.unused - limit > limit / FAR_ABOVE
     }
 
-    pub fn handle_elsewhere(&mut self, elsewhere: Elsewhere) {
-        self.elsewhere = elsewhere;
+    /// Returns how many bytes have left this core with slices, less those that have come.
+    pub fn moved(&self) -> i64 {
+        self.moved
+    }
+
+    pub fn handle_elsewhere(&mut self, elsewhere: Elsewhere, are_slices_moving: bool) {
+        (self.elsewhere, self.may_miss_victims) = (elsewhere, are_slices_moving);
+    }
+
+    /// Notes that slices of so many bytes have left, or have come if the number is negative. The core has other victims then.
+    pub fn handle_moved(&mut self, bytes: i64) {
+        self.moved += bytes;
+        (self.merit, self.has_no_victims, self.left_at, self.waits_for) = (None, false, None, None);
     }
 
     /// Takes the size of the process, once a second.
@@ -211,10 +242,9 @@ impl Eviction {
     /// Tells the estimate of misses which part of `maxmemory` is this core's. Each core gets an equal share of what is free.
     pub(super) fn measure_room(&self, Step { engine, used, others, .. }: Step<'_>) {
         let (limit, cores) = (engine.settings.maxmemory as i64, i64::from(others.count_ones()) + 1);
-        let untold = ((cores - 1) * CORE_BYTES - self.elsewhere.used).max(0);
-        let for_keys = (engine.keyspace.used_memory() + (limit - used - untold - self.unused) / cores).max(0);
-        let in_all = i128::from(for_keys) * i128::from(limit)
-            / i128::from((limit - cores * CORE_BYTES).max(for_keys).max(1));
+        let for_keys = (engine.keyspace.used_memory() + (limit - used - self.unused) / cores).max(0);
+        let in_all =
+            i128::from(for_keys) * i128::from(limit) / i128::from((limit - NODE_BYTES).max(for_keys).max(1));
         engine.keyspace.set_room(if limit == 0 { i64::MAX } else { for_keys }, in_all as i64);
     }
 
@@ -239,7 +269,7 @@ impl Eviction {
     }
 
     /// Evicts this core's part of `excess` bytes.
-    fn evict(&mut self, Step { engine, locks, used, .. }: Step<'_>, excess: i64, limit: i64) -> Room {
+    fn evict(&mut self, Step { engine, locks, used, others }: Step<'_>, excess: i64, limit: i64) -> Room {
         let replication = &engine.facts.replication;
         // With sync commit, a replica has to keep what it has acknowledged.
         let is_copy = engine.gates.sync == engine::SyncGate::Replica;
@@ -259,6 +289,14 @@ impl Eviction {
             // Flushed keys make room as soon as the snapshot has written them.
             return Room::ACCEPT;
         }
+        // Victims that may be on their way are a reason to accept commands for a moment, but not to open a shut gate.
+        let may_come = self.may_miss_victims && overrun <= 0 && !engine.gates.out_of_memory;
+        if engine.keyspace.slices() == 0 {
+            if elsewhere.has_victims {
+                self.leave_to_others(used);
+            }
+            return Room { is_full: !elsewhere.has_victims && !may_come, freed: None };
+        }
         let bar = self.bar(victims, now_ms);
         let are_worse = merit.is_some_and(|merit| merit < bar) && !self.has_no_victims;
         if are_worse && overrun <= 0 {
@@ -275,8 +313,10 @@ impl Eviction {
             () if is_shared => (share(excess, limit, before), bar),
             () => (excess, bar),
         };
-        let bytes = match is_far && elsewhere.has_victims && overrun <= 0 {
-            true => wanted.min(1 + limit / UNTOLD),
+        let bytes = match elsewhere.has_victims && overrun <= 0 {
+            true if is_far => wanted.min(1 + limit / UNTOLD),
+            // All other cores may be freeing the same bytes at this moment.
+            true => wanted.min(1 + limit / UNTOLD / i64::from(others.count_ones().max(1))),
             false => wanted,
         };
         engine.begin_measuring();
@@ -312,7 +352,7 @@ impl Eviction {
         let is_left_to_others = !is_enough && evicted.found_none && elsewhere.has_victims;
         self.needs_others |= self.waits_for.is_some() || is_left_to_others;
         engine.after_removals();
-        let may_find_more = !(evicted.found_none || evicted.are_rare && overrun > 0);
+        let may_find_more = may_come || !(evicted.found_none || evicted.are_rare && overrun > 0);
         Room { is_full: !(is_enough || may_find_more || is_left_to_others && !is_far), freed: Some(freed) }
     }
 

@@ -1,7 +1,6 @@
 //! Counts the memory of a core, and joins the core to eviction (`evict.rs`) and to the defragmentation that follows it (`waste.rs`).
 
-use super::background::CORE_BYTES;
-use super::evict::{Elsewhere, Eviction, Step};
+use super::evict::{startup_memory, Elsewhere, Eviction, Step};
 use crate::core::Core;
 use commands::{LatencyEvent, Session};
 
@@ -16,26 +15,35 @@ impl Core {
         let facts = &self.engine.facts;
         let of_search = facts.indexes.memory() + if self.id == 0 { facts.node.cursors.memory() } else { 0 };
         let of_clients = self.client_memory().total - self.clients.excused;
-        self.engine.keyspace.used_memory() + of_search as i64 + of_clients + CORE_BYTES
+        self.engine.keyspace.used_memory() + of_search as i64 + of_clients + startup_memory(self.id)
+    }
+
+    /// Returns this core's part in the node's sum of [`Core::used_memory`]. Keys that move between cores do not change the parts.
+    pub fn counted_memory(&self) -> i64 {
+        self.used_memory() + self.engine.keyspace.moved_memory() + self.eviction.moved()
     }
 
     fn used_by_node(&self) -> i64 {
-        self.used_memory() + self.eviction.elsewhere().used
+        // Right after the start, core 0 may not have told its part.
+        (self.counted_memory() + self.eviction.elsewhere().used).max(startup_memory(0))
     }
 
     /// Returns the merit of this core's next victims, unless it has no key that can be evicted. Higher is better.
     pub fn merit_of_victims(&self) -> Option<u64> {
-        self.eviction.merit()
+        self.eviction.merit().filter(|_| !self.is_parked())
     }
 
     /// Sets what the other cores use.
     pub fn set_elsewhere(&mut self, elsewhere: Elsewhere) {
-        self.eviction.handle_elsewhere(elsewhere);
+        self.eviction.handle_elsewhere(elsewhere, self.is_changing_cores());
     }
 
-    /// Returns whether the other cores have to be woken, so that they evict keys or clients of theirs.
-    pub fn take_need_of_others(&mut self) -> bool {
-        self.eviction.poll_need_of_others() | self.clients.poll_need_of_others()
+    /// Returns the cores that have to be woken, so that they evict keys or clients of theirs, one bit each.
+    #[inline]
+    pub fn take_need_of_others(&mut self) -> u64 {
+        let for_keys = if self.eviction.poll_need_of_others() { self.homes.holders() } else { 0 };
+        let for_clients = if self.clients.poll_need_of_others() { u64::MAX >> (64 - self.cores) } else { 0 };
+        (for_keys | for_clients) & !(1 << self.id)
     }
 
     /// Returns whether keys may have to be evicted soon.
@@ -82,7 +90,7 @@ impl Core {
         let journal = facts.persistence.journal.as_ref().map_or(0, |journal| journal.buffered);
         // The clients of the other cores wait for the same disk and the same replicas.
         let waiting =
-            (backlog + facts.queued + journal) as i64 + self.clients.excused * i64::from(self.cores);
+            (backlog + facts.queued + journal) as i64 + self.clients.excused * i64::from(self.active_cores());
         self.eviction.handle_resident(resident - waiting, limit);
         self.waste.handle_resident(resident, self.used_by_node(), &mut self.engine);
     }

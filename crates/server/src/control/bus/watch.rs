@@ -26,7 +26,7 @@ impl Watch {
 
     /// Returns how many bytes of the cores count for `maxmemory`.
     pub fn used_memory(&self) -> u64 {
-        self.lines.used_memory()
+        self.lines.memory().used()
     }
 }
 
