@@ -42,7 +42,7 @@ fn slices_that_move_change_no_count_and_evict_no_key() {
         }
         assert_eq!((node.cores[0].active_cores(), keys(&node)), (active, before.0));
     }
-    assert_eq!(node.cores.iter().map(Core::used_memory).sum::<i64>(), before.1.iter().sum());
+    assert_eq!(node.cores.iter().map(Core::used_memory).sum::<i64>(), before.1.iter().sum::<i64>());
 }
 
 #[test]
