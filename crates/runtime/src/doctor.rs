@@ -4,6 +4,7 @@
 //! with io_uring allowed, and memory that may be locked for its rings. Each probe asks the machine itself and reports what
 //! it found beside what is needed. Printing is the server's, and so is the choice of an engine.
 
+use crate::data::RingSizes;
 use crate::processors::{Processors, MOST_CORES};
 use crate::{sys, thread};
 use io_uring::{opcode, IoUring, Probe};
@@ -43,8 +44,6 @@ pub struct Needs {
     pub executors: usize,
     /// Clients of the whole node.
     pub max_clients: u64,
-    /// The sizes of each core's ring.
-    pub ring: crate::data::RingSizes,
     /// Connections that may wait to be accepted.
     pub backlog: u32,
 }
@@ -136,7 +135,7 @@ const EXECUTOR_PIECES: u64 = 7;
 const LEAST_MEMLOCK: u64 = 512 << 10;
 
 /// Bytes of locked memory that one core's ring is charged with, where pages have this size.
-fn core_memlock(ring: &crate::data::RingSizes, page_size: u64) -> u64 {
+fn core_memlock(ring: &RingSizes, page_size: u64) -> u64 {
     let page = |bytes: u64| bytes.next_multiple_of(page_size);
     let (submissions, completions) = (u64::from(ring.submissions), u64::from(ring.completions));
     page(submissions * 64)
@@ -167,7 +166,8 @@ fn memlock(needs: &Needs) -> u64 {
 
 fn memlock_with(needs: &Needs, page_size: u64) -> u64 {
     let executor = EXECUTOR_MEMLOCK + EXECUTOR_PIECES * page_size.saturating_sub(SMALL_PAGE);
-    needs.cores.min(MOST_CORES) as u64 * core_memlock(&needs.ring, page_size)
+    let cores = needs.cores.min(MOST_CORES);
+    (0..cores).map(|core| core_memlock(&RingSizes::of_core(core, cores), page_size)).sum::<u64>()
         + needs.executors as u64 * executor
 }
 
@@ -320,8 +320,7 @@ mod tests {
     use super::*;
 
     fn needs() -> Needs {
-        let ring = crate::data::RingSizes::default();
-        Needs { cores: 4, executors: 2, max_clients: 10_000, ring, backlog: 511 }
+        Needs { cores: 4, executors: 2, max_clients: 10_000, backlog: 511 }
     }
 
     #[test]
@@ -359,9 +358,10 @@ mod tests {
     #[test]
     fn locked_memory_counts_cores_and_executors() {
         // 1024 submissions of 64, 4096 completions of 16 with the index array, 512 buffers of 16 bytes.
-        assert_eq!(core_memlock(&needs().ring, 4 << 10), 65_536 + 69_632 + 8_192);
-        assert_eq!(memlock_with(&needs(), 4 << 10), (4 * 140 + 2 * 256) << 10);
+        assert_eq!(core_memlock(&RingSizes::default(), 4 << 10), 65_536 + 69_632 + 8_192);
+        assert_eq!(memlock_with(&needs(), 4 << 10), (4 * 136 + 2 * 256) << 10);
         assert_eq!(memlock_with(&needs(), 64 << 10), (4 * 256 + 2 * 676) << 10);
+        assert!((1..=64).all(|cores| memlock_with(&Needs { cores, ..needs() }, 4 << 10) < 4 << 20));
         let finding = locked_memory(&needs(), 64 << 10).finding;
         let wanted = format!("ulimit -l {}", (memlock(&needs()) >> 10) + 64);
         assert!(finding.mend.contains(&wanted), "{finding:?}");

@@ -4,7 +4,6 @@
 //! cannot be used, with `io-engine uring`. Other findings only make a line in the log.
 
 use config::IoEngine;
-use runtime::data::RingSizes;
 use runtime::doctor::{examine, io_uring_obstacle, Finding, Needs, Obstacle};
 use runtime::processors::Processors;
 use runtime::Engine;
@@ -95,7 +94,7 @@ pub fn check_at_start(wanted: IoEngine, cores: usize) -> Result<Choice, Box<dyn 
 /// Returns what a node with this number of cores needs, with the default numbers of clients and backlog. The engine does
 /// not depend on these two.
 fn needs(cores: usize) -> Needs {
-    Needs { cores, executors: EXECUTORS, max_clients: 10_000, ring: RingSizes::default(), backlog: 511 }
+    Needs { cores, executors: EXECUTORS, max_clients: 10_000, backlog: 511 }
 }
 
 fn one_line(finding: &Finding) -> String {

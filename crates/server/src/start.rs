@@ -13,7 +13,7 @@ use crate::supervision::{self, Supervisor};
 use crate::{admin_port, data_directory, doctor_report, health, listening};
 use commands::facts::NodeFacts;
 use config::{Config, Launch};
-use runtime::data::{Bell, CoreSpec, DataPlane, Listener, LoopConfig};
+use runtime::data::{Bell, CoreSpec, DataPlane, Listener, LoopConfig, RingSizes};
 use runtime::mailbox::Sender;
 use runtime::memory_limit::MemoryLimits;
 use runtime::processors::{Processors, MOST_CORES};
@@ -22,11 +22,11 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Each core receives into so many times 16 KiB. A turn empties the buffers, and where the kernel can fill one in steps, many
-/// small requests share it. More would only be more memory to touch.
-const RECEIVE_BUFFERS: u16 = 128;
-/// Files that a process needs besides those of its clients.
+/// Files that a process needs besides those of its clients, if it has no more than [`FEW_CORES`].
 const FILES_BESIDES_CLIENTS: u64 = 128;
+const FEW_CORES: usize = 4;
+/// Files of a core besides its listeners: its bell, its ring or epoll instance, a timer, and one that a tick reads.
+const FILES_OF_CORE: usize = 4;
 /// Descriptors for the cluster bus: two links for each of 1,000 nodes, and as many of strangers as the bus and its mailbox hold.
 /// Without them nodes.conf could not be saved. `maxclients` is not lowered for them, since a usual cluster needs few.
 const FILES_OF_BUS: u64 = 8192;
@@ -76,7 +76,7 @@ fn run(
     let io = doctor_report::check_at_start(config.io_engine(), cores)?;
     lay_cluster_settings_over(&mut config)?;
     crate::logging::configure(&config);
-    limit_clients(&mut config);
+    limit_clients(&mut config, cores);
     config.set_usable_memory(MemoryLimits::find().usable());
     let mut facts = node_facts(&config, config_file.as_deref(), cores);
     let unwritable = data_directory::why_files_fail(&config);
@@ -130,14 +130,14 @@ fn how_many_cores(config: &Config, processors: &Processors) -> usize {
 }
 
 /// Lowers `maxclients` to what the limit on open files allows, as Redis does.
-fn limit_clients(config: &mut Config) {
-    match clients_allowed(config) {
+fn limit_clients(config: &mut Config, cores: usize) {
+    match clients_allowed(config, cores) {
         Ok(clients) if clients < config.maxclients() => {
             tracing::warn!(
                 "You requested maxclients of {} requiring at least {} max file descriptors. The limit on open files is \
                  lower and cannot be raised so far. maxclients has been reduced to {clients}.",
                 config.maxclients(),
-                u64::from(config.maxclients()) * files_of_client(config) + files_besides_clients(config)
+                u64::from(config.maxclients()) * files_of_client(config) + files_besides_clients(config, cores)
             );
             config.lower_maxclients(clients);
         }
@@ -147,8 +147,8 @@ fn limit_clients(config: &mut Config) {
 }
 
 /// Raises the limit on open files for `maxclients` as far as possible, and returns how many of these clients it allows.
-pub(crate) fn clients_allowed(config: &Config) -> std::io::Result<u32> {
-    let (wanted, besides) = (u64::from(config.maxclients()), files_besides_clients(config));
+pub(crate) fn clients_allowed(config: &Config, cores: usize) -> std::io::Result<u32> {
+    let (wanted, besides) = (u64::from(config.maxclients()), files_besides_clients(config, cores));
     let bus = if config.cluster_enabled() { FILES_OF_BUS } else { 0 };
     let files =
         thread::raise_nofile(wanted * files_of_client(config) + besides + bus)?.saturating_sub(besides);
@@ -160,8 +160,13 @@ fn files_of_client(config: &Config) -> u64 {
     1 + u64::from(config.has_plain_port())
 }
 
-fn files_besides_clients(config: &Config) -> u64 {
-    FILES_BESIDES_CLIENTS + if config.admin_port() == 0 { 0 } else { admin_port::FILES }
+fn files_besides_clients(config: &Config, cores: usize) -> u64 {
+    let shared_ports = [config.port(), config.tls_port(), config.plain_port(), config.tls_plain_port()];
+    let ports =
+        shared_ports.iter().filter(|&&port| port != 0).count() + usize::from(config.cluster_core_ports());
+    let listeners = ports * config.bind().len() + usize::from(config.unixsocket().is_some());
+    let of_cores = cores.saturating_sub(FEW_CORES) * (FILES_OF_CORE + listeners);
+    FILES_BESIDES_CLIENTS + of_cores as u64 + if config.admin_port() == 0 { 0 } else { admin_port::FILES }
 }
 
 fn greet(config: &Config, facts: &NodeFacts, notes: &[String]) {
@@ -206,7 +211,7 @@ fn loops(
         let mut spec = LoopConfig::new(core)?;
         spec.cpu = cpus.get(core).copied();
         spec.registered_files &= !descriptors_only;
-        spec.ring.receive_buffers = RECEIVE_BUFFERS;
+        spec.ring = RingSizes::of_core(core, facts.cores.into());
         spec.listeners = listeners;
         if let (0, Some(path)) = (core, config.unixsocket()) {
             let mode = Some(config.unixsocketperm()).filter(|&mode| mode != 0);

@@ -7,12 +7,14 @@
 //! other, so that the same few lines of memory are used again and again instead of the start of every
 //! buffer in turn. The same memory is then divided into a few large buffers, because the end of a buffer cuts a pipeline in
 //! two. On several cores, each half would pass through the order, and have its replies sent, by itself.
+//! A core may begin with the first part of each, and use more as its traffic grows. The rest takes no memory until then.
 //!
 //! 1. A buffer belongs to the kernel from `publish` until a completion names it without "more to come".
 //! 2. The part that a completion names is not written again before the buffer has been given back.
 //! 3. Nothing is given to the kernel but by `publish`, which runs between turns.
 #![allow(unsafe_code)]
 
+use crate::data::RingSizes;
 use crate::sys::{advise, Advice, Pages};
 use io_uring::types::BufRingEntry;
 use std::io;
@@ -26,6 +28,8 @@ pub(super) const GROUP: u16 = 0;
 
 /// How many buffers there are at most where they are consumed in steps.
 const LARGE_BUFFERS: usize = 8;
+/// If the kernel fills all buffers within so many microseconds, it is offered twice as much of each.
+const QUICK_ROUND_US: u64 = 50_000;
 
 pub(super) struct Buffers {
     /// The ring of entries that the kernel reads. Never unmapped while the io_uring lives: see `drop` there.
@@ -34,6 +38,10 @@ pub(super) struct Buffers {
     /// How many entries the ring has. There may be fewer buffers.
     capacity: u16,
     size: usize,
+    /// How many bytes of each buffer the kernel is offered.
+    offered: usize,
+    /// When the first buffer was last filled, on the monotonic clock.
+    round_us: u64,
     tail: u16,
     published: u16,
     incremental: bool,
@@ -51,25 +59,22 @@ pub(super) struct Received {
 }
 
 impl Buffers {
-    /// Makes and registers `count` buffers (a power of two up to 32768) of `size` bytes.
-    pub(super) fn new(
-        submitter: &io_uring::Submitter<'_>,
-        count: u16,
-        size: usize,
-        incremental: bool,
-    ) -> io::Result<Buffers> {
-        let mut buffers = Buffers::of(count, size)?;
-        // The kernel takes them in turn, so all are touched soon: better now than under the first load. Where it
-        // cannot, it is done then.
-        let _ = advise(buffers.memory.start(), buffers.memory.len(), Advice::Populate);
+    /// Makes and registers the buffers.
+    pub(super) fn new(submitter: &io_uring::Submitter<'_>, sizes: &RingSizes) -> io::Result<Buffers> {
+        let count = sizes.receive_buffers.next_power_of_two();
+        let mut buffers = Buffers::of(count, sizes.receive_buffer_bytes)?;
+        if sizes.first_receive_bytes >= buffers.memory.len() {
+            // The kernel takes them in turn, so all are touched soon: better now than under the first load.
+            let _ = advise(buffers.memory.start(), buffers.memory.len(), Advice::Populate);
+        }
         let address = buffers.entries.start() as u64;
         let register = |flags| {
             // SAFETY: the entries are mapped, zeroed (an empty ring), of `count` entries, and stay mapped
             // until the io_uring is gone.
             unsafe { submitter.register_buf_ring_with_flags(address, count, GROUP, flags) }
         };
-        match incremental && register(INCREMENTAL).is_ok() {
-            true => buffers.make_incremental(),
+        match sizes.incremental_buffers && register(INCREMENTAL).is_ok() {
+            true => buffers.make_incremental(sizes.first_receive_bytes),
             false => register(0)?,
         }
         buffers.offer_all();
@@ -83,6 +88,8 @@ impl Buffers {
             memory: ManuallyDrop::new(Pages::new(usize::from(count) * size)?),
             capacity: count,
             size,
+            offered: size,
+            round_us: 0,
             tail: 0,
             published: 0,
             incremental: false,
@@ -91,11 +98,12 @@ impl Buffers {
     }
 
     /// Notes that the kernel consumes buffers in steps, and makes a few large ones of the same memory.
-    fn make_incremental(&mut self) {
+    fn make_incremental(&mut self, first_bytes: usize) {
         self.incremental = true;
         let joined = self.used.len().div_ceil(LARGE_BUFFERS);
         self.used.truncate(self.used.len() / joined);
         self.size *= joined;
+        self.offered = (first_bytes / self.used.len()).clamp(1, self.size);
     }
 
     fn offer_all(&mut self) {
@@ -124,8 +132,11 @@ impl Buffers {
     }
 
     /// The application has seen the bytes: the buffer goes back if the kernel is done with it.
-    pub(super) fn finished(&mut self, received: Received) {
+    pub(super) fn finished(&mut self, received: Received, now_us: u64) {
         if received.last {
+            if received.id == 0 && now_us < std::mem::replace(&mut self.round_us, now_us) + QUICK_ROUND_US {
+                self.offered = (2 * self.offered).min(self.size);
+            }
             self.give_back(received.id);
         }
     }
@@ -140,7 +151,7 @@ impl Buffers {
         unsafe {
             let entry = &mut *self.entries.start().add(at).cast::<BufRingEntry>();
             entry.set_addr(self.memory.start().add(usize::from(id) * self.size) as u64);
-            entry.set_len(self.size as u32);
+            entry.set_len(self.offered as u32);
             entry.set_bid(id);
         }
         self.tail = self.tail.wrapping_add(1);
@@ -210,13 +221,35 @@ mod tests {
     }
 
     #[test]
+    fn only_quick_traffic_uses_more_of_the_buffers() {
+        let mut buffers = Buffers::of(4, 100).unwrap();
+        buffers.make_incremental(80);
+        buffers.offer_all();
+        let (mut kernel, mut now_us) = (Kernel { head: 0, used: 0 }, 0);
+        for (pause_us, touched) in [(QUICK_ROUND_US, 20), (1, 100)] {
+            let ends = (0..200).map(|_| {
+                let (id, more) = kernel.receive(&buffers, 10, 7).expect("there is a buffer");
+                let received = buffers.received(id, 10, more);
+                let end = received.start + received.length;
+                now_us += pause_us;
+                buffers.finished(received, now_us);
+                buffers.publish();
+                end
+            });
+            assert_eq!(ends.max(), Some(touched));
+        }
+        // SAFETY: no kernel knows them.
+        unsafe { buffers.release() };
+    }
+
+    #[test]
     fn buffers_go_round_and_nothing_is_overwritten_while_it_is_read() {
         for (incremental, count, size, offered) in
             [(false, 4, 100, 4), (true, 4, 100, 4), (true, 32, 25, LARGE_BUFFERS)]
         {
             let mut buffers = Buffers::of(count, size).unwrap();
             if incremental {
-                buffers.make_incremental();
+                buffers.make_incremental(usize::MAX);
             }
             buffers.offer_all();
             let mut kernel = Kernel { head: 0, used: 0 };
@@ -229,7 +262,7 @@ mod tests {
                 }
                 for (received, value) in held {
                     assert_eq!(buffers.bytes(&received), [value; 30]);
-                    buffers.finished(received);
+                    buffers.finished(received, 0);
                 }
                 buffers.publish();
             }

@@ -27,6 +27,27 @@ pub struct RingSizes {
     pub receive_buffer_bytes: usize,
     /// Fill buffers step by step where the kernel can. Their memory is then divided into fewer and larger ones.
     pub incremental_buffers: bool,
+    /// The bytes of such buffers that are used until the traffic needs more. If that is all, they are made resident at the start.
+    pub first_receive_bytes: usize,
+}
+
+impl RingSizes {
+    /// Returns the sizes for one core of a node. Core 0 may serve all clients, and has the same in every node. The others only
+    /// serve a part, and have less in a large node: 64 cores fit into the usual 8 MiB of locked memory.
+    pub fn of_core(core: usize, cores: usize) -> RingSizes {
+        // A turn empties the buffers, and many small requests share one. More would only be more memory to touch.
+        let full = RingSizes { receive_buffers: 128, ..RingSizes::default() };
+        if core == 0 {
+            return full;
+        }
+        let part = (cores.next_power_of_two() as u32 / 16).max(1);
+        RingSizes {
+            submissions: full.submissions / part,
+            completions: full.completions / part,
+            first_receive_bytes: (2 << 20) / cores.next_power_of_two().min(32),
+            ..full
+        }
+    }
 }
 
 impl Default for RingSizes {
@@ -37,6 +58,7 @@ impl Default for RingSizes {
             receive_buffers: 512,
             receive_buffer_bytes: 16 << 10,
             incremental_buffers: true,
+            first_receive_bytes: usize::MAX,
         }
     }
 }

@@ -297,6 +297,7 @@ pub fn all_ways() -> Vec<Options> {
         completions: 16,
         receive_buffers: 4,
         receive_buffer_bytes: 512,
+        first_receive_bytes: 512,
         ..RingSizes::default()
     };
     let mut ways = Vec::new();

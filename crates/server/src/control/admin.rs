@@ -447,7 +447,7 @@ impl Admin {
     ) -> Result<(), SetError> {
         let failed = |name: &str, why: String| SetError::Failed { name: name.to_owned(), why };
         if next.maxclients() > self.config.maxclients() {
-            let allowed = start::clients_allowed(next).unwrap_or(self.config.maxclients());
+            let allowed = start::clients_allowed(next, self.cores.len()).unwrap_or(self.config.maxclients());
             if allowed < next.maxclients() {
                 let why = format!(
                     "The operating system is not able to handle the specified number of clients, try with {allowed}"

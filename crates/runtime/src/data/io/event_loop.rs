@@ -43,14 +43,7 @@ impl EventLoop for Prepared {
             true => register_files(&ring, max_connections.min(MOST_REGISTERED)),
             false => 0,
         };
-        let sizes = &config.ring;
-        let buffers = Buffers::new(
-            &ring.submitter(),
-            sizes.receive_buffers.next_power_of_two(),
-            sizes.receive_buffer_bytes,
-            sizes.incremental_buffers,
-        )
-        .map_err(StartError::Buffers)?;
+        let buffers = Buffers::new(&ring.submitter(), &config.ring).map_err(StartError::Buffers)?;
         let quiet_works = config.quiet_sends && quiet::works(&mut ring);
         let io = RingIo {
             ring,
@@ -301,7 +294,7 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
             if result > 0 {
                 self.deliver(conn, &received);
             }
-            self.buffers.finished(received);
+            self.buffers.finished(received, self.io.now.mono_us);
         }
         match -result {
             // 0 bytes: the peer has closed. But a cancelled receive may end with nothing, too.
