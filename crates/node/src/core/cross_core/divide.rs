@@ -69,9 +69,10 @@ enum Allowed {
 /// An entry whose shares are being put together, or are out.
 #[derive(Default)]
 struct Entry {
-    /// By core: those that have come back, or, before the entry is made, those to be sent. One without sections is not
-    /// used.
+    /// By core: those that have come back, or, before the entry is made, those to be sent.
     shares: Vec<Option<Box<Commands>>>,
+    /// The cores that have commands of the entry, one bit each. The shares of the others are spares.
+    cores: u64,
     members: Vec<Member>,
     /// Of each command.
     sources: Vec<Source>,
@@ -85,8 +86,25 @@ struct Entry {
     out: usize,
     /// Whether shares are out, and one of the commands is a write.
     writes: bool,
-    /// Bytes of its shares while it is free.
+    /// Bytes of the shares that are spares.
     spare_bytes: usize,
+}
+
+impl Entry {
+    /// Returns the share of a core, to which commands are about to be added.
+    fn use_share(&mut self, core: u8) -> &mut Commands {
+        let share = &mut self.shares[usize::from(core)];
+        if self.cores & 1 << core == 0 {
+            self.cores |= 1 << core;
+            self.spare_bytes -= share.as_ref().map_or(0, |spare| spare.memory());
+        }
+        share.get_or_insert_default()
+    }
+
+    /// Returns the shares with commands that are not out, each with its core.
+    fn used_shares(&self) -> impl Iterator<Item = (u8, &Commands)> {
+        slot::ones(self.cores).filter_map(|core| Some((core, self.shares[usize::from(core)].as_deref()?)))
+    }
 }
 
 /// The entries that this core has made.
@@ -124,11 +142,11 @@ impl Entries {
         self.current.is_some() || self.entries.iter().any(|entry| entry.writes)
     }
 
-    /// Keeps the shares of free entries within [`SPARE_BYTES`]. The entries that were freed last are used next, so they keep
+    /// Keeps the shares of free entries within so many bytes. The entries that were freed last are used next, so they keep
     /// theirs.
-    fn drop_oldest_spares(&mut self) {
+    pub fn drop_oldest_spares(&mut self, kept_bytes: usize) {
         for &number in &self.free {
-            if self.spare_bytes <= SPARE_BYTES {
+            if self.spare_bytes <= kept_bytes {
                 return;
             }
             let entry = &mut self.entries[number as usize];
@@ -290,8 +308,8 @@ impl Core {
         entry.bytes += size;
         let (member, first) = (entry.members.len() as u32, entry.sources.len());
         let shares = homes.count_ones() as usize;
-        for home in (0..self.cores).filter(|home| homes & 1 << home != 0) {
-            let share = entry.shares[usize::from(home)].get_or_insert_default();
+        for home in slot::ones(homes) {
+            let share = entry.use_share(home);
             (share.owner, share.entry) = (self.id, number);
             prefetch::room_for_commands(share, frames.len().div_ceil(shares), size / shares);
             share.sections.push(Section::new(member, share.pieces.len(), &connection.session));
@@ -356,7 +374,7 @@ impl Core {
         entry.key_cores.extend((first..args.len()).step_by(step).map(|at| self.home_of_key(args.get(at))));
         let homes = entry.key_cores[from..].iter().fold(0_u64, |homes, home| homes | 1 << home);
         let mut is_counted = false;
-        for home in (0..self.cores).filter(|home| homes & 1 << home != 0) {
+        for home in slot::ones(homes) {
             let share = entry.shares[usize::from(home)].as_mut().expect("made for this connection");
             let keys = entry.key_cores[from..].iter().enumerate().filter(|(_, core)| **core == home);
             let groups = keys.clone().flat_map(|(key, _)| (first + key * step..).take(step));
@@ -383,7 +401,7 @@ impl Core {
                 entries.push(Entry { shares: (0..cores).map(|_| None).collect(), ..Entry::default() });
                 (entries.len() - 1) as u32
             });
-            *spare_bytes -= std::mem::take(&mut entries[number as usize].spare_bytes);
+            *spare_bytes -= entries[number as usize].spare_bytes;
             number
         })
     }
@@ -435,28 +453,24 @@ impl Core {
 
     fn send_entry(&mut self, number: u32) {
         let mut entry = std::mem::take(&mut self.entries.entries[number as usize]);
-        let own = usize::from(self.id);
+        let writers =
+            entry.used_shares().fold(0, |cores, (core, share)| cores | u64::from(share.parts > 0) << core);
+        let writes = writers != 0;
         // The owner has a part of each number, too: what its own commands did before belongs there.
-        let writers = |core: usize, share: &Option<Box<Commands>>| {
-            core == own || share.as_ref().is_some_and(|share| share.parts > 0)
-        };
-        let parts =
-            entry.shares.iter().enumerate().filter(|(core, share)| writers(*core, share)).count() as u8;
-        let writes = entry.shares.iter().flatten().any(|share| share.parts > 0);
+        let sealers = writers | u64::from(writes) << self.id;
+        let parts = sealers.count_ones() as u8;
         (entry.left, entry.writes) = (entry.members.len(), writes);
         let stamp = Arc::new(Stamp::default());
-        for core in 0..entry.shares.len() {
-            let seals = writes && writers(core, &entry.shares[core]);
-            let task = match entry.shares[core].take_if(|share| !share.sections.is_empty()) {
+        for core in slot::ones(entry.cores | sealers) {
+            let task = match entry.shares[usize::from(core)].take_if(|_| entry.cores & 1 << core != 0) {
                 Some(mut share) => {
-                    share.parts = if seals { parts } else { 0 };
+                    share.parts = if sealers & 1 << core != 0 { parts } else { 0 };
                     entry.out += 1;
                     Task::Commands(share)
                 }
-                None if seals => Task::Seal(parts),
-                None => continue,
+                None => Task::Seal(parts),
             };
-            self.give_share(core as u8, Share { stamp: Arc::clone(&stamp), task });
+            self.give_share(core, Share { stamp: Arc::clone(&stamp), task });
         }
         self.entries.entries[number as usize] = entry;
         self.add_entry(stamp, writes);
@@ -510,7 +524,8 @@ impl Core {
             }
         }
         if entry.left == 0 && entry.out == 0 {
-            for share in entry.shares.iter_mut().flatten() {
+            for core in slot::ones(std::mem::take(&mut entry.cores)) {
+                let share = entry.shares[usize::from(core)].as_mut().expect("no share is out");
                 for big in share.batch.take_bigs() {
                     self.engine.keyspace.discard_buffer(big);
                 }
@@ -525,7 +540,7 @@ impl Core {
             self.entries.free.push(number);
         }
         self.entries.entries[number as usize] = entry;
-        self.entries.drop_oldest_spares();
+        self.entries.drop_oldest_spares(SPARE_BYTES);
     }
 
     /// Puts the replies of a connection together, and lets it go on.
@@ -544,7 +559,7 @@ impl Core {
         }
         let mut replies = Replies { entry, member: at as u32, next: [usize::MAX; 64] };
         let bound =
-            entry.shares.iter().flatten().fold(0_usize, |sum, share| sum.saturating_add(share.size_bound()));
+            entry.used_shares().fold(0_usize, |sum, (_, share)| sum.saturating_add(share.size_bound()));
         let may_be_large = bound >= self.engine.settings.large_from;
         for source in &entry.sources[member_commands] {
             let mark = connection.out.mark();
@@ -561,7 +576,7 @@ impl Core {
                 self.note_sizes(&replies, *source, &connection.session, connection.out.len_since(mark));
             }
         }
-        let highest = entry.shares.iter().flatten().map(|share| share.highest).max();
+        let highest = entry.used_shares().map(|(_, share)| share.highest).max();
         connection.highest = connection.highest.max(highest.unwrap_or(0));
         // The client may have been killed while a command waited for a busy key.
         if let Some(rest) = rest.filter(|_| connection.is_listed()) {
