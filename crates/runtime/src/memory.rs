@@ -2,7 +2,6 @@
 //! from the data cores, so that no core waits for the kernel to clear a page.
 
 use crate::sys::{advise, Advice};
-use crate::thread;
 use std::io;
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -65,18 +64,14 @@ pub fn is_sparse(block: NonNull<u8>) -> bool {
 }
 
 /// From now on no thread gives free pages back to the kernel while it allocates or frees. One that does nothing else
-/// does it, off the processors in `avoid` where there are others.
-pub fn give_back_aside(avoid: Vec<usize>) -> io::Result<()> {
-    let allowed = thread::allowed_cpus()?;
-    let run = move || {
-        thread::keep_off(&avoid, &allowed);
-        loop {
-            std::thread::sleep(GIVE_BACK_ASKED);
-            std::thread::park_timeout(GIVE_BACK - GIVE_BACK_ASKED);
-            purging::collect();
-            if IS_ASKED.swap(false, Ordering::Relaxed) {
-                purging::trim();
-            }
+/// does it.
+pub fn give_back_aside() -> io::Result<()> {
+    let run = || loop {
+        std::thread::sleep(GIVE_BACK_ASKED);
+        std::thread::park_timeout(GIVE_BACK - GIVE_BACK_ASKED);
+        purging::collect();
+        if IS_ASKED.swap(false, Ordering::Relaxed) {
+            purging::trim();
         }
     };
     let giver = std::thread::Builder::new().name("memory".into()).spawn(run)?;

@@ -12,6 +12,7 @@
 //! 3. Cores are pinned, to different physical processors first, where the node takes all that it may use. With a quota or
 //!    fewer cores the processors are also there for others. Several nodes would all choose the first ones: so the kernel
 //!    chooses. A core that has to share its processor may leave it for that of another core (`data/contention.rs`).
+//!    While any core is parked, the active ones are not pinned (`data/processor.rs`).
 //! 4. Where the system refuses to pin threads, the kernel chooses, too.
 
 use crate::thread;

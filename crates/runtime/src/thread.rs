@@ -1,7 +1,7 @@
 //! Pinning, limits, signals, and what the process uses.
 //!
-//! Data cores may be pinned, one to a processor (see `processors.rs`). Control threads are not, but are kept off those
-//! processors where there are others (R12). Signals are blocked in every thread (they inherit it from the first) and waited
+//! Data cores may be pinned, one to a processor (see `processors.rs`). Control threads run wherever the kernel finds
+//! room. Signals are blocked in every thread (they inherit it from the first) and waited
 //! for by one thread of their own.
 
 use crate::{clock, simulated, sys};
@@ -24,13 +24,6 @@ pub(crate) fn pin_to(cpus: &[usize]) -> io::Result<()> {
     let mut set = CpuSet::new();
     cpus.iter().filter(|&&cpu| cpu < CpuSet::MAX_CPU).for_each(|&cpu| set.set(cpu));
     Ok(sched_setaffinity(None, &set)?)
-}
-
-/// Keeps the calling thread off these processors, unless there would be none left. If the system refuses, the thread
-/// stays where it is, and the doctor warns of that.
-pub(crate) fn keep_off(avoid: &[usize], allowed: &[usize]) {
-    let rest: Vec<usize> = allowed.iter().copied().filter(|cpu| !avoid.contains(cpu)).collect();
-    let _ = pin_to(if rest.is_empty() { allowed } else { &rest });
 }
 
 /// Returns the soft and the hard value of a limit. `u64::MAX` is no limit.

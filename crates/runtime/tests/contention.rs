@@ -1,4 +1,4 @@
-//! A pinned core that has to wait for its processor may leave it.
+//! A pinned core that has to wait for its processor may leave it, and so may a core beside parked ones.
 
 use crate::support::engines;
 use runtime::clock::Now;
@@ -7,8 +7,8 @@ use runtime::thread::{allowed_cpus, Awake};
 use runtime::Engine;
 use std::sync::mpsc;
 
-/// Claims a long wait, and reports on which processors it may run before and after that.
-struct Waiter(mpsc::Sender<[Vec<usize>; 2]>);
+/// Reports on which processors it may run: beside parked cores, with all cores active, and after a long wait.
+struct Waiter(mpsc::Sender<[Vec<usize>; 3]>);
 
 impl CoreApp for Waiter {
     fn on_accept(&mut self, _: &mut dyn Io, _: ConnId, _: Peer) {}
@@ -20,8 +20,8 @@ impl CoreApp for Waiter {
     fn on_timer(&mut self, _: &mut dyn Io, _: Now) {}
 
     fn end_of_turn(&mut self, io: &mut dyn Io) -> Turn {
-        let cpus = [0, 50_000].map(|waited_us| {
-            io.note_awake(Awake { waited_us, ..Awake::default() });
+        let cpus = [(0, false), (0, true), (50_000, true)].map(|(waited_us, are_all_active)| {
+            io.note_awake(Awake { waited_us, ..Awake::default() }, are_all_active);
             allowed_cpus().unwrap()
         });
         self.0.send(cpus).unwrap();
@@ -41,7 +41,10 @@ fn check(engine: Engine, cpus: &[usize]) {
     assert!(plane.join().iter().all(Result::is_ok));
     let mut reports: Vec<_> = reports.try_iter().collect();
     reports.sort();
-    assert_eq!(reports, cpus.iter().map(|&cpu| [vec![cpu], cpus.to_vec()]).collect::<Vec<_>>());
+    assert_eq!(
+        reports,
+        cpus.iter().map(|&cpu| [allowed_cpus().unwrap(), vec![cpu], cpus.to_vec()]).collect::<Vec<_>>()
+    );
 }
 
 #[test]

@@ -20,8 +20,7 @@ where
 {
     let (send, receive) = mpsc::channel();
     let executor =
-        spawn_executor("test", engine, &[], |ctx| async move { send.send(main(ctx).await).unwrap() })
-            .unwrap();
+        spawn_executor("test", engine, |ctx| async move { send.send(main(ctx).await).unwrap() }).unwrap();
     executor.join().unwrap();
     receive.recv().unwrap()
 }
@@ -185,7 +184,7 @@ fn a_panic_ends_its_task_alone() {
             assert_eq!(blocked, Err(TaskPanic("while blocking".into())));
             assert_eq!(ctx.spawn_blocking(|| 5).await, Ok(5));
         });
-        let executor = spawn_executor("test", engine, &[], |_| async { panic!("in main") }).unwrap();
+        let executor = spawn_executor("test", engine, |_| async { panic!("in main") }).unwrap();
         assert_eq!(executor.join(), Err(TaskPanic("in main".into())));
     }
 }
@@ -311,30 +310,6 @@ fn a_data_file_goes_on_where_it_ended() {
     assert_eq!(list_files(&directory.0).unwrap(), std::slice::from_ref(&path));
     remove_file(&path).unwrap();
     assert_eq!(file_length(&path).unwrap(), None);
-}
-
-#[test]
-fn control_threads_keep_off_the_data_cores() {
-    for engine in engines() {
-        let allowed = threads::allowed_cpus().unwrap();
-        let (send, receive) = mpsc::channel();
-        let report = send.clone();
-        let avoid = [allowed[0]];
-        let main = |report: mpsc::Sender<Vec<usize>>| {
-            |ctx: Ctx| async move {
-                report.send(threads::allowed_cpus().unwrap()).unwrap();
-                let blocking = ctx.spawn_blocking(|| threads::allowed_cpus().unwrap()).await.unwrap();
-                report.send(blocking).unwrap();
-            }
-        };
-        spawn_executor("bus", engine, &avoid, main(report)).unwrap().join().unwrap();
-        let rest = if allowed.len() > 1 { &allowed[1..] } else { &allowed[..] };
-        assert_eq!(receive.recv().unwrap(), rest);
-        assert_eq!(receive.recv().unwrap(), rest, "its helper threads too");
-        // Where every processor has a data core, it shares.
-        spawn_executor("bus", engine, &allowed, main(send)).unwrap().join().unwrap();
-        assert_eq!(receive.recv().unwrap(), allowed);
-    }
 }
 
 #[test]

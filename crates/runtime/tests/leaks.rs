@@ -40,7 +40,7 @@ fn tasks_that_are_cancelled_or_end_at_once_are_freed() {
         assert!(grown < 6 << 20, "{grown} bytes");
     };
     for engine in engines() {
-        assert_eq!(spawn_executor("test", engine, &[], main).unwrap().join(), Ok(()), "{engine:?}");
+        assert_eq!(spawn_executor("test", engine, main).unwrap().join(), Ok(()), "{engine:?}");
     }
 }
 

@@ -85,14 +85,13 @@ pub use admin::lay_cluster_settings_over;
 pub type MakeApp = Box<dyn FnOnce() -> Owner + Send>;
 
 /// Starts the control plane, and returns it with a [`MakeApp`] for each core. There is one core for each bell, which
-/// wakes it. The executors do not run on the processors in `avoid`. Fails if an executor cannot start, or if the
+/// wakes it. Fails if an executor cannot start, or if the
 /// users, the cluster's state or stored data cannot be read.
 pub fn assemble(
     config: &Arc<Config>,
     config_file: Option<PathBuf>,
     facts: Arc<NodeFacts>,
     bells: Vec<Bell>,
-    avoid: &[usize],
 ) -> Result<(ControlPlane, Vec<MakeApp>), Box<dyn Error>> {
     let (config, stored_users) = admin::load_users_at_start(config)?;
     let shared_settings = admin::SharedSettings::load(&config)?;
@@ -134,7 +133,6 @@ pub fn assemble(
             seed: random_u64()?,
             listen: listening::bus_addresses(config)?,
             engine,
-            avoid: avoid.to_vec(),
         })?),
     };
     let mut mesh: Mesh<Message, Share> = Mesh::new(cores, RING);
@@ -171,7 +169,6 @@ pub fn assemble(
         inbox: admin_box,
         sender: to_admin.clone(),
         failure: Arc::clone(&failure),
-        avoid: avoid.to_vec(),
         is_loading: loads,
         tls: Arc::clone(&tls),
     })?;

@@ -90,18 +90,17 @@ fn run(
     let config = Arc::new(config);
     let unix_path = config.unixsocket().map(text).unwrap_or_default();
     let addresses = addresses(&config)?;
-    let data_cpus = processors.to_pin(cores);
-    let loops = loops(&config, &facts, data_cpus, &addresses)?;
+    let loops = loops(&config, &facts, processors.to_pin(cores), &addresses)?;
     let bells: Vec<Bell> = loops.iter().map(LoopConfig::bell).collect();
-    runtime::memory::give_back_aside(data_cpus.to_vec())?;
+    runtime::memory::give_back_aside()?;
     match temporary::remove_old(&config) {
         Ok(0) => {}
         Ok(removed) => tracing::info!("Removed {removed} incomplete files that a killed node has left"),
         Err(error) => tracing::warn!("Incomplete files of a killed node cannot be removed: {error}"),
     }
-    let (control, apps) = assemble(&config, config_file, Arc::clone(&facts), bells, data_cpus)?;
+    let (control, apps) = assemble(&config, config_file, Arc::clone(&facts), bells)?;
     health::socket::start(&config, control.access().cores)?;
-    admin_port::start(control.access(), facts, data_cpus)?;
+    admin_port::start(control.access(), facts)?;
     let specs = loops.into_iter().zip(apps).map(|(config, app)| CoreSpec { config, app }).collect();
     let plane = DataPlane::start(io.engine, specs)?;
     let _ = control.admin().try_push(ToAdmin::Started { addresses, supervisor });

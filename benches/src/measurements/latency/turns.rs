@@ -23,7 +23,7 @@ pub struct Options {
 
 pub fn run(options: Options) -> Outcome {
     // As in the server.
-    runtime::memory::give_back_aside(Vec::new()).expect("a thread can be started");
+    runtime::memory::give_back_aside().expect("a thread can be started");
     println!(
         "{} elements; the longest turn in ms of CPU time (turns above 1 ms / all), each the",
         options.values.elements

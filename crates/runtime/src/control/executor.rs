@@ -9,7 +9,7 @@ use crate::control::outlet::{Handle as OutletHandle, Outlet};
 use crate::control::{ExecutorError, Interval, ListenOptions, TaskPanic};
 use crate::data::panic_message;
 use crate::simulated::{self, Here};
-use crate::{clock, sockets, thread, Engine};
+use crate::{clock, sockets, Engine};
 use alarm::Alarm;
 use async_executor::LocalExecutor;
 use futures_lite::io::{AsyncRead, AsyncWrite};
@@ -43,14 +43,8 @@ pub struct Executor {
     thread: Option<std::thread::JoinHandle<Result<(), TaskPanic>>>,
 }
 
-/// Starts an executor on a thread of its own, which runs `main` to its end. The thread keeps off the
-/// processors in `cpu_avoid` where there are others. A simulated host has no engine, and ignores it.
-pub fn spawn_executor<F, Fut>(
-    name: &str,
-    engine: Engine,
-    cpu_avoid: &[usize],
-    main: F,
-) -> Result<Executor, ExecutorError>
+/// Starts an executor on a thread of its own, which runs `main` to its end. A simulated host has no engine, and ignores it.
+pub fn spawn_executor<F, Fut>(name: &str, engine: Engine, main: F) -> Result<Executor, ExecutorError>
 where
     F: FnOnce(Ctx) -> Fut + Send + 'static,
     Fut: Future<Output = ()> + 'static,
@@ -60,11 +54,9 @@ where
         return Ok(Executor { name: name.to_string(), thread: None });
     }
     let failed = |error| ExecutorError { name: name.to_string(), error };
-    let allowed = thread::allowed_cpus().map_err(failed)?;
-    let (avoid, own_name) = (cpu_avoid.to_vec(), name.to_string());
+    let own_name = name.to_string();
     let (report, reported) = mpsc::channel();
     let run = move || {
-        thread::keep_off(&avoid, &allowed);
         let executor = match Runner::new(&own_name, engine) {
             Ok(executor) => executor,
             Err(error) => {
@@ -132,7 +124,6 @@ enum Runner {
 
 impl Runner {
     fn new(name: &str, engine: Engine) -> io::Result<Runner> {
-        // Unbound: its own pinning would undo what `keep_off` has set.
         let glommio = || glommio::LocalExecutorBuilder::new(glommio::Placement::Unbound);
         Ok(match engine {
             Engine::Uring => {

@@ -10,7 +10,6 @@
 //! 1. Only `executor.rs` knows the backend: glommio with io_uring, and a portable one with epoll. Others see `Ctx`, and futures'
 //!    own traits.
 //! 2. A task that panics ends alone: its awaiter gets `TaskPanic`.
-//! 3. Control threads keep off the data cores' processors where there are others (R12).
 //!
 //! Not here: what is spoken on a connection (`cluster`, `replication`), and the data plane.
 

@@ -109,7 +109,6 @@ impl Worker {
 
     fn start(&self) -> Option<mpsc::Sender<Call>> {
         let (sender, calls) = mpsc::channel::<Call>();
-        // The thread inherits the processors of its executor (rule R12).
         let thread = std::thread::Builder::new().name(self.name.into());
         thread.spawn(move || calls.into_iter().for_each(|call| call())).ok().map(|_| sender)
     }
@@ -136,7 +135,7 @@ mod tests {
         };
         let uring = (!ringslot_tests::containers::suites_use_epoll()).then_some(Engine::Uring);
         for engine in uring.into_iter().chain([Engine::Epoll]) {
-            assert_eq!(spawn_executor("test", engine, &[], main).expect("an executor").join(), Ok(()));
+            assert_eq!(spawn_executor("test", engine, main).expect("an executor").join(), Ok(()));
         }
     }
 
@@ -153,6 +152,6 @@ mod tests {
             is_wanted.set(true);
             assert_eq!(poll_once(&mut quiet).await, Some(Ok(2)));
         };
-        assert_eq!(spawn_executor("test", Engine::Epoll, &[], main).expect("an executor").join(), Ok(()));
+        assert_eq!(spawn_executor("test", Engine::Epoll, main).expect("an executor").join(), Ok(()));
     }
 }

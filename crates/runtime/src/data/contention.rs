@@ -19,15 +19,13 @@ pub(super) struct Contention {
 }
 
 impl Contention {
-    /// Takes the times of the core's thread. Returns whether the answer of [`Contention::is_contended`] has changed.
-    pub fn look(&mut self, now_us: u64, awake: Awake) -> bool {
-        let before = self.is_contended();
+    /// Takes the times of the core's thread.
+    pub fn look(&mut self, now_us: u64, awake: Awake) {
         if let Some((at_us, waited_us)) = self.last.replace((now_us, awake.waited_us)) {
             if awake.waited_us.saturating_sub(waited_us) * WAITING_PART > now_us - at_us {
                 self.until_us = now_us + REMEMBERED_US;
             }
         }
-        self.is_contended() != before
     }
 
     /// Returns whether the core shared its processor at the last look.
@@ -44,13 +42,13 @@ mod tests {
     fn long_waits_count_for_a_while_and_short_ones_do_not() {
         let mut contention = Contention::default();
         let mut look = |now_us, waited_us| {
-            let has_changed = contention.look(now_us, Awake { waited_us, ..Awake::default() });
-            (has_changed, contention.is_contended())
+            contention.look(now_us, Awake { waited_us, ..Awake::default() });
+            contention.is_contended()
         };
-        assert_eq!(look(100_000, 50_000), (false, false), "the first look has nothing to compare with");
-        assert_eq!(look(200_000, 55_000), (false, false));
-        assert_eq!(look(300_000, 85_000), (true, true));
-        assert_eq!(look(400_000, 85_000), (false, true));
-        assert_eq!(look(300_000 + REMEMBERED_US, 0), (true, false), "a count that cannot be read is 0");
+        assert_eq!(look(100_000, 50_000), false, "the first look has nothing to compare with");
+        assert_eq!(look(200_000, 55_000), false);
+        assert_eq!(look(300_000, 85_000), true);
+        assert_eq!(look(400_000, 85_000), true);
+        assert_eq!(look(300_000 + REMEMBERED_US, 0), false, "a count that cannot be read is 0");
     }
 }

@@ -381,8 +381,8 @@ impl Io for RingIo {
         self.call = Some(call);
     }
 
-    fn note_awake(&mut self, awake: Awake) {
-        self.processor.note_awake(self.now.mono_us, awake, &self.peers.cpus);
+    fn note_awake(&mut self, awake: Awake, are_all_active: bool) {
+        self.processor.note_awake(self.now.mono_us, awake, are_all_active, &self.peers.cpus);
     }
 
     fn note_pipeline(&mut self, conn: ConnId) {

@@ -291,8 +291,8 @@ pub trait Io {
     fn call(&mut self, call: Call);
 
     /// Tells how long this core's thread has run and waited so far. To be called some times a second: the loop behaves
-    /// differently while it has to share its processor.
-    fn note_awake(&mut self, awake: crate::thread::Awake);
+    /// differently while it has to share its processor. The thread is pinned only while all cores of the node are active.
+    fn note_awake(&mut self, awake: crate::thread::Awake, are_all_active: bool);
 
     /// Tells that the bytes which `on_data` has just got were a pipeline of many commands. The loop waits longer for more of these
     /// than for single requests.

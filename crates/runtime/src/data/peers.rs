@@ -1,6 +1,7 @@
 //! What each core knows of the other cores: how to wake them, and how to see from outside that something has come for them.
 
 use crate::data::bell::Bell;
+use crate::data::processor::Cpus;
 use crate::processors::MOST_CORES;
 use crate::sys;
 use std::os::fd::RawFd;
@@ -10,8 +11,7 @@ use std::sync::OnceLock;
 /// All cores of a data plane.
 pub(super) struct Peers {
     cores: Vec<Core>,
-    /// The processors to which cores are pinned.
-    pub(super) cpus: Vec<usize>,
+    pub(super) cpus: Cpus,
 }
 
 struct Core {
@@ -28,7 +28,7 @@ struct Core {
 
 impl Peers {
     /// There is one core for each bell.
-    pub(super) fn new(bells: impl Iterator<Item = Bell>, cpus: Vec<usize>) -> Peers {
+    pub(super) fn new(bells: impl Iterator<Item = Bell>, cpus: Cpus) -> Peers {
         let core = |bell| Core {
             events: AtomicI32::new(-1),
             stand_in: AtomicI32::new(-1),

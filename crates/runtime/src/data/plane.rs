@@ -6,6 +6,7 @@
 
 use crate::data::bell::Bell;
 use crate::data::peers::Peers;
+use crate::data::processor::Cpus;
 use crate::data::{epoll, io as uring, target, CoreApp, Listener, StartError};
 use crate::{thread as threads, Engine};
 use std::any::Any;
@@ -169,7 +170,8 @@ impl DataPlane {
         A: CoreApp + Send + 'static,
         F: FnOnce() -> A + Send + 'static,
     {
-        let cpus = cores.iter().filter_map(|core| core.config.cpu).collect();
+        let of_cores = cores.iter().filter_map(|core| core.config.cpu).collect();
+        let cpus = Cpus { of_cores, allowed: threads::allowed_cpus().unwrap_or_default() };
         let peers = Arc::new(Peers::new(cores.iter().map(|core| core.config.bell()), cpus));
         let run_core = match engine {
             Engine::Uring => run_core::<uring::Prepared, A, F>,

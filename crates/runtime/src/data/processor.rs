@@ -1,4 +1,4 @@
-//! How a core shares its processor: when it steps aside for other threads, and where it may run while it is contended.
+//! How a core shares its processor: when it steps aside for other threads, and where it may run.
 
 use crate::clock;
 use crate::data::contention::Contention;
@@ -8,10 +8,29 @@ use crate::thread::{pin_to, Awake};
 const LONG_ASIDE_US: u64 = 2_500;
 const STAY_US: u64 = 20_000;
 
+/// The processors of a data plane.
+pub(super) struct Cpus {
+    /// Those to which cores are pinned.
+    pub of_cores: Vec<usize>,
+    /// All on which the process may run.
+    pub allowed: Vec<usize>,
+}
+
+/// Where the thread of a core may run that has a processor of its own.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Affinity {
+    Own,
+    /// A contended core may use the processors of all cores. The others stay free for the control threads (rule R12).
+    OfCores,
+    /// While cores are parked, the kernel chooses. Otherwise all nodes of a machine would crowd on its first processors.
+    Anywhere,
+}
+
 /// The processor of one core.
 pub(super) struct Processor {
     /// The processor to which the thread is pinned while it need not share it.
     cpu: Option<usize>,
+    affinity: Affinity,
     contention: Contention,
     /// The core does not step aside before this time.
     stays_until: u64,
@@ -19,17 +38,20 @@ pub(super) struct Processor {
 
 impl Processor {
     pub(super) fn new(cpu: Option<usize>) -> Processor {
-        Processor { cpu, contention: Contention::default(), stays_until: 0 }
+        Processor { cpu, affinity: Affinity::Own, contention: Contention::default(), stays_until: 0 }
     }
 
-    /// Takes the times of the core's thread. A contended core may run on all of `cpus`, the processors of the cores.
-    pub(super) fn note_awake(&mut self, now_us: u64, awake: Awake, cpus: &[usize]) {
-        if let (true, Some(cpu)) = (self.contention.look(now_us, awake), self.cpu) {
-            // The processors of the control threads stay free (rule R12). If the system refuses, the thread stays where it is.
-            let _ = match self.is_contended() {
-                true => pin_to(cpus),
-                false => pin_to(&[cpu]),
-            };
+    /// Takes the times of the core's thread, and sets where the thread may run.
+    pub(super) fn note_awake(&mut self, now_us: u64, awake: Awake, are_all_active: bool, cpus: &Cpus) {
+        self.contention.look(now_us, awake);
+        let (affinity, cpus) = match (are_all_active, self.is_contended()) {
+            (true, false) => (Affinity::Own, self.cpu.as_slice()),
+            (true, true) => (Affinity::OfCores, &cpus.of_cores[..]),
+            (false, _) => (Affinity::Anywhere, &cpus.allowed[..]),
+        };
+        if self.cpu.is_some() && std::mem::replace(&mut self.affinity, affinity) != affinity {
+            // If the system refuses, the thread stays where it is.
+            let _ = pin_to(cpus);
         }
     }
 

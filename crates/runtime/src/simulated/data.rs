@@ -205,7 +205,7 @@ impl Io for SimulatedIo {
         self.calls.push((self.world.now_us() + self.world.disk_stall_us(self.host) + takes_us, call));
     }
 
-    fn note_awake(&mut self, _: crate::thread::Awake) {}
+    fn note_awake(&mut self, _: crate::thread::Awake, _: bool) {}
 
     fn note_pipeline(&mut self, _: ConnId) {}
 

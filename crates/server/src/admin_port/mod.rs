@@ -49,9 +49,9 @@ struct Port {
     connections: RefCell<Roster<Task<()>>>,
 }
 
-/// Opens the admin port, if the configuration has one. Its thread keeps off the processors in `avoid`, and ends with the
+/// Opens the admin port, if the configuration has one. Its thread ends with the
 /// process. Fails if an address cannot be used.
-pub fn start(access: Access, facts: Arc<NodeFacts>, avoid: &[usize]) -> Result<(), Box<dyn Error>> {
+pub fn start(access: Access, facts: Arc<NodeFacts>) -> Result<(), Box<dyn Error>> {
     let config = access.config.get();
     let (number, has_tls) = (config.admin_port(), config.admin_tls());
     if number == 0 {
@@ -64,7 +64,7 @@ pub fn start(access: Access, facts: Arc<NodeFacts>, avoid: &[usize]) -> Result<(
         return Err(failed("admin-bind has no address of this machine.".into()).into());
     }
     let (tell, told) = mpsc::channel();
-    spawn_executor("http", runtime::Engine::Epoll, avoid, move |cx| async move {
+    spawn_executor("http", runtime::Engine::Epoll, move |cx| async move {
         let node = Node::start(cx.clone(), access, facts);
         let connections = RefCell::new(Roster::new(MOST_CONNECTIONS));
         let port = Rc::new(Port { routes: Routes::new(&node), node, has_tls, connections });

@@ -92,8 +92,6 @@ pub struct Parts {
     pub sender: Sender<ToAdmin>,
     /// Gets the reason if the node cannot go on.
     pub failure: Arc<OnceLock<String>>,
-    /// The processors of the data cores. The executor does not run there.
-    pub avoid: Vec<usize>,
     /// Whether the node has stored data, which is being loaded.
     pub is_loading: bool,
     /// The certificates in force.
@@ -102,9 +100,8 @@ pub struct Parts {
 
 /// Starts the executor, and on it the hub.
 pub fn start(parts: Parts) -> Result<Executor, ExecutorError> {
-    let avoid = parts.avoid.clone();
     // Writes wake this executor, and with epoll a wake-up costs a fraction of what it costs with io_uring.
-    spawn_executor("admin", runtime::Engine::Epoll, &avoid, move |cx| run(cx, parts))
+    spawn_executor("admin", runtime::Engine::Epoll, move |cx| run(cx, parts))
 }
 
 /// The executor's state.

@@ -114,8 +114,6 @@ pub struct Parts {
     pub listen: Vec<SocketAddr>,
     /// What the executor waits with.
     pub engine: runtime::Engine,
-    /// The processors of the data cores. The executor does not run there.
-    pub avoid: Vec<usize>,
 }
 
 /// The running executor.
@@ -149,11 +147,9 @@ pub fn start(parts: Parts) -> Result<Bus, Box<dyn Error>> {
     };
     let later = save_at_start(&mut cluster, &file, &parts)?;
     let first_routing = cluster.routing_map();
-    let avoid = parts.avoid.clone();
     // Its sets of slots are large, and a build without optimisation copies a task's state many times on the stack.
     let cluster = Box::new(cluster);
-    let executor =
-        spawn_executor("bus", parts.engine, &avoid, move |cx| run(cx, parts, (cluster, later), file))?;
+    let executor = spawn_executor("bus", parts.engine, move |cx| run(cx, parts, (cluster, later), file))?;
     Ok(Bus { first_routing, _executor: executor, _lock: lock })
 }
 

@@ -645,7 +645,7 @@ impl CoreApp for App {
             // A stand-in would read the times of its own thread.
             if !self.desk.has_stand_in(io.core()) {
                 let awake = runtime::thread::awake();
-                io.note_awake(awake);
+                io.note_awake(awake, usize::from(self.core.active_cores()) == self.mesh.cores());
                 self.state.load.note_awake(now.mono_us, awake.ran_us + awake.waited_us);
                 self.core.set_awake(awake.ran_us, awake.waited_us);
                 self.core.set_in_kernel(awake.system_us);

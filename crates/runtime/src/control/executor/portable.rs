@@ -1,7 +1,6 @@
 //! The backend of an executor with epoll. The only file that names tokio.
 //!
-//! Each executor has a runtime of its own, with one epoll instance and one thread for blocking calls. The executor's thread
-//! starts that thread, which so inherits its processors (rule R12). There are no other threads.
+//! Each executor has a runtime of its own, with one epoll instance and one thread for blocking calls. There are no other threads.
 
 use crate::{clock, timerfd};
 use futures_lite::{future, ready};

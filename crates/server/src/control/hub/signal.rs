@@ -63,9 +63,6 @@ mod tests {
             }
             assert_eq!(signal.waiting.borrow().len(), 1);
         };
-        assert_eq!(
-            spawn_executor("test", runtime::Engine::Epoll, &[], main).expect("an executor").join(),
-            Ok(())
-        );
+        assert_eq!(spawn_executor("test", runtime::Engine::Epoll, main).expect("an executor").join(), Ok(()));
     }
 }

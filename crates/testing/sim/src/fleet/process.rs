@@ -46,7 +46,7 @@ impl Process {
             // A simulated host shows no load. So half of the processes park and wake their cores at random, and the others keep all.
             let parks = facts.run_id.ends_with(|digit| digit < '8');
             facts.debug.choose_cores(if parks { CoreChoice::Random } else { CoreChoice::Fixed(facts.cores) });
-            let (control, apps) = assemble(&Arc::new(config), None, Arc::clone(&facts), bells.clone(), &[])
+            let (control, apps) = assemble(&Arc::new(config), None, Arc::clone(&facts), bells.clone())
                 .map_err(|error| error.to_string())?;
             let cores = apps.into_iter().zip(bells).enumerate().map(|(number, (app, bell))| {
                 SimulatedCore::new(world, host, number, listeners.clone(), bell, app())
