@@ -52,6 +52,12 @@ pub fn give_back_all() {
     GIVER.get().into_iter().for_each(Thread::unpark);
 }
 
+/// Releases the empty pages that mimalloc keeps for the calling thread, so that they can be given back. Only that thread notices
+/// what others have freed in its pages, and only while it allocates.
+pub fn release_own_pages() {
+    purging::release_own()
+}
+
 /// Returns what mimalloc tells of itself, as text.
 pub fn statistics() -> String {
     purging::statistics()
@@ -119,6 +125,12 @@ mod purging {
     pub(super) fn collect() {
         // SAFETY: it may be called at any time from any thread.
         unsafe { mi_collect(true) }
+    }
+
+    /// Frees the empty pages of this thread, and leaves the system calls to `collect`.
+    pub(super) fn release_own() {
+        // SAFETY: it may be called at any time from any thread.
+        unsafe { mi_collect(false) }
     }
 
     /// Returns whether the block's page is sparse. It is not if it is mimalloc's next page for such blocks, or none of its pages.

@@ -28,6 +28,7 @@ use super::lines::Lines;
 use super::load::Load;
 use super::memory_ledger::MemoryAccount;
 use super::memory_watch::MemoryWatch;
+use super::page_release::PageRelease;
 use super::snapshot_pace::SnapshotPace;
 use crate::admin_port::Asker;
 use crate::control::log::{Desk, LogInbox};
@@ -137,6 +138,8 @@ pub struct State {
     sleep_us: u64,
     /// When this core goes on with a snapshot.
     snapshot_pace: SnapshotPace,
+    /// When this core releases the free pages of its thread.
+    page_release: PageRelease,
     /// Whether this core has time for the work at the desk.
     load: Load,
 }
@@ -653,6 +656,10 @@ impl CoreApp for App {
             self.close_abandoned();
             self.tell_of_held_replies();
             self.core.handle_timer();
+            // Core 0 never parks, and will need its pages again.
+            if io.core() != 0 && self.state.page_release.handle_tick(self.core.facts().totals.commands) {
+                runtime::memory::release_own_pages();
+            }
             let used = self.exchange_memory();
             self.memory.note_tick(used);
             self.lines.beat(io.core());

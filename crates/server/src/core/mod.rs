@@ -8,6 +8,7 @@ mod load;
 mod memory_ledger;
 pub(crate) mod memory_watch;
 mod owner;
+mod page_release;
 mod snapshot_pace;
 
 pub use app::{commands_now, App, State};
