@@ -114,6 +114,8 @@ pub(crate) struct Entries {
     free: Vec<u32>,
     /// Bytes of the shares of all free entries.
     spare_bytes: usize,
+    /// Whether a pipeline was divided since the last tick.
+    has_divided: bool,
     /// The one to which this turn's pipelines are added.
     current: Option<u32>,
     /// Entries that have no place yet, and whether they write.
@@ -142,9 +144,16 @@ impl Entries {
         self.current.is_some() || self.entries.iter().any(|entry| entry.writes)
     }
 
+    /// Frees the spare shares if no pipeline was divided since the last tick. With many cores they add up to much memory.
+    pub fn handle_tick(&mut self) {
+        if !std::mem::take(&mut self.has_divided) {
+            self.drop_oldest_spares(0);
+        }
+    }
+
     /// Keeps the shares of free entries within so many bytes. The entries that were freed last are used next, so they keep
     /// theirs.
-    pub fn drop_oldest_spares(&mut self, kept_bytes: usize) {
+    fn drop_oldest_spares(&mut self, kept_bytes: usize) {
         for &number in &self.free {
             if self.spare_bytes <= kept_bytes {
                 return;
@@ -452,6 +461,7 @@ impl Core {
     }
 
     fn send_entry(&mut self, number: u32) {
+        self.entries.has_divided = true;
         let mut entry = std::mem::take(&mut self.entries.entries[number as usize]);
         let writers =
             entry.used_shares().fold(0, |cores, (core, share)| cores | u64::from(share.parts > 0) << core);

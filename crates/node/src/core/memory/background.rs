@@ -113,6 +113,7 @@ impl Core {
         self.look_for_abandoned();
         self.review_eviction();
         self.engine.keyspace.age_buffers();
+        self.entries.handle_tick();
         if self.engine.facts.cron_is_paused {
             self.engine.facts.node.stalls.note_expiry(self.id);
             return self.run_ready();
