@@ -81,7 +81,7 @@ pub enum Refused<T> {
 /// A mailbox for at most `capacity` messages.
 pub fn mailbox<T>(capacity: usize, notify: Notify) -> (Sender<T>, Receiver<T>) {
     let state = State {
-        queue: VecDeque::with_capacity(capacity.min(1024)),
+        queue: VecDeque::new(),
         capacity: capacity.max(1),
         receiver: None,
         is_quiet: false,
@@ -101,9 +101,11 @@ impl<T> Sender<T> {
         self.push_locked(state, message)
     }
 
-    /// Does the same as `try_push`, and leaves the message to the receiver's next look. Later messages wake it as usual.
-    pub fn try_push_quietly(&self, message: T) -> Result<(), Refused<T>> {
+    /// Does the same as `try_push`, and leaves the message to the receiver's next look. Later messages wake it as usual. The message
+    /// replaces those that are outdated, so that the mailbox of a receiver that sleeps for long does not fill.
+    pub fn replace_quietly(&self, message: T, is_outdated: impl Fn(&T) -> bool) -> Result<(), Refused<T>> {
         let mut state = self.0.lock();
+        state.queue.retain(|message| !is_outdated(message));
         if state.receiver_gone || state.queue.len() >= state.capacity {
             return self.push_locked(state, message);
         }
@@ -249,7 +251,7 @@ mod tests {
             assert_eq!(sender.try_push(()), Ok(()));
             bell.is_rung()
         };
-        assert_eq!(sender.try_push_quietly(()), Ok(()));
+        (0..10).for_each(|_| assert_eq!(sender.replace_quietly((), |()| true), Ok(())));
         assert!(!bell.is_rung());
         assert_eq!([wakes(), wakes()], [true, false]);
     }

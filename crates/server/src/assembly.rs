@@ -46,6 +46,8 @@ pub struct ControlPlane {
 pub(crate) struct Access {
     /// A sender to each core.
     pub cores: Vec<Sender<Inbound>>,
+    /// What the cores show without a message.
+    pub lines: Arc<Lines>,
     /// The configuration in force.
     pub config: Arc<admin::Published>,
     /// The certificates in force.
@@ -223,7 +225,7 @@ pub fn assemble(
         };
         apps.push(Box::new(|| Owner::new(make_app(), sleepers)));
     }
-    let access = Access { cores: core_boxes, config: published, tls };
+    let access = Access { cores: core_boxes, lines, config: published, tls };
     Ok((ControlPlane { bus, admin: to_admin, access, failure, _executor: executor }, apps))
 }
 

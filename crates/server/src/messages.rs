@@ -12,10 +12,21 @@ use runtime::mailbox::Sender;
 use std::io;
 use std::sync::Arc;
 
+/// Leaves a periodic message with a core without waking it, in place of the last one of its kind.
+pub fn leave_figures(core: &Sender<Inbound>, figures: FromControl) {
+    let kind = std::mem::discriminant(&figures);
+    let is_outdated =
+        |old: &Inbound| matches!(old, Inbound::Figures(old) if std::mem::discriminant(old) == kind);
+    // A core that dozes reads all other mail at once, so there is room.
+    drop(core.replace_quietly(Inbound::Figures(figures), is_outdated));
+}
+
 /// A message to a data core.
 pub enum Inbound {
     /// The core's node handles this message.
     Node(FromControl),
+    /// The same for a periodic message that was left with a core that dozes ([`leave_figures`]).
+    Figures(FromControl),
     /// The core changes the addresses at which it listens for clients, and which of their ports are without TLS.
     Listen(ListenerChange, ClearPorts),
     /// The node is about to stop because of this client's SHUTDOWN. The client gets no reply.

@@ -99,7 +99,7 @@ fn run(
         Err(error) => tracing::warn!("Incomplete files of a killed node cannot be removed: {error}"),
     }
     let (control, apps) = assemble(&config, config_file, Arc::clone(&facts), bells)?;
-    health::socket::start(&config, control.access().cores)?;
+    health::socket::start(&config, control.access())?;
     admin_port::start(control.access(), facts)?;
     let specs = loops.into_iter().zip(apps).map(|(config, app)| CoreSpec { config, app }).collect();
     let plane = DataPlane::start(io.engine, specs)?;

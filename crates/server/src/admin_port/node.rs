@@ -48,7 +48,7 @@ pub struct Node {
 impl Node {
     pub(super) fn start(cx: Ctx, access: Access, facts: Arc<NodeFacts>) -> Rc<Node> {
         let (probes, waiting) = mailbox(MOST_PROBES, Notify::Task);
-        cx.spawn_kept(answer_probes(cx.clone(), access.cores.clone(), waiting));
+        cx.spawn_kept(answer_probes(cx.clone(), access.clone(), waiting));
         let (inquiries, last_ticket, lookups) = Default::default();
         Rc::new(Node { cx, facts, access, probes, inquiries, last_ticket, lookups })
     }
@@ -94,17 +94,19 @@ impl Node {
         found.first().copied().ok_or_else(|| io::Error::other("its name has no address"))
     }
 
-    /// Has a core answer an inquiry; the cores take turns. Returns `None` if there is no answer in time.
+    /// Has a core answer an inquiry; the active cores take turns. Returns `None` if there is no answer in time.
     pub(super) async fn inquire(&self, inquiry: Inquiry) -> Option<Answer> {
         if Arc::strong_count(&self.inquiries) > MOST_INQUIRIES {
             return None;
         }
         self.last_ticket.update(|ticket| ticket + 1);
-        let (ticket, cores) = (self.last_ticket.get(), &self.access.cores);
+        let (ticket, active) =
+            (self.last_ticket.get(), self.facts.active_cores.homes(self.facts.cores).holders());
+        let core = slot::ones(active).nth(ticket as usize % active.count_ones() as usize)?;
         let (reply_to, mut answer) = mailbox(1, Notify::Task);
         let message = Inbound::Inquiry(ticket, Box::new(inquiry), Asker::new(reply_to, &self.inquiries));
         let asking = async {
-            cores[ticket as usize % cores.len()].push(message).await.ok()?;
+            self.access.cores[usize::from(core)].push(message).await.ok()?;
             answer.recv().await
         };
         self.cx.timeout(PATIENCE, asking).await?
@@ -112,11 +114,11 @@ impl Node {
 }
 
 /// Asks the cores for their verdict, once for all probes that have come meanwhile.
-async fn answer_probes(cx: Ctx, cores: Vec<Sender<Inbound>>, mut waiting: Receiver<Sender<Verdict>>) {
+async fn answer_probes(cx: Ctx, access: Access, mut waiting: Receiver<Sender<Verdict>>) {
     while let Some(first) = waiting.recv().await {
         let mut probes = vec![first];
         waiting.drain(&mut probes);
-        let Some(verdict) = health::ask(&cores).await else { return };
+        let Some(verdict) = health::ask(&access).await else { return };
         // A probe may have given up.
         probes.iter().for_each(|probe| probe.try_push(verdict).unwrap_or_default());
         cx.sleep(health::PAUSE).await;

@@ -749,10 +749,10 @@ impl Admin {
             system_us: usage.system_us,
         };
         for (number, core) in self.cores.iter().enumerate() {
-            let message = Inbound::Node(FromControl::Process(facts));
+            let message = FromControl::Process(facts);
             match self.lines.dozes(number) {
-                true => drop(core.try_push_quietly(message)),
-                false => drop(core.push(message).await),
+                true => crate::messages::leave_figures(core, message),
+                false => drop(core.push(Inbound::Node(message)).await),
             }
         }
     }

@@ -261,7 +261,7 @@ impl App {
         while let Some(message) = self.inbox.try_pop() {
             self.follow();
             match message {
-                Inbound::Node(message) => {
+                Inbound::Node(message) | Inbound::Figures(message) => {
                     self.memory.handle_control(&message);
                     self.core.handle_control(message);
                 }
@@ -666,6 +666,8 @@ impl CoreApp for App {
             self.handshakes.handle_timer(io);
             self.follow_certificates(io, now.mono_us);
             self.lines.set_handshakes(io.core(), self.handshakes.count() as u64);
+            // Figures may have been left just when the core stopped dozing.
+            self.state.mail = true;
             self.state.has_ticked = true;
         }
     }

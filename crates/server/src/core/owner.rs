@@ -26,10 +26,10 @@ impl Sleepers {
         Sleepers((0..cores).map(|_| Line::default()).collect())
     }
 
-    /// Runs an errand if it is short and its core sleeps, and gives it back otherwise. Returns the core if the caller has to wake it.
-    pub fn run(&self, core: u8, errand: Box<Errand>) -> Result<impl Iterator<Item = usize>, Box<Errand>> {
+    /// Runs an errand if it is short and its core sleeps, and gives it back otherwise. Returns whether the caller has to wake the core.
+    pub fn run(&self, core: u8, errand: Box<Errand>) -> Result<bool, Box<Errand>> {
         match self.0[usize::from(core)].0.try_lock().as_deref_mut() {
-            Ok(Some(app)) => Ok(app.run_short_errand(errand)?.then_some(usize::from(core)).into_iter()),
+            Ok(Some(app)) => app.run_short_errand(errand),
             _ => Err(errand),
         }
     }

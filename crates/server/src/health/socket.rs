@@ -8,9 +8,8 @@
 //! 3. The thread keeps [`SPARE_FILES`]. A node that is out of descriptors still serves its clients, and is alive.
 
 use super::{ask, PAUSE};
-use crate::messages::Inbound;
+use crate::assembly::Access;
 use config::Config;
-use runtime::mailbox::Sender;
 use rustix::event::{poll, PollFd, PollFlags};
 use rustix::io::Errno;
 use std::io::{self, Write};
@@ -59,7 +58,7 @@ impl fmt::Display for Name {
 
 /// Opens the sockets, and starts the thread that answers at them. Nodes may share a directory, or a port at different
 /// addresses, so a name that is taken is only logged. Fails if the thread cannot start.
-pub fn start(config: &Config, cores: Vec<Sender<Inbound>>) -> io::Result<()> {
+pub(crate) fn start(config: &Config, node: Access) -> io::Result<()> {
     let ports = [config.port(), config.tls_port()].into_iter().filter(|&port| port != 0);
     let open = |name: Name| {
         let opened = listen(&name);
@@ -71,7 +70,7 @@ pub fn start(config: &Config, cores: Vec<Sender<Inbound>>) -> io::Result<()> {
     let listeners: Vec<UnixListener> = names.filter_map(open).collect();
     let mut spare = Vec::new();
     refill(&mut spare, &listeners);
-    thread::Builder::new().name("health".into()).spawn(move || answer(&listeners, spare, &cores)).map(drop)
+    thread::Builder::new().name("health".into()).spawn(move || answer(&listeners, spare, &node)).map(drop)
 }
 
 fn listen(name: &Name) -> io::Result<UnixListener> {
@@ -81,10 +80,10 @@ fn listen(name: &Name) -> io::Result<UnixListener> {
 }
 
 /// Answers probes until a core has ended.
-fn answer(listeners: &[UnixListener], mut spare: Vec<UnixListener>, cores: &[Sender<Inbound>]) {
+fn answer(listeners: &[UnixListener], mut spare: Vec<UnixListener>, node: &Access) {
     loop {
         let probes = await_probes(listeners, &mut spare);
-        let Some(verdict) = futures_lite::future::block_on(ask(cores)) else { return };
+        let Some(verdict) = futures_lite::future::block_on(ask(node)) else { return };
         let line = format!("{verdict}\n");
         for mut probe in probes {
             // The line fits into an empty socket, so this does not wait. The probe may have given up.

@@ -88,27 +88,46 @@ impl Cores {
     /// Sends all cores the current facts, which they use and INFO shows. Returns the version of these facts. This reads the
     /// state of every part, so the caller must have none borrowed.
     pub fn tell(&self) -> u64 {
-        let facts = Arc::new(self.replication.get().facts());
-        crate::logging::set_replica(facts.is_replica);
-        let mut state = self.state.borrow_mut();
-        (state.version, state.told) = (state.version + 1, Some(Arc::clone(&facts)));
-        self.env.outbox.send_all(|| FromControl::Role(state.version, Arc::clone(&facts)));
-        state.version
+        self.send_facts(self.replication.get().facts(), true)
     }
 
-    /// Sends all cores the current facts if these have changed: a message wakes every core.
+    /// Does the same for facts that nobody waits for. Cores that doze are woken only if the facts change what commands meet.
+    pub(super) fn tell_figures(&self, facts: ReplicationFacts) {
+        let wakes_all = self.changes_rules(&facts);
+        self.send_facts(facts, wakes_all);
+    }
+
+    /// Does the same as [`Cores::tell_figures`] if the facts have changed.
     pub(super) fn tell_if_changed(&self, facts: &ReplicationFacts) {
         if self.state.borrow().told.as_deref() != Some(facts) {
-            self.tell();
+            self.tell_figures(facts.clone());
         }
     }
 
     /// Sends all cores the current facts if these change what commands meet.
     pub(super) fn tell_if_rules_changed(&self) {
-        let (facts, config) = (self.replication.get().facts(), self.env.config());
-        if !self.state.borrow().told.as_ref().is_some_and(|told| told.has_rules_of(&facts, &config)) {
+        if self.changes_rules(&self.replication.get().facts()) {
             self.tell();
         }
+    }
+
+    fn changes_rules(&self, facts: &ReplicationFacts) -> bool {
+        !self.state.borrow().told.as_ref().is_some_and(|told| told.has_rules_of(facts, &self.env.config()))
+    }
+
+    fn send_facts(&self, facts: ReplicationFacts, wakes_all: bool) -> u64 {
+        let (facts, Env { outbox, lines, .. }) = (Arc::new(facts), &*self.env);
+        crate::logging::set_replica(facts.is_replica);
+        let mut state = self.state.borrow_mut();
+        (state.version, state.told) = (state.version + 1, Some(Arc::clone(&facts)));
+        for core in 0..outbox.cores() {
+            let message = FromControl::Role(state.version, Arc::clone(&facts));
+            match !wakes_all && lines.dozes(core.into()) {
+                true => outbox.leave_figures(core, message),
+                false => outbox.send(core, message),
+            }
+        }
+        state.version
     }
 
     /// Waits until all cores use this version of the facts or a newer one. Returns the highest log number that any core

@@ -2,7 +2,7 @@
 
 use super::signal::Signal;
 use crate::core::Sleepers;
-use crate::messages::Inbound;
+use crate::messages::{leave_figures, Inbound};
 use commands::CommandError;
 use node::{ConnId, Errand, FromControl};
 use resp::Reply;
@@ -95,8 +95,18 @@ impl Outbox {
         let is_first = !self.lanes[usize::from(core)].is_delivering.get();
         match if is_first { self.sleepers.run(core, errand) } else { Err(errand) } {
             // A core whose mailbox is full wakes anyway.
-            Ok(to_wake) => to_wake.for_each(|core| drop(self.lanes[core].mailbox.try_push(Inbound::Wake))),
+            Ok(true) => drop(self.lanes[usize::from(core)].mailbox.try_push(Inbound::Wake)),
+            Ok(false) => {}
             Err(errand) => self.send_errand(core, errand),
+        }
+    }
+
+    /// Leaves a periodic message with a core that dozes. The core is woken only if earlier messages wait for it.
+    pub fn leave_figures(&self, core: u8, figures: FromControl) {
+        let lane = &self.lanes[usize::from(core)];
+        match lane.is_delivering.get() {
+            true => self.send(core, figures),
+            false => leave_figures(&lane.mailbox, figures),
         }
     }
 

@@ -41,7 +41,7 @@ impl Hub {
             let answer = Answer { client: (core, request.conn), reply };
             return self.env.operations.push(Operation::Reload(what, answer));
         }
-        self.cores.tell();
+        self.cores.tell_figures(self.replication.facts());
         self.env.outbox.send(core, FromControl::Informed(request.conn));
     }
 
