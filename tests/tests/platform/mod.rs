@@ -6,6 +6,7 @@ mod deploy;
 mod io_engine;
 mod iowait;
 mod large_pages;
+mod many_cores;
 mod old_kernel;
 mod panics;
 mod supervised;
