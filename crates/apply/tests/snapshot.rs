@@ -7,7 +7,10 @@ use apply::joiner::Joiner;
 use commands::dump::value::{limits, to_store};
 use commands::TypeLimits;
 use keyspace::{AccessClock, OwnedRecord};
-use node::{Cut, FromControl, Random, SnapshotFormat, SnapshotPart, SnapshotState, ToControl, ToReplication};
+use node::{
+    Cut, FromControl, Random, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally, ToControl,
+    ToReplication,
+};
 use rdb::file::{Entry, EntryReader};
 use replication::Merge;
 
@@ -55,6 +58,12 @@ fn parts(node: &mut Node) -> Vec<SnapshotPart> {
         }
     })
     .collect()
+}
+
+fn tally(parts: &[SnapshotPart]) -> SnapshotTally {
+    let mut sum = SnapshotTally::default();
+    parts.iter().for_each(|part| sum.add(part.tally));
+    sum
 }
 
 /// Some lists of half a megabyte, among the keys that commands change.
@@ -105,12 +114,27 @@ fn load(node: &mut Node, format: SnapshotFormat, parts: Vec<SnapshotPart>, cores
 
 #[test]
 fn with_the_log_behind_its_cut_it_gives_the_keys_as_they_are() {
-    let mut in_steps = 0;
-    for seed in 0..160 {
+    assert_eq!(check_among_random_commands(140, false), 0);
+}
+
+#[test]
+fn slices_may_move_at_any_time() {
+    let moves = check_among_random_commands(20, true);
+    assert!(moves > 100, "slices have moved {moves} times");
+}
+
+/// Makes a snapshot for each seed, and checks it with its log. Returns how often unfinished slices have moved.
+fn check_among_random_commands(seeds: u64, parks: bool) -> u64 {
+    let (mut in_steps, mut moves) = (0, 0);
+    for seed in 0..seeds {
         let format = FORMATS[seed as usize % 2];
         let mut random = Random::new(seed);
-        let mut node = Node::new(1 + random.below(3) as u8);
-        let before = random.below(2000);
+        let mut node = Node::new(if parks { 3 } else { 1 } + random.below(3) as u8);
+        if parks {
+            // These keys make the snapshot last for many changes of the active cores.
+            (0..600).for_each(|i| drop(node.ask(0, &["SETRANGE", &format!("long:{i}"), "1000", "x"])));
+        }
+        let before = random.below(if parks { 400 } else { 2000 });
         (0..before).for_each(|_| random_command(&mut node, &mut random));
         if random.below(3) > 0 {
             huge_lists(&mut node);
@@ -122,13 +146,17 @@ fn with_the_log_behind_its_cut_it_gives_the_keys_as_they_are() {
         node.control(0, FromControl::Cut(cut));
 
         let mut snapshot = parts(&mut node);
-        let missing = |snapshot: &[SnapshotPart], cores: usize| {
-            snapshot.iter().filter(|part| part.state == SnapshotState::Complete).count() < cores
-        };
-        while missing(&snapshot, node.cores.len()) {
+        while !tally(&snapshot).is_complete(node.cores.len() as u8) {
+            if parks && random.below(4) == 0 {
+                let active = 1 + random.below(node.cores.len() as u64) as u8;
+                node.turn(0, |core| core.set_wanted_cores(active));
+            }
             random_command(&mut node, &mut random);
             snapshot.extend(parts(&mut node));
         }
+        moves += tally(&snapshot).moves;
+        // The parts of a core may be overtaken by those of the cores that have got its slices.
+        snapshot.sort_by_key(|part| part.core ^ (seed / 4) as u8);
         in_steps += snapshot.iter().filter(|part| part.state == SnapshotState::Within).count();
         let mut copy = Node::new(1);
         load(&mut copy, format, snapshot, node.cores.len() as u8);
@@ -162,6 +190,28 @@ fn with_the_log_behind_its_cut_it_gives_the_keys_as_they_are() {
         assert_eq!(copy.contents(), node.contents(), "seed {seed}");
     }
     assert!(in_steps > 0, "huge values are written in steps");
+    moves
+}
+
+#[test]
+fn a_core_with_many_slices_is_no_further_ahead_than_a_core_with_one() {
+    let (mut node, mut random, format) = (Node::new(8), Random::new(1), SnapshotFormat::Native);
+    node.play(0, |core| core.set_wanted_cores(1));
+    let value: String = (0..10_000).map(|_| char::from(33 + random.below(94) as u8)).collect();
+    (0..1000).for_each(|i| drop(node.ask(0, &["SET", &format!("key:{i}"), &value])));
+    let at_the_cut = node.contents();
+    node.control(0, FromControl::Cut(Cut { id: 9, keep_log: true, snapshot: Some(format), exported: None }));
+    node.settle();
+    let mut snapshot = parts(&mut node);
+    assert_eq!(snapshot.iter().map(|part| part.bytes.len()).sum::<usize>() >> 20, 4);
+
+    // The cores that were parked at the cut write the rest.
+    node.play(0, |core| core.set_wanted_cores(8));
+    node.settle();
+    snapshot.extend(parts(&mut node));
+    let mut copy = Node::new(1);
+    load(&mut copy, format, snapshot, 8);
+    assert!(copy.contents() == at_the_cut);
 }
 
 #[test]

@@ -26,6 +26,7 @@ mod pushes;
 mod relocate;
 mod reports;
 mod script_slots;
+mod searches;
 mod shares;
 mod short_errands;
 mod shown;

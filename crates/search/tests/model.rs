@@ -174,10 +174,10 @@ fn command(name: &str, query: &str, options: &str) -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn answers_are_those_of_a_scan_on_one_index_and_on_three() {
+fn answers_are_those_of_a_scan_on_one_index_and_on_six() {
     for seed in 0..12 {
         let (keys, expires) = ([20, 200, 1500][seed as usize % 3], seed % 2 == 0);
-        let mut nodes = [1, 3].map(|indexes| Node::new(&split(SCHEMA), indexes).unwrap());
+        let mut nodes = [1, 6].map(|indexes| Node::new(&split(SCHEMA), indexes).unwrap());
         let mut random = Random(seed);
         for round in 0..25 {
             for node in &mut nodes {
@@ -360,4 +360,31 @@ fn a_graph_finds_the_nearest_in_one_step_and_never_an_expired_one() {
     let same = hash.as_ref().get(b"v", 0).unwrap().to_bytes();
     node.put(b"1", Stored::hash(&[&b"g"[..], b"new", b"v", &same]), Some(99));
     assert!(!node.indexes[0].has_work());
+}
+
+#[test]
+fn many_graphs_in_one_run_find_the_nearest_also_if_one_has_them_all() {
+    let schema = "i SCHEMA v VECTOR HNSW 8 TYPE INT8 DIM 4 DISTANCE_METRIC L2 EF_CONSTRUCTION 20";
+    let (mut node, mut random) = (Node::new(&split(schema), 16).unwrap(), Random(7));
+    let mut vector =
+        |first: u8, width| (0..4).map(|_| char::from(first + random.below(width) as u8)).collect::<String>();
+    for at in 0..3000 {
+        let (key, vector) = if at < 100 {
+            (format!("{{a}}{at}"), vector(b'0', 10))
+        } else {
+            (at.to_string(), vector(b'A', 58))
+        };
+        node.put(key.as_bytes(), Stored::hash(&["v", &vector]), None);
+    }
+    node.indexes.iter_mut().for_each(|index| index.step(usize::MAX));
+    for (first, width) in [(b'0', 10), (b'A', 58)] {
+        let mut found = 0;
+        for _ in 0..10 {
+            let options = format!("PARAMS 2 v {}", vector(first, width));
+            let mut nearest = |query| hits(&steps_of(&mut node, query, &options).1).1;
+            let (near, exact) = (nearest("*=>[KNN 10 @v $v]"), nearest("*=>[KNN 10 @v $v EF_RUNTIME 3000]"));
+            found += near.iter().filter(|hit| exact.contains(hit)).count();
+        }
+        assert!(found >= 90, "{found} of 100");
+    }
 }
