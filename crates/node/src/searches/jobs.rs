@@ -118,7 +118,7 @@ impl Jobs {
         if !engine.facts.indexes.is_building() {
             self.building = 0;
         }
-        self.is_long |= self.building >= LONG;
+        self.is_long |= is_open && self.building >= LONG;
         is_open && engine.facts.indexes.has_work() || needs_slots(self, engine)
     }
 
