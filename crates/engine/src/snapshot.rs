@@ -40,6 +40,7 @@ use canary::{is_planted, Bug};
 use commands::table::Trait;
 use commands::Command;
 use databases::Databases;
+use expiries::Expiries;
 use keyspace::{Key, Keyspace, Pinned};
 use output::{HugeStep, Output, Pace, Source};
 use resp::Args;
@@ -77,6 +78,8 @@ pub(crate) struct SliceSnapshot {
     walk: Box<Walk>,
     databases: Databases,
     pace: Pace,
+    /// The bytes that the slice may log for expiry times of fields.
+    allowance: usize,
 }
 
 /// A core's share in the snapshots of its node.
@@ -114,9 +117,13 @@ impl Engine {
         self.give_up_snapshot();
         (self.snapshots.cut, self.snapshots.outstanding) = (Some((id, format)), 0);
         let pace = Pace { begun_us: self.now.unix_us, written: 0 };
+        let allowance = Expiries::allowance(format, self.log.wanted);
         for slice in slot::ones(self.keyspace.slices()) {
             let walk = Box::new(Walk::new(slice, self.keyspace.setup().cores, slots));
-            self.take_walk(slice, SliceSnapshot { id, walk, databases: Databases::default(), pace });
+            self.take_walk(
+                slice,
+                SliceSnapshot { id, walk, databases: Databases::default(), pace, allowance },
+            );
         }
     }
 
@@ -198,6 +205,7 @@ impl Engine {
             walk: walks.give(slice)?,
             databases: output.databases.clone(),
             pace: output.pace,
+            allowance: output.expiries.split_allowance(walks.len()),
         };
         self.send_written();
         Some(given)
@@ -207,7 +215,7 @@ impl Engine {
     pub(crate) fn take_walk(
         &mut self,
         slice: u8,
-        SliceSnapshot { id, walk, databases, pace }: SliceSnapshot,
+        SliceSnapshot { id, walk, databases, pace, allowance }: SliceSnapshot,
     ) {
         let Some((_, format)) = self.snapshots.cut.filter(|_| self.snapshots.is_wanted(id)) else {
             return walk.free(&mut self.keyspace);
@@ -220,6 +228,7 @@ impl Engine {
         });
         // A core without slices may have missed a SWAPDB.
         snapshot.output.databases = databases;
+        snapshot.output.expiries.add_allowance(allowance);
         snapshot.walks.put(slice, walk);
         self.snapshots.open = Some(snapshot);
     }
@@ -408,7 +417,7 @@ impl Engine {
     fn log_expiries(&mut self) {
         let guests = self.guests.iter_mut().filter_map(LentCore::snapshot);
         for snapshot in guests.chain(self.snapshots.open.as_deref_mut()) {
-            for (db, command) in snapshot.output.take_expiries() {
+            for (db, command) in snapshot.output.expiries.take() {
                 self.log.append_ahead(db, &command);
             }
         }

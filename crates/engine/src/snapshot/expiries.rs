@@ -14,10 +14,11 @@ use commands::dump::portable::expiry_commands;
 use commands::write_command;
 use keyspace::ValueRef;
 
-/// Bytes of commands for one snapshot and core.
+/// Bytes of commands for one snapshot and slice. The slices of a core share what they have left.
 const MOST: usize = 16 << 20;
 
 /// Commands that are still to be logged.
+#[derive(Default)]
 pub(super) struct Expiries {
     /// With their databases.
     commands: Vec<(u16, Vec<u8>)>,
@@ -26,11 +27,26 @@ pub(super) struct Expiries {
 }
 
 impl Expiries {
-    /// For a snapshot of this format, whose replicas read the log as well or do not.
-    pub fn new(format: SnapshotFormat, is_log_read: bool) -> Expiries {
+    /// Returns the bytes that a slice may log for a snapshot of this format, whose replicas read the log as well or do not.
+    pub fn allowance(format: SnapshotFormat, is_log_read: bool) -> usize {
         let has_no_room = matches!(format, SnapshotFormat::Rdb(version) if version < rdb::file::FIELD_EXPIRY);
-        let are_wanted = is_log_read && has_no_room;
-        Expiries { commands: Vec::new(), left: if are_wanted { MOST } else { 0 } }
+        if is_log_read && has_no_room {
+            MOST
+        } else {
+            0
+        }
+    }
+
+    /// Adds the allowance of a slice that has come.
+    pub fn add_allowance(&mut self, bytes: usize) {
+        self.left += bytes;
+    }
+
+    /// Takes out the allowance of a slice that leaves, while so many unfinished ones stay.
+    pub fn split_allowance(&mut self, staying: usize) -> usize {
+        let bytes = self.left / (staying + 1);
+        self.left -= bytes;
+        bytes
     }
 
     /// Notes all fields of a value that expire.

@@ -73,10 +73,10 @@ pub(super) struct Output {
     pub now_ms: u64,
     pub databases: Databases,
     pub pace: Pace,
+    pub expiries: Expiries,
     config: Arc<Config>,
     scale: Scale,
     writer: EntryWriter,
-    expiries: Expiries,
     /// Huge values that the walks have passed. The first may be written in part.
     huge: VecDeque<Huge>,
     huge_writer: EntryWriter,
@@ -96,7 +96,7 @@ impl Output {
             config: Arc::clone(&engine.config),
             scale: engine.facts.node.scale,
             writer: EntryWriter::new(format, 2 * core),
-            expiries: Expiries::new(format, engine.log.wanted),
+            expiries: Expiries::default(),
             huge: VecDeque::new(),
             huge_writer: EntryWriter::new(format, 2 * core + 1),
             bytes: Vec::new(),
@@ -235,11 +235,6 @@ impl Output {
         let bytes = std::mem::replace(&mut self.bytes, Vec::with_capacity(room));
         self.writer.begin_part();
         Some(self.part_of(bytes, SnapshotState::More))
-    }
-
-    /// Returns the commands for the log that say when fields expire, each with its database.
-    pub fn take_expiries(&mut self) -> Vec<(u16, Vec<u8>)> {
-        self.expiries.take()
     }
 
     /// Returns the last part. No huge value may be left.

@@ -26,6 +26,10 @@ impl Walks {
         }
     }
 
+    pub fn len(&self) -> usize {
+        self.open.count_ones() as usize
+    }
+
     pub fn is_empty(&self) -> bool {
         self.open == 0
     }
