@@ -650,6 +650,7 @@ impl CoreApp for App {
                 let awake = runtime::thread::awake();
                 io.note_awake(awake, usize::from(self.core.active_cores()) == self.mesh.cores());
                 self.state.load.note_awake(now.mono_us, awake.ran_us + awake.waited_us);
+                self.load_watch.iter_mut().for_each(|watch| watch.note_tick(awake));
                 self.core.set_awake(awake.ran_us, awake.waited_us);
                 self.core.set_in_kernel(awake.system_us);
             }

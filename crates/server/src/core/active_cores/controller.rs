@@ -168,7 +168,10 @@ impl Controller {
         }
         if self.may_wake(&load, sample) {
             // This call begins the measurement of the free processors. That of the load goes on.
-            free();
+            let free = free();
+            if load.is_heavy() && load.is_telling() {
+                return self.try_waking(load, true, sample, free);
+            }
             self.enter(Phase::BeforeWaking { is_first: true }, sample, window_us(&load));
         } else {
             self.end_window(&load, sample);
@@ -201,13 +204,13 @@ impl Controller {
 
     /// Returns up to `factor` times the active cores, as far as there are processors for them.
     fn more_cores(&self, factor: u8, load: &Load, free: f64) -> u8 {
-        let mut room = self.wanted.saturating_add((free + 1.0 - FREE_PART) as u8);
-        if load.is_heavy() {
+        let room = match self.wanted.saturating_add((free + 1.0 - FREE_PART) as u8) {
             // More threads get more of a machine that other programs fill, and with such commands that is worth a trial.
-            room = room.max(2 * self.wanted);
-        }
-        // The last few cores take the extra slices of others, which is worth sharing their processors.
-        let room = if room >= self.most - self.most / 8 { self.most } else { room };
+            _ if load.is_heavy() => self.most,
+            // The last few cores take the extra slices of others, which is worth sharing their processors.
+            room if room >= self.most - self.most / 8 => self.most,
+            room => room,
+        };
         self.evenly(self.wanted.saturating_mul(factor).min(room))
     }
 

@@ -13,6 +13,8 @@ const BESIDE_SNAPSHOT: f64 = 0.35;
 const SHARING: f64 = 0.05;
 /// From this CPU time of a command on, its way to another core hardly counts.
 const HEAVY_US: f64 = 100.0;
+/// One reading of this length with so many commands is enough to act on.
+const TELLING: (u64, f64) = (20_000, 8.0);
 
 /// What the cores of a node have done in some time.
 #[derive(Clone, Copy, Debug, Default)]
@@ -58,6 +60,11 @@ impl Load {
     /// Returns whether commands wait for a core.
     pub fn is_saturated(&self) -> bool {
         self.saturated > 0 && self.throughput > 0.0
+    }
+
+    /// Returns whether a single reading shows a lasting load, and not one slow command.
+    pub fn is_telling(&self) -> bool {
+        self.reading_us >= TELLING.0 && self.throughput * self.reading_us as f64 / 1e6 >= TELLING.1
     }
 
     /// Returns whether all cores have time left, and processors of their own.

@@ -58,6 +58,8 @@ pub struct Meter {
     bytes: u64,
     /// The times of the thread at the last reading, if the meter has asked for them.
     awake: Option<Awake>,
+    /// The times of the thread at the last tick.
+    at_tick: Awake,
 }
 
 impl Meter {
@@ -85,6 +87,11 @@ impl Meter {
         self.reading.snapshot_us += length_us;
     }
 
+    /// Takes the times of the thread that a tick has read.
+    pub fn note_tick(&mut self, awake: Awake) {
+        self.at_tick = awake;
+    }
+
     /// Returns whether it is time for a reading.
     #[inline]
     pub fn is_due(&self, now_us: u64) -> bool {
@@ -97,13 +104,17 @@ impl Meter {
         let turns_us = std::mem::take(&mut self.turns_us);
         let bytes = self.counts.bytes.saturating_sub(std::mem::replace(&mut self.bytes, self.counts.bytes));
         let awake = if (turns_us + bytes / BYTES_PER_US) * LIGHT_PART >= passed_us { ask() } else { None };
-        match std::mem::replace(&mut self.awake, awake).zip(awake) {
-            Some((before, after)) => {
+        match (std::mem::replace(&mut self.awake, awake), awake) {
+            (Some(before), Some(after)) => {
                 self.reading.ran_us += after.ran_us.saturating_sub(before.ran_us);
                 self.reading.waited_us += after.waited_us.saturating_sub(before.waited_us);
             }
+            // A burst has begun. Its turns count as far as the thread has run since the last tick.
+            (None, Some(after)) => {
+                self.reading.ran_us += turns_us.min(after.ran_us.saturating_sub(self.at_tick.ran_us))
+            }
             // The thread may have been blocked, so this estimate must not make the core look saturated.
-            None => self.reading.ran_us += turns_us.min(passed_us / 2),
+            (_, None) => self.reading.ran_us += turns_us.min(passed_us / 2),
         }
         let queued = std::mem::take(&mut self.queued_turns_us) as f64 / turns_us.max(1) as f64;
         self.reading.queued_us += (queued * passed_us as f64) as u64;
@@ -133,7 +144,15 @@ mod tests {
             meter.note_turn(READING_US, Counts::default(), true);
             meter.read(number * READING_US, || Some(Awake { ran_us: number, ..Awake::default() })).ran_us
         });
-        assert_eq!(ran, [READING_US / 2, READING_US / 2 + 1]);
+        assert_eq!(ran, [1, 2]);
+    }
+
+    #[test]
+    fn the_first_turn_of_a_burst_counts_whole() {
+        let (mut meter, ran) = (Meter::default(), |ran_us| Awake { ran_us, ..Awake::default() });
+        meter.note_tick(ran(500));
+        meter.note_turn(30_000, Counts::default(), false);
+        assert_eq!(meter.read(31_000, || Some(ran(32_000))).ran_us, 30_000);
     }
 
     #[test]

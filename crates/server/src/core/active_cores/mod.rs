@@ -86,6 +86,11 @@ impl LoadWatch {
         self.meter.note_relayed();
     }
 
+    /// Takes the times of the core's thread that a tick has read.
+    pub fn note_tick(&mut self, awake: runtime::thread::Awake) {
+        self.meter.note_tick(awake);
+    }
+
     /// Counts work on a snapshot, which is no reason to wake cores.
     pub fn note_snapshot(&mut self, length_us: u64) {
         self.meter.note_snapshot(length_us);

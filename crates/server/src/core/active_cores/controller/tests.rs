@@ -161,6 +161,16 @@ fn a_burst_is_met_at_once_and_cores_park_seconds_after_it() {
 }
 
 #[test]
+fn one_long_turn_wakes_cores_unless_it_has_a_single_command() {
+    for (commands, wanted) in [(50, 4), (1, 1)] {
+        let Model { mut controller, mut readings, .. } = Model::new(8, HEAVY);
+        readings[0] = Reading { at_us: 90_000, number: 1, ran_us: 90_000, commands, ..Reading::default() };
+        controller.handle_sample(Sample { now_us: 90_000, readings: &readings, active: 1, least: 1 }, || 7.0);
+        assert_eq!(controller.wanted(), wanted);
+    }
+}
+
+#[test]
 fn a_snapshot_wakes_no_core() {
     let mut model = Model { offered: 20_000.0, saves: true, ..Model::new(64, GET) };
     model.run(10_000);
