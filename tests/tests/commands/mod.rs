@@ -11,6 +11,7 @@ mod newer_commands;
 mod newer_streams;
 mod not_built;
 mod other_families;
+mod parking;
 mod payloads;
 mod pubsub;
 mod pushes;
