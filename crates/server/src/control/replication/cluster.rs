@@ -91,9 +91,9 @@ impl Replication {
         let mut state = cluster::Replication { position: self.position(), is_sick, ..Default::default() };
         let Some(primary) = &up.primary else { return cluster::Replication { offset, ..state } };
         if let Some(offset) = up.standing.rank(offset, self.loading.has_whole_data()) {
-            (state.offset, state.last_heard_ms) = (offset, primary.facts(0).data_as_of_ms());
+            let facts = primary.facts(0);
+            (state.offset, state.last_heard_ms, state.primary) = (offset, facts.data_as_of_ms(), facts.id);
             state.is_linked = primary.link == LinkState::Connected;
-            state.primary = primary.id.as_ref().and_then(|id| NodeId::parse(id.as_bytes()));
         }
         state
     }
