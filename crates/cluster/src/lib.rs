@@ -44,6 +44,7 @@
 mod clients;
 mod error;
 mod failover;
+mod fnv;
 mod forming;
 mod machine;
 mod membership;

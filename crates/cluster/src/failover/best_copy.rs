@@ -7,6 +7,7 @@
 //!
 //! `histories.rs` knows where this node's own copy stands, and `copy_messages.rs` tells that to the shard.
 
+use crate::fnv;
 use crate::membership::nodes::{Node, NodeKey};
 use canary::{is_planted, Bug};
 use std::cmp::Ordering;
@@ -19,10 +20,9 @@ impl HistoryId {
     /// The history of a primary without replicas and without an AOF. Its offset counts no writes, and its snapshots name no id.
     pub const UNCOUNTED: HistoryId = HistoryId(0);
 
-    /// Returns the short form of a replication id. It is stored and sent, so the function must not change (FNV-1a).
+    /// Returns the short form of a replication id. It is stored and sent, so the function must not change.
     pub fn of(replication_id: &str) -> HistoryId {
-        let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-        HistoryId(replication_id.bytes().fold(0xcbf2_9ce4_8422_2325, step))
+        HistoryId(fnv::hash(replication_id.bytes().map(u64::from)))
     }
 }
 

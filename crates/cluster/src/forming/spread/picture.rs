@@ -1,6 +1,7 @@
 //! The layout of the cluster as the planner takes it, with the names that belong to its numbers.
 
 use super::plan::{Ground, Member, Risk, Shards, HOST};
+use crate::fnv;
 use crate::forming::Place;
 use crate::membership::nodes::NodeKey;
 use crate::membership::reports::Reports;
@@ -67,7 +68,7 @@ impl Picture {
         shards.sort_by_key(|shard| shard.iter().min().copied());
         let names =
             keys.iter().flat_map(|&key| cx.nodes[key].id.as_bytes().iter().map(|&byte| usize::from(byte)));
-        let digest = digest(names.chain(numbers(&ground, &shards)));
+        let digest = fnv::hash(names.chain(numbers(&ground, &shards)).map(|number| number as u64));
         Picture { keys, ground, shards, digest }
     }
 
@@ -95,9 +96,4 @@ fn numbers<'a>(ground: &'a Ground, shards: &'a Shards) -> impl Iterator<Item = u
     let members = ground.members.iter().flat_map(|it| [it.places[0], it.places[1], it.may_lead.into()]);
     let shards = shards.iter().flat_map(|shard| shard.iter().copied().chain([usize::MAX]));
     [ground.primaries_vote.into(), ground.wanted, ground.floor].into_iter().chain(members).chain(shards)
-}
-
-/// FNV-1a over whole numbers.
-fn digest(numbers: impl Iterator<Item = usize>) -> u64 {
-    numbers.fold(0xcbf2_9ce4_8422_2325, |hash, number| (hash ^ number as u64).wrapping_mul(0x0100_0000_01b3))
 }
