@@ -161,7 +161,7 @@ impl Cluster {
         let voters: Vec<NodeKey> =
             self.others().filter(|(_, node)| node.is_voter()).map(|(key, _)| key).collect();
         let has_answered = |key: NodeKey| pause.answers.of(key).is_some();
-        let has_majority = self.view().has_quorum(|key, _| key == self.myself || has_answered(key));
+        let has_majority = pause.answers.have_quorum(&self.view());
         if has_majority && self.current_epoch == pause.epoch {
             return;
         }

@@ -12,17 +12,13 @@
 //!
 //! Not here: the clock of the lease. The shell has one that steps of the wall clock do not move.
 
-use crate::membership::nodes::NodeKey;
+use crate::membership::answers::Answers;
 use crate::view::View;
-use crate::LinkId;
-use std::collections::BTreeMap;
 
 /// The shortest lease. It outlasts some ticks, whatever the node timeout is.
 const MIN_LEASE_MS: u64 = 500;
 /// For how many ticks writes still wait when a majority has answered. The news of an election comes meanwhile.
 const SETTLE_TICKS: u64 = 2;
-/// How often an unanswered ping is repeated. The target of a move leaves some unanswered.
-const REPEAT_TICKS: u64 = 5;
 /// How many ticks the best replica may take from the failure of its primary to its election.
 const ELECTION_TICKS: u64 = 15;
 
@@ -38,8 +34,8 @@ pub(crate) fn lease_ms(cx: &View<'_>) -> Option<u64> {
 /// The time after a standstill, in which writes wait.
 #[derive(Debug)]
 pub(crate) struct Standstill {
-    /// The link to each node that was pinged, and how many pings that link had carried before.
-    asked: BTreeMap<NodeKey, (LinkId, u64)>,
+    /// The answers to pings from after the standstill.
+    pub answers: Answers,
     /// The ticks at which the wait ends at the earliest, and at the latest.
     earliest: u64,
     latest: u64,
@@ -48,7 +44,7 @@ pub(crate) struct Standstill {
 impl Standstill {
     pub fn new(cx: &View<'_>) -> Standstill {
         Standstill {
-            asked: BTreeMap::new(),
+            answers: Answers::default(),
             earliest: 0,
             latest: cx.ticks + ELECTION_TICKS.max(2 * cx.timeout_ticks()),
         }
@@ -59,29 +55,12 @@ impl Standstill {
         self.earliest = ticks + ELECTION_TICKS;
     }
 
-    /// Lets a tick pass. Returns the nodes to ping, or `None` if the wait is over.
-    pub fn tick(&mut self, cx: &View<'_>) -> Option<Vec<NodeKey>> {
-        let has_answered =
-            |&(link, pings): &(LinkId, u64)| cx.links.get(link).is_some_and(|link| link.pongs > pings);
-        if !cx.has_quorum(|key, _| key == cx.myself || self.asked.get(&key).is_some_and(has_answered)) {
+    /// Lets a tick pass. Returns whether writes still wait.
+    pub fn tick(&mut self, cx: &View<'_>) -> bool {
+        if !self.answers.have_quorum(cx) {
             self.earliest = self.earliest.max(cx.ticks + 1 + SETTLE_TICKS);
         }
         let is_confirmed = cx.ticks >= self.earliest && !cx.has_candidate(cx.myself);
-        if is_confirmed || cx.ticks >= self.latest || !cx.me().owns_slots() {
-            return None;
-        }
-        self.asked.retain(|_, (link, _)| cx.links.is_up(*link));
-        let mut to_ping = Vec::new();
-        for (key, node) in
-            cx.others().filter(|(_, node)| node.is_voter() || node.replica_of() == Some(cx.myself))
-        {
-            let Some(link) = node.outbound.filter(|&link| cx.links.is_up(link)) else { continue };
-            let is_repeated = |asked| !has_answered(asked) && cx.ticks.is_multiple_of(REPEAT_TICKS);
-            if self.asked.get(&key).is_none_or(is_repeated) {
-                self.asked.entry(key).or_insert((link, cx.links.get(link).map_or(0, |link| link.pings)));
-                to_ping.push(key);
-            }
-        }
-        Some(to_ping)
+        !is_confirmed && cx.ticks < self.latest && cx.me().owns_slots()
     }
 }

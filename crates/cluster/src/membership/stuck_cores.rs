@@ -63,12 +63,14 @@ impl Cluster {
 
     pub(crate) fn tick_standstill(&mut self, now_ms: u64) {
         let Some(mut standstill) = self.standstill.take() else { return };
-        match standstill.tick(&self.view()) {
-            Some(to_ping) => {
-                to_ping.into_iter().for_each(|key| self.ping(now_ms, key));
-                self.standstill = Some(standstill);
-            }
-            None => self.todo.routing = true,
+        if standstill.tick(&self.view()) {
+            let myself = Some(self.myself);
+            self.ask_missing(now_ms, &mut standstill.answers, |node| {
+                node.is_voter() || node.replica_of() == myself
+            });
+            self.standstill = Some(standstill);
+        } else {
+            self.todo.routing = true;
         }
     }
 }
