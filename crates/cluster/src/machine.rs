@@ -16,6 +16,7 @@ mod moves;
 mod steps;
 mod sync;
 
+use crate::failover::came_back::CameBack;
 use crate::failover::candidates::Candidates;
 use crate::failover::election::Election;
 use crate::failover::evidence::{DueOffsets, Evidence};
@@ -88,7 +89,8 @@ pub struct Cluster {
     pub(crate) candidates: Candidates,
     pub(crate) manual: ManualFailover,
     pub(crate) late_failover: LateFailover,
-    pub(crate) succession: Succession,
+    pub(crate) comeback: Option<CameBack>,
+    pub(crate) succession: Option<Succession>,
     pub(crate) sick_primary: SickPrimary,
     pub(crate) sync: SyncCommit,
     pub(crate) voters: Voters,
@@ -215,7 +217,8 @@ impl Cluster {
             candidates: Candidates::default(),
             manual: ManualFailover::default(),
             late_failover: LateFailover::default(),
-            succession: Succession::default(),
+            comeback: None,
+            succession: None,
             sick_primary: SickPrimary::default(),
             sync: SyncCommit::default(),
             voters: Voters::default(),

@@ -17,7 +17,7 @@
 //! 10. A node follows no older term than its last one, and saves a term before it leads or follows (`receive.rs`).
 //! 11. The record has the shard's slots, and a hand-over changes the records of both shards (`transfers.rs`).
 //! 13. Claims on the bus only route.
-//! 14. A primary that has started again makes way for a member with more data (`succession.rs`).
+//! 14. A primary that has started again makes way for a member with more data (`came_back.rs`).
 //!
 //! A node whose shard has no record, and that has no `sync-commit yes`, only answers.
 

@@ -101,7 +101,7 @@ impl Cluster {
                     LogLevel::Warning,
                     "Serving without the data of the replicas (user request).".to_owned(),
                 );
-                self.end_succession();
+                self.end_comeback();
             }
             if lacks_voters {
                 self.step(|parts, cx| parts.voters.end_by_force(cx));
@@ -195,7 +195,7 @@ impl Cluster {
     }
 
     /// Handles MFSTART from our primary, which could not ask at our client port. It is sick (`sick_primary.rs`), or has come back with
-    /// less data than we have (`succession.rs`). Other servers ignore that.
+    /// less data than we have (`came_back.rs`). Other servers ignore that.
     pub(crate) fn relieve_primary(&mut self, now_ms: u64, sender: NodeKey) {
         let is_free = !self.settings.no_failover && matches!(self.manual, ManualFailover::None);
         let kind = match &self.nodes[sender] {

@@ -17,7 +17,6 @@
 
 use super::best_copy::{DataCopy, HistoryId};
 use super::copy_messages::{self, CopyMessage};
-use super::succession::Succession;
 use crate::machine::Cluster;
 use crate::membership::nodes::NodeKey;
 use crate::wire::protocols::ModuleMessage;
@@ -84,7 +83,7 @@ pub(crate) struct ReplicationOrders {
     /// The routing version from which on the data cores know our role.
     role_version: u64,
     promotion: Option<Promotion>,
-    /// When this node has crashed as a primary, if it was back soon (rule 10 of `succession.rs`); otherwise 0.
+    /// When this node has crashed as a primary, if it was back soon (rule 7 of `came_back.rs`); otherwise 0.
     pub led_until_ms: u64,
 }
 
@@ -136,9 +135,9 @@ impl Cluster {
             (self.replication.offset, self.replication.last_heard_ms) = (0, 0);
         }
         let Replication { mut offset, mut position, is_linked, is_sick, .. } = self.replication;
-        if let Succession::CameBack { offset: loaded, .. } = self.succession {
+        if let Some(comeback) = &self.comeback {
             // Keys that expire make the stream longer, and the copy no better.
-            offset = loaded.filter(|_| !self.histories.is_foreign()).unwrap_or(0);
+            offset = comeback.loaded().filter(|_| !self.histories.is_foreign()).unwrap_or(0);
             position = position.map(|position| Position { offset, ..position });
         }
         let own = self.histories.own().zip(position);
@@ -163,7 +162,7 @@ impl Cluster {
             told.id == position.id && told.id != HistoryId::UNCOUNTED && primary.id != self.my_id()
         });
         let (histories, todo) = (&mut self.histories, &mut self.todo);
-        if matches!(self.succession, Succession::CameBack { offset: None, .. }) {
+        if self.comeback.as_ref().is_some_and(|comeback| comeback.loaded().is_none()) {
             return histories.note_empty(todo, position.id);
         }
         histories.note_position(todo, position);

@@ -14,10 +14,11 @@
 //! Not here: when a disk is sick. The shell tells that.
 
 use super::best_copy;
+use super::rotation::Rotation;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::step::{Step, View};
 use crate::sync::SyncCommit;
-use crate::{LogLevel, Output};
+use crate::LogLevel;
 
 /// The ticks in which a replica has to begin its failover.
 const BEGINNING: u64 = 20;
@@ -30,11 +31,9 @@ pub(crate) struct SickPrimary(Option<Search>);
 
 #[derive(Debug, Default)]
 struct Search {
-    /// The replicas that were asked in this round, in their order.
-    asked: Vec<NodeKey>,
+    rotation: Rotation,
     /// The last pause between two rounds; 0 in the first round.
     pause: u64,
-    ask_at: u64,
     /// The save of rule 2.
     trial_save: Option<u64>,
     /// The last obstacle that was logged.
@@ -49,12 +48,12 @@ impl SickPrimary {
 
     /// Returns whether this replica is the one that was asked last.
     pub fn has_asked(&self, replica: NodeKey) -> bool {
-        self.0.as_ref().is_some_and(|search| search.asked.last() == Some(&replica))
+        self.0.as_ref().is_some_and(|search| search.rotation.asked().last() == Some(&replica))
     }
 
     /// Asks a replica if it is time to. Called at each tick, unless a replica is taking over.
     pub fn tick(&mut self, cx: &mut Step<'_>, sync: &SyncCommit) {
-        let Some(search) = self.0.as_mut().filter(|search| cx.ticks >= search.ask_at) else { return };
+        let Some(search) = self.0.as_mut().filter(|search| search.rotation.is_due(cx.ticks)) else { return };
         let is_able = |&(key, node): &(NodeKey, &Node)| {
             let has_all = sync.is_on() && !node.copy.is_sick;
             (best_copy::is_fit(node) || has_all)
@@ -62,12 +61,14 @@ impl SickPrimary {
                 && !node.no_failover
                 && sync.may_succeed(node.id)
         };
-        let unasked = cx.replicas().filter(is_able).filter(|(key, _)| !search.asked.contains(key));
+        let unasked = cx.replicas().filter(is_able).filter(|(key, _)| !search.rotation.asked().contains(key));
         match best_copy::best_for_hand_over(unasked) {
-            None if search.asked.is_empty() => search.log_obstacle(cx, "no sound replica follows it"),
+            None if search.rotation.asked().is_empty() => {
+                search.log_obstacle(cx, "no sound replica follows it")
+            }
             None => {
                 search.pause = (2 * search.pause).clamp(PAUSES.0, PAUSES.1);
-                (search.asked, search.ask_at) = (Vec::new(), cx.ticks + search.pause);
+                search.rotation.end_round(cx.ticks + search.pause);
             }
             Some(_) if !has_majority(cx, true) => search.log_obstacle(cx, "too few sound voters answer"),
             Some(replica) => {
@@ -94,14 +95,10 @@ impl Search {
     }
 
     fn ask(&mut self, cx: &mut Step<'_>, replica: NodeKey, force: bool) {
-        self.asked.push(replica);
-        (self.ask_at, self.trial_save, self.obstacle) = (cx.ticks + BEGINNING, None, None);
-        let node = &cx.view.nodes[replica];
-        cx.log(
-            LogLevel::Warning,
-            format!("Asking replica {} to take over, because this node's disk is sick", node.label()),
-        );
-        cx.stage(Output::AskFailover { ip: node.ip.clone(), port: cx.settings.asking_port(node), force });
+        (self.trial_save, self.obstacle) = (None, None);
+        let label = cx.nodes[replica].label();
+        let text = format!("Asking replica {label} to take over, because this node's disk is sick");
+        self.rotation.ask(cx, replica, force, BEGINNING, text);
     }
 
     fn log_obstacle(&mut self, cx: &mut Step<'_>, obstacle: &'static str) {

@@ -1,7 +1,9 @@
 //! Runs steps of the sub-machines, and carries out their actions (`step.rs`).
 
 use super::Cluster;
+use crate::failover::came_back::CameBack;
 use crate::failover::evidence::DueOffsets;
+use crate::failover::histories::Histories;
 use crate::failover::last_copy::LastCopy;
 use crate::failover::manual_failover::ManualFailover;
 use crate::failover::sick_primary::SickPrimary;
@@ -40,10 +42,12 @@ macro_rules! view_of {
 
 /// The sub-machines, for the length of a step.
 pub(crate) struct Parts<'a> {
+    pub comeback: Option<&'a mut CameBack>,
     pub crashes: &'a mut Crashes,
     pub discovery: &'a mut Discovery,
     pub due_offsets: &'a mut DueOffsets,
     pub forming: &'a mut Forming,
+    pub histories: &'a Histories,
     pub last_copy: &'a mut LastCopy,
     pub moves: &'a mut SlotMoves,
     pub reports: &'a mut Reports,
@@ -64,10 +68,12 @@ impl Cluster {
         let mut step =
             Step { view: view_of!(self), todo: &mut self.todo, rng: &mut self.rng, actions: Vec::new() };
         let parts = Parts {
+            comeback: self.comeback.as_mut(),
             crashes: &mut self.crashes,
             discovery: &mut self.discovery,
             due_offsets: &mut self.due_offsets,
             forming: &mut self.forming,
+            histories: &self.histories,
             last_copy: &mut self.last_copy,
             moves: &mut self.moves,
             reports: &mut self.reports,

@@ -88,7 +88,7 @@ impl Cluster {
         let has_open_moves = self.has_open_moves();
         self.step(|parts, cx| parts.sync.draft_record(cx, has_open_moves));
         if self.came_back() && self.sync.must_make_way(&self.view()) {
-            self.end_succession();
+            self.end_comeback();
         }
         self.step(|parts, cx| parts.sync.review_part(cx));
         self.step(|parts, cx| parts.sync.review_request(cx));
