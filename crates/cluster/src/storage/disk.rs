@@ -8,7 +8,7 @@
 //!
 //! 1. No node hears of a vote, an epoch, a role or a slot of ours before nodes.conf has it on disk. If a power cut made
 //!    us forget them, we could give the same vote, or draw the same epoch, twice. The one exception is the current epoch
-//!    during a manual failover (rule 7 of `election.rs`).
+//!    during a manual failover (rule 4 of `election/request.rs`).
 //! 2. Heartbeats do not wait for the disk. A node with a slow disk is alive, and must not be replaced.
 //! 3. Outputs that are held leave in their order. Log lines, links and publications do not depend on the file, and are
 //!    not held.
