@@ -16,6 +16,7 @@ mod moves;
 mod steps;
 mod sync;
 
+use crate::failover::best_copy::DataCopy;
 use crate::failover::came_back::CameBack;
 use crate::failover::candidates::Candidates;
 use crate::failover::election::Election;
@@ -83,6 +84,8 @@ pub struct Cluster {
     /// What the shell has been told to do about replication.
     pub(crate) replication_orders: ReplicationOrders,
     pub(crate) histories: Histories,
+    /// What the shard has been told of this node's copy.
+    pub(crate) told_copy: DataCopy,
     pub(crate) due_offsets: DueOffsets,
     pub(crate) evidence: Evidence,
     pub(crate) election: Election,
@@ -211,6 +214,7 @@ impl Cluster {
             replication: Replication::default(),
             replication_orders: ReplicationOrders::default(),
             histories: Histories::default(),
+            told_copy: DataCopy::default(),
             due_offsets: DueOffsets::default(),
             evidence: Evidence::default(),
             election: Election::default(),

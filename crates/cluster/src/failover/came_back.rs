@@ -173,6 +173,7 @@ impl Cluster {
         if self.me().owns_slots() && !is_unchecked && self.nodes.iter().any(|(key, _)| key != self.myself) {
             self.comeback = Some(CameBack { loaded: offset, waited: 0, rotation: Rotation::default() });
             self.stage(Output::RefuseReplicas(true));
+            self.locate_copy();
         }
         if offset.is_none() {
             self.accept_empty_primary();

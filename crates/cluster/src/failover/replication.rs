@@ -110,7 +110,7 @@ impl Cluster {
         replication.is_linked &= replication.primary == primary.map(|key| self.nodes[key].id);
         let has_lost_link = self.replication.is_linked && !replication.is_linked;
         self.replication = replication;
-        self.review_copy(now_ms);
+        self.locate_copy();
         if replication.is_linked {
             // From now on our data is that of this primary.
             self.replication_orders.accepts_empty = false;
@@ -128,8 +128,8 @@ impl Cluster {
         self.finish_turn(now_ms);
     }
 
-    /// Finds out where this node's copy stands, and tells the shard if that has changed.
-    pub(crate) fn review_copy(&mut self, now_ms: u64) {
+    /// Finds out where this node's copy stands.
+    pub(super) fn locate_copy(&mut self) {
         self.replication.position.into_iter().for_each(|position| self.note_history(position));
         if self.histories.is_foreign() && (self.is_replica() || self.came_back()) {
             (self.replication.offset, self.replication.last_heard_ms) = (0, 0);
@@ -141,16 +141,24 @@ impl Cluster {
             position = position.map(|position| Position { offset, ..position });
         }
         let own = self.histories.own().zip(position);
-        let before = self.me().copy;
         self.me_mut().offset = offset;
         self.me_mut().copy = DataCopy {
             history: own.map(|(history, _)| history),
             offset: own.map_or(0, |(_, position)| position.offset),
             is_unlinked: self.is_replica() && !is_linked,
             is_sick,
-            is_recent: false,
+            ..self.me().copy
         };
+    }
+
+    /// Tells the shard what this turn has changed about this node's copy.
+    pub(crate) fn review_copy(&mut self, now_ms: u64) {
+        // A new role, epoch or configuration sets one of these marks, and so does the end of the wait after a restart.
+        if self.todo.save || self.todo.state {
+            self.locate_copy();
+        }
         self.me_mut().copy.is_recent = self.has_recent_copy(now_ms);
+        let before = std::mem::replace(&mut self.told_copy, self.nodes[self.myself].copy);
         self.step(|_, cx| copy_messages::tell_change(cx, before));
     }
 
@@ -193,6 +201,7 @@ impl Cluster {
         self.links.get_mut(link).into_iter().for_each(|link| link.has_told_copy = true);
         self.nodes.get_mut(sender).into_iter().for_each(|node| node.copy = message.copy);
         if self.me().replica_of() == Some(sender) {
+            self.locate_copy();
             self.evidence.receive(now_ms, link, message);
             if message.due.is_some() {
                 self.replication_orders.led_until_ms = 0;
