@@ -72,6 +72,8 @@ pub(crate) struct DataCopy {
     pub is_sick: bool,
     /// Whether the node's primary has failed, and the copy is recent enough to replace it.
     pub is_recent: bool,
+    /// Whether the node's primary has failed, and the node reaches too few voters to be elected.
+    pub is_cut_off: bool,
 }
 
 /// Compares the data of two nodes of a shard (rules 1 to 3).

@@ -5,6 +5,7 @@
 //! ```
 //!
 //! That is one line of text in a MODULE message. The first field is the version of the format; other versions are ignored.
+//! Signs after the third are written only if they are set, and a reader ignores those that it does not know.
 //!
 //! 1. The message goes before each heartbeat within the shard. So a heartbeat without it comes from a node that names no history.
 //! 2. It is also sent when anything but the offset changes, and by a primary as `evidence.rs` asks.
@@ -24,9 +25,10 @@ pub(crate) struct CopyMessage {
 
 impl CopyMessage {
     pub fn encode(&self) -> Vec<u8> {
-        let DataCopy { history, offset, is_unlinked, is_sick, is_recent } = self.copy;
+        let DataCopy { history, offset, is_unlinked, is_sick, is_recent, is_cut_off } = self.copy;
         let signs = [(is_unlinked, 'u'), (is_sick, 's'), (is_recent, 'r')];
-        let signs = String::from_iter(signs.map(|(is_set, sign)| if is_set { sign } else { '-' }));
+        let mut signs = String::from_iter(signs.map(|(is_set, sign)| if is_set { sign } else { '-' }));
+        signs.extend(is_cut_off.then_some('c'));
         let history = history.map_or("-".to_owned(), |history| history.to_string());
         let due = self.due.map_or("-".to_owned(), |due| due.to_string());
         format!("{VERSION} {signs} {history} {offset} {due}").into_bytes()
@@ -41,6 +43,7 @@ impl CopyMessage {
             is_unlinked: signs.contains('u'),
             is_sick: signs.contains('s'),
             is_recent: signs.contains('r'),
+            is_cut_off: signs.contains('c'),
         };
         Some(CopyMessage { copy, due: if due == "-" { None } else { Some(due.parse().ok()?) } })
     }

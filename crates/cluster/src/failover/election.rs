@@ -22,7 +22,7 @@ mod request;
 
 use crate::machine::Cluster;
 use crate::membership::answers::Answers;
-use crate::membership::nodes::{Node, NodeKey};
+use crate::membership::nodes::NodeKey;
 use crate::LogLevel;
 use canary::{is_planted, Bug};
 use request::Request;
@@ -55,6 +55,8 @@ pub(crate) struct Election {
     pub primary_is_empty: bool,
     /// What the targets of the primary's atomic migrations have answered since the votes came (`atomic_slots.rs`).
     pub targets: Answers,
+    /// The voters that have answered a ping since the election was scheduled.
+    pub voters: Answers,
 }
 
 impl Election {
@@ -136,9 +138,7 @@ impl Cluster {
         if !is_manual && self.may_primary_still_write(now_ms, primary) {
             return self.log_obstacle(now_ms, "The master still sends its replication stream.");
         }
-        // The votes of a minority would only be kept from a sibling.
-        let is_reached = |_, node: &Node| !node.is_silent_for(now_ms, self.settings.node_timeout_ms);
-        if !is_manual && !self.view().has_quorum(is_reached) {
+        if !is_manual && self.is_cut_off(now_ms) {
             self.election.request = None;
             return self.log_obstacle(now_ms, "This replica does not reach a majority of the voters.");
         }
@@ -150,6 +150,9 @@ impl Cluster {
             return self.await_votes(now_ms, timeout);
         }
         self.update_rank(is_manual);
+        if !is_manual && !self.have_voters_answered(now_ms) {
+            return self.log_obstacle(now_ms, "Too few voters have answered this replica.");
+        }
         if now_ms < self.election.start_ms + self.election.rank * RANK_DELAY_MS && !self.is_best_informed() {
             return self.log_obstacle(now_ms, "Waiting the delay before I can start a new failover.");
         }

@@ -72,6 +72,7 @@ impl Cluster {
         let Some(count) = self.links.get(link).map(|link| link.pongs) else { return };
         self.moves.exports.note_answer(sender, link, count, slots);
         self.election.targets.note(sender, link, count, false);
+        self.election.voters.note(sender, link, count, false);
         self.late_failover.note_answer(sender, link, count);
         self.standstill.iter_mut().for_each(|standstill| standstill.answers.note(sender, link, count, false));
     }

@@ -282,3 +282,28 @@ fn health_decides_between_equal_copies() {
         serves(&mut world, sound, &kept);
     }
 }
+
+#[test]
+fn a_replica_that_has_just_lost_a_voter_keeps_no_vote_from_its_sibling() {
+    for (apart, sibling) in [(3, 6), (6, 3)] {
+        let mut world = world(2);
+        world.cut(&[apart], &[1]);
+        [3, 6].into_iter().for_each(|index| world.stream(index));
+        let kept = writes(&world, sibling);
+        world.kill(0);
+        serves(&mut world, sibling, &kept);
+        assert!(!world.members[apart].log.contains("Starting a failover election"), "{}", world.describe());
+    }
+}
+
+#[test]
+fn a_better_copy_that_is_cut_off_from_the_voters_costs_no_second_node_timeout() {
+    let mut world = world(2);
+    let patient = Settings { node_timeout_ms: 10 * NODE_TIMEOUT, ..world.node(6).settings().clone() };
+    world.with_node(6, |cluster, now| cluster.set_settings(patient, now));
+    world.members[6].data.lags = true;
+    world.cut(&[3], &[1]);
+    world.run_for(500);
+    world.freeze(0);
+    world.run_until(4 * NODE_TIMEOUT, "the sibling takes over", |world| world.leads(6));
+}

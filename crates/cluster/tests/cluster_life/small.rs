@@ -2,8 +2,10 @@
 
 use crate::chaos::{disturb, end_faults, is_well, seeds, Random};
 use crate::forming::{joining, lose_disk};
+use crate::puppet::header;
 use crate::world::{World, NODE_TIMEOUT};
 use canary::{with_bug, Bug};
+use cluster::codec::{Body, ClaimedRole, Header, Message};
 use cluster::{ClusterError, FailoverKind, Settings};
 use slot::Slot;
 
@@ -220,10 +222,19 @@ fn a_replica_of_another_server_gets_no_vote() {
     world.run_for(NODE_TIMEOUT);
     [1, 2].into_iter().for_each(|index| world.members[index].data.is_stopped = true);
     world.run_for(NODE_TIMEOUT);
-    // As other servers do, this one asks although it has no hope: for it, the dead primary is the only voter.
-    let patient = Settings { node_timeout_ms: 100 * NODE_TIMEOUT, ..world.node(3).settings().clone() };
-    world.with_node(3, |cluster, now| cluster.set_settings(patient, now));
+    let (primary, id) = (world.node(0).my_id(), world.node(3).my_id());
     world.kill(0);
+    world.run_until(SOON, "the primary has failed", |world| {
+        world.flags(1, &primary.to_string()).ends_with("fail")
+    });
+    // Another server asks although it has no hope: for it, the dead primary is the only voter.
+    let role = ClaimedRole::Replica { of: Some(primary) };
+    let header =
+        Header { current_epoch: 100, offset: world.members[3].data.offset(), role, ..header(id, 7000) };
+    let request = Message { header, body: Body::AuthRequest }.encode();
+    let mut links = world.members[1].links.iter();
+    let link = *links.find(|(_, (wire, _))| world.network.wires[*wire].ends[0].0 == 3).unwrap().0;
+    world.with_node(1, |cluster, now| cluster.handle_bytes(now, link, &request));
     world.run_until(SOON, "a voter serves", |world| serves(world, 1) || serves(world, 2));
     assert!(world.members[1].log.contains("it does not know the list of voters"));
 }

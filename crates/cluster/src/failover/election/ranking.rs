@@ -4,6 +4,8 @@
 //!    every sibling has told its offset and none goes before us (`best_copy.rs`).
 //! 2. A sibling that goes before us, answers and can win gets up to a node timeout. So does a silent one that may have a better copy,
 //!    unless ours is current.
+//! 3. A voter that has voted refuses the candidate's siblings for a while. So a replica with siblings asks for votes only when a
+//!    majority has answered its ping. One that has reached no majority for a node timeout tells its siblings not to wait for it.
 
 use super::{FIXED_DELAY_MS, RANDOM_DELAY_MS, RANK_DELAY_MS};
 use crate::failover::best_copy;
@@ -64,13 +66,32 @@ impl Cluster {
         self.election.may_begin_early && self.election.rank == 0 && self.competitors().iter().all(has_told)
     }
 
+    /// Rule 3: returns whether enough voters have answered, and pings the others if not.
+    pub(super) fn have_voters_answered(&mut self, now_ms: u64) -> bool {
+        if self.siblings().is_empty() || self.election.voters.have_quorum(&self.view()) {
+            return true;
+        }
+        let mut answers = std::mem::take(&mut self.election.voters);
+        self.ask_missing(now_ms, &mut answers, Node::is_voter);
+        self.election.voters = answers;
+        false
+    }
+
+    /// Rule 3: returns whether so many voters have been silent for the node timeout that the others are no majority.
+    pub(crate) fn is_cut_off(&self, now_ms: u64) -> bool {
+        !self.view().has_quorum(|_, node| !node.is_silent_for(now_ms, self.settings.node_timeout_ms))
+    }
+
     /// Rule 2: returns whether to leave the election to a sibling.
     pub(super) fn awaits_sibling(&self, now_ms: u64, primary: NodeKey) -> bool {
         let Health::Failed { since_ms } = self.nodes[primary].health else { return false };
         let goes_first = |&key: &NodeKey| {
             let node = &self.nodes[key];
             // A sibling that names no history may never stand, and does not take our word for its copy.
-            let is_able = node.copy.history.is_some() && !node.copy.is_sick && !self.sync.is_on();
+            let is_able = node.copy.history.is_some()
+                && !node.copy.is_sick
+                && !node.copy.is_cut_off
+                && !self.sync.is_on();
             let is_better = best_copy::is_better(node, self.me());
             if self.view().answers(key) && !self.election.silent_siblings.contains(&key) {
                 let is_standing = self.candidates.may_win(key, self.ticks);
