@@ -74,6 +74,8 @@ pub(crate) struct DataCopy {
     pub is_recent: bool,
     /// Whether the node's primary has failed, and the node reaches too few voters to be elected.
     pub is_cut_off: bool,
+    /// Whether the node has `cluster-replica-no-failover`. The flag in its headers is also set while it stops.
+    pub never_stands: bool,
 }
 
 /// Compares the data of two nodes of a shard (rules 1 to 3).

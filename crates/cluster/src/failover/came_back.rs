@@ -11,7 +11,9 @@
 //!    last copy of that. CLUSTER FAILOVER TAKEOVER on this node ends the wait.
 //! 2. No replica is asked while one with a better copy may yet answer. Silent replicas get a node timeout for that, unless the AOF
 //!    has every write. They get longer while other nodes reach them, or while they load their data.
-//! 3. A replica with `cluster-replica-no-failover` is not asked.
+//! 3. A replica with `cluster-replica-no-failover` is not asked. A primary that has data of its shard serves in spite of it, as in
+//!    Redis, and the replica puts its files aside. An empty primary waits for the operator, and so does one with
+//!    `cluster-stale-failover no`.
 //! 4. Time is counted in ticks: clocks are often set when machines start, and a jump of the clock must not cost data.
 //! 5. nodes.conf need not list all replicas. The primary that this node has replaced may have learnt of that only a moment ago, and
 //!    come with its old copy. So other nodes get time to tell that they are our replicas.
@@ -63,7 +65,11 @@ impl CameBack {
     fn tick(&mut self, cx: &mut Step<'_>, sync: &SyncCommit, histories: &Histories) -> bool {
         self.waited += u64::from(cx.has_quorum(|key, _| key == cx.myself || cx.is_linked(key)));
         let rivals = self.rivals_of(cx, sync, histories, cx.me());
-        if !cx.me().owns_slots() || cx.ticks >= INTRODUCTIONS && rivals.is_empty() {
+        if !cx.me().owns_slots() {
+            return false;
+        }
+        if cx.ticks >= INTRODUCTIONS && rivals.is_empty() {
+            warn_of_newer_copies(cx);
             return false;
         }
         let able = cx
@@ -138,6 +144,7 @@ impl CameBack {
         let awaits_link = self.waited <= timeout.saturating_mul(timeouts) && !is_intact;
         // Each node sends its gossip at least once in half a node timeout.
         let is_recent = |tick: u64| cx.ticks - tick <= timeout - timeout / 4;
+        let may_serve_older = !histories.is_foreign() && cx.settings.allows_stale_failover && !sync.is_on();
         let is_rival = |node: &Node| {
             let is_of_shard = node.shard == cx.me().shard && !node.owns_slots();
             let is_awaited = awaits || awaits_link && node.seen_alive_at.is_some_and(is_recent);
@@ -147,6 +154,7 @@ impl CameBack {
                 _ if sync.is_on() && !sync.may_succeed(node.id) => false,
                 // A member that has just started may not know its offset yet.
                 (has_told, _) if sync.is_on() && (!has_told || node.offset == 0) => awaits,
+                (true, _) if node.copy.never_stands && may_serve_older => false,
                 // A sick replica may never manage to take over, so it gets as long as a silent one.
                 (true, Some(primary)) if primary == cx.myself => {
                     is_better && (!node.copy.is_sick || awaits || sync.is_on())
@@ -162,6 +170,17 @@ impl CameBack {
             .filter(|&(key, node)| key != cx.myself && is_rival(node))
             .map(|(key, _)| key)
             .collect()
+    }
+}
+
+/// Logs the replicas whose newer data this node gives up by serving.
+fn warn_of_newer_copies(cx: &mut Step<'_>) {
+    let myself = cx.me();
+    for (_, replica) in cx.replicas().filter(|(_, node)| best_copy::is_better(node, myself)) {
+        let label = replica.label();
+        let text =
+            format!("This node serves older data than its replica {label} has, which cannot take over.");
+        cx.log(LogLevel::Warning, text);
     }
 }
 

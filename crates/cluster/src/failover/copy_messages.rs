@@ -25,10 +25,12 @@ pub(crate) struct CopyMessage {
 
 impl CopyMessage {
     pub fn encode(&self) -> Vec<u8> {
-        let DataCopy { history, offset, is_unlinked, is_sick, is_recent, is_cut_off } = self.copy;
+        let DataCopy { history, offset, is_unlinked, is_sick, is_recent, is_cut_off, never_stands } =
+            self.copy;
         let signs = [(is_unlinked, 'u'), (is_sick, 's'), (is_recent, 'r')];
         let mut signs = String::from_iter(signs.map(|(is_set, sign)| if is_set { sign } else { '-' }));
         signs.extend(is_cut_off.then_some('c'));
+        signs.extend(never_stands.then_some('n'));
         let history = history.map_or("-".to_owned(), |history| history.to_string());
         let due = self.due.map_or("-".to_owned(), |due| due.to_string());
         format!("{VERSION} {signs} {history} {offset} {due}").into_bytes()
@@ -44,6 +46,7 @@ impl CopyMessage {
             is_sick: signs.contains('s'),
             is_recent: signs.contains('r'),
             is_cut_off: signs.contains('c'),
+            never_stands: signs.contains('n'),
         };
         Some(CopyMessage { copy, due: if due == "-" { None } else { Some(due.parse().ok()?) } })
     }

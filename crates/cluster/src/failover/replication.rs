@@ -147,6 +147,7 @@ impl Cluster {
             offset: own.map_or(0, |(_, position)| position.offset),
             is_unlinked: self.is_replica() && !is_linked,
             is_sick,
+            never_stands: self.settings.no_failover,
             ..self.me().copy
         };
     }

@@ -307,3 +307,30 @@ fn a_better_copy_that_is_cut_off_from_the_voters_costs_no_second_node_timeout() 
     world.freeze(0);
     world.run_until(4 * NODE_TIMEOUT, "the sibling takes over", |world| world.leads(6));
 }
+
+#[test]
+fn a_replica_that_never_stands_holds_up_only_an_empty_or_a_cautious_primary() {
+    for (loaded, allows_stale_failover, waits) in [(1, true, false), (0, true, true), (1, false, true)] {
+        let mut world = world(1);
+        let settings = Settings { no_failover: true, ..world.node(3).settings().clone() };
+        world.with_node(3, |cluster, now| cluster.set_settings(settings, now));
+        world.members[0].settings.allows_stale_failover = allows_stale_failover;
+        world.members[0].data.truncate(loaded);
+        restart(&mut world, &[0]);
+        world.run_for(2 * NODE_TIMEOUT);
+        assert_eq!(world.is_ok(0), !waits, "{}", world.describe());
+        assert_eq!(world.members[0].log.contains("serves older data than its replica"), !waits);
+    }
+}
+
+#[test]
+fn a_primary_that_came_back_waits_for_a_replica_that_is_being_restarted() {
+    let mut world = world(1);
+    let kept = writes(&world, 3);
+    world.with_node(3, |cluster, now| cluster.handle_stopping(now));
+    world.members[0].data.truncate(1);
+    restart(&mut world, &[0]);
+    world.run_while(2 * NODE_TIMEOUT, "it waits", |world| !world.is_ok(0));
+    restart(&mut world, &[3]);
+    serves(&mut world, 3, &kept);
+}
