@@ -10,6 +10,7 @@
 //!    has to succeed first.
 //! 3. An attempt that fails has held clients for five seconds. The other replicas come next, and the pause between two rounds grows.
 //! 4. With sync commit, each member has all acknowledged writes. So later rounds do without this node, which may not even lead.
+//! 5. Without sync commit, no failover is forced: only this node may have the last acknowledged writes, and it cannot store them.
 //!
 //! Not here: when a disk is sick. The shell tells that.
 
@@ -67,6 +68,7 @@ impl SickPrimary {
                 search.log_obstacle(cx, "no sound replica follows it")
             }
             None => {
+                search.log_obstacle(cx, "no replica has caught up and won the election");
                 search.pause = (2 * search.pause).clamp(PAUSES.0, PAUSES.1);
                 search.rotation.end_round(cx.ticks + search.pause);
             }
@@ -105,7 +107,10 @@ impl Search {
         if self.obstacle.replace(obstacle) != Some(obstacle) {
             cx.log(
                 LogLevel::Warning,
-                format!("This node has a sick disk, and cannot hand over: {obstacle}."),
+                format!(
+                    "This node has a sick disk, and cannot hand over: {obstacle}. Repair the disk or the links, or promote a replica \
+                     by hand, which gives up the writes that it lacks."
+                ),
             );
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::manual_failovers::lost_writes;
 use crate::world::{World, NODE_TIMEOUT};
+use cluster::FailoverKind;
 
 fn freeze_disk(world: &mut World, index: usize) {
     (world.members[index].disk.hangs_at, world.members[index].data.is_sick) = (Some("vars"), true);
@@ -78,4 +79,23 @@ fn a_primary_whose_vote_is_needed_hands_over_only_if_it_can_save_it() {
     thaw_disk(&mut world, 0);
     world.members[0].data.is_sick = true;
     assert_hands_over(&mut world, 2);
+}
+
+#[test]
+fn writes_that_no_replica_can_get_are_given_up_only_by_an_operator() {
+    for is_forced in [false, true] {
+        let mut world = World::with_replicas(3, 1);
+        world.members[3].data.lags = true;
+        world.run_for(100);
+        freeze_disk(&mut world, 0);
+        world.run_while(8_000, "the primary stays", |world| world.leads(0));
+        assert!(world.members[0].log.contains("cannot hand over: no replica has caught up"));
+        if is_forced {
+            world.with_node(3, |cluster, now| cluster.failover(now, FailoverKind::Force).unwrap());
+            world.run_until(1_000, "the primary follows", |world| world.primary_of(0) == Some(3));
+        } else {
+            world.members[3].data.lags = false;
+            assert_hands_over(&mut world, 3);
+        }
+    }
 }
