@@ -90,6 +90,13 @@ impl Histories {
         }
     }
 
+    /// Notes that the AOF may lack acknowledged writes, because the disk is sick. No message waits for this save, which may never end.
+    pub fn doubt_aof(&mut self, todo: &mut Todo) {
+        if self.aof_outlasts.take().is_some() {
+            todo.save();
+        }
+    }
+
     /// Takes back [`Histories::lead`], because no write has run.
     pub fn take_back(&mut self, todo: &mut Todo) {
         if let Some((id, before)) = self.led.take() {

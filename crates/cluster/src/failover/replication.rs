@@ -177,8 +177,14 @@ impl Cluster {
             return histories.note_empty(todo, position.id);
         }
         histories.note_position(todo, position);
+        // Sync commit does not rely on the AOF being intact.
+        let is_doubted = self.replication.is_sick && !self.sync.is_on();
+        if is_doubted {
+            histories.doubt_aof(todo);
+        }
         if leads {
-            histories.lead(todo, position.id, primary.config_epoch, self.settings.aof_outlasts.as_deref());
+            let aof_outlasts = self.settings.aof_outlasts.as_deref().filter(|_| !is_doubted);
+            histories.lead(todo, position.id, primary.config_epoch, aof_outlasts);
         } else if let Some(history) = told {
             histories.follow(todo, history);
         } else if self.replication.is_linked

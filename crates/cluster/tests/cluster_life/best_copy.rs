@@ -334,3 +334,21 @@ fn a_primary_that_came_back_waits_for_a_replica_that_is_being_restarted() {
     restart(&mut world, &[3]);
     serves(&mut world, 3, &kept);
 }
+
+#[test]
+fn a_primary_trusts_its_aof_after_a_restart_only_if_its_disk_is_sound() {
+    for (was_sick, is_sick) in [(false, false), (true, false), (false, true)] {
+        let mut world = world(1);
+        world.kill(3);
+        world.members[0].settings.aof_outlasts = Some("boot-1".to_owned());
+        world.members[0].settings.node_timeout_ms = 15_000;
+        let settings = world.members[0].settings.clone();
+        world.with_node(0, |cluster, now| cluster.set_settings(settings, now));
+        world.members[0].data.is_sick = was_sick;
+        world.run_for(100);
+        restart(&mut world, &[0]);
+        world.members[0].data.is_sick = is_sick;
+        world.run_for(3000);
+        assert_eq!(world.is_ok(0), !was_sick && !is_sick, "{}", world.describe());
+    }
+}
