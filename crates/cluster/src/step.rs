@@ -16,7 +16,7 @@ use crate::membership::electorate::Electorate;
 use crate::membership::nodes::NodeKey;
 use crate::rng::Rng;
 use crate::wire::protocols::ModuleMessage;
-use crate::{LogLevel, Output};
+use crate::{LinkId, LogLevel, Output};
 use slot::{SlotRange, SlotSet};
 
 pub(crate) use crate::view::View;
@@ -44,6 +44,8 @@ pub(crate) enum Action {
         message: ModuleMessage,
         waits: bool,
     },
+    /// Send a message on these links. Its header tells only what is on disk.
+    SendOn(Vec<LinkId>, ModuleMessage),
     /// Send a message to all other nodes. Its header tells only what is on disk.
     Broadcast(ModuleMessage),
     /// Remove a node that is replaced.

@@ -9,6 +9,7 @@
 //! 1. Every 50 ms, a primary that takes writes tells its replicas the offset that it had 50 ms before. The stream cannot tell this,
 //!    because what is behind in it never arrives.
 //! 2. The last offset counts only if the link has ended in order, and between two messages. Otherwise a later one may be lost.
+//!    The kernel resets a link on which the primary has left a heartbeat unread, so both links of a replica carry the offsets.
 //! 3. An idle primary repeats its offset. After a silence, the messages that arrive may be old, and their sender may have restarted
 //!    and served since. So the link has to work for a moment before it counts again.
 //! 4. The evidence ends when the primary may be serving again.
@@ -16,8 +17,8 @@
 use super::best_copy::History;
 use super::copy_messages::CopyMessage;
 use crate::membership::health::WRITABLE_DELAY_MS;
-use crate::membership::nodes::{Health, Node, NodeKey};
-use crate::step::{Step, View};
+use crate::membership::nodes::Health;
+use crate::step::{Action, Step, View};
 use crate::wire::protocols::ModuleMessage;
 use crate::LinkId;
 
@@ -34,8 +35,8 @@ pub(crate) struct DueOffsets {
     /// The last offset of the stream with its time, and the offset that is due.
     sampled: (u64, u64),
     due: u64,
-    /// The last message: its offset and history, and how many replicas got it.
-    told: (u64, Option<History>, usize),
+    /// The last message: its offset and history, and the links that have carried it.
+    told: (u64, Option<History>, Vec<LinkId>),
     told_ms: u64,
 }
 
@@ -52,22 +53,22 @@ impl DueOffsets {
         if !myself.owns_slots() || !cx.settings.notices_crashes || cx.facts.came_back || cx.facts.has_record {
             return;
         }
-        let listens = |&(key, node): &(NodeKey, &Node)| {
-            node.notices_crashes && node.health == Health::Online && cx.is_linked(key)
-        };
-        let replicas: Vec<NodeKey> = cx.replicas().filter(listens).map(|(key, _)| key).collect();
-        let news = (self.due, myself.copy.history, replicas.len());
-        if std::mem::replace(&mut self.told, news) != news || now_ms.abs_diff(self.told_ms) >= REPEAT_MS {
-            self.told_ms = now_ms;
+        let listeners =
+            cx.replicas().filter(|(_, node)| node.notices_crashes && node.health == Health::Online);
+        let links = listeners.flat_map(|(_, node)| [node.outbound, node.inbound]).flatten();
+        let links: Vec<LinkId> = links.filter(|&link| cx.links.is_up(link)).collect();
+        let news = (self.due, myself.copy.history, links);
+        if !news.2.is_empty() && (self.told != news || now_ms.abs_diff(self.told_ms) >= REPEAT_MS) {
             let message = CopyMessage { copy: myself.copy, due: Some(self.due) };
-            replicas.into_iter().for_each(|key| cx.send(key, ModuleMessage::Copy(message), false));
+            cx.act(Action::SendOn(news.2.clone(), ModuleMessage::Copy(message)));
+            (self.told, self.told_ms) = (news, now_ms);
         }
     }
 }
 
-/// The side of the replica.
+/// The side of the replica: the last message on the inbound link, and on the outbound one.
 #[derive(Debug, Default)]
-pub(crate) struct Evidence(Option<Told>);
+pub(crate) struct Evidence([Option<Told>; 2]);
 
 #[derive(Debug)]
 struct Told {
@@ -85,13 +86,18 @@ impl Evidence {
     /// Takes a message of this replica's primary.
     pub fn receive(&mut self, now_ms: u64, link: LinkId, message: &CopyMessage) {
         let (Some(history), Some(due)) = (message.copy.history, message.due) else { return };
-        let counts_from_ms = self.0.as_ref().map_or(0, |told| told.counts_from(now_ms));
-        self.0 = Some(Told { link, history, due, at_ms: now_ms, counts_from_ms, ended_ms: None });
+        let last = &mut self.0[usize::from(link.is_outbound())];
+        let counts_from_ms = last.as_ref().map_or(0, |told| told.counts_from(now_ms));
+        *last = Some(Told { link, history, due, at_ms: now_ms, counts_from_ms, ended_ms: None });
+        // The last messages of one link may be read just after the end of the other. Later ones show that the primary has gone on.
+        for told in self.0.iter_mut().flatten() {
+            told.ended_ms.take_if(|ended_ms| now_ms.abs_diff(*ended_ms) > RECOVERY_MS);
+        }
     }
 
     /// Notes that a link has ended in order, between two messages (rule 2).
     pub fn note_end(&mut self, now_ms: u64, link: LinkId) {
-        if let Some(told) = self.0.as_mut().filter(|told| told.link == link) {
+        if let Some(told) = self.0.iter_mut().flatten().find(|told| told.link == link) {
             told.ended_ms = (now_ms >= told.counts_from(now_ms)).then_some(now_ms);
         }
     }
@@ -99,21 +105,28 @@ impl Evidence {
     /// Returns whether this replica is current, and its primary is not known to serve again. `stream_ms` is the last moment at which
     /// its replication link worked.
     pub fn is_current(&self, cx: &View<'_>, stream_ms: u64) -> bool {
-        let (Some(told), Some(primary)) = (&self.0, cx.me().replica_of()) else { return false };
-        let is_it = |history: History| history.is(&told.history);
-        // The primary's bus may have stood still while its cores went on, so the stream must have lasted about as long as the bus.
-        told.ended_ms.is_some_and(|ended_ms| ended_ms <= stream_ms.saturating_add(RECOVERY_MS))
-            && cx.me().copy.history.is_some_and(is_it)
-            && cx.me().offset >= told.due
-            && cx.nodes[primary].copy.history.is_none_or(|last| last.age_order() <= told.history.age_order())
+        let (Some(own), Some(primary)) = (cx.me().copy.history, cx.me().replica_of()) else { return false };
+        let is_final = |(told, ended_ms): (&Told, u64)| {
+            // The primary's bus may have stood still while its cores went on, so the stream must have lasted about as long as the bus.
+            ended_ms <= stream_ms.saturating_add(RECOVERY_MS)
+                && own.is(&told.history)
+                && cx.nodes[primary]
+                    .copy
+                    .history
+                    .is_none_or(|last| last.age_order() <= told.history.age_order())
+        };
+        let is_missed = |told: &Told| own.is(&told.history) && cx.me().offset < told.due;
+        self.ends().any(is_final) && !self.0.iter().flatten().any(is_missed)
     }
 
     /// Rule 4: returns whether the crash is so recent that the primary cannot be serving again, even unheard.
     pub fn is_fresh(&self, now_ms: u64) -> bool {
-        self.0
-            .as_ref()
-            .and_then(|told| told.ended_ms)
-            .is_some_and(|ended_ms| now_ms < ended_ms + WRITABLE_DELAY_MS)
+        self.ends().any(|(_, ended_ms)| now_ms < ended_ms + WRITABLE_DELAY_MS)
+    }
+
+    /// Returns the last message of each link that has ended in order, with the time of that end.
+    fn ends(&self) -> impl Iterator<Item = (&Told, u64)> {
+        self.0.iter().flatten().filter_map(|told| Some((told, told.ended_ms?)))
     }
 }
 

@@ -122,6 +122,7 @@ impl Cluster {
                     self.send_module([link], message, waits);
                 }
             }
+            Action::SendOn(links, message) => self.send_module(links, message, false),
             Action::Broadcast(message) => {
                 let links: Vec<_> = self.others().filter_map(|(_, node)| node.outbound).collect();
                 self.send_module(links, message, false);

@@ -4,7 +4,7 @@
 //!     outbound   Connect -> connecting --handle_connected--> up -> gone
 //!                carries our pings and every other message that we begin
 //!     inbound    handle_inbound -> of an unknown node --a known node speaks--> its link -> gone
-//!                carries only our pongs
+//!                carries only our pongs, and the offsets of `evidence.rs`
 //! ```
 //!
 //! 1. The machine forgets a link that it closes at once, and ignores later events of it.
@@ -60,7 +60,7 @@ pub enum LinkEnd {
 pub(crate) const MAX_STRANGERS: usize = 1024;
 /// The longest message that we accept from an unknown node: a MEET with as much gossip as its count can express.
 pub(crate) const MAX_STRANGER_MESSAGE: usize = 8 << 20;
-/// An inbound link carries only pongs. If this much is unsent, its peer sends pings and never reads.
+/// An inbound link carries little but pongs. If this much is unsent, its peer sends pings and never reads.
 pub(crate) const MAX_INBOUND_UNSENT: u64 = 64 << 20;
 
 #[derive(Debug, Default)]

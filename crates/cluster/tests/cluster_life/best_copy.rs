@@ -1,7 +1,7 @@
 //! Which copy leads after crashes and restarts. In each test member 0 is the primary, and 3 and 6 are its replicas.
 
 use crate::world::{World, NODE_TIMEOUT};
-use cluster::{FailoverKind, Settings};
+use cluster::{FailoverKind, LinkEnd, Settings};
 
 /// Returns a cluster with fast failover, whose members keep their data.
 fn world(replicas: usize) -> World {
@@ -350,5 +350,20 @@ fn a_primary_trusts_its_aof_after_a_restart_only_if_its_disk_is_sound() {
         world.members[0].data.is_sick = is_sick;
         world.run_for(3000);
         assert_eq!(world.is_ok(0), !was_sick && !is_sick, "{}", world.describe());
+    }
+}
+
+#[test]
+fn a_replica_is_current_although_the_crash_resets_one_of_its_links() {
+    for maker in [0, 3] {
+        let mut world = world(1);
+        let is_reset = |&(wire, end): &(usize, usize)| {
+            let ends = world.network.wires[wire].ends;
+            ends[0].0 == maker && ends[1 - end].0 == 0
+        };
+        let link = *world.members[3].links.iter().find(|(_, place)| is_reset(place)).unwrap().0;
+        world.kill(0);
+        world.with_node(3, |cluster, now| cluster.handle_link_closed(now, link, LinkEnd::Broken));
+        world.run_until(NODE_TIMEOUT / 2, "it takes over", |world| world.leads(3));
     }
 }
