@@ -65,4 +65,6 @@ pub struct Replies {
     pub shown: Shown,
     /// Whether they go to another node, which relays them.
     pub is_relayed: bool,
+    /// Whether they are the first that go to that node on this connection.
+    pub begins_relay: bool,
 }

@@ -354,6 +354,44 @@ fn a_primary_and_a_relay_that_lose_each_other_end_their_links() {
 }
 
 #[test]
+#[ignore = "needs namespaces and iptables: make test-all"]
+fn links_that_are_cut_end_on_both_sides_although_the_bus_works() {
+    in_own_network(|| {
+        let shard = Shard::start(&Setup::subject(2), 2);
+        let set_timeout = |ms: &str| {
+            shard
+                .servers
+                .iter()
+                .for_each(|it| it.client().call(&["CONFIG", "SET", "cluster-node-timeout", ms]).ok())
+        };
+        // A link keeps the timeout with which it began.
+        set_timeout("1999");
+        let (mut worker, mut producer) = (shard.client(1), shard.client(0));
+        worker.send(&["BRPOP", "jobs", "0"]).expect("sent");
+        await_count(&shard.servers[0], "blocked_clients", 1);
+        set_timeout("3600000");
+        // TCP sends no keepalive while bytes are unacknowledged. The fifth column has the queues of a socket.
+        wait::until_ok("all bytes are acknowledged", AGREE, || {
+            let table = std::fs::read_to_string("/proc/net/tcp").expect("the kernel has it");
+            let mut queues = table.lines().skip(1).filter_map(|line| line.split_whitespace().nth(4));
+            queues.all(|queue| queue.starts_with("00000000:")).then_some(()).ok_or_else(|| table.clone())
+        });
+        for side in ["--sport", "--dport"] {
+            let rule = format!("-A INPUT -p tcp {side} {} -j DROP", shard.servers[0].port());
+            let status = std::process::Command::new("/usr/sbin/iptables").args(rule.split(' ')).status();
+            assert!(status.expect("iptables is installed").success());
+        }
+        assert_eq!(worker.read_to_close().expect("it is closed"), b"");
+        wait::until_ok("the primary ends the link", AGREE, || {
+            match replicas::count(&mut producer, "clients", "blocked_clients") {
+                0 => Ok(()),
+                count => Err(count.to_string()),
+            }
+        });
+    });
+}
+
+#[test]
 fn clients_of_plain_ports_leave_room_for_a_replica() {
     for node in [0, 1] {
         let mut shard = Shard::start(&Setup::subject(2).with("maxclients", "64"), 3);

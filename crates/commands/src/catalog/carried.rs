@@ -72,9 +72,24 @@ fn relay(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     reply.ok();
     let session = restore(state, cx.session, (cx.config, &cx.facts.node), cx.now.unix_ms(), reply)?;
     // A client on the machine of a relay is not on that of the primary.
-    *cx.session =
-        Session { is_relayed: true, relay, is_local: session.is_local && cx.session.is_local, ..session };
+    *cx.session = Session {
+        is_relayed: true,
+        begins_relay: true,
+        relay,
+        is_local: session.is_local && cx.session.is_local,
+        ..session
+    };
     Ok(())
+}
+
+/// Returns the TCP keepalive of both ends of a relay's link, seconds. The cluster bus may work while only these links are cut, so
+/// the kernel has to end them, which takes twice this time.
+pub fn link_keepalive_s(config: &Config) -> u32 {
+    let timeout_s = u32::try_from(config.cluster_node_timeout() / 1000).unwrap_or(u32::MAX).max(1);
+    match config.tcp_keepalive() {
+        0 => timeout_s,
+        seconds => seconds.min(timeout_s),
+    }
 }
 
 /// Returns up to how many connections a node takes new clients of plain ports. The rest of `maxclients` is for replicas, probes and

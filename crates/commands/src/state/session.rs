@@ -83,6 +83,8 @@ pub struct Session {
     pub is_plain: bool,
     /// Whether that port is another node's, so that replies leave in frames.
     pub is_relayed: bool,
+    /// Whether the reply to RELAY has yet to leave.
+    pub begins_relay: bool,
     /// That node, if it has told its id.
     pub relay: Option<Arc<cluster::NodeId>>,
     /// Whether the commands come from the admin port. They only read, and CLIENT PAUSE does not hold them.
@@ -212,6 +214,7 @@ impl Session {
             is_tls: false,
             is_plain: false,
             is_relayed: false,
+            begins_relay: false,
             relay: None,
             is_inquiry: false,
             seat: Seat::default(),

@@ -677,7 +677,8 @@ impl Core {
             let is_awaited = ends || !connection.input.is_empty() || !connection.unsent.is_empty();
             let shown = connection.take_shown();
             let (segments, is_relayed) = (connection.out.take_segments(), connection.session.is_relayed);
-            return Some(Replies { conn, segments, is_awaited, shown, is_relayed });
+            let begins_relay = is_relayed && std::mem::take(&mut connection.session.begins_relay);
+            return Some(Replies { conn, segments, is_awaited, shown, is_relayed, begins_relay });
         }
         self.next_probe()
     }

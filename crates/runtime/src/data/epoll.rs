@@ -202,6 +202,13 @@ impl Io for EpollIo {
         self.listeners.change(change, &self.poller);
     }
 
+    fn set_keepalive(&self, conn: ConnId, seconds: u32) {
+        if self.is_open(conn) {
+            // This fails only for a unix socket, which needs no keepalive.
+            let _ = self.conns[conn.slot()].socket.as_ref().map(|socket| sockets::keepalive(socket, seconds));
+        }
+    }
+
     fn shutdown_write(&mut self, conn: ConnId) {
         if let Some(state) = self.change(conn) {
             state.shuts_down = true;

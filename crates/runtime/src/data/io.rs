@@ -306,6 +306,13 @@ impl Io for RingIo {
         self.accept_everywhere();
     }
 
+    fn set_keepalive(&self, conn: ConnId, seconds: u32) {
+        if self.is_open(conn) {
+            // This fails only for a unix socket, which needs no keepalive.
+            let _ = self.conns[conn.slot()].socket.as_ref().map(|socket| sockets::keepalive(socket, seconds));
+        }
+    }
+
     fn shutdown_write(&mut self, conn: ConnId) {
         if self.is_open(conn) {
             let state = &mut self.conns[conn.slot()];

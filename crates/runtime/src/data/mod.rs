@@ -255,6 +255,9 @@ pub trait Io {
     /// connections that came by them stay.
     fn change_listeners(&mut self, change: ListenerChange);
 
+    /// Has the kernel ask after so many seconds of silence whether the peer lives, in place of the listener's setting.
+    fn set_keepalive(&self, conn: ConnId, seconds: u32);
+
     /// Tells the peer that nothing more will be sent.
     fn shutdown_write(&mut self, conn: ConnId);
 

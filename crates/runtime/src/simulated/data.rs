@@ -166,6 +166,9 @@ impl Io for SimulatedIo {
         self.listeners.retain(|listener| !change.closed.contains(&listener.local_addr()));
     }
 
+    /// A simulated connection has no socket options.
+    fn set_keepalive(&self, _: ConnId, _: u32) {}
+
     fn shutdown_write(&mut self, conn: ConnId) {
         self.conn(conn).into_iter().for_each(|conn| conn.end.end_sending());
     }

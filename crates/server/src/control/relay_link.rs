@@ -53,8 +53,6 @@ async fn connect(
         }
     }
     let (socket, tls) = stream.into_parts()?;
-    if config.tcp_keepalive() > 0 {
-        socket.set_keepalive(config.tcp_keepalive())?;
-    }
+    socket.set_keepalive(commands::carried::link_keepalive_s(config))?;
     Ok(Ok(Dialed { socket: socket.into_socket()?, source, remote, tls }))
 }

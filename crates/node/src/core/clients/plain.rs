@@ -359,7 +359,14 @@ impl Core {
             {
                 (link.in_flight, link.in_flight_memory) = (relay::frames::HEADER, 0);
                 let (segments, shown) = (Vec::new().into(), Default::default());
-                return Some(Replies { conn, segments, is_awaited: true, shown, is_relayed: true });
+                return Some(Replies {
+                    conn,
+                    segments,
+                    is_awaited: true,
+                    shown,
+                    is_relayed: true,
+                    begins_relay: false,
+                });
             }
         }
     }

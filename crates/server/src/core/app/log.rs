@@ -88,8 +88,11 @@ impl App {
 
     #[inline]
     fn send_now(&mut self, io: &mut dyn Io, replies: Replies) {
-        let Replies { conn, mut segments, is_awaited, is_relayed, .. } = replies;
+        let Replies { conn, mut segments, is_awaited, is_relayed, begins_relay, .. } = replies;
         if is_relayed {
+            if begins_relay {
+                io.set_keepalive(shell(conn), commands::carried::link_keepalive_s(self.core.config()));
+            }
             segments.prepend(&frames::header(Kind::Replies, segments.len()));
         }
         send(io, &mut self.state.links, shell(conn), segments, is_awaited);
