@@ -112,8 +112,9 @@ impl Cluster {
         self.replication = replication;
         self.locate_copy();
         if replication.is_linked {
-            // From now on our data is that of this primary.
-            self.replication_orders.accepts_empty = false;
+            // From now on our data is that of this primary. After the first sync, the primary and the voters have to know this
+            // replica at once, or a crash costs the node timeout.
+            self.todo.announce |= std::mem::take(&mut self.replication_orders.accepts_empty);
             self.election.primary_is_empty = false;
         }
         self.due_offsets.handle_offset(replication.offset, now_ms);

@@ -367,3 +367,12 @@ fn a_replica_is_current_although_the_crash_resets_one_of_its_links() {
         world.run_until(NODE_TIMEOUT / 2, "it takes over", |world| world.leads(3));
     }
 }
+
+#[test]
+fn all_nodes_know_a_new_replica_as_soon_as_it_has_the_data() {
+    let mut world = World::new(6);
+    world.form(3);
+    world.replicate(3, 0);
+    world.run_for(50);
+    (0..6).for_each(|node| assert_eq!(world.line(node, &world.id(3)).unwrap()[3], world.id(0)));
+}

@@ -158,9 +158,11 @@ fn a_replica_with_the_keys_of_another_shard_may_not_ask() {
 fn a_replica_may_ask_before_its_primary_has_heard_of_it() {
     let mut world = World::new(4);
     world.form(3);
+    world.with_node(1, |cluster, _| cluster.ignore_messages(Some(cluster::codec::kind::PONG)));
     world.replicate(3, 1);
     world.run_until(100, "it has the data", |world| world.is_copied(1, 3));
     assert_eq!(world.line(1, &world.id(3)).expect("it is known")[3], "-");
+    world.with_node(1, |cluster, _| cluster.ignore_messages(None));
     fail_over(&mut world, 3, FailoverKind::Coordinated).unwrap();
     world.run_until(2000, "they change places", |world| world.leads(3) && world.primary_of(1) == Some(3));
 }
