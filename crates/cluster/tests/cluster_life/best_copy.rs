@@ -376,3 +376,12 @@ fn all_nodes_know_a_new_replica_as_soon_as_it_has_the_data() {
     world.run_for(50);
     (0..6).for_each(|node| assert_eq!(world.line(node, &world.id(3)).unwrap()[3], world.id(0)));
 }
+
+#[test]
+fn an_open_link_that_brings_nothing_costs_no_second_node_timeout() {
+    let mut world = world(1);
+    (world.members[3].data.is_stopped, world.members[3].data.stays_linked) = (true, true);
+    world.run_for(500);
+    world.kill(0);
+    world.run_until(NODE_TIMEOUT + 500, "it takes over", |world| world.leads(3));
+}

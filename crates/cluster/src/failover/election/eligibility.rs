@@ -38,8 +38,12 @@ impl Cluster {
         let Health::Failed { since_ms } = self.nodes[primary].health else { return false };
         // The primary's own timeout begins with its next ping, which may be half a timeout away.
         let until_ms = since_ms.saturating_add(self.settings.node_timeout_ms.saturating_mul(3) / 2);
+        // A link that drops its packets stays open, too. After a node timeout of silence on it and on the bus, it shows nothing.
+        let is_silent = now_ms.saturating_sub(self.replication.last_heard_ms) > self.settings.node_timeout_ms
+            && !self.crashes.is_early(&self.view(), primary, now_ms);
         self.crashes.has_crashed(primary)
             && self.replication.is_linked
+            && !is_silent
             && !self.sync.is_on()
             && now_ms < until_ms
     }
