@@ -524,7 +524,7 @@ impl Engine {
             return;
         }
         let line = commands::monitor::line(self.now, db, session, args);
-        self.facts.node.audience.monitor(line, session.seat.core, &mut self.effects.pushes);
+        self.facts.node.audience.monitor(line, session.listed_at(), &mut self.effects.pushes);
     }
 
     /// Turns what a command changed into its part of the log.

@@ -12,10 +12,10 @@
 //! 3. While a batch is out, nothing of the connection is executed here: order (rule R8).
 //! 4. If the client leaves while its batch waits, `presence.rs` decides whether the rest is executed.
 
-use crate::core::clients::relocate::Pull;
 use crate::message::{Batch, ConnId};
 use crate::presence::{Delay, Presence};
 use crate::pushes::Unsent;
+use crate::relocation::Placement;
 use crate::stall::Stall;
 use crate::waiters::WaitedKey;
 use commands::Session;
@@ -214,14 +214,12 @@ pub struct Connection {
     pub delay: Delay,
     /// Close when all replies are out.
     pub close_after_replies: bool,
-    /// When all replies are out it is given away: to whoever feeds replicas, or to another core.
+    /// When all replies are out the connection is given to the task that feeds replicas.
     pub leaves: bool,
-    /// The core to which the connection moves, if it does.
-    pub moves_to: Option<u8>,
     /// Another client's pushes are sent here: the connection does not move.
     pub is_pinned: bool,
-    /// How steadily its commands go to one other core.
-    pub pull: Pull,
+    /// Whether the connection is on the right core.
+    pub placement: Placement,
     /// No write that it did on other cores has a higher log number.
     pub highest: u64,
     /// The connection is in the core's list of connections with work left.
@@ -282,9 +280,8 @@ impl Connection {
             delay: Delay::None,
             close_after_replies: false,
             leaves: false,
-            moves_to: None,
             is_pinned: false,
-            pull: Pull::default(),
+            placement: Placement::default(),
             highest: 0,
             runnable: false,
             has_replies: false,

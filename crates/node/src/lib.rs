@@ -25,6 +25,7 @@ mod plan;
 mod prefetch;
 mod presence;
 mod pushes;
+mod relocation;
 mod reports;
 mod searches;
 pub mod share;
@@ -41,10 +42,11 @@ pub use crate::control::{
 };
 pub use crate::core::{
     Answer, ClientMemory, Core, Elsewhere, Errand, Inquiry, KeysHere, Leaver, LoadError, LoadFormat,
-    LoadPart, LoadState, Loaded, Newcomer, Ran, Setup, MAX_STRING,
+    LoadPart, LoadState, Loaded, Ran, Setup, MAX_STRING,
 };
 pub use crate::migrate::{Shipment, Shipped};
 pub use crate::output::{Output, Replies};
+pub use crate::relocation::{Newcomer, Relocation};
 pub use commands::Now;
 pub use engine::{BusLoad, Random, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally};
 pub use message::{ConnId, Cut, Message};

@@ -5,15 +5,16 @@
 //! message is a few words.
 
 use crate::control::HeldBy;
-use crate::core::clients::relocate::{Newcomer, Trip};
 use crate::core::cross_core::alone::Running;
 use crate::core::cross_core::mixed::Mixed;
 use crate::core::replication::own_keys::OwnKey;
 use crate::migrate::Moving;
 use crate::parking::{Instruction, MovingSlices, Progress};
 use crate::presence::{Delay, Presence};
+use crate::relocation::{MoveMessage, Newcomer};
 use crate::share::Commands;
 use crate::waiters::{Ticket, WaitId, WaitedKey};
+use commands::facts::MoveCheck;
 use commands::later::{Dumping, Restored, Restoring};
 use commands::{Gathered, Session, Steps};
 use engine::{LentCore, Reading, SnapshotFormat};
@@ -33,6 +34,8 @@ pub enum Message {
     Tour(Box<Tour>),
     /// Request: this connection is yours.
     Newcomer(Box<Newcomer>),
+    /// Answer: a step of the move of a connection.
+    Move(Box<MoveMessage>),
     /// From core 0: the next step in a change of the active cores.
     Parking(Instruction),
     /// To core 0: how far the sender is with that change.
@@ -175,6 +178,7 @@ impl Message {
             | Message::Parking(_)
             | Message::ParkingProgress(_)
             | Message::Frees(_)
+            | Message::Move(_)
             | Message::Register(_)
             | Message::Forget(_)
             | Message::Tried(_)
@@ -222,8 +226,6 @@ pub struct Batch {
     pub work: Option<Box<Work>>,
     /// When the control plane was asked about its next command, in unix microseconds.
     pub asked_us: u64,
-    /// Where it has been.
-    pub trip: Trip,
     /// Whether its client has left.
     pub presence: Presence,
     /// For what it has waited.
@@ -353,8 +355,8 @@ pub struct Tour {
     pub called_off: Option<CalledOff>,
     /// The sum of what the visits have told.
     pub gathered: Gathered,
-    /// Clients that were met twice or not at all, because they moved from core to core meanwhile: 0 where there are none.
-    pub crossing: u64,
+    /// Whether clients have moved from core to core meanwhile.
+    pub moves: MoveCheck,
     /// The batch whose next command it is.
     pub batch: Box<Batch>,
 }
@@ -363,6 +365,15 @@ impl Tour {
     /// Returns a tour that has not begun.
     pub fn new(name: u64, purpose: Purpose, cores: u64, locked: bool, batch: Box<Batch>) -> Box<Tour> {
         let gathered = Gathered::default();
-        Box::new(Tour { name, purpose, cores, locked, called_off: None, gathered, crossing: 0, batch })
+        Box::new(Tour {
+            name,
+            purpose,
+            cores,
+            locked,
+            called_off: None,
+            gathered,
+            moves: MoveCheck::default(),
+            batch,
+        })
     }
 }

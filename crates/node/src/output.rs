@@ -1,7 +1,8 @@
 //! What a core asks of its shell, beside sending replies and messages.
 
-use crate::core::{Answer, Newcomer};
+use crate::core::Answer;
 use crate::message::ConnId;
+use crate::relocation::Newcomer;
 use cluster::LogLevel;
 use replication::sync::Shown;
 use resp::Segments;
@@ -42,6 +43,8 @@ pub enum Output {
     /// Receive on this socket, which another core's shell has detached, and tell [`crate::Core::handle_adopted`] the
     /// connection's new name.
     Adopt(Box<Newcomer>),
+    /// Go on relaying this client, which another core's shell has given to [`crate::Core::send_relayed`].
+    AdoptRelayed(Box<dyn std::any::Any + Send>),
     /// Say how many bytes have passed on this connection, by [`Core::handle_moved`].
     AskMoved(ConnId),
     /// Give this to the admin port, which has asked under this ticket ([`crate::Core::handle_inquiry`]).

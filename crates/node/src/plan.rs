@@ -236,7 +236,9 @@ impl Planner<'_> {
 
     /// Whether a command of this session that publishes has to wait until others are heard.
     pub fn listens(&self, session: &Session) -> bool {
-        !self.is_alone() && !self.all_held && !session.may_publish
+        !self.all_held
+            && !session.may_publish
+            && !self.engine.facts.node.client_cores.is_only_reader(self.here())
     }
 
     #[inline]

@@ -40,12 +40,23 @@ pub struct Pushes {
     published: Vec<Published>,
     /// Pushes for connections of which a command is running.
     for_running: Vec<(ConnId, Arc<Push>)>,
+    posts: u64,
 }
 
 impl Pushes {
     /// Whether none waits.
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty() && self.sending.is_empty()
+    }
+
+    /// Returns how many posts were taken.
+    pub fn posts(&self) -> u64 {
+        self.posts
+    }
+
+    /// Returns what [`Pushes::posts`] is when the pushes that wait have been posted.
+    pub fn posts_with_waiting(&self) -> u64 {
+        self.posts + u64::from(!self.waiting.is_empty())
     }
 
     /// Begins a turn.
@@ -120,6 +131,7 @@ impl Pushes {
             return None;
         }
         self.invalidators.clear();
+        self.posts += 1;
         // This core has a part in any case: it has drawn the number.
         let (cores, pushes) = (cores | 1 << from, Arc::new(std::mem::take(&mut self.waiting)));
         Some(Post { from, stamp: Arc::default(), cores, pushes })

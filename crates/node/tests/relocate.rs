@@ -1,186 +1,135 @@
-//! Clients move to the core of their keys, and nobody notices.
+//! Clients follow the active cores, and notice nothing.
 
 use crate::harness::Node;
+use node::{ConnId, FromControl};
 
-/// The first keys that are at home on a core of two.
-fn keys(core: u8) -> Vec<String> {
-    let is_there = |key: &String| slot::home_of(slot::slot_of(key.as_bytes()), 2) == core;
-    (0..).map(|i| format!("key:{i}")).filter(is_there).take(8).collect()
+fn activate(node: &mut Node, cores: u8) {
+    node.turn(0, |core| core.set_wanted_cores(cores));
+    node.settle();
+    assert_eq!(node.cores[0].active_cores(), cores);
 }
 
-/// Two cores, from which clients move after so many batches and milliseconds.
-fn two_cores(batches: u32, ms: u64) -> Node {
+fn clients(node: &Node) -> Vec<usize> {
+    node.cores.iter().map(node::Core::connections).collect()
+}
+
+/// Calls `test` at each moment of the parking of the second core, which has the clients 1 and 3. Client 1 has sent `first`.
+fn while_parking(first: &str, test: impl Fn(&mut Node)) {
+    for steps in 0..20 {
+        let mut node = Node::new(2);
+        node.send_bytes(1, first.as_bytes());
+        node.settle();
+        node.replies(1);
+        node.turn(0, |core| core.set_wanted_cores(1));
+        (0..steps).for_each(|_| _ = node.step());
+        test(&mut node);
+        node.settle();
+        assert_eq!(clients(&node)[1], 0);
+    }
+}
+
+#[test]
+fn all_clients_leave_parked_cores_and_only_busy_ones_come_back() {
+    let mut node = Node::new(4);
+    activate(&mut node, 1);
+    assert_eq!(clients(&node), [8, 0, 0, 0]);
+    activate(&mut node, 4);
+    assert_eq!(clients(&node), [8, 0, 0, 0]);
+    for _ in 0..3 {
+        [0, 2, 4, 6].into_iter().for_each(|client| assert_eq!(node.say(client, &[b"PING"]), "+PONG"));
+        assert_eq!(clients(&node), [5, 1, 1, 1]);
+    }
+}
+
+#[test]
+fn a_client_moves_with_its_session_and_half_a_command() {
+    while_parking("CLIENT SETNAME worker\r\nMULTI\r\nINCR a\r\n*2\r\n$4\r\nIN", |node| {
+        node.send_bytes(1, b"CR\r\n$1\r\na\r\nEXEC\r\nCLIENT GETNAME\r\nCLIENT ID\r\n");
+        node.settle();
+        assert_eq!(node.text(1), "+QUEUED\r\n*2\r\n:1\r\n:2\r\n$6\r\nworker\r\n:2\r\n");
+    });
+}
+
+#[test]
+fn a_client_that_moves_is_listed_once_and_can_be_killed() {
+    while_parking("", |node| {
+        let list = String::from_utf8(node.run(0, &[b"CLIENT", b"LIST"])).unwrap();
+        let ids: Vec<&str> = list.split_whitespace().filter(|word| word.starts_with("id=")).collect();
+        assert_eq!(ids, ["id=1", "id=2", "id=3", "id=4"]);
+    });
+    while_parking("SUBSCRIBE a\r\n", |node| {
+        assert_eq!(node.say(0, &[b"CLIENT", b"KILL", b"ID", b"2"]), ":1");
+        assert_eq!(clients(node), [3, 0]);
+    });
+}
+
+#[test]
+fn a_blocked_client_delays_no_message_and_moves_when_it_is_served() {
     let mut node = Node::new(2);
-    node.cores.iter_mut().for_each(|core| core.set_steady(batches, ms * 1_000));
+    node.run(1, &[b"BLPOP", b"q", b"0"]);
+    activate(&mut node, 1);
+    node.unread = 0b10;
+    assert_eq!((node.core_of(1), node.exchange(0, "PUBLISH a x\r\n").as_str()), (1, ":0\r\n"));
+    node.run(0, &[b"RPUSH", b"q", b"x"]);
+    assert_eq!((node.core_of(1), node.text(1).as_str()), (0, "*2\r\n$1\r\nq\r\n$1\r\nx\r\n"));
+}
+
+#[test]
+fn a_subscriber_gets_each_message_of_clients_and_of_the_bus_in_order() {
+    while_parking("SUBSCRIBE a\r\n", |node| {
+        let (audience, mut pushes) = (node.cores[0].facts().node.audience.clone(), Vec::new());
+        for text in ["x1", "x2"] {
+            audience.publish(false, b"a", text.as_bytes(), &mut pushes);
+            audience.pushes_of_bus()[pushes.last().unwrap().to.cores().trailing_zeros() as usize] += 1;
+            node.send_bytes(0, format!("PUBLISH a y{text}\r\n").as_bytes());
+            node.settle();
+        }
+        // The mail for the new core comes first.
+        pushes.sort_by_key(|push| push.to.cores());
+        for push in pushes {
+            node.control(push.to.cores().trailing_zeros() as u8, FromControl::Push(vec![push]));
+            node.settle();
+        }
+        let heard = node.text(1);
+        let lines = |first| heard.lines().filter(|line| line.starts_with(first)).collect::<Vec<_>>();
+        assert_eq!([lines('x'), lines('y')], [["x1", "x2"], ["yx1", "yx2"]]);
+    });
+}
+
+#[test]
+fn a_cache_hears_once_of_a_change() {
+    while_parking("HELLO 3\r\nCLIENT TRACKING ON\r\nGET a\r\n", |node| {
+        node.run(0, &[b"SET", b"a", b"1"]);
+        assert_eq!(node.say(1, &[b"GET", b"a"]), ">2 $10 invalidate *1 $1 a $1 1");
+    });
+}
+
+/// Returns a node whose client 1 is about to move, but has not read its last reply.
+fn with_unread_reply() -> Node {
+    let mut node = Node::new(2);
+    node.run(1, &[b"BLPOP", b"q", b"0"]);
+    activate(&mut node, 1);
+    node.reads = false;
+    node.run(2, &[b"RPUSH", b"q", b"x"]);
+    node.reads = true;
     node
 }
 
-fn count(node: &mut Node, client: u8, key: &str, times: usize) {
-    for _ in 0..times {
-        assert!(node.say(client, &[b"INCR", key.as_bytes()]).starts_with(':'));
-    }
+#[test]
+fn a_message_waits_for_a_subscription_that_moves_with_its_client() {
+    let mut node = with_unread_reply();
+    node.run(1, &[b"SUBSCRIBE", b"a"]);
+    assert_eq!(node.say(0, &[b"PUBLISH", b"a", b"x"]), "");
+    node.turn(1, |core| core.handle_sent(ConnId(1), None));
+    node.settle();
+    assert_eq!((node.core_of(1), node.text(0).as_str()), (0, ":1\r\n"));
 }
 
 #[test]
-fn a_client_moves_with_everything_that_it_is() {
-    let mut node = two_cores(5, 0);
-    let key = &keys(1)[0];
-    node.run(0, &[b"CLIENT", b"SETNAME", b"worker"]);
-    node.run(0, &[b"SELECT", b"3"]);
-    let id = node.say(0, &[b"CLIENT", b"ID"]);
-    count(&mut node, 0, key, 5);
-    assert_eq!(node.core_of(0), 0, "the next batch asks");
-    // Pipelines that come while it moves are answered in their order.
-    for round in 0..8 {
-        node.send(0, &[&[b"INCR", key.as_bytes()], &[b"GET", key.as_bytes()]]);
-        node.send(0, &[&[b"INCR", key.as_bytes()]]);
-        node.settle();
-        let first = 6 + 2 * round;
-        let digits = first.to_string().len();
-        let expected = format!(":{first}\r\n${digits}\r\n{first}\r\n:{}\r\n", first + 1);
-        assert_eq!(String::from_utf8(node.replies(0)).unwrap(), expected);
-    }
-    assert_eq!(node.core_of(0), 1);
-    assert_eq!(node.say(0, &[b"CLIENT", b"ID"]), id);
-    let info = node.say(0, &[b"CLIENT", b"INFO"]);
-    assert!(info.contains("name=worker"), "{info}");
-    assert_eq!(node.say(0, &[b"EXISTS", key.as_bytes()]), ":1", "its database is the same");
-    let cores = String::from_utf8(node.run(0, &[b"INFO", b"cores"])).unwrap();
-    assert!(cores.contains("clients=1,") && cores.contains("clients=3,"), "{cores}");
-    assert!(cores.contains("clients_from_cores=0,") && cores.contains("clients_from_cores=1,"), "{cores}");
-}
-
-#[test]
-fn it_does_not_matter_in_how_many_parts_a_command_comes() {
-    let mut node = two_cores(5, 0);
-    let command = format!("INCR {}\r\n", keys(1)[0]);
-    for _ in 0..6 {
-        node.send_bytes(0, &command.as_bytes()[..7]);
-        node.send_bytes(0, &command.as_bytes()[7..]);
-        node.settle();
-    }
-    assert_eq!(node.core_of(0), 1);
-}
-
-#[test]
-fn a_client_with_keys_on_both_cores_stays() {
-    let mut node = two_cores(3, 0);
-    let (here, there) = (keys(0), keys(1));
-    for round in 0..20 {
-        count(&mut node, 0, &there[round % 8], 3);
-        match round % 3 {
-            0 => count(&mut node, 0, &here[0], 1),
-            1 => drop(node.run(0, &[b"MGET", here[0].as_bytes(), there[0].as_bytes()])),
-            _ => drop(node.run(0, &[b"PING"])),
-        }
-    }
-    assert_eq!(node.core_of(0), 0);
-}
-
-#[test]
-fn a_client_does_not_move_back_and_forth() {
-    let mut node = two_cores(3, 1_000);
-    let (here, there) = (&keys(0)[0], &keys(1)[0]);
-    let mut moves = 0;
-    for round in 0..200 {
-        let before = node.core_of(0);
-        for _ in 0..12 {
-            count(&mut node, 0, if round % 2 == 0 { there } else { here }, 1);
-            node.pass_ms(200);
-        }
-        moves += usize::from(node.core_of(0) != before);
-    }
-    assert_eq!(moves, 1, "a second move takes four seconds of the same key");
-}
-
-#[test]
-fn a_busy_core_takes_no_clients() {
-    let mut node = two_cores(3, 0);
-    let key = &keys(1)[0];
-    let tick = |node: &mut Node, awake_us: u64| {
-        node.pass_ms(1_000);
-        node.cores[1].set_awake(awake_us, 0);
-        node.settle();
-        node.tick(1);
-    };
-    (1..=2).for_each(|second| tick(&mut node, second * 800_000));
-    count(&mut node, 0, key, 20);
-    assert_eq!(node.core_of(0), 0);
-    tick(&mut node, 2 * 800_000 + 100_000);
-    count(&mut node, 0, key, 20);
-    assert_eq!(node.core_of(0), 1);
-}
-
-#[test]
-fn clients_stay_spread() {
-    let mut node = Node::new(2);
-    node.cores.iter_mut().for_each(|core| core.set_steady(3, 0));
-    let address: std::sync::Arc<str> = std::sync::Arc::from("test:1");
-    // Others that do nothing: so the second core has more clients than the first, and takes no more.
-    for other in 100..104 {
-        let address = std::sync::Arc::clone(&address);
-        node.cores[1].handle_accepted(
-            node::ConnId(other),
-            std::sync::Arc::clone(&address),
-            address,
-            true,
-            None,
-        );
-    }
-    count(&mut node, 0, &keys(1)[0], 20);
-    assert_eq!(node.core_of(0), 0);
-}
-
-#[test]
-fn a_quiet_core_takes_guests_and_sends_them_back_when_it_is_busy() {
-    let mut node = Node::new(2);
-    for other in 100..104 {
-        node.cores[1].handle_accepted(node::ConnId(other), "test:1".into(), "test:1".into(), true, None);
-    }
-    let key = &keys(1)[0];
-    count(&mut node, 0, key, 290);
-    node.pass_ms(2);
-    count(&mut node, 0, key, 10);
-    let cores = [0, 20_000, 115_000].map(|awake_us| {
-        node.pass_ms(100);
-        node.play(1, |core| {
-            core.set_awake(awake_us, 0);
-            core.handle_timer();
-        });
-        node.settle();
-        node.core_of(0)
-    });
-    assert_eq!(cores, [1, 1, 0]);
-    count(&mut node, 0, key, 300);
-    assert_eq!((node.core_of(0), node.say(0, &[b"INCR", key.as_bytes()]).as_str()), (0, ":601"));
-}
-
-/// At whatever moment of a move they come: CLIENT LIST shows each client once, and CLIENT KILL finds it.
-#[test]
-fn a_client_that_moves_is_listed_once_and_can_be_killed() {
-    for (mover, asker) in [(0, 1), (0, 2), (1, 0), (1, 3)] {
-        let key = &keys(1 - mover)[0];
-        for delay in 0..12 {
-            for kills in [false, true] {
-                let mut node = two_cores(3, 0);
-                let id = node.say(mover, &[b"CLIENT", b"ID"]);
-                count(&mut node, mover, key, 4);
-                node.send(mover, &[&[b"INCR", key.as_bytes()]]);
-                for _ in 0..delay {
-                    node.step();
-                }
-                if kills {
-                    let answer = node.say(asker, &[b"CLIENT", b"KILL", b"ID", &id.as_bytes()[1..]]);
-                    let left: usize = node.cores.iter().map(|core| core.connections()).sum();
-                    assert_eq!((&answer[..], left), (":1", 3), "{mover} {asker} {delay}");
-                } else {
-                    let list = String::from_utf8(node.run(asker, &[b"CLIENT", b"LIST"])).unwrap();
-                    let mut ids: Vec<&str> = list.lines().filter_map(|line| line.split(' ').next()).collect();
-                    ids.retain(|word| word.starts_with("id="));
-                    assert_eq!(ids, ["id=1", "id=2", "id=3", "id=4"], "{mover} {asker} {delay}");
-                    assert_eq!(node.core_of(mover), 1 - mover);
-                }
-            }
-        }
-    }
+fn a_client_that_does_not_read_stays_and_its_commands_run() {
+    let mut node = with_unread_reply();
+    node.run(1, &[b"SET", b"a", b"1"]);
+    node.pass_ms(100);
+    node.settle();
+    assert_eq!((node.core_of(1), node.say(0, &[b"GET", b"a"]).as_str()), (1, "$1 1"));
 }

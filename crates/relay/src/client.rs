@@ -67,6 +67,8 @@ pub(crate) struct Client {
     pub until_us: Option<u64>,
     /// Whether it is in the list of clients to be flushed.
     pub is_touched: bool,
+    /// A number by which the shell knows whether the client is on the right core. It begins as 0.
+    pub placement: u32,
 }
 
 impl Client {
@@ -81,6 +83,7 @@ impl Client {
             is_gone: false,
             until_us: None,
             is_touched: false,
+            placement: 0,
         }
     }
 
@@ -185,6 +188,13 @@ impl Client {
     /// Returns whether the client has closed, and waits for its first primary.
     pub fn has_given_up(&self) -> bool {
         self.account.has_ended && self.account.is_new
+    }
+
+    /// Returns the socket of the link, if both sockets can go to another core at this moment.
+    pub fn movable_link(&self) -> Option<Conn> {
+        let is_steady = self.stage == Stage::Linked && self.until_us.is_none() && !self.account.has_ended;
+        let link = &self.link.as_ref()?.side;
+        (is_steady && !self.side.is_sending && !link.is_sending).then_some(link.conn)
     }
 
     /// Returns whether all replies are in the socket, or will never be.

@@ -29,7 +29,7 @@ mod tests;
 
 pub use greeting::{Greeting, Purpose};
 pub use id_hasher::BuildIdHasher;
-pub use relays::Relays;
+pub use relays::{MovingClient, Relays};
 
 use std::net::SocketAddr;
 

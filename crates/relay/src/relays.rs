@@ -35,6 +35,10 @@ struct Return {
     until_us: u64,
 }
 
+/// A linked client on its way to the relays of another core.
+#[derive(Debug)]
+pub struct MovingClient(Client);
+
 /// The relays of one core. Times are microseconds on the monotonic clock.
 #[derive(Debug, Default)]
 pub struct Relays {
@@ -238,6 +242,39 @@ impl Relays {
             self.absent.handle_answer(b"", &mut self.links, now_us, &mut self.out);
         } else if self.returns.remove(&conn).is_some() {
             self.out.push(Output::Close(conn));
+        }
+    }
+
+    /// Takes out up to `most` of the clients that were used since the last flush, each with its socket and that of its link. `place`
+    /// may change a number that is kept for the client, and returns the core to which the client goes, if any.
+    pub fn take_moving(
+        &mut self,
+        most: usize,
+        mut place: impl FnMut(&mut u32) -> Option<u8>,
+    ) -> Vec<(u8, [Conn; 2], MovingClient)> {
+        let take = |&conn: &Conn| {
+            let client = self.clients.get_mut(&conn)?;
+            let (link, core) = (client.movable_link()?, place(&mut client.placement)?);
+            self.owners.remove(&link);
+            Some((core, [conn, link], MovingClient(self.clients.remove(&conn)?)))
+        };
+        self.touched.iter().filter_map(take).take(most).collect()
+    }
+
+    /// Takes a client from another core. Its socket and that of its link have these names here, and receive.
+    pub fn handle_moved(
+        &mut self,
+        [conn, link]: [Conn; 2],
+        MovingClient(mut client): MovingClient,
+        now_us: u64,
+    ) {
+        client.link.iter_mut().for_each(|it| it.side = Side::new(link));
+        (client.side, client.is_touched, client.placement) = (Side::new(conn), false, 0);
+        self.clients.insert(conn, client);
+        self.owners.insert(link, conn);
+        self.watch_link(conn, now_us);
+        if self.is_stopping {
+            self.handle_half_closed(conn, now_us);
         }
     }
 

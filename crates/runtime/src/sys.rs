@@ -15,6 +15,20 @@ pub(crate) fn poll_at_once(files: &mut [libc::pollfd]) {
     unsafe { libc::poll(files.as_mut_ptr(), files.len() as libc::nfds_t, 0) };
 }
 
+/// Sets the classic BPF program that chooses among the sockets which share a listener's address.
+pub(crate) fn attach_reuseport_program(
+    listener: &OwnedFd,
+    program: &mut [libc::sock_filter],
+) -> io::Result<()> {
+    let value = libc::sock_fprog { len: program.len() as u16, filter: program.as_mut_ptr() };
+    let (name, length) = (libc::SO_ATTACH_REUSEPORT_CBPF, size_of_val(&value) as libc::socklen_t);
+    // SAFETY: `value` and the program outlive the call, which copies them.
+    check(unsafe {
+        libc::setsockopt(listener.as_raw_fd(), libc::SOL_SOCKET, name, (&raw const value).cast(), length)
+    })
+    .map(drop)
+}
+
 /// The result of a call that says -1 and sets errno.
 pub(crate) fn check(result: libc::c_int) -> io::Result<libc::c_int> {
     if result < 0 {

@@ -243,6 +243,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         functions: Default::default(),
         applied: Arc::default(),
         active_cores: Arc::default(),
+        client_cores: Arc::default(),
         bus: Arc::default(),
         repeats: Arc::default(),
         last_client_id: Arc::default(),

@@ -8,6 +8,7 @@
 //!    addresses, so the kernel would let another node of the same user share them, too.
 //! 2. As in Redis, an address with `-` before it may be missing on this machine, and an address is skipped if the
 //!    kernel lacks its protocol. Any other problem with an address is an error that names the address.
+//! 3. The sockets of an address are opened in the order of their cores. `Io::steer_connections` relies on that.
 
 use commands::core_ports::CorePorts;
 use config::Config;

@@ -1,132 +1,146 @@
-//! Clients whose keys are all on one core are served by that core after some seconds, and notice nothing.
-//!
-//! On which core a client begins is the kernel's choice, so these tests connect until they have the one they need.
+//! Connections follow the active cores, and their clients notice nothing.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use ringslot_tests::active_cores::force;
+use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::Client;
-use ringslot_tests::nodes::{commands_of_cores, sum_of_cores};
-use ringslot_tests::random::Random;
+use ringslot_tests::nodes::sum_of_cores;
+use ringslot_tests::one_address::Shard;
 use ringslot_tests::reply::{encode, Value};
-use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::server::{free_port, Setup, TempDir};
 use ringslot_tests::wait;
 
-/// A client moves after two seconds, if the machine is not too busy.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Between two pipelines: a core that is busy takes no clients.
-const PAUSE: Duration = Duration::from_millis(5);
 
-/// How many clients have moved.
-fn moved(server: &Server) -> u64 {
-    sum_of_cores(&server.client().call(&["INFO", "cores"]).text(), "clients_from_cores=")
+/// Returns a field of INFO for each core.
+fn of_cores(admin: &mut Client, field: &str) -> Vec<u64> {
+    let info = admin.call(&["INFO", "cores"]).text();
+    info.lines().filter(|line| line.contains(field)).map(|line| sum_of_cores(line, field)).collect()
 }
 
-/// For each core a client that it has, and a key that the other one has.
-fn strangers(server: &Server) -> Vec<(Client, &'static str)> {
-    // The numbers of clients would not tell a client's core: a connection that has sent nothing may be accepted at any time.
-    let stranger_to = |key| {
-        wait::until_ok("a client of the other core", PATIENCE, || {
-            let mut client = server.client();
-            let (_, before) = commands_of_cores(&mut client);
-            client.call(&["GET", key]);
-            let (_, after) = commands_of_cores(&mut client);
-            (after > before).then_some((client, key)).ok_or_else(|| format!("it is on the core of {key}"))
-        })
-    };
-    // Their slots are 11298 and 15495.
-    ["{d}", "{a}"].map(stranger_to).into()
+fn moved(admin: &mut Client) -> u64 {
+    of_cores(admin, "clients_from_cores=").iter().sum()
 }
 
-/// What CLIENT INFO says of a client, without what changes by itself.
-fn who(client: &mut Client) -> String {
-    let info = client.call(&["CLIENT", "INFO"]);
-    let text = String::from_utf8_lossy(info.bytes()).into_owned();
-    let stays =
-        |word: &&str| ["id=", "addr=", "laddr=", "name=", "db=", "resp="].iter().any(|w| word.starts_with(w));
-    text.split_whitespace().filter(stays).collect::<Vec<_>>().join(" ")
+/// Makes so many cores active, and repeats `work` until exactly these have clients.
+fn follow(admin: &mut Client, cores: u64, mut work: impl FnMut()) {
+    force(admin, cores);
+    wait::until_ok("the clients are on the active cores", PATIENCE, || {
+        work();
+        let clients = of_cores(admin, "clients=");
+        let have_followed = (0..).zip(&clients).all(|(core, &count)| (count > 0) == (core < cores));
+        have_followed.then_some(()).ok_or(format!("{clients:?}"))
+    });
 }
 
-/// Does something for two clients until both have moved.
-fn until_both_move(server: &Server, mut something: impl FnMut()) {
-    let until = Instant::now() + PATIENCE;
-    while moved(server) < 2 {
-        assert!(Instant::now() < until, "{} of two clients have moved", moved(server));
-        (0..40).for_each(|_| something());
+/// Returns a round of work for eight clients, each of which sends the next pipeline before it reads the last one's replies.
+fn pipelines(connect: impl Fn() -> Client) -> impl FnMut() {
+    let mut clients: Vec<_> =
+        (0..8).map(|key| (connect(), encode(&["INCR", &key.to_string()]).repeat(10))).collect();
+    clients.iter_mut().for_each(|(client, pipeline)| client.send_raw(pipeline).expect("it is taken"));
+    let mut count = 0;
+    move || {
+        for (client, pipeline) in &mut clients {
+            client.send_raw(pipeline).expect("it is taken");
+            (1..=10).for_each(|n| assert_eq!(client.try_read(), Ok(Value::Integer(count + n))));
+        }
+        count += 10;
     }
 }
 
 #[test]
-fn a_client_stays_who_it_is_while_it_pipelines() {
-    let server = Setup::subject(2).start();
-    let mut clients: Vec<(Client, &str, i64)> =
-        strangers(&server).into_iter().map(|(client, key)| (client, key, 0)).collect();
-    let names: Vec<String> = clients
-        .iter_mut()
-        .map(|(client, key, _)| {
-            client.call(&["HELLO", "3", "SETNAME", key]);
-            client.call(&["SELECT", "5"]).ok();
-            who(client)
-        })
-        .collect();
-    // Each has sent the next pipeline before it reads the replies of the last one.
-    let increments = |key: &str| encode(&["INCR", key]).repeat(10);
-    clients.iter_mut().for_each(|(client, key, _)| client.send_raw(&increments(key)).expect("it is taken"));
-    until_both_move(&server, || {
-        for (client, key, count) in &mut clients {
-            client.send_raw(&increments(key)).expect("it is taken");
-            for _ in 0..10 {
-                *count += 1;
-                assert_eq!(client.try_read().expect("a reply"), Value::Integer(*count));
+fn pipelines_go_on_with_tls_and_with_an_aof() {
+    let authority = Authority::new("ca");
+    let with_aof = Setup::subject(4).with("appendonly", "yes").with("appendfsync", "always");
+    for server in [Setup::subject(4).tls(&authority), with_aof].map(Setup::start) {
+        let (mut admin, mut round) = (server.client(), pipelines(|| server.client()));
+        [1, 4, 2, 1, 3].into_iter().for_each(|cores| follow(&mut admin, cores, &mut round));
+    }
+}
+
+#[test]
+fn clients_of_the_unix_socket_spread() {
+    let dir = TempDir::new("unix");
+    let path = dir.path().join("socket");
+    let server = Setup::subject(4).with("unixsocket", &path.display().to_string()).start();
+    let (mut admin, mut round) = (server.client(), pipelines(|| Client::to_unix(&path)));
+    [4, 1].into_iter().for_each(|cores| follow(&mut admin, cores, &mut round));
+}
+
+#[test]
+fn subscribers_and_workers_miss_nothing() {
+    let server = Setup::subject(3).start();
+    let (mut admin, mut producer, mut worker) = (server.client(), server.client(), server.client());
+    let mut subscribers = [(); 6].map(|()| server.client());
+    subscribers.iter_mut().for_each(|client| drop(client.call(&["SUBSCRIBE", "news"])));
+    let mut numbers = (0..).map(|number| number.to_string());
+    for cores in [1, 3, 2, 1] {
+        follow(&mut admin, cores, || {
+            let texts: Vec<String> = numbers.by_ref().take(10).collect();
+            for text in &texts {
+                worker.send(&["BLPOP", "jobs", "0"]).expect("it is taken");
+                assert_eq!(producer.call(&["PUBLISH", "news", text]).integer(), 6);
+                producer.call(&["RPUSH", "jobs", text]).integer();
             }
-        }
-        std::thread::sleep(PAUSE);
-    });
-    for ((client, key, count), name) in clients.iter_mut().zip(names) {
-        (1..=10).for_each(|i| assert_eq!(client.try_read().expect("a reply"), Value::Integer(*count + i)));
-        assert_eq!(who(client), name);
-        assert_eq!(client.call(&["GET", *key]).text(), (*count + 10).to_string());
-    }
-    // A client that has moved can be found, closed, and is counted once.
-    let list = server.client().call(&["CLIENT", "LIST", "TYPE", "normal"]);
-    assert_eq!(String::from_utf8_lossy(list.bytes()).lines().filter(|line| line.contains("db=5")).count(), 2);
-    for (client, ..) in &mut clients {
-        let id = client.call(&["CLIENT", "ID"]).integer().to_string();
-        assert_eq!(server.client().call(&["CLIENT", "KILL", "ID", &id]), Value::Integer(1));
-        assert!(client.try_call(&["PING"]).is_err());
+            for client in subscribers.iter_mut().chain([&mut worker]) {
+                for text in &texts {
+                    assert_eq!(client.try_read().expect("a message").items().last().unwrap().text(), *text);
+                }
+            }
+        });
     }
 }
 
 #[test]
-fn a_client_that_waits_for_jobs_in_a_loop_gets_each_of_them() {
-    let server = Setup::subject(2).start();
-    let mut producer = server.client();
-    let mut workers = strangers(&server);
-    let mut job = 0;
-    until_both_move(&server, || {
-        job += 1;
-        for (worker, queue) in &mut workers {
-            worker.send(&["BLPOP", *queue, "0"]).expect("it is taken");
-            producer.call(&["RPUSH", *queue, &job.to_string()]).integer();
-            let reply = worker.try_read().expect("a job");
-            assert_eq!(reply.items()[1].text(), job.to_string());
-        }
-        std::thread::sleep(PAUSE);
-    });
-    assert_eq!(producer.call(&["EXISTS", "{a}", "{d}"]), Value::Integer(0));
+fn new_connections_arrive_at_active_cores_also_at_a_new_port() {
+    let server = Setup::subject(4).start();
+    let mut admin = server.client();
+    follow(&mut admin, 1, || ());
+    let before = moved(&mut admin);
+    for port in [server.port(), free_port()] {
+        admin.call(&["CONFIG", "SET", "port", &port.to_string()]).ok();
+        let mut clients = [(); 20].map(|()| Client::to_port(port));
+        clients.iter_mut().for_each(|client| assert_eq!(client.call(&["PING"]).text(), "PONG"));
+        assert_eq!(of_cores(&mut admin, "clients=")[1..], [0; 3]);
+        assert_eq!(moved(&mut admin), before);
+    }
 }
 
 #[test]
-fn clients_with_keys_everywhere_stay() {
-    let server = Setup::subject(2).start();
-    let mut random = Random::new(1);
-    let mut clients: Vec<Client> = (0..4).map(|_| server.client()).collect();
-    // With its pauses this takes several seconds, in which clients with keys on one core would have moved.
-    for _ in 0..4_000 {
-        for client in &mut clients {
-            let key = format!("key:{}", random.below(1000));
-            client.call(&["SET", &key, "v"]).ok();
-        }
-        std::thread::sleep(PAUSE / 5);
+fn a_client_of_the_port_of_a_core_follows_its_slice() {
+    let server = Setup::subject(3).cluster().with("cluster-core-ports", "yes").start();
+    let mut admin = server.client();
+    admin.call(&["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]).ok();
+    let port = admin.call(&["CLUSTER", "SLOTS"]).items()[2].items()[2].items()[1].integer();
+    force(&mut admin, 1);
+    drop(admin);
+    let mut client = Client::to_port(port as u16);
+    for (cores, expected) in [(1, [1, 0, 0]), (3, [0, 0, 1]), (2, [1, 0, 0])] {
+        force(&mut client, cores);
+        wait::until_ok("the client has moved", PATIENCE, || {
+            let clients = of_cores(&mut client, "clients=");
+            (clients == expected).then_some(()).ok_or(format!("{clients:?}"))
+        });
+        assert!(client.call(&["CLIENT", "LIST"]).text().contains("cmd=client|list"));
     }
-    assert_eq!(moved(&server), 0);
+}
+
+#[test]
+fn relayed_clients_move_with_their_links() {
+    let shard = Shard::start(&Setup::subject(2), 2);
+    let mut admin = shard.servers[1].client();
+    follow(&mut admin, 1, || ());
+    let mut round = pipelines(|| shard.client(1));
+    round();
+    for cores in [2, 1] {
+        let before = moved(&mut admin);
+        force(&mut admin, cores);
+        wait::until_ok("half of the clients have moved", PATIENCE, || {
+            round();
+            (moved(&mut admin) >= before + 4).then_some(()).ok_or("too few have".into())
+        });
+    }
+    shard.hand_over(1);
+    (0..2).for_each(|_| round());
 }

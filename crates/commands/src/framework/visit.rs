@@ -102,11 +102,6 @@ impl Visit<'_> {
         self.only_core().map(|core| slot::SlotSet::of_home(core, self.keyspace.setup().cores))
     }
 
-    /// Whether the client asks for the clients of this core.
-    pub fn wants_this_core(&self) -> bool {
-        self.session.asks_for_core(self.core)
-    }
-
     /// Returns the routing map if this node is a replica that [hides](cluster::RoutingMap::hides) keys of this core.
     pub fn hiding(&self) -> Option<Arc<cluster::RoutingMap>> {
         let routing = self.facts.hiding()?;

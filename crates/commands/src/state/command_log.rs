@@ -112,7 +112,7 @@ impl CommandLogs {
             arguments,
             client,
             client_name,
-            core: session.seat.core,
+            core: session.listed_at(),
         });
         log.entries.truncate(kind.max_len(config));
         Some(id)
@@ -123,7 +123,7 @@ impl CommandLogs {
         if let Some(entry) = self.open(LogKind::Slow, config).entries.iter_mut().find(|entry| entry.id == id)
         {
             (entry.client, entry.client_name) = (Arc::clone(&session.peer), session.name.clone());
-            entry.core = session.seat.core;
+            entry.core = session.listed_at();
         }
     }
 }

@@ -35,6 +35,11 @@ const KEEP_NODES_BY_ID: [&str; 4] = ["Lettuce", "spring-data-redis", "SE.Redis",
 const JOIN_BY_ADDRESS: [&str; 2] = ["jedis", "valkey-java"];
 
 impl Session {
+    /// Returns the core at whose port this client is listed. A client of such a port stays listed there while that core is parked.
+    pub fn listed_at(&self) -> u8 {
+        self.core_of_port.unwrap_or(self.seat.core)
+    }
+
     /// Returns whether the name of the client's library has one of these parts.
     fn has_library(&self, parts: &[&str]) -> bool {
         let name = self.lib_name.as_deref().unwrap_or_default();

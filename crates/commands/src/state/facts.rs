@@ -6,6 +6,7 @@ mod active_cores;
 mod applied;
 mod bus;
 mod certificates;
+mod client_cores;
 mod persistence;
 mod replication;
 mod role;
@@ -17,6 +18,7 @@ pub use self::active_cores::ActiveCores;
 pub use self::applied::{Applied, Versions};
 pub use self::bus::BusFacts;
 pub use self::certificates::{CertificateFacts, Certificates};
+pub use self::client_cores::{ClientCores, ClientFlags, MoveCheck};
 pub use self::persistence::{AsideFacts, AsideSet, JournalFacts, PersistenceFacts, WriteFacts};
 pub use self::replication::{
     FailoverState, LinkClient, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, ReplicationFacts, SyncFacts,
@@ -63,6 +65,8 @@ pub struct NodeFacts {
     pub cores: u8,
     /// Which of them are active.
     pub active_cores: Arc<ActiveCores>,
+    /// Which of them have clients.
+    pub client_cores: Arc<ClientCores>,
     /// The memory in which the keys of all cores lie.
     pub memory: keyspace::NodeMemory,
     /// What each core has applied of the control plane's changes.

@@ -91,7 +91,8 @@ impl Receivers {
         self.0.iter().fold(0, |cores, (core, _)| cores | 1 << core)
     }
 
-    pub(crate) fn add(&mut self, Seat { core, conn }: Seat) {
+    /// Adds a connection.
+    pub fn add(&mut self, Seat { core, conn }: Seat) {
         match self.0.iter_mut().find(|(of, _)| *of == core) {
             Some((_, conns)) => Arc::make_mut(conns).push(conn),
             None => self.0.push((core, Arc::new(vec![conn]))),
@@ -170,6 +171,8 @@ pub enum Notice {
     /// Slots move to other nodes (CLIENT MAINT_NOTIFICATIONS). The receivers come by this kind of address, and
     /// know the ports of cores if the flag is set.
     SlotsMove(Arc<SlotNotice>, ClientKind, bool),
+    /// The receiver has moved to this seat, and no push for its old seat follows. The client does not see this notice.
+    Moved(Seat),
 }
 
 impl Notice {
@@ -217,6 +220,7 @@ impl Notice {
                 reply.integer(*id as i64);
             }
             Notice::Monitored(line) => reply.raw(line),
+            Notice::Moved(_) => {}
             Notice::SlotsMove(notice, client, knows_cores) => {
                 write_moves(notice, *client, *knows_cores, reply)
             }
@@ -235,7 +239,7 @@ impl Notice {
             Notice::Invalidated { keys, .. } => {
                 HEADERS + keys.iter().flatten().map(|key| key.len() + HEADERS / 4).sum::<usize>()
             }
-            Notice::RedirectBroken(_) => HEADERS,
+            Notice::RedirectBroken(_) | Notice::Moved(_) => HEADERS,
             Notice::Monitored(line) => line.len(),
             Notice::SlotsMove(notice, ..) => HEADERS + notice.moves.len() * HEADERS,
         }
@@ -251,6 +255,7 @@ impl Notice {
             Notice::Unsubscribed(..)
             | Notice::Invalidated { .. }
             | Notice::RedirectBroken(_)
+            | Notice::Moved(_)
             | Notice::SlotsMove(..) => None,
         }
     }
@@ -347,6 +352,7 @@ pub struct Audience {
     event_topics: Mutex<[usize; event_topics::BITS.len()]>,
     /// The bits of [`TRACKED`] and [`MONITORED`], and those for keyspace events.
     attention: AtomicU32,
+    pushes_of_bus: Mutex<Vec<u64>>,
 }
 
 /// Some client tracks keys (CLIENT TRACKING): cores tell it what they change.
@@ -392,6 +398,13 @@ impl Audience {
             }
         }
         pushes[before..].iter().map(|push| push.to.len()).sum()
+    }
+
+    /// Returns how many pushes the cluster bus has made for each core. The bus holds this lock while it makes pushes.
+    pub fn pushes_of_bus(&self) -> MutexGuard<'_, Vec<u64>> {
+        let mut counts = self.pushes_of_bus.lock().unwrap_or_else(PoisonError::into_inner);
+        counts.resize(u64::BITS as usize, 0);
+        counts
     }
 
     /// Returns what cores have to look at, as bits. Each core asks before it runs a command, so whoever has been told that it
@@ -523,9 +536,10 @@ impl Audience {
     }
 }
 
-/// The names to which a client subscribes, sorted.
+/// Where a client is, and the names to which it subscribes, sorted.
 #[derive(Debug, Default)]
 struct Own {
+    seat: Seat,
     channels: BTreeSet<Arc<[u8]>>,
     patterns: BTreeSet<Arc<[u8]>>,
     shard_channels: BTreeSet<Arc<[u8]>>,
@@ -555,7 +569,6 @@ impl Own {
 #[derive(Debug)]
 pub struct Subscriptions {
     audience: Arc<Audience>,
-    seat: Seat,
     own: Mutex<Own>,
 }
 
@@ -563,7 +576,7 @@ impl Subscriptions {
     /// Returns the subscriptions of a client that has none.
     pub fn new(audience: &Arc<Audience>, seat: Seat) -> Subscriptions {
         audience.clients.fetch_add(1, Ordering::Relaxed);
-        Subscriptions { audience: Arc::clone(audience), seat, own: Mutex::default() }
+        Subscriptions { audience: Arc::clone(audience), own: Mutex::new(Own { seat, ..Own::default() }) }
     }
 
     fn own(&self) -> MutexGuard<'_, Own> {
@@ -574,7 +587,7 @@ impl Subscriptions {
     pub fn add(&self, kind: Kind, name: &[u8]) -> usize {
         let mut own = self.own();
         if !own.of(kind).contains(name) {
-            let name = self.audience.add(kind, name, self.seat);
+            let name = self.audience.add(kind, name, own.seat);
             own.of(kind).insert(name);
         }
         own.count(kind)
@@ -582,7 +595,31 @@ impl Subscriptions {
 
     /// Unsubscribes. Returns the number of this change in the order of the audience, if it was one.
     pub fn remove(&self, kind: Kind, name: &[u8]) -> Option<u64> {
-        self.own().of(kind).remove(name).then(|| self.audience.remove(kind, name, self.seat))
+        let mut own = self.own();
+        own.of(kind).remove(name).then(|| self.audience.remove(kind, name, own.seat))
+    }
+
+    /// Changes the seat of all subscriptions at one moment: no push for the old seat is made after one for the new seat.
+    fn move_to(&self, seat: Seat) {
+        let mut own = self.own();
+        let old = std::mem::replace(&mut own.seat, seat);
+        let mut all = Vec::new();
+        for kind in [Kind::Channel, Kind::Pattern, Kind::Shard, Kind::Monitor] {
+            all.extend(
+                own.of(kind).iter().map(|name| (self.audience.topics(kind, name).0, Arc::clone(name))),
+            );
+        }
+        // Only this function holds several locks, and it takes them in the order of their addresses.
+        all.sort_unstable_by_key(|(topics, _)| std::ptr::from_ref(*topics));
+        let by_lock = all.chunk_by(|one, other| std::ptr::eq(one.0, other.0));
+        let mut locked: Vec<_> = by_lock.map(|names| (write(names[0].0), names)).collect();
+        for (topics, names) in &mut locked {
+            for (_, name) in *names {
+                let to = topics.get_mut(name).expect("the client subscribes to it");
+                to.remove(old);
+                to.add(seat);
+            }
+        }
     }
 
     /// Ends all of them. Returns the number of the last change in the order of the audience, if there was one.
@@ -635,6 +672,13 @@ pub struct Published {
 }
 
 impl Session {
+    /// Gives the client another seat. All pushes that are made from here on go there.
+    pub fn move_to(&mut self, seat: Seat) {
+        self.seat = seat;
+        self.subscriptions.iter().chain(&self.monitor).for_each(|subscriptions| subscriptions.move_to(seat));
+        self.tracker.iter().for_each(|tracker| tracker.move_to(seat));
+    }
+
     /// Whether the client still wants a push that was made for it. It may have unsubscribed, or changed its protocol.
     #[inline]
     pub fn wants(&self, push: &Push) -> bool {

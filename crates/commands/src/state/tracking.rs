@@ -61,7 +61,7 @@ impl Options {
 #[derive(Debug)]
 pub struct Tracker {
     id: u64,
-    seat: Seat,
+    seat: Mutex<Seat>,
     options: Mutex<Options>,
     audience: Arc<Audience>,
 }
@@ -69,7 +69,12 @@ pub struct Tracker {
 impl Tracker {
     /// Returns a client that does not track yet.
     pub fn new(audience: &Arc<Audience>, id: u64, seat: Seat) -> Arc<Tracker> {
-        Arc::new(Tracker { id, seat, options: Mutex::default(), audience: Arc::clone(audience) })
+        Arc::new(Tracker {
+            id,
+            seat: Mutex::new(seat),
+            options: Mutex::default(),
+            audience: Arc::clone(audience),
+        })
     }
 
     /// Returns how the client tracks.
@@ -84,7 +89,11 @@ impl Tracker {
 
     /// Returns where the client is.
     pub fn seat(&self) -> Seat {
-        self.seat
+        *lock(&self.seat)
+    }
+
+    pub(super) fn move_to(&self, seat: Seat) {
+        *lock(&self.seat) = seat;
     }
 
     /// Changes how the client tracks.
@@ -428,12 +437,12 @@ impl Told {
         let by_reader = tracker.id == self.current;
         if redirect.is_none() && !by_reader {
             match self.shared.iter_mut().find(|(others, _)| *others == keys) {
-                Some((_, to)) => to.add(tracker.seat),
-                None => self.shared.push((keys, Receivers::one(tracker.seat))),
+                Some((_, to)) => to.add(tracker.seat()),
+                None => self.shared.push((keys, Receivers::one(tracker.seat()))),
             }
             return;
         }
-        let to = Receivers::one(redirect.map_or(tracker.seat, |(_, seat)| seat));
+        let to = Receivers::one(redirect.map_or(tracker.seat(), |(_, seat)| seat));
         let redirected = redirect.map(|(id, _)| (Arc::downgrade(tracker), id));
         self.own.push(Push::new(to, Notice::Invalidated { keys, by_reader, redirected }, 0));
     }

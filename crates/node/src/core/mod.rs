@@ -42,7 +42,7 @@ mod searches;
 mod step;
 mod wait;
 
-use self::clients::{back_pressure, hearing, input, inquiry, listing, plain, relocate};
+use self::clients::{back_pressure, hearing, input, inquiry, listing, plain};
 use self::cross_core::{divide, order};
 use self::memory::{background, client_memory, evict, waste};
 use self::replication::{errand, loading, roles};
@@ -59,6 +59,8 @@ use crate::output::{Output, Replies};
 use crate::parking::{Coordinator, Participant, COORDINATOR};
 pub use crate::pushes::Post;
 use crate::pushes::Pushes;
+use crate::relocation::missed_pushes::{MissedPushes, Via};
+use crate::relocation::Relocation;
 use crate::reports::Reports;
 use crate::searches::Searches;
 use crate::spare::SpareBuffers;
@@ -82,7 +84,6 @@ use keyspace::Keyspace;
 pub use loading::{KeysHere, LoadError, LoadFormat, LoadPart, LoadState, Loaded, MAX_STRING};
 pub use plain::Leaver;
 use relay::BuildIdHasher;
-pub use relocate::Newcomer;
 use resp::Segments;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -148,7 +149,8 @@ pub struct Core {
     control: VecDeque<ToControl>,
     upkeep: background::Upkeep,
     highest: u64,
-    relocation: relocate::Relocation,
+    relocation: Relocation,
+    missed_pushes: MissedPushes,
     plain: plain::Plain,
     spare: SpareBuffers,
     /// Connections that began a big value in this turn.
@@ -208,6 +210,7 @@ impl Core {
                 hash_seed: setup.hash_seed,
             },
         );
+        let relocation = Relocation::new(setup.core, setup.cores, Arc::clone(&facts.node.client_cores));
         let mut core = Core {
             id: setup.core,
             cores: setup.cores,
@@ -241,7 +244,8 @@ impl Core {
             control: VecDeque::new(),
             upkeep: background::Upkeep::default(),
             highest: 0,
-            relocation: relocate::Relocation::default(),
+            relocation,
+            missed_pushes: MissedPushes::default(),
             plain: plain::Plain::default(),
             spare: SpareBuffers::default(),
             receiving_big: Vec::new(),
@@ -290,7 +294,7 @@ impl Core {
 
     /// Connections it has.
     pub fn connections(&self) -> usize {
-        self.connections.len() + self.relocation.len()
+        self.connections.len() + self.relocation.detaching()
     }
 
     /// Whether replies are being sent or wait to be.
@@ -404,7 +408,9 @@ impl Core {
             self.note_replies(&mut connection);
         }
         self.client_ids.add(&connection, &self.connections);
+        connection.placement = self.relocation.handle_new(&connection);
         self.connections.insert(conn, connection);
+        self.relocation.show(self.connections.len());
     }
 
     /// The connection broke. What was read is still executed, and replies are dropped.
@@ -488,6 +494,7 @@ impl Core {
             Message::Read(number) => self.is_asked_to_read(from, number),
             Message::HasRead(number) => self.has_read(from, number),
             Message::WritesDone(by, version) => self.handle_writes_done(by, version),
+            Message::Move(message) => self.handle_move_message(from, *message),
             Message::Newcomer(newcomer) => self.outputs.push_back(Output::Adopt(newcomer)),
         }
         self.run_ready();
@@ -553,7 +560,10 @@ impl Core {
             FromControl::KeepExports(slots) => self.engine.keep_exported(&slots),
             FromControl::CountKeys(version, slot) => self.count_keys(version, slot),
             FromControl::TellKeys(version) => self.roles.pending.keys_for_hub = Some(version),
-            FromControl::Push(pushes) => self.deliver(&pushes),
+            FromControl::Push(pushes) => {
+                self.missed_pushes.count_from_bus(pushes.len());
+                self.deliver(Via::Bus, &pushes);
+            }
             FromControl::SlotsMove(notice) => self.tell_of_moves(&notice),
         }
         self.run_ready();
@@ -574,8 +584,11 @@ impl Core {
             self.put_back(connection);
             self.run_ready();
         }
+        if self.next_move_ms().is_some() {
+            self.go_on_moving();
+        }
         self.round += 1;
-        !self.runnable.is_empty() || self.hearing.has_more()
+        !self.runnable.is_empty() || self.hearing.has_more() || self.next_move_ms() == Some(0)
     }
 
     /// Whether the turn has changed something that has no number yet: the shell draws one. Where there are several cores it
@@ -596,6 +609,7 @@ impl Core {
         self.ask_for_big_values();
         self.look_at_clients();
         self.publish();
+        self.relocation.show(self.connections.len());
         self.pass_on_requests();
         self.highest = self.engine.log.seal(number);
         if self.facts().is_at_rest && self.needs_ticks() {
@@ -673,7 +687,10 @@ impl Core {
             }
             connection.in_flight = connection.out.len();
             connection.in_flight_memory = connection.out.memory();
-            let ends = connection.close_after_replies || connection.half_closed || connection.leaves;
+            let ends = connection.close_after_replies
+                || connection.half_closed
+                || connection.leaves
+                || connection.placement.is_leaving();
             let is_awaited = ends || !connection.input.is_empty() || !connection.unsent.is_empty();
             let shown = connection.take_shown();
             let (segments, is_relayed) = (connection.out.take_segments(), connection.session.is_relayed);
@@ -797,15 +814,16 @@ impl Core {
     /// Puts a connection back into the table, or ends it.
     fn put_back(&mut self, mut connection: Box<Connection>) {
         self.discount_client(&mut connection);
+        if !self.relocation.is_placed(connection.placement) {
+            let Some(staying) = self.relocate(connection) else { return };
+            connection = staying;
+        }
         if connection.half_closed {
             self.advance_half_closed(&mut connection);
         }
         if connection.gone {
             self.end_wait_of_gone(&mut connection);
-        } else if connection.leaves && !self.stay_if_held(&mut connection) && connection.output_bytes() == 0 {
-            if let Some(core) = connection.moves_to {
-                return self.detach(core, connection);
-            }
+        } else if connection.leaves && connection.output_bytes() == 0 {
             let received = std::mem::take(&mut connection.input);
             self.outputs.push_back(Output::HandOver { conn: connection.id, received: received.into_vec() });
             return;

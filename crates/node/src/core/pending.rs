@@ -37,7 +37,7 @@ impl Core {
             ("reports", Stop, waits(Queue::Report)),
             ("queries", Stop, !self.searches.is_empty()),
             ("migrations", Stop, !self.migrations.is_empty() || waits(Queue::Migration)),
-            ("connections that move", Stop, !self.relocation.is_empty()),
+            ("connections that move", Stop, self.next_move_ms().is_some()),
             ("slices that move", Stop, self.is_changing_cores() || waits(Queue::Cores)),
             ("pushes", Stop, !self.pushes.is_empty()),
             ("messages", Stop, !self.hearing.is_empty()),

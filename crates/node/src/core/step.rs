@@ -85,7 +85,9 @@ impl Core {
     #[inline(always)]
     fn runs_here(&self, row: &Command, args: Args<'_>, found: &Found) -> bool {
         match (row.run, found.slot()) {
-            (Run::Here(_), _) => self.cores == 1 || !row.has(Trait::Publishes),
+            (Run::Here(_), _) => {
+                !row.has(Trait::Publishes) || self.facts().node.client_cores.is_only_reader(self.id)
+            }
             (Run::Keys(_) | Run::Script(_), Some(slot)) => {
                 self.homes.are_all_at(self.id)
                     || row.reach.is_none() && row.is_single_key(args) && self.homes.of(slot) == self.id

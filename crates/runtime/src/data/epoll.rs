@@ -209,6 +209,10 @@ impl Io for EpollIo {
         }
     }
 
+    fn steer_connections(&mut self, cores: u32) {
+        self.listeners.steer(cores);
+    }
+
     fn shutdown_write(&mut self, conn: ConnId) {
         if let Some(state) = self.change(conn) {
             state.shuts_down = true;
@@ -269,11 +273,12 @@ impl Io for EpollIo {
     }
 
     fn has_news(&mut self) -> bool {
-        self.must_not_sleep || self.with_news(1 << self.core) != 0
+        self.must_not_sleep || self.peers.with_events(1 << self.core) != 0
     }
 
-    fn with_news(&self, cores: u64) -> u64 {
-        self.peers.with_news(self.core, cores)
+    /// A socket stays readable until its core has woken and read it.
+    fn with_news(&self, cores: u64, _: u64) -> u64 {
+        self.peers.with_events(cores)
     }
 }
 

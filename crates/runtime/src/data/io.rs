@@ -313,6 +313,10 @@ impl Io for RingIo {
         }
     }
 
+    fn steer_connections(&mut self, cores: u32) {
+        self.listeners.iter().filter_map(|it| it.fd.as_ref()).for_each(|fd| listen::steer(fd, cores));
+    }
+
     fn shutdown_write(&mut self, conn: ConnId) {
         if self.is_open(conn) {
             let state = &mut self.conns[conn.slot()];
@@ -400,8 +404,10 @@ impl Io for RingIo {
         self.ring.has_completions() || self.ring.has_hidden_work()
     }
 
-    fn with_news(&self, cores: u64) -> u64 {
-        self.peers.with_news(self.core, cores)
+    fn with_news(&self, cores: u64, with_clients: u64) -> u64 {
+        let with_events = self.peers.with_events(cores);
+        // Bytes that the kernel is just receiving for a ring are not seen on its descriptor.
+        with_events | self.peers.running(cores & with_clients & !with_events & !(1 << self.core))
     }
 }
 

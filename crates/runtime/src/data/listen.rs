@@ -3,7 +3,7 @@
 //! Every core has a socket of its own for each address (SO_REUSEPORT). The kernel lets any process of the same user join
 //! them, so whether an address is free is a question of its own. A port that only one core has is taken for it alone.
 
-use crate::{simulated, sockets};
+use crate::{simulated, sockets, sys};
 use socket2::Socket;
 use std::fs;
 use std::io;
@@ -99,6 +99,22 @@ impl Listener {
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         local_addr(&self.fd)
     }
+}
+
+/// Has the kernel give each new connection at a listener's address to one of the first `count` sockets that listen there.
+pub(super) fn steer(listener: &OwnedFd, count: u32) {
+    let instruction = |code: u32, k: u32| libc::sock_filter { code: code as u16, jt: 0, jf: 0, k };
+    // The program returns the index of a socket: a random number modulo `count`.
+    let mut program = [
+        instruction(
+            libc::BPF_LD | libc::BPF_W | libc::BPF_ABS,
+            (libc::SKF_AD_OFF + libc::SKF_AD_RANDOM) as u32,
+        ),
+        instruction(libc::BPF_ALU | libc::BPF_MOD | libc::BPF_K, count),
+        instruction(libc::BPF_RET | libc::BPF_A, 0),
+    ];
+    // This fails for a socket that shares its address with no other, and in sandboxes without such programs.
+    let _ = sys::attach_reuseport_program(listener, &mut program);
 }
 
 /// Sets the options of a TCP listener and of its connections.

@@ -258,6 +258,10 @@ pub trait Io {
     /// Has the kernel ask after so many seconds of silence whether the peer lives, in place of the listener's setting.
     fn set_keepalive(&self, conn: ConnId, seconds: u32);
 
+    /// Has the kernel give new connections to the first `cores` cores, at all addresses that this core shares with them. If the
+    /// kernel refuses, all cores go on getting connections.
+    fn steer_connections(&mut self, cores: u32);
+
     /// Tells the peer that nothing more will be sent.
     fn shutdown_write(&mut self, conn: ConnId);
 
@@ -305,8 +309,8 @@ pub trait Io {
     fn has_news(&mut self) -> bool;
 
     /// Returns those of the given cores, one bit each, to whom something has come that their next turn will tell. It looks
-    /// from outside, so the answer is true of cores that sleep.
-    fn with_news(&self, cores: u64) -> u64;
+    /// from outside, so the answer is true of cores that sleep. Only the cores in `with_clients` can be receiving bytes.
+    fn with_news(&self, cores: u64, with_clients: u64) -> u64;
 }
 
 /// The application of a core. All calls come from the core's thread, or from its stand-in ([`Relief`]).

@@ -5,7 +5,7 @@ use crate::data::processor::Cpus;
 use crate::processors::MOST_CORES;
 use crate::sys;
 use std::os::fd::RawFd;
-use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
 use std::sync::OnceLock;
 
 /// All cores of a data plane.
@@ -24,6 +24,8 @@ struct Core {
     rung_by_peer: AtomicBool,
     /// The clock of the processor time of its thread.
     clock: OnceLock<sys::ThreadClock>,
+    /// What that clock showed at an earlier look.
+    ran_ns: AtomicU64,
 }
 
 impl Peers {
@@ -35,6 +37,7 @@ impl Peers {
             bell,
             rung_by_peer: false.into(),
             clock: OnceLock::new(),
+            ran_ns: 0.into(),
         };
         Peers { cores: bells.map(core).collect(), cpus }
     }
@@ -84,21 +87,27 @@ impl Peers {
         self.cores[core].rung_by_peer.swap(false, Ordering::Relaxed)
     }
 
-    /// Answers [`Io::with_news`](crate::data::Io::with_news) for the core `asking`.
-    pub(super) fn with_news(&self, asking: usize, cores: u64) -> u64 {
-        let asked = || (0..self.cores.len()).filter(|core| cores & 1 << core != 0);
+    /// Returns those of the given cores, one bit each, on whose descriptor events wait. This is one system call.
+    pub(super) fn with_events(&self, cores: u64) -> u64 {
         let mut files = [libc::pollfd { fd: -1, events: libc::POLLIN, revents: 0 }; MOST_CORES];
-        let files = &mut files[..self.cores.len()];
-        asked().for_each(|core| files[core].fd = self.events_of(core));
+        let files = &mut files[..(u64::BITS - cores.leading_zeros()) as usize];
+        members(cores).for_each(|core| files[core].fd = self.events_of(core));
         sys::poll_at_once(files);
-        // What the kernel is just receiving for a core that it has woken is not seen on its descriptor.
-        let is_quiet = |core: usize| files[core].revents == 0 && (core == asking || !self.runs(core));
-        asked().filter(|&core| !is_quiet(core)).fold(0, |cores, core| cores | 1 << core)
+        members(cores).filter(|&core| files[core].revents != 0).fold(0, |cores, core| cores | 1 << core)
     }
 
-    /// Whether the thread of a core runs on a processor: its time then passes between two looks.
-    fn runs(&self, core: usize) -> bool {
-        let Some(clock) = self.cores[core].clock.get() else { return false };
-        clock.read_ns() != clock.read_ns()
+    /// Returns those of the given cores whose threads are on a processor: their CPU time passes between two looks.
+    pub(super) fn running(&self, cores: u64) -> u64 {
+        let runs = |&core: &usize| {
+            let Core { clock, ran_ns, .. } = &self.cores[core];
+            let Some(clock) = clock.get() else { return false };
+            let now_ns = clock.read_ns();
+            ran_ns.swap(now_ns, Ordering::Relaxed) != now_ns && clock.read_ns() != now_ns
+        };
+        members(cores).filter(runs).fold(0, |cores, core| cores | 1 << core)
     }
+}
+
+fn members(cores: u64) -> impl Iterator<Item = usize> {
+    (0..(u64::BITS - cores.leading_zeros()) as usize).filter(move |core| cores & 1 << core != 0)
 }

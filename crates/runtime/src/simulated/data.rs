@@ -52,6 +52,8 @@ pub struct SimulatedIo {
     /// The listeners of the host. A connection goes to the core that has the next turn.
     listeners: Vec<Rc<Listener>>,
     accept_paused: bool,
+    /// How often connections were steered.
+    steered: u32,
     conns: BTreeMap<u64, Conn>,
     next: u32,
     deadline_us: Option<u64>,
@@ -169,6 +171,13 @@ impl Io for SimulatedIo {
     /// A simulated connection has no socket options.
     fn set_keepalive(&self, _: ConnId, _: u32) {}
 
+    /// One call in three acts like a kernel that refuses.
+    fn steer_connections(&mut self, cores: u32) {
+        self.steered += 1;
+        let cores = if self.steered.is_multiple_of(3) { u32::MAX } else { cores };
+        self.listeners.iter().for_each(|listener| listener.steer(cores));
+    }
+
     fn shutdown_write(&mut self, conn: ConnId) {
         self.conn(conn).into_iter().for_each(|conn| conn.end.end_sending());
     }
@@ -218,7 +227,7 @@ impl Io for SimulatedIo {
     }
 
     /// The seed chooses them. An application cannot tell that from bytes that it will find nothing in.
-    fn with_news(&self, cores: u64) -> u64 {
+    fn with_news(&self, cores: u64, _: u64) -> u64 {
         cores & self.world.random_below(u64::MAX)
     }
 }
@@ -249,6 +258,7 @@ impl<A: CoreApp> SimulatedCore<A> {
             core,
             listeners,
             accept_paused: false,
+            steered: 0,
             conns: BTreeMap::new(),
             next: 0,
             deadline_us: None,
@@ -299,7 +309,7 @@ impl<A: CoreApp> SimulatedCore<A> {
         };
         self.is_awake = self.is_awake
             || io.conns.values().any(is_ready)
-            || !io.accept_paused && io.listeners.iter().any(|listener| listener.has_arrivals());
+            || !io.accept_paused && io.listeners.iter().any(|it| it.is_for(io.core) && it.has_arrivals());
     }
 
     /// Returns whether the core wants a turn now.
@@ -359,8 +369,11 @@ impl<A: CoreApp> SimulatedCore<A> {
 }
 
 fn accept<A: CoreApp>(io: &mut SimulatedIo, app: &mut A) {
-    while let Some(end) =
-        io.listeners.iter().filter(|_| !io.accept_paused).find_map(|listener| listener.accept())
+    while let Some(end) = io
+        .listeners
+        .iter()
+        .filter(|it| !io.accept_paused && it.is_for(io.core))
+        .find_map(|listener| listener.accept())
     {
         let peer =
             Peer { remote: Some(end.peer_addr()), local: Some(end.local_addr()), unix: false, listener: 0 };

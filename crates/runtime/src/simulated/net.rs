@@ -278,9 +278,21 @@ struct Listening {
 pub struct Listener {
     world: World,
     address: SocketAddr,
+    /// How many cores of the host get connections.
+    cores: std::cell::Cell<u32>,
 }
 
 impl Listener {
+    /// Gives new connections to the first `cores` cores only.
+    pub(super) fn steer(&self, cores: u32) {
+        self.cores.set(cores);
+    }
+
+    /// Returns whether a core gets connections.
+    pub(super) fn is_for(&self, core: usize) -> bool {
+        core < self.cores.get() as usize
+    }
+
     /// Where it listens.
     pub fn local_addr(&self) -> SocketAddr {
         self.address
@@ -464,7 +476,7 @@ impl World {
             return Err(io::ErrorKind::AddrInUse.into());
         }
         net.listening.insert(address, listening);
-        Ok(Listener { world: self.clone(), address })
+        Ok(Listener { world: self.clone(), address, cores: u32::MAX.into() })
     }
 
     /// Connects a host to an address at once. None if nobody listens there, or the way is cut.

@@ -134,6 +134,8 @@ pub struct State {
     lease_seen_ms: u64,
     /// Whether this turn has had a tick.
     has_ticked: bool,
+    /// On core 0: to how many cores the kernel gives new connections, or 0 if it has to be told.
+    accepting_cores: u32,
     /// Before the next turn is over (DEBUG SLEEP), microseconds.
     sleep_us: u64,
     /// When this core goes on with a snapshot.
@@ -178,9 +180,10 @@ impl App {
         self.core.set_bus_load(self.lines.bus_load());
         if self.mesh.cores() > 1 {
             let has_stand_in = self.desk.has_stand_in(usize::from(self.core.id()));
-            self.core.hold_moves(has_stand_in);
             let crowded = self.mesh.crowded();
             self.core.set_crowded(crowded);
+            let has_backlog = crowded != 0 || !self.state.control.is_empty();
+            self.core.hold_moves(has_stand_in || has_backlog || self.state.stopping_since_us.is_some());
         }
     }
 
@@ -196,10 +199,13 @@ impl App {
 
     /// Returns the cores that may not have read all that clients have sent to them, one bit each.
     fn unread(&self, io: &dyn Io) -> u64 {
-        let all = u64::MAX >> (64 - self.mesh.cores());
-        // This core has read all that was there when its turn began, and may be asleep for no other.
-        let quiet = self.mesh.asleep(all) | 1 << self.mesh.core();
-        all & !quiet | io.with_news(all & quiet)
+        let cores = &self.core.facts().node.client_cores;
+        let reading = cores.reading();
+        // This core has read all that was there when its turn began.
+        let awake = || reading & !self.mesh.asleep(reading) & !(1 << io.core());
+        let unread = awake();
+        // A core may wake and take its events while it is looked at.
+        unread | io.with_news(reading & !unread, cores.with_clients()) | awake()
     }
 
     /// Does what stands in the order before something that has just come.
@@ -267,6 +273,7 @@ impl App {
                 }
                 Inbound::Listen(change, clear_ports) => {
                     io.change_listeners(change);
+                    self.state.accepting_cores = 0;
                     self.clear_ports.change_to(clear_ports);
                 }
                 Inbound::Wake => {}
@@ -399,6 +406,7 @@ impl App {
                         self.adopt_link(io, conn, link);
                     }
                 }
+                Output::AdoptRelayed(client) => self.adopt_relayed(io, client),
                 Output::AskMoved(conn) => {
                     let moved = io.bytes_moved(shell(conn));
                     self.core.handle_moved(conn, moved.received, moved.sent);
@@ -425,6 +433,15 @@ impl App {
             link.say_goodbye(io, conn);
         }
         io.close(conn);
+    }
+
+    /// Has new connections arrive at active cores. Core 0 does that for all.
+    #[inline]
+    fn steer_connections(&mut self, io: &mut dyn Io) {
+        let cores = self.core.relocation().active().trailing_ones();
+        if std::mem::replace(&mut self.state.accepting_cores, cores) != cores && io.core() == 0 {
+            io.steer_connections(cores);
+        }
     }
 
     /// Tells the other cores how many clients this one has.
@@ -547,6 +564,9 @@ impl App {
             is_local,
             refusal,
         );
+        if peer.unix {
+            self.core.handle_unix(node_conn(conn));
+        }
         if is_plain {
             self.core.handle_plain(node_conn(conn));
         }
@@ -630,6 +650,9 @@ impl CoreApp for App {
         let conn = node_conn(conn);
         let Some(mut all) = self.state.leaving.remove(&conn) else {
             self.begin();
+            if self.state.relays.is_moving(conn.0) {
+                return self.state.relays.handle_detached(&mut self.core, conn.0, (socket, link), received);
+            }
             return self.core.handle_detached(conn, Box::<Luggage>::new((socket, link)), &received);
         };
         all.extend(received);
@@ -708,6 +731,7 @@ impl CoreApp for App {
             self.core.work_some() || runnable || self.handshakes.has_steps() || self.state.links.has_review();
         self.seal();
         self.post();
+        self.steer_connections(io);
         self.count_connections(io);
         self.lines.set_changes(io.core(), self.core.changes());
         let to_evict = self.core.take_need_of_others();

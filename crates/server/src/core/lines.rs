@@ -63,10 +63,19 @@ impl WaitingCores {
     }
 }
 
+/// The connections and handshakes of all cores, so that a core that accepts a client reads one cache line.
+#[derive(Default)]
+#[repr(align(128))]
+struct Sums {
+    connections: AtomicU64,
+    handshakes: AtomicU64,
+}
+
 /// The lines of all cores, and what the hub shows them.
 pub struct Lines {
     lines: Box<[Line]>,
     memory: MemoryLedger,
+    sums: Sums,
     is_log_behind: AtomicBool,
     bus_load: AtomicU8,
     is_snapshot_urgent: AtomicBool,
@@ -91,6 +100,7 @@ impl Lines {
         Lines {
             lines: (0..cores).map(|_| Line { unfinished: i64::MAX.into(), ..Line::default() }).collect(),
             memory: MemoryLedger::default(),
+            sums: Sums::default(),
             is_log_behind: false.into(),
             bus_load: (BusLoad::KeepsUp as u8).into(),
             is_snapshot_urgent: false.into(),
@@ -227,17 +237,17 @@ impl Lines {
 
     /// Sets how many connections a core has.
     pub fn set_connections(&self, core: usize, connections: u64) {
-        self.lines[core].connections.store(connections, Ordering::Relaxed);
+        set_part(&self.lines[core].connections, &self.sums.connections, connections);
     }
 
     /// Sets how many TLS handshakes a core has under way.
     pub fn set_handshakes(&self, core: usize, handshakes: u64) {
-        self.lines[core].handshakes.store(handshakes, Ordering::Relaxed);
+        set_part(&self.lines[core].handshakes, &self.sums.handshakes, handshakes);
     }
 
     /// Returns how many TLS handshakes all cores have under way.
     pub fn handshakes(&self) -> u64 {
-        self.lines.iter().map(|line| line.handshakes.load(Ordering::Relaxed)).sum()
+        self.sums.handshakes.load(Ordering::Relaxed)
     }
 
     /// Sets how many clients of a core have commands under way, less the commands that are held back there; `None` while the
@@ -323,7 +333,7 @@ impl Lines {
 
     /// Returns how many connections all cores have.
     pub fn connections(&self) -> u64 {
-        self.lines.iter().map(|line| line.connections.load(Ordering::Relaxed)).sum()
+        self.sums.connections.load(Ordering::Relaxed)
     }
 
     /// Returns whether no core has a command or a reply under way, but for commands that are held back. A client may be at
@@ -331,5 +341,14 @@ impl Lines {
     pub fn all_quiet(&self) -> bool {
         let unfinished = self.lines.iter().map(|line| line.unfinished.load(Ordering::Acquire));
         unfinished.fold(0, i64::saturating_add) <= 0
+    }
+}
+
+/// Sets a core's part of a sum.
+fn set_part(part: &AtomicU64, sum: &AtomicU64, count: u64) {
+    let before = part.load(Ordering::Relaxed);
+    if count != before {
+        part.store(count, Ordering::Relaxed);
+        sum.fetch_add(count.wrapping_sub(before), Ordering::Relaxed);
     }
 }

@@ -98,6 +98,8 @@ pub enum Bug {
     AwaitsAbsentListeners,
     /// A primary keeps the links of a relay that is lost, or has restarted.
     LinksOutlastRelay,
+    /// A client that moves to another core does not get the pushes that have come to its old core meanwhile.
+    MoveLosesPushes,
     /// A primary goes on taking writes while its links to a majority are broken.
     WritesWithBrokenLinks,
     /// A node counts as crashed when its links are closed, although it accepts new ones.

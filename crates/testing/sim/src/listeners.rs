@@ -6,6 +6,7 @@
 //!    that the writer publishes have their places among them.
 //! 2. A monitor sees all commands of a writer, once and in their order.
 //! 3. A cache that sees a value has been told before of all of its keys that the writer changed earlier.
+//! 4. A second subscriber gets the events of all writers in the same order as the first, also while both move between cores.
 
 use crate::model::{text, Key, Op};
 use crate::world::{catch_panic, new_core_of, Failure, World};
@@ -21,7 +22,7 @@ const CACHED: usize = 3;
 /// The channel with the keys that are set. Writers publish names of keys there, too.
 const SET_EVENTS: &str = "__keyevent@0__:set";
 const PIPELINES: usize = 4;
-/// The listener is the first client, and the writers follow.
+/// The listener is the first client, and the writers are the last.
 const LISTENER: usize = 0;
 
 /// What the listener does.
@@ -44,7 +45,9 @@ pub fn run(seed: u64) -> Result<(), Failure> {
     let checked = catch_panic(|| {
         let mut world = new_world(seed);
         let checked = play(&mut world, listener).and_then(|()| check(&world, listener));
-        checked.map_err(|what| format!("{listener:?}: {what}\n{:?}\n{}", heard(&world), world.described()))
+        checked.map_err(|what| {
+            format!("{listener:?}: {what}\n{:?}\n{}", heard(&world, LISTENER), world.described())
+        })
     });
     checked.flatten().map_err(|what| Failure { seed, what })
 }
@@ -69,18 +72,20 @@ fn new_world(seed: u64) -> World {
 /// Lets the listener begin, and then the writers send all their pipelines.
 fn play(world: &mut World, listener: Listener) -> Result<(), String> {
     let cores = world.cores.len() as u64;
-    let core = world.random.below(cores) as usize;
-    world.connect_raw(core);
     let reads = |keys: &[Key]| keys.iter().map(|key| format!("GET {key}\r\n")).collect::<String>();
     let first = match listener {
         Listener::Subscriber(pattern, _) => format!("PSUBSCRIBE {pattern}\r\n"),
         Listener::Monitor => "MONITOR\r\n".into(),
         Listener::Cache => format!("HELLO 3\r\nCLIENT TRACKING ON\r\n{}", reads(&KEYS[0][..CACHED])),
     };
-    world.clients[LISTENER].outbox.extend((first + "PING\r\n").bytes());
-    while !world.clients[LISTENER].gone && !heard(world).to_lowercase().contains("pong") {
-        world.count_step()?;
-        world.one_step();
+    for client in LISTENER..=LISTENER + usize::from(matches!(listener, Listener::Subscriber(..))) {
+        let core = world.random.below(cores) as usize;
+        world.connect_raw(core);
+        world.clients[client].outbox.extend(first.bytes().chain(*b"PING\r\n"));
+        while !world.clients[client].gone && !heard(world, client).to_lowercase().contains("pong") {
+            world.count_step()?;
+            world.one_step();
+        }
     }
     for keys in KEYS {
         let (core, plan) = (world.random.below(cores) as usize, plan(&mut world.random, keys));
@@ -115,8 +120,8 @@ fn plan(random: &mut Random, keys: [Key; 6]) -> VecDeque<Vec<Op>> {
     (0..PIPELINES).map(|_| (0..2 + random.below(10)).map(|_| op(random)).collect()).collect()
 }
 
-fn heard(world: &World) -> String {
-    text(&world.clients[LISTENER].inbox)
+fn heard(world: &World, client: usize) -> String {
+    text(&world.clients[client].inbox)
 }
 
 /// Returns the keys that a command sets.
@@ -129,8 +134,14 @@ fn written(op: &Op) -> Vec<Key> {
 }
 
 fn check(world: &World, listener: Listener) -> Result<(), String> {
-    let heard = heard(world);
-    for (writer, keys) in (LISTENER + 1..).zip(KEYS) {
+    let (second, heard) = (heard(world, LISTENER + 1), heard(world, LISTENER));
+    if matches!(listener, Listener::Subscriber(..))
+        && !heard.starts_with(&second)
+        && !second.starts_with(&heard)
+    {
+        return Err(format!("the second subscriber is told {second:?}"));
+    }
+    for (writer, keys) in (world.clients.len() - KEYS.len()..).zip(KEYS) {
         let ops: Vec<&Op> = world.clients[writer].events.iter().map(|event| &event.op).collect();
         let (told, expected): (Vec<String>, Vec<String>) = match listener {
             Listener::Cache => return check_cache(&heard, &ops),

@@ -163,8 +163,6 @@ pub(crate) fn new_core_of(node: &Arc<NodeFacts>, core: u8, seed: u64, config: &A
     };
     let mut core = Core::new(setup, Now { unix_us: 1 });
     core.want_log(true);
-    // One batch is enough for a client to move: pipelines are few.
-    core.set_steady(1, 0);
     core
 }
 
@@ -189,9 +187,15 @@ impl World {
     /// Makes a world with `count` cores and without clients.
     pub(crate) fn of(count: usize, mut random: Random) -> World {
         let config = Arc::new(config::Config::default());
-        let memory = keyspace::NodeMemory::default();
-        let node =
-            || Arc::new(NodeFacts { cores: count as u8, memory: memory.clone(), ..NodeFacts::default() });
+        let (memory, client_cores) = (keyspace::NodeMemory::default(), Arc::default());
+        let node = || {
+            Arc::new(NodeFacts {
+                cores: count as u8,
+                memory: memory.clone(),
+                client_cores: Arc::clone(&client_cores),
+                ..NodeFacts::default()
+            })
+        };
         let cores = (0..count).map(|core| new_core_of(&node(), core as u8, random.bits(), &config)).collect();
         let rings =
             || (0..count).map(|_| (0..count).map(|_| VecDeque::new()).collect()).collect::<Vec<Vec<_>>>();
@@ -532,6 +536,7 @@ impl World {
             |(to, ring): (usize, &VecDeque<Share>)| (ring.len() >= self.shares_room).then_some(1 << to);
         let crowded = self.shares[number].iter().enumerate().filter_map(is_full).sum();
         self.cores[number].set_crowded(crowded);
+        self.cores[number].hold_moves(crowded != 0);
     }
 
     /// Takes the pushes, changes and messages of a turn that is sealed.

@@ -3,7 +3,7 @@
 use super::CORES;
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::{Client, ClientError};
-use ringslot_tests::nodes::{redis_cli_ok, sum_of_cores};
+use ringslot_tests::nodes::redis_cli_ok;
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::count;
 use ringslot_tests::reply::{encode, Value};
@@ -133,36 +133,6 @@ fn a_client_that_has_closed_its_side_gets_all_replies_and_a_clean_end() {
         client.send_raw(b"PING\r\nQUIT\r\nPING\r\n").expect("it is taken");
         client.tls().read_to_end(&mut replies).expect("close_notify");
         assert_eq!(replies, b"+PONG\r\n+OK\r\n");
-    }
-}
-
-#[test]
-fn sessions_move_between_cores_with_their_clients() {
-    let ca = Authority::new("ca");
-    for cores in [2, 4] {
-        let server = Setup::subject(cores).tls(&ca).start();
-        let moved = || sum_of_cores(&server.client().call(&["INFO", "cores"]).text(), "clients_from_cores=");
-        // Their slots are on two cores. It is all but impossible that each client begins on the core of its key.
-        let keys = (0..24).map(|n| format!("{{{}}}{n}", ["a", "d"][n % 2]));
-        let mut clients: Vec<(Client, Vec<u8>)> =
-            keys.map(|key| (server.client(), encode(&["INCR", &key]).repeat(10))).collect();
-        // Each has sent the next pipeline before it reads the replies of the last one.
-        clients.iter_mut().for_each(|(client, pipeline)| client.send_raw(pipeline).expect("it is taken"));
-        let mut rounds = 0;
-        let mut round = || {
-            for (client, pipeline) in &mut clients {
-                client.send_raw(pipeline).expect("it is taken");
-                (1..=10).for_each(|n| assert_eq!(client.try_read(), Ok(Value::Integer(rounds * 10 + n))));
-            }
-            rounds += 1;
-            // A core that is busy takes no clients.
-            std::thread::sleep(Duration::from_millis(20));
-        };
-        wait::until_ok("a client moves", PATIENCE, || {
-            (0..20).for_each(|_| round());
-            (moved() > 0).then_some(()).ok_or("none has".into())
-        });
-        (0..20).for_each(|_| round());
     }
 }
 

@@ -213,7 +213,8 @@ pub(super) fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gather
         let session = session_of(visit, row);
         let wanted = match &selection {
             Selection::Filtered(filter) => {
-                visit.wants_this_core() && filter.matches(row, session, visit.session.id)
+                visit.session.asks_for_core(session.core_of_port.unwrap_or(visit.core))
+                    && filter.matches(row, session, visit.session.id)
             }
             Selection::Ids(ids) => ids.binary_search(&session.id).is_ok(),
         };

@@ -93,7 +93,9 @@ impl Core {
             }
         }
         strangers.sort_unstable();
-        let most = config.max_unauthenticated_clients().div_ceil(self.cores.into()) as usize;
+        let (count, of_node) = (strangers.len() as u32, config.max_unauthenticated_clients());
+        let most =
+            self.engine.facts.node.client_cores.room_for_unauthenticated(self.id, count, of_node) as usize;
         let timeout_ms =
             Some(u64::from(config.auth_timeout()) * 1_000).filter(|&ms| ms != 0).unwrap_or(u64::MAX);
         let is_ended = |newer: usize, age_ms: u64| age_ms >= if newer < most { timeout_ms } else { GRACE_MS };

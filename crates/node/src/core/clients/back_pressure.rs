@@ -74,6 +74,7 @@ impl Core {
         let reports = self.parked.has(crate::wait::Queue::Report).then(|| self.engine.now.unix_ms() + 1);
         [
             reports,
+            self.next_move_ms().map(|ms| self.engine.now.unix_ms() + ms),
             self.blocked.first_deadline(),
             self.held.look_at_ms,
             self.plain.next_look_ms(self.engine.now),
@@ -130,7 +131,7 @@ impl Core {
             self.log(LogLevel::Verbose, "Closing client that has closed and reads no replies", connection);
             return self.end_connection(connection);
         }
-        if self.stay(connection) {
+        if connection.placement.is_leaving() {
             return;
         }
         let is_at_gate =

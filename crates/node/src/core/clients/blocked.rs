@@ -236,7 +236,6 @@ impl Core {
 
     /// A connection that is gone waits no more.
     pub(crate) fn end_wait_of_gone(&mut self, connection: &mut Connection) {
-        self.stay(connection);
         match std::mem::take(&mut connection.whereabouts) {
             Whereabouts::Blocked(mut batch) => {
                 if let Some(wait) = batch.wait.take() {

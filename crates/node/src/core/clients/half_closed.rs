@@ -58,7 +58,6 @@ impl Core {
             // Only the control plane knows whether a WAIT has to wait. `Core::control_unblocked` closes the connection if it has.
             self.control.extend(end_of_wait(connection, true));
         }
-        self.stay(connection);
         let is_answered = connection.output_bytes() == 0;
         if connection.leaves || is_answered && matches!(connection.whereabouts, Whereabouts::Blocked(_)) {
             // Redis closes at once, and what stands behind the command that waits is not run.
@@ -94,7 +93,7 @@ impl Core {
     /// Has all cores give up on the closed clients of this one, if these keep new clients out or have much of `maxclients`.
     /// A new client may be the one that ends the pause, or the replica for which writes wait.
     pub(crate) fn look_for_abandoned(&mut self) {
-        let share = self.engine.config.maxclients() as usize / usize::from(self.cores);
+        let share = self.engine.config.maxclients() as usize / self.homes.holders().count_ones() as usize;
         if !self.accept_paused && self.lingering <= share / 4 {
             return;
         }

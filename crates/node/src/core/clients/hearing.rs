@@ -8,8 +8,9 @@
 //!     worker   PUBLISH job:7 ----> core 1 --Read--> core 0: reads SUBSCRIBE --HasRead--> core 1 publishes
 //! ```
 //!
-//! 1. Where there are several cores, PUBLISH waits until each has read what clients had sent to it, and so does EXEC if it
-//!    publishes. Mostly everything has been read, and the command runs in the same turn.
+//! 1. Where commands can arrive at several cores, PUBLISH waits until each has read what clients had sent to it, and so does EXEC if
+//!    it publishes. Mostly everything has been read, and the command runs in the same turn. A core answers for the connections
+//!    that are moving away from it, too.
 //! 2. A core that is busy for longer than [`PATIENCE_MS`] holds up nobody.
 //! 3. A client with a cache waits in the same way for the other cores to evict keys ([`Core::awaits_eviction`]).
 
@@ -30,6 +31,16 @@ struct Round {
     batches: VecDeque<Box<Batch>>,
 }
 
+/// A core waits until this one has read what had come.
+struct Request {
+    core: u8,
+    /// The number of that core's round.
+    number: u64,
+    /// The turn in which the request has come, and how many moves had begun by the end of the next one.
+    turn: u64,
+    moves: u64,
+}
+
 /// Commands that wait to publish, and cores for which others wait.
 #[derive(Default)]
 pub(crate) struct Hearing {
@@ -37,17 +48,19 @@ pub(crate) struct Hearing {
     new: VecDeque<Box<Batch>>,
     /// The cores that had not read everything when the shell looked, one bit each.
     unread: u64,
-    /// Whether one of the new commands waits for all other cores, whatever they have read.
+    /// Whether one of the new commands waits for all other active cores, whatever they have read.
     asks_all: bool,
     rounds: Vec<Round>,
     next_round: u64,
-    /// The cores that wait for this one, with the numbers of their rounds, and the turn in which they have asked.
-    asked: Vec<(u8, u64, u64)>,
+    /// Requests that are answered in the next turn.
+    asked: Vec<Request>,
+    /// Requests that wait for connections to arrive at other cores.
+    behind_moves: Vec<Request>,
 }
 
 impl Hearing {
     pub fn is_empty(&self) -> bool {
-        self.new.is_empty() && self.rounds.is_empty() && self.asked.is_empty()
+        self.new.is_empty() && self.rounds.is_empty() && self.asked.is_empty() && self.behind_moves.is_empty()
     }
 
     /// Keeps a batch whose next command publishes.
@@ -55,7 +68,7 @@ impl Hearing {
         self.new.push_back(batch);
     }
 
-    /// Keeps a batch until all other cores have had a turn.
+    /// Keeps a batch until all other active cores have had a turn.
     pub fn wait_for_all(&mut self, batch: Box<Batch>) {
         self.asks_all = true;
         self.wait(batch);
@@ -80,10 +93,14 @@ impl Core {
 
     /// Once a turn, when all that has come is read.
     pub(crate) fn go_on_publishing(&mut self) {
-        let asked = &mut self.hearing.asked;
-        let round = self.round;
-        let told: Vec<_> = asked.extract_if(.., |(_, _, turn)| *turn < round).collect();
-        for (core, number, _) in told {
+        if self.hearing.is_empty() {
+            return;
+        }
+        let (Hearing { asked, behind_moves, .. }, moves) = (&mut self.hearing, self.relocation.begun());
+        behind_moves
+            .extend(asked.extract_if(.., |it| it.turn < self.round).map(|it| Request { moves, ..it }));
+        let told: Vec<_> = behind_moves.extract_if(.., |it| self.relocation.have_ended(it.moves)).collect();
+        for Request { core, number, .. } in told {
             match core == self.id {
                 true => self.has_read(core, number),
                 false => self.send(core, Message::HasRead(number)),
@@ -93,16 +110,18 @@ impl Core {
             return;
         }
         let batches = std::mem::take(&mut self.hearing.new);
-        let mut unread = std::mem::take(&mut self.hearing.unread);
+        self.relocation.show(self.connections.len());
+        let mut unread =
+            std::mem::take(&mut self.hearing.unread) | self.facts().node.client_cores.with_moves();
         if std::mem::take(&mut self.hearing.asks_all) {
-            unread |= u64::MAX >> (64 - self.cores) & !(1 << self.id);
+            unread |= self.homes.holders() & !(1 << self.id);
         }
         if unread == 0 {
             return self.publish_all(batches);
         }
         let number = self.hearing.next_round;
         self.hearing.next_round += 1;
-        for core in (0..self.cores).filter(|core| unread & 1 << core != 0) {
+        for core in slot::ones(unread) {
             match core == self.id {
                 true => self.is_asked_to_read(core, number),
                 false => self.send(core, Message::Read(number)),
@@ -114,7 +133,7 @@ impl Core {
 
     /// A core wants this one to read all that has come before it goes on.
     pub(crate) fn is_asked_to_read(&mut self, from: u8, number: u64) {
-        self.hearing.asked.push((from, number, self.round));
+        self.hearing.asked.push(Request { core: from, number, turn: self.round, moves: 0 });
     }
 
     /// A core has read what had come when it was asked.

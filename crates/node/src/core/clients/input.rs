@@ -59,7 +59,7 @@ impl Core {
         self.engine.facts.totals.reads += 1;
         self.review_slow_script();
         let Some(mut connection) = self.connections.remove(&conn) else {
-            return self.receive_for_leaving(conn, bytes);
+            return self.relocation.handle_received(conn, bytes);
         };
         connection.last_us = self.engine.now.unix_us;
         if connection.gone || connection.close_after_replies {
@@ -263,8 +263,6 @@ impl Core {
         let is_alone = self.homes.are_all_at(self.id);
         if !is_alone {
             self.engine.look_at_audience();
-            // A command that was cut in two came with nothing at first.
-            connection.pull.pieces += u64::from(!scratch.found.is_empty());
             match self.divide(connection, bytes, scratch, 0) {
                 Some(next) => divisible = next,
                 None => return,
@@ -291,8 +289,6 @@ impl Core {
             match self.carry_out(plan, (&mut connection.session, &mut connection.out), args, found, how) {
                 Ok(Outcome::Answered) => self.push_behind_reply(connection),
                 result => {
-                    // Commands before it have run here.
-                    connection.pull.pieces += u64::from(i > 0 && result.is_err());
                     let mut rest = self.depart(connection, batch.to_owned(bytes, i));
                     rest.mixed = Mixed::find(
                         (&self.engine, &self.homes, self.id),

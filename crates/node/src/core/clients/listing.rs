@@ -117,6 +117,7 @@ impl Clients for ClientsHere<'_> {
     }
 
     fn pin(&mut self, id: u64) -> Option<Seat> {
+        self.were_listed.set(true);
         let connection = self.find_mut(id).filter(|c| !c.gone)?;
         connection.is_pinned = true;
         Some(connection.session.seat)

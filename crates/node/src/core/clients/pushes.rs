@@ -22,9 +22,12 @@ use crate::control::ToCluster;
 use crate::core::Core;
 use crate::message::ConnId;
 use crate::pushes::Post;
+use crate::relocation::missed_pushes::Via;
 use cluster::{ClientKind, SlotNotice};
 use commands::subscribers::{Kind, Notice, Push, Receivers};
+use commands::Session;
 use cross_core::order::Place;
+use engine::Engine;
 use replication::sync::Shown;
 use resp::{Mark, Protocol, Reply};
 use std::sync::Arc;
@@ -90,9 +93,9 @@ impl Core {
             // Caches have been told at once.
             true => {
                 let others: Vec<_> = pushes.iter().filter(|push| !push.is_invalidation()).cloned().collect();
-                self.deliver(&others);
+                self.deliver(Via::Entry(place), &others);
             }
-            false => self.deliver(pushes),
+            false => self.deliver(Via::Entry(place), pushes),
         }
     }
 
@@ -121,16 +124,16 @@ impl Core {
     }
 
     /// Gives pushes to the clients of this core that are among their receivers.
-    pub(crate) fn deliver(&mut self, pushes: &[Arc<Push>]) {
+    pub(crate) fn deliver(&mut self, via: Via, pushes: &[Arc<Push>]) {
         let core = self.id;
         self.pushes.note_delivery();
         for group in pushes.chunk_by(|a, b| Receivers::are_same_on(core, &a.to, &b.to)) {
-            self.deliver_together(group);
+            self.deliver_together(via, group, group[0].to.on(core));
         }
     }
 
     /// Does so for pushes that have the same receivers here: each connection is looked at once.
-    fn deliver_together(&mut self, pushes: &[Arc<Push>]) {
+    pub(super) fn deliver_together(&mut self, via: Via, pushes: &[Arc<Push>], conns: &[u64]) {
         let (mut encoded, mut too_slow) = ([None, None], Vec::new());
         let of_eviction: usize =
             pushes.iter().filter(|push| push.is_of_eviction).map(|push| push.notice.len()).sum();
@@ -138,8 +141,12 @@ impl Core {
         // The term may have ended while the pushes came from another core.
         pushes.iter().filter(|push| push.period != 0).for_each(|push| shown.add(Shown::news(push.period)));
         let is_far = of_eviction > 0 && self.is_far_above_limit();
-        for &conn in pushes[0].to.on(self.id) {
+        let has_moves = !self.missed_pushes.is_empty();
+        for &conn in conns {
             let conn = ConnId(conn);
+            if has_moves && self.missed_pushes.keep(conn, via, pushes) {
+                continue;
+            }
             let Some(connection) = self.connections.get_mut(&conn) else {
                 self.pushes.keep_for_running(conn, pushes);
                 continue;
@@ -181,7 +188,7 @@ impl Core {
     #[inline]
     pub(crate) fn deliver_here(&mut self) {
         if let Some(pushes) = self.pushes.take_here() {
-            self.deliver(&pushes);
+            self.deliver(Via::OwnCore, &pushes);
             self.pushes.reuse(pushes);
         }
     }
@@ -239,31 +246,27 @@ impl Core {
             if !conns.is_empty() {
                 let to = Receivers::several(self.id, conns);
                 let notice = Notice::SlotsMove(Arc::clone(notice), kind, knows_cores);
-                self.deliver(&[Arc::new(Push::new(to, notice, u64::MAX))]);
+                self.deliver(Via::OwnCore, &[Arc::new(Push::new(to, notice, u64::MAX))]);
             }
         }
     }
 
     /// Ends subscriptions to shard channels whose slots belong to another shard, or to the successor of this node, which stops.
     pub(crate) fn end_foreign_channels(&mut self) {
-        let facts = &self.engine.facts;
-        let (Some(routing), audience) = (&facts.routing, &facts.node.audience) else { return };
-        let is_foreign = |channel: &[u8]| {
-            let slot = slot::slot_of(channel);
-            !routing.owner(slot).is_some_and(|owner| owner.is_myself)
-                && !self.engine.serves_channels_as_replica(routing, slot)
-        };
-        for channel in audience.names(true, is_foreign) {
+        let audience = &self.engine.facts.node.audience;
+        for channel in audience.names(true, |channel| is_foreign(&self.engine, channel)) {
             for conn in audience.shard_subscribers_on(self.id, &channel) {
                 let Some(connection) = self.connections.get(&ConnId(conn)) else { continue };
-                let session = &connection.session;
-                let Some(subscriptions) = session.subscriptions.as_ref().filter(|_| !session.is_plain) else {
-                    continue;
-                };
-                subscriptions.remove(Kind::Shard, &channel);
-                let to = Receivers::one(connection.session.seat);
-                let notice = Notice::Unsubscribed(Arc::clone(&channel), subscriptions.count(Kind::Shard));
-                self.engine.effects.pushes.push(Arc::new(Push::new(to, notice, u64::MAX)));
+                self.engine.effects.pushes.extend(unsubscribe(&connection.session, &channel));
+            }
+        }
+    }
+
+    /// Does the same for one client, which was between two cores when the slots may have left.
+    pub(super) fn end_foreign_channels_of(&mut self, session: &Session) {
+        for channel in session.subscriptions.iter().flat_map(|it| it.names(Kind::Shard)) {
+            if is_foreign(&self.engine, &channel) {
+                self.engine.effects.pushes.extend(unsubscribe(session, &channel));
             }
         }
     }
@@ -292,6 +295,23 @@ impl Core {
     }
 }
 
+/// Returns whether this node does not serve a shard channel.
+fn is_foreign(engine: &Engine, channel: &[u8]) -> bool {
+    let slot = slot::slot_of(channel);
+    engine.facts.routing.as_ref().is_some_and(|routing| {
+        !routing.owner(slot).is_some_and(|owner| owner.is_myself)
+            && !engine.serves_channels_as_replica(routing, slot)
+    })
+}
+
+/// Ends a client's subscription to a shard channel, and returns the push that tells it so.
+fn unsubscribe(session: &Session, channel: &Arc<[u8]>) -> Option<Arc<Push>> {
+    let subscriptions = session.subscriptions.as_ref().filter(|_| !session.is_plain)?;
+    subscriptions.remove(Kind::Shard, channel);
+    let notice = Notice::Unsubscribed(Arc::clone(channel), subscriptions.count(Kind::Shard));
+    Some(Arc::new(Push::new(Receivers::one(session.seat), notice, u64::MAX)))
+}
+
 /// Copies pushes that were kept by reference into a connection's replies, until these have about so many bytes. No push may
 /// pass the replies of commands that are under way.
 fn copy_unsent(connection: &mut Connection, most: usize) {
@@ -307,7 +327,11 @@ fn copy_unsent(connection: &mut Connection, most: usize) {
 /// far above `maxmemory`.
 fn tell_ahead(connection: &mut Connection, push: &Push, is_far: bool) {
     let may_wait = is_far && push.is_of_eviction && matches!(connection.whereabouts, Whereabouts::Away);
-    if concerns_reader(push) && !may_wait && connection.session.wants(push) {
+    if concerns_reader(push)
+        && !may_wait
+        && !connection.placement.is_leaving()
+        && connection.session.wants(push)
+    {
         push.notice.write(&mut connection.out);
     }
 }

@@ -168,5 +168,6 @@ impl Core {
             self.engine.facts.hot_keys.reset(now_us);
         }
         self.review_eviction();
+        self.relocation.handle_homes(&self.homes, self.connections.keys().copied());
     }
 }

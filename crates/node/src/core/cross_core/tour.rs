@@ -279,7 +279,7 @@ impl Core {
         self.engine.flushed = part.emptied.max(self.engine.flushed);
         let ClientsHere { unpaused, unblocked, were_listed, .. } = clients;
         if were_listed.get() {
-            tour.crossing ^= self.relocation.crossing;
+            tour.moves.note_visit(&self.engine.facts.node.client_cores);
         }
         match logs {
             true => self.engine.log_effects(session.db, args),
@@ -302,8 +302,8 @@ impl Core {
     }
 
     /// A tour has been everywhere.
-    pub(crate) fn tour_is_home(&mut self, tour: Box<Tour>) {
-        if tour.crossing != 0 {
+    pub(crate) fn tour_is_home(&mut self, mut tour: Box<Tour>) {
+        if tour.moves.must_repeat(&self.engine.facts.node.client_cores) {
             return self.repeat_tour(tour);
         }
         let Tour { purpose, mut gathered, mut batch, called_off, .. } = *tour;
@@ -332,6 +332,17 @@ impl Core {
             return self.ask_control(batch);
         }
         self.word_reply(batch, gathered, false);
+    }
+
+    /// Begins a tour anew that may have met a moving client twice or not at all.
+    fn repeat_tour(&mut self, mut tour: Box<Tour>) {
+        let caller = tour.batch.session.id;
+        let Gathered { mut numbered, killed_links, .. } = std::mem::take(&mut tour.gathered);
+        // Clients that CLIENT KILL has closed are not met again, and count. They have no line.
+        numbered.retain(|(id, line)| *id != caller && line.is_empty());
+        tour.gathered = Gathered { numbered, killed_links, ..Gathered::default() };
+        tour.cores = self.homes.all_cores();
+        self.send_tour(0, tour);
     }
 
     /// A tour was called off.

@@ -44,7 +44,6 @@ impl Core {
             transaction: None,
             work: None,
             asked_us: 0,
-            trip: self.trip_of(connection),
             presence: connection.presence.share(),
             delay: connection.delay,
         })
@@ -102,7 +101,10 @@ impl Core {
             Detour::Travel(_) | Detour::Lock if batch.next < batch.mixed.until => {
                 self.borrow_for_mixed(batch)
             }
-            Detour::Travel(core) => self.send_on(core, batch),
+            Detour::Travel(core) => {
+                batch.session.may_publish = false;
+                self.send(core, Message::Batch(batch));
+            }
             Detour::Lock if self.script_needs_all_keys(&batch) => {
                 self.need_all_keys(&mut batch);
                 return Some(batch);
@@ -120,13 +122,10 @@ impl Core {
     }
 
     /// Brings a batch to its connection.
-    pub(crate) fn go_home(&mut self, mut batch: Box<Batch>) {
+    pub(crate) fn go_home(&mut self, batch: Box<Batch>) {
         match batch.origin == self.id {
             true => self.batch_is_home(batch),
-            false => {
-                self.answer_move_request(&mut batch.trip);
-                self.send(batch.origin, Message::Done(batch))
-            }
+            false => self.send(batch.origin, Message::Done(batch)),
         }
     }
 
@@ -168,7 +167,6 @@ impl Core {
             connection.close_after_replies = true;
             connection.input.take();
         }
-        self.note_trip(&mut connection, batch.trip);
         self.note_replies(&mut connection);
         if !connection.input.is_empty() {
             self.make_runnable(&mut connection);

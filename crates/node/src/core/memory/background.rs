@@ -57,8 +57,6 @@ pub(crate) struct Upkeep {
     pub missed: Missed,
     /// Whether the last tick has found no keys to remove or to move.
     was_idle: bool,
-    /// When the last tick was.
-    tick_ms: u64,
 }
 
 impl Core {
@@ -88,10 +86,6 @@ impl Core {
     pub fn set_awake(&mut self, ran_us: u64, waited_us: u64) {
         let awake_us = ran_us + waited_us;
         self.engine.facts.totals.awake_us += awake_us.saturating_sub(self.upkeep.awake_us);
-        let now_ms = self.engine.now.unix_ms();
-        let passed_ms = now_ms.saturating_sub(std::mem::replace(&mut self.upkeep.tick_ms, now_ms)).max(1);
-        self.relocation.awake =
-            awake_us.saturating_sub(self.upkeep.awake_us) as f64 / (passed_ms * 1_000) as f64;
         (self.upkeep.ran_us, self.upkeep.awake_us) = (ran_us, awake_us);
     }
 
@@ -105,7 +99,6 @@ impl Core {
     pub fn handle_timer(&mut self) {
         self.upkeep.was_idle = false;
         self.end_long_rounds();
-        self.send_guests_back();
         for cut in self.tours.take_cuts() {
             self.start_cut(cut);
         }
@@ -307,8 +300,7 @@ impl Core {
     pub(crate) fn is_idle_too_long(&self, connection: &Connection) -> bool {
         let timeout_us = u64::from(self.engine.config.timeout()) * 1_000_000;
         let idle_us = self.engine.now.unix_us.saturating_sub(connection.last_us);
-        // A connection that is about to move to another core waits for its client alone.
-        let waits_for_client = (connection.is_ready() || connection.moves_to.is_some())
+        let waits_for_client = connection.is_ready()
             && connection.session.subscriptions.is_none()
             && connection.session.monitor.is_none();
         timeout_us != 0 && idle_us > timeout_us && waits_for_client && !connection.gone

@@ -111,7 +111,6 @@ impl Core {
             reply,
             highest: 0,
             reach: None,
-            trip: Default::default(),
             wait: None,
             atomic,
             mixed: Default::default(),

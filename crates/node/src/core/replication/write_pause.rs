@@ -118,6 +118,7 @@ impl Core {
             }
         }
         self.set_gates();
+        self.relocation.set_handing_over(self.roles.holds.is_of_cluster() && self.config().has_plain_port());
         self.brief_if_due();
     }
 
@@ -156,8 +157,8 @@ impl Core {
             return;
         }
         let (here, cores) = (self.id, self.cores);
-        let begun =
-            if self.entries.may_write() { Vec::new() } else { std::mem::take(&mut self.roles.holds.begun) };
+        let waits = self.entries.may_write() || self.relocation.delays_hand_over();
+        let begun = if waits { Vec::new() } else { std::mem::take(&mut self.roles.holds.begun) };
         for (by, version) in begun {
             self.roles.holds.count_done(by, version);
             (0..cores)

@@ -4,7 +4,7 @@
 //! connections is full, and not for a moment after a failure. Clients wait in the kernel's backlog meanwhile.
 
 use super::poller::{Interest, Poller, Token};
-use crate::data::listen::ACCEPT_PAUSE_US;
+use crate::data::listen::{self, ACCEPT_PAUSE_US};
 use crate::data::{Listener, ListenerChange};
 use crate::sockets;
 use std::io::ErrorKind;
@@ -52,6 +52,10 @@ impl Listeners {
             }
         }
         change.opened.into_iter().for_each(|listener| self.add(listener));
+    }
+
+    pub(super) fn steer(&self, cores: u32) {
+        self.places.iter().flatten().for_each(|place| listen::steer(&place.listener.fd, cores));
     }
 
     /// Has epoll watch the listeners or not, for a core with so many `open` connections.

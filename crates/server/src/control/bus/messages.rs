@@ -21,7 +21,7 @@ pub(super) struct Arrived {
 impl Arrived {
     /// Takes a message for all subscribers of this node.
     pub(super) fn add(&mut self, audience: &Audience, shard: bool, channel: &[u8], text: &[u8]) {
-        let mut pushes = Vec::new();
+        let (mut pushes, mut counts) = (Vec::new(), audience.pushes_of_bus());
         audience.publish(shard, channel, text, &mut pushes);
         for push in pushes {
             let cores = push.to.cores();
@@ -33,6 +33,7 @@ impl Arrived {
                 if *bytes < MOST_KEPT {
                     *bytes += push.notice.len();
                     waiting.push(Arc::clone(&push));
+                    counts[core] += 1;
                 } else {
                     tracing::warn!("Core {core} is busy: a message of another node is dropped");
                 }

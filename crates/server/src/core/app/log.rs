@@ -25,7 +25,10 @@ impl App {
     /// Writes what the desk has merged, or else sends it to the replicas. So they get it right behind the replies.
     pub(super) fn work_at_desk(&mut self, io: &mut dyn Io) {
         // A stand-in could not finish a hand-over. Its end brings another turn.
-        if self.core.awaits_sockets() || !self.state.leaving.is_empty() {
+        if self.core.relocation().detaching() > 0
+            || !self.state.leaving.is_empty()
+            || self.state.relays.awaits_sockets()
+        {
             return;
         }
         match self.desk.begin_write(io.core()) {

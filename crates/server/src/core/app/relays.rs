@@ -1,12 +1,26 @@
 //! A core's side of the plain port: it moves the bytes of the clients that another node serves. The decisions are those of [`Relays`].
 
 use super::send::send;
-use super::{shell, App};
+use super::{shell, App, Luggage};
 use crate::core::encrypted::Link;
 use crate::messages::{Dialed, ToAdmin};
 use node::{Core, Leaver};
-use relay::{Failure, Output, Relays};
+use relay::{Conn, Failure, MovingClient, Output, Relays};
 use runtime::data::{ConnId, Io};
+use std::any::Any;
+
+/// The most clients whose sockets a core gives up at a time.
+const MOST_MOVING: usize = 32;
+
+/// A relayed client that moves to another core.
+struct Moving {
+    to: u8,
+    client: MovingClient,
+    /// The client's connection and its link, on the old core.
+    conns: [Conn; 2],
+    /// Their sockets, once the loop has given them up, and what it has received meanwhile.
+    sockets: [Option<(Luggage, Vec<u8>)>; 2],
+}
 
 /// The relays of a core, and what they and the node were told last.
 #[derive(Default)]
@@ -15,9 +29,39 @@ pub(super) struct Relayed {
     routing_version: u64,
     counted: usize,
     connections: usize,
+    moving: Vec<Moving>,
 }
 
 impl Relayed {
+    /// Returns whether the loop is giving up sockets of relayed clients.
+    pub fn awaits_sockets(&self) -> bool {
+        !self.moving.is_empty()
+    }
+
+    /// Returns whether this socket is one of them.
+    pub fn is_moving(&self, conn: Conn) -> bool {
+        self.moving.iter().any(|it| it.conns.contains(&conn))
+    }
+
+    /// Takes such a socket. With the second one, the client leaves.
+    pub fn handle_detached(&mut self, core: &mut Core, conn: Conn, socket: Luggage, received: Vec<u8>) {
+        let Some(at) = self.moving.iter().position(|it| it.conns.contains(&conn)) else { return };
+        let Moving { to, conns, ref mut sockets, .. } = self.moving[at];
+        sockets[usize::from(conn == conns[1])] = Some((socket, received));
+        if sockets.iter().all(Option::is_some) {
+            core.send_relayed(to, Box::new(self.moving.swap_remove(at)));
+        }
+    }
+
+    /// Begins the moves of the clients that were used in this turn and belong on another core.
+    fn begin_moves(&mut self, core: &Core, io: &mut dyn Io) {
+        let place = |placement: &mut u32| core.relocation().place_relayed(placement);
+        for (to, conns, client) in self.all.take_moving(MOST_MOVING - self.moving.len(), place) {
+            conns.into_iter().for_each(|conn| io.hand_over(ConnId::from_u64(conn)));
+            self.moving.push(Moving { to, client, conns, sockets: [None, None] });
+        }
+    }
+
     /// Tells a node with a plain port how many connections this core has.
     #[inline]
     pub fn count_connections(&mut self, core: &Core, connections: usize) {
@@ -51,6 +95,9 @@ impl App {
                 }
             }
         }
+        if self.mesh.cores() > 1 {
+            self.state.relays.begin_moves(&self.core, io);
+        }
         self.state.relays.all.flush(now_us);
         while let Some(output) = self.state.relays.all.poll_output() {
             self.do_relay_output(io, output);
@@ -65,6 +112,24 @@ impl App {
                 .count_relayed(std::mem::replace(counted, all.clients()), all.clients());
         }
         self.count_connections(io);
+    }
+
+    /// Takes a relayed client from another core.
+    pub(super) fn adopt_relayed(&mut self, io: &mut dyn Io, moving: Box<dyn Any + Send>) {
+        let Moving { client, sockets, .. } = *moving.downcast().expect("`handle_detached` has sent it");
+        let now_us = io.now().mono_us;
+        if self.state.stopping_since_us.is_none() {
+            self.follow_route(now_us);
+        }
+        let adopted = sockets.map(|socket| {
+            let ((socket, tls), received) = socket.expect("a client leaves with both sockets");
+            (io.adopt(socket), tls, received)
+        });
+        self.state.relays.all.handle_moved(adopted.each_ref().map(|it| it.0.to_u64()), client, now_us);
+        for (conn, tls, received) in adopted {
+            self.state.relays.all.handle_received(conn.to_u64(), &received, now_us);
+            tls.into_iter().for_each(|link| self.adopt_link(io, conn, link));
+        }
     }
 
     fn follow_route(&mut self, now_us: u64) {
