@@ -8,9 +8,9 @@
 //! | LASTSAVE | from this core's copy of the facts |
 //! | CLUSTER INFO, NODES and the like | the script waits for the reply of the cluster's thread |
 
-use super::{Engine, Found, How};
+use super::{Engine, Found, How, VisitedCore};
 use commands::table::EveryCore;
-use commands::{Gathered, NoClients, ReplicationExec, Run, Session, Visit};
+use commands::{Gathered, NoClients, ReplicationExec, Run, Session};
 use resp::{Args, Reply};
 
 impl Engine {
@@ -25,38 +25,18 @@ impl Engine {
         if !self.check_tour(session, reply, args, found) {
             return;
         }
-        let (access, mut gathered) = (self.access(session), Gathered::default());
-        self.before_removals();
-        let random = &mut self.random;
-        let mut part = Visit {
+        let mut gathered = Gathered::default();
+        // Commands on keys ask for no client.
+        let core = VisitedCore {
             core: 0,
-            keyspace: &mut self.keyspace,
-            // Commands on keys ask for no client.
             clients: &mut NoClients,
-            facts: &mut self.facts,
-            config: &self.config,
-            limits: &mut self.settings.types,
-            effects: &mut self.effects,
-            session,
-            now: self.now,
             owns_slot: &|_| true,
             may_use_slot: &|_| true,
             has_locked_slots: false,
             logs: true,
-            access,
-            random: &mut || random.bits(),
-            exchanged: None,
-            emptied: None,
         };
-        (tour_of(found).visit)(&mut part, args, &mut gathered);
-        let exchanged = part.exchanged;
-        self.scripts.has_changed_databases |= exchanged.is_some() || part.emptied.is_some();
-        self.flushed = part.emptied.max(self.flushed);
-        self.log_effects(session.db, args);
-        self.after_removals();
-        if let Some((a, b)) = exchanged {
-            self.after_exchange(a, b);
-        }
+        let changes = self.visit(tour_of(found), core, session, args, &mut gathered);
+        self.scripts.has_changed_databases |= changes.exchanged.is_some() || changes.has_emptied;
         self.finish_tour(session, reply, args, found, gathered);
     }
 

@@ -13,8 +13,11 @@ mod alone;
 mod confined;
 mod exports;
 mod functions;
+mod indexing;
 mod lend;
+mod pushes;
 mod random;
+mod removal;
 mod renames;
 mod samples;
 mod script;
@@ -22,8 +25,10 @@ mod settings;
 mod shown;
 mod sizes;
 mod snapshot;
+mod state;
 mod stopwatch;
 mod transaction;
+mod visit;
 
 pub use admission::{
     BusLoad, Caller, Gates, KeysAre, Loading, Pause, PlainGate, Request, ScriptRights, Shut, SyncGate,
@@ -51,8 +56,10 @@ use script::{Scripts, UNKNOWN_CORE};
 pub use settings::Settings;
 use slot::{Slot, SlotSet};
 pub use snapshot::{SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally, SNAPSHOT_AHEAD};
+pub use state::Requests;
 use std::sync::Arc;
 pub use stopwatch::{Begun, Stopwatch};
+pub use visit::{DatabaseChanges, VisitedCore};
 
 /// Different first words of errors that are counted.
 const ERROR_CODES: usize = 128;
@@ -150,7 +157,7 @@ pub struct Engine {
     /// Which commands are looked at more closely.
     samples: Samples,
     /// The id of the last entry in the slow log whose client this core does not know.
-    pub slow_entry: Option<i64>,
+    slow_entry: Option<i64>,
     /// The changes that commands made, for replicas.
     pub log: CoreLog,
     /// Gates that may be shut for a command, whatever its keys.
@@ -158,11 +165,11 @@ pub struct Engine {
     /// In a cluster: the slots that are served without a closer look.
     served: Option<Box<SlotSet>>,
     /// A source of randomness.
-    pub random: Random,
+    random: Random,
     /// The changes of the command that is running.
     pub effects: Effects,
     /// Who listens to what.
-    pub audience: Arc<Audience>,
+    audience: Arc<Audience>,
     /// What this core writes of a snapshot.
     snapshots: snapshot::Snapshots,
     /// The slots that move atomically to other nodes.
@@ -172,9 +179,9 @@ pub struct Engine {
     /// Scripts, and the one that runs.
     scripts: Scripts,
     /// The transaction that has run last.
-    pub last_transaction: Option<Box<Transaction>>,
+    last_transaction: Option<Box<Transaction>>,
     /// Whether all keys of a database were deleted in this turn, and whether those of all databases were.
-    pub flushed: Option<bool>,
+    flushed: Option<bool>,
 }
 
 impl Engine {
@@ -483,50 +490,6 @@ impl Engine {
         run(&mut exec)
     }
 
-    /// Learns for whom events and commands have to be kept. To be called before anything that changes keys.
-    #[inline]
-    pub fn look_at_audience(&mut self) {
-        let attention = self.audience.attention();
-        if attention != self.effects.attention() {
-            self.effects.attend(self.config.notify_keyspace_events(), attention, &mut self.keyspace);
-        }
-    }
-
-    /// Makes messages of what happened to keys, for clients that listen to keyspace events.
-    /// `by` is the id of the client whose command has run; 0 if none has.
-    pub fn tell_events(&mut self, by: u64) {
-        let Engine { effects, keyspace, facts, .. } = self;
-        effects.tell_events(keyspace, &facts.node, by);
-    }
-
-    /// Does the same as [`Engine::tell_events`], and ends what is told of keys together.
-    pub fn tell_all(&mut self, by: u64) {
-        self.tell_events(by);
-        self.effects.tell_broadcast(&self.facts.node, by);
-    }
-
-    /// Remembers the keys that a client has read and may keep in its cache.
-    #[cold]
-    fn remember_keys(&mut self, session: &Session, row: &Command, args: Args<'_>) {
-        let Some(tracker) = &session.tracker else { return };
-        let (is_wanted, most) = (tracker.options().wants_keys(session.caching), self.settings.tracked_keys);
-        // Channels and the cursor of CLUSTERSCAN are only routed like keys.
-        if is_wanted && !row.flags.has(Flags::PUBSUB) && !row.has(Trait::LooksAtAllKeys) {
-            let (caches, pushes) = (&self.facts.node.audience.caches, &mut self.effects.pushes);
-            let _ = row.for_each_key(args, |at| caches.remember(args.get(at), tracker, most, pushes));
-        }
-    }
-
-    /// Shows a command to the clients that monitor.
-    #[cold]
-    pub fn show(&mut self, db: u16, session: &Session, args: Args<'_>) {
-        if session.is_own_inquiry() {
-            return;
-        }
-        let line = commands::monitor::line(self.now, db, session, args);
-        self.facts.node.audience.monitor(line, session.listed_at(), &mut self.effects.pushes);
-    }
-
     /// Turns what a command changed into its part of the log.
     pub fn log_effects(&mut self, db: u16, args: Args<'_>) {
         self.log_effects_in(Changed::AnySlot, db, args);
@@ -561,7 +524,7 @@ impl Engine {
 
     /// Counts what a visit of a tour changed, and logs only the keys that expired here. The tour's first visit has
     /// logged the command for all cores.
-    pub fn count_effects(&mut self) {
+    fn count_effects(&mut self) {
         if self.keyspace.has_expired() {
             self.log_expired();
         }

@@ -183,17 +183,34 @@ impl Engine {
         Outcome::Answered
     }
 
-    /// Describes the suspended script for SCRIPT KILL and FUNCTION STATS. `args` is the command that has called it.
-    pub fn slow_script(&self, session: &Session, args: Args<'_>) -> Option<SlowScript> {
-        let running = self.scripts.running.as_ref()?;
-        Some(SlowScript {
+    /// Shows the suspended script to SCRIPT KILL and FUNCTION STATS. `args` is the command that has called it.
+    pub fn show_suspended_script(&mut self, session: &Session, args: Args<'_>) {
+        self.facts.slow_script = self.scripts.running.as_ref().map(|running| SlowScript {
             name: running.sha.map_or_else(|| args.get(1).to_vec(), |sha| sha.to_hex().to_vec()),
             is_function: running.sha.is_none(),
             command: args.iter().map(<[u8]>::to_vec).collect(),
             since_ms: running.began.unix_ms(),
             has_written: running.rights.has_written,
             is_from_primary: session.stream.is_some(),
-        })
+        });
+    }
+
+    /// Ends what other commands have seen of a script that was suspended on this core, BUSY included.
+    pub fn forget_suspended_script(&mut self) {
+        self.facts.slow_script = None;
+        if self.gates.busy_script.take().is_some() {
+            self.facts.node.scripts.clear_stuck(self.keyspace.setup().core);
+        }
+    }
+
+    /// Has commands refused with BUSY, because a script or a function has had this core's keys for too long.
+    pub fn begin_busy_replies(&mut self, is_function: bool) {
+        self.gates.busy_script = Some(is_function);
+    }
+
+    /// Ends the BUSY replies for a script of another core.
+    pub fn end_busy_replies(&mut self) {
+        self.gates.busy_script = None;
     }
 
     /// Takes the lines that scripts have written for the log file.

@@ -102,8 +102,8 @@ impl Pushes {
     }
 
     /// Adds messages for the other nodes of the cluster.
-    pub fn add_published(&mut self, published: &mut Vec<Published>) {
-        self.published.extend(std::mem::take(published));
+    pub fn add_published(&mut self, published: Vec<Published>) {
+        self.published.extend(published);
     }
 
     /// Takes the messages for the other nodes, if there are any.

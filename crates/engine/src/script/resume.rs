@@ -61,14 +61,16 @@ impl Engine {
         }
     }
 
-    /// Kills the suspended script. Its next step writes the error.
-    pub fn kill_script(&mut self) {
-        let Some(mut scripting) = self.scripts.scripting.take() else { return };
-        if let Some(running) = &mut self.scripts.running {
-            end_at_once(&mut scripting);
+    /// Kills the suspended script if a client has asked for that. Returns whether it did. The script's next step writes the error.
+    pub fn kill_script_if_asked(&mut self) -> bool {
+        if self.script_waits() || !std::mem::take(&mut self.facts.kills_script) {
+            return false;
+        }
+        if let (Some(scripting), Some(running)) = (&mut self.scripts.scripting, &mut self.scripts.running) {
+            end_at_once(scripting);
             running.next = Next::Go;
         }
-        self.scripts.scripting = Some(scripting);
+        true
     }
 
     /// Runs one step of the script that the client's command `call` has begun. Returns why it has stopped, unless it has ended.

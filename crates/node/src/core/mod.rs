@@ -274,7 +274,7 @@ impl Core {
 
     /// Sets the clock that measures how long commands take. Without one, all of them take no time.
     pub fn set_clock(&mut self, clock: engine::Clock) {
-        self.engine.stopwatch = engine::Stopwatch::new(clock);
+        self.engine.set_clock(clock);
     }
 
     /// Returns the core's number.
@@ -337,17 +337,12 @@ impl Core {
 
     /// Starts or stops keeping the words of what changes.
     pub fn want_log(&mut self, wanted: bool) {
-        self.engine.log.wanted = wanted;
-        self.engine.effects.wanted = wanted;
+        self.engine.set_log_wanted(wanted);
     }
 
     /// Begins a turn: everything until the next happens at this time.
     pub fn begin_turn(&mut self, now: Now) {
-        self.engine.now = now;
-        self.engine.gates.stuck_somewhere = self.engine.facts.node.scripts.stuck().is_some();
-        self.engine.facts.totals.turns += 1;
-        self.engine.stopwatch.stop();
-        self.engine.look_at_audience();
+        self.engine.begin_turn(now);
         self.pushes.begin_turn();
         if canary::is_planted(canary::Bug::ListensFirst) {
             self.order.listens_first = true;
@@ -392,7 +387,7 @@ impl Core {
         refusal: Option<CommandError>,
     ) {
         self.outdate_counters();
-        self.engine.facts.totals.connections += 1;
+        self.engine.totals_mut().connections += 1;
         let id = self.engine.facts.node.new_client_id();
         let authenticated = !self.engine.config.users().need_login();
         let seat = Seat { core: self.id, conn: conn.0 };
@@ -401,8 +396,8 @@ impl Core {
             Session { authenticated, seat, core_of_port, ..Session::new(id, peer, local, is_local) };
         let mut connection = Box::new(Connection::new(conn, session, self.engine.now.unix_us));
         if let Some(error) = refusal {
-            self.engine.facts.totals.connections -= 1;
-            self.engine.facts.totals.rejected_connections += 1;
+            self.engine.totals_mut().connections -= 1;
+            self.engine.totals_mut().rejected_connections += 1;
             error.write(&mut connection.out);
             connection.close_after_replies = true;
             self.note_replies(&mut connection);
@@ -438,8 +433,8 @@ impl Core {
             self.let_go(buffer);
         }
         let Some(mut connection) = self.connections.remove(&conn) else { return };
-        self.engine.facts.totals.net_output += connection.in_flight as u64;
-        self.engine.facts.totals.writes += 1;
+        self.engine.totals_mut().net_output += connection.in_flight as u64;
+        self.engine.totals_mut().writes += 1;
         connection.end_send();
         connection.last_us = self.engine.now.unix_us;
         if !connection.input.is_empty() {
@@ -538,10 +533,10 @@ impl Core {
             FromControl::Part(part) => self.tell_searches(Searches::handle_part, *part),
             FromControl::Chunk(chunk) => self.engine.keyspace.supply_chunk(chunk),
             FromControl::Process(process) => {
-                self.engine.facts.process = process;
+                self.engine.set_process(process);
                 self.look_at_process();
             }
-            FromControl::MigrateConnections(count) => self.engine.facts.migrate_connections = count,
+            FromControl::MigrateConnections(count) => self.engine.set_migrate_connections(count),
             FromControl::DropSlots(slots) => self.roles.pending.drops.push(slots),
             FromControl::AwaitDrops(version) => self.roles.awaited_drops.push(version),
             FromControl::Run(errand) => self.run_errand(*errand),
@@ -621,7 +616,7 @@ impl Core {
         if let Some(version) = self.migrations.poll_stopped(&self.busy) {
             self.tell(ToReplication::MigrateStopped(version));
         }
-        if let Some(all) = self.engine.flushed.take() {
+        if let Some(all) = self.engine.take_flushed() {
             self.tell(ToReplication::Flushed { all });
         }
         for (_, message) in &mut self.messages {

@@ -72,7 +72,7 @@ impl Core {
     /// The script of a batch's next command has this core until it ends.
     pub(super) fn keep_script(&mut self, batch: Box<Batch>) {
         let args = batch.commands.args(batch.next);
-        self.engine.facts.slow_script = self.engine.slow_script(&batch.session, args);
+        self.engine.show_suspended_script(&batch.session, args);
         self.park(batch, Wait::In(Queue::Script));
     }
 
@@ -85,10 +85,8 @@ impl Core {
                 false => self.start_tour_of_script(command),
             }
         }
-        let is_killed = !self.engine.script_waits() && std::mem::take(&mut self.engine.facts.kills_script);
-        if is_killed {
-            self.engine.kill_script();
-        } else if self.script_should_wake_cores() && self.engine.roll_back_for_waking() {
+        let is_killed = self.engine.kill_script_if_asked();
+        if !is_killed && self.script_should_wake_cores() && self.engine.roll_back_for_waking() {
             self.want_all_cores();
             // Caches may have to hear of changes that were undone.
             self.pass_on(batch.session.id);
@@ -127,10 +125,7 @@ impl Core {
 
     /// Lets other commands run, after the suspended script has ended or was rolled back.
     fn open_after_script(&mut self) {
-        self.engine.facts.slow_script = None;
-        if self.engine.gates.busy_script.take().is_some() {
-            self.engine.facts.node.scripts.clear_stuck(self.id);
-        }
+        self.engine.forget_suspended_script();
         // Otherwise the core was taken for a transaction around the script.
         if self.locks.has_core(Holder::Script) {
             self.reopen_here();
@@ -197,15 +192,17 @@ impl Core {
     /// are back, and commands wait for these.
     #[inline]
     pub(super) fn review_slow_script(&mut self) {
-        let gate = &mut self.engine.gates.busy_script;
-        if gate.is_some() && self.tours.has_lent_keys() && self.engine.facts.node.scripts.stuck().is_none() {
-            *gate = None;
+        if self.engine.gates.busy_script.is_some()
+            && self.tours.has_lent_keys()
+            && self.engine.facts.node.scripts.stuck().is_none()
+        {
+            self.engine.end_busy_replies();
         }
     }
 
     /// Commands are answered with BUSY from here on, also those that wait.
     fn refuse_because_of_script(&mut self, is_function: bool) {
-        self.engine.gates.busy_script = Some(is_function);
+        self.engine.begin_busy_replies(is_function);
         self.wake(Event::ScriptIsStuck);
         self.run_ready();
     }

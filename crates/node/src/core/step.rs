@@ -283,13 +283,13 @@ impl Core {
         }
         let now = self.engine.now;
         if let Some(running) = batch.transaction.as_mut().filter(|running| running.has_all_keys) {
-            self.engine.now = *running.now.get_or_insert(now);
+            self.engine.set_now(*running.now.get_or_insert(now));
         }
         self.engine.begin_measuring();
-        self.engine.facts.totals.commands_from_cores += u64::from(batch.origin != self.id);
+        self.engine.totals_mut().commands_from_cores += u64::from(batch.origin != self.id);
         let Batch { commands, session, reply, next, .. } = batch;
         let outcome = self.execute_with(session, reply, commands.args(*next), found, how, input);
-        self.engine.now = now;
+        self.engine.set_now(now);
         outcome
     }
 

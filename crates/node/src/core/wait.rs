@@ -77,7 +77,7 @@ impl Core {
                 }
                 // At random moments, so that two cores do not close each other for ever.
                 for batch in self.parked.take(Queue::Tick) {
-                    match self.engine.random.bits() % 2 {
+                    match self.engine.random_bits() % 2 {
                         0 => self.departures.push_back(batch),
                         _ => self.park(batch, Wait::In(Queue::Tick)),
                     }

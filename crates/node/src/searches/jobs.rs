@@ -2,7 +2,7 @@
 
 use super::WaveId;
 use crate::locks::Locks;
-use commands::indexing::{Answer, Job, Step, Task};
+use commands::indexing::{Answer, Job};
 use commands::CommandError;
 use engine::Engine;
 use std::collections::VecDeque;
@@ -133,14 +133,11 @@ impl Jobs {
 
     /// Indexes what has changed, and frees, compacts and links a little. Returns whether there is more of that.
     fn tidy(&mut self, engine: &mut Engine) -> bool {
-        let Engine { facts, keyspace, .. } = engine;
-        facts.indexes.catch_up(keyspace);
-        if facts.indexes.has_work() {
-            let budget = facts.node.scale.of(STEP / 4);
-            facts.indexes.tidy(budget);
+        let budget = engine.facts.node.scale.of(STEP / 4);
+        if engine.tidy_indexes(budget) {
             self.building += budget;
         }
-        facts.indexes.has_work()
+        engine.facts.indexes.has_work()
     }
 
     /// Does the short jobs and a step of a long one, or else a step of a scan. All slots of the core have to be here.
@@ -150,12 +147,12 @@ impl Jobs {
             self.building += budget;
         }
         if self.queue.is_empty() {
-            return engine.facts.indexes.scan_some(&engine.keyspace, budget);
+            return engine.scan_for_indexes(budget);
         }
         for _ in 0..JOBS {
             let next = self.queue.iter().position(|queued| !self.keys_wait || queued.job.keeps_keys());
             let Some(mut queued) = next.and_then(|at| self.queue.remove(at)) else { break };
-            step_of(&mut queued.job, engine, budget);
+            engine.step_search_job(&mut queued.job, budget);
             queued.spent += budget;
             let goes_on = queued.job.left() != 0;
             self.is_long |= goes_on && queued.spent >= LONG;
@@ -172,30 +169,5 @@ impl Jobs {
             0 => self.answers.push_back((queued.wave, queued.job.into_answer(engine.keyspace.setup().cores))),
             _ => self.queue.push_back(queued),
         }
-    }
-}
-
-fn step_of(job: &mut Job, engine: &mut Engine, budget: usize) {
-    let deletes = matches!(job.ask().task, Task::Delete);
-    if deletes && (!engine.may_expire() || engine.gates.slots_held) {
-        // The tour behind this job waits or is refused, as a write has to.
-        return job.leave_undone();
-    }
-    if deletes {
-        engine.look_at_audience();
-        engine.before_removals();
-    }
-    let Engine { facts, keyspace, log, now, .. } = engine;
-    let deleted = &mut |key: &[u8]| {
-        facts.totals.dirty += 1;
-        log.append_in(log.change_of(key), 0, |bytes| {
-            commands::write_command(bytes, [b"UNLINK", key]);
-            1
-        });
-    };
-    let (indexes, routing) = (&mut facts.indexes, facts.routing.as_deref());
-    job.step(&mut Step { indexes, keyspace, routing, now_ms: now.unix_ms(), deleted }, budget);
-    if deletes {
-        engine.after_removals();
     }
 }

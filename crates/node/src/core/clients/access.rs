@@ -24,7 +24,7 @@ impl Core {
     /// The client has shown a valid certificate with this name. It becomes the user of that name, if there is one that is on.
     pub fn handle_certified(&mut self, conn: ConnId, name: &[u8]) {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
-        let engine::Engine { config, facts, now, .. } = &self.engine;
+        let (config, facts, now) = (self.engine.config(), self.engine.facts(), self.engine.now());
         match config.users().find(name).filter(|(_, user)| user.is_on()) {
             Some((user, _)) => connection.session.log_in(user, config.users()),
             None => {

@@ -55,8 +55,8 @@ pub(crate) struct Scratch {
 impl Core {
     /// Bytes were received.
     pub fn handle_received(&mut self, conn: ConnId, bytes: &[u8]) {
-        self.engine.facts.totals.net_input += bytes.len() as u64;
-        self.engine.facts.totals.reads += 1;
+        self.engine.totals_mut().net_input += bytes.len() as u64;
+        self.engine.totals_mut().reads += 1;
         self.review_slow_script();
         let Some(mut connection) = self.connections.remove(&conn) else {
             return self.relocation.handle_received(conn, bytes);
@@ -83,7 +83,7 @@ impl Core {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
         connection.last_us = self.engine.now.unix_us;
         if let Some(big) = connection.big.take() {
-            self.engine.facts.totals.net_input += big.whole as u64;
+            self.engine.totals_mut().net_input += big.whole as u64;
             connection.partial.big_received(buffer);
             self.advance(&mut connection);
         }

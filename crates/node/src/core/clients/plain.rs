@@ -81,7 +81,7 @@ impl Core {
 
     /// Returns why no client may connect to the plain port, if none may.
     pub fn plain_refusal(&self) -> Option<CommandError> {
-        let engine::Engine { config, facts, .. } = &self.engine;
+        let (config, facts) = (self.engine.config(), self.engine.facts());
         match facts.plain_route() {
             Some(PlainRoute::SeveralShards) => Some(CommandError::plain_port_with_shards()),
             _ => (facts.node.hand_over.connections() >= carried::most_connections(config))
@@ -99,7 +99,7 @@ impl Core {
 
     /// Takes a client of this node back from the shell. It is closed if it cannot go on here.
     pub fn handle_returned(&mut self, conn: ConnId, account: Account) {
-        let engine::Engine { config, facts, now, .. } = &self.engine;
+        let (config, facts, now) = (self.engine.config(), self.engine.facts(), self.engine.now());
         let place = Session {
             id: facts.node.new_client_id(),
             seat: Seat { core: self.id, conn: conn.0 },

@@ -52,11 +52,7 @@ impl Core {
         if !self.engine.effects.has_news() {
             return false;
         }
-        let before = self.engine.effects.pushes.len();
-        self.engine.tell_all(0);
-        let pushes = &mut self.engine.effects.pushes[before..];
-        pushes.iter_mut().for_each(|push| Arc::make_mut(push).is_of_eviction = true);
-        let is_heard = !pushes.is_empty();
+        let is_heard = self.engine.tell_evictions();
         self.pass_on_news(0);
         is_heard
     }
@@ -68,9 +64,9 @@ impl Core {
             // Rule 5.
             return;
         }
-        self.pushes.add_published(&mut self.engine.effects.published);
+        self.pushes.add_published(self.engine.take_published());
         let periods = self.engine.facts.replication.sync.periods;
-        for mut push in std::mem::take(&mut self.engine.effects.pushes) {
+        for mut push in self.engine.take_pushes() {
             if periods.leads() {
                 Arc::make_mut(&mut push).period = periods.current();
             }
@@ -277,7 +273,7 @@ impl Core {
         let Some(tracker) = tracker.upgrade() else { return };
         tracker.options().is_broken = true;
         let (to, notice) = (Receivers::one(tracker.seat()), Notice::RedirectBroken(*id));
-        self.engine.effects.pushes.push(Arc::new(Push::new(to, notice, u64::MAX)));
+        self.engine.add_push(Arc::new(Push::new(to, notice, u64::MAX)));
         self.pass_on(0);
         self.deliver_here();
     }

@@ -33,7 +33,7 @@ impl Core {
 
     /// The shell has done [`Output::Detach`]: here is the socket, and what came meanwhile.
     pub fn handle_detached(&mut self, conn: ConnId, socket: Box<dyn Any + Send>, received: &[u8]) {
-        self.engine.facts.totals.net_input += received.len() as u64;
+        self.engine.totals_mut().net_input += received.len() as u64;
         self.relocation.handle_received(conn, received);
         if let Some((to, connection)) = self.relocation.handle_detached(conn) {
             // The seal raises `highest`: numbers of what the client wrote here are known to this core alone.
@@ -44,7 +44,7 @@ impl Core {
     /// The shell has done [`Output::Adopt`]: the connection is this core's under a new name. What has changed while it was on its
     /// way is applied to it here.
     pub fn handle_adopted(&mut self, conn: ConnId, mut connection: Box<Connection>) {
-        self.engine.facts.totals.clients_from_cores += 1;
+        self.engine.totals_mut().clients_from_cores += 1;
         let from = connection.session.seat;
         connection.session.move_to(Seat { core: self.id, conn: conn.0 });
         let Connection {
@@ -105,7 +105,7 @@ impl Core {
         match message {
             MoveMessage::Arrived(conn) => self.relocation.handle_arrived(conn),
             MoveMessage::Relayed(client) => {
-                self.engine.facts.totals.clients_from_cores += 1;
+                self.engine.totals_mut().clients_from_cores += 1;
                 self.outputs.push_back(Output::AdoptRelayed(client));
             }
             MoveMessage::Flush => self.missed_pushes.handle_flush(from),

@@ -314,7 +314,7 @@ impl Core {
         self.engine.log.raise(reopened.highest);
         self.engine.take_back_all(reopened.keys);
         self.tours.set_lent_keys(false);
-        self.engine.gates.busy_script = None;
+        self.engine.end_busy_replies();
         self.reopen_here();
         self.wake(Event::KeysAtHome);
     }

@@ -430,7 +430,7 @@ impl Core {
     }
 
     fn add_entry(&mut self, stamp: Arc<Stamp>, writes: bool) {
-        self.engine.facts.totals.entries += 1;
+        self.engine.totals_mut().entries += 1;
         self.entries.new.push((stamp, writes));
     }
 

@@ -170,11 +170,11 @@ impl Core {
         let mut guest = self.order.guest.take().unwrap_or_else(|| Box::new(Session::nobody()));
         self.calm = self.is_calm();
         if commands.owner != self.id {
-            self.engine.facts.totals.commands_from_cores += commands.batch.len() as u64;
+            self.engine.totals_mut().commands_from_cores += commands.batch.len() as u64;
         }
         let (share, mut late) = (self.order.last_kept + 1, 0);
         self.engine.stopwatch.begin();
-        self.engine.slow_entry = None;
+        self.engine.take_slow_entry();
         let (count, mut next) = (commands.batch.len(), 0);
         let mut behind = commands.pieces.first().map(Piece::found);
         for i in 0..count {
@@ -204,7 +204,7 @@ impl Core {
                     self.engine.log.delay(parts as u32);
                 }
             }
-            if let Some(entry) = self.engine.slow_entry.take() {
+            if let Some(entry) = self.engine.take_slow_entry() {
                 commands.slow.push((i, entry));
             }
             if !guest.shown.is_nothing() {
@@ -353,10 +353,10 @@ impl Core {
         commands.pieces[delayed.command].tag = 0;
         let (args, piece) = (commands.batch.args(delayed.command), commands.pieces[delayed.command]);
         self.engine.stopwatch.begin();
-        self.engine.slow_entry = None;
+        self.engine.take_slow_entry();
         let result =
             self.run_numbered(&mut guest, &mut reply, args, (&piece, &piece.found()), piece.how(), has_slots);
-        commands.slow.extend(self.engine.slow_entry.take().map(|entry| (delayed.command, entry)));
+        commands.slow.extend(self.engine.take_slow_entry().map(|entry| (delayed.command, entry)));
         missing -= 1;
         let is_joined = commands.parts > 0 && piece.row().joined.is_some();
         match result {

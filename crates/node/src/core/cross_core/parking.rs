@@ -164,8 +164,7 @@ impl Core {
     fn homes_changed(&mut self) {
         if self.is_parked() {
             // FLUSHALL, which resets the list, does not visit this core.
-            let now_us = self.now().unix_us;
-            self.engine.facts.hot_keys.reset(now_us);
+            self.engine.reset_hot_keys();
         }
         self.review_eviction();
         self.relocation.handle_homes(&self.homes, self.connections.keys().copied());

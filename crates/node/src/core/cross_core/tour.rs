@@ -24,9 +24,9 @@ use crate::plan::{Detour, Plan};
 use crate::share::{Closing, Share, Task};
 use crate::wait::{Event, Queue, Wait};
 use commands::table::{EveryCore, Flags, Trait};
-use commands::{CommandError, Exec, Gathered, Onward, Run, Visit};
+use commands::{CommandError, Exec, Gathered, Onward, Run};
 use cross_core::order::{Place, Stamp};
-use engine::{How, LentCore};
+use engine::{How, LentCore, VisitedCore};
 use resp::Reply;
 use std::cell::Cell;
 use std::sync::Arc;
@@ -232,22 +232,20 @@ impl Core {
         let Batch { commands, session, next, .. } = &mut *tour.batch;
         let args = commands.args(*next);
         let Some((_, row)) = table().find(args) else { unreachable!("a tour's command has a row") };
-        let Run::EveryCore(EveryCore { visit, .. }) = row.run else { unreachable!("{} tours", row.name) };
+        let Run::EveryCore(handlers) = row.run else { unreachable!("{} tours", row.name) };
         self.engine.stopwatch.begin();
         // The visit may reset the counters.
         self.outdate_counters();
-        self.engine.facts.is_at_rest = !self.needs_ticks();
+        self.engine.set_at_rest(!self.needs_ticks());
         self.refresh_totals(commands::shows_clients(row, args) || self.facts().is_at_rest);
         self.engine.look_at_audience();
-        self.engine.before_removals();
-        let access = self.engine.access(session);
         let (here, homes, locks) = (self.id, &self.homes, &self.locks);
         let owns_slot = |slot: slot::Slot| holder.unwrap_or(homes.of(slot)) == here;
-        let (random, mut ended) = (&mut self.engine.random, Vec::new());
+        let (mut pause, mut ended) = (self.engine.gates.pause, Vec::new());
         let mut clients = ClientsHere {
             connections: &mut self.connections,
             ids: &self.client_ids,
-            pause: &mut self.engine.gates.pause,
+            pause: &mut pause,
             caller: session.id,
             ended: &mut ended,
             unpaused: false,
@@ -255,41 +253,23 @@ impl Core {
             were_listed: Cell::new(false),
             now: self.engine.now,
         };
-        let mut part = Visit {
+        let core = VisitedCore {
             core: self.id,
-            keyspace: &mut self.engine.keyspace,
             clients: &mut clients,
-            facts: &mut self.engine.facts,
-            config: &self.engine.config,
-            limits: &mut self.engine.settings.types,
-            effects: &mut self.engine.effects,
-            session,
-            now: self.engine.now,
             owns_slot: &owns_slot,
             may_use_slot: &|slot| owns_slot(slot) && !locks.is_held(slot),
             has_locked_slots: locks.has_taken_slots(),
             logs: here == holder.unwrap_or(0),
-            access,
-            random: &mut || random.bits(),
-            exchanged: None,
-            emptied: None,
         };
-        visit(&mut part, args, &mut tour.gathered);
-        let (exchanged, logs) = (part.exchanged, part.logs);
-        self.engine.flushed = part.emptied.max(self.engine.flushed);
+        let changes = self.engine.visit(handlers, core, session, args, &mut tour.gathered);
         let ClientsHere { unpaused, unblocked, were_listed, .. } = clients;
         if were_listed.get() {
             tour.moves.note_visit(&self.engine.facts.node.client_cores);
         }
-        match logs {
-            true => self.engine.log_effects(session.db, args),
-            false => self.engine.count_effects(),
-        }
-        self.engine.after_removals();
+        self.engine.set_pause(pause);
         session.spent_ns += self.engine.stopwatch.lap();
         self.pass_on(session.id);
-        if let Some((a, b)) = exchanged {
-            self.engine.after_exchange(a, b);
+        if let Some((a, b)) = changes.exchanged {
             // Commands wait for the name of a busy key, which may belong to another value after the exchange.
             self.wake(Event::KeysChangeHands);
             self.busy.swap(a, b);

@@ -278,7 +278,7 @@ impl Core {
 
     /// CLIENT PAUSE is over: everybody who waited goes on, in order.
     pub(crate) fn end_pause(&mut self) {
-        self.engine.gates.pause = Default::default();
+        self.engine.set_pause(Default::default());
         self.wake(Event::GateOpened);
     }
 }

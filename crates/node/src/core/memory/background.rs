@@ -11,17 +11,12 @@ use super::missed::Missed;
 use crate::connection::Connection;
 use crate::core::replication::hand_over::is_shown_blocked;
 use crate::core::Core;
-use crate::locks::Locks;
 use crate::message::ConnId;
 use crate::output::Output;
 use crate::wait::{Event, Queue};
-use cluster::{LogLevel, RoutingMap};
-use commands::{LatencyEvent, Removal};
-use engine::Engine;
-use keyspace::{ExpiryPlace, Gone};
-use replication::sync::Changed;
-use slot::Slot;
-use std::sync::Arc;
+use cluster::LogLevel;
+use commands::LatencyEvent;
+use keyspace::ExpiryPlace;
 
 /// Milliseconds between two calls of [`Core::handle_timer`].
 pub const TICK_MS: u64 = 100;
@@ -85,13 +80,13 @@ impl Core {
     /// tick.
     pub fn set_awake(&mut self, ran_us: u64, waited_us: u64) {
         let awake_us = ran_us + waited_us;
-        self.engine.facts.totals.awake_us += awake_us.saturating_sub(self.upkeep.awake_us);
+        self.engine.totals_mut().awake_us += awake_us.saturating_sub(self.upkeep.awake_us);
         (self.upkeep.ran_us, self.upkeep.awake_us) = (ran_us, awake_us);
     }
 
     /// For which part of the time that this core's thread has run it was in the kernel, microseconds.
     pub fn set_in_kernel(&mut self, system_us: u64) {
-        let totals = &mut self.engine.facts.totals;
+        let totals = self.engine.totals_mut();
         (totals.system_us, totals.user_us) = (system_us, self.upkeep.ran_us.saturating_sub(system_us));
     }
 
@@ -153,7 +148,7 @@ impl Core {
 
     /// Has INFO visit this core again, if it has been leaving the core out.
     pub(crate) fn outdate_counters(&mut self) {
-        if std::mem::take(&mut self.engine.facts.is_at_rest) {
+        if self.engine.set_at_rest(false) {
             self.facts().node.active_cores.parked_counters.outdate(self.id);
         }
     }
@@ -171,7 +166,7 @@ impl Core {
             if self.engine.may_expire() {
                 self.engine.stopwatch.begin();
                 let has_removed = self.expire_cycle(now_ms);
-                self.engine.facts.totals.expire_ns += self.note_event(LatencyEvent::ExpireCycle);
+                self.engine.totals_mut().expire_ns += self.note_event(LatencyEvent::ExpireCycle);
                 let (place, furthest) = (self.engine.keyspace.expiry_place(), self.upkeep.expiry_place);
                 (is_stuck, self.upkeep.expiry_place) =
                     (!has_removed && place <= furthest, place.max(furthest));
@@ -218,9 +213,8 @@ impl Core {
 
     /// Keeps the table of tracked keys within its limit, which may have been lowered.
     pub(crate) fn trim_caches(&mut self) {
-        let Engine { effects, facts, settings, .. } = &mut self.engine;
         if self.id == 0 {
-            facts.node.audience.caches.trim(settings.tracked_keys, &mut effects.pushes);
+            self.engine.trim_tracked_keys();
         }
         self.pass_on(0);
     }
@@ -230,9 +224,9 @@ impl Core {
         if passed >= 1_000 {
             let commands = self.engine.facts.totals.commands;
             let done = commands.saturating_sub(self.upkeep.commands_then);
-            self.engine.facts.totals.ops_per_second = done * 1_000 / passed;
+            self.engine.totals_mut().ops_per_second = done * 1_000 / passed;
             self.upkeep.commands_then = commands;
-            let totals = &mut self.engine.facts.totals;
+            let totals = self.engine.totals_mut();
             let moved = [totals.net_input, totals.net_output, totals.turns];
             let then = std::mem::replace(&mut self.upkeep.moved_then, moved);
             let each_second = |at: usize| moved[at].saturating_sub(then[at]) * 1_000 / passed;
@@ -241,8 +235,10 @@ impl Core {
             totals.turns_per_second = each_second(2);
             let Upkeep { ran_us, ran_us_then, awake_us, awake_us_then, .. } = self.upkeep;
             let part = |us: u64| (us as f64 / (passed * 1_000) as f64).min(1.0);
-            self.engine.facts.busy = part(awake_us.saturating_sub(awake_us_then));
-            self.engine.facts.on_cpu = part(ran_us.saturating_sub(ran_us_then));
+            self.engine.set_load(
+                part(awake_us.saturating_sub(awake_us_then)),
+                part(ran_us.saturating_sub(ran_us_then)),
+            );
             (self.upkeep.ran_us_then, self.upkeep.awake_us_then) = (ran_us, awake_us);
             self.upkeep.second_ms = now_ms;
         }
@@ -252,27 +248,15 @@ impl Core {
     fn expire_cycle(&mut self, now_ms: u64) -> bool {
         let (mut steps, scale) = (0, self.engine.facts.node.scale);
         while steps < scale.of(EXPIRE_STEPS) {
-            let Core { engine: Engine { keyspace, log, facts, config, .. }, locks, .. } = self;
-            let removal = Removal::Expired.command(config);
-            let progress = keyspace.active_expire(
-                now_ms,
-                scale.of(EXPIRE_BATCH),
-                |slot| may_remove(locks, &facts.routing, slot),
-                |db, slot, gone| {
-                    facts.totals.expired += u64::from(matches!(gone, Gone::Key(_)));
-                    log.append_in(Changed::Slot(slot), db, |bytes| {
-                        write_removal(bytes, removal, gone);
-                        1
-                    });
-                },
-            );
+            let progress =
+                self.engine.expire_some(now_ms, scale.of(EXPIRE_BATCH), |slot| self.locks.is_held(slot));
             let finds_many = progress.changed * 10 >= (progress.steps - progress.lasting).max(1);
             if progress.done || !finds_many {
                 return steps > 0 || progress.changed > 0;
             }
             steps += scale.of(EXPIRE_BATCH);
         }
-        self.engine.facts.totals.expire_limited += 1;
+        self.engine.totals_mut().expire_limited += 1;
         true
     }
 
@@ -350,7 +334,7 @@ impl Core {
         if shows_clients {
             self.measure_clients(false);
             self.engine.measure_scripts();
-            let totals = &mut self.engine.facts.totals;
+            let totals = self.engine.totals_mut();
             totals.paused_clients = self.parked.count(Queue::Gate) as u64;
             (totals.blocked_clients, totals.max_input, totals.max_output) = (totals.paused_clients, 0, 0);
             for connection in self.connections.values() {
@@ -361,7 +345,7 @@ impl Core {
             (totals.blocking_keys, totals.blocking_keys_on_deletion) = self.waiters.count_keys();
         }
         let (used, buffers) = (self.used_memory(), self.client_memory().total as u64);
-        let totals = &mut self.engine.facts.totals;
+        let totals = self.engine.totals_mut();
         totals.clients = self.connections.len() as u64;
         totals.own_keys = self.roles.own_keys.len() as u64;
         totals.timed_clients = self.blocked.count_timed() as u64;
@@ -369,22 +353,5 @@ impl Core {
         totals.used_memory = used + self.clients.excused;
         totals.excused_memory = self.clients.excused;
         totals.startup_memory = startup_memory(self.id);
-    }
-}
-
-/// Returns whether a core may expire or evict keys of a slot. Those of an import change as its source says.
-pub(crate) fn may_remove(locks: &Locks, routing: &Option<Arc<RoutingMap>>, slot: Slot) -> bool {
-    !locks.is_held(slot) && routing.as_ref().is_none_or(|routing| !routing.hidden.contains(slot))
-}
-
-/// Writes the command that tells replicas what expired: for a key `removal`, which is DEL or UNLINK.
-fn write_removal(log: &mut Vec<u8>, removal: &[u8], gone: Gone<'_>) {
-    match gone {
-        Gone::Key(key) => commands::write_command(log, [removal, key]),
-        Gone::Fields { key, fields } => {
-            let mut words: Vec<&[u8]> = vec![b"HDEL", key];
-            words.extend(fields.iter().map(Vec::as_slice));
-            commands::write_command(log, words);
-        }
     }
 }

@@ -129,7 +129,7 @@ impl Core {
             self.log(LogLevel::Notice, "Evicting client", &connection);
             self.end_connection(&mut connection);
             self.put_back(connection);
-            self.engine.facts.totals.evicted_clients += 1;
+            self.engine.totals_mut().evicted_clients += 1;
             excess -= bytes;
         }
         self.clients.here.greediest = greediest.last().map_or(0, |(bytes, _)| *bytes);

@@ -22,10 +22,8 @@
 //!
 //! As in Redis, a node may be above its limit for a while: eviction that takes long is done in steps, beside the commands.
 
-use super::background::may_remove;
 use super::waste::PROCESS_BYTES;
 use crate::locks::Locks;
-use commands::{write_command, Removal};
 use engine::Engine;
 use keyspace::{Demand, Victims, Worth};
 
@@ -232,9 +230,7 @@ impl Eviction {
         };
         // During a script or a loan of all keys, the keyspace may have the keys of other cores, or lack its own.
         if !locks.exclusive() && !engine.has_script() {
-            let merit = engine.keyspace.merit_of_victims(victims, engine.now.unix_ms(), |slot| {
-                may_remove(locks, &engine.facts.routing, slot)
-            });
+            let merit = engine.merit_of_victims(victims, |slot| locks.is_held(slot));
             self.merit = Some((merit, engine.keyspace.used_memory()));
         }
     }
@@ -328,22 +324,9 @@ impl Eviction {
             false => steps(tenacity),
         };
         engine.before_removals();
-        let Engine { keyspace, log, facts, config, .. } = engine;
-        let removal = Removal::Evicted.command(config);
-        let evicted = keyspace.evict(
-            victims,
-            now_ms,
-            Demand { bytes, steps: budget, bar },
-            |slot| may_remove(locks, &facts.routing, slot),
-            |db, key| {
-                log.append_in(log.change_of(key), db, |bytes| {
-                    write_command(bytes, [removal, key]);
-                    1
-                });
-            },
-        );
-        facts.totals.evicted += evicted.keys;
-        let freed = before - keyspace.used_memory();
+        let demand = Demand { bytes, steps: budget, bar };
+        let evicted = engine.evict(victims, now_ms, demand, |slot| locks.is_held(slot));
+        let freed = before - engine.keyspace.used_memory();
         let is_enough = freed >= wanted;
         self.waits_for = (is_enough && wanted < excess).then_some(elsewhere.used);
         self.has_no_victims = evicted.found_none;

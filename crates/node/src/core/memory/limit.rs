@@ -100,7 +100,7 @@ impl Core {
     pub(crate) fn look_at_memory(&mut self) {
         let limit = self.engine.settings.maxmemory;
         self.engine.keyspace.follow_time();
-        self.engine.facts.room = (limit != 0).then(|| self.room_to_reserve(limit));
+        self.engine.set_room((limit != 0).then(|| self.room_to_reserve(limit)));
         if limit == 0
             && !self.engine.gates.out_of_memory
             && !self.system_is_short
@@ -117,7 +117,7 @@ impl Core {
             let is_heard = self.pass_on_eviction();
             self.eviction.handle_heard(is_heard);
         }
-        self.engine.gates.out_of_memory = self.system_is_short || room.is_full;
+        self.engine.set_out_of_memory(self.system_is_short || room.is_full);
     }
 
     /// Returns how many bytes a command may take at once. Where keys are evicted, half of the limit can be made free.

@@ -55,16 +55,17 @@ impl Core {
 
     /// Passes on what commands have asked of the shell and of the control plane.
     pub(crate) fn pass_on_requests(&mut self) {
-        if let us @ 1.. = std::mem::take(&mut self.engine.facts.sleep_us) {
+        let requests = self.engine.take_requests();
+        if let us @ 1.. = requests.sleep_us {
             self.outputs.push_back(Output::Sleep(us));
         }
-        if std::mem::take(&mut self.engine.facts.has_changed_libraries) {
+        if requests.has_changed_libraries {
             self.tell(crate::control::ToAdmin::LibrariesChanged);
         }
-        if std::mem::take(&mut self.engine.facts.has_changed_definitions) {
+        if requests.has_changed_definitions {
             self.tell(crate::control::ToAdmin::DefinitionsChanged);
         }
-        if std::mem::take(&mut self.engine.facts.changes_replication_id) {
+        if requests.changes_replication_id {
             self.tell(ToReplication::ChangeReplicationId);
         }
     }

@@ -13,7 +13,6 @@ use crate::control::ToReplication;
 use crate::core::Core;
 use commands::dump::value;
 use config::MaxmemoryPolicy;
-use engine::Engine;
 use keyspace::{Bulk, Form, NewValue, Place};
 use rdb::file::{Content, Usage};
 pub use rdb::MAX_STRING;
@@ -193,7 +192,7 @@ impl Core {
             self.engine.break_snapshot();
             if keys_here == KeysHere::Go {
                 self.engine.keyspace.flush_all();
-                self.engine.facts.hot_keys.reset(self.engine.now.unix_us);
+                self.engine.reset_hot_keys();
             }
             loading.reader.feed(bytes);
         }
@@ -203,11 +202,12 @@ impl Core {
 
     /// Stores entries until the budget is used up, or they are.
     fn store_entries(&mut self, loading: &mut Loading, budget: &mut usize) -> Result<(), LoadError> {
-        let Engine { keyspace, settings, config, now, .. } = &mut self.engine;
+        let (settings, config) = (self.engine.settings(), self.engine.config());
         let limits = Limits { string_bytes: MAX_STRING, ..value::limits(&settings.types, config) };
-        let keyspace::Setup { hash_seed, databases, .. } = keyspace.setup();
-        let (policy, now_ms) = (config.maxmemory_policy(), now.unix_ms());
-        let mut store = Store { keys: Bulk::new(keyspace), databases, policy, now_ms, expired: 0 };
+        let keyspace::Setup { hash_seed, databases, .. } = self.engine.keyspace.setup();
+        let (policy, now_ms) = (config.maxmemory_policy(), self.engine.now().unix_ms());
+        let mut store =
+            Store { keys: Bulk::new(&mut self.engine.keyspace), databases, policy, now_ms, expired: 0 };
         if matches!(loading.keys_here, KeysHere::None | KeysHere::Go) {
             store.keys.ignore_repetitions(commands::debug::are_same);
         }

@@ -11,7 +11,6 @@
 use crate::control::ToReplication;
 use crate::core::Core;
 use cluster::RoutingMap;
-use engine::Engine;
 use slot::{Slot, SlotSet};
 
 /// Keys in one UNLINK.
@@ -23,7 +22,7 @@ impl Core {
     /// Tells client-side caches of this core's slots whose writes the node will not see under a new routing map. The new owner
     /// may take writes long before the keys here are removed.
     pub(crate) fn invalidate_lost_slots(&mut self, new: &RoutingMap) {
-        let Engine { facts, effects, .. } = &mut self.engine;
+        let facts = &self.engine.facts;
         let caches = &facts.node.audience.caches;
         let Some(old) = facts.routing.as_deref().filter(|_| caches.clients() > 0) else { return };
         let follows = |map: &RoutingMap, slot: Slot| map.mine.contains(slot) || map.replicates(slot);
@@ -31,26 +30,17 @@ impl Core {
             |slot: &Slot| self.homes.of(*slot) == self.id && follows(old, *slot) && !follows(new, *slot);
         let lost: SlotSet = Slot::all().filter(is_lost).collect();
         if !lost.is_empty() {
-            caches.invalidate_slots(&lost, &mut effects.pushes);
-            caches.invalidate_prefixes(&lost, &mut effects.pushes);
+            self.engine.invalidate_slots(&lost);
+            self.engine.invalidate_prefixes(&lost);
         }
     }
 
     /// Removes all keys of these slots. None of them may be lent.
     pub(crate) fn drop_slots(&mut self, slots: &SlotSet) {
-        self.engine.before_removals();
-        let Engine { keyspace, log, facts, effects, .. } = &mut self.engine;
         if self.id == 0 {
-            facts.node.audience.caches.invalidate_slots(slots, &mut effects.pushes);
+            self.engine.invalidate_slots(slots);
         }
-        for slot in slots.iter() {
-            match log.wanted {
-                true => keyspace.drop_slot_for_naming(slot),
-                false => keyspace.drop_slot(slot),
-            }
-        }
-        facts.hot_keys.retain(|_, name| !slots.contains(slot::slot_of(name)));
-        self.engine.after_removals();
+        self.engine.drop_slots(slots);
     }
 
     /// Logs all removals that are left, if rule 1 or 2 asks for it.
@@ -77,13 +67,7 @@ impl Core {
     }
 
     fn log_removals(&mut self) {
-        let Engine { keyspace, log, facts, .. } = &mut self.engine;
-        keyspace.name_dropped(facts.node.scale.of(KEYS), |db, keys| {
-            log.append(db, |bytes| {
-                commands::write_command(bytes, [&[&b"UNLINK"[..]], keys].concat());
-                1
-            })
-        });
+        self.engine.log_dropped_keys(self.engine.facts.node.scale.of(KEYS));
     }
 
     /// At the seal: answers those who wait until all removals are logged.

@@ -33,7 +33,7 @@ impl Core {
     #[cold]
     pub(crate) fn note_own_keys(&mut self, db: u16, found: &Found, args: Args<'_>) {
         let Some((_, row)) = found.row else { return };
-        match self.engine.last_transaction.take().filter(|_| row.has(Trait::EndsTransaction)) {
+        match self.engine.take_last_transaction().filter(|_| row.has(Trait::EndsTransaction)) {
             Some(transaction) => transaction.for_each(db, |db, row, args| self.note_keys(db, row, args)),
             None => self.note_keys(db, row, args),
         }

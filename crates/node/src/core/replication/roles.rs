@@ -92,7 +92,7 @@ impl Core {
     }
 
     fn apply_facts(&mut self, version: u64, facts: Arc<ReplicationFacts>) {
-        self.engine.facts.replication = facts;
+        self.engine.set_replication(facts);
         self.roles.applied.push(version);
         self.reports.note_applied(&self.engine.facts, Some(version));
         self.set_gates();
@@ -168,8 +168,7 @@ impl Core {
         // An AOF that is turned off ends only when it has all earlier changes.
         let has_aof = self.engine.config.appendonly() || facts.persistence.journal.is_some();
         let replies_wait = facts.sync.periods.stage() != Stage::Off || has_aof;
-        self.engine.log.keep_slot_numbers(replies_wait && !role.follows());
-        self.engine.gates = Gates {
+        let gates = Gates {
             sync,
             plain: self.plain_gate(),
             disk: facts.persistence.refusal(&self.engine.config).filter(|_| role.is_primary()),
@@ -199,6 +198,8 @@ impl Core {
                 || !role.follows() && facts.persistence.holds_writes(&self.engine.config),
             ..before
         };
+        self.engine.set_gates(gates);
+        self.engine.log.keep_slot_numbers(replies_wait && !role.follows());
         self.roles.takes_own_keys = role.follows() && !is_read_only;
         let waited_for_load = matches!(before.loading, Loading::Since(_) | Loading::Over)
             && before.loading != self.engine.gates.loading;
@@ -218,7 +219,7 @@ impl Core {
 
     /// Tells whether the cluster bus keeps up with what clients publish.
     pub fn set_bus_load(&mut self, load: BusLoad) {
-        if std::mem::replace(&mut self.engine.gates.bus, load) > load {
+        if self.engine.set_bus_load(load) > load {
             self.wake(Event::GateOpened);
             self.run_ready();
         }
@@ -226,8 +227,7 @@ impl Core {
 
     /// Has writes wait until the core has applied this version of the routing map. Looked at when the next turn begins.
     pub fn set_routing_for_writes(&mut self, version: u64) {
-        self.roles.has_new_lease |=
-            std::mem::replace(&mut self.engine.facts.routing_for_writes, version) != version;
+        self.roles.has_new_lease |= self.engine.set_routing_for_writes(version);
     }
 
     /// Returns whether this core takes its node for a replica.

@@ -1,0 +1,48 @@
+//! The steps of search that run between commands: building and tidying indexes, and the jobs of queries.
+
+use crate::Engine;
+use commands::indexing::{Job, Step, Task};
+
+impl Engine {
+    /// Adds some existing keys to an index that is being built.
+    pub fn scan_for_indexes(&mut self, budget: usize) {
+        self.facts.indexes.scan_some(&self.keyspace, budget);
+    }
+
+    /// Brings the indexes up to date with the keys, and does some of their background work. Returns whether there was such work.
+    pub fn tidy_indexes(&mut self, budget: usize) -> bool {
+        let indexes = &mut self.facts.indexes;
+        indexes.catch_up(&mut self.keyspace);
+        let has_work = indexes.has_work();
+        if has_work {
+            indexes.tidy(budget);
+        }
+        has_work
+    }
+
+    /// Does a step of a query's job, and logs the keys that it deletes.
+    pub fn step_search_job(&mut self, job: &mut Job, budget: usize) {
+        let deletes = matches!(job.ask().task, Task::Delete);
+        if deletes && (!self.may_expire() || self.gates.slots_held) {
+            // The tour behind this job waits or is refused, as a write has to.
+            return job.leave_undone();
+        }
+        if deletes {
+            self.look_at_audience();
+            self.before_removals();
+        }
+        let Engine { facts, keyspace, log, now, .. } = self;
+        let deleted = &mut |key: &[u8]| {
+            facts.totals.dirty += 1;
+            log.append_in(log.change_of(key), 0, |bytes| {
+                commands::write_command(bytes, [b"UNLINK", key]);
+                1
+            });
+        };
+        let (indexes, routing) = (&mut facts.indexes, facts.routing.as_deref());
+        job.step(&mut Step { indexes, keyspace, routing, now_ms: now.unix_ms(), deleted }, budget);
+        if deletes {
+            self.after_removals();
+        }
+    }
+}
