@@ -141,17 +141,19 @@ pub struct Reading {
 }
 
 /// Keys, and all that commands on them need.
+///
+/// The three public parts have interfaces of their own. The node reads and changes all others through methods (`state.rs`).
 pub struct Engine {
     /// The time of the turn.
-    pub now: Now,
+    now: Now,
     /// The configuration.
-    pub config: Arc<Config>,
+    config: Arc<Config>,
     /// Settings that nearly every command needs, read from the configuration once a version.
-    pub settings: Settings,
+    settings: Settings,
     /// The keys of this core's slots, and of those that it has borrowed.
     pub keyspace: Keyspace,
     /// Facts about the core and the node, with the core's counters.
-    pub facts: CoreFacts,
+    facts: CoreFacts,
     /// Measures how long commands take.
     pub stopwatch: Stopwatch,
     /// Which commands are looked at more closely.
@@ -161,13 +163,13 @@ pub struct Engine {
     /// The changes that commands made, for replicas.
     pub log: CoreLog,
     /// Gates that may be shut for a command, whatever its keys.
-    pub gates: Gates,
+    gates: Gates,
     /// In a cluster: the slots that are served without a closer look.
     served: Option<Box<SlotSet>>,
     /// A source of randomness.
     random: Random,
     /// The changes of the command that is running.
-    pub effects: Effects,
+    effects: Effects,
     /// Who listens to what.
     audience: Arc<Audience>,
     /// What this core writes of a snapshot.

@@ -62,9 +62,9 @@ impl Engine {
         !pushes.is_empty()
     }
 
-    /// Adds a push behind those that commands have made.
-    pub fn add_push(&mut self, push: Arc<Push>) {
-        self.effects.pushes.push(push);
+    /// Adds pushes behind those that commands have made.
+    pub fn add_pushes(&mut self, pushes: impl IntoIterator<Item = Arc<Push>>) {
+        self.effects.pushes.extend(pushes);
     }
 
     /// Invalidates tracked keys while there are more than `tracking-table-max-keys`.

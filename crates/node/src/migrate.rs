@@ -349,7 +349,7 @@ impl Moving {
         if deletes && (cx.writes_wait || !cx.searches.lets_keys_leave()) {
             return Action::Wait(Wait::In(Queue::Gate));
         }
-        if deletes && cx.engine.facts.replication.is_replica {
+        if deletes && cx.engine.facts().replication.is_replica {
             (self.stage, deletes) = (Stage::Release(Err(CommandError::ReadOnly)), false);
         }
         let (mut holds, mut command, mut db) = (Vec::new(), vec![&b"DEL"[..]], None);
@@ -382,7 +382,7 @@ impl Moving {
 
 /// Returns a key as it is to be sent, if it exists. The payload of a huge value is left empty.
 fn parcel_of(engine: &Engine, db: u16, key: &Key<'_>) -> Option<Parcel> {
-    let now_ms = engine.now.unix_ms();
+    let now_ms = engine.now().unix_ms();
     let entry = engine.keyspace.find(db, key.place, key.bytes)?;
     if entry.expiry().is_some_and(|at| at < now_ms) {
         return None;

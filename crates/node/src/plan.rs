@@ -178,7 +178,9 @@ impl Planner<'_> {
         let (keys, plan) = match place {
             Plan::Run => (KeysAre::Here, Plan::Queue),
             Plan::Detour(Detour::Travel(_)) => (place.keys(), place),
-            Plan::Detour(Detour::Wait(_)) if self.engine.gates.busy_script.is_none() => (place.keys(), place),
+            Plan::Detour(Detour::Wait(_)) if self.engine.gates().busy_script.is_none() => {
+                (place.keys(), place)
+            }
             // EXEC will look for keys of several slots.
             _ => (KeysAre::NotSought, Plan::Queue),
         };
@@ -238,7 +240,7 @@ impl Planner<'_> {
     pub fn listens(&self, session: &Session) -> bool {
         !self.all_held
             && !session.may_publish
-            && !self.engine.facts.node.client_cores.is_only_reader(self.here())
+            && !self.engine.facts().node.client_cores.is_only_reader(self.here())
     }
 
     #[inline]

@@ -179,7 +179,7 @@ impl Searches {
 
     /// Asks the cores and the nodes of the next wave of a query.
     fn begin_wave(&mut self, mut running: Running, engine: &Engine, homes: &Homes) {
-        let (keyspace::Setup { core, cores, .. }, now_ms) = (engine.keyspace.setup(), engine.now.unix_ms());
+        let (keyspace::Setup { core, cores, .. }, now_ms) = (engine.keyspace.setup(), engine.now().unix_ms());
         let Running { batch, query } = &mut running;
         let Wave { here, others } =
             query.begin_wave(self.queries.owners(engine), batch.commands.args(batch.next), now_ms);
@@ -203,7 +203,7 @@ impl Searches {
 
     /// Goes on with a query whose wave has all answers.
     fn end_wave(&mut self, mut running: Running, engine: &Engine, homes: &Homes) {
-        match running.query.end_wave(&engine.facts.node.definitions, engine.now.unix_ms()) {
+        match running.query.end_wave(&engine.facts().node.definitions, engine.now().unix_ms()) {
             Next::Wave => self.begin_wave(running, engine, homes),
             Next::Rest => self.queries.rest(running, engine),
             Next::Reply => self.actions.push_back(Action::Reply(running.batch, running.query)),

@@ -96,7 +96,7 @@ impl Core {
         }
         let Some((db, huge)) = self.engine.walk_on() else { return false };
         // Whoever needs all keys waits until no core has a busy key. Among many huge values, that moment would never come.
-        let is_in_demand = self.busy.is_in_demand(self.engine.now.unix_ms());
+        let is_in_demand = self.busy.is_in_demand(self.engine.now().unix_ms());
         for key in huge {
             let slot = slot::slot_of(&key);
             let hurries = is_in_demand && self.engine.is_soon_written(db, &key);

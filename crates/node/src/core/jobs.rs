@@ -132,8 +132,8 @@ impl Core {
 
     fn restore_some(&mut self, batch: Box<Batch>, mut restoring: Restoring) {
         let (args, engine) = (batch.commands.args(batch.next), &self.engine);
-        let limits = limits_for(&batch.session, &engine.settings.types, &engine.config);
-        match restoring.step(args, engine.effects.wanted, &limits, STEP) {
+        let limits = limits_for(&batch.session, &engine.settings().types, engine.config());
+        match restoring.step(args, engine.effects().wanted, &limits, STEP) {
             None => self.continue_later(batch, Work::Restore(restoring)),
             Some(restored) => self.run_again(batch, Work::Restored(restored)),
         }

@@ -19,7 +19,7 @@ impl Core {
 
     /// Takes the next step of a MIGRATE.
     pub(super) fn migrate_some(&mut self, mut batch: Box<Batch>, mut moving: Box<Moving>) {
-        let writes_wait = self.roles.holds.are_answered() || self.engine.gates.pause.until_ms != 0;
+        let writes_wait = self.roles.holds.are_answered() || self.engine.gates().pause.until_ms != 0;
         let Core { id, homes, locks, engine, busy, searches, migrations, .. } = self;
         let mut cx = Context { core: *id, homes, locks, engine, busy, searches, migrations, writes_wait };
         let action = moving.step(&mut cx, &batch);

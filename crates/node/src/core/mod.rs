@@ -266,7 +266,7 @@ impl Core {
             cluster_cache: ClusterCache::default(),
             loading: None,
         };
-        core.reports.note_applied(&core.engine.facts, None);
+        core.reports.note_applied(core.engine.facts(), None);
         core.set_gates();
         core.review_eviction();
         core
@@ -284,12 +284,12 @@ impl Core {
 
     /// Returns what this core knows of the node and of itself.
     pub fn facts(&self) -> &commands::facts::CoreFacts {
-        &self.engine.facts
+        self.engine.facts()
     }
 
     /// The time of its turn.
     pub fn now(&self) -> Now {
-        self.engine.now
+        self.engine.now()
     }
 
     /// Connections it has.
@@ -304,15 +304,15 @@ impl Core {
 
     /// Why a client may not connect, if it may not: `clients` are connected to the node already.
     pub fn refusal(&self, clients: u64, is_local: bool) -> Option<CommandError> {
-        if clients >= u64::from(self.engine.config.maxclients()) {
+        if clients >= u64::from(self.engine.config().maxclients()) {
             return Some(CommandError::MaxClients);
         }
-        (self.engine.config.is_protected() && !is_local).then_some(CommandError::ProtectedMode)
+        (self.engine.config().is_protected() && !is_local).then_some(CommandError::ProtectedMode)
     }
 
     /// Returns how many changes of keys it has counted.
     pub fn changes(&self) -> u64 {
-        self.engine.facts.totals.dirty
+        self.engine.facts().totals.dirty
     }
 
     /// Returns how many commands of its clients the core has parsed.
@@ -362,7 +362,7 @@ impl Core {
         if self.plain.awaits_listeners() {
             self.look_for_listeners();
         }
-        if self.engine.gates.pause.until_ms != 0 && now.unix_ms() >= self.engine.gates.pause.until_ms {
+        if self.engine.gates().pause.until_ms != 0 && now.unix_ms() >= self.engine.gates().pause.until_ms {
             self.end_pause();
             self.run_ready();
         }
@@ -388,13 +388,13 @@ impl Core {
     ) {
         self.outdate_counters();
         self.engine.totals_mut().connections += 1;
-        let id = self.engine.facts.node.new_client_id();
-        let authenticated = !self.engine.config.users().need_login();
+        let id = self.engine.facts().node.new_client_id();
+        let authenticated = !self.engine.config().users().need_login();
         let seat = Seat { core: self.id, conn: conn.0 };
-        let core_of_port = self.engine.facts.node.core_ports.core_at(&local);
+        let core_of_port = self.engine.facts().node.core_ports.core_at(&local);
         let session =
             Session { authenticated, seat, core_of_port, ..Session::new(id, peer, local, is_local) };
-        let mut connection = Box::new(Connection::new(conn, session, self.engine.now.unix_us));
+        let mut connection = Box::new(Connection::new(conn, session, self.engine.now().unix_us));
         if let Some(error) = refusal {
             self.engine.totals_mut().connections -= 1;
             self.engine.totals_mut().rejected_connections += 1;
@@ -436,7 +436,7 @@ impl Core {
         self.engine.totals_mut().net_output += connection.in_flight as u64;
         self.engine.totals_mut().writes += 1;
         connection.end_send();
-        connection.last_us = self.engine.now.unix_us;
+        connection.last_us = self.engine.now().unix_us;
         if !connection.input.is_empty() {
             self.make_runnable(&mut connection);
         }
@@ -508,7 +508,7 @@ impl Core {
             FromControl::Informed(conn) => self.informed(conn),
             FromControl::Shipped(conn, shipped) => self.shipped(conn, shipped),
             FromControl::Config(number, config) => {
-                let has_other_users = config.users().version() != self.engine.config.users().version();
+                let has_other_users = config.users().version() != self.engine.config().users().version();
                 self.engine.set_config(config);
                 if has_other_users {
                     self.end_clients_without_rights();
@@ -737,25 +737,25 @@ impl Core {
         if let Some(map) = self.roles.pending.routing.take() {
             self.tell(ToCluster::RoutingApplied(map.version));
             self.invalidate_lost_slots(&map);
-            let was_replica = self.engine.facts.routing.as_ref().is_some_and(|old| old.is_replica);
+            let was_replica = self.engine.facts().routing.as_ref().is_some_and(|old| old.is_replica);
             if was_replica && !map.is_replica {
                 self.end_stranded_clients();
             }
-            let before = self.engine.facts.routing.clone();
+            let before = self.engine.facts().routing.clone();
             let changes_gates = was_replica != map.is_replica
-                || self.engine.facts.is_bus_stalled()
+                || self.engine.facts().is_bus_stalled()
                 || before.as_ref().is_some_and(|old| old.holds_writes != map.holds_writes);
             self.engine.set_routing(map);
-            self.reports.note_applied(&self.engine.facts, None);
+            self.reports.note_applied(self.engine.facts(), None);
             self.follow_plain_route(before.as_ref().and_then(|old| old.plain.as_ref()));
-            if changes_gates || self.engine.gates.sync != self.sync_gate() {
+            if changes_gates || self.engine.gates().sync != self.sync_gate() {
                 self.set_gates();
             }
             self.end_foreign_channels();
             self.redirect_waiters();
             self.wake(Event::KeysChangeHands);
             // Writes that are held for a failover are redirected now. The hold ends only when nodes.conf is on disk.
-            if self.roles.holds.are_in_force() || self.engine.gates.slots_held {
+            if self.roles.holds.are_in_force() || self.engine.gates().slots_held {
                 self.wake(Event::GateOpened);
             }
         }

@@ -39,7 +39,7 @@ impl Core {
             _ if is_free => Scope::Core,
             _ => Scope::NamedSlots,
         };
-        let clock = self.engine.gates.busy_script.map(|_| self.engine.now);
+        let clock = self.engine.gates().busy_script.map(|_| self.engine.now());
         CoreState { scope, busy: self.busy.all(), clock }
     }
 
@@ -120,7 +120,7 @@ impl Core {
         self.active_cores() < self.cores
             && (self.engine.has_long_script() || self.overdue_script_ms().is_some())
             && !self.engine.script_waits()
-            && self.engine.facts.node.scripts.stuck().is_none()
+            && self.engine.facts().node.scripts.stuck().is_none()
     }
 
     /// Lets other commands run, after the suspended script has ended or was rolled back.
@@ -141,7 +141,7 @@ impl Core {
     fn ask_cluster_for_script(&mut self, batch: &Batch, command: OwnedBatch, protocol: Protocol) {
         let session = Session { protocol, transaction: None, ..batch.session.clone() };
         let conn = ConnId::of_errand(0);
-        let routing = self.engine.facts.routing.clone();
+        let routing = self.engine.facts().routing.clone();
         self.tell(Box::new(ControlRequest { core: self.id, conn, session, command, routing, highest: 0 }));
     }
 
@@ -156,14 +156,15 @@ impl Core {
 
     /// Returns for how long the suspended script has run, if that is beyond `busy-reply-threshold`. A threshold of 0 is never reached.
     fn overdue_script_ms(&self) -> Option<u64> {
-        let ms = self.engine.now.unix_ms().saturating_sub(self.engine.facts.slow_script.as_ref()?.since_ms);
-        (1..=ms).contains(&self.engine.config.busy_reply_threshold()).then_some(ms)
+        let ms =
+            self.engine.now().unix_ms().saturating_sub(self.engine.facts().slow_script.as_ref()?.since_ms);
+        (1..=ms).contains(&self.engine.config().busy_reply_threshold()).then_some(ms)
     }
 
     /// Begins to answer other clients with BUSY once the script is overdue.
     fn look_at_time_of_script(&mut self) {
-        let ms = self.overdue_script_ms().filter(|_| self.engine.gates.busy_script.is_none());
-        let (Some(ms), Some(script)) = (ms, &self.engine.facts.slow_script) else { return };
+        let ms = self.overdue_script_ms().filter(|_| self.engine.gates().busy_script.is_none());
+        let (Some(ms), Some(script)) = (ms, &self.engine.facts().slow_script) else { return };
         let (kill, name) = (if script.is_function { "FUNCTION KILL" } else { "SCRIPT KILL" }, &script.name);
         let text = format!(
             "Slow script detected: still in execution after {ms} milliseconds. You can try killing the script using the \
@@ -172,7 +173,7 @@ impl Core {
         );
         let is_function = script.is_function;
         self.outputs.push_back(Output::Log(LogLevel::Warning, text));
-        self.engine.facts.node.scripts.set_stuck(self.id, is_function);
+        self.engine.facts().node.scripts.set_stuck(self.id, is_function);
         if self.engine.has_borrowed_keys() {
             for core in slot::ones(self.homes.holders() & !(1 << self.id)) {
                 self.send(core, Message::SlowScript(is_function));
@@ -192,9 +193,9 @@ impl Core {
     /// are back, and commands wait for these.
     #[inline]
     pub(super) fn review_slow_script(&mut self) {
-        if self.engine.gates.busy_script.is_some()
+        if self.engine.gates().busy_script.is_some()
             && self.tours.has_lent_keys()
-            && self.engine.facts.node.scripts.stuck().is_none()
+            && self.engine.facts().node.scripts.stuck().is_none()
         {
             self.engine.end_busy_replies();
         }

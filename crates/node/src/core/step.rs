@@ -239,7 +239,7 @@ impl Core {
     fn queue(&mut self, session: &mut Session, reply: &mut Reply, args: Args<'_>, found: &Found) {
         let (_, row) = found.row.expect("a planned command has a row");
         let transaction = session.transaction.as_mut().expect("it is in one");
-        if transaction.memory() > self.engine.settings.limits.max_query.min(MOST_QUEUED) {
+        if transaction.memory() > self.engine.settings().limits.max_query.min(MOST_QUEUED) {
             **transaction = Transaction::default();
             return self.engine.refuse(session, reply, found.row, &CommandError::transaction_too_long());
         }
@@ -281,7 +281,7 @@ impl Core {
             Some(work) => unreachable!("its command {work:?}: it does not run"),
             None => {}
         }
-        let now = self.engine.now;
+        let now = self.engine.now();
         if let Some(running) = batch.transaction.as_mut().filter(|running| running.has_all_keys) {
             self.engine.set_now(*running.now.get_or_insert(now));
         }
@@ -331,7 +331,7 @@ impl Core {
         let Batch { commands, session, reply, next, .. } = batch;
         let (index, row) = table().find(commands.args(*next)).expect("it was planned");
         self.engine.begin_measuring();
-        if self.engine.effects.is_monitored() && commands::monitor::is_shown(row) {
+        if self.engine.effects().is_monitored() && commands::monitor::is_shown(row) {
             self.engine.show(session.db, session, commands.args(*next));
         }
         let (mark, mode) = (reply.mark(), begin_command(session));

@@ -12,11 +12,11 @@ use std::collections::VecDeque;
 impl Core {
     /// Parks a batch until its next command has what it waits for.
     pub(super) fn park(&mut self, mut batch: Box<Batch>, wait: Wait) {
-        let is_paused = self.engine.gates.pause.until_ms != 0 || self.roles.holds.are_long();
+        let is_paused = self.engine.gates().pause.until_ms != 0 || self.roles.holds.are_long();
         batch.delay = batch.delay.max(match wait {
             Wait::In(Queue::Gate) if is_paused => Delay::Pause,
             Wait::In(Queue::Gate | Queue::Tick) | Wait::BusyKey(..) | Wait::Data => {
-                Delay::Held(Reverse(self.engine.now.unix_ms()))
+                Delay::Held(Reverse(self.engine.now().unix_ms()))
             }
             _ => Delay::Turn,
         });
@@ -48,7 +48,7 @@ impl Core {
     }
 
     pub(super) fn reports_wait(&mut self, shows_role: bool) -> bool {
-        let (applied, now_ms) = (&self.engine.facts.node.applied, self.engine.now.unix_ms());
+        let (applied, now_ms) = (&self.engine.facts().node.applied, self.engine.now().unix_ms());
         self.reports.must_wait(applied, now_ms, shows_role, self.parked.has(Queue::Report))
     }
 
@@ -72,7 +72,7 @@ impl Core {
                     // The batches are parked again, as in a pause.
                     self.wake(Event::GateOpened);
                 }
-                for batch in self.parked.take_if(Queue::Gate, |batch| batch.is_unwanted(self.engine.now)) {
+                for batch in self.parked.take_if(Queue::Gate, |batch| batch.is_unwanted(self.engine.now())) {
                     self.drop_commands(batch);
                 }
                 // At random moments, so that two cores do not close each other for ever.

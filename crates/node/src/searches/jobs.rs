@@ -86,8 +86,8 @@ impl Jobs {
 
     /// Ends the jobs whose time is over, and all of them if a script has the core for long.
     pub fn give_up(&mut self, engine: &Engine) {
-        let busy = engine.gates.busy_script;
-        let is_over = |queued: &Queued| busy.is_some() || queued.job.ask().is_over(engine.now.unix_ms());
+        let busy = engine.gates().busy_script;
+        let is_over = |queued: &Queued| busy.is_some() || queued.job.ask().is_over(engine.now().unix_ms());
         if !self.queue.iter().any(is_over) {
             return;
         }
@@ -103,8 +103,9 @@ impl Jobs {
     pub fn step(&mut self, engine: &mut Engine, locks: &mut Locks) -> bool {
         let is_open = !locks.exclusive();
         let is_untidy = is_open && self.tidy(engine);
-        let needs_slots =
-            |jobs: &Jobs, engine: &Engine| is_open && (jobs.has_any() || engine.facts.indexes.is_scanning());
+        let needs_slots = |jobs: &Jobs, engine: &Engine| {
+            is_open && (jobs.has_any() || engine.facts().indexes.is_scanning())
+        };
         if needs_slots(self, engine) {
             self.has_closed = true;
             if !locks.close() {
@@ -115,11 +116,11 @@ impl Jobs {
         if std::mem::take(&mut self.has_closed) {
             locks.open();
         }
-        if !engine.facts.indexes.is_building() {
+        if !engine.facts().indexes.is_building() {
             self.building = 0;
         }
         self.is_long |= is_open && self.building >= LONG;
-        is_open && engine.facts.indexes.has_work() || needs_slots(self, engine)
+        is_open && engine.facts().indexes.has_work() || needs_slots(self, engine)
     }
 
     /// Returns the next answer, with the wave that waits for it.
@@ -133,17 +134,17 @@ impl Jobs {
 
     /// Indexes what has changed, and frees, compacts and links a little. Returns whether there is more of that.
     fn tidy(&mut self, engine: &mut Engine) -> bool {
-        let budget = engine.facts.node.scale.of(STEP / 4);
+        let budget = engine.facts().node.scale.of(STEP / 4);
         if engine.tidy_indexes(budget) {
             self.building += budget;
         }
-        engine.facts.indexes.has_work()
+        engine.facts().indexes.has_work()
     }
 
     /// Does the short jobs and a step of a long one, or else a step of a scan. All slots of the core have to be here.
     fn step_with_slots(&mut self, engine: &mut Engine) {
-        let budget = engine.facts.node.scale.of(STEP);
-        if engine.facts.indexes.is_scanning() {
+        let budget = engine.facts().node.scale.of(STEP);
+        if engine.facts().indexes.is_scanning() {
             self.building += budget;
         }
         if self.queue.is_empty() {

@@ -33,7 +33,7 @@ impl Queries {
 
     /// Returns the slots of each node, in a cluster.
     pub fn owners(&mut self, engine: &Engine) -> &Owners {
-        engine.facts.routing.iter().for_each(|routing| self.owners.follow(routing));
+        engine.facts().routing.iter().for_each(|routing| self.owners.follow(routing));
         &self.owners
     }
 
@@ -59,13 +59,13 @@ impl Queries {
 
     /// Keeps a query between two waves.
     pub fn rest(&mut self, running: Running, engine: &Engine) {
-        self.resting.push_back((running, engine.now.unix_ms() + REST_MS, routing_version(engine)));
+        self.resting.push_back((running, engine.now().unix_ms() + REST_MS, routing_version(engine)));
     }
 
     /// Returns a query whose rest has ended. A clock that has jumped back ends it, too.
     pub fn poll_rested(&mut self, engine: &Engine) -> Option<Running> {
         let rested = self.resting.pop_front_if(|(_, until_ms, version)| {
-            !(1..=REST_MS).contains(&until_ms.saturating_sub(engine.now.unix_ms()))
+            !(1..=REST_MS).contains(&until_ms.saturating_sub(engine.now().unix_ms()))
                 || *version != routing_version(engine)
         });
         rested.map(|(running, ..)| running)
@@ -82,5 +82,5 @@ impl Queries {
 }
 
 fn routing_version(engine: &Engine) -> Option<u64> {
-    engine.facts.routing.as_ref().map(|routing| routing.version)
+    engine.facts().routing.as_ref().map(|routing| routing.version)
 }

@@ -37,7 +37,7 @@ impl Core {
 
     /// The users have changed: closes the clients that have lost their rights.
     pub(crate) fn end_clients_without_rights(&mut self) {
-        let config = &self.engine.config;
+        let config = self.engine.config();
         let has_lost = |connection: &&Connection| {
             !connection.gone
                 && !waits_for_configuration(connection)
@@ -56,10 +56,10 @@ impl Core {
     /// Whether a session that has been away has lost its rights meanwhile.
     #[inline]
     pub(crate) fn has_lost_rights(&self, session: &mut commands::Session) -> bool {
-        let users = self.engine.config.users();
+        let users = self.engine.config().users();
         session.rights_version < users.version() && {
             session.rights_version = users.version();
-            session.has_lost_rights(&self.engine.config)
+            session.has_lost_rights(self.engine.config())
         }
     }
 
@@ -74,7 +74,7 @@ impl Core {
     /// Once a second: closes clients that have not logged in within `auth-timeout`, and the oldest of them while they are more
     /// than `max-unauthenticated-clients`.
     pub(crate) fn end_strangers(&mut self) {
-        let (config, now_ms) = (&self.engine.config, self.engine.now.unix_ms());
+        let (config, now_ms) = (self.engine.config(), self.engine.now().unix_ms());
         if !config.users().need_login() {
             return;
         }
@@ -95,7 +95,7 @@ impl Core {
         strangers.sort_unstable();
         let (count, of_node) = (strangers.len() as u32, config.max_unauthenticated_clients());
         let most =
-            self.engine.facts.node.client_cores.room_for_unauthenticated(self.id, count, of_node) as usize;
+            self.engine.facts().node.client_cores.room_for_unauthenticated(self.id, count, of_node) as usize;
         let timeout_ms =
             Some(u64::from(config.auth_timeout()) * 1_000).filter(|&ms| ms != 0).unwrap_or(u64::MAX);
         let is_ended = |newer: usize, age_ms: u64| age_ms >= if newer < most { timeout_ms } else { GRACE_MS };

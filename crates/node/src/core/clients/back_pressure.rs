@@ -44,7 +44,7 @@ pub(crate) struct Held {
 impl Core {
     /// Tells whose replies wait for the AOF or for sync commit. To be called before each tick.
     pub fn set_held_replies(&mut self, conns: impl Iterator<Item = ConnId>) {
-        let now_us = self.engine.now.unix_us;
+        let now_us = self.engine.now().unix_us;
         self.held.told_us = now_us;
         for conn in conns {
             let Some(connection) = self.connections.get_mut(&conn) else { continue };
@@ -60,7 +60,7 @@ impl Core {
         if !connection.is_looked_at {
             connection.is_looked_at = true;
             self.held.clients.push(connection.id);
-            self.held.look_at_ms.get_or_insert(self.engine.now.unix_ms() + LOOK_MS);
+            self.held.look_at_ms.get_or_insert(self.engine.now().unix_ms() + LOOK_MS);
         }
     }
 
@@ -68,16 +68,16 @@ impl Core {
     /// has made room for, or because the first wait for a key is over.
     pub fn next_wait_ms(&self) -> Option<u64> {
         if !self.runnable.is_empty() {
-            return Some(self.engine.now.unix_ms());
+            return Some(self.engine.now().unix_ms());
         }
         // A core that applies a change wakes no other.
-        let reports = self.parked.has(crate::wait::Queue::Report).then(|| self.engine.now.unix_ms() + 1);
+        let reports = self.parked.has(crate::wait::Queue::Report).then(|| self.engine.now().unix_ms() + 1);
         [
             reports,
-            self.next_move_ms().map(|ms| self.engine.now.unix_ms() + ms),
+            self.next_move_ms().map(|ms| self.engine.now().unix_ms() + ms),
             self.blocked.first_deadline(),
             self.held.look_at_ms,
-            self.plain.next_look_ms(self.engine.now),
+            self.plain.next_look_ms(self.engine.now()),
         ]
         .into_iter()
         .flatten()
@@ -86,7 +86,7 @@ impl Core {
 
     /// At the beginning of a turn: asks how much has moved for those who are held back, if it is time.
     pub(crate) fn look_at_held(&mut self) {
-        if self.held.look_at_ms.is_none_or(|at| at > self.engine.now.unix_ms()) {
+        if self.held.look_at_ms.is_none_or(|at| at > self.engine.now().unix_ms()) {
             return;
         }
         let Core { held, connections, outputs, .. } = self;
@@ -100,13 +100,13 @@ impl Core {
             }
             connection.is_looked_at
         });
-        held.look_at_ms = (!held.clients.is_empty()).then_some(self.engine.now.unix_ms() + LOOK_MS);
+        held.look_at_ms = (!held.clients.is_empty()).then_some(self.engine.now().unix_ms() + LOOK_MS);
     }
 
     /// The answer to [`Output::AskMoved`]: so many bytes have come on the connection, and so many has the client taken.
     pub fn handle_moved(&mut self, conn: ConnId, received: u64, taken: u64) {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
-        let now_us = self.engine.now.unix_us;
+        let now_us = self.engine.now().unix_us;
         let before = connection.moved.replace(Moved { received, taken });
         if before != connection.moved {
             connection.last_us = now_us;
@@ -125,7 +125,7 @@ impl Core {
 
     /// Lets a client go on that cannot go on by itself, or ends it.
     fn make_room(&mut self, connection: &mut Connection) {
-        let is_patient = self.engine.now.unix_us.saturating_sub(connection.taken_us) <= PATIENCE_US;
+        let is_patient = self.engine.now().unix_us.saturating_sub(connection.taken_us) <= PATIENCE_US;
         if connection.half_closed && !is_patient {
             // Its connection is kept for its replies alone.
             self.log(LogLevel::Verbose, "Closing client that has closed and reads no replies", connection);
@@ -135,7 +135,7 @@ impl Core {
             return;
         }
         let is_at_gate =
-            matches!(connection.whereabouts, Whereabouts::Away) && self.engine.gates.wait_for_node();
+            matches!(connection.whereabouts, Whereabouts::Away) && self.engine.gates().wait_for_node();
         if is_at_gate || connection.stall.is_held(self.held.told_us) {
             return;
         }
@@ -143,8 +143,8 @@ impl Core {
             connection.input_room = 2 * connection.input.len();
             return;
         }
-        let most = match connection.session.is_admitted(self.engine.config.users()) {
-            true => REPLIES_MOST.max(self.engine.settings.output_limits.normal.hard_bytes as usize),
+        let most = match connection.session.is_admitted(self.engine.config().users()) {
+            true => REPLIES_MOST.max(self.engine.settings().output_limits.normal.hard_bytes as usize),
             // A stranger gets errors, and those are short.
             false => REPLIES_KEPT,
         };

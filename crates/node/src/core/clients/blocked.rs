@@ -59,7 +59,7 @@ impl Core {
             }
             return;
         }
-        if self.engine.effects.is_monitored() {
+        if self.engine.effects().is_monitored() {
             self.engine.show(batch.session.db, &batch.session, batch.commands.args(batch.next));
             self.pass_on(batch.session.id);
         }
@@ -163,7 +163,7 @@ impl Core {
 
     /// Ends the waits whose time is over, and has those tried again that are due.
     pub(crate) fn end_waits(&mut self) {
-        while let Some(conn) = self.blocked.poll_timed_out(self.engine.now.unix_ms()) {
+        while let Some(conn) = self.blocked.poll_timed_out(self.engine.now().unix_ms()) {
             if self.puts_off_timeout(conn) {
                 continue;
             }
@@ -171,7 +171,7 @@ impl Core {
                 self.end_wait(batch, Ending::Timeout);
             }
         }
-        while let Some(conn) = self.blocked.poll_retry(self.engine.now.unix_ms()) {
+        while let Some(conn) = self.blocked.poll_retry(self.engine.now().unix_ms()) {
             let Some(Whereabouts::Blocked(batch)) = self.connections.get(&conn).map(|one| &one.whereabouts)
             else {
                 continue;
@@ -382,7 +382,7 @@ impl Core {
     fn entry_of(&self, key: &WaitedKey) -> Option<keyspace::Entry<'_>> {
         let place = self.engine.keyspace.locate(&key.key);
         let entry = self.engine.keyspace.find(key.db, place, &key.key)?;
-        let is_live = entry.expiry().is_none_or(|expiry| expiry >= self.engine.now.unix_ms());
+        let is_live = entry.expiry().is_none_or(|expiry| expiry >= self.engine.now().unix_ms());
         is_live.then_some(entry)
     }
 

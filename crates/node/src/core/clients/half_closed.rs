@@ -93,7 +93,7 @@ impl Core {
     /// Has all cores give up on the closed clients of this one, if these keep new clients out or have much of `maxclients`.
     /// A new client may be the one that ends the pause, or the replica for which writes wait.
     pub(crate) fn look_for_abandoned(&mut self) {
-        let share = self.engine.config.maxclients() as usize / self.homes.holders().count_ones() as usize;
+        let share = self.engine.config().maxclients() as usize / self.homes.holders().count_ones() as usize;
         if !self.accept_paused && self.lingering <= share / 4 {
             return;
         }

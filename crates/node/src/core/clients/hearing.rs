@@ -127,7 +127,7 @@ impl Core {
                 false => self.send(core, Message::Read(number)),
             }
         }
-        let since_ms = self.engine.now.unix_ms();
+        let since_ms = self.engine.now().unix_ms();
         self.hearing.rounds.push(Round { number, unread, since_ms, batches });
     }
 
@@ -149,7 +149,7 @@ impl Core {
 
     /// Lets commands go on that have waited for [`PATIENCE_MS`].
     pub(crate) fn end_long_rounds(&mut self) {
-        let now_ms = self.engine.now.unix_ms();
+        let now_ms = self.engine.now().unix_ms();
         let rounds = &mut self.hearing.rounds;
         let long = rounds.extract_if(.., |round| now_ms.saturating_sub(round.since_ms) >= PATIENCE_MS);
         let batches = long.flat_map(|round| round.batches).collect();

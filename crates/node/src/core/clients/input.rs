@@ -61,7 +61,7 @@ impl Core {
         let Some(mut connection) = self.connections.remove(&conn) else {
             return self.relocation.handle_received(conn, bytes);
         };
-        connection.last_us = self.engine.now.unix_us;
+        connection.last_us = self.engine.now().unix_us;
         if connection.gone || connection.close_after_replies {
             self.put_back(connection);
             return;
@@ -81,7 +81,7 @@ impl Core {
     /// The buffer asked for by [`Output::ReceiveBig`] is full.
     pub fn handle_big_received(&mut self, conn: ConnId, buffer: Vec<u8>) {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
-        connection.last_us = self.engine.now.unix_us;
+        connection.last_us = self.engine.now().unix_us;
         if let Some(big) = connection.big.take() {
             self.engine.totals_mut().net_input += big.whole as u64;
             connection.partial.big_received(buffer);
@@ -116,7 +116,7 @@ impl Core {
             self.push_behind_reply(connection);
             self.push_unsent(connection);
         }
-        let mut limits = self.engine.settings.limits.clone();
+        let mut limits = self.engine.settings().limits.clone();
         let mut scratch = std::mem::take(&mut self.scratch);
         if connection.out.is_empty() {
             connection.out.reuse(self.spare.take(connection.last_sent));
@@ -135,7 +135,7 @@ impl Core {
                 self.make_runnable(connection);
                 break;
             }
-            limits.authenticated = connection.session.is_admitted(self.engine.config.users());
+            limits.authenticated = connection.session.is_admitted(self.engine.config().users());
             limits.batch_args = share.args;
             let rest = &bytes[done..];
             scratch.batch.clear();
@@ -222,7 +222,7 @@ impl Core {
             let Some(big) = connection.big.as_mut().filter(|big| !big.asked) else { continue };
             big.asked = true;
             let (received, whole) = (std::mem::take(&mut big.buffer), big.whole);
-            if self.engine.settings.maxmemory_clients != 0 {
+            if self.engine.settings().maxmemory_clients != 0 {
                 self.clients.count(connection);
             }
             match received.capacity() >= whole {
@@ -395,14 +395,14 @@ impl Core {
         }
         if waiting > 0 && connection.is_held_back() {
             self.hold_back(connection);
-            if !connection.is_ready() && waiting > self.engine.settings.limits.max_query {
+            if !connection.is_ready() && waiting > self.engine.settings().limits.max_query {
                 self.log(LogLevel::Warning, QUERY_TOO_LONG, connection);
                 return self.end_connection(connection);
             }
         }
-        let limit = self.engine.settings.output_limit_of(&connection.session);
+        let limit = self.engine.settings().output_limit_of(&connection.session);
         let unsent = connection.output_bytes() as u64;
-        let now_ms = self.engine.now.unix_ms();
+        let now_ms = self.engine.now().unix_ms();
         let above_soft = limit.soft_bytes != 0 && unsent >= limit.soft_bytes;
         let since = *connection.above_soft_since_ms.get_or_insert(now_ms);
         if !above_soft {

@@ -134,7 +134,7 @@ impl Clients for ClientsHere<'_> {
 impl Core {
     /// Returns the configuration in force on this core.
     pub fn config(&self) -> &config::Config {
-        &self.engine.config
+        self.engine.config()
     }
 
     /// The client that has just been accepted has come by TLS.

@@ -71,7 +71,7 @@ pub enum Leaver {
 impl Core {
     /// Returns where the clients of the plain port are served.
     pub fn route(&self) -> Route {
-        match self.engine.facts.plain_route() {
+        match self.engine.facts().plain_route() {
             Some(PlainRoute::Here(_)) => Route::Here,
             Some(PlainRoute::At(host, port)) => Route::At(host.clone(), *port),
             Some(PlainRoute::SeveralShards) => Route::Refused,
@@ -92,8 +92,8 @@ impl Core {
     /// The client that has just been accepted has come to a plain port.
     pub fn handle_plain(&mut self, conn: ConnId) {
         self.connections.get_mut(&conn).into_iter().for_each(|connection| connection.session.is_plain = true);
-        if self.engine.gates.plain == PlainGate::Away {
-            self.plain.note_leaving(conn, self.engine.now);
+        if self.engine.gates().plain == PlainGate::Away {
+            self.plain.note_leaving(conn, self.engine.now());
         }
     }
 
@@ -140,14 +140,14 @@ impl Core {
 
     /// Gives up the clients that can leave now (rule 2). To be called when the turn's outputs are done. It may make new ones.
     pub fn take_leavers(&mut self) -> Vec<Leaver> {
-        let (mut leavers, now_ms) = (Vec::new(), self.engine.now.unix_ms());
+        let (mut leavers, now_ms) = (Vec::new(), self.engine.now().unix_ms());
         for (conn, since_ms) in std::mem::take(&mut self.plain.leaving) {
             let is_open = |connection: &Connection| !connection.gone && !connection.close_after_replies;
             let Some(connection) = self.connections.get(&conn).filter(|connection| is_open(connection))
             else {
                 continue;
             };
-            let is_late = now_ms.saturating_sub(since_ms) > self.engine.config.plain_patience_ms();
+            let is_late = now_ms.saturating_sub(since_ms) > self.engine.config().plain_patience_ms();
             let is_long = connection.query_bytes() > MOST_CARRIED;
             let is_ready = self.is_ready_to_leave(connection);
             if !is_ready && !is_late && !is_long {
@@ -175,7 +175,7 @@ impl Core {
                 self.put_back(connection);
             }
         }
-        if self.engine.gates.plain == PlainGate::Away {
+        if self.engine.gates().plain == PlainGate::Away {
             let Plain { announced, leaving, .. } = &mut self.plain;
             let before = announced.len();
             announced.retain(|conn| leaving.contains_key(conn));
@@ -206,7 +206,7 @@ impl Core {
         }
         connection.partial.write_whole(connection.input.as_slice(), &mut input);
         // Another client has named this one by its id.
-        let state = carried::state_of(session, &self.engine.config).filter(|_| !connection.is_pinned)?;
+        let state = carried::state_of(session, self.engine.config()).filter(|_| !connection.is_pinned)?;
         let (listens, is_new) = (session.is_subscribed(), session.last_command == Table::NO_COMMAND);
         (state.len() + input.len() <= MOST_CARRIED).then_some(Account {
             state,
@@ -220,7 +220,7 @@ impl Core {
     /// Returns whether a client is one of a plain port, and is not served here.
     #[inline]
     pub(crate) fn must_leave(&self, session: &Session) -> bool {
-        session.is_plain && self.engine.gates.plain == PlainGate::Away
+        session.is_plain && self.engine.gates().plain == PlainGate::Away
     }
 
     /// Keeps a batch at its connection, for the account. A command that waits for a key keeps the rest of its time.
@@ -231,7 +231,8 @@ impl Core {
         if let Some(wait) = batch.wait.take() {
             self.blocked.remove_times(batch.conn, &wait);
             self.leave_queues(batch.conn, &wait);
-            let left = wait.until_ms.map(|until_ms| wait.timeout.until(until_ms, self.engine.now.unix_ms()));
+            let left =
+                wait.until_ms.map(|until_ms| wait.timeout.until(until_ms, self.engine.now().unix_ms()));
             replace_arguments(&mut batch, left.as_slice());
         }
         let mut connection =
@@ -243,7 +244,7 @@ impl Core {
         batch.session.transaction = transaction;
         connection.out.set_protocol(connection.session.protocol);
         self.note_replies(&mut connection);
-        self.plain.note_leaving(batch.conn, self.engine.now);
+        self.plain.note_leaving(batch.conn, self.engine.now());
         connection.whereabouts = Whereabouts::Stopped(batch);
         self.put_back(connection);
     }
@@ -252,20 +253,20 @@ impl Core {
     /// way could not confirm that there is still nothing.
     pub(crate) fn puts_off_timeout(&mut self, conn: ConnId) -> bool {
         let connection =
-            self.connections.get_mut(&conn).filter(|_| self.engine.gates.plain == PlainGate::Pause);
+            self.connections.get_mut(&conn).filter(|_| self.engine.gates().plain == PlainGate::Pause);
         let Some(Whereabouts::Blocked(batch)) = connection.map(|connection| &mut connection.whereabouts)
         else {
             return false;
         };
         let Some(wait) = batch.wait.as_mut().filter(|_| batch.session.is_plain) else { return false };
-        wait.until_ms = Some(self.engine.now.unix_ms() + TICK_MS);
+        wait.until_ms = Some(self.engine.now().unix_ms() + TICK_MS);
         self.blocked.add_deadline(conn, wait.until_ms);
         true
     }
 
     /// Returns what [`engine::Gates::plain`] has to be (rule 3).
     pub(crate) fn plain_gate(&self) -> PlainGate {
-        match self.engine.facts.plain_route() {
+        match self.engine.facts().plain_route() {
             Some(PlainRoute::Here(_)) if self.roles.holds.is_of_cluster() => PlainGate::Pause,
             Some(PlainRoute::Here(_)) | None => PlainGate::Open,
             Some(_) => PlainGate::Away,
@@ -274,11 +275,11 @@ impl Core {
 
     /// After a new routing map: lets the clients leave, or lets those go on that have not left yet.
     pub(crate) fn follow_plain_route(&mut self, before: Option<&PlainRoute>) {
-        let (Some(before), Some(route)) = (before, self.engine.facts.plain_route()) else { return };
+        let (Some(before), Some(route)) = (before, self.engine.facts().plain_route()) else { return };
         let is_here = |route: &PlainRoute| matches!(route, PlainRoute::Here(_));
         let (was_here, is_here) = (is_here(before), is_here(route));
         if before != route && matches!(route, PlainRoute::At(..)) {
-            self.engine.facts.node.hand_over.forget_listeners();
+            self.engine.facts().node.hand_over.forget_listeners();
         }
         if let (PlainRoute::Here(known), true) =
             (before, is_here && before != route && !is_planted(Bug::LinksOutlastRelay))
@@ -289,7 +290,7 @@ impl Core {
             return;
         }
         let is_deposed = was_here && !self.roles.holds.is_of_cluster();
-        self.plain.deposed_below = if is_deposed { self.engine.facts.node.new_client_id() } else { 0 };
+        self.plain.deposed_below = if is_deposed { self.engine.facts().node.new_client_id() } else { 0 };
         if is_deposed || is_here {
             self.plain.announced.clear();
         }
@@ -314,14 +315,14 @@ impl Core {
             .chain(self.plain.announced.iter().copied())
             .collect::<Vec<_>>()
         {
-            self.plain.note_leaving(conn, self.engine.now);
+            self.plain.note_leaving(conn, self.engine.now());
             self.take_blocked(conn).into_iter().for_each(|batch| self.stop_batch(batch));
         }
     }
 
     /// Returns whether a client has come through a node that this primary has lost (rule 5).
     pub(crate) fn has_lost_relay(&self, session: &Session) -> bool {
-        match (&session.relay, self.engine.facts.plain_route()) {
+        match (&session.relay, self.engine.facts().plain_route()) {
             (Some(node), Some(PlainRoute::Here(primary))) => !primary.relays.contains_key(&**node),
             _ => false,
         }
@@ -341,7 +342,7 @@ impl Core {
     /// Rule 5. `before` is from the last routing map.
     fn follow_relays(&mut self, before: &PlainPrimary) {
         self.end_links_of_lost_relays();
-        let Some(PlainRoute::Here(primary)) = self.engine.facts.plain_route() else { return };
+        let Some(PlainRoute::Here(primary)) = self.engine.facts().plain_route() else { return };
         let has_changed = |node| primary.relays.get(node) != before.relays.get(node);
         let links = self.connections.values().filter(|it| it.session.is_relayed);
         self.plain
@@ -382,12 +383,12 @@ impl Core {
 
     /// Keys expire as soon as the node is a primary, which may be before it serves. Their events need the subscribers, too.
     fn are_listeners_awaited(&self) -> bool {
-        let Some(route) = self.engine.facts.plain_route() else { return false };
+        let Some(route) = self.engine.facts().plain_route() else { return false };
         let serves = matches!(route, PlainRoute::Here(_));
         let (hand_over, is_held) =
-            (&self.engine.facts.node.hand_over, self.roles.holds.are_in_force() || !serves);
+            (&self.engine.facts().node.hand_over, self.roles.holds.are_in_force() || !serves);
         (serves || !self.is_replica())
-            && hand_over.awaits_listeners(self.engine.now.unix_ms(), is_held)
+            && hand_over.awaits_listeners(self.engine.now().unix_ms(), is_held)
             && !is_planted(Bug::WritesPassListeners)
     }
 
@@ -402,14 +403,14 @@ impl Core {
 
     /// Puts the notes for a successor into the log, before the hold of writes with this number is answered.
     pub(crate) fn brief_successor(&mut self, hold: u64) {
-        if !matches!(self.engine.facts.plain_route(), Some(PlainRoute::Here(_))) {
+        if !matches!(self.engine.facts().plain_route(), Some(PlainRoute::Here(_))) {
             return;
         }
         let listens =
             |it: &&Connection| it.session.is_plain && it.session.is_subscribed() && !it.gone && !it.is_pinned;
         let listeners = self.connections.values().map(|connection| &**connection).filter(listens);
         self.plain.announced = listeners.map(|it| it.id).collect();
-        let (node, now_ms) = (&self.engine.facts.node, self.engine.now.unix_ms());
+        let (node, now_ms) = (&self.engine.facts().node, self.engine.now().unix_ms());
         for note in hand_over::notes(node, hold, (self.id, self.cores), self.plain.announced.len(), now_ms) {
             self.engine.log.append(0, |bytes| {
                 resp::write_command(bytes, [&b"ECHO"[..], &note]);

@@ -42,14 +42,14 @@ impl Core {
     /// `by` is the id of the client that has sent them; 0 if none has.
     #[inline]
     pub(crate) fn pass_on(&mut self, by: u64) {
-        if self.engine.effects.has_news() && !self.engine.has_script() {
+        if self.engine.effects().has_news() && !self.engine.has_script() {
             self.pass_on_news(by);
         }
     }
 
     /// Passes on which keys were evicted. Returns whether any client hears of it.
     pub(crate) fn pass_on_eviction(&mut self) -> bool {
-        if !self.engine.effects.has_news() {
+        if !self.engine.effects().has_news() {
             return false;
         }
         let is_heard = self.engine.tell_evictions();
@@ -65,7 +65,7 @@ impl Core {
             return;
         }
         self.pushes.add_published(self.engine.take_published());
-        let periods = self.engine.facts.replication.sync.periods;
+        let periods = self.engine.facts().replication.sync.periods;
         for mut push in self.engine.take_pushes() {
             if periods.leads() {
                 Arc::make_mut(&mut push).period = periods.current();
@@ -166,10 +166,10 @@ impl Core {
                 pushes.iter().for_each(|push| tell_ahead(connection, push, is_far));
             }
             self.pushes.note(connection);
-            if self.engine.settings.maxmemory_clients != 0 {
+            if self.engine.settings().maxmemory_clients != 0 {
                 self.clients.count(connection);
             }
-            let limit = self.engine.settings.output_limit_of(&connection.session);
+            let limit = self.engine.settings().output_limit_of(&connection.session);
             if limit.is_reached(connection.output_bytes() as u64) {
                 too_slow.push(conn);
             }
@@ -249,11 +249,11 @@ impl Core {
 
     /// Ends subscriptions to shard channels whose slots belong to another shard, or to the successor of this node, which stops.
     pub(crate) fn end_foreign_channels(&mut self) {
-        let audience = &self.engine.facts.node.audience;
+        let audience = Arc::clone(&self.engine.facts().node.audience);
         for channel in audience.names(true, |channel| is_foreign(&self.engine, channel)) {
             for conn in audience.shard_subscribers_on(self.id, &channel) {
                 let Some(connection) = self.connections.get(&ConnId(conn)) else { continue };
-                self.engine.effects.pushes.extend(unsubscribe(&connection.session, &channel));
+                self.engine.add_pushes(unsubscribe(&connection.session, &channel));
             }
         }
     }
@@ -262,7 +262,7 @@ impl Core {
     pub(super) fn end_foreign_channels_of(&mut self, session: &Session) {
         for channel in session.subscriptions.iter().flat_map(|it| it.names(Kind::Shard)) {
             if is_foreign(&self.engine, &channel) {
-                self.engine.effects.pushes.extend(unsubscribe(session, &channel));
+                self.engine.add_pushes(unsubscribe(session, &channel));
             }
         }
     }
@@ -273,7 +273,7 @@ impl Core {
         let Some(tracker) = tracker.upgrade() else { return };
         tracker.options().is_broken = true;
         let (to, notice) = (Receivers::one(tracker.seat()), Notice::RedirectBroken(*id));
-        self.engine.add_push(Arc::new(Push::new(to, notice, u64::MAX)));
+        self.engine.add_pushes([Arc::new(Push::new(to, notice, u64::MAX))]);
         self.pass_on(0);
         self.deliver_here();
     }
@@ -294,7 +294,7 @@ impl Core {
 /// Returns whether this node does not serve a shard channel.
 fn is_foreign(engine: &Engine, channel: &[u8]) -> bool {
     let slot = slot::slot_of(channel);
-    engine.facts.routing.as_ref().is_some_and(|routing| {
+    engine.facts().routing.as_ref().is_some_and(|routing| {
         !routing.owner(slot).is_some_and(|owner| owner.is_myself)
             && !engine.serves_channels_as_replica(routing, slot)
     })

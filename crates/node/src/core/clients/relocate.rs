@@ -56,7 +56,7 @@ impl Core {
         self.relocation.handle_adopted(self.connections.len() + 1);
         self.client_ids.add(&connection, &self.connections);
         if self.must_leave(&connection.session) {
-            self.plain.note_leaving(conn, self.engine.now);
+            self.plain.note_leaving(conn, self.engine.now());
         }
         if connection.session.gets_pushes() {
             connection.whereabouts = Whereabouts::Away;
@@ -82,7 +82,7 @@ impl Core {
     /// Goes on with the move of a connection that may belong elsewhere. Returns the connection unless it has left.
     #[cold]
     pub(crate) fn relocate(&mut self, mut connection: Box<Connection>) -> Option<Box<Connection>> {
-        let now_ms = self.engine.now.unix_ms();
+        let now_ms = self.engine.now().unix_ms();
         self.push_behind_reply(&mut connection);
         self.relocation.handle_event(&mut connection, now_ms);
         if !connection.placement.is_leaving() {
@@ -128,7 +128,7 @@ impl Core {
         for from in arrivals.values() {
             self.send(from.core, Message::Move(Box::new(MoveMessage::Arrived(ConnId(from.conn)))));
         }
-        for conn in arrivals.into_keys().chain(self.relocation.poll_due(self.engine.now.unix_ms())) {
+        for conn in arrivals.into_keys().chain(self.relocation.poll_due(self.engine.now().unix_ms())) {
             self.connections.remove(&conn).into_iter().for_each(|connection| self.put_back(connection));
         }
         if !self.missed_pushes.is_empty() {
@@ -140,12 +140,12 @@ impl Core {
         self.pass_on(0);
         self.deliver_here();
         // A script or a transaction keeps its pushes until its end.
-        if self.engine.effects.pushes.is_empty() {
+        if self.engine.effects().pushes.is_empty() {
             for notice in self.missed_pushes.poll_notices(self.id, self.pushes.posts_with_waiting()) {
                 self.pushes.add(self.id, 0, notice);
             }
         }
-        let audience = &self.engine.facts.node.audience;
+        let audience = &self.engine.facts().node.audience;
         for (to, message) in
             self.missed_pushes.poll_messages((self.id, self.cores), self.pushes.posts(), audience)
         {
@@ -163,7 +163,7 @@ impl Core {
         }
         for (conn, bytes) in self.missed_pushes.kept_bytes().collect::<Vec<_>>() {
             let connection = &self.connections[&conn];
-            let limit = self.engine.settings.output_limit_of(&connection.session).hard_bytes;
+            let limit = self.engine.settings().output_limit_of(&connection.session).hard_bytes;
             if connection.gone {
                 self.missed_pushes.discard(conn);
             } else if (1..=bytes as u64).contains(&limit) {

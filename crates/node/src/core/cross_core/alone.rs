@@ -177,7 +177,7 @@ impl Core {
 
     /// All keys of the node are here, and a batch of this core may use them.
     fn has_all_keys(&mut self, mut batch: Box<Batch>) {
-        if batch.is_unwanted(self.engine.now) {
+        if batch.is_unwanted(self.engine.now()) {
             self.give_all_keys_back();
             return self.drop_commands(batch);
         }
@@ -219,7 +219,7 @@ impl Core {
 
     /// Puts the commands of a transaction in the place of EXEC, and answers it with the length of its reply.
     fn unroll(&mut self, mut batch: Box<Batch>, has_all_keys: bool) {
-        let now_ms = self.engine.now.unix_ms();
+        let now_ms = self.engine.now().unix_ms();
         self.engine.note_shown_by_exec(&mut batch.session);
         let (queued, watched) = batch.session.end_transaction();
         let queued = queued.expect("EXEC without MULTI is refused");
@@ -255,7 +255,7 @@ impl Core {
 
     /// Looks after a transaction before the batch's next command. The batch comes back if it may go on.
     pub(crate) fn go_on_in_transaction(&mut self, mut batch: Box<Batch>) -> Option<Box<Batch>> {
-        if self.engine.facts.sleep_us > 0 {
+        if self.engine.facts().sleep_us > 0 {
             // What comes behind DEBUG SLEEP finds a later time.
             batch.transaction.as_mut().expect("it runs one").now = None;
             self.park(batch, Wait::In(Queue::Tick));

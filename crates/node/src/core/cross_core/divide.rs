@@ -181,12 +181,12 @@ impl Core {
             // A monitor gets the line of each of its own commands behind the reply.
             && session.monitor.is_none()
             // While a script runs, lines for monitors wait for its end.
-            && !(self.engine.effects.is_monitored() && self.engine.has_script());
+            && !(self.engine.effects().is_monitored() && self.engine.has_script());
         if !is_plain || self.roles.holds.await_entries() {
             return (0, from);
         }
         let is_calm = self.is_calm();
-        let has_listeners = self.engine.effects.is_listening() || session.tracker.is_some();
+        let has_listeners = self.engine.effects().is_listening() || session.tracker.is_some();
         let (mut homes, mut last_script) = (0, None);
         for (i, found) in scratch.found.iter().enumerate().skip(from) {
             let (Some((index, row)), Some((at, place))) = (found.row, found.first) else { return (homes, i) };
@@ -235,11 +235,11 @@ impl Core {
         let script = Some((index, args.get(1)));
         // The core of a share knows neither the client's rights nor its cache, and shows no commands.
         let may = *last == script
-            || session.user == self.engine.settings.free_user
+            || session.user == self.engine.settings().free_user
                 && session.tracker.is_none()
-                && !self.engine.effects.is_monitored()
+                && !self.engine.effects().is_monitored()
                 // One that only reads passes a hold of writes, and the hold would wait for its entry.
-                && !self.engine.gates.hold_writes()
+                && !self.engine.gates().hold_writes()
                 && self.engine.calls_confined(row, args);
         if may {
             *last = script;
@@ -255,7 +255,7 @@ impl Core {
         args: Args<'_>,
         is_single: bool,
     ) -> Allowed {
-        let (effects, node) = (&self.engine.effects, &self.engine.facts.node);
+        let (effects, node) = (self.engine.effects(), &self.engine.facts().node);
         if effects.may_be_heard(node, session.db, row, args) {
             return Allowed::Not;
         }
@@ -326,7 +326,7 @@ impl Core {
                 .trackers
                 .extend(connection.session.tracker.iter().map(|tracker| (member, Arc::clone(tracker))));
         }
-        if self.engine.effects.is_monitored() {
+        if self.engine.effects().is_monitored() {
             self.show_divided(&connection.session, bytes, scratch, from..until);
         }
         for (i, found) in scratch.found[..until].iter().enumerate().skip(from) {
@@ -513,10 +513,10 @@ impl Core {
         for (command, slow_entry) in std::mem::take(&mut commands.slow) {
             let Member { conn, .. } = entry.members[commands.section_of(command).member as usize];
             if let Some(connection) = self.connections.get(&conn) {
-                self.engine.facts.node.command_logs.set_slow_client(
+                self.engine.facts().node.command_logs.set_slow_client(
                     slow_entry,
                     &connection.session,
-                    &self.engine.config,
+                    self.engine.config(),
                 );
             }
         }
@@ -570,7 +570,7 @@ impl Core {
         let mut replies = Replies { entry, member: at as u32, next: [usize::MAX; 64] };
         let bound =
             entry.used_shares().fold(0_usize, |sum, (_, share)| sum.saturating_add(share.size_bound()));
-        let may_be_large = bound >= self.engine.settings.large_from;
+        let may_be_large = bound >= self.engine.settings().large_from;
         for source in &entry.sources[member_commands] {
             let mark = connection.out.mark();
             match *source {
@@ -614,7 +614,7 @@ impl Core {
         };
         let cores = (0..self.cores).filter(|core| keys.contains(core));
         let parts: usize = cores.map(|core| replies.last(core).0.sent_len()).sum();
-        if parts.max(reply) >= self.engine.settings.large_from {
+        if parts.max(reply) >= self.engine.settings().large_from {
             let whole = replies.whole(keys);
             self.engine.note_sizes(session, whole.args(0), whole.args(0).sent_len(), reply);
         }

@@ -205,7 +205,7 @@ impl Core {
 
     /// At the place of a loan: locks this core's slots for it.
     pub(crate) fn lend(&mut self, loan: Arc<Loan>) {
-        if self.locks.is_closed() || self.engine.gates.busy_script.is_some() {
+        if self.locks.is_closed() || self.engine.gates().busy_script.is_some() {
             return self.answer_loan(&loan, Vec::new(), true);
         }
         match self.locks.take(loan.id, loan.slots_of(self.id)) {
@@ -314,7 +314,7 @@ impl Core {
 
     /// Runs the commands of a batch that a loan covers.
     fn run_covered(&mut self, batch: &mut Batch, until: usize, loan: &Loan) {
-        while batch.next < until && !batch.session.close && !batch.is_unwanted(self.engine.now) {
+        while batch.next < until && !batch.session.close && !batch.is_unwanted(self.engine.now()) {
             let step = self.step(batch, Holding::Slots(&loan.slots));
             if batch.transaction.is_some() && self.is_script_of_one_slot(batch) {
                 // The script is undone. At the home of its keys it may take long without stopping the other cores.

@@ -97,7 +97,7 @@ impl Core {
 
     /// Whether shares are done when it is their turn. While a script takes long, commands are refused at their places.
     fn does_shares(&self) -> bool {
-        !self.locks.is_shut() || self.engine.gates.busy_script.is_some()
+        !self.locks.is_shut() || self.engine.gates().busy_script.is_some()
     }
 
     /// Does this core's shares of all entries up to this number, which was the last one before the rings were looked at.
@@ -155,7 +155,7 @@ impl Core {
         match task {
             Task::Commands(commands) => self.run_commands(place, commands),
             Task::Lend(loan) => self.lend(loan),
-            Task::Close(closing) => match self.engine.gates.busy_script {
+            Task::Close(closing) => match self.engine.gates().busy_script {
                 Some(is_function) => {
                     self.answer_closing(closing, Some(CalledOff::BusyScript(is_function)), None)
                 }
@@ -257,7 +257,7 @@ impl Core {
     fn plan_numbered(&mut self, session: &Session, request: Request<'_>, has_slots: bool) -> Plan {
         self.engine.measure_unread();
         let Request { row, args, .. } = request;
-        if self.engine.gates.busy_script.is_some() && row.joined.is_some() && row.is_write() {
+        if self.engine.gates().busy_script.is_some() && row.joined.is_some() && row.is_write() {
             // One core must not refuse its part of a write that others do.
             return Plan::wait(Wait::Core);
         }

@@ -108,13 +108,13 @@ impl Core {
     /// A tour has this core.
     pub(crate) fn core_is_closed(&mut self, closing: Closing) {
         // The first core alone logs what a tour changes. Once it has said that writes are held, they are.
-        let gates = &self.engine.gates;
+        let gates = self.engine.gates();
         let shut = gates.hold_writes() || gates.slots_held || gates.read_only;
         let must_wait =
             self.id == 0 && closing.writes && shut || closing.is_exact && self.order.has_late_commands();
         // A busy key is being read or moved, and nobody may change it.
         let is_busy = closing.takes_keys && !self.busy.is_empty();
-        let now_ms = self.engine.now.unix_ms();
+        let now_ms = self.engine.now().unix_ms();
         match is_busy {
             true => self.busy.want_none(now_ms),
             false if closing.takes_keys && self.busy.end_want(u64::MAX) => self.wake(Event::GateOpened),
@@ -189,7 +189,7 @@ impl Core {
     /// Visits this core.
     pub(crate) fn visit(&mut self, mut tour: Box<Tour>) {
         if self.lacks_keys(&tour) {
-            match self.engine.gates.busy_script {
+            match self.engine.gates().busy_script {
                 Some(is_function) => tour.called_off = Some(CalledOff::BusyScript(is_function)),
                 None => return self.tours.hold_up(tour),
             }
@@ -241,7 +241,7 @@ impl Core {
         self.engine.look_at_audience();
         let (here, homes, locks) = (self.id, &self.homes, &self.locks);
         let owns_slot = |slot: slot::Slot| holder.unwrap_or(homes.of(slot)) == here;
-        let (mut pause, mut ended) = (self.engine.gates.pause, Vec::new());
+        let (mut pause, mut ended) = (self.engine.gates().pause, Vec::new());
         let mut clients = ClientsHere {
             connections: &mut self.connections,
             ids: &self.client_ids,
@@ -251,7 +251,7 @@ impl Core {
             unpaused: false,
             unblocked: Vec::new(),
             were_listed: Cell::new(false),
-            now: self.engine.now,
+            now: self.engine.now(),
         };
         let core = VisitedCore {
             core: self.id,
@@ -264,7 +264,7 @@ impl Core {
         let changes = self.engine.visit(handlers, core, session, args, &mut tour.gathered);
         let ClientsHere { unpaused, unblocked, were_listed, .. } = clients;
         if were_listed.get() {
-            tour.moves.note_visit(&self.engine.facts.node.client_cores);
+            tour.moves.note_visit(&self.engine.facts().node.client_cores);
         }
         self.engine.set_pause(pause);
         session.spent_ns += self.engine.stopwatch.lap();
@@ -283,7 +283,7 @@ impl Core {
 
     /// A tour has been everywhere.
     pub(crate) fn tour_is_home(&mut self, mut tour: Box<Tour>) {
-        if tour.moves.must_repeat(&self.engine.facts.node.client_cores) {
+        if tour.moves.must_repeat(&self.engine.facts().node.client_cores) {
             return self.repeat_tour(tour);
         }
         let Tour { purpose, mut gathered, mut batch, called_off, .. } = *tour;

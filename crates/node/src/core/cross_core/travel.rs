@@ -74,7 +74,7 @@ impl Core {
             if batch.work.as_ref().is_some_and(|work| work.is_under_way()) {
                 return self.go_on(batch);
             }
-            if batch.is_unwanted(self.engine.now) {
+            if batch.is_unwanted(self.engine.now()) {
                 return self.drop_commands(batch);
             }
             batch.delay.go_on();
@@ -152,7 +152,7 @@ impl Core {
         let Some(mut connection) = self.connections.remove(&batch.conn) else { return };
         connection.whereabouts = Whereabouts::Ready;
         connection.missed.clear();
-        if (connection.gone || connection.half_closed) && batch.delay.is_too_long(self.engine.now) {
+        if (connection.gone || connection.half_closed) && batch.delay.is_too_long(self.engine.now()) {
             connection.delay = batch.delay;
         }
         connection.take_replies(&mut batch);
@@ -184,12 +184,12 @@ impl Core {
             batch.session.has_read_slots &= batch.session.sees_cores_in_nodes();
         }
         // A bus that stands still outdates nothing, and its last map may name this node in place of a successor.
-        let uses_cache = self.connections.contains_key(&batch.conn) && !self.engine.facts.is_bus_stalled();
+        let uses_cache = self.connections.contains_key(&batch.conn) && !self.engine.facts().is_bus_stalled();
         let key = Key::of((index, row), &batch.session).filter(|_| uses_cache);
-        match key.and_then(|key| self.cluster_cache.look_up(key, batch.conn, &self.engine.facts.node.bus)) {
+        match key.and_then(|key| self.cluster_cache.look_up(key, batch.conn, &self.engine.facts().node.bus)) {
             None => self.ask_control(batch),
             Some(Cached::Asked(_)) => {
-                batch.asked_us = self.engine.now.unix_us;
+                batch.asked_us = self.engine.now().unix_us;
                 self.park(batch, Wait::ControlPlane);
             }
             Some(Cached::Reply(mut cached)) => {
@@ -205,13 +205,13 @@ impl Core {
 
     /// Asks the control plane about a batch's next command.
     pub(crate) fn ask_control(&mut self, mut batch: Box<Batch>) {
-        batch.asked_us = self.engine.now.unix_us;
+        batch.asked_us = self.engine.now().unix_us;
         if !self.connections.contains_key(&batch.conn) && batch.conn.inquiry().is_none() {
             return;
         }
         let mut command = OwnedBatch::new();
         command.push(batch.commands.args(batch.next));
-        let routing = self.engine.facts.routing.clone();
+        let routing = self.engine.facts().routing.clone();
         let Batch { conn, highest, ref session, .. } = *batch;
         let request =
             ControlRequest { core: self.id, conn, session: session.clone(), command, routing, highest };
@@ -256,7 +256,7 @@ impl Core {
         let is_report = shows_role || matches!(run, Some(Run::Cluster(_) | Run::Transaction(_)));
         let ends_transaction = has(Trait::EndsTransaction);
         if !has(Trait::WaitsForReplicas) {
-            let took_us = self.engine.now.unix_us.saturating_sub(batch.asked_us);
+            let took_us = self.engine.now().unix_us.saturating_sub(batch.asked_us);
             batch.session.spent_ns += took_us * 1_000;
         }
         let failed = answer.is_error_at(resp::Mark::default());

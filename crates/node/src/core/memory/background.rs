@@ -102,18 +102,18 @@ impl Core {
         self.review_eviction();
         self.engine.keyspace.age_buffers();
         self.entries.handle_tick();
-        if self.engine.facts.cron_is_paused {
-            self.engine.facts.node.stalls.note_expiry(self.id);
+        if self.engine.facts().cron_is_paused {
+            self.engine.facts().node.stalls.note_expiry(self.id);
             return self.run_ready();
         }
-        let now_ms = self.engine.now.unix_ms();
+        let now_ms = self.engine.now().unix_ms();
         if self.busy.end_want(now_ms) {
             self.wake(Event::GateOpened);
         }
         self.engine.look_at_audience();
         self.engine.forget_flushed_scripts();
         if self.id == 0 {
-            self.engine.facts.node.cursors.end_idle(now_ms);
+            self.engine.facts().node.cursors.end_idle(now_ms);
         }
         self.eviction.handle_tick();
         self.count_operations(now_ms);
@@ -155,10 +155,10 @@ impl Core {
 
     /// Does the part of a tick for which the core has to be open.
     pub(crate) fn look_after_keys(&mut self) {
-        let now_ms = self.engine.now.unix_ms();
+        let now_ms = self.engine.now().unix_ms();
         let mut is_stuck = false;
-        if self.engine.facts.active_expire {
-            match self.engine.facts.replication.is_replica {
+        if self.engine.facts().active_expire {
+            match self.engine.facts().replication.is_replica {
                 true => self.expire_own_keys(now_ms),
                 // Every key is this node's own now.
                 false => self.roles.own_keys.clear(),
@@ -173,7 +173,7 @@ impl Core {
             }
         }
         if !is_stuck {
-            self.engine.facts.node.stalls.note_expiry(self.id);
+            self.engine.facts().node.stalls.note_expiry(self.id);
         }
         self.trim_caches();
         self.engine.keyspace.look_for_big();
@@ -206,7 +206,7 @@ impl Core {
     /// Whether this core has indexes, or has to do with queries.
     #[inline]
     fn has_indexing(&self) -> bool {
-        !self.engine.facts.indexes.is_empty()
+        !self.engine.facts().indexes.is_empty()
             || !self.searches.is_empty()
             || self.engine.keyspace.has_changes()
     }
@@ -222,7 +222,7 @@ impl Core {
     fn count_operations(&mut self, now_ms: u64) {
         let passed = now_ms.saturating_sub(self.upkeep.second_ms);
         if passed >= 1_000 {
-            let commands = self.engine.facts.totals.commands;
+            let commands = self.engine.facts().totals.commands;
             let done = commands.saturating_sub(self.upkeep.commands_then);
             self.engine.totals_mut().ops_per_second = done * 1_000 / passed;
             self.upkeep.commands_then = commands;
@@ -246,7 +246,7 @@ impl Core {
 
     /// Removes expired keys and fields; goes on only while it finds many. Returns whether it has found any.
     fn expire_cycle(&mut self, now_ms: u64) -> bool {
-        let (mut steps, scale) = (0, self.engine.facts.node.scale);
+        let (mut steps, scale) = (0, self.engine.facts().node.scale);
         while steps < scale.of(EXPIRE_STEPS) {
             let progress =
                 self.engine.expire_some(now_ms, scale.of(EXPIRE_BATCH), |slot| self.locks.is_held(slot));
@@ -262,7 +262,7 @@ impl Core {
 
     /// `timeout`: closes clients that sent and took nothing for so long.
     fn end_idle_clients(&mut self) {
-        if self.engine.config.timeout() == 0 {
+        if self.engine.config().timeout() == 0 {
             return;
         }
         let idle: Vec<ConnId> =
@@ -282,8 +282,8 @@ impl Core {
     /// Whether `timeout` ends a client, as far as the core knows. Clients that wait for a key or for the end of a pause are
     /// not idle, nor are subscribers, monitors and those that become replicas.
     pub(crate) fn is_idle_too_long(&self, connection: &Connection) -> bool {
-        let timeout_us = u64::from(self.engine.config.timeout()) * 1_000_000;
-        let idle_us = self.engine.now.unix_us.saturating_sub(connection.last_us);
+        let timeout_us = u64::from(self.engine.config().timeout()) * 1_000_000;
+        let idle_us = self.engine.now().unix_us.saturating_sub(connection.last_us);
         let waits_for_client = connection.is_ready()
             && connection.session.subscriptions.is_none()
             && connection.session.monitor.is_none();
@@ -298,7 +298,7 @@ impl Core {
     /// `client-output-buffer-limit`: looks again at clients with replies above the soft limit, of which
     /// nothing is heard.
     fn end_slow_readers(&mut self) {
-        let settings = &self.engine.settings;
+        let settings = self.engine.settings();
         if settings.output_limits.has_no_soft_limit() {
             return;
         }

@@ -63,7 +63,7 @@ fn may_close(connection: &Connection) -> bool {
 impl Core {
     /// Returns whether `maxmemory-clients` is set, so that the cores have to know of each other's clients.
     pub fn has_client_limit(&self) -> bool {
-        self.engine.settings.maxmemory_clients != 0
+        self.engine.settings().maxmemory_clients != 0
     }
 
     /// Returns what the clients of this core take.
@@ -78,7 +78,8 @@ impl Core {
 
     /// At a tick: notes what the clients take by now, if a limit has to know.
     pub(crate) fn judge_clients(&mut self) {
-        let may_wait = self.engine.config.appendonly() || self.engine.facts.replication.sync.periods.leads();
+        let may_wait =
+            self.engine.config().appendonly() || self.engine.facts().replication.sync.periods.leads();
         self.clients.may_be_held = may_wait && self.has_memory_limit();
         if self.has_memory_limit() || self.has_client_limit() {
             self.measure_clients(self.clients.may_be_held);
@@ -94,7 +95,7 @@ impl Core {
             }
             (connection.counted, connection.excused) = (0, 0);
             let buffers = connection.buffers();
-            connection.stall.review(buffers, connection.last_us, self.engine.now.unix_us);
+            connection.stall.review(buffers, connection.last_us, self.engine.now().unix_us);
             self.clients.count(connection);
         }
     }
@@ -108,7 +109,7 @@ impl Core {
 
     /// Closes the greediest clients if all clients together are above the limit.
     pub(crate) fn look_at_clients(&mut self) {
-        let limit = self.engine.settings.maxmemory_clients as i64;
+        let limit = self.engine.settings().maxmemory_clients as i64;
         let excess = self.clients.here.total + self.clients.elsewhere.total - limit;
         if limit == 0 || excess <= 0 || self.clients.here.greediest == 0 {
             return;

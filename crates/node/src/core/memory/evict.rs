@@ -223,8 +223,8 @@ impl Eviction {
 
     /// Brings [`Eviction::merit`] up to date, which only other cores need.
     pub(super) fn look_at_victims(&mut self, Step { engine, locks, used, others }: &mut Step<'_>) {
-        let is_needed = *others != 0 && self.is_near(*used, engine.settings.maxmemory as i64);
-        let Some(victims) = engine.settings.victims.filter(|_| is_needed) else {
+        let is_needed = *others != 0 && self.is_near(*used, engine.settings().maxmemory as i64);
+        let Some(victims) = engine.settings().victims.filter(|_| is_needed) else {
             self.merit = None;
             return;
         };
@@ -237,7 +237,7 @@ impl Eviction {
 
     /// Tells the estimate of misses which part of `maxmemory` is this core's. Each core gets an equal share of what is free.
     pub(super) fn measure_room(&self, Step { engine, used, others, .. }: Step<'_>) {
-        let (limit, cores) = (engine.settings.maxmemory as i64, i64::from(others.count_ones()) + 1);
+        let (limit, cores) = (engine.settings().maxmemory as i64, i64::from(others.count_ones()) + 1);
         let for_keys = (engine.keyspace.used_memory() + (limit - used - self.unused) / cores).max(0);
         let in_all =
             i128::from(for_keys) * i128::from(limit) / i128::from((limit - NODE_BYTES).max(for_keys).max(1));
@@ -246,7 +246,7 @@ impl Eviction {
 
     /// Evicts keys if the node is above `maxmemory`.
     pub(super) fn make_room(&mut self, mut step: Step<'_>) -> Room {
-        let (limit, victims) = (step.engine.settings.maxmemory as i64, step.engine.settings.victims);
+        let (limit, victims) = (step.engine.settings().maxmemory as i64, step.engine.settings().victims);
         let excess = step.used + victims.map_or(0, |_| self.unused) - limit;
         let of_keys = step.engine.keyspace.used_memory();
         self.is_evicting = false;
@@ -266,27 +266,27 @@ impl Eviction {
 
     /// Evicts this core's part of `excess` bytes.
     fn evict(&mut self, Step { engine, locks, used, others }: Step<'_>, excess: i64, limit: i64) -> Room {
-        let replication = &engine.facts.replication;
+        let replication = &engine.facts().replication;
         // With sync commit, a replica has to keep what it has acknowledged.
-        let is_copy = engine.gates.sync == engine::SyncGate::Replica;
-        if replication.is_replica && (is_copy || engine.config.replica_ignore_maxmemory()) {
+        let is_copy = engine.gates().sync == engine::SyncGate::Replica;
+        if replication.is_replica && (is_copy || engine.config().replica_ignore_maxmemory()) {
             return Room::ACCEPT;
         }
-        let Some(victims) = engine.settings.victims else { return Room::REFUSE };
+        let Some(victims) = engine.settings().victims else { return Room::REFUSE };
         // While a script or a transaction runs, or writes wait, nothing may change.
-        let is_held = engine.gates.hold_writes() || engine.awaits_term();
+        let is_held = engine.gates().hold_writes() || engine.awaits_term();
         if replication.loading || is_held || engine.has_script() || locks.exclusive() {
             return Room::ACCEPT;
         }
         let (elsewhere, is_far) = (self.elsewhere, excess > limit / FAR_ABOVE);
-        let (now_ms, before) = (engine.now.unix_ms(), engine.keyspace.used_memory());
+        let (now_ms, before) = (engine.now().unix_ms(), engine.keyspace.used_memory());
         let (merit, overrun) = (self.merit.map(|(merit, _)| merit), self.overrun(used, limit));
         if engine.may_free_removed() && overrun <= 0 {
             // Flushed keys make room as soon as the snapshot has written them.
             return Room::ACCEPT;
         }
         // Victims that may be on their way are a reason to accept commands for a moment, but not to open a shut gate.
-        let may_come = self.may_miss_victims && overrun <= 0 && !engine.gates.out_of_memory;
+        let may_come = self.may_miss_victims && overrun <= 0 && !engine.gates().out_of_memory;
         if engine.keyspace.slices() == 0 {
             if elsewhere.has_victims {
                 self.leave_to_others(used);
@@ -317,7 +317,7 @@ impl Eviction {
         };
         engine.begin_measuring();
         engine.look_at_audience();
-        let tenacity = engine.config.maxmemory_eviction_tenacity();
+        let tenacity = engine.config().maxmemory_eviction_tenacity();
         let budget = match is_far {
             true if self.is_heard && overrun <= 0 => HEARD_STEPS,
             true => FAR_ABOVE_US * STEPS_IN_A_US as usize,

@@ -7,12 +7,12 @@ use commands::{LatencyEvent, Session};
 impl Core {
     /// Returns whether `maxmemory` is set, so that the cores have to know of each other.
     pub fn has_memory_limit(&self) -> bool {
-        self.engine.settings.maxmemory != 0
+        self.engine.settings().maxmemory != 0
     }
 
     /// Returns how many bytes the core uses, as far as they count for `maxmemory`.
     pub fn used_memory(&self) -> i64 {
-        let facts = &self.engine.facts;
+        let facts = self.engine.facts();
         let of_search = facts.indexes.memory() + if self.id == 0 { facts.node.cursors.memory() } else { 0 };
         let of_clients = self.client_memory().total - self.clients.excused;
         self.engine.keyspace.used_memory() + of_search as i64 + of_clients + startup_memory(self.id)
@@ -49,12 +49,12 @@ impl Core {
     /// Returns whether keys may have to be evicted soon.
     pub(crate) fn is_near_limit(&self) -> bool {
         self.has_memory_limit()
-            && self.eviction.is_near(self.used_by_node(), self.engine.settings.maxmemory as i64)
+            && self.eviction.is_near(self.used_by_node(), self.engine.settings().maxmemory as i64)
     }
 
     /// Returns whether the node is so far above its limit that eviction takes precedence over commands.
     pub(crate) fn is_far_above_limit(&self) -> bool {
-        let settings = &self.engine.settings;
+        let settings = self.engine.settings();
         settings.victims.is_some()
             && self.eviction.is_far_above(self.used_by_node(), settings.maxmemory as i64)
     }
@@ -84,8 +84,9 @@ impl Core {
 
     /// Takes the size of the process into account, once a second.
     pub(crate) fn look_at_process(&mut self) {
-        let (resident, limit) = (self.engine.facts.process.rss as i64, self.engine.settings.maxmemory as i64);
-        let facts = &self.engine.facts.replication;
+        let (resident, limit) =
+            (self.engine.facts().process.rss as i64, self.engine.settings().maxmemory as i64);
+        let facts = &self.engine.facts().replication;
         let backlog = facts.backlog.map_or(0, |(_, length)| length);
         let journal = facts.persistence.journal.as_ref().map_or(0, |journal| journal.buffered);
         // The clients of the other cores wait for the same disk and the same replicas.
@@ -98,11 +99,11 @@ impl Core {
     /// Evicts keys if the node is above `maxmemory`. Shuts the gate for commands that need memory if that is not possible,
     /// or if the system has no memory to give.
     pub(crate) fn look_at_memory(&mut self) {
-        let limit = self.engine.settings.maxmemory;
+        let limit = self.engine.settings().maxmemory;
         self.engine.keyspace.follow_time();
         self.engine.set_room((limit != 0).then(|| self.room_to_reserve(limit)));
         if limit == 0
-            && !self.engine.gates.out_of_memory
+            && !self.engine.gates().out_of_memory
             && !self.system_is_short
             && !self.eviction.is_evicting()
         {
@@ -123,7 +124,7 @@ impl Core {
     /// Returns how many bytes a command may take at once. Where keys are evicted, half of the limit can be made free.
     fn room_to_reserve(&self, limit: u64) -> u64 {
         let free = (limit as i64 - self.used_by_node()).max(0) as u64;
-        self.engine.settings.victims.map_or(free, |_| free.max(limit / 2))
+        self.engine.settings().victims.map_or(free, |_| free.max(limit / 2))
     }
 
     /// Does some of the defragmentation that eviction owes. Returns whether there is more.

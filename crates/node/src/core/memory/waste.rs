@@ -36,7 +36,7 @@ impl Waste {
     pub fn handle_resident(&mut self, resident: i64, used: i64, engine: &mut Engine) {
         let wasted = resident - used - PROCESS_BYTES;
         (self.is_much, self.lowest, self.evicted) = (wasted > used / MUCH, self.lowest.min(wasted), 0);
-        engine.keyspace.set_thrifty(self.is_much && engine.settings.maxmemory != 0);
+        engine.keyspace.set_thrifty(self.is_much && engine.settings().maxmemory != 0);
         if !self.is_much {
             return;
         }
@@ -44,14 +44,14 @@ impl Waste {
             self.lowest = wasted;
             engine.keyspace.expect_sparse_pages();
         }
-        engine.keyspace.gather_large(engine.facts.node.shell.is_sparse);
+        engine.keyspace.gather_large(engine.facts().node.shell.is_sparse);
     }
 
     /// Notes that keys of so many bytes were evicted, after which the cores use `used` bytes.
     pub fn handle_evicted(&mut self, bytes: i64, used: i64, engine: &mut Engine) {
         self.evicted += bytes;
         if self.evicted >= LOOK_AFTER_BYTES.max(engine.keyspace.used_memory() / LOOK_AFTER) {
-            let shell = engine.facts.node.shell;
+            let shell = engine.facts().node.shell;
             self.handle_resident((shell.resident_bytes)() as i64, used, engine);
             if self.is_much {
                 (shell.give_memory_back)();

@@ -164,7 +164,7 @@ impl Core {
             return false;
         }
         let Some(mut loading) = self.loading.take() else { return false };
-        let mut budget = self.engine.facts.node.scale.of(STEP);
+        let mut budget = self.engine.facts().node.scale.of(STEP);
         while budget > 0 {
             if loading.result.is_ok() {
                 loading.result = self.store_entries(&mut loading, &mut budget);

@@ -22,7 +22,7 @@ impl Core {
     /// Tells client-side caches of this core's slots whose writes the node will not see under a new routing map. The new owner
     /// may take writes long before the keys here are removed.
     pub(crate) fn invalidate_lost_slots(&mut self, new: &RoutingMap) {
-        let facts = &self.engine.facts;
+        let facts = self.engine.facts();
         let caches = &facts.node.audience.caches;
         let Some(old) = facts.routing.as_deref().filter(|_| caches.clients() > 0) else { return };
         let follows = |map: &RoutingMap, slot: Slot| map.mine.contains(slot) || map.replicates(slot);
@@ -45,7 +45,7 @@ impl Core {
 
     /// Logs all removals that are left, if rule 1 or 2 asks for it.
     pub(crate) fn log_urgent_drops(&mut self) {
-        let routing = self.engine.facts.routing.as_deref();
+        let routing = self.engine.facts().routing.as_deref();
         let is_back = |slot: Slot| {
             routing.is_some_and(|map| map.mine.contains(slot) || map.importing.contains_key(&slot))
         };
@@ -59,7 +59,8 @@ impl Core {
     /// Logs some removals. Returns whether there are more to log now.
     pub(crate) fn log_some_drops(&mut self) -> bool {
         // The removals are no part of a transaction, and wait for a reader of the log that is behind.
-        let may_log = !self.locks.exclusive() && !self.engine.has_script() && !self.engine.gates.writes_held;
+        let may_log =
+            !self.locks.exclusive() && !self.engine.has_script() && !self.engine.gates().writes_held;
         if may_log {
             (0..COMMANDS).for_each(|_| self.log_removals());
         }
@@ -67,7 +68,7 @@ impl Core {
     }
 
     fn log_removals(&mut self) {
-        self.engine.log_dropped_keys(self.engine.facts.node.scale.of(KEYS));
+        self.engine.log_dropped_keys(self.engine.facts().node.scale.of(KEYS));
     }
 
     /// At the seal: answers those who wait until all removals are logged.

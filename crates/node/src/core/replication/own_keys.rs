@@ -66,7 +66,7 @@ impl Core {
 
     /// Removes keys whose time has come.
     pub(crate) fn expire_own_keys(&mut self, now_ms: u64) {
-        let access = Access { expired: Expired::Remove, ..self.engine.settings.access };
+        let access = Access { expired: Expired::Remove, ..self.engine.settings().access };
         let mut later = Vec::new();
         for _ in 0..LOOKED_AT {
             let Some(own) = self.roles.own_keys.pop_first() else { break };

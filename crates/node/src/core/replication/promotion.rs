@@ -40,10 +40,10 @@ fn is_dotnet(session: &Session) -> bool {
 impl Core {
     /// The node has become a primary: closes the connections of clients that would not notice.
     pub(crate) fn end_stranded_clients(&mut self) {
-        if !self.engine.config.promotion_closes_dotnet_clients() {
+        if !self.engine.config().promotion_closes_dotnet_clients() {
             return;
         }
-        self.roles.promotion.at_us = Some(self.engine.now.unix_us);
+        self.roles.promotion.at_us = Some(self.engine.now().unix_us);
         let stranded =
             self.connections.values().filter(|connection| self.roles.promotion.strands(connection));
         for conn in stranded.map(|connection| connection.id).collect::<Vec<_>>() {

@@ -80,8 +80,8 @@ pub(crate) struct Roles {
 impl Core {
     /// New facts of replication.
     pub(crate) fn take_role(&mut self, version: u64, facts: Arc<ReplicationFacts>) {
-        let old = &self.engine.facts.replication;
-        if !facts.has_rules_of(old, &self.engine.config) {
+        let old = &self.engine.facts().replication;
+        if !facts.has_rules_of(old, self.engine.config()) {
             self.reports.note_rules(version);
         }
         let ends_failover = old.failover == FailoverState::InProgress && facts.failover != old.failover;
@@ -94,7 +94,7 @@ impl Core {
     fn apply_facts(&mut self, version: u64, facts: Arc<ReplicationFacts>) {
         self.engine.set_replication(facts);
         self.roles.applied.push(version);
-        self.reports.note_applied(&self.engine.facts, Some(version));
+        self.reports.note_applied(self.engine.facts(), Some(version));
         self.set_gates();
     }
 
@@ -106,17 +106,17 @@ impl Core {
     /// Applies what waited for a core of which nothing is locked or lent.
     pub(crate) fn apply_pending(&mut self) {
         if let Some((version, facts)) = self.roles.pending.role.take() {
-            let demoted = facts.is_replica && !self.engine.facts.replication.is_replica;
-            let promoted = !facts.is_replica && self.engine.facts.replication.is_replica;
+            let demoted = facts.is_replica && !self.engine.facts().replication.is_replica;
+            let promoted = !facts.is_replica && self.engine.facts().replication.is_replica;
             self.apply_facts(version, facts);
             // In a cluster, the routing map is the last to show the role.
-            if promoted && self.engine.facts.routing.is_none() {
+            if promoted && self.engine.facts().routing.is_none() {
                 self.end_stranded_clients();
             }
             if demoted {
                 self.end_waits_of_a_primary();
             }
-            if self.engine.gates.redirects {
+            if self.engine.gates().redirects {
                 self.redirect_waiters();
             }
         }
@@ -160,25 +160,25 @@ impl Core {
     /// Derives the gates from roles, settings and the length of the log.
     pub(crate) fn set_gates(&mut self) {
         self.review_listeners();
-        let (facts, settings) = (&self.engine.facts.replication, &self.engine.settings);
-        let (before, role) = (self.engine.gates, self.engine.facts.role());
-        let (now_ms, sync) = (self.engine.now.unix_ms(), self.sync_gate());
+        let (facts, settings) = (&self.engine.facts().replication, self.engine.settings());
+        let (before, role) = (*self.engine.gates(), self.engine.facts().role());
+        let (now_ms, sync) = (self.engine.now().unix_ms(), self.sync_gate());
         let is_read_only = settings.replica_read_only || sync == SyncGate::Replica;
-        let good_replicas = facts.replicas_within(self.engine.config.min_replicas_max_lag(), now_ms);
+        let good_replicas = facts.replicas_within(self.engine.config().min_replicas_max_lag(), now_ms);
         // An AOF that is turned off ends only when it has all earlier changes.
-        let has_aof = self.engine.config.appendonly() || facts.persistence.journal.is_some();
+        let has_aof = self.engine.config().appendonly() || facts.persistence.journal.is_some();
         let replies_wait = facts.sync.periods.stage() != Stage::Off || has_aof;
         let gates = Gates {
             sync,
             plain: self.plain_gate(),
-            disk: facts.persistence.refusal(&self.engine.config).filter(|_| role.is_primary()),
+            disk: facts.persistence.refusal(self.engine.config()).filter(|_| role.is_primary()),
             disk_stalls: facts.persistence.is_stalled
                 && !facts.replicas.is_empty()
                 && role.is_primary()
-                && !self.engine.config.cluster_enabled(),
+                && !self.engine.config().cluster_enabled(),
             no_replicas: role.is_primary() && good_replicas < settings.min_replicas,
             read_only: !role.is_primary() && is_read_only,
-            redirects: role.follows() && !self.engine.config.cluster_enabled(),
+            redirects: role.follows() && !self.engine.config().cluster_enabled(),
             stale: role.follows() && !facts.link_up && !settings.serve_stale_data,
             loading: match before.loading {
                 _ if !facts.loading && facts.load_is_ending => Loading::Over,
@@ -193,19 +193,19 @@ impl Core {
             writes_held: self.roles.holds.are_in_force()
                 || self.roles.log_is_long
                 || self.plain.awaits_listeners()
-                || self.engine.facts.routing.as_ref().is_some_and(|map| map.holds_writes)
-                || self.engine.facts.is_bus_stalled()
-                || !role.follows() && facts.persistence.holds_writes(&self.engine.config),
+                || self.engine.facts().routing.as_ref().is_some_and(|map| map.holds_writes)
+                || self.engine.facts().is_bus_stalled()
+                || !role.follows() && facts.persistence.holds_writes(self.engine.config()),
             ..before
         };
         self.engine.set_gates(gates);
         self.engine.log.keep_slot_numbers(replies_wait && !role.follows());
         self.roles.takes_own_keys = role.follows() && !is_read_only;
         let waited_for_load = matches!(before.loading, Loading::Since(_) | Loading::Over)
-            && before.loading != self.engine.gates.loading;
+            && before.loading != self.engine.gates().loading;
         let waited_for_sync = before.sync.lets_wait() && sync != before.sync;
-        let has_opened =
-            before.writes_held && !self.engine.gates.writes_held || before.plain != self.engine.gates.plain;
+        let has_opened = before.writes_held && !self.engine.gates().writes_held
+            || before.plain != self.engine.gates().plain;
         if has_opened || waited_for_load || waited_for_sync {
             // Commands that wait for something else, too, come back here.
             self.wake(Event::GateOpened);
@@ -232,17 +232,17 @@ impl Core {
 
     /// Returns whether this core takes its node for a replica.
     pub fn is_replica(&self) -> bool {
-        self.engine.facts.replication.is_replica
+        self.engine.facts().replication.is_replica
     }
 
     /// Returns whether this core refuses clients because data is being loaded.
     pub fn is_loading(&self) -> bool {
-        self.engine.facts.replication.loading
+        self.engine.facts().replication.loading
     }
 
     /// Holds writes back while the log waits for too long to be read.
     pub(crate) fn look_at_log(&mut self) {
-        let (kept, most) = (self.engine.log.kept(), self.engine.facts.node.scale.of(LOG_KEPT));
+        let (kept, most) = (self.engine.log.kept(), self.engine.facts().node.scale.of(LOG_KEPT));
         let is_long = self.roles.log_is_behind || kept > if self.roles.log_is_long { most / 2 } else { most };
         if is_long != self.roles.log_is_long {
             self.roles.log_is_long = is_long;
@@ -267,7 +267,7 @@ impl Core {
                 }
                 None => self.keys(),
             };
-            let (keys, changes) = (keys as u64, self.engine.facts.totals.dirty);
+            let (keys, changes) = (keys as u64, self.engine.facts().totals.dirty);
             self.tell(ToReplication::SnapshotBegins { id: cut.id, keys, changes });
         }
         if self.id == 0 && cut.keep_log {
@@ -283,7 +283,7 @@ impl Core {
                 self.engine.find(batch.commands.args(batch.next)).row.is_some_and(|(_, row)| !row.is_write())
             };
             let Session { follows_redirects, readonly, is_plain, .. } = batch.session;
-            is_plain || self.engine.gates.redirects && (follows_redirects || readonly && reads())
+            is_plain || self.engine.gates().redirects && (follows_redirects || readonly && reads())
         };
         let blocked =
             |whereabouts: &Whereabouts| matches!(whereabouts, Whereabouts::Blocked(batch) if !stays(batch));
