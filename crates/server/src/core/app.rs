@@ -686,7 +686,10 @@ impl CoreApp for App {
             }
             let used = self.exchange_memory();
             self.memory.note_tick(used);
-            self.lines.beat(io.core());
+            // A parked core may have ticks for its clients, but serves no key while the active cores are stuck.
+            if !self.core.is_parked() {
+                self.lines.beat(io.core());
+            }
             self.handshakes.handle_timer(io);
             self.follow_certificates(io, now.mono_us);
             self.lines.set_handshakes(io.core(), self.handshakes.count() as u64);
