@@ -149,10 +149,16 @@ impl Relocation {
         }
     }
 
-    /// Returns whether no connection moves, or waits to.
+    /// Returns whether a connection is leaving or arriving.
     #[inline]
-    pub fn is_empty(&self) -> bool {
-        self.moves.is_empty() && !self.has_candidates() && self.arrivals.is_empty()
+    pub(crate) fn has_moves(&self) -> bool {
+        !self.moves.is_empty() || !self.arrivals.is_empty()
+    }
+
+    /// Returns whether connections wait for their moves to begin.
+    #[inline]
+    pub(crate) fn has_candidates(&self) -> bool {
+        !self.queue.is_empty() || !self.postponed.is_empty()
     }
 
     /// Returns for how many sockets the shell has been asked. They count as this core's clients.
@@ -370,11 +376,6 @@ impl Relocation {
     #[inline]
     fn is_parked(&self) -> bool {
         self.active() & 1 << self.core == 0
-    }
-
-    #[inline]
-    fn has_candidates(&self) -> bool {
-        !self.queue.is_empty() || !self.postponed.is_empty()
     }
 
     fn is_held(&self) -> bool {

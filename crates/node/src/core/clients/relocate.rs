@@ -117,7 +117,8 @@ impl Core {
     /// Returns after how many milliseconds the moves that are under way need a turn, if there are any.
     #[inline]
     pub(crate) fn next_move_ms(&self) -> Option<u64> {
-        let has_moves = !self.relocation.is_empty() || !self.missed_pushes.is_empty();
+        let has_moves =
+            self.relocation.has_moves() || self.relocation.has_candidates() || !self.missed_pushes.is_empty();
         has_moves.then(|| if self.missed_pushes.has_news() { 0 } else { self.relocation.next_look_ms() })
     }
 
