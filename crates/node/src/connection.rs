@@ -159,6 +159,9 @@ impl Input {
     }
 }
 
+/// The connections of a core.
+pub(crate) type Connections = std::collections::HashMap<ConnId, Box<Connection>, relay::BuildIdHasher>;
+
 /// One connection.
 #[derive(Debug)]
 pub struct Connection {

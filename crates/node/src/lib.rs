@@ -21,6 +21,7 @@ pub mod message;
 mod migrate;
 mod output;
 mod parking;
+pub mod plain;
 mod plan;
 mod prefetch;
 mod presence;
@@ -41,8 +42,8 @@ pub use crate::control::{
     ToReplication, WritesHeld,
 };
 pub use crate::core::{
-    Answer, ClientMemory, Core, Elsewhere, Errand, Inquiry, KeysHere, Leaver, LoadError, LoadFormat,
-    LoadPart, LoadState, Loaded, Ran, Setup, MAX_STRING,
+    Answer, ClientMemory, Core, Elsewhere, Errand, Inquiry, KeysHere, LoadError, LoadFormat, LoadPart,
+    LoadState, Loaded, Ran, Setup, MAX_STRING,
 };
 pub use crate::migrate::{Shipment, Shipped};
 pub use crate::output::{Output, Replies};

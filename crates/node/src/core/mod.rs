@@ -42,7 +42,7 @@ mod searches;
 mod step;
 mod wait;
 
-use self::clients::{back_pressure, hearing, input, inquiry, listing, plain};
+use self::clients::{back_pressure, hearing, input, inquiry, listing};
 use self::cross_core::{divide, order};
 use self::memory::{background, client_memory, evict, waste};
 use self::replication::{errand, loading, roles};
@@ -57,6 +57,7 @@ use crate::message::{Batch, ConnId, Message};
 use crate::migrate::Migrations;
 use crate::output::{Output, Replies};
 use crate::parking::{Coordinator, Participant, COORDINATOR};
+use crate::plain::PlainClients;
 pub use crate::pushes::Post;
 use crate::pushes::Pushes;
 use crate::relocation::missed_pushes::{MissedPushes, Via};
@@ -82,7 +83,6 @@ pub use evict::Elsewhere;
 pub use inquiry::{Answer, Inquiry};
 use keyspace::Keyspace;
 pub use loading::{KeysHere, LoadError, LoadFormat, LoadPart, LoadState, Loaded, MAX_STRING};
-pub use plain::Leaver;
 use relay::BuildIdHasher;
 use resp::Segments;
 use std::collections::{HashMap, VecDeque};
@@ -151,7 +151,7 @@ pub struct Core {
     highest: u64,
     relocation: Relocation,
     missed_pushes: MissedPushes,
-    plain: plain::Plain,
+    plain: PlainClients,
     spare: SpareBuffers,
     /// Connections that began a big value in this turn.
     receiving_big: Vec<ConnId>,
@@ -246,7 +246,7 @@ impl Core {
             highest: 0,
             relocation,
             missed_pushes: MissedPushes::default(),
-            plain: plain::Plain::default(),
+            plain: PlainClients::default(),
             spare: SpareBuffers::default(),
             receiving_big: Vec::new(),
             held: back_pressure::Held::default(),
@@ -692,7 +692,7 @@ impl Core {
             let begins_relay = is_relayed && std::mem::take(&mut connection.session.begins_relay);
             return Some(Replies { conn, segments, is_awaited, shown, is_relayed, begins_relay });
         }
-        self.next_probe()
+        self.plain.poll_probe(&mut self.connections)
     }
 
     /// Runs everybody whom a release has made ready (invariant 2).

@@ -4,6 +4,7 @@ use super::Core;
 use crate::connection::Whereabouts;
 use crate::locks::Waiter;
 use crate::message::{Batch, ConnId};
+use crate::plain;
 use crate::presence::Delay;
 use crate::wait::{Event, Queue, Wait};
 use std::cmp::Reverse;
@@ -21,7 +22,9 @@ impl Core {
             _ => Delay::Turn,
         });
         match wait {
-            Wait::Data | Wait::In(Queue::Gate) if self.must_leave(&batch.session) => self.stop_batch(batch),
+            Wait::Data | Wait::In(Queue::Gate) if plain::must_leave(&self.engine, &batch.session) => {
+                self.stop_batch(batch)
+            }
             Wait::Slot(slot) => self.locks.wait(slot, batch),
             Wait::Core => self.locks.wait_for_core(Waiter::Batch(batch)),
             Wait::BusyKey(db, key) => self.busy.wait(db, &key, Waiter::Batch(batch)),

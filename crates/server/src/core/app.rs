@@ -555,7 +555,8 @@ impl App {
         let plain_ports = [self.core.config().plain_port(), self.core.config().tls_plain_port()];
         let is_plain = peer.local.is_some_and(|local| plain_ports.contains(&local.port()));
         let refusal = self.core.refusal(self.lines.connections(), is_local);
-        let refusal = refusal.or_else(|| is_plain.then(|| self.core.plain_refusal())?);
+        let refusal = refusal
+            .or_else(|| is_plain.then(|| node::plain::refusal(self.core.facts(), self.core.config()))?);
         let is_served = refusal.is_none();
         self.core.handle_accepted(
             node_conn(conn),

@@ -1,6 +1,6 @@
 //! The clients of one core, as CLIENT LIST, KILL, PAUSE see them.
 
-use crate::connection::{Connection, Whereabouts};
+use crate::connection::{Connection, Connections, Whereabouts};
 use crate::core::{BuildIdHasher, Core};
 use crate::message::ConnId;
 use commands::exec::{ClientRow, Clients};
@@ -12,8 +12,6 @@ use std::collections::HashMap;
 
 /// Bytes that a socket takes at once.
 const IN_SOCKET: usize = 16 * 1024;
-
-type Connections = HashMap<ConnId, Box<Connection>, BuildIdHasher>;
 
 /// The connections of a core by the ids of their clients. Nobody tells it of those that end or leave: they are looked for when
 /// they are half of all.

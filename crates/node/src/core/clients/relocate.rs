@@ -4,6 +4,7 @@ use crate::connection::{Connection, Whereabouts};
 use crate::core::Core;
 use crate::message::{ConnId, Message};
 use crate::output::Output;
+use crate::plain;
 use crate::relocation::missed_pushes::Via;
 use crate::relocation::{is_drained, MoveMessage, Newcomer, Relocation};
 use commands::subscribers::Seat;
@@ -55,7 +56,7 @@ impl Core {
         connection.placement = self.relocation.handle_new(&connection);
         self.relocation.handle_adopted(self.connections.len() + 1);
         self.client_ids.add(&connection, &self.connections);
-        if self.must_leave(&connection.session) {
+        if plain::must_leave(&self.engine, &connection.session) {
             self.plain.note_leaving(conn, self.engine.now());
         }
         if connection.session.gets_pushes() {
@@ -66,7 +67,7 @@ impl Core {
             self.make_runnable(&mut connection);
         }
         if self.roles.promotion.strands(&connection)
-            || self.has_lost_relay(&connection.session)
+            || plain::has_lost_relay(&self.engine, &connection.session)
             || self.has_lost_rights(&mut connection.session)
         {
             self.end_connection(&mut connection);

@@ -17,6 +17,7 @@ use crate::connection::Whereabouts;
 use crate::control::{HeldBy, ToCluster, ToReplication};
 use crate::core::Core;
 use crate::message::{Batch, Cut};
+use crate::plain;
 use crate::wait::Event;
 use commands::facts::{FailoverState, ReplicationFacts};
 use commands::{CommandError, Session};
@@ -159,7 +160,8 @@ impl Core {
 
     /// Derives the gates from roles, settings and the length of the log.
     pub(crate) fn set_gates(&mut self) {
-        self.review_listeners();
+        let is_replica = self.is_replica();
+        self.plain.review_listeners(&mut self.engine, self.roles.holds.are_in_force(), is_replica);
         let (facts, settings) = (&self.engine.facts().replication, self.engine.settings());
         let (before, role) = (*self.engine.gates(), self.engine.facts().role());
         let (now_ms, sync) = (self.engine.now().unix_ms(), self.sync_gate());
@@ -170,7 +172,7 @@ impl Core {
         let replies_wait = facts.sync.periods.stage() != Stage::Off || has_aof;
         let gates = Gates {
             sync,
-            plain: self.plain_gate(),
+            plain: plain::gate(&self.engine, self.roles.holds.is_of_cluster()),
             disk: facts.persistence.refusal(self.engine.config()).filter(|_| role.is_primary()),
             disk_stalls: facts.persistence.is_stalled
                 && !facts.replicas.is_empty()

@@ -4,7 +4,8 @@ use super::send::send;
 use super::{shell, App, Luggage};
 use crate::core::encrypted::Link;
 use crate::messages::{Dialed, ToAdmin};
-use node::{Core, Leaver};
+use node::plain::{self, Leaver};
+use node::Core;
 use relay::{Conn, Failure, MovingClient, Output, Relays};
 use runtime::data::{ConnId, Io};
 use std::any::Any;
@@ -137,7 +138,7 @@ impl App {
         if std::mem::replace(&mut self.state.relays.routing_version, map.version) != map.version {
             self.state.relays.all.set_node(map.nodes[0].id.as_bytes());
             self.state.relays.all.set_route(
-                self.core.route(),
+                plain::route(self.core.facts()),
                 self.core.config().plain_patience_ms() * 1_000,
                 now_us,
             );
