@@ -32,7 +32,7 @@ pub fn run_with_parking(seed: u64) -> Result<(), Failure> {
     let parking = seed | world::PARKING;
     let result = run(parking).and_then(|()| match seed % 10 {
         0 => crowd::run(parking),
-        1 => listeners::run(parking),
+        1 | 4 => listeners::run(parking),
         2 => run_with_long_hold(parking),
         _ => Ok(()),
     });

@@ -383,6 +383,11 @@ mod canary {
     }
 
     #[test]
+    fn pushes_that_a_moving_client_misses_are_noticed() {
+        assert_found(Bug::MoveLosesPushes, 0..2_000, sim::run_with_parking, &["is told"]);
+    }
+
+    #[test]
     fn a_moved_document_that_counts_twice_is_noticed() {
         assert_found(
             Bug::MovedKeysCountTwice,
