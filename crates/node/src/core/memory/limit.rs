@@ -1,6 +1,7 @@
 //! Counts the memory of a core, and joins the core to eviction (`evict.rs`) and to the defragmentation that follows it (`waste.rs`).
 
 use super::evict::{startup_memory, Elsewhere, Eviction, Step};
+use super::waste::bytes_of_further_cores;
 use crate::core::Core;
 use commands::{LatencyEvent, Session};
 
@@ -92,7 +93,7 @@ impl Core {
         // The clients of the other cores wait for the same disk and the same replicas.
         let waiting =
             (backlog + facts.queued + journal) as i64 + self.clients.excused * i64::from(self.active_cores());
-        self.eviction.handle_resident(resident - waiting, limit);
+        self.eviction.handle_resident(resident - waiting - bytes_of_further_cores(self.cores), limit);
         self.waste.handle_resident(resident, self.used_by_node(), &mut self.engine);
     }
 

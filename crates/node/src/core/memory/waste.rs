@@ -10,6 +10,8 @@ use engine::Engine;
 
 /// Memory that the process may take beyond its keys and clients: its program, threads and tables.
 pub(crate) const PROCESS_BYTES: i64 = 64 << 20;
+/// What each further core adds to that: its stack, its buffers and its partly used pages.
+const CORE_BYTES: i64 = 1 << 20;
 /// Much is wasted when more than this part of the used memory comes on top of it.
 const MUCH: i64 = 16;
 /// A core looks at the process when it has evicted this part of its memory, and at least so many bytes.
@@ -18,6 +20,11 @@ const LOOK_AFTER_BYTES: i64 = 1 << 20;
 /// Steps of defragmentation that are worth a call, and the most of one turn: some five milliseconds.
 const LEAST_STEPS: usize = 4_000;
 const MOST_STEPS: usize = 200_000;
+
+/// Returns what the process may take beyond [`PROCESS_BYTES`] because it has several cores. Evicting keys would not free it.
+pub(super) fn bytes_of_further_cores(cores: u8) -> i64 {
+    i64::from(cores - 1) * CORE_BYTES
+}
 
 /// What a core knows of the waste.
 #[derive(Debug, Default)]
@@ -34,7 +41,7 @@ pub(crate) struct Waste {
 impl Waste {
     /// Has records moved together if the process wastes much. It takes `resident` bytes, of which the cores use `used`.
     pub fn handle_resident(&mut self, resident: i64, used: i64, engine: &mut Engine) {
-        let wasted = resident - used - PROCESS_BYTES;
+        let wasted = resident - used - PROCESS_BYTES - bytes_of_further_cores(engine.keyspace.setup().cores);
         (self.is_much, self.lowest, self.evicted) = (wasted > used / MUCH, self.lowest.min(wasted), 0);
         engine.keyspace.set_thrifty(self.is_much && engine.settings().maxmemory != 0);
         if !self.is_much {
