@@ -21,7 +21,7 @@ pub struct SlotNumbers {
     last: Box<[u64]>,
     /// The same for the last change that may concern any slot.
     of_all: u64,
-    /// The slots whose last change has no number yet, each once.
+    /// The slot of each change that has no number yet. If these are too many, further changes count for all slots.
     open: Vec<Slot>,
 }
 
@@ -39,13 +39,14 @@ impl SlotNumbers {
 
     /// Notes a change of a slot, or of any.
     pub fn handle_change(&mut self, changed: Changed) {
-        let slot = match changed {
-            Changed::NoKey => return,
-            Changed::Slot(slot) => slot,
-            Changed::AnySlot => return self.of_all = Shown::LATEST,
-        };
-        if std::mem::replace(&mut self.last[slot.index()], Shown::LATEST) != Shown::LATEST {
-            self.open.push(slot);
+        match changed {
+            Changed::NoKey => {}
+            // The old number is not read, because that would mostly wait for a miss of the cache.
+            Changed::Slot(slot) if self.open.len() < SLOT_COUNT => {
+                self.last[slot.index()] = Shown::LATEST;
+                self.open.push(slot);
+            }
+            Changed::Slot(_) | Changed::AnySlot => self.of_all = Shown::LATEST,
         }
     }
 

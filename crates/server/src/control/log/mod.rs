@@ -216,7 +216,11 @@ impl Log {
         let mut taken = self.taken.take();
         let was_full = self.inbox.take(&mut taken);
         let merged = taken.len();
-        taken.drain(..).for_each(|sealed| self.stream.borrow_mut().handle_sealed(sealed));
+        for sealed in taken.drain(..) {
+            prefetch(&sealed.units);
+            prefetch(&sealed.bytes);
+            self.stream.borrow_mut().handle_sealed(sealed);
+        }
         self.taken.set(taken);
         if merged > 0 {
             self.advance();
@@ -333,4 +337,11 @@ impl Log {
             (false, false) => Origin::Nowhere,
         }
     }
+}
+
+/// Prefetches the start of a list that a core has written. Parts are short, so the processor would not fetch ahead by itself.
+fn prefetch<T>(list: &[T]) {
+    const CACHE_LINE: usize = 64;
+    let (start, bytes) = (list.as_ptr().cast::<u8>(), size_of_val(list).min(16 * CACHE_LINE));
+    (0..bytes).step_by(CACHE_LINE).for_each(|at| keyspace::prefetch(start.wrapping_add(at)));
 }
