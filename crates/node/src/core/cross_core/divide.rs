@@ -500,7 +500,7 @@ impl Core {
     }
 
     /// Seals nothing under a number that was drawn in vain: readers of the log wait for each number.
-    pub(crate) fn give_up_number(&mut self, lost: u64) {
+    pub fn give_up_number(&mut self, lost: u64) {
         let stamp = Arc::new(Stamp::at(cross_core::order::Place::of(lost)));
         self.handle_share(Share { stamp, task: Task::Seal(1) });
     }

@@ -16,14 +16,17 @@ impl App {
         self.look_at_memory(now);
         self.begin_at(now);
         let has_more = self.core.run_short_errand(errand);
-        if self.core.needs_number() {
-            // Shares of other cores may stand before that number, so the core's next turn seals this one, too.
+        let number = self.core.needs_number().then(|| self.order.draw());
+        if let Some(number) = number.filter(|_| self.mesh.has_shares() || self.core.has_shares()) {
+            // These shares may stand before that number, so the core's next turn seals this one, too.
+            self.core.give_up_number(number);
             return Ok(true);
         }
-        self.core.seal_as(None);
+        self.core.seal_as(number);
         self.post();
         self.lines.set_changes(self.mesh.core(), self.core.changes());
         self.push_control();
+        self.push_log();
         Ok(has_more || !self.state.control.is_empty() || self.core.needs_own_turn())
     }
 }
