@@ -164,10 +164,19 @@ impl Union {
 
     /// Moves the single numbers into the bitmap. Each step ends with this, so that none has many to sort.
     pub fn settle(&mut self) {
-        self.loose.sort_unstable();
-        self.loose.dedup();
-        self.numbers |=
-            RoaringBitmap::from_sorted_iter(self.loose.drain(..)).expect("the numbers are sorted");
+        let Some(&highest) = self.loose.iter().max() else { return };
+        let words = highest as usize / 64 + 1;
+        let settled = if words <= self.loose.len() {
+            // Dense numbers, as in the small index of a slice, need no sorting, and the bitmap takes them all at once.
+            let mut bits = vec![0_u8; 8 * words];
+            self.loose.drain(..).for_each(|number| bits[number as usize / 8] |= 1 << (number % 8));
+            RoaringBitmap::from_lsb0_bytes(0, &bits)
+        } else {
+            self.loose.sort_unstable();
+            self.loose.dedup();
+            RoaringBitmap::from_sorted_iter(self.loose.drain(..)).expect("the numbers are sorted")
+        };
+        self.numbers |= settled;
     }
 
     pub fn finish(mut self) -> RoaringBitmap {
