@@ -58,3 +58,21 @@ fn parked_cores_have_no_victims_and_are_not_woken() {
         assert_eq!((core.merit_of_victims().is_some(), core.take_need_of_others()), (has_victims, woken));
     }
 }
+
+#[test]
+fn a_core_does_not_evict_for_the_slices_that_it_has_just_sent_away() {
+    let mut node = full_cache(2);
+    node.turn(0, |core| core.set_wanted_cores(1));
+    node.settle();
+    let all = keys(&node);
+    node.turn(0, |core| core.set_wanted_cores(2));
+    while keys(&node) == all {
+        assert!(node.step(), "the slice leaves");
+    }
+    let kept = keys(&node);
+    node.shares_memory = false;
+    let used = node.cores[1].counted_memory() + (1 << 20);
+    node.cores[0].set_elsewhere(Elsewhere { used, has_victims: false, merit: 0 });
+    node.turn(0, |_| ());
+    assert_eq!(keys(&node), kept);
+}

@@ -187,6 +187,12 @@ impl App {
         }
     }
 
+    /// Returns whether the other cores have to know this one's memory when its turn ends. With a limit, they would evict the same
+    /// bytes again. Without one, a limit may be set before the next tick of a core that has just parked or woken.
+    fn must_tell_memory(&self) -> bool {
+        self.core.has_memory_limit() || self.core.is_parked() || !self.state.account.shows_victims()
+    }
+
     /// Tells the other cores how much memory this one uses, and learns the same of them. Returns how much all of them use.
     fn exchange_memory(&mut self) -> i64 {
         let (core, account, ledger) = (&mut *self.core, &mut self.state.account, self.lines.memory());
@@ -739,8 +745,7 @@ impl CoreApp for App {
         self.count_connections(io);
         self.lines.set_changes(io.core(), self.core.changes());
         let to_evict = self.core.take_need_of_others();
-        if self.mesh.cores() > 1 && (to_evict != 0 || self.core.has_memory_limit() || self.core.is_parked()) {
-            // Other cores must not evict the same bytes again, and a parked core may have no further turn.
+        if self.mesh.cores() > 1 && (to_evict != 0 || self.must_tell_memory()) {
             self.exchange_memory();
         }
         let was_behind = self.is_control_behind();

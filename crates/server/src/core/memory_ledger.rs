@@ -89,6 +89,11 @@ pub struct MemoryAccount {
 }
 
 impl MemoryAccount {
+    /// Returns whether the other cores take this one for a core with victims.
+    pub fn shows_victims(&self) -> bool {
+        self.keys.rank.is_some()
+    }
+
     /// Tells how many bytes of a core count for `maxmemory`, and the merit of its victims. Returns the same of all other cores.
     pub fn exchange(&mut self, ledger: &MemoryLedger, core: u8, used: i64, merit: Option<u64>) -> Elsewhere {
         self.keys.write(&ledger.keys, core, used, merit);

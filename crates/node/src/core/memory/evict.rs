@@ -109,7 +109,7 @@ impl Room {
 #[derive(Debug, Default)]
 pub(crate) struct Eviction {
     elsewhere: Elsewhere,
-    /// Whether slices were moving when `elsewhere` was read. No core shows the victims of a slice that is on its way.
+    /// Whether slices may have moved since `elsewhere` was read. No core shows the victims of a slice that is on its way.
     may_miss_victims: bool,
     /// Bytes that have left this core with slices, less those that have come.
     moved: i64,
@@ -198,6 +198,7 @@ impl Eviction {
     /// Notes that slices of so many bytes have left, or have come if the number is negative. The core has other victims then.
     pub fn handle_moved(&mut self, bytes: i64) {
         self.moved += bytes;
+        self.may_miss_victims = true;
         (self.merit, self.has_no_victims, self.left_at, self.waits_for) = (None, false, None, None);
     }
 
@@ -285,13 +286,15 @@ impl Eviction {
             // Flushed keys make room as soon as the snapshot has written them.
             return Room::ACCEPT;
         }
-        // Victims that may be on their way are a reason to accept commands for a moment, but not to open a shut gate.
-        let may_come = self.may_miss_victims && overrun <= 0 && !engine.gates().out_of_memory;
+        if self.may_miss_victims && overrun <= 0 {
+            // The best victims may be between two cores, so eviction waits, and the gate stays as it is.
+            return Room { is_full: engine.gates.out_of_memory, freed: None };
+        }
         if engine.keyspace.slices() == 0 {
             if elsewhere.has_victims {
                 self.leave_to_others(used);
             }
-            return Room { is_full: !elsewhere.has_victims && !may_come, freed: None };
+            return Room { is_full: !elsewhere.has_victims, freed: None };
         }
         let bar = self.bar(victims, now_ms);
         let are_worse = merit.is_some_and(|merit| merit < bar) && !self.has_no_victims;
@@ -335,7 +338,7 @@ impl Eviction {
         let is_left_to_others = !is_enough && evicted.found_none && elsewhere.has_victims;
         self.needs_others |= self.waits_for.is_some() || is_left_to_others;
         engine.after_removals();
-        let may_find_more = may_come || !(evicted.found_none || evicted.are_rare && overrun > 0);
+        let may_find_more = !(evicted.found_none || evicted.are_rare && overrun > 0);
         Room { is_full: !(is_enough || may_find_more || is_left_to_others && !is_far), freed: Some(freed) }
     }
 
