@@ -24,8 +24,6 @@ struct Line {
     unfinished: AtomicI64,
     /// The lowest log number for which a reply of the core waits, if one does.
     awaited_commit: AtomicU64,
-    /// How many replies of the core have had to wait for the disk.
-    held_replies: AtomicU64,
 }
 
 /// What the hub shows of sync commit: the fields of [`Confirmed`], each of which is true by itself. They change often, so they have
@@ -87,6 +85,8 @@ pub struct Lines {
     /// The cores whose replies wait for the commit point, and for sync commit.
     await_commit: WaitingCores,
     await_confirmed: WaitingCores,
+    /// How many replies of all cores have had to wait for the disk.
+    held_replies: cross_core::sleep::Line<AtomicU64>,
     /// The count of held replies for which the writer of the AOF waits, or 0, and the writer's task.
     awaited_replies: AtomicU64,
     writer: Mutex<Option<Waker>>,
@@ -110,6 +110,7 @@ impl Lines {
             sync: SyncLine::default(),
             await_commit: WaitingCores::default(),
             await_confirmed: WaitingCores::default(),
+            held_replies: Default::default(),
             awaited_replies: 0.into(),
             writer: Mutex::default(),
             unix_path,
@@ -206,13 +207,13 @@ impl Lines {
     }
 
     /// Counts replies of a core that have to wait for the disk.
-    pub fn add_held_replies(&self, core: usize, replies: usize) {
-        self.lines[core].held_replies.fetch_add(replies as u64, Ordering::SeqCst);
+    pub fn add_held_replies(&self, replies: usize) {
+        self.held_replies.0.fetch_add(replies as u64, Ordering::SeqCst);
     }
 
     /// Returns how many replies of all cores have had to wait for the disk.
     pub fn held_replies(&self) -> u64 {
-        self.lines.iter().map(|line| line.held_replies.load(Ordering::SeqCst)).sum()
+        self.held_replies.0.load(Ordering::SeqCst)
     }
 
     /// Is ready when [`Lines::held_replies`] has reached `count`. Only one task may wait so.

@@ -66,7 +66,7 @@ impl App {
         }
         if let new @ 1.. = self.state.held_replies.count() - before {
             self.send_committed_replies(io);
-            self.lines.add_held_replies(io.core(), self.state.held_replies.count().min(new));
+            self.lines.add_held_replies(self.state.held_replies.count().min(new));
         }
     }
 
