@@ -16,6 +16,8 @@ const LARGE_BYTES: usize = 512 * 1024;
 pub struct SpareBuffers {
     small: Vec<Vec<u8>>,
     large: Vec<Vec<u8>>,
+    /// Whether a buffer has come back since the last tick.
+    is_used: bool,
 }
 
 impl SpareBuffers {
@@ -29,6 +31,7 @@ impl SpareBuffers {
 
     /// Keeps a buffer, or gives it back where it is not wanted.
     pub fn keep(&mut self, buffer: Vec<u8>) -> Option<Vec<u8>> {
+        self.is_used = true;
         let (buffers, most) = match buffer.capacity() > SMALL_BYTES {
             true => (&mut self.large, LARGE),
             false => (&mut self.small, SMALL),
@@ -38,6 +41,14 @@ impl SpareBuffers {
         }
         buffers.push(buffer);
         None
+    }
+
+    /// Frees all buffers if nothing was sent since the last tick.
+    pub fn handle_tick(&mut self) {
+        if !std::mem::take(&mut self.is_used) {
+            self.small.clear();
+            self.large.clear();
+        }
     }
 }
 
@@ -57,5 +68,15 @@ mod tests {
         assert_eq!(spare.take(70_000).capacity(), 70_000);
         (0..1000).for_each(|_| drop(spare.keep(Vec::with_capacity(100_000))));
         assert_eq!(spare.large.len(), LARGE);
+    }
+
+    #[test]
+    fn buffers_are_freed_after_a_tick_without_replies() {
+        let mut spare = SpareBuffers::default();
+        assert!(spare.keep(Vec::with_capacity(100)).is_none());
+        for kept in [1, 0] {
+            spare.handle_tick();
+            assert_eq!(spare.small.len(), kept);
+        }
     }
 }

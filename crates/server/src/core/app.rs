@@ -687,8 +687,9 @@ impl CoreApp for App {
             self.close_abandoned();
             self.tell_of_held_replies();
             self.core.handle_timer();
+            let commands = self.core.parsed() + self.core.facts().totals.commands;
             // Core 0 never parks, and will need its pages again.
-            if io.core() != 0 && self.state.page_release.handle_tick(self.core.facts().totals.commands) {
+            if io.core() != 0 && self.state.page_release.handle_tick(commands) {
                 runtime::memory::release_own_pages();
             }
             let used = self.exchange_memory();

@@ -2,7 +2,7 @@
 //! these pages add up to more than an empty node takes.
 
 /// Fewer commands leave too little behind.
-const COMMANDS: u64 = 1_000;
+const COMMANDS: u64 = 32;
 /// After so many ticks without a command, the other cores have freed what they had of this core's memory.
 const IDLE_TICKS: u8 = 5;
 
@@ -15,7 +15,7 @@ pub struct PageRelease {
 }
 
 impl PageRelease {
-    /// Takes the core's count of commands at a tick. Returns whether the pages are to be released.
+    /// Takes the count of commands that the core has parsed or run. Returns whether the pages are to be released.
     pub fn handle_tick(&mut self, commands: u64) -> bool {
         let is_idle = std::mem::replace(&mut self.at_tick, commands) == commands;
         self.idle_ticks = if is_idle { self.idle_ticks.saturating_add(1) } else { 0 };

@@ -102,6 +102,10 @@ impl Core {
         self.review_eviction();
         self.engine.keyspace.age_buffers();
         self.entries.handle_tick();
+        // Core 0 never parks, and will need its buffers again.
+        if self.id != 0 {
+            self.spare.handle_tick();
+        }
         if self.engine.facts().cron_is_paused {
             self.engine.facts().node.stalls.note_expiry(self.id);
             return self.run_ready();
