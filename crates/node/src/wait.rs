@@ -71,7 +71,7 @@ pub enum Queue {
     AllKeys,
     /// For the next step of a command that takes many turns.
     Step,
-    /// For the next slice of the script that has this core. There is at most one.
+    /// For the next step of the script that has this core. There is at most one.
     Script,
 }
 
