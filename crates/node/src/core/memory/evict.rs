@@ -288,7 +288,7 @@ impl Eviction {
         }
         if self.may_miss_victims && overrun <= 0 {
             // The best victims may be between two cores, so eviction waits, and the gate stays as it is.
-            return Room { is_full: engine.gates.out_of_memory, freed: None };
+            return Room { is_full: engine.gates().out_of_memory, freed: None };
         }
         if engine.keyspace.slices() == 0 {
             if elsewhere.has_victims {
