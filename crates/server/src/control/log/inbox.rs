@@ -126,11 +126,11 @@ mod tests {
     }
 
     #[test]
-    fn a_full_inbox_wakes_the_merge_and_later_the_core() {
+    fn a_full_inbox_is_due_and_keeps_the_bell_of_a_refused_core() {
         let (inbox, bell) = (LogInbox::default(), Bell::new().expect("an eventfd"));
         inbox.set_awaited(Awaited::Parts { number: 0, have_come: 0 });
         assert_eq!(inbox.push((1..).map(part), 0, &bell), Some(part(MOST_BATCHES as u64 + 1)));
-        assert!(is_due(&inbox) && !bell.is_rung());
-        assert!(inbox.take(&mut Vec::new()) && bell.is_rung());
+        assert!(is_due(&inbox) && inbox.lock().bells.len() == 1);
+        assert!(inbox.take(&mut Vec::new()) && inbox.lock().bells.is_empty());
     }
 }
