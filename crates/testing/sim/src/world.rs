@@ -278,13 +278,10 @@ impl World {
         while !self.is_at_rest() {
             self.count_step()?;
             self.one_step();
-            if self.step == STEPS / 2 {
-                self.outwait_gone_clients();
-            }
         }
         for tick in 0..TICKS {
             if tick == TICKS / 2 {
-                self.outwait_gone_clients();
+                self.outwait_pauses();
             }
             // A cut, and work of clients that are gone, may wait for the next tick.
             if !self.cores.iter().all(Core::is_settled) {
@@ -295,10 +292,11 @@ impl World {
     }
 
     /// MIGRATE makes way for a transaction that wants all keys, and does so for a second if that is dropped with its client.
-    /// Steps are too short to get there.
-    fn outwait_gone_clients(&mut self) {
+    /// A long script waits for cores to wake, which is tried again after a pause. Steps are too short to get there.
+    fn outwait_pauses(&mut self) {
         let has_gone = self.clients.iter().any(|client| client.gone);
-        if has_gone && self.cores.iter().any(|core| core.under_way().contains(&"paused commands")) {
+        let waits = |work| work == "slices that move" || has_gone && work == "paused commands";
+        if self.cores.iter().flat_map(Core::under_way).any(waits) {
             self.skipped_us += 1_000_000;
         }
     }
@@ -325,6 +323,9 @@ impl World {
     /// One more step, unless it has been too many.
     pub(crate) fn count_step(&mut self) -> Result<(), String> {
         self.step += 1;
+        if self.step == STEPS / 2 {
+            self.outwait_pauses();
+        }
         match self.step > STEPS {
             true => {
                 let left: Vec<_> = self.cores.iter().map(Core::under_way).collect();
