@@ -6,24 +6,27 @@ use super::load::Load;
 const FIRST_PAUSE_US: u64 = 2_000_000;
 /// Failures are forgotten so long after the end of their pause.
 const REMEMBERED_US: u64 = 30_000_000;
-/// A load is another one if the CPU time of its commands differs by this factor.
-const OTHER_COST: f64 = 2.0;
+
+/// Returns one bit for the CPU time of a load's commands. From one bit to the next, that time grows by a factor of 1.4.
+fn cost_class(load: &Load) -> u64 {
+    1 << ((2.0 * (load.cost_us() * 1e3).log2()) as u32).min(63)
+}
 
 /// The failures of the steps in one direction from one number of cores.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct BackOff {
     failures: u32,
     until_us: u64,
-    /// The lowest and the highest cost of a command at these failures. Loads that alternate thus count as one.
-    costs_us: (f64, f64),
+    /// The [`cost_class`] of each of these failures, and its neighbours. Loads that alternate thus count as one.
+    cost_classes: u64,
     was_overloaded: bool,
 }
 
 impl BackOff {
     /// Returns how often the step has failed with such a load.
     pub fn failures(&self, now_us: u64, load: &Load) -> u32 {
-        let costs_us = self.costs_us.0 / OTHER_COST..=self.costs_us.1 * OTHER_COST;
-        let is_same = costs_us.contains(&load.cost_us()) && (self.was_overloaded || !load.is_overloaded);
+        let is_same =
+            self.cost_classes & cost_class(load) != 0 && (self.was_overloaded || !load.is_overloaded);
         if is_same && self.remembers(now_us) {
             self.failures
         } else {
@@ -38,11 +41,11 @@ impl BackOff {
 
     /// Counts so many failures with this load, and begins a pause of at most `longest_us`.
     pub fn note_failures(&mut self, now_us: u64, load: &Load, count: u32, longest_us: u64) {
-        let (failures, cost_us) = (self.failures(now_us, load).saturating_add(count), load.cost_us());
+        let (failures, class) = (self.failures(now_us, load).saturating_add(count), cost_class(load));
         if !self.remembers(now_us) {
-            (self.costs_us, self.was_overloaded) = ((cost_us, cost_us), false);
+            *self = BackOff::default();
         }
-        self.costs_us = (self.costs_us.0.min(cost_us), self.costs_us.1.max(cost_us));
+        self.cost_classes |= (class << 1) | class | (class >> 1);
         self.was_overloaded |= load.is_overloaded;
         self.failures = failures;
         // With heavy commands, a trial costs little and may gain much.

@@ -296,7 +296,10 @@ impl Controller {
             *self.back_off(trial.from, true) = BackOff::default();
         }
         self.rest_at(trial.to, sample);
-        self.close_way(!trial.wakes(), load, if has_scaled { SCALED_FAILURES } else { 1 }, sample);
+        // Fewer cores may have won only because the load has ended, and the next burst must not wait for that.
+        if trial.wakes() || load.is_saturated() {
+            self.close_way(!trial.wakes(), load, if has_scaled { SCALED_FAILURES } else { 1 }, sample);
+        }
     }
 
     fn take_back(&mut self, trial: Trial, sample: Sample<'_>) {

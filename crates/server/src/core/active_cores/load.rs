@@ -12,7 +12,7 @@ const BESIDE_SNAPSHOT: f64 = 0.35;
 /// A core that waits for a processor for this part of the time shares it.
 const SHARING: f64 = 0.05;
 /// From this CPU time of a command on, its way to another core hardly counts.
-const HEAVY_US: f64 = 100.0;
+const HEAVY_US: f64 = 50.0;
 /// One reading of this length with so many commands is enough to act on.
 const TELLING: (u64, f64) = (20_000, 8.0);
 

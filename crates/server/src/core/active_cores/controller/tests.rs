@@ -189,12 +189,15 @@ fn a_hot_key_stays_on_one_core_with_ever_fewer_trials() {
 #[test]
 fn another_load_ends_the_back_off_but_alternating_loads_do_not() {
     let mut model = Model { has_hot_key: true, ..Model::new(64, GET) };
-    for costs in [GET, SET_P16].repeat(100) {
-        model.costs = costs;
-        model.run(200);
-    }
-    // The load has changed 200 times, also in the middle of trials.
-    assert!(model.changes <= 30, "{} changes", model.changes);
+    let changes = [(); 2].map(|()| {
+        for costs in [GET, SET_P16].repeat(100) {
+            model.costs = costs;
+            model.run(200);
+        }
+        std::mem::take(&mut model.changes)
+    });
+    // At first, each mixture of the two loads in a window is a new load.
+    assert!(changes[0] <= 40 && changes[1] <= 8, "{changes:?}");
     (model.costs, model.has_hot_key) = (HEAVY, false);
     model.run(300);
     assert_eq!(model.active, 64);
