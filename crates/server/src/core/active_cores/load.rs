@@ -23,6 +23,8 @@ pub struct Load {
     pub throughput: f64,
     /// How many processors the cores have used, without their work on snapshots.
     pub cpu: f64,
+    /// The same of the busiest core.
+    pub busiest_cpu: f64,
     /// How many cores have waited for a processor, on average.
     pub waiting: f64,
     /// How many cores were busy while requests waited for each other.
@@ -46,6 +48,7 @@ impl Load {
             let cpu = if serving > 0.0 { ran * serving / awake } else { 0.0 };
             load.throughput += part(|it| it.commands) * 1e6;
             load.cpu += cpu;
+            load.busiest_cpu = load.busiest_cpu.max(cpu);
             load.waiting += waited;
             let has_queue = part(|it| it.queued_us) >= 0.5 || cpu >= NEVER_IDLE;
             if awake >= BUSY && serving >= BESIDE_SNAPSHOT && has_queue {

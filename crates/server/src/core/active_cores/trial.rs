@@ -8,6 +8,8 @@ const GAIN: f64 = 0.15;
 const NOISE: f64 = 0.3;
 /// A close result is measured for so many windows.
 const MOST_WINDOWS: u32 = 5;
+/// The same two numbers for cores that [cost little](cost_little). Less gain is worth them, and takes longer to measure.
+const CHEAP: (f64, u32) = (0.05, 20);
 /// The shortest and the longest window.
 const WINDOW_US: (u64, u64) = (20_000, 1_000_000);
 /// Cores that use less than this part of their processors carry their load easily.
@@ -16,6 +18,11 @@ pub const EASY: f64 = 0.5;
 /// Returns the length of a *window*: the time in which the throughput of such a load can be measured.
 pub fn window_us(load: &Load) -> u64 {
     (load.reading_us * 3 / 2).clamp(WINDOW_US.0, WINDOW_US.1)
+}
+
+/// Returns whether more cores share heavy commands among them, at about the same CPU time for each.
+fn cost_little(fewer: &Load, more: &Load) -> bool {
+    fewer.is_heavy() && more.cost_us() < (1.0 + NOISE) * fewer.cost_us() && more.busiest_cpu < 0.8 * more.cpu
 }
 
 /// A step from one number of active cores to another, which may be taken back.
@@ -46,7 +53,8 @@ impl Trial {
             return Some(true);
         }
         let (fewer, more) = if self.wakes() { (&self.before, after) } else { (after, &self.before) };
-        let gain = GAIN.min((self.factor() - 1.0) / 3.0);
+        let (gain, most_windows) = if cost_little(fewer, more) { CHEAP } else { (GAIN, MOST_WINDOWS) };
+        let gain = gain.min((self.factor() - 1.0) / 3.0);
         let needed = match self.wakes() {
             // Requests that come at a fixed rate just above the limit gain in latency, and hardly in throughput.
             _ if fewer.is_overloaded && more.is_relaxed() => 1.0,
@@ -55,7 +63,9 @@ impl Trial {
             false => 1.0 + gain / 2.0,
         };
         let lead = more.throughput / fewer.throughput.max(1.0) - needed;
-        let is_certain = windows >= MOST_WINDOWS || lead.abs() > NOISE / f64::from(windows);
+        // The margin for noise shrinks to nothing at the last window.
+        let is_certain =
+            lead.abs() >= NOISE * f64::from(most_windows.saturating_sub(windows)) / f64::from(most_windows);
         is_certain.then_some((lead > 0.0) == self.wakes())
     }
 

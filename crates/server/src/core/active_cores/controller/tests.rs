@@ -218,6 +218,13 @@ fn without_a_free_processor_one_core_stays() {
 }
 
 #[test]
+fn a_small_gain_is_enough_where_cores_cost_little() {
+    let mut model = Model { processors: 1.13, ..Model::new(2, HEAVY) };
+    model.run(1_500);
+    assert_eq!((model.active, model.changes), (2, 1));
+}
+
+#[test]
 fn cores_that_stop_paying_park_although_they_are_busy() {
     let mut model = Model::new(64, HEAVY);
     model.run(1_000);
