@@ -53,6 +53,11 @@ impl BackOff {
         self.until_us = now_us + if load.is_heavy() { pause_us / 2 } else { pause_us };
     }
 
+    /// Allows the next trial at once. The failures still count.
+    pub fn end_pause(&mut self, now_us: u64) {
+        self.until_us = now_us;
+    }
+
     fn remembers(&self, now_us: u64) -> bool {
         self.failures > 0 && now_us < self.until_us + REMEMBERED_US
     }

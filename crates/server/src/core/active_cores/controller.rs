@@ -282,6 +282,11 @@ impl Controller {
             }
         }
         self.take_back(trial, sample);
+        // Heavy commands that spread over more processors should have gained. The machine may have been slow for a moment.
+        let is_surprise = trial.before.is_heavy() && load.is_spread() && load.cpu > trial.before.cpu;
+        if trial.wakes() && trial.failures == 0 && is_surprise {
+            self.back_off(trial.from, true).end_pause(sample.now_us);
+        }
         Some(Decision { reason: "the step is taken back", load })
     }
 

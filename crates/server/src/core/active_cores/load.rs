@@ -39,8 +39,10 @@ impl Load {
     /// Returns the load between two readings of each core. Each core counts by the times of its own readings.
     pub fn between(before: &[Reading], after: &[Reading]) -> Load {
         let mut load = Load::default();
+        // A core takes no reading while it sleeps, so a short spell of work must not stand for the whole time.
+        let least_us = (after[0].at_us - before[0].at_us) / 2;
         for (before, after) in before.iter().zip(after).filter(|(before, after)| after.at_us > before.at_us) {
-            let passed_us = after.at_us - before.at_us;
+            let passed_us = (after.at_us - before.at_us).max(least_us);
             let part = |of: fn(&Reading) -> u64| (of(after) - of(before)) as f64 / passed_us as f64;
             let (ran, waited) = (part(|it| it.ran_us), part(|it| it.waited_us));
             let awake = ran + waited;
@@ -73,6 +75,11 @@ impl Load {
     /// Returns whether all cores have time left, and processors of their own.
     pub fn is_relaxed(&self) -> bool {
         self.saturated == 0 && self.waiting < SHARING * self.cpu
+    }
+
+    /// Returns whether several cores share the work.
+    pub fn is_spread(&self) -> bool {
+        self.busiest_cpu < 0.8 * self.cpu
     }
 
     /// Returns the CPU time of a command.

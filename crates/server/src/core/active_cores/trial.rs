@@ -22,7 +22,7 @@ pub fn window_us(load: &Load) -> u64 {
 
 /// Returns whether more cores share heavy commands among them, at about the same CPU time for each.
 fn cost_little(fewer: &Load, more: &Load) -> bool {
-    fewer.is_heavy() && more.cost_us() < (1.0 + NOISE) * fewer.cost_us() && more.busiest_cpu < 0.8 * more.cpu
+    fewer.is_heavy() && more.cost_us() < (1.0 + NOISE) * fewer.cost_us() && more.is_spread()
 }
 
 /// A step from one number of active cores to another, which may be taken back.

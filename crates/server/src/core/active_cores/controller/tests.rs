@@ -225,6 +225,13 @@ fn a_small_gain_is_enough_where_cores_cost_little() {
 }
 
 #[test]
+fn heavy_commands_that_spread_without_gain_get_one_more_trial_at_once() {
+    let mut model = Model::new(2, SERIAL.map(|cost| 100.0 * cost));
+    model.run(900);
+    assert_eq!((model.active, model.changes), (1, 4));
+}
+
+#[test]
 fn cores_that_stop_paying_park_although_they_are_busy() {
     let mut model = Model::new(64, HEAVY);
     model.run(1_000);
