@@ -97,20 +97,22 @@ fn the_directive_sets_the_least_number_and_debug_overrides_it() {
 fn heavy_commands_wake_cores_if_there_are_processors_and_these_park_again() {
     let (server, mut client) = parked(setup());
     force(&mut client, 1);
-    for_each_key(&mut client, "SETRANGE text:# 299 x");
+    for_each_key(&mut client, "SETRANGE text:# 999 x");
     client.call(&["DEBUG", "ACTIVE-CORES", "auto"]).ok();
     let has_processors = std::thread::available_parallelism().expect("Linux tells it").get() > 1;
     let before = count(&mut client, "server", "active_cores_changes");
-    numbered(8, 1, |number, _| {
+    // Worker 0 watches, and ends the others, which send without a pause.
+    numbered(9, u64::MAX, |number, rounds| {
         let (mut client, key) = (server.client(), format!("text:{number}"));
-        wait::until_ok("cores wake", PATIENCE, || {
-            assert_eq!(
-                client.pipeline(&vec![vec!["LCS", &key, &key, "LEN"]; 8]),
-                vec![Value::Integer(300); 8]
-            );
-            let has_woken = count(&mut client, "server", "active_cores_changes") > before;
-            (has_woken == has_processors).then_some(()).ok_or(format!("woken: {has_woken}"))
-        });
+        if number == 0 {
+            return wait::until_ok("cores wake", PATIENCE, || {
+                let has_woken = count(&mut client, "server", "active_cores_changes") > before;
+                (has_woken == has_processors).then_some(()).ok_or(format!("woken: {has_woken}"))
+            });
+        }
+        while rounds.goes_on() {
+            assert_eq!(client.call(&["LCS", &key, &key, "LEN"]).integer(), 1000);
+        }
     });
     await_active(&mut client, 1);
 }
