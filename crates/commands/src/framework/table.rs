@@ -489,7 +489,6 @@ pub(crate) const fn takes(arity: i16, argc: usize) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::framework::Table;
     use resp::OwnedBatch;
 
     fn unused(_: &mut Exec<'_>, _: Args<'_>, _: &mut Reply) -> Result<(), CommandError> {

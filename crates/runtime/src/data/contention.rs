@@ -45,10 +45,10 @@ mod tests {
             contention.look(now_us, Awake { waited_us, ..Awake::default() });
             contention.is_contended()
         };
-        assert_eq!(look(100_000, 50_000), false, "the first look has nothing to compare with");
-        assert_eq!(look(200_000, 55_000), false);
-        assert_eq!(look(300_000, 85_000), true);
-        assert_eq!(look(400_000, 85_000), true);
-        assert_eq!(look(300_000 + REMEMBERED_US, 0), false, "a count that cannot be read is 0");
+        assert!(!look(100_000, 50_000), "the first look has nothing to compare with");
+        assert!(!look(200_000, 55_000));
+        assert!(look(300_000, 85_000));
+        assert!(look(400_000, 85_000));
+        assert!(!look(300_000 + REMEMBERED_US, 0), "a count that cannot be read is 0");
     }
 }
