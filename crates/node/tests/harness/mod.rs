@@ -155,12 +155,16 @@ impl Node {
         self.step();
     }
 
-    /// One turn of a client's core, in which these bytes come.
-    pub fn receive(&mut self, client: u8, bytes: &[u8]) {
-        // The kernel keeps what comes while no core receives.
+    /// Lets a client that moves reach its new core. The kernel keeps what the client sends meanwhile.
+    fn await_arrival(&mut self, client: u8) {
         while self.core_of(client) == MOVES {
             self.step();
         }
+    }
+
+    /// One turn of a client's core, in which these bytes come.
+    pub fn receive(&mut self, client: u8, bytes: &[u8]) {
+        self.await_arrival(client);
         self.turn(self.core_of(client), |core| core.handle_received(ConnId(client.into()), bytes));
     }
 
@@ -242,6 +246,7 @@ impl Node {
     pub fn ask(&mut self, client: u8, words: &[&str]) -> String {
         let mut request = Vec::new();
         commands::write_command(&mut request, words);
+        self.await_arrival(client);
         self.play(self.core_of(client), |core| core.handle_received(ConnId(client.into()), &request));
         self.text(client)
     }
