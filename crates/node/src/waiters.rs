@@ -167,11 +167,6 @@ impl Waiters {
         self.next_place = self.next_place.max(other.next_place);
     }
 
-    /// The keys with waiters.
-    pub fn keys(&self) -> impl Iterator<Item = (Slot, &WaitedKey)> {
-        self.slots.iter().flat_map(|(slot, keys)| keys.keys().map(|key| (*slot, key)))
-    }
-
     /// Keys with waiters, and those among them of which somebody wants to know when they go.
     pub fn count_keys(&self) -> (u64, u64) {
         let queues = self.slots.values().flat_map(HashMap::values);

@@ -40,8 +40,8 @@ pub fn run(seed: u64) -> Result<(), Failure> {
             world.one_step();
         }
     }
-    if let Some((core, key)) = world.unserved() {
-        return Err(failure(format!("core {core}: a client waits for {key}, which has an element"), &world));
+    if let Some((client, key)) = world.unserved() {
+        return Err(failure(format!("client {client} waits for {key}, which has an element"), &world));
     }
     let mut seen = BTreeMap::<String, usize>::new();
     for element in world.popped().into_iter().chain(world.elements_left()) {
@@ -150,10 +150,20 @@ impl World {
         self.clients.iter().any(|client| client.gone)
     }
 
-    fn unserved(&self) -> Option<(usize, String)> {
-        self.cores.iter().enumerate().find_map(|(number, core)| {
-            let key = core.unserved().into_iter().next()?;
-            Some((number, String::from_utf8_lossy(&key).into_owned()))
+    /// Returns a client that waits for a queue with an element, and that queue. The cores are not asked who waits: they may have
+    /// lost a ticket.
+    fn unserved(&self) -> Option<(usize, Key)> {
+        let exists = |key: &&Key| {
+            let mut keyspaces = self.cores.iter().map(Core::keyspace);
+            keyspaces.any(|keys| keys.find(0, keys.locate(key.as_bytes()), key.as_bytes()).is_some())
+        };
+        self.clients.iter().enumerate().filter(|(_, client)| !client.gone).find_map(|(number, client)| {
+            let keys = match &client.events.get(client.answered)?.op {
+                Op::BlPop(keys, _) => &keys[..],
+                Op::BlMove(source, ..) => std::slice::from_ref(source),
+                _ => return None,
+            };
+            Some((number, *keys.iter().find(exists)?))
         })
     }
 

@@ -378,8 +378,8 @@ mod canary {
 
     #[test]
     fn slices_that_move_too_early_or_without_their_waiters_are_noticed() {
-        assert_found(Bug::SlicesMoveUnprepared, 0..2_000, sim::run_with_parking, &[""]);
-        assert_found(Bug::SliceLeavesWaiters, 0..2_000, sim::run_with_parking, &[""]);
+        assert_found(Bug::SlicesMoveUnprepared, 0..2_000, sim::run_with_parking, &["does not come to rest"]);
+        assert_found(Bug::SliceLeavesWaiters, 0..2_000, sim::run_with_parking, &["which has an element"]);
     }
 
     #[test]

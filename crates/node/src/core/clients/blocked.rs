@@ -367,16 +367,6 @@ impl Core {
         }
     }
 
-    /// Keys for which somebody waits although they hold what he wants: once all messages have arrived there must
-    /// be none, but for readers of streams who have seen everything.
-    pub fn unserved(&self) -> Vec<Vec<u8>> {
-        let wanted = |slot: Slot, key: &WaitedKey| {
-            let (_, ticket) = self.waiters.after(slot, key, None)?;
-            (self.entry_of(key)?.value_type() == ticket.wants).then(|| key.key.clone())
-        };
-        self.waiters.keys().filter_map(|(slot, key)| wanted(slot, key)).collect()
-    }
-
     /// Returns a key's entry on this core. A key whose time has come wakes nobody and stays: the next
     /// command that names it removes it and tells replicas, as in Redis.
     fn entry_of(&self, key: &WaitedKey) -> Option<keyspace::Entry<'_>> {

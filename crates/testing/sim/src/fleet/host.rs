@@ -82,6 +82,12 @@ impl Host {
             .max_by_key(|map| map.version)
     }
 
+    /// Returns whether a key's slice is on its way from one core to another. A look at the node's memory misses the key then.
+    pub fn is_between_cores(&self, key: &str) -> bool {
+        let lacks = |core: &node::Core| !core.keyspace().holds(slot::slot_of(key.as_bytes()));
+        self.process.as_ref().is_some_and(|process| process.of_cores(lacks).all(|lacks| lacks))
+    }
+
     /// Returns the length of a string in the node's memory, or 0.
     pub fn length_of(&self, key: &str) -> usize {
         self.string(key).len()

@@ -68,7 +68,9 @@ impl Fleet {
                     };
                     let told =
                         account.events.get(&key).and_then(|events| events.iter().rev().find_map(length));
-                    if let Some(told) = told.filter(|&told| host.length_of(&key) < told) {
+                    if let Some(told) =
+                        told.filter(|&told| host.length_of(&key) < told && !host.is_between_cores(&key))
+                    {
                         return Err(format!(
                             "a member lacks a write: host {leader} has acknowledged {told} bytes of {key}, and host {member} has {}",
                             host.length_of(&key)
