@@ -135,7 +135,10 @@ fn written(op: &Op) -> Vec<Key> {
 
 fn check(world: &World, listener: Listener) -> Result<(), String> {
     let (second, heard) = (heard(world, LISTENER + 1), heard(world, LISTENER));
+    // A subscriber that has hung up before its PING was read may have subscribed at any time.
     if matches!(listener, Listener::Subscriber(..))
+        && heard.contains("pong")
+        && second.contains("pong")
         && !heard.starts_with(&second)
         && !second.starts_with(&heard)
     {
