@@ -1,9 +1,9 @@
-//! What may be under way on a core. Each part is named once here, and all questions about unfinished work are derived from that list.
+//! What may be under way on a core. One list decides whether the core may rest, the node may stop, and slices may move.
 
 use super::Core;
 use crate::wait::Queue;
 
-/// Who waits for some work to end. Each kind includes the ones before it.
+/// What unfinished work delays. Work of each kind also delays the kinds above it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Delays {
     /// The core needs its turns and ticks.

@@ -10,9 +10,9 @@ const STAY_US: u64 = 20_000;
 
 /// The processors of a data plane.
 pub(super) struct Cpus {
-    /// Those to which cores are pinned.
+    /// The processors to which cores are pinned.
     pub of_cores: Vec<usize>,
-    /// All on which the process may run.
+    /// The processors on which the process may run.
     pub allowed: Vec<usize>,
 }
 

@@ -43,7 +43,7 @@ impl Core {
     #[inline]
     pub fn take_need_of_others(&mut self) -> u64 {
         let for_keys = if self.eviction.poll_need_of_others() { self.homes.holders() } else { 0 };
-        let for_clients = if self.clients.poll_need_of_others() { u64::MAX >> (64 - self.cores) } else { 0 };
+        let for_clients = if self.clients.poll_need_of_others() { self.homes.all_cores() } else { 0 };
         (for_keys | for_clients) & !(1 << self.id)
     }
 

@@ -23,7 +23,6 @@ impl Core {
         !errand.alone
             && !errand.is_import
             && self.is_at_rest(now)
-            && !self.has_shares()
             && (0..errand.commands.len()).try_fold(BUDGET, spend).is_some()
     }
 
