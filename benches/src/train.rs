@@ -140,10 +140,10 @@ fn train(setup: Setup, snapshot_format: &str) {
 
 pub fn run(options: Options) -> Outcome {
     let program = programs::ringslot_at(Some(&options.program))?;
-    for (cores, snapshot_format) in [(1, "rdb"), (2, "native")] {
+    for (cores, least, snapshot_format) in [(1, "1", "rdb"), (4, "1", "rdb"), (2, "all", "native")] {
         let start = Instant::now();
         // A parked node takes the paths of one core, which the first round trains.
-        train(setup(&program, cores).with("min-active-cores", "all"), snapshot_format);
+        train(setup(&program, cores).with("min-active-cores", least), snapshot_format);
         println!("==> trained with `cores {cores}` in {} seconds", start.elapsed().as_secs());
     }
     Ok(())

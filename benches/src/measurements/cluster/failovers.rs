@@ -58,7 +58,7 @@ enum Cause {
 
 fn create(side: &Side, options: &Options) -> Vec<Server> {
     let mut setup =
-        setup(&side.program, 1).cluster().with("cluster-node-timeout", &options.node_timeout.to_string());
+        setup(&side.program, 0).cluster().with("cluster-node-timeout", &options.node_timeout.to_string());
     if side.name.starts_with("Valkey") {
         setup = setup.with("shutdown-on-sigterm", "failover");
     }

@@ -37,8 +37,8 @@ pub struct Options {
     min: Option<f64>,
 }
 
-/// LCS takes some hundred microseconds for values of this size.
-const VALUE_BYTES: usize = 400;
+/// LCS takes some hundred microseconds for values of this size. With half of it, the clients take a fifth of a processor.
+const VALUE_BYTES: usize = 800;
 
 pub fn run(options: Options) -> Outcome {
     let (sides, time) = (options.servers.sides()?, Duration::from_secs_f64(options.seconds));

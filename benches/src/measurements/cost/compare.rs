@@ -52,10 +52,10 @@ pub struct Transport {
 }
 
 impl Transport {
-    /// Sets up a server with one core.
+    /// Sets up a server with the default number of cores, which is one on a single processor.
     pub fn setup(&self, side: &Side) -> Setup {
         let engine = self.io_engine.iter().filter(|_| side.program.kind == Kind::Ringslot);
-        engine.fold(servers::setup(&side.program, 1), |setup, engine| setup.with("io-engine", engine))
+        engine.fold(servers::setup(&side.program, 0), |setup, engine| setup.with("io-engine", engine))
     }
 }
 
@@ -70,7 +70,7 @@ pub struct Single {
 }
 
 impl Single {
-    /// Starts an empty server with one core.
+    /// Starts an empty server.
     pub fn start(&self, side: &Side, placement: &Placement) -> Target {
         let setup = self.transport.setup(side);
         let setup = if self.cluster { setup.cluster() } else { setup };

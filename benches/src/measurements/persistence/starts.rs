@@ -32,8 +32,8 @@ pub struct Options {
     /// How often to measure
     #[arg(long, default_value_t = 3, value_parser = positive)]
     rounds: usize,
-    /// Data cores of Ringslot
-    #[arg(long, default_value_t = 2, value_parser = positive)]
+    /// Data cores of Ringslot; 0 is its default
+    #[arg(long, default_value_t = 0)]
     cores: usize,
 }
 
