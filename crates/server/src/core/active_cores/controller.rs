@@ -14,6 +14,7 @@
 //! 3. More cores look busy with a load that fewer could carry, because their batches are smaller. So half of them are tried, too.
 //! 4. After each trial, the way to the number that has lost is closed for a growing time ([`BackOff`]). So wrong results cannot
 //!    make the number oscillate.
+//! 5. If a burst ends during its trial, only the windows before that count. Otherwise its end would look like a failure of the step.
 
 #[cfg(test)]
 mod tests;
@@ -74,8 +75,8 @@ enum Phase {
     },
     Moving(Trial),
     Settling(Trial),
-    /// The number is that of the window under way.
-    Measuring(Trial, u32),
+    /// The number is that of the window under way, and the load is that of the windows before it.
+    Measuring(Trial, u32, Option<Load>),
 }
 
 /// The readings at the beginning of a measurement.
@@ -103,6 +104,8 @@ pub struct Controller {
     /// When the phase has its next result.
     due_us: u64,
     window: Start,
+    /// During a trial, `window` begins with its first window, and this with the one under way.
+    latest: Start,
     period: Start,
     /// For how long a core was saturated in this period.
     saturated_us: u64,
@@ -122,6 +125,7 @@ impl Controller {
             phase: Phase::Watching,
             due_us: 0,
             window: start.clone(),
+            latest: start.clone(),
             period: start,
             saturated_us: 0,
             back_offs: vec![Default::default(); cores + 1],
@@ -143,7 +147,7 @@ impl Controller {
                 self.enter(Phase::Settling(trial), sample, trial.settling_us())
             }
             Phase::Moving(_) if sample.now_us < self.due_us => {}
-            Phase::Moving(trial) | Phase::Settling(trial) | Phase::Measuring(trial, _) if !is_in_force => {
+            Phase::Moving(trial) | Phase::Settling(trial) | Phase::Measuring(trial, ..) if !is_in_force => {
                 self.take_back(trial, sample);
                 return Some(Decision { reason: "the trial has not got its number of cores", load });
             }
@@ -155,9 +159,14 @@ impl Controller {
             Phase::BeforeParking { throughput } => return self.try_parking(load, throughput, sample),
             Phase::Settling(trial) => {
                 self.window.set(sample);
-                self.enter(Phase::Measuring(trial, 1), sample, window_us(&trial.before));
+                self.enter(Phase::Measuring(trial, 1, None), sample, window_us(&trial.before));
             }
-            Phase::Measuring(trial, windows) => return self.judge(trial, load, windows, sample, free),
+            Phase::Measuring(trial, _, Some(earlier))
+                if trial.has_lost_its_load(&Load::between(&self.latest.readings, sample.readings)) =>
+            {
+                return self.judge(trial, earlier, u32::MAX, sample, free)
+            }
+            Phase::Measuring(trial, windows, _) => return self.judge(trial, load, windows, sample, free),
         }
         None
     }
@@ -266,7 +275,8 @@ impl Controller {
         free: impl FnOnce() -> f64,
     ) -> Option<Decision> {
         let Some(stays) = trial.stays(&load, windows) else {
-            self.enter(Phase::Measuring(trial, windows + 1), sample, window_us(&trial.before));
+            self.latest.set(sample);
+            self.enter(Phase::Measuring(trial, windows + 1, Some(load)), sample, window_us(&trial.before));
             return None;
         };
         if stays {

@@ -69,6 +69,11 @@ impl Trial {
         is_certain.then_some((lead > 0.0) == self.wakes())
     }
 
+    /// Returns whether a window shows that the burst has ended for which cores were woken.
+    pub fn has_lost_its_load(&self, window: &Load) -> bool {
+        self.wakes() && !window.is_saturated() && window.cpu < EASY * self.before.cpu
+    }
+
     /// Returns whether the throughput has grown nearly as the cores have. If it has grown far more, the load has changed.
     pub fn has_scaled(&self, after: &Load) -> bool {
         let expected = (0.75 * self.factor()).max(1.0 + NOISE)..=(1.0 + NOISE) * self.factor();

@@ -225,6 +225,16 @@ fn a_small_gain_is_enough_where_cores_cost_little() {
 }
 
 #[test]
+fn the_end_of_a_burst_does_not_count_against_its_cores() {
+    let mut model = Model { processors: 1.2, ..Model::new(2, HEAVY) };
+    for offered in [f64::MAX, 100.0].repeat(5) {
+        model.offered = offered;
+        model.run(160);
+    }
+    assert_eq!((model.active, model.changes), (2, 1));
+}
+
+#[test]
 fn heavy_commands_that_spread_without_gain_get_one_more_trial_at_once() {
     let mut model = Model::new(2, SERIAL.map(|cost| 100.0 * cost));
     model.run(900);
