@@ -64,6 +64,14 @@ fn a_client_that_moves_is_listed_once_and_can_be_killed() {
 }
 
 #[test]
+fn a_client_that_moves_counts_once() {
+    while_parking("", |node| {
+        let info = String::from_utf8(node.run(0, &[b"INFO", b"clients"])).unwrap();
+        assert!(info.contains("connected_clients:4\r"), "{info}");
+    });
+}
+
+#[test]
 fn a_blocked_client_delays_no_message_and_moves_when_it_is_served() {
     let mut node = Node::new(2);
     node.run(1, &[b"BLPOP", b"q", b"0"]);

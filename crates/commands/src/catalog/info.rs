@@ -35,6 +35,7 @@ pub const TABLE: &[Command] = &[Command::running(
 )
 .arity(-1)
 .with_trait(Trait::LooksAtAllKeys)
+.with_trait(Trait::SumsCounters)
 .flags(&[Flags::LOADING, Flags::STALE])
 .acl(Categories::DANGEROUS)
 .tips(&["nondeterministic_output", "request_policy:all_shards", "response_policy:special"])];
@@ -53,7 +54,7 @@ fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
 
 /// If this command is INFO, adds what is known of parked cores. Returns the cores that its tour can leave out, one bit each.
 pub fn add_parked_cores(row: &Command, args: Args<'_>, facts: &CoreFacts, gathered: &mut Gathered) -> u64 {
-    if row.name != "info" {
+    if !row.has(Trait::SumsCounters) {
         return 0;
     }
     let latencies = Wanted::parse(args).has("latencystats").then_some(&mut gathered.latencies);
@@ -262,7 +263,8 @@ fn tls(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
 
 fn clients(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.section("Clients");
-    report.field("connected_clients", totals.clients);
+    // A client that moves while the cores are counted is on none of them, or on two.
+    report.field("connected_clients", totals.clients.saturating_add_signed(totals.moved_clients));
     report.field("maxclients", cx.config.maxclients());
     report.field("client_recent_max_input_buffer", totals.max_input);
     report.field("client_recent_max_output_buffer", totals.max_output);

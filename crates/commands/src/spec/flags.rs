@@ -155,6 +155,8 @@ pub enum Trait {
     LooksAtAllKeys,
     /// The command visits the cores only for their keys, so parked cores sleep on.
     SkipsParkedCores,
+    /// The command adds up the counters of the cores, so a stored sum can stand for those that are parked.
+    SumsCounters,
     /// The command also runs on a slot that is moving to another node.
     MovesKeys,
     /// The command marks keys as used, even for a client that has set CLIENT NO-TOUCH.

@@ -128,6 +128,8 @@ pub struct Totals {
     pub blocked_clients: u64,
     /// How many of the blocked clients have a timeout.
     pub timed_clients: u64,
+    /// Connections that have left for other cores, less those that have come from there.
+    pub moved_clients: i64,
     /// Keys for which clients wait.
     pub blocking_keys: u64,
     /// How many of these keys have a client that also waits for their deletion.
@@ -179,6 +181,7 @@ impl Totals {
             paused_clients: self.paused_clients,
             blocked_clients: self.blocked_clients,
             timed_clients: self.timed_clients,
+            moved_clients: self.moved_clients,
             blocking_keys: self.blocking_keys,
             blocking_keys_on_deletion: self.blocking_keys_on_deletion,
             used_memory: self.used_memory,
@@ -236,6 +239,7 @@ impl Totals {
         self.paused_clients += other.paused_clients;
         self.blocked_clients += other.blocked_clients;
         self.timed_clients += other.timed_clients;
+        self.moved_clients += other.moved_clients;
         self.blocking_keys += other.blocking_keys;
         self.blocking_keys_on_deletion += other.blocking_keys_on_deletion;
         self.used_memory += other.used_memory;

@@ -116,6 +116,7 @@ pub struct Relocation {
     woken_version: u32,
     moves: BTreeMap<ConnId, Move>,
     begun: u64,
+    moved_away: i64,
     /// Connections that are looked at when there is room for a move, even if they stay idle.
     queue: VecDeque<ConnId>,
     /// The same for those that were about to move. They go first.
@@ -140,6 +141,7 @@ impl Relocation {
             woken_version: 1,
             moves: BTreeMap::new(),
             begun: 0,
+            moved_away: 0,
             queue: VecDeque::new(),
             postponed: BTreeSet::new(),
             blocked: BTreeSet::new(),
@@ -313,6 +315,7 @@ impl Relocation {
     /// Keeps a connection whose replies are out, while the shell gives up its socket.
     pub(crate) fn handle_drained(&mut self, connection: Box<Connection>) {
         self.shared.count_departure();
+        self.moved_away += 1;
         let begun = self.moves.get_mut(&connection.id).expect("its move has begun");
         begun.stage = Stage::Detaching(connection);
     }
@@ -337,6 +340,12 @@ impl Relocation {
     pub(crate) fn handle_adopted(&mut self, connections: usize) {
         self.show(connections);
         self.shared.count_arrival();
+        self.moved_away -= 1;
+    }
+
+    /// Returns how many more connections have left this core than have come to it.
+    pub(crate) fn moved_away(&self) -> i64 {
+        self.moved_away
     }
 
     /// Notes that the commands of a connection may run that has come from this seat.

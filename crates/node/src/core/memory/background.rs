@@ -351,6 +351,7 @@ impl Core {
         let (used, buffers) = (self.used_memory(), self.client_memory().total as u64);
         let totals = self.engine.totals_mut();
         totals.clients = self.connections.len() as u64;
+        totals.moved_clients = self.relocation.moved_away();
         totals.own_keys = self.roles.own_keys.len() as u64;
         totals.timed_clients = self.blocked.count_timed() as u64;
         totals.client_memory = buffers;
