@@ -364,11 +364,8 @@ fn links_that_are_cut_end_on_both_sides_although_the_bus_works() {
                 .iter()
                 .for_each(|it| it.client().call(&["CONFIG", "SET", "cluster-node-timeout", ms]).ok())
         };
-        // The primary sends an empty frame to a relay whose link of the bus is new, and only an idle link has a keepalive.
-        wait::until_ok("the primary knows the relay's link of the bus", AGREE, || {
-            let links = raw_reply(&mut shard.servers[0].client(), "CLUSTER LINKS");
-            links.contains("from").then_some(()).ok_or(links)
-        });
+        // A new link of the bus makes the primary send an empty frame. If that comes behind the cut, TCP gives up after seconds.
+        std::fs::write("/proc/sys/net/ipv4/tcp_retries2", "4").expect("the network is ours");
         // A link keeps the timeout with which it began.
         set_timeout("1999");
         let (mut worker, mut producer) = (shard.client(1), shard.client(0));
