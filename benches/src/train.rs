@@ -142,7 +142,6 @@ pub fn run(options: Options) -> Outcome {
     let program = programs::ringslot_at(Some(&options.program))?;
     for (cores, least, snapshot_format) in [(1, "1", "rdb"), (4, "1", "rdb"), (2, "all", "native")] {
         let start = Instant::now();
-        // A parked node takes the paths of one core, which the first round trains.
         train(setup(&program, cores).with("min-active-cores", least), snapshot_format);
         println!("==> trained with `cores {cores}` in {} seconds", start.elapsed().as_secs());
     }
