@@ -82,6 +82,11 @@ impl Engine {
         self.audience.caches.invalidate_prefixes(slots, &mut self.effects.pushes);
     }
 
+    /// Returns the pushes that have not been taken. A script or a transaction keeps its pushes until its end.
+    pub fn kept_pushes(&mut self) -> &mut [Arc<Push>] {
+        &mut self.effects.pushes
+    }
+
     /// Takes the pushes for clients of this node.
     pub fn take_pushes(&mut self) -> Vec<Arc<Push>> {
         std::mem::take(&mut self.effects.pushes)

@@ -1,6 +1,6 @@
 //! Clients follow the active cores, and notice nothing.
 
-use crate::harness::Node;
+use crate::harness::{key_of, Node};
 use node::{ConnId, FromControl};
 
 fn activate(node: &mut Node, cores: u8) {
@@ -102,6 +102,30 @@ fn a_subscriber_gets_each_message_of_clients_and_of_the_bus_in_order() {
         let lines = |first| heard.lines().filter(|line| line.starts_with(first)).collect::<Vec<_>>();
         assert_eq!([lines('x'), lines('y')], [["x1", "x2"], ["yx1", "yx2"]]);
     });
+}
+
+#[test]
+fn a_subscriber_moves_while_a_script_keeps_a_message_for_it() {
+    for core in [0, 1] {
+        let mut node = Node::new(2);
+        let send = |node: &mut Node, client, line: &str| {
+            node.send_bytes(client, line.as_bytes());
+            (0..40).for_each(|_| _ = node.step());
+            node.text(client)
+        };
+        activate(&mut node, 1);
+        [1, 2].into_iter().for_each(|client| _ = node.run(client, &[b"SUBSCRIBE", b"c"]));
+        activate(&mut node, 2);
+        let (script, key) = ("redis.call('PUBLISH', 'c', 'x') while true do end", key_of(core, "key"));
+        send(&mut node, 0, &format!("EVAL \"{script}\" 1 {key}\r\n"));
+        node.pass_ms(6_000);
+        for client in [1, 2, 1, 2] {
+            assert_ne!(send(&mut node, client, "PING\r\n"), "");
+        }
+        assert_ne!(node.core_of(1), node.core_of(2));
+        assert_eq!(send(&mut node, 3, "SCRIPT KILL\r\n"), "+OK\r\n");
+        assert_eq!([1, 2].map(|client| node.text(client).matches("message").count()), [1, 1]);
+    }
 }
 
 #[test]

@@ -50,7 +50,7 @@ pub enum Kind {
 }
 
 /// Connections that get the same, by core.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Receivers(Vec<(u8, Arc<Vec<u64>>)>);
 
 impl Receivers {
@@ -105,6 +105,21 @@ impl Receivers {
         conns.retain(|other| *other != conn);
         if conns.is_empty() {
             self.0.remove(at);
+        }
+    }
+}
+
+/// Directs pushes to the new seats of clients that have moved. `moves` has the old and the new seat of each.
+pub fn readdress(pushes: &mut [Arc<Push>], moves: &[(Seat, Seat)]) {
+    // Messages on one channel go on sharing their lists of receivers.
+    for group in pushes.chunk_by_mut(|a, b| a.to == b.to) {
+        let mut to = group[0].to.clone();
+        for &(old, new) in moves.iter().filter(|(old, _)| group[0].to.on(old.core).contains(&old.conn)) {
+            to.remove(old);
+            to.add(new);
+        }
+        if to != group[0].to {
+            group.iter_mut().for_each(|push| Arc::make_mut(push).to = to.clone());
         }
     }
 }

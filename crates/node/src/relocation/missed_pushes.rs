@@ -13,6 +13,7 @@
 //! 1. The notice has its place behind all entries with a push for the old seat.
 //! 2. Messages of other nodes come from the bus, outside of the order. The old core waits for all that the bus has made for it.
 //! 3. The client's commands wait meanwhile, so no reply shows a change before its invalidation.
+//! 4. A running script keeps its pushes. They get the new seat, so that the client does not wait for the script's end.
 
 use super::MoveMessage;
 use crate::message::ConnId;
@@ -151,7 +152,7 @@ impl MissedPushes {
         self.adopted.get_mut(&conn).expect("it waits for these pushes").of_old_core = Some(missed);
     }
 
-    /// Returns the notices that are due. To be called when all pushes that this core has made wait for a post or are delivered:
+    /// Returns the notices that are due. To be called when all of this core's pushes for old seats wait for a post or are delivered:
     /// they are in the order when it has made `posts` posts.
     pub fn poll_notices(&mut self, core: u8, posts: u64) -> Vec<Arc<Push>> {
         self.askers.iter_mut().for_each(|(_, awaited)| *awaited = awaited.or(Some(posts)));
@@ -177,10 +178,14 @@ impl MissedPushes {
         let flushed = self.askers.extract_if(.., |(_, awaited)| awaited.is_some_and(|it| it <= posts));
         let mut messages: Vec<_> = flushed.map(|(asker, _)| (asker, MoveMessage::Flushed)).collect();
         if self.unflushed == 0 {
-            for adopted in self.adopted.values_mut().filter(|it| it.stage == Stage::AwaitsFlush) {
+            let mut moves = Vec::new();
+            for (conn, adopted) in self.adopted.iter_mut().filter(|(_, it)| it.stage == Stage::AwaitsFlush) {
+                moves.push((adopted.from, Seat { core, conn: conn.0 }));
                 (adopted.stage, self.unflushed) = (Stage::Flushing, u64::MAX >> (64 - cores) & !(1 << core));
             }
-            messages.extend(ones(self.unflushed).map(|other| (other, MoveMessage::Flush)));
+            let moves = Arc::from(moves);
+            messages
+                .extend(ones(self.unflushed).map(|other| (other, MoveMessage::Flush(Arc::clone(&moves)))));
         }
         self.departed.retain(|_, departed| {
             let Some(to) = departed.to else { return true };

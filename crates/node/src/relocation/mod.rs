@@ -77,8 +77,8 @@ pub struct Newcomer {
 pub enum MoveMessage {
     /// To the old core: the move of this connection has ended.
     Arrived(ConnId),
-    /// To all cores: put the pushes that you have made into the order.
-    Flush,
+    /// To all cores: put the pushes that you have made into the order. These are the old and new seats of the clients.
+    Flush(Arc<[(Seat, Seat)]>),
     /// The answer to [`MoveMessage::Flush`].
     Flushed,
     /// To the new core: the pushes that the old core got for this connection.

@@ -7,7 +7,7 @@ use crate::output::Output;
 use crate::plain;
 use crate::relocation::missed_pushes::Via;
 use crate::relocation::{is_drained, MoveMessage, Newcomer, Relocation};
-use commands::subscribers::Seat;
+use commands::subscribers::{readdress, Seat};
 use std::any::Any;
 
 impl Core {
@@ -61,6 +61,7 @@ impl Core {
         }
         if connection.session.gets_pushes() {
             connection.whereabouts = Whereabouts::Away;
+            readdress(self.engine.kept_pushes(), &[(from, connection.session.seat)]);
             self.missed_pushes.handle_adopted(conn, from);
         } else {
             self.relocation.handle_resumed(conn, from);
@@ -109,7 +110,10 @@ impl Core {
                 self.engine.totals_mut().clients_from_cores += 1;
                 self.outputs.push_back(Output::AdoptRelayed(client));
             }
-            MoveMessage::Flush => self.missed_pushes.handle_flush(from),
+            MoveMessage::Flush(moves) => {
+                readdress(self.engine.kept_pushes(), &moves);
+                self.missed_pushes.handle_flush(from);
+            }
             MoveMessage::Flushed => self.missed_pushes.handle_flushed(from),
             MoveMessage::Missed(conn, missed) => self.missed_pushes.handle_missed(conn, missed),
         }
@@ -141,11 +145,8 @@ impl Core {
     fn pass_missed_pushes(&mut self) {
         self.pass_on(0);
         self.deliver_here();
-        // A script or a transaction keeps its pushes until its end.
-        if self.engine.effects().pushes.is_empty() {
-            for notice in self.missed_pushes.poll_notices(self.id, self.pushes.posts_with_waiting()) {
-                self.pushes.add(self.id, 0, notice);
-            }
+        for notice in self.missed_pushes.poll_notices(self.id, self.pushes.posts_with_waiting()) {
+            self.pushes.add(self.id, 0, notice);
         }
         let audience = &self.engine.facts().node.audience;
         for (to, message) in
