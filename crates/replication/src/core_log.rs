@@ -45,6 +45,8 @@ pub struct CoreLog {
     /// Changes from now on need a higher number than this, because another core has changed keys of this core's slots
     /// under it.
     floor: u64,
+    /// The highest of these numbers for which it is unknown which slots have changed.
+    of_any_slot: u64,
     /// Whether a transaction runs, and what it has changed so far.
     in_transaction: bool,
     /// Whether replicas do not get what changes.
@@ -124,7 +126,7 @@ impl CoreLog {
 
     /// Begins or ends to keep the number of each slot's last change. Earlier changes count for all slots.
     pub fn keep_slot_numbers(&mut self, keeps: bool) {
-        let earlier = if self.changed { Shown::LATEST } else { self.last };
+        let earlier = if self.changed { Shown::LATEST } else { self.last.max(self.floor) };
         self.slots = keeps.then(|| self.slots.take().unwrap_or_else(|| SlotNumbers::after(earlier)));
     }
 
@@ -143,7 +145,7 @@ impl CoreLog {
     /// Returns a number that is not below that of the last change of a slot that is here, whichever core has made it.
     #[inline]
     pub fn number_of(&self, slot: Slot) -> u64 {
-        self.slots.as_ref().map_or(Shown::LATEST, |slots| slots.of(slot).max(self.floor))
+        self.slots.as_ref().map_or(Shown::LATEST, |slots| slots.of(slot).max(self.of_any_slot))
     }
 
     /// What is appended from here on takes effect as a whole, and gets its number after [`CoreLog::end_transaction`].
@@ -212,6 +214,20 @@ impl CoreLog {
     /// Gives all later changes of this core higher numbers than this one.
     pub fn raise(&mut self, number: u64) {
         self.floor = self.floor.max(number);
+        self.of_any_slot = self.of_any_slot.max(number);
+    }
+
+    /// Returns the number of the last change of each of these slots, which leave for another core, if such numbers are kept.
+    pub fn give_slots(&self, slots: impl Iterator<Item = Slot>) -> Option<Vec<(Slot, u64)>> {
+        self.keeps_slot_numbers().then(|| slots.map(|slot| (slot, self.number_of(slot))).collect())
+    }
+
+    /// Does the same as [`CoreLog::raise`] for the result of another core's [`CoreLog::give_slots`]. That core has sealed its changes
+    /// up to `highest`. Reads of quiet slots go on without waiting for these.
+    pub fn take_slots(&mut self, given: Option<Vec<(Slot, u64)>>, highest: u64) {
+        let Some((slots, given)) = self.slots.as_mut().zip(given) else { return self.raise(highest) };
+        given.into_iter().for_each(|(slot, number)| slots.raise(slot, number.min(highest)));
+        self.floor = self.floor.max(highest);
     }
 
     /// Notes that parts of a command that runs on several cores have to wait here. To be called before the part of the entry is

@@ -143,6 +143,11 @@ pub fn rows_of(core: u8, cores: u8) -> impl Iterator<Item = Slot> {
     (usize::from(core)..end).step_by(usize::from(cores)).map(|row| Slot((row * SLOTS_IN_A_ROW) as u16))
 }
 
+/// Returns all slots whose home is `core`.
+pub fn slots_at(core: u8, cores: u8) -> impl Iterator<Item = Slot> {
+    rows_of(core, cores).flat_map(|Slot(first)| (first..).take(SLOTS_IN_A_ROW).map(Slot))
+}
+
 /// Returns the part of a key that is hashed: its tag if it has one, and otherwise the whole key.
 #[inline]
 pub fn hashed_part(key: &[u8]) -> &[u8] {

@@ -26,7 +26,7 @@ pub use participant::Participant;
 
 use crate::searches::SliceJobs;
 use crate::waiters::Waiters;
-use slot::Homes;
+use slot::{Homes, Slot};
 
 /// The core that leads all changes. It never parks.
 pub const COORDINATOR: u8 = 0;
@@ -71,6 +71,8 @@ pub struct MovingSlices {
     pub(crate) jobs: SliceJobs,
     /// No change of these keys has a higher log number.
     pub(crate) highest: u64,
+    /// The log number of each slot's last change, while replies wait for the AOF or for sync commit.
+    pub(crate) last_changes: Option<Vec<(Slot, u64)>>,
 }
 
 /// A period on the wall clock. A clock that is set back ends it, too.

@@ -50,6 +50,11 @@ impl SlotNumbers {
         }
     }
 
+    /// Notes that another core has changed a slot under this number.
+    pub fn raise(&mut self, slot: Slot, number: u64) {
+        self.last[slot.index()] = self.last[slot.index()].max(number);
+    }
+
     /// Gives the changes without a number this one.
     pub fn handle_seal(&mut self, number: u64) {
         self.open.drain(..).for_each(|slot| self.last[slot.index()] = number);
@@ -101,6 +106,19 @@ mod tests {
         let (mut log, a, _) = log();
         log.raise(7);
         assert_eq!(log.number_of(a), 7);
+    }
+
+    #[test]
+    fn slots_take_their_numbers_to_another_core() {
+        let ((mut old, a, b), mut new) = (log(), log().0);
+        old.append_in(Changed::Slot(b), 0, |_| 1);
+        old.seal(Some(2));
+        old.append_in(Changed::Slot(a), 0, |_| 1);
+        new.take_slots(old.give_slots([a, b].into_iter()), old.seal(Some(7)));
+        assert_eq!([a, b, slot_of(b"c")].map(|slot| new.number_of(slot)), [7, 2, 0]);
+        assert_eq!(new.floor(), 7);
+        new.take_slots(CoreLog::default().give_slots([b].into_iter()), 9);
+        assert_eq!(new.number_of(b), 9);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use crate::message::Message;
 use crate::parking::{Instruction, MovingSlices, Progress, COORDINATOR};
 use crate::wait::Event;
 use canary::{is_planted, Bug};
-use slot::{home_of, ones, Homes};
+use slot::{home_of, ones, slots_at, Homes};
 
 impl Core {
     /// Returns how many cores are active. They are those with the lowest numbers.
@@ -124,14 +124,19 @@ impl Core {
                 slices,
                 bytes,
                 highest: self.engine.log.floor(),
+                last_changes: self
+                    .engine
+                    .log
+                    .give_slots(ones(numbers).flat_map(|slice| slots_at(slice, cores))),
             };
             self.homes.set(numbers, core);
             self.send(core, Message::Slices(Box::new(moving)));
         }
     }
 
-    fn take_slices(&mut self, MovingSlices { numbers, slices, bytes, waiters, jobs, highest }: MovingSlices) {
-        self.engine.log.raise(highest);
+    fn take_slices(&mut self, moving: MovingSlices) {
+        let MovingSlices { numbers, slices, bytes, waiters, jobs, highest, last_changes } = moving;
+        self.engine.log.take_slots(last_changes, highest);
         slices.into_iter().for_each(|slice| self.engine.take_slice(slice));
         self.eviction.handle_moved(-bytes);
         if !is_planted(Bug::SliceLeavesWaiters) {
