@@ -2,6 +2,7 @@
 
 use crate::harness::{key_of, Node};
 use node::{ConnId, FromControl};
+use std::sync::Arc;
 
 fn activate(node: &mut Node, cores: u8) {
     node.turn(0, |core| core.set_wanted_cores(cores));
@@ -66,6 +67,7 @@ fn a_client_that_moves_is_listed_once_and_can_be_killed() {
 #[test]
 fn a_client_that_moves_counts_once() {
     while_parking("", |node| {
+        assert_eq!(node.cores.iter().map(node::Core::net_connections).sum::<i64>(), 4);
         let info = String::from_utf8(node.run(0, &[b"INFO", b"clients"])).unwrap();
         assert!(info.contains("connected_clients:4\r"), "{info}");
     });
@@ -125,6 +127,20 @@ fn a_subscriber_moves_while_a_script_keeps_a_message_for_it() {
         assert_ne!(node.core_of(1), node.core_of(2));
         assert_eq!(send(&mut node, 3, "SCRIPT KILL\r\n"), "+OK\r\n");
         assert_eq!([1, 2].map(|client| node.text(client).matches("message").count()), [1, 1]);
+    }
+}
+
+#[test]
+fn a_client_hears_once_of_a_migration_whichever_core_learns_of_it_first() {
+    let notice = Arc::new(cluster::SlotNotice { number: 7, is_over: false, moves: Vec::new() });
+    for cores in [[0, 1], [1, 0]] {
+        while_parking("HELLO 3\r\nCLIENT MAINT_NOTIFICATIONS ON\r\n", |node| {
+            for core in cores {
+                node.control(core, FromControl::SlotsMove(Arc::clone(&notice)));
+                node.settle();
+            }
+            assert_eq!(node.text(1).matches("SMIGRATING").count(), 1);
+        });
     }
 }
 

@@ -1,5 +1,6 @@
 //! At light load a core writes the AOF and feeds the replicas by itself. Tests what happens if the disk or a replica stands still then.
 
+use ringslot_tests::active_cores::await_active;
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::Client;
 use ringslot_tests::replicas::{differences, follow, info, wait_in_sync};
@@ -140,6 +141,28 @@ fn clients_that_would_move_and_a_replica_that_returns_do_not_wait_for_a_stalled_
         disk.resume();
         writer.try_read().expect("a reply").ok();
     }
+}
+
+#[test]
+fn only_reads_of_the_stalled_write_wait_after_cores_have_parked_or_woken() {
+    let (disk, server) = Disk::start(Setup::subject(4));
+    let (mut writer, mut clients) = (server.client(), [(); 4].map(|()| server.client()));
+    writer.call(&["MSET", "a", "1", "b", "2", "c", "3"]).ok();
+    clients.iter_mut().for_each(|client| client.call(&["CLIENT", "TRACKING", "ON"]).ok());
+    writer.call(&["DEBUG", "ACTIVE-CORES", "random"]).ok();
+    let value = disk.stall(&server, &mut writer).to_string();
+    let readers = [1, 4, 1].map(|cores| {
+        await_active(&mut clients[0], cores);
+        let mut reader = server.client().with_deadline(Duration::from_millis(1));
+        reader.send(&["GET", "busy"]).expect("it is taken");
+        for client in &mut clients {
+            assert_eq!(["a", "b", "c"].map(|key| client.call(&["GET", key]).text()), ["1", "2", "3"]);
+        }
+        assert!(reader.try_read().is_err(), "the write is not in the file");
+        reader.with_deadline(PATIENCE)
+    });
+    disk.resume();
+    assert!(readers.into_iter().all(|mut reader| reader.try_read().expect("a reply").text() == value));
 }
 
 #[test]

@@ -61,6 +61,7 @@ use crate::plain::PlainClients;
 pub use crate::pushes::Post;
 use crate::pushes::Pushes;
 use crate::relocation::missed_pushes::{MissedPushes, Via};
+use crate::relocation::slot_notices::SlotNotices;
 use crate::relocation::Relocation;
 use crate::reports::Reports;
 use crate::searches::Searches;
@@ -151,6 +152,7 @@ pub struct Core {
     highest: u64,
     relocation: Relocation,
     missed_pushes: MissedPushes,
+    slot_notices: SlotNotices,
     plain: PlainClients,
     spare: SpareBuffers,
     /// Connections that began a big value in this turn.
@@ -246,6 +248,7 @@ impl Core {
             highest: 0,
             relocation,
             missed_pushes: MissedPushes::default(),
+            slot_notices: SlotNotices::default(),
             plain: PlainClients::default(),
             spare: SpareBuffers::default(),
             receiving_big: Vec::new(),
@@ -295,6 +298,11 @@ impl Core {
     /// Connections it has.
     pub fn connections(&self) -> usize {
         self.connections.len() + self.relocation.detaching()
+    }
+
+    /// Returns how many more clients have connected here than have ended here. The sum of all cores includes those that are moving.
+    pub fn net_connections(&self) -> i64 {
+        self.connections.len() as i64 + self.relocation.moved_away()
     }
 
     /// Whether replies are being sent or wait to be.

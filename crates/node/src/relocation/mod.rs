@@ -20,6 +20,7 @@
 //! Not here: the table of connections, and messages (`core/clients/relocate.rs`).
 
 pub mod missed_pushes;
+pub mod slot_notices;
 
 use crate::connection::{Connection, Whereabouts, INPUT_KEPT};
 use crate::message::ConnId;
@@ -53,6 +54,8 @@ pub struct Placement {
     events_to_wait: u8,
     /// The client has once not read its replies in time. Its commands do not wait for that again.
     is_slow: bool,
+    /// While the client is between two cores: how many notices of slot migrations it has heard.
+    pub(crate) heard_notices: u32,
 }
 
 impl Placement {

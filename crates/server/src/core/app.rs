@@ -452,9 +452,9 @@ impl App {
 
     /// Tells the other cores how many clients this one has.
     fn count_connections(&mut self, io: &dyn Io) {
-        let connections = self.core.connections() + self.state.relays.all.connections();
-        self.lines.set_connections(io.core(), connections as u64);
-        self.state.relays.count_connections(&self.core, connections);
+        let relayed = self.state.relays.all.connections();
+        self.lines.set_connections(io.core(), self.core.net_connections() + relayed as i64);
+        self.state.relays.count_connections(&self.core, self.core.connections() + relayed);
     }
 
     /// Tells the owner of a connection that a send has ended.

@@ -236,9 +236,9 @@ impl Lines {
         }
     }
 
-    /// Sets how many connections a core has.
-    pub fn set_connections(&self, core: usize, connections: u64) {
-        set_part(&self.lines[core].connections, &self.sums.connections, connections);
+    /// Sets a core's part of the connections. It is negative if more of them have ended there than have begun.
+    pub fn set_connections(&self, core: usize, connections: i64) {
+        set_part(&self.lines[core].connections, &self.sums.connections, connections as u64);
     }
 
     /// Sets how many TLS handshakes a core has under way.

@@ -233,9 +233,17 @@ impl Core {
 
     /// Tells clients that have asked for it about slots on their way.
     pub(crate) fn tell_of_moves(&mut self, notice: &Arc<SlotNotice>) {
+        self.slot_notices.handle_notice(notice);
+        let hearing = self.connections.values().filter(|it| it.session.hears_of_moves).map(|it| it.id);
+        let conns: Vec<_> = hearing.filter(|&conn| !self.slot_notices.has_heard(conn)).collect();
+        self.tell_clients_of_moves(notice, &conns);
+    }
+
+    /// Does so for some clients.
+    pub(super) fn tell_clients_of_moves(&mut self, notice: &Arc<SlotNotice>, conns: &[ConnId]) {
         for (kind, knows_cores) in ClientKind::ALL.into_iter().flat_map(|kind| [(kind, false), (kind, true)])
         {
-            let connections = self.connections.values();
+            let connections = conns.iter().filter_map(|conn| self.connections.get(conn));
             let hearing = connections.filter(|c| c.session.hears_of_moves && c.session.kind() == kind);
             let hearing = hearing.filter(|connection| connection.session.knows_cores() == knows_cores);
             let conns: Vec<u64> = hearing.map(|connection| connection.id.0).collect();

@@ -47,6 +47,7 @@ impl Core {
     pub fn handle_adopted(&mut self, conn: ConnId, mut connection: Box<Connection>) {
         self.engine.totals_mut().clients_from_cores += 1;
         let from = connection.session.seat;
+        let missed = self.slot_notices.handle_adopted(conn, connection.placement.heard_notices);
         connection.session.move_to(Seat { core: self.id, conn: conn.0 });
         let Connection {
             session, input, partial, unsent, highest, since_us, last_us, stranger_since_ms, ..
@@ -74,6 +75,7 @@ impl Core {
             self.end_connection(&mut connection);
         }
         self.put_back(connection);
+        missed.iter().for_each(|notice| self.tell_clients_of_moves(notice, &[conn]));
     }
 
     /// Sends a client of the shell's relays to another core, whose shell gets it as [`Output::AdoptRelayed`].
@@ -96,6 +98,7 @@ impl Core {
             if connection.session.gets_pushes() {
                 self.missed_pushes.handle_departed(connection.id);
             }
+            connection.placement.heard_notices = self.slot_notices.handle_departed(connection.id);
             self.outputs.push_back(Output::Detach(connection.id));
             self.relocation.handle_drained(connection);
             return None;
@@ -161,7 +164,10 @@ impl Core {
             self.make_runnable(&mut connection);
             self.end_foreign_channels_of(&connection.session);
             self.put_back(connection);
-            self.deliver_together(Via::OwnCore, &pushes, &[conn.0]);
+            // A delivery makes the client's next reply wait for the AOF.
+            if !pushes.is_empty() {
+                self.deliver_together(Via::OwnCore, &pushes, &[conn.0]);
+            }
             self.pass_on(0);
         }
         for (conn, bytes) in self.missed_pushes.kept_bytes().collect::<Vec<_>>() {
