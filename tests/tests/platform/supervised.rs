@@ -58,8 +58,11 @@ impl Drop for Node {
 fn hear(socket: &UnixDatagram) -> String {
     socket.set_read_timeout(Some(DEADLINE)).expect("a good time");
     let mut bytes = [0; 500];
-    let len = socket.recv(&mut bytes).expect("a message in time");
-    String::from_utf8_lossy(&bytes[..len]).into_owned()
+    match socket.recv(&mut bytes) {
+        // The end of another test's server can interrupt a call with a timeout.
+        Err(error) if error.kind() == std::io::ErrorKind::Interrupted => hear(socket),
+        result => String::from_utf8_lossy(&bytes[..result.expect("a message in time")]).into_owned(),
+    }
 }
 
 /// Checks that a node sends messages to the service manager's socket when it starts and when it ends.
