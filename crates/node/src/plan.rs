@@ -164,7 +164,17 @@ impl Planner<'_> {
             () if row.has(Trait::Publishes) && !session.is_decided() && self.listens(session) => {
                 Plan::wait(Wait::Subscribers)
             }
+            () if row.has(Trait::Publishes) => self.behind_script(),
             () => Plan::Run,
+        }
+    }
+
+    /// The plan for a message or a transaction without keys. Beside a running script, it would become a part of that script's
+    /// changes: it would be delivered late, or be lost in a rollback.
+    fn behind_script(&self) -> Plan {
+        match self.engine.has_script() && self.locks.is_shut() && !self.all_held {
+            true => Plan::wait(Wait::Slot(Slot::MIN)),
+            false => Plan::Run,
         }
     }
 
@@ -216,7 +226,7 @@ impl Planner<'_> {
         };
         let plan = match transaction.only_slot(watched) {
             Some(slot) => self.one_slot(slot),
-            None => first_slot(&all).map_or(Plan::Run, |first| self.several_slots(&all, first)),
+            None => first_slot(&all).map_or(self.behind_script(), |first| self.several_slots(&all, first)),
         };
         match plan {
             Plan::Run | Plan::Detour(Detour::Lock) if listens => Plan::wait(Wait::Subscribers),

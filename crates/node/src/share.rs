@@ -26,6 +26,9 @@ pub struct Share {
     pub task: Task,
 }
 
+/// The pushes of one entry, which all its cores share.
+pub type Posted = Arc<Vec<Arc<Push>>>;
+
 /// The task of a core at the place of an entry.
 pub enum Task {
     /// Commands whose keys it has.
@@ -37,7 +40,7 @@ pub enum Task {
     /// Nothing but to seal its part of the number, of so many: it is the entry's owner.
     Seal(u8),
     /// The core gives these to its clients. The number is the core from which they come.
-    Push(u8, Arc<Vec<Arc<Push>>>),
+    Push(u8, Posted),
 }
 
 /// Commands of some connections of one core for another, or for itself.

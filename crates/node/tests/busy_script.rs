@@ -202,6 +202,36 @@ fn a_script_that_exchanges_or_empties_databases_wakes_clients() {
 }
 
 #[test]
+fn clients_on_the_core_of_a_script_get_their_pushes_in_order() {
+    let (mut node, key) = (Node::new(2), harness::key_of(0, "k"));
+    node.exchange(3, &format!("HELLO 3\r\nCLIENT TRACKING ON\r\nGET {key}\r\nSUBSCRIBE c\r\n"));
+    node.send(2, &[&[b"EVAL", b"while true do end", b"1", KEY]]);
+    let (set, get) = (format!("SET {key} new"), format!("GET {key}"));
+    for (client, line) in [(0, "PING"), (0, "PUBLISH c one"), (0, &set), (3, &get)] {
+        node.send_bytes(client, format!("{line}\r\n").as_bytes());
+        take_steps(&mut node, 8);
+    }
+    let (heard, expected) = (node.text(3), ["one", "invalidate", "new"]);
+    assert_eq!(Vec::from_iter(heard.lines().filter(|line| expected.contains(line))), expected);
+}
+
+#[test]
+fn a_message_outlasts_the_rollback_of_another_client_s_script() {
+    let script = format!("for _ = 1, 3e6 do end return redis.call('GET', '{}')", harness::key_of(0, "k"));
+    for request in ["PUBLISH c x\r\n", "SPUBLISH c x\r\n", "MULTI\r\nPUBLISH c x\r\nEXEC\r\n"] {
+        let mut node = Node::new(2);
+        node.exchange(0, "SUBSCRIBE c\r\nSSUBSCRIBE c\r\n");
+        node.send(1, &[&[b"EVAL", script.as_bytes(), b"1", KEY]]);
+        assert_eq!(node.text(1), "", "the script is running");
+        node.receive(3, request.as_bytes());
+        node.settle();
+        let reply = node.text(3);
+        assert!(reply.ends_with(":1\r\n"), "{request}: {reply}");
+        assert_eq!(node.text(0).matches("message").count(), 1, "{request}");
+    }
+}
+
+#[test]
 fn a_script_may_be_killed_while_it_waits_for_info() {
     for steps in 0..12 {
         let mut node = Node::new(2);

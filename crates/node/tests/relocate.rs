@@ -120,11 +120,11 @@ fn a_subscriber_moves_while_a_script_keeps_a_message_for_it() {
         activate(&mut node, 2);
         let (script, key) = ("redis.call('PUBLISH', 'c', 'x') while true do end", key_of(core, "key"));
         send(&mut node, 0, &format!("EVAL \"{script}\" 1 {key}\r\n"));
-        node.pass_ms(6_000);
         for client in [1, 2, 1, 2] {
             assert_ne!(send(&mut node, client, "PING\r\n"), "");
         }
         assert_ne!(node.core_of(1), node.core_of(2));
+        node.pass_ms(6_000);
         assert_eq!(send(&mut node, 3, "SCRIPT KILL\r\n"), "+OK\r\n");
         assert_eq!([1, 2].map(|client| node.text(client).matches("message").count()), [1, 1]);
     }

@@ -82,9 +82,6 @@ impl Core {
 
     /// Delivers the pushes of an entry at its place.
     pub(crate) fn deliver_post(&mut self, place: Place, from: u8, pushes: &[Arc<Push>]) {
-        if from == self.id {
-            self.engine.log.seal_part(place.number(), 1);
-        }
         match from == self.id {
             // Caches have been told at once.
             true => {

@@ -10,6 +10,8 @@
 //!    These are done when that is over, before any later command on the slot, and alone are late.
 //! 3. What stands in the order is not held back by pauses, held writes or a long log: the owner has asked before. A
 //!    command that this core refuses for itself (moved, out of memory, read only) takes no other with it.
+//! 4. A core that a script or a tour has closed still delivers pushes, which touch no key. Its clients go on with other cores,
+//!    so later replies and messages would pass these pushes.
 
 use crate::core::{Core, Found};
 use crate::loans::Taker;
@@ -17,7 +19,7 @@ use crate::locks::{Admits, Delayed, Waiter};
 use crate::message::{CalledOff, Message};
 use crate::plan::{Detour, Plan};
 use crate::prefetch;
-use crate::share::{Commands, Piece, Share, Task};
+use crate::share::{Commands, Piece, Posted, Share, Task};
 use crate::wait::Wait;
 use commands::joined::join;
 use commands::Session;
@@ -39,6 +41,8 @@ enum Late {
 pub(crate) struct Order {
     /// With their places, as far as they have any.
     waiting: VecDeque<(Option<Place>, Share)>,
+    /// How many of these are pushes.
+    posts: usize,
     /// Shares with commands that are late, and how many these are.
     kept: HashMap<u64, (Box<Commands>, usize)>,
     last_kept: u64,
@@ -65,6 +69,25 @@ impl Order {
         self.waiting.front().is_some_and(|(place, _)| *place > Some(Place::behind(self.overdue_since)))
     }
 
+    /// Takes the first pushes up to the place `end` out of the sorted shares, with their place and their sender (rule 4). If this
+    /// `core` has sent them, their number is still sealed at its place.
+    #[inline]
+    fn take_post(&mut self, core: u8, end: Place) -> Option<(Place, u8, Posted)> {
+        let left = self.posts.checked_sub(1)?;
+        // The search begins at the back, because other shares pile up in front while the core is closed.
+        let posts = self.waiting.iter_mut().enumerate().filter(|(_, it)| matches!(it.1.task, Task::Push(..)));
+        let (at, (place, share)) = posts.rev().nth(left)?;
+        let place = place.filter(|&place| place <= end)?;
+        let Task::Push(from, pushes) = std::mem::replace(&mut share.task, Task::Seal(1)) else {
+            unreachable!("the share was chosen for its pushes")
+        };
+        if from != core {
+            self.waiting.remove(at);
+        }
+        self.posts = left;
+        Some((place, from, pushes))
+    }
+
     /// Keeps the session for the next share. A client that ends must not go on tracking in it.
     fn keep_guest(&mut self, mut guest: Box<Session>) {
         guest.tracker = None;
@@ -84,12 +107,13 @@ impl Core {
         if let Task::Commands(commands) = &share.task {
             prefetch::commands(commands);
         }
+        self.order.posts += usize::from(matches!(share.task, Task::Push(..)));
         self.order.waiting.push_back((None, share));
     }
 
     /// Whether the core wants another turn: shares wait that may be done as soon as the last number is known, or it opens.
     pub fn has_shares(&self) -> bool {
-        !self.order.waiting.is_empty() && self.does_shares()
+        !self.order.waiting.is_empty() && (self.does_shares() || self.order.posts > 0)
             || self.loans.has_gathered()
             || self.order.is_visited
             || self.order.admits != Admits::All
@@ -136,6 +160,9 @@ impl Core {
             self.do_share(place, share.task);
             self.run_ready();
         }
+        while let Some((place, from, pushes)) = self.order.take_post(self.id, end) {
+            self.deliver_post(place, from, &pushes);
+        }
         if has_opened {
             self.order.admits = Admits::All;
             self.run_ready();
@@ -162,7 +189,13 @@ impl Core {
                 None => self.locks.request_core(closing),
             },
             Task::Seal(parts) => self.engine.log.seal_part(place.number(), parts),
-            Task::Push(from, pushes) => self.deliver_post(place, from, &pushes),
+            Task::Push(from, pushes) => {
+                self.order.posts -= 1;
+                if from == self.id {
+                    self.engine.log.seal_part(place.number(), 1);
+                }
+                self.deliver_post(place, from, &pushes)
+            }
         }
     }
 
