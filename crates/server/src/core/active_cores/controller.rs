@@ -15,6 +15,7 @@
 //! 4. After each trial, the way to the number that has lost is closed for a growing time ([`BackOff`]). So wrong results cannot
 //!    make the number oscillate.
 //! 5. If a burst ends during its trial, only the windows before that count. Otherwise its end would look like a failure of the step.
+//! 6. Bursts with pauses allow no trial of fewer cores. So cores park at growing intervals, and the next burst has to win them back.
 
 #[cfg(test)]
 mod tests;
@@ -28,7 +29,7 @@ use super::trial::{window_us, Trial, EASY};
 const STEP: u8 = 4;
 /// The time after which the controller asks whether fewer cores would do.
 const PERIOD_US: u64 = 2_000_000;
-/// A period has no low load if a core was saturated for one of so many parts of it.
+/// A period has bursts if a core was saturated for one of so many parts of it.
 const BURSTS_PART: u64 = 10;
 /// The windows that are measured where there is no hurry.
 const CALM_WINDOWS: u64 = 5;
@@ -237,12 +238,16 @@ impl Controller {
         let load = Load::between(&self.period.readings, sample.readings);
         let had_bursts = self.saturated_us * BURSTS_PART >= sample.now_us - self.period.at_us;
         let needed = self.evenly(((load.cpu / EASY).ceil() as u8).max(1));
-        if !had_bursts && needed <= self.wanted.div_ceil(2) {
+        let may_try = self.back_off(self.wanted, false).allows(sample.now_us, &load);
+        if (!had_bursts || may_try && !load.is_saturated()) && needed <= self.wanted.div_ceil(2) {
+            if had_bursts {
+                self.close_way(false, &load, 1, sample);
+            }
             self.rest_at(needed.max(sample.least), sample);
             return Some(Decision { reason: "the load is low", load });
         }
         self.rest_at(self.wanted, sample);
-        if self.back_off(self.wanted, false).allows(sample.now_us, &load) {
+        if may_try {
             self.enter(
                 Phase::BeforeParking { throughput: load.throughput },
                 sample,

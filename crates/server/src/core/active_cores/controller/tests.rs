@@ -235,6 +235,22 @@ fn the_end_of_a_burst_does_not_count_against_its_cores() {
 }
 
 #[test]
+fn bursts_keep_their_cores_only_while_these_pay() {
+    let mut model = Model::new(2, HEAVY);
+    let mut bursts = |costs, count| {
+        (model.costs, model.changes) = (costs, 0);
+        for (offered, ms) in [(100.0, 800), (f64::MAX, 200)].repeat(count) {
+            model.offered = offered;
+            model.run(ms);
+        }
+        (model.active, model.changes)
+    };
+    let (active, changes) = bursts(HEAVY, 120);
+    assert!(active == 2 && changes <= 5, "{active} cores after {changes} changes");
+    assert_eq!(bursts(SERIAL, 6).0, 1);
+}
+
+#[test]
 fn heavy_commands_that_spread_without_gain_get_one_more_trial_at_once() {
     let mut model = Model::new(2, SERIAL.map(|cost| 100.0 * cost));
     model.run(900);
