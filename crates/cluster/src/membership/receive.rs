@@ -13,6 +13,8 @@
 //! 2. Every PING and MEET is answered, also one of an unknown node. An unknown node changes nothing else here.
 //! 3. A message with our own name in it comes from a copy of this node, or from ourselves after a MEET with our own
 //!    address. We answer it and ignore it otherwise.
+//! 4. The messages about a failover come on several links, in any order. No order leaves the shard's slots without an owner,
+//!    because this node would answer CLUSTERDOWN meanwhile.
 
 use crate::machine::Cluster;
 use crate::membership::handshake::Proceed;
@@ -24,6 +26,9 @@ use crate::wire::protocols::ModuleMessage;
 use crate::wire::text;
 use crate::{ClientAddresses, LinkId, LogLevel, MessageFlags, NodeFlags, Output, ShardId};
 use slot::SlotSet;
+
+/// For so many ticks after the news of a promotion, an older message of that node may still come on its other link.
+const OVERTAKEN_TICKS: u64 = 10;
 
 impl Cluster {
     /// Handles one whole frame.
@@ -240,6 +245,9 @@ impl Cluster {
         // A node whose handshake ends with this message is not its `sender` yet.
         sender.or(ours).into_iter().for_each(|key| self.learn_core_ports(key, link));
         let Some(sender) = sender else { return };
+        if self.is_from_before_promotion(sender, header) {
+            return;
+        }
         self.note_heartbeat(now_ms, sender, header, kind == HeartbeatKind::Ping);
         // 6. The sender's role.
         self.learn_role(sender, header);
@@ -272,8 +280,15 @@ impl Cluster {
     fn learn_role(&mut self, sender: NodeKey, header: &Header) {
         match header.role {
             ClaimedRole::Primary => self.set_primary(sender),
+            ClaimedRole::Replica { .. } if self.is_from_before_promotion(sender, header) => {}
             ClaimedRole::Replica { of } => {
                 let primary = self.find_id(of).filter(|&primary| primary != sender);
+                let node = &self.nodes[sender];
+                if !node.slots.is_empty() && header.config_epoch > node.config_epoch {
+                    // Rule 4: a primary that follows its own replica has the claim of that successor in its header.
+                    let successor = primary.filter(|&it| self.nodes[it].replica_of() == Some(sender));
+                    self.receive_update(header.config_epoch, successor, &header.slots);
+                }
                 let node = &self.nodes[sender];
                 if !node.is_replica() {
                     self.release_slots_of(sender);
@@ -288,6 +303,15 @@ impl Cluster {
                 }
             }
         }
+    }
+
+    /// Returns whether a node that has just taken over has sent this header while it was still a replica (rule 4).
+    fn is_from_before_promotion(&self, sender: NodeKey, header: &Header) -> bool {
+        let node = &self.nodes[sender];
+        header.role != ClaimedRole::Primary
+            && header.config_epoch < node.config_epoch
+            && !node.slots.is_empty()
+            && node.promoted_at.is_some_and(|tick| self.ticks < tick + OVERTAKEN_TICKS)
     }
 
     pub(crate) fn set_primary(&mut self, key: NodeKey) {

@@ -60,6 +60,25 @@ fn an_overtaken_heartbeat_does_not_take_back_the_report_of_a_crash() {
 }
 
 #[test]
+fn slots_keep_an_owner_in_each_order_of_the_messages_about_a_failover() {
+    let follows = |digit| ClaimedRole::Replica { of: Some(id(digit)) };
+    for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+        let mut machine = TestMachine::new();
+        let old = machine.join('a', |header| (header.slots, header.config_epoch) = (slots(100..200), 2));
+        let new = machine.join('b', |header| header.role = follows('a'));
+        let messages = [(&new, follows('a'), 2), (&new, ClaimedRole::Primary, 3), (&old, follows('b'), 3)];
+        let owns = |machine: &TestMachine, id| machine.line(id).contains(&"100-199".to_owned());
+        for (sender, role, epoch) in order.map(|at| messages[at]) {
+            let mut header = sender.header.clone();
+            (header.role, header.config_epoch, header.slots) = (role, epoch, slots(100..200));
+            machine.say_as(header, sender.from, ping());
+            assert!(owns(&machine, &old.id) || owns(&machine, &new.id), "{order:?}");
+        }
+        assert!(owns(&machine, &new.id), "{order:?}");
+    }
+}
+
+#[test]
 fn what_we_send_is_what_the_reference_wants() {
     let mut machine = TestMachine::new();
     let puppet = machine.join('a', |_| {});
