@@ -249,10 +249,12 @@ fn a_scrape_is_no_client_and_passes_a_pause() {
         ("redis_blocked_clients", Some(0.0)),
         ("redis_commands_total{cmd=\"client|pause\"}", Some(1.0)),
         ("ringslot_command_duration_seconds_bucket{cmd=\"client|pause\",le=\"+Inf\"}", Some(1.0)),
-        ("redis_commands_total{cmd=\"info\"}", None),
     ] {
         assert_eq!(value(&metrics, series), wanted, "{series}");
     }
+    // Each sample of the node's history is an INFO and a LATENCY HISTOGRAM, and one may be under way.
+    let calls = |name| value(&metrics, &format!("redis_commands_total{{cmd=\"{name}\"}}")).unwrap_or(0.0);
+    assert!(calls("info") <= calls("latency|histogram") + 1.0, "{metrics}");
 }
 
 #[test]
