@@ -61,6 +61,8 @@ pub use state::command_log;
 pub use state::search as indexing;
 pub use state::subscribers::Published;
 pub use state::transaction::{RunsAt, Transaction, Watched, WatchedKey};
-pub use state::{acl_log, core_ports, facts, functions, hand_over, health, repeats, subscribers, tracking};
+pub use state::{
+    acl_log, core_ports, facts, functions, hand_over, health, passing, repeats, subscribers, tracking,
+};
 pub use state::{script_name, CoreChoice, ReplyMode, ScriptName, Scripts, Session, StreamErrors};
 pub use statistics::{LatencyEvent, LatencyEvents};

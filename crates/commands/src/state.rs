@@ -11,6 +11,7 @@ pub mod functions;
 pub mod hand_over;
 pub mod health;
 mod key_filter;
+pub mod passing;
 pub mod repeats;
 pub(crate) mod scripts;
 pub mod search;

@@ -236,6 +236,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
     NodeFacts {
         starts_unable_to_save: false,
         memory: Default::default(),
+        passing: Arc::default(),
         scripts: Default::default(),
         audience: Arc::default(),
         definitions: Default::default(),

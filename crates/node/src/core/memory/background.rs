@@ -349,13 +349,14 @@ impl Core {
             (totals.blocking_keys, totals.blocking_keys_on_deletion) = self.waiters.count_keys();
         }
         let (used, buffers) = (self.used_memory(), self.client_memory().total as u64);
+        let of_queries = if self.id == 0 { self.facts().node.passing.counted() } else { 0 };
         let totals = self.engine.totals_mut();
         totals.clients = self.connections.len() as u64;
         totals.moved_clients = self.relocation.moved_away();
         totals.own_keys = self.roles.own_keys.len() as u64;
         totals.timed_clients = self.blocked.count_timed() as u64;
         totals.client_memory = buffers;
-        totals.used_memory = used + self.clients.excused;
+        totals.used_memory = used + self.clients.excused + of_queries;
         totals.excused_memory = self.clients.excused;
         totals.startup_memory = startup_memory(self.id);
     }

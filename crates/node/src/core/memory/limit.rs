@@ -24,7 +24,12 @@ impl Core {
         self.used_memory() + self.engine.keyspace.moved_memory() + self.eviction.moved()
     }
 
+    /// Returns how many bytes of the node count for `maxmemory`.
     fn used_by_node(&self) -> i64 {
+        self.lasting_in_node() + self.facts().node.passing.counted()
+    }
+
+    fn lasting_in_node(&self) -> i64 {
         // Right after the start, core 0 may not have told its part.
         (self.counted_memory() + self.eviction.elsewhere().used).max(startup_memory(0))
     }
@@ -102,6 +107,10 @@ impl Core {
     pub(crate) fn look_at_memory(&mut self) {
         let limit = self.engine.settings().maxmemory;
         self.engine.keyspace.follow_time();
+        self.facts()
+            .node
+            .passing
+            .set_limit(limit as i64, if limit == 0 { 0 } else { self.lasting_in_node() });
         self.engine.set_room((limit != 0).then(|| self.room_to_reserve(limit)));
         if limit == 0
             && !self.engine.gates().out_of_memory
