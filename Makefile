@@ -54,7 +54,7 @@ ADDRESS ?=
 PREFIX ?= /usr/local
 DESTDIR ?=
 # Where `make dist` puts the packages, and the program that it packs. Without one, deploy/pgo.sh builds the server.
-# `make soak`, `make test-failovers`, `make test-packages`, `make test-kubernetes` and `make test-kernels` run that program, too.
+# `make soak`, `make test-memory`, `make test-failovers`, `make test-packages`, `make test-kubernetes` and `make test-kernels` run that program, too.
 DIST ?= target/dist
 BINARY ?=
 # The parts of `make test-packages`.
@@ -100,6 +100,11 @@ AT_ONCE ?= 4
 FAILOVERS ?= $(if $(KINDS),0,100)
 # `make test-moments` runs only the cells that have this text in their names, or one of several with `;` between them.
 CELLS ?=
+# `make test-memory`: its only commands, such as `SET JSON.*`, its only ways, and whether it prints the cells that pass. It also takes
+# CORES (by default 1 and 8), JOBS, SEED, and as PART a number of calls that are drawn.
+COMMANDS ?=
+WAYS ?=
+VERBOSE ?= no
 # How often `make test-stops` stops a cluster, with snapshots alone and again with an AOF.
 STOPS ?= 20
 # `make soak`: its settings, whether they run at the same time, the minutes of each, the size of the data, and the only
@@ -223,7 +228,7 @@ test-all: test $(if $(CRATE)$(SUITE),,test-long) test-programs $(if $(IS_PART),,
 test-all: $(if $(IS_PART),,$(if $(RINGSLOT_SEARCH_SAMPLES),test-recorded))
 test-all: ## Add test-long, and the tests that need other programs, namespaces or many open files [CRATE SUITE ONLY ENGINE SUDO]
 ifeq ($(IS_PART),)
-	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )$(if $(RINGSLOT_SEARCH_SAMPLES),,test-recorded, )test-moments, test-upgrade, test-packages, test-kubernetes, test-kernels, miri and soak (see make help)"
+	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )$(if $(RINGSLOT_SEARCH_SAMPLES),,test-recorded, )test-moments, test-memory, test-upgrade, test-packages, test-kubernetes, test-kernels, miri and soak (see make help)"
 endif
 
 .PHONY: test-programs
@@ -244,6 +249,13 @@ test-peers: reference peers python node browser namespaces test-build ## Run onl
 .PHONY: test-moments
 test-moments: reference namespaces test-build ## Cross every event of a node with every background job [CELLS ENGINE]
 	@RINGSLOT_CELLS="$(CELLS)" cargo test --workspace --test suites -- --nocapture --ignored moments::every_cell
+
+.PHONY: test-memory
+test-memory: compiler $(if $(BINARY),,build) ## Repeat every command with large values beside a cache, and judge the memory [COMMANDS WAYS CORES SEED PART JOBS VERBOSE BINARY ENGINE]
+	@cargo build --workspace --test suites --bin memory
+	RINGSLOT_BIN="$(abspath $(or $(BINARY),$(TARGET)/fast/ringslot))" "$(TARGET)/debug/memory" --commands "$(COMMANDS)" \
+	    --ways "$(WAYS)" --cores "$(if $(filter file,$(origin CORES)),1 8,$(CORES))" --seed $(or $(SEED),1) --jobs $(JOBS) \
+	    --verbose $(VERBOSE) $(if $(PART),--part $(PART))
 
 .PHONY: test-stops
 test-stops: reference test-build ## Stop six nodes under writes in random orders, with snapshots and with an AOF [STOPS SEED ENGINE]

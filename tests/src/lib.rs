@@ -37,6 +37,7 @@ pub mod failovers;
 pub mod generator;
 pub mod http;
 pub mod launcher;
+pub mod memory;
 pub mod moments;
 pub mod namespaces;
 pub mod needs;

@@ -22,6 +22,12 @@ pub fn peak_resident_bytes(pid: u32) -> u64 {
     status_bytes(pid, "VmHWM:")
 }
 
+/// Lets [`peak_resident_bytes`] begin anew, at what the process has now.
+#[track_caller]
+pub fn reset_peak_resident_bytes(pid: u32) {
+    fs::write(format!("/proc/{pid}/clear_refs"), "5").expect("the process lives, and is ours");
+}
+
 #[track_caller]
 fn status_bytes(pid: u32, field: &str) -> u64 {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).expect("the process lives");
