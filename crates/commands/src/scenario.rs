@@ -226,6 +226,7 @@ impl MiniNode {
                         owns_slot: &|slot| core_of(slot) == at,
                         access: Access::default(),
                         now: self.now,
+                        passed_ms: &|| 0,
                         random: &mut || 0,
                         logs: at == 0,
                         exchanged: None,

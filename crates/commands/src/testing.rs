@@ -253,6 +253,7 @@ impl TestNode {
             owns_slot: &|_| true,
             access: Access::default(),
             now: self.now,
+            passed_ms: &|| 0,
             random: &mut || next(random),
             logs: true,
             exchanged: None,

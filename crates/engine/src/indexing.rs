@@ -27,6 +27,7 @@ impl Engine {
             // The tour behind this job waits or is refused, as a write has to.
             return job.leave_undone();
         }
+        let begun = self.stopwatch.now();
         if deletes {
             self.look_at_audience();
             self.before_removals();
@@ -39,10 +40,11 @@ impl Engine {
                 1
             });
         };
-        let (indexes, routing) = (&mut facts.indexes, facts.routing.as_deref());
-        job.step(&mut Step { indexes, keyspace, routing, now_ms: now.unix_ms(), deleted }, budget);
+        let (indexes, routing, passing) = (&mut facts.indexes, facts.routing.as_deref(), &facts.node.passing);
+        job.step(&mut Step { indexes, keyspace, routing, passing, now_ms: now.unix_ms(), deleted }, budget);
         if deletes {
             self.after_removals();
         }
+        job.spend(self.stopwatch.since(begun));
     }
 }

@@ -64,6 +64,11 @@ impl Stopwatch {
         Begun(self.last)
     }
 
+    /// Reads the clock for [`Stopwatch::since`], and leaves the measurement as it is.
+    pub fn now(&self) -> Begun {
+        Begun(self.clock.raw())
+    }
+
     /// Makes the next lap begin at an earlier reading: that of a command which has run others.
     pub fn go_back(&mut self, begun: Begun) {
         self.last = begun.0;

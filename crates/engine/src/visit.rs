@@ -43,7 +43,7 @@ impl Engine {
         let VisitedCore { core, clients, owns_slot, may_use_slot, has_locked_slots, logs } = core;
         let access = self.access(session);
         self.before_removals();
-        let random = &mut self.random;
+        let (random, stopwatch, begun) = (&mut self.random, &self.stopwatch, self.stopwatch.now());
         let mut part = Visit {
             core,
             keyspace: &mut self.keyspace,
@@ -59,6 +59,7 @@ impl Engine {
             has_locked_slots,
             logs,
             access,
+            passed_ms: &|| stopwatch.since(begun) / 1_000_000,
             random: &mut || random.bits(),
             exchanged: None,
             emptied: None,

@@ -11,6 +11,7 @@
 //! 4. In a cluster, MIGRATE deletes no key while a job that has begun may still come to it. No further job begins meanwhile.
 //! 5. Queries of clients that have closed are cancelled before they keep new clients out (`half_closed.rs`). Deletions are not.
 //! 6. Asks and answers name their slices. An ask follows a slice that has left, and a job is split when some of its slices move.
+//! 7. The client's core merges and writes in steps, too. The time of all steps, on all cores, is the time of the command.
 //!
 //! Not here: what a job does (`commands::indexing`); what the core does with an [`Action`] (`core/searches.rs`).
 
@@ -24,7 +25,7 @@ use crate::locks::Locks;
 use crate::message::{Batch, ConnId, Message, Work};
 use commands::indexing::{Answer, Ask, Job, Next, Query, Wave};
 use engine::Engine;
-use jobs::Jobs;
+use jobs::{Jobs, STEP};
 use queries::{Queries, Running};
 use slot::Homes;
 use std::collections::VecDeque;
@@ -82,9 +83,9 @@ impl Searches {
         self.jobs.is_idle() && self.queries.is_empty() && self.actions.is_empty()
     }
 
-    /// Returns whether jobs or actions wait.
+    /// Returns whether jobs, steps of queries or actions wait.
     pub fn has_work(&self) -> bool {
-        self.jobs.has_any() || !self.actions.is_empty()
+        self.jobs.has_any() || self.queries.has_work() || !self.actions.is_empty()
     }
 
     /// Returns whether MIGRATE may delete keys. If not, it has to wait for [`Action::ReleaseKeys`] (rule 4).
@@ -94,7 +95,7 @@ impl Searches {
 
     /// Begins the query of a batch's next command.
     pub fn begin(&mut self, (batch, query): (Box<Batch>, Query), engine: &Engine, homes: &Homes) {
-        self.begin_wave(Running { batch, query: Box::new(query) }, engine, homes);
+        self.go_on(query.first(), Running { batch, query: Box::new(query) }, engine, homes);
     }
 
     /// Begins a job for the slices that this core holds, and asks the holders of the others.
@@ -121,6 +122,7 @@ impl Searches {
     ) {
         let ended = self.queries.count_answers(wave, answer.slices.count_ones() as usize, |running| {
             running.batch.highest = running.batch.highest.max(highest);
+            running.batch.session.spent_ns += answer.spent_ns;
             running.query.handle_answer(answer.told, answer.gaps);
         });
         ended.into_iter().for_each(|running| self.end_wave(running, engine, homes));
@@ -128,9 +130,9 @@ impl Searches {
 
     /// Another node has answered a query of this core, or will not.
     pub fn handle_part(&mut self, part: PartReply, engine: &Engine, homes: &Homes) {
-        let ended = self
-            .queries
-            .count_answers(part.query, 1, |running| running.query.handle_reply(part.node, part.reply));
+        let ended = self.queries.count_answers(part.query, 1, |running| {
+            running.query.handle_reply(part.node, part.reply, &engine.facts().node.passing)
+        });
         ended.into_iter().for_each(|running| self.end_wave(running, engine, homes));
     }
 
@@ -155,6 +157,9 @@ impl Searches {
         while let Some(running) = self.queries.poll_rested(engine) {
             self.begin_wave(running, engine, homes);
         }
+        if let Some(running) = self.queries.poll_working() {
+            self.go_on(Next::Step, running, engine, homes);
+        }
         let mut has_more = self.jobs.step(engine, locks);
         self.actions.extend(self.jobs.take_long().then_some(Action::WakeCores));
         self.actions.extend(self.jobs.end_wait_of_keys().then_some(Action::ReleaseKeys));
@@ -169,7 +174,7 @@ impl Searches {
                 false => self.actions.push_back(Action::Send(wave.core, Message::Told(Box::new(answered)))),
             }
         }
-        has_more
+        has_more || self.queries.has_work()
     }
 
     /// Returns the next thing for the core to do.
@@ -203,7 +208,19 @@ impl Searches {
 
     /// Goes on with a query whose wave has all answers.
     fn end_wave(&mut self, mut running: Running, engine: &Engine, homes: &Homes) {
-        match running.query.end_wave(&engine.facts().node.definitions, engine.now().unix_ms()) {
+        let next = running.query.end_wave(&engine.facts().node.definitions, engine.now().unix_ms());
+        self.go_on(next, running, engine, homes);
+    }
+
+    /// Does what is next for a query. Of its steps, one is done at once.
+    fn go_on(&mut self, mut next: Next, mut running: Running, engine: &Engine, homes: &Homes) {
+        if next == Next::Step {
+            let (node, begun) = (&engine.facts().node, engine.stopwatch.now());
+            next = running.query.step(&node.passing, engine.now().unix_ms(), node.scale.of(STEP));
+            running.batch.session.spent_ns += engine.stopwatch.since(begun);
+        }
+        match next {
+            Next::Step => self.queries.put_off(running),
             Next::Wave => self.begin_wave(running, engine, homes),
             Next::Rest => self.queries.rest(running, engine),
             Next::Reply => self.actions.push_back(Action::Reply(running.batch, running.query)),

@@ -73,6 +73,31 @@ fn answers_are_those_of_one_core_wherever_the_slices_are() {
 }
 
 #[test]
+fn a_cursor_follows_its_documents_while_cores_park_and_wake() {
+    let mut node = with_documents(4, 1_200);
+    assert_eq!(reply(&mut node, 0, CREATE), "+OK ");
+    for order in ["", "SORTBY 2 @number DESC MAX 9999"] {
+        let mut command = format!("FT.AGGREGATE i * LOAD 2 __key text {order} WITHCURSOR COUNT 250");
+        let mut keys = Vec::new();
+        for (client, active) in (0..).zip([1, 4, 2, 1, 3]) {
+            want(&mut node, active);
+            let batch = reply(&mut node, client, &command);
+            keys.extend(batch.split(' ').filter(|word| word.starts_with("doc:")).map(str::to_owned));
+            command = format!("FT.CURSOR READ i {}", batch.rsplit(':').next().unwrap());
+        }
+        assert_eq!((keys.len(), command.as_str()), (1_200, "FT.CURSOR READ i 0 "));
+        assert_eq!(std::collections::BTreeSet::from_iter(keys).len(), 1_200);
+    }
+    assert_eq!(node.cores[0].facts().node.passing.counted(), 0);
+
+    reply(&mut node, 0, "FT.AGGREGATE i * WITHCURSOR COUNT 1");
+    assert!(node.cores[0].facts().node.passing.counted() > 0);
+    assert_eq!(reply(&mut node, 0, "FT.DROPINDEX i"), "+OK ");
+    node.play_ticks(1);
+    assert_eq!(node.cores[0].facts().node.passing.counted(), 0, "a cursor ends with its index");
+}
+
+#[test]
 fn a_core_indexes_by_a_definition_that_was_made_while_it_was_parked() {
     let mut node = with_documents(4, 20);
     change(&mut node, 2);

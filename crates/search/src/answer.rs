@@ -1,261 +1,326 @@
-//! The parts that indexes give, how they are merged, and the reply.
+//! The answer to a request, from its first round to its last reply. It says what the indexes are to do next, and works in steps.
+//!
+//! ```text
+//!     a round ranks --> merge --> rows, some of them unread --> write those in front --> a reply
+//!                                          '--- a round loads the next ones ---'
+//! ```
+//!
+//! 1. Only the rows of the present reply are loaded. They are written and freed as they come.
+//! 2. A loaded row shows one version of a document that matches.
+//! 3. A command without a cursor begins again if a document has lost its place between ranking and loading. Its last attempt reads
+//!    the documents while it ranks them, which cannot fail in this way.
+//! 4. A cursor skips a document that has gone or does not match any more, and fills its batch with the next ones. A document whose
+//!    sort key has changed keeps its place.
+//! 5. A cursor in the order of keys holds one page of them, and asks for those behind its last key. Any other holds all its rows.
+
+mod layout;
+mod merge;
+
+pub(crate) use layout::{Hits, Layout, Property};
 
 use crate::error::Result;
-use crate::limits::{RESULT_BYTES, ROWS};
-use crate::pipeline::{Group, Groups, Row, Stage};
-use crate::request::Request;
-use crate::value::Value;
-use resp::Reply;
-use std::collections::{BTreeSet, VecDeque};
+use crate::limits::RESULT_BYTES;
+use crate::part::{Part, Round};
+use crate::pipeline::{Groups, Presence, Row};
+use crate::request::{Deferred, Request};
+use crate::BYTES_A_UNIT;
+use merge::Merge;
+use resp::{Protocol, Reply};
+use std::collections::VecDeque;
 use std::sync::Arc;
+use xxhash_rust::xxh3::xxh3_64;
 
-/// What one index adds to an answer.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Part {
-    /// The rows that came to the sink.
-    pub(crate) total: u64,
-    pub(crate) best_score: f64,
-    pub(crate) rows: Vec<Row>,
-    pub(crate) groups: Vec<Group>,
-}
+/// The usual number of keys in a page of a cursor.
+pub const PAGE_ROWS: usize = 1024;
+/// Pages are larger if there would be more of them, since each may cost a look at all matches.
+const MOST_PAGES: u64 = 128;
+/// How often a deep page is ranked before its last attempt (rule 3), which would hold all documents before the page, too.
+const DEEP_ATTEMPTS: u32 = 4;
+/// The work for a row that is written or loaded, beside its bytes.
+const ROW_COST: usize = 10;
 
-/// How rows are written.
-#[derive(Debug)]
-pub(crate) enum Layout {
-    Hits(Hits),
-    Rows(Vec<Property>),
-}
-
-/// What FT.SEARCH writes behind each key, with the columns that have it.
-#[derive(Debug)]
-pub(crate) struct Hits {
-    pub score: Option<usize>,
-    pub payload: Option<usize>,
-    pub sort_key: Option<usize>,
-    /// Redis marks a number as a string if it returns the whole hash.
-    pub sort_key_is_text: bool,
-    pub has_content: bool,
-}
-
-/// A column that FT.AGGREGATE writes.
-#[derive(Debug)]
-pub(crate) struct Property {
-    pub name: Vec<u8>,
-    pub column: usize,
-    /// A field that a document lacks is left out, but a result that is null is written.
-    pub shows_null: bool,
+/// What an answer needs next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Need {
+    /// Another step.
+    Step,
+    /// The parts for [`Answer::round`].
+    Parts,
+    /// Nothing: the reply can be written.
+    Nothing,
 }
 
 /// The answer to a request.
 #[derive(Debug)]
 pub struct Answer {
-    layout: Arc<Layout>,
+    request: Arc<Request>,
+    round: Arc<Round>,
+    /// The work on the parts of that round.
+    merge: Option<Box<Merge>>,
+    loading: Option<Loading>,
+    attempts: u32,
     total: u64,
-    rows: VecDeque<Row>,
+    rows: Rows,
+    /// The round for the next page of a cursor, and how many rows the limits leave for that and all later ones.
+    next_page: Option<Round>,
+    rows_allowed: usize,
+    page_rows: usize,
+    /// Whether a node has answered that knows no pages. It gives all its rows each time, so there is only one more page.
+    lacks_pages: bool,
+    /// The rows of the next reply, how many they are, and how many they shall be.
+    text: Reply,
+    written: usize,
+    wanted: usize,
+    has_replied: bool,
+}
+
+/// The rows that are not written yet.
+#[derive(Debug, Default)]
+struct Rows {
+    all: VecDeque<Row>,
     bytes: usize,
 }
 
-impl Request {
-    /// Makes the answer from the parts of all indexes. A key that two parts return is taken once. The work grows with the rows
-    /// and groups in the parts.
-    pub fn merge(&self, parts: Vec<Part>) -> Result<Answer> {
-        let (mut total, mut rows) = match self.grouping() {
-            Some(grouping) => {
-                let mut groups = Groups::default();
-                parts
-                    .into_iter()
-                    .flat_map(|part| part.groups)
-                    .try_for_each(|group| groups.merge(grouping, group))?;
-                let rows = groups.into_rows(grouping);
-                (rows.len() as u64, rows)
-            }
-            None => self.merge_rows(parts)?,
-        };
-        for stage in &self.stages[self.plan.resume..] {
-            rows = stage.run(rows)?;
-            if matches!(stage, Stage::Filter(_) | Stage::Group(_)) {
-                total = rows.len() as u64;
-            }
-        }
-        let bytes = rows.iter().map(Row::memory).sum();
-        RESULT_BYTES.check(bytes)?;
-        Ok(Answer { layout: self.layout.clone(), total, rows: rows.into(), bytes })
+/// A round that loads.
+#[derive(Debug)]
+struct Loading {
+    /// For each of its keys, the place of the row, and whether a part has named it.
+    places: Vec<(usize, bool)>,
+    parts: Vec<Part>,
+}
+
+impl Rows {
+    fn push(&mut self, row: Row) {
+        self.bytes += row.memory();
+        self.all.push_back(row);
     }
 
-    fn merge_rows(&self, parts: Vec<Part>) -> Result<(u64, Vec<Row>)> {
-        let mut total = parts.iter().fold(0, |total: u64, part| total.saturating_add(part.total));
-        let mut best_score = parts.iter().map(|part| part.best_score).fold(0.0, f64::max);
-        let mut rows: Vec<Row> = parts.into_iter().flat_map(|part| part.rows).collect();
-        rows.sort_by(|a, b| a.rank.cmp(&b.rank));
-        let mut keys = BTreeSet::new();
-        let mut is_first = rows.iter().map(|row| keys.insert(&row.key[..])).collect::<Vec<_>>().into_iter();
-        total = total.saturating_sub((rows.len() - keys.len()) as u64);
-        rows.retain(|_| is_first.next() == Some(true));
-        rows.truncate(self.plan.keep);
-        ROWS.check(rows.len())?;
-        if let Some(nearest) = &self.query.nearest {
-            total = total.min(nearest.k as u64);
+    /// Takes out the first row, unless it is unread.
+    fn pop(&mut self) -> Option<Row> {
+        let row = self.all.pop_front_if(|row| !matches!(row.presence, Presence::Unread(_)))?;
+        self.bytes -= row.memory();
+        if self.all.len() < self.all.capacity() / 4 {
+            self.all.shrink_to_fit();
         }
-        if let Some(column) = self.score_column().filter(|_| self.normalizes()) {
-            if self.query.nearest.is_some() {
-                best_score = rows.iter().filter_map(|row| row.value(column).number()).fold(0.0, f64::max);
-            }
-            for row in rows.iter_mut().filter(|_| best_score > 0.0) {
-                if let Some(Value::Number(score)) = row.values.get_mut(column) {
-                    *score /= best_score;
-                }
-            }
-        }
-        Ok((total, rows))
+        Some(row)
     }
+}
+
+/// Returns a hash of what has decided the place of a row, as its index has given it.
+fn stamp_of(request: &Request, row: &Row) -> u64 {
+    if request.plan.deferred == Deferred::Row {
+        return xxh3_64(&row.rank);
+    }
+    let mut bytes = row.rank.clone();
+    row.values.iter().for_each(|value| value.rank(false, &mut bytes));
+    xxh3_64(&bytes)
 }
 
 impl Answer {
-    /// Returns how many rows no batch has taken.
-    pub fn rows_left(&self) -> usize {
-        self.rows.len()
+    /// Returns an answer that needs the parts of its first round. A page of a cursor has `page_rows` keys at least.
+    pub fn new(request: Arc<Request>, protocol: Protocol, page_rows: usize) -> Answer {
+        let (plan, (skipped, rows_allowed)) = (&request.plan, request.page());
+        let round = match plan.deferred {
+            _ if plan.is_paged => Round::Rank { after: None, keep: plan.keep.min(skipped + page_rows) },
+            Deferred::Nothing => Round::Whole,
+            Deferred::Fields | Deferred::Row => Round::Rank { after: None, keep: plan.keep },
+        };
+        Answer {
+            round: Arc::new(round),
+            merge: None,
+            loading: None,
+            attempts: 1,
+            total: 0,
+            rows: Rows::default(),
+            next_page: None,
+            rows_allowed,
+            page_rows,
+            lacks_pages: false,
+            text: Reply::new(protocol),
+            written: 0,
+            wanted: request.cursor().map_or(usize::MAX, |cursor| cursor.count),
+            has_replied: false,
+            request,
+        }
     }
 
-    /// Returns the bytes that these rows take.
+    /// Returns the request.
+    pub fn request(&self) -> &Arc<Request> {
+        &self.request
+    }
+
+    /// Returns the round whose parts the answer needs.
+    pub fn round(&self) -> &Arc<Round> {
+        &self.round
+    }
+
+    /// Returns the bytes that the answer holds.
     pub fn memory(&self) -> usize {
-        self.bytes + (self.rows.capacity() - self.rows.len()) * size_of::<Row>()
+        let parts = self.loading.iter().flat_map(|loading| &loading.parts).map(Part::memory).sum::<usize>();
+        self.rows.bytes + self.text.len() + parts + self.merge.as_ref().map_or(0, |merge| merge.memory())
     }
 
-    /// Writes the whole reply.
-    pub fn write(&self, reply: &mut Reply) {
-        self.write_first(self.rows.len(), reply);
+    /// Returns whether the next reply of a cursor, with `count` rows or as many as before, needs no round.
+    pub fn has_at_hand(&self, count: Option<usize>) -> bool {
+        let (count, rows) = (count.unwrap_or(self.wanted), &self.rows.all);
+        rows.iter().take(count).all(|row| row.presence == Presence::Whole)
+            && (rows.len() >= count || self.next_page.is_none())
     }
 
-    /// Writes the next `count` rows as a reply of their own, and frees them. The caller writes the array of two around it, and the
-    /// number of the cursor.
-    pub fn write_batch(&mut self, count: usize, reply: &mut Reply) {
-        let count = count.min(self.rows.len());
-        self.write_first(count, reply);
-        self.bytes -= self.rows.drain(..count).map(|row| row.memory()).sum::<usize>();
-        if self.rows.is_empty() {
-            // A batch behind the last row counts nothing.
-            self.total = 0;
+    /// Begins the next reply of a cursor, with `count` rows or as many as before.
+    pub fn begin_batch(&mut self, count: Option<usize>, protocol: Protocol) {
+        (self.text, self.wanted) = (Reply::new(protocol), count.unwrap_or(self.wanted));
+    }
+
+    /// Takes the parts of all indexes for the round.
+    pub fn handle_parts(&mut self, parts: Vec<Part>) {
+        match &mut self.loading {
+            Some(loading) => loading.parts = parts,
+            None => {
+                self.lacks_pages |= parts.iter().any(|part| part.is_whole);
+                self.merge = Some(Box::new(Merge::new(&self.request, &self.round, parts)));
+            }
         }
     }
 
-    fn write_first(&self, count: usize, reply: &mut Reply) {
-        let total = self.total.min(i64::MAX as u64) as i64;
-        if reply.is_resp3() {
-            reply.map(5);
-            reply.simple("attributes");
-            reply.array(0);
-            reply.simple("format");
-            reply.simple("STRING");
-            reply.simple("results");
-            reply.array(count);
+    /// Does a step of about this budget. Fails beyond a limit, and then the answer is of no further use.
+    pub fn step(&mut self, budget: usize) -> Result<Need> {
+        let need = self.work_some(budget.max(1))?;
+        RESULT_BYTES.check(self.rows.bytes.max(self.text.len())).map(|()| need)
+    }
+
+    /// Writes the reply. For a cursor, the caller adds the number of the cursor. Returns whether a further batch follows: clients
+    /// expect one after a full batch, also if that has the last rows.
+    pub fn write(&mut self, reply: &mut Reply) -> bool {
+        let (text, count) = (std::mem::take(&mut self.text), std::mem::take(&mut self.written));
+        // A batch behind the last row counts nothing.
+        let total = if std::mem::replace(&mut self.has_replied, true) && count == 0 { 0 } else { self.total };
+        reply.append(self.request.layout.frame(text, count, total, self.request.cursor().is_some()));
+        count == self.wanted
+    }
+
+    /// Returns the rows and groups of an answer that has failed, for [`Part::free_some`].
+    pub fn abandon(self) -> Vec<Part> {
+        let mut parts = self.merge.map_or_else(Vec::new, |merge| merge.abandon());
+        parts.push(Part::litter(self.rows.all.into(), Groups::default()));
+        parts
+    }
+
+    fn work_some(&mut self, budget: usize) -> Result<Need> {
+        let mut work = 0;
+        if let Some(merge) = &mut self.merge {
+            if !merge.step(&self.request, &self.round, &mut self.rows, &mut work, budget)? {
+                return Ok(Need::Step);
+            }
+            self.end_merge();
+        }
+        while self.loading.is_some() {
+            if work >= budget {
+                return Ok(Need::Step);
+            }
+            if !self.load_next(&mut work)? {
+                return Ok(self.begin_again());
+            }
+        }
+        while self.written < self.wanted {
+            if work >= budget {
+                return Ok(Need::Step);
+            }
+            let Some(row) = self.rows.pop() else { return Ok(self.ask_for_more()) };
+            let before = self.text.len();
+            if row.presence == Presence::Whole {
+                self.request.layout.write(&row, &mut self.text);
+                self.written += 1;
+            }
+            work += ROW_COST + 4 * row.values.len() + (self.text.len() - before) / (BYTES_A_UNIT / 2);
+        }
+        Ok(Need::Nothing)
+    }
+
+    fn end_merge(&mut self) {
+        let Some(merge) = self.merge.take() else { return };
+        if self.round.after().is_none() {
+            self.total = merge.total;
+        }
+        self.rows_allowed = self.rows_allowed.saturating_sub(self.rows.all.len());
+        let page = if self.lacks_pages {
+            usize::MAX
         } else {
-            reply.array(1 + count * self.layout.elements());
-            reply.integer(total);
-        }
-        for row in self.rows.iter().take(count) {
-            self.layout.write(row, reply);
-        }
-        if reply.is_resp3() {
-            reply.simple("total_results");
-            reply.integer(total);
-            reply.simple("warning");
-            reply.array(0);
-        }
+            self.page_rows.max((self.total / MOST_PAGES) as usize)
+        };
+        let keep = page.min(self.rows_allowed);
+        self.next_page =
+            merge.last_key.filter(|_| keep > 0).map(|key| Round::Rank { after: Some(key), keep });
     }
-}
 
-impl Layout {
-    /// Returns how many elements a row has.
-    fn elements(&self) -> usize {
-        match self {
-            Layout::Hits(hits) => {
-                1 + [hits.score, hits.payload, hits.sort_key].iter().flatten().count()
-                    + usize::from(hits.has_content)
+    /// Begins the round that the reply needs, when no row in front can be written.
+    fn ask_for_more(&mut self) -> Need {
+        if self.rows.all.is_empty() {
+            let Some(round) = self.next_page.take() else { return Need::Nothing };
+            self.round = Arc::new(round);
+            return Need::Parts;
+        }
+        let next = self.rows.all.iter().take(Round::MOST_KEYS.min(self.wanted - self.written)).enumerate();
+        let mut unread: Vec<_> =
+            next.filter(|(_, row)| matches!(row.presence, Presence::Unread(_))).collect();
+        unread.sort_unstable_by(|a, b| a.1.key.cmp(&b.1.key));
+        let keys = unread.iter().map(|(_, row)| (slot::slot_of(&row.key), row.key.clone()));
+        self.round = Arc::new(Round::Load(keys.collect()));
+        let places = unread.iter().map(|&(place, _)| (place, false)).collect();
+        self.loading = Some(Loading { places, parts: Vec::new() });
+        Need::Parts
+    }
+
+    /// Takes one loaded row, or ends the loading. Returns false if the command has to begin again (rule 3).
+    fn load_next(&mut self, work: &mut usize) -> Result<bool> {
+        let (Some(loading), Round::Load(keys)) = (&mut self.loading, &*self.round) else {
+            unreachable!("the round loads")
+        };
+        let (request, is_cursor) = (&*self.request, self.request.cursor().is_some());
+        *work += ROW_COST;
+        let Some(part) = loading.parts.last_mut() else {
+            let places = self.loading.take().into_iter().flat_map(|loading| loading.places);
+            let gone = places.filter(|(_, is_named)| !is_named);
+            let count = gone.map(|(place, _)| self.rows.all[place].presence = Presence::Gone).count();
+            return Ok(count == 0 || is_cursor);
+        };
+        let Some(mut loaded) = part.pop_row()? else {
+            loading.parts.pop();
+            return Ok(true);
+        };
+        *work += loaded.memory() / BYTES_A_UNIT;
+        // A node that cannot load single keys gives all its rows.
+        let Ok(at) = keys.binary_search_by(|(_, key)| key.cmp(&loaded.key)) else { return Ok(true) };
+        loading.places[at].1 = true;
+        let row = &mut self.rows.all[loading.places[at].0];
+        let (Presence::Unread(stamp), Presence::Whole) = (row.presence, loaded.presence) else {
+            return Ok(true);
+        };
+        if !is_cursor && stamp != stamp_of(request, &loaded) {
+            return Ok(false);
+        }
+        self.rows.bytes -= row.memory();
+        if request.plan.deferred == Deferred::Row {
+            for stage in request.later_stages() {
+                *work += stage.cost();
+                stage.run_on(&mut loaded.values)?;
             }
-            Layout::Rows(_) => 1,
+            row.values = loaded.values;
         }
+        (row.fields, row.presence) = (loaded.fields, Presence::Whole);
+        self.rows.bytes += row.memory();
+        Ok(true)
     }
 
-    /// Writes the elements of a row: for RESP3 as a map, and else one after the other.
-    fn write(&self, row: &Row, reply: &mut Reply) {
-        if reply.is_resp3() {
-            reply.map(self.elements() + 1);
+    fn begin_again(&mut self) -> Need {
+        let ((skipped, most), attempts) = (self.request.page(), self.attempts);
+        *self = Answer {
+            attempts: attempts + 1,
+            ..Answer::new(Arc::clone(&self.request), self.text.protocol(), self.page_rows)
+        };
+        if skipped <= most || attempts >= DEEP_ATTEMPTS {
+            self.round = Arc::new(Round::Whole);
         }
-        match self {
-            Layout::Hits(hits) => hits.write(row, reply),
-            Layout::Rows(properties) => write_content(properties, row, reply),
-        }
-        if reply.is_resp3() {
-            reply.simple("values");
-            reply.array(0);
-        }
-    }
-}
-
-impl Hits {
-    fn write(&self, row: &Row, reply: &mut Reply) {
-        label("id", reply);
-        reply.bulk(&row.key);
-        if let Some(column) = self.score {
-            label("score", reply);
-            reply
-                .double_text(row.value(column).number().unwrap_or(0.0).to_string().to_lowercase().as_bytes());
-        }
-        if let Some(column) = self.payload {
-            label("payload", reply);
-            write_value(row.value(column), reply);
-        }
-        if let Some(column) = self.sort_key {
-            label("sortkey", reply);
-            let is_number = matches!(row.value(column), Value::Number(_)) && !self.sort_key_is_text;
-            match row.value(column).text() {
-                Some(text) => reply.bulk(&[if is_number { b"#" } else { b"$" }, &text[..]].concat()),
-                None => reply.null(),
-            }
-        }
-        if self.has_content {
-            write_content(&[], row, reply);
-        }
-    }
-}
-
-fn label(name: &str, reply: &mut Reply) {
-    if reply.is_resp3() {
-        reply.simple(name);
-    }
-}
-
-fn write_content(properties: &[Property], row: &Row, reply: &mut Reply) {
-    let shown = properties
-        .iter()
-        .filter(|property| property.shows_null || *row.value(property.column) != Value::Null);
-    let fields =
-        row.fields.iter().filter(|(name, _)| !properties.iter().any(|property| property.name == *name));
-    label("extra_attributes", reply);
-    reply.map(shown.clone().count() + fields.clone().count());
-    for property in shown {
-        reply.bulk(&property.name);
-        write_value(row.value(property.column), reply);
-    }
-    for (name, value) in fields {
-        reply.bulk(name);
-        reply.bulk(value);
-    }
-}
-
-fn write_value(value: &Value, reply: &mut Reply) {
-    match value {
-        Value::List(items) => {
-            reply.array(items.len());
-            items.iter().for_each(|item| write_value(item, reply));
-        }
-        Value::Map(items) => {
-            reply.map(items.len() / 2);
-            items.chunks_exact(2).flatten().for_each(|item| write_value(item, reply));
-        }
-        _ => match value.text() {
-            Some(text) => reply.bulk(&text),
-            None => reply.null(),
-        },
+        Need::Parts
     }
 }

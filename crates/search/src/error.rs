@@ -14,6 +14,15 @@ impl Error {
         &self.0
     }
 
+    /// A query would hold more memory than the node can spare.
+    pub fn no_room() -> Error {
+        Error("OOM The query needs more memory than 'maxmemory' leaves for it. Ask for fewer rows or fields, or read them with a cursor".into())
+    }
+
+    pub(crate) fn damaged_part() -> Error {
+        Error::new("The part of a shard in the result is damaged")
+    }
+
     pub(crate) fn new(message: impl Display) -> Error {
         Error(format!("ERR {message}"))
     }

@@ -3,11 +3,11 @@
 //! ```text
 //!     FT.CREATE --> Definition --> an Index for each slice <-- update, remove: the keys that have changed
 //!                       |               |
-//!     FT.SEARCH ---> Request --> a Run on each core, in steps --> Part --merge--> Answer --> reply
+//!     FT.SEARCH ---> Request --> Answer --a Round--> a Run on each core, in steps --Parts--> Answer --> reply
 //!
 //!     definition   text   index        what is indexed, how text becomes words, and where they are kept
 //!     query   request   pipeline       the query language, the options of the commands, and the stages of an aggregation
-//!     run   answer   info   wire       finding and scoring, merging and replying, FT.INFO, and bytes for other nodes
+//!     run   part   answer   info   wire   finding and scoring, merging and replying, FT.INFO, and bytes for other nodes
 //! ```
 //!
 //! 1. Arguments begin behind the name of the command, with the name of the index.
@@ -25,6 +25,7 @@ mod error;
 mod index;
 mod info;
 mod limits;
+mod part;
 mod pipeline;
 mod query;
 mod request;
@@ -33,14 +34,18 @@ mod text;
 mod value;
 mod wire;
 
-pub use answer::{Answer, Part};
+pub use answer::{Answer, Need, PAGE_ROWS};
 pub use content::{Content, Documents};
 pub use definition::{Definition, Source};
 pub use error::Error;
 pub use index::Index;
 pub use info::{write_info, Figures};
+pub use part::{Part, Round};
 pub use request::{CursorOptions, Request};
 pub use run::{Corpus, Run, Statistics};
+
+/// So many bytes are copied for one unit of work.
+const BYTES_A_UNIT: usize = 128;
 
 /// The budget for which a step takes about a millisecond.
 pub const STEP: usize = 20_000;

@@ -6,10 +6,12 @@ mod expression;
 mod functions;
 mod groups;
 mod reducer;
+mod sorter;
 
 pub use expression::{Expression, Names};
 pub use groups::{Group, Grouping, Groups};
 pub use reducer::{Moments, Reducer, State};
+pub use sorter::Sorter;
 
 use crate::error::Result;
 use crate::limits::RESULT_BYTES;
@@ -27,6 +29,18 @@ pub struct Row {
     pub values: Vec<Value>,
     /// What is only returned, and read by no stage.
     pub fields: Pairs,
+    pub presence: Presence,
+}
+
+/// How much a row has of its document.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Presence {
+    #[default]
+    Whole,
+    /// The row lacks what its request defers. The merge adds a hash of what has decided the place of the row.
+    Unread(u64),
+    /// The document has gone since it was ranked, or does not match any more.
+    Gone,
 }
 
 impl Row {
@@ -35,8 +49,11 @@ impl Row {
     }
 
     pub fn memory(&self) -> usize {
-        let bytes = self.rank.capacity() + self.key.capacity() + self.fields.0.capacity();
-        size_of::<Row>() + bytes + self.values.iter().map(Value::memory).sum::<usize>()
+        let spare = (self.values.capacity() - self.values.len()) * size_of::<Value>();
+        let blocks = [self.rank.capacity(), self.key.capacity(), self.fields.0.capacity(), spare];
+        size_of::<Row>()
+            + blocks.map(|bytes| bytes.next_multiple_of(16)).iter().sum::<usize>()
+            + self.values.iter().map(Value::memory).sum::<usize>()
     }
 }
 
@@ -129,45 +146,5 @@ impl Stage {
             Stage::Group(grouping) => 4 + 2 * grouping.reducers.len(),
             Stage::Sort(_) | Stage::Limit { .. } => 0,
         }
-    }
-
-    /// Runs the stage on all rows, which are in the order of their ranks, and stay so.
-    pub fn run(&self, mut rows: Vec<Row>) -> Result<Vec<Row>> {
-        let mut bytes = 0;
-        let mut count_memory = |row: &Row| {
-            bytes += row.memory();
-            RESULT_BYTES.check(bytes)
-        };
-        match self {
-            Stage::Apply(..) | Stage::Filter(_) => {
-                let mut kept = Vec::with_capacity(rows.len());
-                for mut row in rows {
-                    if self.run_on(&mut row.values)? {
-                        count_memory(&row)?;
-                        kept.push(row);
-                    }
-                }
-                return Ok(kept);
-            }
-            Stage::Group(grouping) => {
-                let mut groups = Groups::default();
-                rows.into_iter().try_for_each(|row| groups.add(grouping, &row))?;
-                return Ok(groups.into_rows(grouping));
-            }
-            Stage::Sort(order) => {
-                for (place, row) in rows.iter_mut().enumerate() {
-                    row.rank.clear();
-                    write_rank(order, &row.values, &mut row.rank);
-                    row.rank.extend_from_slice(&(place as u32).to_be_bytes());
-                    count_memory(row)?;
-                }
-                rows.sort_unstable_by(|a, b| a.rank.cmp(&b.rank));
-            }
-            Stage::Limit { offset, count } => {
-                rows.truncate(offset.saturating_add(*count));
-                rows.drain(..rows.len().min(*offset));
-            }
-        }
-        Ok(rows)
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!     each index:   query --> columns --> APPLY, FILTER --> sink: the best rows, or partial groups --> Part
-//!     once:         parts --> merge --> the other stages --> Answer
+//!     once:         parts --> merge --> the other stages --> load what the sinks have left unread --> the reply
 //! ```
 //!
 //! With KNN the sink keeps the nearest documents, and all stages run once, since only the merge knows which k are nearest.
@@ -81,6 +81,20 @@ pub(crate) struct Plan {
     pub order: Vec<SortKey>,
     /// The first stage that runs after the merge.
     pub resume: usize,
+    pub deferred: Deferred,
+    /// Whether a cursor gives its rows in the order of keys, and can so find them page by page.
+    pub is_paged: bool,
+}
+
+/// What a sink may leave unread, until it is known which rows are returned.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Deferred {
+    #[default]
+    Nothing,
+    /// The fields. Stages behind the merge need the columns of all rows.
+    Fields,
+    /// The fields and the columns.
+    Row,
 }
 
 impl Request {
@@ -137,16 +151,47 @@ impl Request {
                 Plan { keep: usize::MAX, ..Plan::default() }
             }
             (None, Some(Stage::Group(_))) => {
-                Plan { by_row, keep: usize::MAX, order: Vec::new(), resume: by_row + 1 }
+                Plan { by_row, keep: usize::MAX, resume: by_row + 1, ..Plan::default() }
             }
             (None, Some(Stage::Sort(order))) => Plan {
                 by_row,
                 keep: end_of(self.stages.get(by_row + 1)),
                 order: order.clone(),
                 resume: by_row + 1,
+                ..Plan::default()
             },
-            (None, _) => Plan { by_row, keep: end_of(next), order: Vec::new(), resume: by_row },
+            (None, _) => Plan { by_row, keep: end_of(next), resume: by_row, ..Plan::default() },
         };
+        let only_cuts = !self.normalizes()
+            && self.grouping().is_none()
+            && self
+                .later_stages()
+                .iter()
+                .all(|stage| matches!(stage, Stage::Limit { .. } | Stage::Apply(..)));
+        let has_fields = self.returned.all || !self.returned.listed.is_empty();
+        let has_texts = self.origins.iter().any(|it| matches!(it, Origin::Stored(_) | Origin::MatchedTerms));
+        self.plan.deferred = match () {
+            () if only_cuts && (has_fields || has_texts || self.plan.by_row > 0) => Deferred::Row,
+            () if has_fields && !self.stages.iter().any(|it| matches!(it, Stage::Group(_))) => {
+                Deferred::Fields
+            }
+            () => Deferred::Nothing,
+        };
+        self.plan.is_paged =
+            self.cursor.is_some() && only_cuts && self.query.nearest.is_none() && self.plan.order.is_empty();
         self
+    }
+
+    /// Returns the stages that run behind the merge.
+    pub(crate) fn later_stages(&self) -> &[Stage] {
+        &self.stages[self.plan.resume..]
+    }
+
+    /// Returns how many rows the limits behind the merge skip, and how many they let through at most.
+    pub(crate) fn page(&self) -> (usize, usize) {
+        self.later_stages().iter().fold((0, usize::MAX), |(skipped, most), stage| match stage {
+            Stage::Limit { offset, count } => (skipped + offset, most.saturating_sub(*offset).min(*count)),
+            _ => (skipped, most),
+        })
     }
 }

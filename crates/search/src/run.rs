@@ -7,12 +7,13 @@
 //! 1. For a document that has not changed since the run began, all that the run has read of the index is true.
 //! 2. A document that has changed is a candidate, and its record decides. So it is with one whose key or field may have expired.
 //! 3. The walk passes each number once, and a key keeps its number. So a document that matches all the time is found once.
-//! 4. What is returned of a document is read in the step in which it has matched.
+//! 4. What is returned of a document is read in a step in which it has matched: while it is ranked, or else in a later round (`load.rs`).
 //! 5. A shortcut holds as long as the documents that it has chosen stay as they are. Otherwise the walk begins again with all.
 //! 6. The best rows of the finished indexes bound the search in the next one: a document that ranks behind them is only counted.
 
 mod candidates;
 mod leaves;
+mod load;
 mod matcher;
 mod proximity;
 mod reading;
@@ -23,12 +24,13 @@ mod sink;
 pub(crate) use score::Scorer;
 pub use score::Statistics;
 
-use crate::answer::Part;
 use crate::content::Documents;
 use crate::error::{Error, Result};
 use crate::index::Index;
-use crate::request::Request;
+use crate::part::{Part, Round};
+use crate::request::{Deferred, Request};
 use candidates::{Candidates, Found};
+use load::Load;
 use matcher::Matcher;
 use roaring::RoaringBitmap;
 use score::Scoring;
@@ -38,14 +40,20 @@ use std::sync::Arc;
 
 /// The work of beginning with an index, for each clause.
 const CLAUSE_COST: usize = 6;
+/// A run reads its rows while it ranks them, as long as they have at most so many bytes for each unit of its budget.
+const ALLOWANCE: usize = 7;
 
 /// A request at work on the indexes of some slices.
 pub struct Run {
     request: Arc<Request>,
+    round: Arc<Round>,
     scoring: Scoring,
+    load: Load,
     /// The result of the finished indexes, and how many they are.
     finished: Sink,
     finished_count: usize,
+    /// The rows and groups of the last finished index that are not yet in `finished`.
+    unmerged: Part,
     progress: Option<Progress>,
 }
 
@@ -57,6 +65,8 @@ pub struct Corpus<'a> {
     pub documents: &'a dyn Documents,
     /// The time, in unix milliseconds.
     pub now_ms: u64,
+    /// Returns whether the node has room for a large row of so many bytes.
+    pub has_room: &'a dyn Fn(usize) -> bool,
 }
 
 /// How far a run is with one index.
@@ -89,9 +99,17 @@ struct Chosen {
 
 impl Run {
     /// Begins. A request that needs statistics has to get the sum of all indexes.
-    pub fn new(request: Arc<Request>, statistics: Option<&Statistics>) -> Run {
+    pub fn new(request: Arc<Request>, statistics: Option<&Statistics>, round: Arc<Round>) -> Run {
         let scoring = Scoring::new(&request, statistics);
-        Run { request, scoring, finished: Sink::default(), finished_count: 0, progress: None }
+        let (load, finished, unmerged) = Default::default();
+        Run { request, round, scoring, load, finished, finished_count: 0, unmerged, progress: None }
+    }
+
+    /// Returns the bytes of the rows and groups that the run holds.
+    pub fn memory(&self) -> usize {
+        let walk = self.progress.as_ref().and_then(|progress| progress.walk.as_ref());
+        let of_walk = walk.map_or(0, |walk| walk.sink.memory() + walk.found.numbers.serialized_size());
+        self.load.memory() + self.finished.memory() + self.unmerged.memory() + of_walk
     }
 
     /// Does a step with the slices that are `left`, one bit each, from the lowest on, and clears the bits of those that it finishes.
@@ -100,12 +118,15 @@ impl Run {
     pub fn step(&mut self, corpus: &Corpus<'_>, left: &mut u64, budget: usize) -> Result<()> {
         let (budget, mut work) = (budget.max(1), 0);
         let indexes = self.finished_count + left.count_ones() as usize;
+        let (keep, allowance) = (self.keep(), self.allowance(budget));
+        self.finished.take_some(&self.request, keep, &mut self.unmerged, &mut work, budget)?;
         for slice in slot::ones(*left) {
             if work >= budget || !self.step_in(corpus, slice, indexes, &mut work, budget)? {
                 break;
             }
             *left &= !(1 << slice);
             (self.progress, self.finished_count) = (None, self.finished_count + 1);
+            self.finished.take_some(&self.request, keep, &mut self.unmerged, &mut work, budget)?;
         }
         let read = |Unread { slice, number }| {
             let matcher = Matcher::new(&self.request, &self.scoring, corpus, slice);
@@ -113,17 +134,49 @@ impl Run {
         };
         let begun =
             self.progress.as_mut().and_then(|progress| progress.walk.as_mut()).map(|walk| &mut walk.sink);
-        begun.into_iter().chain([&mut self.finished]).try_for_each(|sink| sink.end_step(&self.request, read))
+        begun
+            .into_iter()
+            .chain([&mut self.finished])
+            .try_for_each(|sink| sink.end_step(&self.request, allowance, read))
     }
 
     /// Has the next step begin again with the index that is not finished.
     pub fn restart_index(&mut self) {
         self.progress = None;
+        self.load.restart_index();
     }
 
     /// Returns the result of the finished indexes.
-    pub fn into_part(self) -> Part {
-        self.finished.into_part()
+    pub fn into_parts(self) -> impl Iterator<Item = Part> {
+        let first = match *self.round {
+            Round::Load(_) => self.load.into_part(),
+            _ => self.finished.into_part(),
+        };
+        let parts = [Some(first), Some(self.unmerged).filter(|part| !part.is_empty())].into_iter().flatten();
+        parts.map(move |part| part.of_round(&self.round))
+    }
+
+    /// Returns all that a run holds which has failed, for [`Part::free_some`].
+    pub fn abandon(mut self) -> Vec<Part> {
+        let begun = self.progress.take().and_then(|progress| progress.walk);
+        self.into_parts().chain(begun.map(|walk| walk.sink.into_part())).collect()
+    }
+
+    /// Returns how many rows are kept.
+    fn keep(&self) -> usize {
+        match *self.round {
+            Round::Rank { keep, .. } if self.request.grouping().is_none() => keep.min(self.request.plan.keep),
+            _ => self.request.plan.keep,
+        }
+    }
+
+    fn allowance(&self, budget: usize) -> usize {
+        match *self.round {
+            Round::Rank { .. } if self.request.plan.deferred != Deferred::Nothing => {
+                ALLOWANCE.saturating_mul(budget)
+            }
+            _ => usize::MAX,
+        }
     }
 
     /// Does a step with one of so many `indexes`, and adds its cost to `spent`. Returns whether the index is finished.
@@ -136,12 +189,21 @@ impl Run {
         budget: usize,
     ) -> Result<bool> {
         let (request, index) = (&*self.request, (corpus.index_of)(slice));
+        let (keep, allowance) = (self.keep(), self.allowance(budget));
         self.progress.take_if(|progress| !Arc::ptr_eq(&progress.identity, &index.identity));
         if self.progress.is_none() {
             if !Arc::ptr_eq(&request.definition, index.definition())
                 && request.definition != *index.definition()
             {
                 return Err(Error::new("The index was changed during the query"));
+            }
+            if let Round::Load(keys) = &*self.round {
+                return self.load.step(
+                    keys,
+                    &Matcher::new(request, &self.scoring, corpus, slice),
+                    spent,
+                    budget,
+                );
             }
             *spent += CLAUSE_COST * request.query.nodes.len();
             // Most indexes lack a rare term. For a common one, the look would only add to the work.
@@ -170,7 +232,10 @@ impl Run {
             shows_all: corpus.documents.shows_all(index.slots()),
             began_at: progress.began_at,
             known: progress.candidates.known(),
-            bound: self.finished.bound(request),
+            bound: self.finished.bound(keep),
+            keep,
+            after: self.round.after(),
+            allowance: allowance.saturating_sub(self.finished.memory()),
             indexes,
             work: Cell::new(work),
             ..Matcher::new(request, &self.scoring, corpus, slice)
@@ -186,7 +251,7 @@ impl Run {
         *spent += matcher.work.get();
         if is_finished {
             let total = walk.chosen.as_ref().and_then(|chosen| chosen.total);
-            *spent += self.finished.add(request, std::mem::take(&mut walk.sink), total)?;
+            self.unmerged = self.finished.add(keep, std::mem::take(&mut walk.sink), total);
         }
         Ok(is_finished)
     }

@@ -1,20 +1,21 @@
-//! Parts, statistics and figures as bytes, for the links between nodes.
+//! Rounds, statistics, figures and the contents of parts as bytes, for the links between nodes.
 //!
 //! The first byte is the version. A number has eight bytes, little-endian, and a list is its length and its items. What is read may be
 //! anything: no length reserves memory, and lists nest only so deep.
 
-use crate::answer::Part;
 use crate::info::Figures;
 use crate::limits::STAGES;
+use crate::part::Round;
 use crate::pipeline::{Group, Moments, Pairs, Row, State};
 use crate::run::Statistics;
 use crate::value::Value;
+use slot::{slot_of, Slot};
 
 const VERSION: u8 = 1;
 /// Each step of a pipeline can put a map into a list.
 const DEEPEST: usize = 2 * STAGES.most + 2;
 
-trait Wire: Sized {
+pub(crate) trait Wire: Sized {
     fn put(&self, out: &mut Vec<u8>);
     fn take(input: &mut &[u8]) -> Option<Self>;
 }
@@ -29,14 +30,19 @@ fn decode<T: Wire>(bytes: &[u8]) -> Option<T> {
     T::take(&mut input).filter(|_| input.is_empty())
 }
 
-impl Part {
-    /// Appends the part as bytes, for another node.
-    pub fn encode(&self, into: &mut Vec<u8>) {
-        encode(self, into);
+impl Round {
+    /// Appends the round as bytes, for a node that is asked for the keys which `is_asked` accepts.
+    pub fn encode(&self, is_asked: impl Fn(Slot) -> bool, into: &mut Vec<u8>) {
+        match self {
+            Round::Load(keys) => {
+                encode(&Round::Load(keys.iter().filter(|(slot, _)| is_asked(*slot)).cloned().collect()), into)
+            }
+            other => encode(other, into),
+        }
     }
 
-    /// Reads what [`Part::encode`] wrote.
-    pub fn decode(bytes: &[u8]) -> Option<Part> {
+    /// Reads what [`Round::encode`] wrote.
+    pub fn decode(bytes: &[u8]) -> Option<Round> {
         decode(bytes)
     }
 }
@@ -168,6 +174,57 @@ fn take_value(input: &mut &[u8], levels: usize) -> Option<Value> {
     }
 }
 
+impl Wire for Round {
+    fn put(&self, out: &mut Vec<u8>) {
+        match self {
+            Round::Whole => out.push(b'W'),
+            Round::Rank { after, keep } => {
+                out.push(b'R');
+                (*keep as u64).put(out);
+                Vec::from_iter(after.clone()).put(out);
+            }
+            Round::Load(keys) => {
+                out.push(b'L');
+                (keys.len() as u64).put(out);
+                keys.iter().for_each(|(_, key)| key.put(out));
+            }
+        }
+    }
+
+    fn take(input: &mut &[u8]) -> Option<Round> {
+        match input.split_off_first()? {
+            b'W' => Some(Round::Whole),
+            b'R' => {
+                let keep = usize::try_from(u64::take(input)?).ok()?;
+                Some(Round::Rank {
+                    keep,
+                    after: (u64::take(input)? > 0).then(|| Wire::take(input)).flatten(),
+                })
+            }
+            b'L' => {
+                let count = u64::take(input).filter(|&count| count <= Round::MOST_KEYS as u64)?;
+                let keys = (0..count).map(|_| <Vec<u8>>::take(input).map(|key| (slot_of(&key), key)));
+                keys.collect::<Option<_>>().map(Round::Load)
+            }
+            _ => None,
+        }
+    }
+}
+
+impl Wire for Row {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.rank.put(out);
+        self.key.put(out);
+        self.values.put(out);
+        self.fields.put(out);
+    }
+
+    fn take(input: &mut &[u8]) -> Option<Row> {
+        let (rank, key) = (Wire::take(input)?, Wire::take(input)?);
+        Some(Row { rank, key, values: Wire::take(input)?, fields: Wire::take(input)?, ..Row::default() })
+    }
+}
+
 impl Wire for Figures {
     fn put(&self, out: &mut Vec<u8>) {
         self.clone().counts().into_iter().for_each(|count| count.put(out));
@@ -203,8 +260,6 @@ macro_rules! by_fields {
 }
 
 by_fields! {
-    Part { total, best_score, rows, groups }
-    Row { rank, key, values, fields }
     Group { values, states }
     State { moments, numbers, ranked }
     Moments { count, sum, lost, squares, min, max }

@@ -172,11 +172,12 @@ fn hits() {
     );
     check(node, "FT.SEARCH i * SORTBY nothing", "ERR Property `nothing` not loaded nor in schema");
     check(node, "FT.SEARCH i * HIGHLIGHT", "ERR HIGHLIGHT is not supported");
-    let answer =
-        node.run(&split("FT.SEARCH i @code:{ab} WITHSCORES RETURN 1 price"), 1, &mut |_| {}).unwrap();
+    let mut answer = node
+        .run_in(Protocol::Resp3, &split("FT.SEARCH i @code:{ab} WITHSCORES RETURN 1 price"), 1, &mut |_| {})
+        .unwrap();
     let results = "results [{id b score 1 extra_attributes {price 5.5} values []}]";
     assert_eq!(
-        show(&bytes_of(&answer, Protocol::Resp3)),
+        show(&bytes_of(&mut answer)),
         format!("{{attributes [] format STRING {results} total_results 1 warning []}}")
     );
 }
@@ -342,26 +343,13 @@ fn expressions() {
 }
 
 #[test]
-fn a_cursor_takes_rows_in_batches() {
-    let (mut node, command) = (shop(), split("FT.AGGREGATE i * LOAD 1 __key WITHCURSOR COUNT 3"));
-    assert_eq!(node.request(&command).unwrap().cursor().map(|cursor| cursor.count), Some(3));
-    let mut answer = node.run(&command, 1, &mut |_| {}).unwrap();
-    for (expected, left) in [("[4 [__key a] [__key b] [__key c]]", 1), ("[4 [__key d]]", 0)] {
-        let (mut reply, before) = (Reply::new(Protocol::Resp2), answer.memory());
-        answer.write_batch(3, &mut reply);
-        assert_eq!((show(&reply.to_vec()).as_str(), answer.rows_left()), (expected, left));
-        assert!(answer.memory() < before);
-    }
-}
-
-#[test]
 fn a_key_in_two_parts_is_returned_once() {
     let mut node = node("i SCHEMA n NUMERIC", &["a n 1"]);
     for index in &mut node.indexes {
         index.update(b"a", slot::slot_of(b"a"), Stored::hash(&["n", "1"]).content(0), None);
     }
     check(&mut node, "FT.SEARCH i *", "[1 a [n 1]]");
-    assert_eq!(Part::decode(&[1; 40]), None);
+    assert!(Part::decode(&[1; 40]).is_none());
 }
 
 #[test]

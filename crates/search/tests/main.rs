@@ -7,4 +7,5 @@ mod commands;
 mod model;
 mod mutated;
 mod recorded;
+mod rounds;
 mod support;

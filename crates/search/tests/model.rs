@@ -1,7 +1,7 @@
 //! Random changes and queries, against a model that scans all documents.
 
-use crate::support::{bytes_of, split, Node, Random, Stored};
-use resp::{Protocol, Response};
+use crate::support::{split, Node, Random, Stored};
+use resp::Response;
 use slot::slot_of;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -200,9 +200,8 @@ fn answers_are_those_of_a_scan_on_one_index_and_on_six() {
             };
             let mut ask = |name: &str, query: &str, options: &str| {
                 let command = command(name, query, options);
-                let [one, three] = nodes
-                    .each_mut()
-                    .map(|node| bytes_of(&node.run(&command, budget, &mut |_| {}).unwrap(), Protocol::Resp2));
+                let [one, three] =
+                    nodes.each_mut().map(|node| node.run(&command, budget, &mut |_| {}).unwrap());
                 assert!(one == three, "seed {seed}, round {round}: {query} {options}");
                 one
             };
@@ -272,7 +271,7 @@ fn what_matches_all_the_time_is_found_once_while_documents_change() {
         let count = if seed % 5 < 2 { 3 } else { 1000 };
         let command = command("SEARCH", &query.text(), &format!("SCORER DOCSCORE LIMIT 0 {count}"));
         let answer = node.run(&command, [1, 12, 60, 150][seed as usize % 4], &mut between).unwrap();
-        let (total, hits) = hits(&bytes_of(&answer, Protocol::Resp2));
+        let (total, hits) = hits(&answer);
         assert!(total >= always.len(), "seed {seed}");
         assert!(hits.windows(2).all(|pair| pair[0].0 < pair[1].0), "seed {seed}");
         assert!(hits.iter().all(|(_, fields)| query.matches(fields)), "seed {seed}");
@@ -295,14 +294,14 @@ fn a_run_begins_again_on_an_index_that_has_replaced_its_own() {
         }
     };
     let answer = node.run(&command("SEARCH", &query.text(), "LIMIT 0 100"), 1, &mut between).unwrap();
-    assert_eq!(hits(&bytes_of(&answer, Protocol::Resp2)).1, Vec::from_iter(scan(&node, &query)));
+    assert_eq!(hits(&answer).1, Vec::from_iter(scan(&node, &query)));
 }
 
 /// Returns how many steps a query takes, and its reply.
 fn steps_of(node: &mut Node, query: &str, options: &str) -> (usize, Vec<u8>) {
     let mut steps = 1;
     let answer = node.run(&command("SEARCH", query, options), 1000, &mut |_| steps += 1).unwrap();
-    (steps, bytes_of(&answer, Protocol::Resp2))
+    (steps, answer)
 }
 
 #[test]

@@ -8,7 +8,7 @@
 mod support;
 
 use resp::Protocol;
-use search::{Figures, Part, Statistics};
+use search::{Answer, Figures, Need, Part, Round, Statistics};
 use support::{bytes_of, show, slices, split, Node, Stored};
 
 const SCHEMA: &str = "i SCHEMA t TEXT INDEXEMPTY u TEXT NOSTEM SORTABLE g TAG INDEXMISSING n NUMERIC p GEO \
@@ -55,12 +55,14 @@ pub fn check(input: &[u8]) {
                 }
             }
             b'p' => {
-                let _ = (Statistics::decode(rest), Figures::decode(rest));
+                let _ = (Statistics::decode(rest), Figures::decode(rest), Round::decode(rest));
                 let request = both[0]
                     .request(&split("FT.AGGREGATE i * APPLY 1 AS x SORTBY 1 @x"))
                     .expect("the request is valid");
-                if let Some(Ok(answer)) = Part::decode(rest).map(|part| request.merge(vec![part])) {
-                    show(&bytes_of(&answer, Protocol::Resp3));
+                let mut answer = Answer::new(request, Protocol::Resp3, search::PAGE_ROWS);
+                answer.handle_parts(Vec::from_iter(Part::decode(rest)));
+                if answer.step(usize::MAX) == Ok(Need::Nothing) {
+                    show(&bytes_of(&mut answer));
                 }
             }
             _ => {
@@ -73,9 +75,10 @@ pub fn check(input: &[u8]) {
 
 /// The last digits of a standard deviation depend on the order of the rows, so only searches are compared.
 fn ask([one, three]: &mut [Node; 2], command: &[Vec<u8>], compares: bool) {
+    let protocol = [Protocol::Resp2, Protocol::Resp3][command.concat().len() % 2];
     let replies = [(one, search::STEP), (three, 1)].map(|(node, budget)| {
-        let answer = node.run(command, budget, &mut |_| {}).ok()?;
-        Some([Protocol::Resp2, Protocol::Resp3].map(|protocol| show(&bytes_of(&answer, protocol))))
+        let mut answer = node.run_in(protocol, command, budget, &mut |_| {}).ok()?;
+        Some(show(&bytes_of(&mut answer)))
     });
     assert!(!compares || replies[0] == replies[1], "{replies:?}");
 }

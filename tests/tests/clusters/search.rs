@@ -4,11 +4,11 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
 use crate::access::acl_cluster::join;
-use crate::commands::search::{book, call, total, CREATE};
+use crate::commands::search::{book, call, read_all, thick_book, total, CREATE};
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::nodes::{self, add_replica, await_synchronization, join_halves};
 use ringslot_tests::program::Program;
-use ringslot_tests::replicas::wait_in_sync;
+use ringslot_tests::replicas::{count, wait_in_sync};
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::values::args;
@@ -204,6 +204,45 @@ fn each_document_counts_once_while_slots_move() {
         moved.expect("the slots move");
     });
     [&a, &b].into_iter().for_each(search);
+}
+
+#[test]
+fn a_cursor_streams_from_other_shards_and_follows_their_slots() {
+    const BOOKS: usize = 1500;
+    let [a, b] = two_shards(&node());
+    call(&mut a.client(), CREATE).ok();
+    write(&[&a, &b], &(0..BOOKS).map(|at| thick_book(at, 8000)).collect::<Vec<_>>());
+    let (mut client, [from, to]) = (a.client(), [&b, &a].map(|server| nodes::my_id(&mut server.client())));
+    let sent = || count(&mut b.client(), "stats", "total_net_output_bytes");
+    let before = sent();
+    let page = call(&mut client, "FT.SEARCH books * SORTBY year LIMIT 1400 10");
+    assert_eq!((page.items().len(), page.items()[19].text().as_str()), (21, "book:1409"));
+    let id = call(&mut client, "FT.AGGREGATE books * LOAD * WITHCURSOR COUNT 50").items()[1].integer();
+    assert!(sent() - before < 1_500_000, "the other shard has 6 MB");
+
+    let read = format!("FT.CURSOR READ books {id} COUNT 500");
+    let replies = client.pipeline(&["MULTI", &read, "EXEC", &read].map(args));
+    assert!(replies[2].items()[0].text().contains("serves all slots"));
+    assert_eq!(replies[3].items()[0].items().len(), 501, "the cursor outlasts the refusal");
+
+    let mut reads = 0;
+    let move_slots = || {
+        reads += 1;
+        if reads == 2 {
+            call(&mut b.client(), &format!("CLUSTER MIGRATESLOTS SLOTSRANGE 8192 12000 NODE {to}")).ok();
+        } else if reads == 8 {
+            wait::until_ok("the atomic move", PATIENCE, || {
+                let line = nodes::line_of(&a, &from)?;
+                (line.slots == ["12001-16383"]).then_some(()).ok_or(format!("{line:?}"))
+            });
+        }
+    };
+    let mut keys: Vec<String> = (0..BOOKS).map(|at| format!("book:{at}")).collect();
+    keys.sort();
+    assert!(
+        read_all(&mut client, "FT.AGGREGATE books * LOAD 2 __key text WITHCURSOR COUNT 100", move_slots)
+            == keys
+    );
 }
 
 #[test]

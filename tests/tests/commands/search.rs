@@ -185,6 +185,87 @@ fn a_cursor_outlives_a_full_batch_with_the_last_rows() {
     assert_eq!((rows.len(), rows[0].integer(), last.items()[1].integer()), (1, 0, 0));
 }
 
+/// Returns the command that writes a book with a text of so many bytes.
+pub fn thick_book(at: usize, bytes: usize) -> Vec<Vec<u8>> {
+    args(&format!("HSET book:{at} year {at} text {}", "x".repeat(bytes)))
+}
+
+/// Reads a cursor to its end, and returns the first value of each row. `between` is called before each read.
+pub fn read_all(client: &mut Client, line: &str, mut between: impl FnMut()) -> Vec<String> {
+    let (mut reply, mut values) = (call(client, line), Vec::new());
+    loop {
+        assert!(!reply.is_error(), "{line}: {reply:?}");
+        values.extend(reply.items()[0].items()[1..].iter().map(|row| row.items()[1].text()));
+        match reply.items()[1].integer() {
+            0 => return values,
+            id => {
+                between();
+                reply = call(client, &format!("FT.CURSOR READ books {id}"));
+            }
+        }
+    }
+}
+
+#[test]
+fn queries_and_cursors_evict_no_keys() {
+    let server = Setup::subject(2).with("maxmemory-policy", "allkeys-lru").start();
+    let mut client = server.client();
+    call(&mut client, CREATE).ok();
+    client.pipeline(&(0..2000).map(|at| thick_book(at, 10_000)).collect::<Vec<_>>());
+    let limit = count(&mut client, "memory", "used_memory") * 5 / 4;
+    call(&mut client, &format!("CONFIG SET maxmemory {limit}")).ok();
+
+    let page = call(&mut client, "FT.SEARCH books * SORTBY year LIMIT 1990 5");
+    assert_eq!((page.items().len(), page.items()[1].text().as_str()), (11, "book:1990"));
+    for line in [
+        "FT.SEARCH books * LIMIT 0 2000",
+        "FT.AGGREGATE books * LOAD 1 text GROUPBY 1 @year REDUCE TOLIST 1 @text",
+    ] {
+        assert!(call(&mut client, line).text().starts_with("OOM The query needs more memory"), "{line}");
+    }
+    let line = "FT.AGGREGATE books * LOAD * SORTBY 1 @year MAX 2000 WITHCURSOR COUNT 50";
+    assert_eq!(read_all(&mut client, line, || ()), (0..2000).map(|at| at.to_string()).collect::<Vec<_>>());
+    let refusal =
+        (0..200).map(|_| call(&mut client, line)).find(Value::is_error).expect("cursors have a share");
+    assert!(refusal.text().starts_with("OOM"), "{refusal:?}");
+    assert_eq!(call(&mut client, "FT.SEARCH books * SORTBY year LIMIT 0 1").items().len(), 3);
+    assert_eq!(call(&mut client, "DBSIZE").integer(), 2000);
+}
+
+#[test]
+fn the_work_of_a_query_is_its_time_and_ends_at_its_timeout() {
+    let server = Setup::subject(2).with("slowlog-log-slower-than", "1000").start();
+    let mut client = server.client();
+    call(&mut client, CREATE).ok();
+    add_books(&mut client, 0..1000);
+    // Some ten million operations take far more than a millisecond on any machine.
+    let long =
+        format!("FT.AGGREGATE books * APPLY 0{} AS n GROUPBY 0 REDUCE SUM 1 @n", "+@year".repeat(5000));
+    assert!(!call(&mut client, &long).is_error());
+    let log = call(&mut client, "SLOWLOG GET 1");
+    assert_eq!(log.items()[0].items()[3].items()[0].text(), "FT.AGGREGATE");
+
+    let hurried = format!("{long} TIMEOUT 1");
+    let replies = client.pipeline(&["MULTI", &hurried, "FT.SEARCH books * LIMIT 0 0", "EXEC"].map(args));
+    assert_eq!(replies[3].items()[0], Value::Error("Timeout limit was reached".into()));
+    assert_eq!(replies[3].items()[1].items()[0].integer(), 1000);
+}
+
+#[test]
+fn a_transaction_and_a_script_read_a_cursor() {
+    let server = Setup::subject(2).start();
+    let mut client = server.client();
+    call(&mut client, CREATE).ok();
+    client.pipeline(&(0..100).map(|at| thick_book(at, 10_000)).collect::<Vec<_>>());
+    let first = call(&mut client, "FT.AGGREGATE books * LOAD * SORTBY 1 @year MAX 100 WITHCURSOR COUNT 40");
+    let id = first.items()[1].integer();
+    let replies = client.pipeline(&["MULTI", &format!("FT.CURSOR READ books {id}"), "EXEC"].map(args));
+    let rows = replies[2].items()[0].items()[0].items();
+    assert_eq!((rows.len(), rows[40].items()[1].text().as_str()), (41, "79"));
+    let last = call(&mut client, &format!("EVAL return(redis.call('ft.cursor','read','books','{id}')) 0"));
+    assert_eq!((last.items()[0].items().len(), last.items()[1].integer()), (21, 0));
+}
+
 #[test]
 fn an_index_counts_for_maxmemory_and_loses_evicted_keys() {
     let server = Setup::subject(2).with("maxmemory-policy", "allkeys-random").start();

@@ -51,7 +51,7 @@ pub(crate) const TABLE: &[Command] = &[
         "ft.cursor",
         &[
             reading("ft.cursor|del", 4, Run::Here(ask::delete_cursor)),
-            reading("ft.cursor|read", -4, Run::Here(ask::read_cursor)),
+            reading("ft.cursor|read", -4, Run::EveryCore(ask::READ_AT_ONCE)).asking(ask::read_cursor),
         ],
     ),
 ];

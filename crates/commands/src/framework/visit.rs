@@ -76,6 +76,8 @@ pub struct Visit<'a> {
     pub access: keyspace::Access,
     /// The time.
     pub now: Now,
+    /// Returns for how long the visit has run, in milliseconds.
+    pub passed_ms: &'a dyn Fn() -> u64,
     /// A source of random numbers.
     pub random: &'a mut dyn FnMut() -> u64,
     /// Whether this visit logs what the command changes, for all cores. A visit that logs this core's own changes sets it.

@@ -9,6 +9,7 @@
 
 mod cursors;
 mod definitions;
+mod held;
 mod indexes;
 mod job;
 pub(crate) mod part;
@@ -20,8 +21,10 @@ mod waves;
 pub(crate) use cursors::Cursor;
 pub use cursors::Cursors;
 pub use definitions::{Catalog, Defined, Definitions};
+pub use held::Held;
 pub use indexes::{Indexes, LentIndexes};
 pub use job::{Answer, Job, Step};
+pub(crate) use query::Reading;
 pub use query::{Ask, Cancel, Next, Query, Task, Told, Wave};
 pub(crate) use scope::has_all_slots;
 pub use scope::{Gaps, Scope};

@@ -8,7 +8,7 @@ use engine::Engine;
 use std::collections::VecDeque;
 
 /// The budget of a step, for about a millisecond.
-const STEP: usize = 20_000;
+pub(super) const STEP: usize = 20_000;
 /// So many jobs end in a turn at most.
 const JOBS: usize = 16;
 /// A job or the building of indexes is worth all cores when it has taken this budget and has not ended.

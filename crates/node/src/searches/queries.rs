@@ -1,4 +1,4 @@
-//! The queries of a core's clients, while they wait for answers or rest between two waves.
+//! The queries of a core's clients, while they wait for answers, for their next step, or rest between two waves.
 
 use crate::message::{Batch, ConnId};
 use commands::indexing::{Owners, Query, Task};
@@ -22,19 +22,36 @@ pub(super) struct Queries {
     last_wave: u64,
     /// Each with the end of its rest, and the version of the routing map at the beginning.
     resting: VecDeque<(Running, u64, Option<u64>)>,
+    /// Those that merge, write or encode what the last wave has brought. They take turns.
+    working: VecDeque<Running>,
     owners: Owners,
 }
 
 impl Queries {
     #[inline]
     pub fn is_empty(&self) -> bool {
-        self.asking.is_empty() && self.resting.is_empty()
+        self.asking.is_empty() && self.resting.is_empty() && self.working.is_empty()
+    }
+
+    /// Returns whether a query waits for a step.
+    pub fn has_work(&self) -> bool {
+        !self.working.is_empty()
+    }
+
+    /// Keeps a query until its next step.
+    pub fn put_off(&mut self, running: Running) {
+        self.working.push_back(running);
+    }
+
+    /// Returns the query that has waited longest for a step.
+    pub fn poll_working(&mut self) -> Option<Running> {
+        self.working.pop_front()
     }
 
     /// Returns the slots of each node, in a cluster.
-    pub fn owners(&mut self, engine: &Engine) -> &Owners {
+    pub fn owners(&mut self, engine: &Engine) -> &mut Owners {
         engine.facts().routing.iter().for_each(|routing| self.owners.follow(routing));
-        &self.owners
+        &mut self.owners
     }
 
     /// Keeps a query until its wave has so many answers. Returns the number of the wave.
@@ -73,7 +90,8 @@ impl Queries {
 
     /// Cancels the queries of clients that have closed, but for deletions.
     pub fn cancel(&self, has_closed: impl Fn(ConnId) -> bool) {
-        for (Running { batch, query }, _) in self.asking.values() {
+        for Running { batch, query } in self.asking.values().map(|(running, _)| running).chain(&self.working)
+        {
             if has_closed(batch.conn) && !matches!(query.ask.task, Task::Delete) {
                 query.ask.cancel.set();
             }

@@ -104,10 +104,6 @@ impl Table {
         &self.all
     }
 
-    pub fn by_key(&self) -> &Ordered {
-        &self.by_key
-    }
-
     pub fn memory(&self) -> usize {
         let pages = self.pages.capacity() * size_of::<Page>() + self.due_pages.len() * (PAGE * 8 + 32);
         let slots = self.slots.capacity() * 2
@@ -166,6 +162,11 @@ impl Table {
             entry.rank == self.abbreviation(key) && self.documents[entry.number].record().key() == key
         });
         found.map(|entry| entry.number).ok_or(place)
+    }
+
+    /// Returns the documents in the order of their keys, from this key on.
+    pub fn by_key_from(&self, key: Option<&[u8]>) -> impl Iterator<Item = Entry> + '_ {
+        self.by_key.from(key.map_or_else(|| self.by_key.seek(0, |_| false), |key| self.place_of(key)))
     }
 
     fn place_of(&self, key: &[u8]) -> Place {

@@ -80,6 +80,9 @@ impl Moments {
     }
 }
 
+/// What the first entry of a map takes, since that makes a node.
+const NODE_BYTES: isize = 640;
+
 fn entry_bytes(rank_bytes: usize, value: &Value) -> isize {
     (rank_bytes + value.memory() + 64) as isize
 }
@@ -164,10 +167,11 @@ impl Reducer {
         if is_too_late || state.ranked.contains_key(&rank) {
             return 0;
         }
+        let node = if state.ranked.is_empty() { NODE_BYTES } else { 0 };
         let dropped = if is_full { state.ranked.pop_last() } else { None };
         let rank_bytes = rank.len();
         let grown = entry_bytes(rank_bytes, state.ranked.entry(rank).or_insert(value()));
-        grown - dropped.map_or(0, |(rank, value)| entry_bytes(rank.len(), &value))
+        node + grown - dropped.map_or(0, |(rank, value)| entry_bytes(rank.len(), &value))
     }
 
     /// Adds the state that another index has of the same group. Returns by how many bytes the state has grown.
@@ -179,7 +183,9 @@ impl Reducer {
         ranked + 8 * other.numbers.len() as isize
     }
 
-    pub fn finish(&self, mut state: State) -> Value {
+    /// Returns the result. `values` are the first of the ranked values, which were taken out of the state before.
+    pub fn finish(&self, mut state: State, mut values: Vec<Value>) -> Value {
+        values.extend(state.ranked.into_values());
         match self {
             Reducer::Count => Value::Number(state.moments.count),
             Reducer::Numeric(_, result) => result(&state.moments).map_or(Value::Null, Value::Number),
@@ -189,13 +195,12 @@ impl Reducer {
                 let at = ((quantile * count as f64).ceil() as usize).clamp(1, count) - 1;
                 Value::Number(*state.numbers.select_nth_unstable_by(at, f64::total_cmp).1)
             }
-            Reducer::CountDistinct(_) => Value::Number(state.ranked.len() as f64),
-            Reducer::FirstValue(..) => state.ranked.into_values().next().unwrap_or_default(),
-            Reducer::ToList(_) | Reducer::RandomSample(..) => {
-                Value::List(state.ranked.into_values().collect())
-            }
+            Reducer::CountDistinct(_) => Value::Number(values.len() as f64),
+            Reducer::FirstValue(..) => values.pop().unwrap_or_default(),
+            Reducer::ToList(_) | Reducer::RandomSample(..) => Value::List(values),
             Reducer::Collect { offset, .. } => {
-                Value::List(state.ranked.into_values().skip(*offset).collect())
+                values.drain(..values.len().min(*offset));
+                Value::List(values)
             }
         }
     }

@@ -32,6 +32,11 @@ pub struct Matcher<'a> {
     pub bound: Option<&'a [u8]>,
     /// How many indexes the run searches.
     pub indexes: usize,
+    /// The sink keeps so many rows, of the keys behind `after`, and reads them while they have at most `allowance` bytes.
+    pub keep: usize,
+    pub after: Option<&'a [u8]>,
+    pub allowance: usize,
+    pub has_room: &'a dyn Fn(usize) -> bool,
     pub work: Cell<usize>,
 }
 
@@ -77,6 +82,10 @@ impl<'a> Matcher<'a> {
             scoring,
             bound: None,
             indexes: 1,
+            keep: request.plan.keep,
+            after: None,
+            allowance: usize::MAX,
+            has_room: corpus.has_room,
             work: Cell::new(0),
         }
     }

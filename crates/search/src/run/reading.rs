@@ -1,26 +1,65 @@
 //! Reads the columns of a document's row, and what is returned of it.
 
 use super::matcher::{Matcher, Subject};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::limits::RESULT_BYTES;
-use crate::pipeline::Pairs;
+use crate::pipeline::{write_rank, Pairs};
 use crate::request::Origin;
 use crate::value::{number_of_rank, Value};
+use crate::BYTES_A_UNIT;
 
-/// The work of reading a field, and the bytes that one more unit of work copies.
+/// The work of reading a field.
 const FIELD_COST: usize = 3;
-const BYTES_A_UNIT: usize = 128;
+/// The stages count once more for so many bytes of a row.
+const STAGE_BYTES: usize = 1024;
+/// A row of more bytes has to find room while it grows. For smaller ones, the end of the step is soon enough.
+const LARGE_ROW: usize = 1 << 20;
 const MATCHED_TERMS_MAX: usize = 100;
 
 impl<'a> Matcher<'a> {
+    /// Reads the columns, and runs the stages before the sink, which cost `stage_cost`. Returns whether the row stays.
+    pub fn evaluate(
+        &self,
+        subject: &Subject<'a>,
+        values: &mut Vec<Value>,
+        stage_cost: usize,
+    ) -> Result<bool> {
+        let bytes = self.read_columns(subject, values)?;
+        self.spend(stage_cost * (1 + bytes / STAGE_BYTES));
+        for stage in &self.request.stages[..self.request.plan.by_row] {
+            if !stage.run_on(values)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Writes the rank of a row up to its key. Returns `None` if the document lacks the vector of KNN.
+    #[inline]
+    pub fn begin_rank(&self, subject: &Subject<'a>, values: &[Value], rank: &mut Vec<u8>) -> Option<()> {
+        rank.clear();
+        match &self.request.query.nearest {
+            Some(nearest) => Value::Number(self.distance(nearest.probe, subject)?).rank(false, rank),
+            None => write_rank(&self.request.plan.order, values, rank),
+        }
+        Some(())
+    }
+
+    /// Fails if a row may not have so many bytes.
+    fn check_size(&self, bytes: usize) -> Result<()> {
+        RESULT_BYTES.check(bytes)?;
+        (bytes <= LARGE_ROW || (self.has_room)(bytes)).then_some(()).ok_or_else(Error::no_room)
+    }
+
     /// Reads the columns, and returns their bytes.
     pub fn read_columns(&self, subject: &Subject<'a>, values: &mut Vec<Value>) -> Result<usize> {
         values.clear();
+        values.reserve_exact(self.request.origins.len());
         let mut bytes = 0;
         for origin in &self.request.origins {
             let value = self.value(origin, subject).unwrap_or_default();
             bytes += value.memory();
-            RESULT_BYTES.check(bytes)?;
+            self.check_size(bytes)?;
             values.push(value);
         }
         self.spend(values.len() + bytes / BYTES_A_UNIT);
@@ -57,20 +96,26 @@ impl<'a> Matcher<'a> {
                 _ => self.value(origin, subject).and_then(|value| value.text().map(|text| text.into_owned())),
             };
             text.iter().for_each(|text| pairs.push(name, text));
-            RESULT_BYTES.check(pairs.0.len())?;
+            self.check_size(pairs.0.len())?;
         }
         if let Some(root) = returned.all.then(|| self.root(subject)).flatten() {
             let payload = self.request.definition.payload_field.as_deref();
+            let mut fits = Ok(());
             root.for_each_field(returned.as_arrays, |name, value| {
                 let is_listed = returned.listed.iter().any(|(listed, _)| listed == name);
-                if !is_listed && payload != Some(name) && pairs.0.len() <= RESULT_BYTES.most {
+                if !is_listed && payload != Some(name) && fits.is_ok() {
                     self.spend(1);
-                    pairs.push(name, value);
+                    fits = self.check_size(pairs.0.len() + name.len() + value.len());
+                    fits.iter().for_each(|()| pairs.push(name, value));
                 }
             });
+            fits?;
         }
         self.spend(pairs.0.len() / BYTES_A_UNIT);
-        RESULT_BYTES.check(pairs.0.len())?;
+        // A small field behind a large one has doubled the block.
+        if pairs.0.capacity() > STAGE_BYTES {
+            pairs.0.shrink_to_fit();
+        }
         Ok(pairs)
     }
 }

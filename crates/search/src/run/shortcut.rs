@@ -101,7 +101,7 @@ fn in_order(found: &mut Found, matcher: &Matcher<'_>, budget: usize) -> Option<R
     let (plan, matches) = (&request.plan, found.numbers.len() as usize);
     let filters = request.stages[..plan.by_row].iter().any(|stage| matches!(stage, Stage::Filter(_)));
     // With a bound, the first match mostly ends the search.
-    let wanted = if matcher.bound.is_some() { 1 } else { plan.keep };
+    let wanted = if matcher.bound.is_some() { 1 } else { matcher.keep };
     if !found.is_exact || !is_current(matcher) || filters || request.normalizes() || wanted >= matches {
         return None;
     }
@@ -112,17 +112,20 @@ fn in_order(found: &mut Found, matcher: &Matcher<'_>, budget: usize) -> Option<R
     drop_expired(found, matcher, budget)?;
     let matches = &found.numbers;
     match plan.order[..] {
-        _ if plan.keep == 0 => Some(RoaringBitmap::new()),
+        _ if matcher.keep == 0 => Some(RoaringBitmap::new()),
         [] => {
             let is_beyond =
                 |number| table.get(number).is_some_and(|it| matcher.is_beyond_bound(it.record().key()));
             let mut first = RoaringBitmap::new();
-            for entry in table.by_key().iter().take(most).filter(|entry| matches.contains(entry.number)) {
+            let is_new =
+                |number| table.get(number).is_some_and(|it| Some(it.record().key()) != matcher.after);
+            let entries = table.by_key_from(matcher.after).skip_while(|entry| !is_new(entry.number));
+            for entry in entries.take(most).filter(|entry| matches.contains(entry.number)) {
                 if is_beyond(entry.number) {
                     return Some(first);
                 }
                 first.insert(entry.number);
-                if first.len() == plan.keep as u64 {
+                if first.len() == matcher.keep as u64 {
                     return Some(first);
                 }
             }
@@ -147,8 +150,8 @@ fn in_order(found: &mut Found, matcher: &Matcher<'_>, budget: usize) -> Option<R
             };
             let entries = matcher.index.ranks(field).iter();
             match key.descending {
-                true => first_with_ties(entries.rev().take(most), plan.keep, counts, is_beyond),
-                false => first_with_ties(entries.take(most), plan.keep, counts, is_beyond),
+                true => first_with_ties(entries.rev().take(most), matcher.keep, counts, is_beyond),
+                false => first_with_ties(entries.take(most), matcher.keep, counts, is_beyond),
             }
         }
         _ => None,

@@ -1,12 +1,14 @@
 //! Takes the documents that match, and keeps the best rows or the groups.
+//!
+//! The rows are read as long as they are small together, which spares most queries a second round. Beyond that allowance, a row has
+//! only its rank and its key, and what the stages behind the merge need.
 
 use super::matcher::{Matcher, Subject};
-use crate::answer::Part;
 use crate::error::Result;
 use crate::limits::{RESULT_BYTES, ROWS};
-use crate::pipeline::{write_rank, Groups, Pairs, Row, Stage};
-use crate::request::Request;
-use crate::value::Value;
+use crate::part::Part;
+use crate::pipeline::{Groups, Pairs, Presence, Row, Stage};
+use crate::request::{Deferred, Request};
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 
@@ -14,8 +16,6 @@ use std::collections::BinaryHeap;
 const READ_LATE_MAX: usize = 32;
 /// The work of keeping a row.
 const KEEP_COST: usize = 8;
-/// The stages count once more for so many bytes of a row.
-const STAGE_BYTES: usize = 1024;
 
 #[derive(Default)]
 pub struct Sink {
@@ -24,6 +24,8 @@ pub struct Sink {
     /// The worst is on top.
     kept: BinaryHeap<Kept>,
     bytes: usize,
+    /// Whether the allowance is used up.
+    defers: bool,
     groups: Groups,
     /// The row of the present document.
     row: Row,
@@ -73,39 +75,36 @@ impl Sink {
 
     /// Takes a document that matches. Returns whether it counts: it may lack the vector, or fail a FILTER.
     pub fn offer<'a>(&mut self, matcher: &Matcher<'a>, subject: &Subject<'a>) -> Result<bool> {
-        let (request, plan) = (matcher.request, &matcher.request.plan);
-        let reads_first = plan.resume > 0 || self.normalized.is_some();
+        let request = matcher.request;
+        let reads_first = request.plan.resume > 0 || self.normalized.is_some();
         matcher.spend(1);
+        // Only the first page of a cursor counts the matches.
+        let key = || subject.record.key();
+        if matcher.after.is_some_and(|after| key() <= after || self.is_too_late(matcher, key())) {
+            return Ok(true);
+        }
         if reads_first {
-            let bytes = matcher.read_columns(subject, &mut self.row.values)?;
-            matcher.spend(self.stage_cost * (1 + bytes / STAGE_BYTES));
-            for stage in &request.stages[..plan.by_row] {
-                if !stage.run_on(&mut self.row.values)? {
-                    return Ok(false);
-                }
+            if !matcher.evaluate(subject, &mut self.row.values, self.stage_cost)? {
+                return Ok(false);
             }
             let score = self.normalized.and_then(|column| self.row.value(column).number());
             self.best_score = self.best_score.max(score.unwrap_or(0.0));
         }
-        self.row.rank.clear();
-        match &request.query.nearest {
-            Some(nearest) => match matcher.distance(nearest.probe, subject) {
-                Some(distance) => Value::Number(distance).rank(false, &mut self.row.rank),
-                None => return Ok(false),
-            },
-            None => write_rank(&plan.order, &self.row.values, &mut self.row.rank),
+        if matcher.begin_rank(subject, &self.row.values, &mut self.row.rank).is_none() {
+            return Ok(false);
         }
         self.total += 1;
         // The key is seldom in the cache, and is needed only to break a tie.
-        if self.is_too_late(matcher) {
+        if self.is_too_late(matcher, &self.row.rank) {
             return Ok(true);
         }
         self.row.rank.extend_from_slice(subject.record.key());
         if let Some(grouping) = request.grouping() {
             self.row.fields = matcher.read_returned(subject)?;
-            self.groups.add(grouping, &self.row)?;
-        } else if !self.is_too_late(matcher) {
-            if !reads_first {
+            matcher.spend(self.groups.add(grouping, &self.row)?);
+        } else if !self.is_too_late(matcher, &self.row.rank) {
+            let defers_columns = self.defers && request.plan.deferred == Deferred::Row;
+            if !reads_first && !defers_columns {
                 matcher.read_columns(subject, &mut self.row.values)?;
             }
             self.keep(matcher, subject)?;
@@ -113,29 +112,42 @@ impl Sink {
         Ok(true)
     }
 
-    /// Returns whether a row whose rank begins like that of the present one cannot be among the best.
-    fn is_too_late(&self, matcher: &Matcher<'_>) -> bool {
-        matcher.is_beyond_bound(&self.row.rank)
-            || self.kept.len() >= matcher.request.plan.keep
-                && self.kept.peek().is_none_or(|worst| self.row.rank > worst.row.rank)
+    /// Returns whether a row whose rank begins like this cannot be among the best.
+    fn is_too_late(&self, matcher: &Matcher<'_>, rank: &[u8]) -> bool {
+        matcher.is_beyond_bound(rank)
+            || self.kept.len() >= matcher.keep && self.kept.peek().is_none_or(|worst| *rank > *worst.row.rank)
     }
 
     fn keep<'a>(&mut self, matcher: &Matcher<'a>, subject: &Subject<'a>) -> Result<()> {
-        let keep = matcher.request.plan.keep;
         matcher.spend(KEEP_COST);
         // The row that drops out gives its memory to the next document.
-        let spare = if self.kept.len() >= keep { self.kept.pop().map(|worst| worst.row) } else { None };
+        let spare =
+            if self.kept.len() >= matcher.keep { self.kept.pop().map(|worst| worst.row) } else { None };
         self.bytes -= spare.as_ref().map_or(0, Row::memory);
         let mut row = std::mem::replace(&mut self.row, spare.unwrap_or_default());
         subject.record.key().clone_into(&mut row.key);
-        let unread =
-            (keep <= READ_LATE_MAX).then_some(Unread { slice: matcher.slice, number: subject.number });
-        if unread.is_none() {
+        (row.fields, row.presence) = (Pairs::default(), Presence::Whole);
+        let is_late = matcher.keep <= READ_LATE_MAX;
+        if !is_late && !self.defers {
             row.fields = matcher.read_returned(subject)?;
         }
-        self.bytes += row.memory();
+        self.count(&mut row, matcher.request, matcher.allowance)?;
+        let unread =
+            (is_late && !self.defers).then_some(Unread { slice: matcher.slice, number: subject.number });
         self.kept.push(Kept { row, unread });
-        ROWS.check(self.kept.len())?;
+        ROWS.check(self.kept.len())
+    }
+
+    /// Counts the bytes of a row. If they are beyond the allowance, the row loses what can be loaded later.
+    fn count(&mut self, row: &mut Row, request: &Request, allowance: usize) -> Result<()> {
+        self.defers = self.defers || self.bytes + row.memory() > allowance;
+        if self.defers {
+            (row.fields, row.presence) = (Pairs::default(), Presence::Unread(0));
+            if request.plan.deferred == Deferred::Row {
+                row.values = Vec::new();
+            }
+        }
+        self.bytes += row.memory();
         RESULT_BYTES.check(self.bytes)
     }
 
@@ -143,22 +155,28 @@ impl Sink {
     pub fn end_step(
         &mut self,
         request: &Request,
+        allowance: usize,
         read: impl Fn(Unread) -> Result<Option<Pairs>>,
     ) -> Result<()> {
-        if request.plan.keep > READ_LATE_MAX {
+        if self.kept.len() > READ_LATE_MAX {
             return Ok(());
         }
         let mut all = std::mem::take(&mut self.kept).into_vec();
-        for kept in &mut all {
-            if let Some(fields) = kept.unread.take().map_or(Ok(None), &read)? {
-                self.bytes -= kept.row.memory();
-                kept.row.fields = fields;
-                self.bytes += kept.row.memory();
-                RESULT_BYTES.check(self.bytes)?;
+        for Kept { row, unread } in &mut all {
+            let Some(unread) = unread.take() else { continue };
+            self.bytes -= row.memory();
+            if !self.defers {
+                row.fields = read(unread)?.unwrap_or_default();
             }
+            self.count(row, request, allowance)?;
         }
         self.kept = all.into();
         Ok(())
+    }
+
+    /// Returns the bytes of the rows and groups.
+    pub fn memory(&self) -> usize {
+        self.bytes + self.groups.memory()
     }
 
     /// Returns how many documents have counted.
@@ -166,35 +184,62 @@ impl Sink {
         self.total
     }
 
-    /// Returns the rank of the worst row, if the sink has as many rows as the request keeps.
-    pub fn bound(&self, request: &Request) -> Option<&[u8]> {
-        self.kept.peek().filter(|_| self.kept.len() >= request.plan.keep).map(|worst| &worst.row.rank[..])
+    /// Returns the rank of the worst row, if the sink has as many rows as it may keep.
+    pub fn bound(&self, keep: usize) -> Option<&[u8]> {
+        self.kept.peek().filter(|_| self.kept.len() >= keep).map(|worst| &worst.row.rank[..])
     }
 
-    /// Adds the sink of another index. `total` is the number of matches if that sink has not seen all. Returns the work.
-    pub fn add(&mut self, request: &Request, other: Sink, total: Option<u64>) -> Result<usize> {
-        let (total, best_score) =
-            (self.total + total.unwrap_or(other.total), self.best_score.max(other.best_score));
-        if self.total == 0 {
+    /// Adds the sink of another index. `total` is the number of matches if that sink has not seen all. Returns the rows and groups
+    /// that are left to [`Sink::take_some`].
+    pub fn add(&mut self, keep: usize, mut other: Sink, total: Option<u64>) -> Part {
+        let seen = std::mem::take(&mut other.total);
+        let (total, best_score) = (self.total + total.unwrap_or(seen), self.best_score.max(other.best_score));
+        if self.kept.is_empty() && self.groups.is_empty() {
             *self = Sink { total, best_score, ..other };
-            return Ok(0);
+            return Part::default();
         }
-        (self.total, self.best_score, self.bytes) = (total, best_score, self.bytes + other.bytes);
-        let groups = other.groups.into_groups();
-        let work = other.kept.len() + KEEP_COST * groups.len();
-        if let Some(grouping) = request.grouping() {
-            groups.into_iter().try_for_each(|group| self.groups.merge(grouping, group))?;
+        (self.total, self.best_score) = (total, best_score);
+        if keep > READ_LATE_MAX {
+            return other.into_part();
         }
+        self.bytes += other.bytes;
         self.kept.extend(other.kept);
-        while self.kept.len() > request.plan.keep {
-            self.bytes -= self.kept.pop().map_or(0, |worst| worst.row.memory());
+        self.cut(keep);
+        Part::default()
+    }
+
+    /// Takes rows and groups out of a part until `work` reaches the budget.
+    pub fn take_some(
+        &mut self,
+        request: &Request,
+        keep: usize,
+        part: &mut Part,
+        work: &mut usize,
+        budget: usize,
+    ) -> Result<()> {
+        while *work < budget && !part.is_empty() {
+            if let Some(row) = part.pop_row()? {
+                *work += KEEP_COST;
+                self.bytes += row.memory();
+                self.kept.push(Kept { row, unread: None });
+                self.cut(keep);
+            } else if let Some((group, grouping)) = part.pop_group()?.zip(request.grouping()) {
+                *work += group.cost();
+                self.groups.merge(grouping, group)?;
+            }
         }
         ROWS.check(self.kept.len())?;
-        RESULT_BYTES.check(self.bytes).map(|()| work)
+        RESULT_BYTES.check(self.bytes)
+    }
+
+    fn cut(&mut self, keep: usize) {
+        while self.kept.len() > keep {
+            self.bytes -= self.kept.pop().map_or(0, |worst| worst.row.memory());
+        }
     }
 
     pub fn into_part(self) -> Part {
         let rows = self.kept.into_iter().map(|kept| kept.row).collect();
-        Part { total: self.total, best_score: self.best_score, rows, groups: self.groups.into_groups() }
+        Part::new(self.total, self.best_score, (rows, self.bytes), self.groups)
     }
 }

@@ -6,7 +6,9 @@
 use datatypes::extension::Extension;
 use datatypes::hash::{Hash, Limits, SetExpiry};
 use resp::{Protocol, Reply};
-use search::{Answer, Content, Corpus, Definition, Documents, Error, Index, Part, Request, Run, Statistics};
+use search::{
+    Answer, Content, Corpus, Definition, Documents, Error, Index, Need, Part, Request, Round, Run, Statistics,
+};
 use slot::{slot_of, Slot};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -64,6 +66,11 @@ pub struct Node {
     pub definition: Arc<Definition>,
     pub keys: Keys,
     pub indexes: Vec<Index>,
+    /// Whether the third index is on a node that knows only [`Round::Whole`].
+    pub has_old_node: bool,
+    /// The most bytes that a run or an answer has held, and how many rounds were done.
+    pub most_held: usize,
+    pub rounds: usize,
 }
 
 /// Splits a line at spaces. Single quotes hold an argument together.
@@ -96,7 +103,7 @@ impl Node {
         let definition = Arc::new(Definition::parse(slices(args))?);
         assert_eq!(Definition::parse(slices(&definition.arguments())).as_ref(), Ok(&*definition));
         let indexes = (0..indexes).map(|seed| Index::new(definition.clone(), seed as u64)).collect();
-        Ok(Node { definition, keys: Keys::default(), indexes })
+        Ok(Node { definition, keys: Keys::default(), indexes, has_old_node: false, most_held: 0, rounds: 0 })
     }
 
     pub fn index_of(&mut self, slot: Slot) -> &mut Index {
@@ -128,14 +135,58 @@ impl Node {
         request.map(Arc::new)
     }
 
-    /// Runs a command, and calls `between` after each step that was not the last. Parts and statistics go through their bytes.
+    /// Runs a command up to its first reply, and calls `between` after each step of a run that was not the last, and between rounds.
     pub fn run(
         &mut self,
         command: &[Vec<u8>],
         budget: usize,
         between: &mut dyn FnMut(&mut Node),
+    ) -> Result<Vec<u8>, Error> {
+        self.run_in(Protocol::Resp2, command, budget, between).map(|mut answer| bytes_of(&mut answer))
+    }
+
+    /// Does the same, and returns the answer.
+    pub fn run_in(
+        &mut self,
+        protocol: Protocol,
+        command: &[Vec<u8>],
+        budget: usize,
+        between: &mut dyn FnMut(&mut Node),
     ) -> Result<Answer, Error> {
-        let request = self.request(command)?;
+        let mut answer = Answer::new(self.request(command)?, protocol, search::PAGE_ROWS);
+        self.do_round(&mut answer, budget, between)?;
+        self.complete(&mut answer, budget, between).map(|()| answer)
+    }
+
+    /// Goes on until the next reply of an answer can be written.
+    pub fn complete(
+        &mut self,
+        answer: &mut Answer,
+        budget: usize,
+        between: &mut dyn FnMut(&mut Node),
+    ) -> Result<(), Error> {
+        loop {
+            let need = answer.step(budget)?;
+            self.most_held = self.most_held.max(answer.memory());
+            match need {
+                Need::Step => {}
+                Need::Nothing => return Ok(()),
+                Need::Parts => {
+                    between(self);
+                    self.do_round(answer, budget, between)?;
+                }
+            }
+        }
+    }
+
+    /// Gives an answer the parts of its round. The statistics and the parts of the third index go through their bytes.
+    pub fn do_round(
+        &mut self,
+        answer: &mut Answer,
+        budget: usize,
+        between: &mut dyn FnMut(&mut Node),
+    ) -> Result<(), Error> {
+        let request = answer.request().clone();
         let statistics = request.needs_statistics().then(|| {
             let (mut sum, mut bytes) = (Statistics::default(), Vec::new());
             self.indexes.iter().for_each(|index| _ = sum.count(&request, index));
@@ -143,36 +194,49 @@ impl Node {
             Statistics::decode(&bytes).expect("statistics are read as they were written")
         });
         let mut parts = Vec::new();
-        // One core has the third index, and another one all others.
+        // Another node has the third index, and one core all others.
         let all = u64::MAX >> (64 - self.indexes.len());
-        for mut left in [all & !0b100, all & 0b100] {
-            let (mut run, mut bytes) = (Run::new(request.clone(), statistics.as_ref()), Vec::new());
+        for (mut left, is_remote) in [(all & !0b100, false), (all & 0b100, true)] {
+            let round =
+                if is_remote && self.has_old_node { Arc::new(Round::Whole) } else { answer.round().clone() };
+            let mut run = Run::new(request.clone(), statistics.as_ref(), round);
             while left != 0 {
                 let index_of = &|slice: u8| &self.indexes[usize::from(slice)];
-                run.step(
-                    &Corpus { index_of, documents: &self.keys, now_ms: self.keys.now_ms },
-                    &mut left,
-                    budget,
-                )?;
+                let corpus =
+                    Corpus { index_of, documents: &self.keys, now_ms: self.keys.now_ms, has_room: &|_| true };
+                run.step(&corpus, &mut left, budget)?;
+                self.most_held = self.most_held.max(run.memory());
                 if left != 0 {
                     between(self);
                 }
             }
-            run.into_part().encode(&mut bytes);
-            parts.push(Part::decode(&bytes).expect("a part is read as it was written"));
+            parts.extend(run.into_parts().map(|mut part| {
+                let mut bytes = Vec::new();
+                while is_remote && !part.encode_some(&mut bytes, budget) {}
+                if is_remote {
+                    part = Part::decode(&bytes).expect("a part is read as it was written");
+                }
+                part
+            }));
         }
-        request.merge(parts)
+        self.rounds += 1;
+        answer.handle_parts(parts);
+        Ok(())
     }
 
     /// Returns the reply to a command in RESP2.
     pub fn ask(&mut self, command: &[Vec<u8>]) -> Result<Vec<u8>, Error> {
-        self.run(command, search::STEP, &mut |_| {}).map(|answer| bytes_of(&answer, Protocol::Resp2))
+        self.run(command, search::STEP, &mut |_| {})
     }
 }
 
-pub fn bytes_of(answer: &Answer, protocol: Protocol) -> Vec<u8> {
-    let mut reply = Reply::new(protocol);
-    answer.write(&mut reply);
+/// Returns the next reply of an answer. A cursor has the number 1 as long as it goes on.
+pub fn bytes_of(answer: &mut Answer) -> Vec<u8> {
+    let mut reply = Reply::default();
+    let goes_on = answer.write(&mut reply);
+    if answer.request().cursor().is_some() {
+        reply.integer(goes_on.into());
+    }
     reply.to_vec()
 }
 

@@ -7,9 +7,12 @@ use super::{index_of, Outcome};
 use crate::error::CommandError;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
-use crate::state::search::{has_all_slots, Cursor, Defined, Query, Step, Task, Told};
+use crate::state::facts::NodeFacts;
+use crate::state::search::{has_all_slots, Cursor, Defined, Query, Reading, Step, Task, Told};
+use crate::state::Session;
+use config::Config;
 use resp::{parse_integer, Args, Reply};
-use search::{Figures, Request};
+use search::{Answer, Figures, Request};
 use std::sync::Arc;
 
 /// For how long a cursor waits for its next read at most.
@@ -22,6 +25,13 @@ pub(super) const AT_ONCE: EveryCore = EveryCore {
     finish,
 };
 
+pub(super) const READ_AT_ONCE: EveryCore = EveryCore {
+    locked: false,
+    check: |cx, args| count_of(args).and_then(|_| index_of(cx, args, 2)).map(drop),
+    visit: read_here,
+    finish,
+};
+
 /// Checks that a transaction or a script, which cannot wait for other nodes, needs none.
 pub(super) fn check_alone(cx: &Exec<'_>) -> Outcome {
     has_all_slots(cx.facts.routing.as_deref())
@@ -31,124 +41,171 @@ pub(super) fn check_alone(cx: &Exec<'_>) -> Outcome {
 
 /// Returns the query of a command whose user may ask the index.
 pub(super) fn query(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
-    let query = plan(&index_of(cx, args, 1)?, args, cx.config, cx.now.unix_ms())?;
+    let query = plan(&index_of(cx, args, 1)?, args, &cx.facts.node, cx.config, cx.session, cx.now.unix_ms())?;
     Ok(Some(query.of_all_shards(cx.facts.routing.as_deref())))
 }
 
-pub(super) fn plan(index: &Defined, args: Args<'_>, config: &config::Config, now_ms: u64) -> Outcome<Query> {
+pub(super) fn plan(
+    index: &Defined,
+    args: Args<'_>,
+    node: &NodeFacts,
+    config: &Config,
+    session: &Session,
+    now_ms: u64,
+) -> Outcome<Query> {
     let (is, definition) = (|name: &[u8]| args.get(0).eq_ignore_ascii_case(name), &index.definition);
     let request = match () {
         () if is(b"ft.search") => Some(Request::search(definition, args.from(1).iter())?),
         () if is(b"ft.aggregate") => Some(Request::aggregate(definition, args.from(1).iter())?),
         () => None,
     };
-    let until_ms = match request.as_ref().and_then(Request::timeout_ms).unwrap_or(config.search_timeout()) {
+    let until_ms = deadline(request.as_ref(), config, now_ms);
+    let Some(request) = request.map(Arc::new) else { return Ok(Query::new(index, Task::Figures, until_ms)) };
+    let answer = Answer::new(Arc::clone(&request), session.protocol, node.scale.of(search::PAGE_ROWS));
+    let reading = Box::new(Reading::new(answer, args));
+    let task = if request.needs_statistics() { Task::Statistics(request) } else { reading.task() };
+    let mut query = Query::new(index, task, until_ms);
+    query.reading = Some(reading);
+    Ok(query)
+}
+
+fn deadline(request: Option<&Request>, config: &Config, now_ms: u64) -> u64 {
+    match request.and_then(Request::timeout_ms).unwrap_or(config.search_timeout()) {
         0 => u64::MAX,
         timeout_ms => now_ms.saturating_add(timeout_ms),
-    };
-    let task = match request.map(Arc::new) {
-        Some(request) if request.needs_statistics() => Task::Statistics(request),
-        Some(request) => Task::Run(request, None),
-        None => Task::Figures,
-    };
-    Ok(Query::new(index, task, until_ms))
+    }
 }
 
 /// Answers the query on the core that has all keys.
 fn answer_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
+    run_here(visit, args.get(1), gathered, |visit, index| {
+        plan(index, args, &visit.facts.node, visit.config, visit.session, visit.now.unix_ms())
+    });
+}
+
+/// Reads a cursor on the core that has all keys. Without all slots, that works only with rows that the cursor has loaded.
+fn read_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
+    run_here(visit, args.get(2), gathered, |visit, index| {
+        let (node, now_ms, count) = (&visit.facts.node, visit.now.unix_ms(), count_of(args)?);
+        let (id, cursor) = take_cursor(node, visit.session, index, args, now_ms)?;
+        if !has_all_slots(visit.facts.routing.as_deref()) && !cursor.reading.answer.has_at_hand(count) {
+            node.cursors.keep((id, false), cursor, &node.passing, now_ms)?;
+            return Err(CommandError::query_needs_other_shards());
+        }
+        Ok(next_batch((id, cursor), count, index, visit.config, visit.session, now_ms))
+    });
+}
+
+fn run_here(
+    visit: &mut Visit<'_>,
+    name: &[u8],
+    gathered: &mut Gathered,
+    make: impl FnOnce(&Visit<'_>, &Defined) -> Outcome<Query>,
+) {
     if !visit.logs {
         return;
     }
     let (catalog, now_ms) = (visit.facts.node.definitions.catalog(), visit.now.unix_ms());
-    let index = catalog.find(args.get(1)).ok_or_else(CommandError::unknown_index);
-    let mut query = index.and_then(|index| plan(index, args, visit.config, now_ms));
+    let mut query =
+        catalog.find(name).ok_or_else(CommandError::unknown_index).and_then(|index| make(visit, index));
     if let Ok(query) = &mut query {
-        let (indexes, keyspace) = (&mut visit.facts.indexes, &mut *visit.keyspace);
-        query.run_at_once(Step { indexes, keyspace, routing: None, now_ms, deleted: &mut |_| () });
+        let (indexes, passing, keyspace) =
+            (&mut visit.facts.indexes, &visit.facts.node.passing, &mut *visit.keyspace);
+        let step = Step { indexes, keyspace, routing: None, passing, now_ms, deleted: &mut |_| () };
+        query.run_at_once(step, visit.passed_ms);
     }
     gathered.query = Some(query);
 }
 
 fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply) -> Outcome {
-    let Query { ask, index, told, .. } = gathered.query.expect("a core has answered")?;
-    let (cores, mut scanned) = (told.len() as f64, None);
-    let (mut parts, mut sum) = (Vec::new(), Figures::default());
+    let Query { index, told, reading, cursor, .. } = gathered.query.expect("a core has answered")?;
+    let (cores, mut scanned, mut sum) = (told.len() as f64, None, Figures::default());
     for told in told {
         match told {
-            Told::Part(part) => parts.push(*part),
             Told::Figures(figures, progress) => {
                 sum.add(&figures);
                 scanned =
                     progress.map(|progress| scanned.unwrap_or(1.0) - (1.0 - progress) / cores).or(scanned);
             }
             Told::Failed(error) => return Err(error),
-            Told::Statistics(_) | Told::Deleted | Told::Gone => unreachable!("the query goes on"),
+            Told::Statistics(_) | Told::Parts(..) | Told::Deleted | Told::Gone => {
+                unreachable!("the query goes on")
+            }
         }
     }
-    let Task::Run(request, _) = ask.task else {
+    let Some(mut reading) = reading else {
         search::write_info(&index.definition, &sum, scanned, reply);
         return Ok(());
     };
-    let answer = request.merge(parts)?;
-    let Some(options) = request.cursor() else {
-        answer.write(reply);
+    let Some(options) = reading.answer.request().cursor() else {
+        reading.answer.write(reply);
         return Ok(());
     };
-    if answer.rows_left() >= options.count && !cx.facts.node.cursors.has_room_for(&answer) {
-        return Err(CommandError::too_many_cursors());
+    let (before, node) = (reply.mark(), &cx.facts.node);
+    if !reading.answer.write(reply) {
+        reply.integer(0);
+        return Ok(());
     }
     let idle_ms = options.max_idle_ms.map_or(LONGEST_IDLE_MS, |asked| asked.min(LONGEST_IDLE_MS));
     // Clients whose numbers are floating point keep 53 bits.
-    let id = ((cx.random)() >> 12) + 1;
-    read_on(
-        cx,
-        id,
-        Cursor { answer, index: ask.index, user: cx.session.user, count: options.count, idle_ms },
-        reply,
-    );
-    Ok(())
-}
-
-/// Replies with the next rows and the id of the cursor, which is 0 after a batch that is not full. Clients expect a
-/// further read after a full one, also if that has the last rows.
-fn read_on(cx: &Exec<'_>, id: u64, mut cursor: Cursor, reply: &mut Reply) {
-    reply.array(2);
-    let is_last = cursor.answer.rows_left() < cursor.count;
-    cursor.answer.write_batch(cursor.count, reply);
-    if is_last {
-        return reply.integer(0);
-    }
+    let id = cursor.unwrap_or_else(|| ((cx.random)() >> 12) + 1);
     reply.integer(id as i64);
-    cx.facts.node.cursors.keep(id, cursor, cx.now.unix_ms());
+    let kept = Cursor { reading, index: index.id, user: cx.session.user, idle_ms };
+    let kept = node.cursors.keep((id, cursor.is_none()), kept, &node.passing, cx.now.unix_ms());
+    kept.inspect_err(|_| reply.truncate(before))
 }
 
-fn take_cursor(cx: &Exec<'_>, args: Args<'_>) -> Outcome<(u64, Cursor)> {
-    let (index, id) =
-        (index_of(cx, args, 2)?, parse_integer(args.get(3)).ok_or(CommandError::NotInteger)? as u64);
-    let cursor = cx.facts.node.cursors.take(id, index.id, cx.session.user, cx.now.unix_ms());
+fn take_cursor(
+    node: &NodeFacts,
+    session: &Session,
+    index: &Defined,
+    args: Args<'_>,
+    now_ms: u64,
+) -> Outcome<(u64, Cursor)> {
+    let id = parse_integer(args.get(3)).ok_or(CommandError::NotInteger)? as u64;
+    let cursor = node.cursors.take(id, index.id, session.user, now_ms);
     cursor.map(|cursor| (id, cursor)).ok_or_else(CommandError::unknown_cursor)
 }
 
-/// FT.CURSOR READ index cursor [COUNT count]
-pub(super) fn read_cursor(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Outcome {
-    let count = match args.len() {
-        4 => None,
-        6 if args.get(4).eq_ignore_ascii_case(b"count") => Some(
-            parse_integer(args.get(5))
-                .and_then(|count| usize::try_from(count).ok())
-                .ok_or(CommandError::NotInteger)?,
-        ),
-        _ => return Err(CommandError::Syntax),
-    };
-    let (id, mut cursor) = take_cursor(cx, args)?;
-    cursor.count = count.filter(|&count| count > 0).unwrap_or(cursor.count);
-    read_on(cx, id, cursor, reply);
-    Ok(())
+/// Returns the COUNT of FT.CURSOR READ, unless it is missing or 0.
+fn count_of(args: Args<'_>) -> Outcome<Option<usize>> {
+    match args.len() {
+        4 => Ok(None),
+        6 if args.get(4).eq_ignore_ascii_case(b"count") => {
+            let count = parse_integer(args.get(5)).and_then(|count| usize::try_from(count).ok());
+            Ok(Some(count.ok_or(CommandError::NotInteger)?).filter(|&count| count > 0))
+        }
+        _ => Err(CommandError::Syntax),
+    }
+}
+
+/// FT.CURSOR READ index cursor [COUNT count]. The query has the cursor until its reply, so a read that fails ends the cursor.
+pub(super) fn read_cursor(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
+    let (count, index, now_ms) = (count_of(args)?, index_of(cx, args, 2)?, cx.now.unix_ms());
+    let cursor = take_cursor(&cx.facts.node, cx.session, &index, args, now_ms)?;
+    let query = next_batch(cursor, count, &index, cx.config, cx.session, now_ms);
+    Ok(Some(query.of_all_shards(cx.facts.routing.as_deref())))
+}
+
+fn next_batch(
+    (id, Cursor { mut reading, .. }): (u64, Cursor),
+    count: Option<usize>,
+    index: &Defined,
+    config: &Config,
+    session: &Session,
+    now_ms: u64,
+) -> Query {
+    reading.answer.begin_batch(count, session.protocol);
+    let mut query =
+        Query::new(index, reading.task(), deadline(Some(reading.answer.request()), config, now_ms));
+    (query.reading, query.cursor) = (Some(reading), Some(id));
+    query
 }
 
 /// FT.CURSOR DEL index cursor
 pub(super) fn delete_cursor(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Outcome {
-    take_cursor(cx, args).map(|_| reply.ok())
+    let index = index_of(cx, args, 2)?;
+    take_cursor(&cx.facts.node, cx.session, &index, args, cx.now.unix_ms()).map(|_| reply.ok())
 }
 
 /// FT._LIST

@@ -258,13 +258,11 @@ fn drop_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
             effects.dirty += 1;
             effects.log(&[b"UNLINK", key]);
         };
-        query.run_at_once(Step {
-            indexes: &mut facts.indexes,
-            keyspace,
-            routing: None,
-            now_ms: now.unix_ms(),
-            deleted,
-        });
+        let (indexes, passing) = (&mut facts.indexes, &facts.node.passing);
+        query.run_at_once(
+            Step { indexes, keyspace, routing: None, passing, now_ms: now.unix_ms(), deleted },
+            &|| 0,
+        );
         visit.logs = true;
     }
     follow(visit);

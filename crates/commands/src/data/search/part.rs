@@ -4,7 +4,7 @@ use super::{ask, permit, Outcome};
 use crate::error::CommandError;
 use crate::framework::table::EveryCore;
 use crate::framework::Exec;
-use crate::state::search::part::{read_order, write_reply, COMMAND_AT};
+use crate::state::search::part::{read_order, write_reply};
 use crate::state::search::{Query, Task};
 use resp::Args;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ pub(super) const PART: EveryCore = EveryCore {
     visit: |_, _, _| {},
     finish: |_, _, gathered, reply| {
         let query = gathered.query.expect("the cores have answered")?;
-        write_reply(&query.told, &query.gaps, reply);
+        write_reply(&query.told, query.encoding.done, &query.gaps, reply);
         Ok(())
     },
 };
@@ -26,7 +26,8 @@ pub(super) fn query(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
     if cx.facts.routing.is_none() {
         return Err(CommandError::not_a_cluster());
     }
-    let (order, command) = (read_order(args).ok_or_else(CommandError::unknown_order)?, args.from(COMMAND_AT));
+    let order = read_order(args).ok_or_else(CommandError::unknown_order)?;
+    let command = args.from(order.command_at);
     let (catalog, deletes) =
         (cx.facts.node.definitions.catalog(), args.get(0).eq_ignore_ascii_case(b"ft._purge"));
     let index =
@@ -36,10 +37,14 @@ pub(super) fn query(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
     let now_ms = cx.now.unix_ms();
     let mut query = match deletes {
         true => Query::new(index, Task::Delete, u64::MAX),
-        false => ask::plan(index, command, cx.config, now_ms)?,
+        false => ask::plan(index, command, &cx.facts.node, cx.config, cx.session, now_ms)?,
     };
-    if let (Task::Statistics(request), false) = (&query.ask.task, order.counts) {
-        query.ask.task = Task::Run(Arc::clone(request), order.statistics.map(Arc::new));
+    // The node that has asked makes the answer.
+    if let Some(reading) = query.reading.take() {
+        if !order.counts || !matches!(query.ask.task, Task::Statistics(_)) {
+            let request = Arc::clone(reading.answer.request());
+            query.ask.task = Task::Run(request, order.statistics.map(Arc::new), Arc::new(order.round));
+        }
     }
     query.ask.until_ms =
         if order.timeout_ms == 0 { u64::MAX } else { now_ms.saturating_add(order.timeout_ms) };

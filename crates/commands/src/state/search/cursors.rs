@@ -1,11 +1,15 @@
-//! The rows of FT.AGGREGATE that clients have not read yet. Any core serves a cursor, since a client may come back on another
-//! connection.
+//! The cursors of FT.AGGREGATE between two reads. Any core serves a cursor, since a client may come back on another connection.
+//!
+//! A cursor knows keys, and neither slices nor nodes. Each read asks for these keys wherever they are at that time.
 
+use super::query::Reading;
+use super::Definitions;
+use crate::error::CommandError;
+use crate::state::passing::Passing;
 use acl::UserId;
-use search::Answer;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A node has so many cursors at most, and so many bytes in them.
 const MOST: usize = 1024;
@@ -14,12 +18,10 @@ const MOST_BYTES: usize = 256 << 20;
 /// An answer of which rows are left.
 #[derive(Debug)]
 pub(crate) struct Cursor {
-    pub answer: Answer,
+    pub reading: Box<Reading>,
     /// The index that was asked, and the only user who may read on.
     pub index: u64,
     pub user: UserId,
-    /// The rows of a reply.
-    pub count: usize,
     /// For how long the cursor waits for the next read.
     pub idle_ms: u64,
 }
@@ -39,30 +41,37 @@ pub struct Cursors {
 }
 
 impl Cursors {
-    /// Returns the bytes that all cursors take.
-    #[inline]
-    pub fn memory(&self) -> usize {
-        self.bytes.load(Relaxed)
-    }
-
-    /// Ends the cursors that have waited for too long.
-    pub fn end_idle(&self, now_ms: u64) {
-        if self.memory() > 0 {
-            let ended: Vec<(u64, Kept)> = self.lock().extract_if(|_, kept| kept.until_ms < now_ms).collect();
+    /// Ends the cursors that have waited for too long, and those whose index is gone.
+    pub fn end_idle(&self, definitions: &Definitions, now_ms: u64) {
+        if self.bytes.load(Relaxed) > 0 {
+            let mut all = self.lock();
+            // The lock comes first, so that no cursor is of an index which is newer than this catalog.
+            let indexes: BTreeSet<u64> = definitions.catalog().indexes().map(|index| index.id).collect();
+            let is_over = |kept: &Kept| kept.until_ms < now_ms || !indexes.contains(&kept.cursor.index);
+            let ended: Vec<(u64, Kept)> = all.extract_if(|_, kept| is_over(kept)).collect();
+            drop(all);
             self.bytes.fetch_sub(ended.iter().map(|(_, kept)| kept.bytes).sum(), Relaxed);
         }
     }
 
-    /// Returns whether there is room for one more cursor.
-    pub(crate) fn has_room_for(&self, answer: &Answer) -> bool {
-        self.lock().len() < MOST && self.memory() + answer.memory() <= MOST_BYTES
-    }
-
-    pub(crate) fn keep(&self, id: u64, cursor: Cursor, now_ms: u64) {
-        let bytes = size_of::<Kept>() + cursor.answer.memory();
+    /// Keeps a cursor until its next read. Fails if there is no room for it. One that `is_new` has to be within the node's limits.
+    pub(crate) fn keep(
+        &self,
+        (id, is_new): (u64, bool),
+        mut cursor: Cursor,
+        passing: &Arc<Passing>,
+        now_ms: u64,
+    ) -> Result<(), CommandError> {
+        let bytes = size_of::<Kept>() + cursor.reading.memory();
+        cursor.reading.held.keep(passing, bytes)?;
+        let mut all = self.lock();
+        if is_new && (all.len() >= MOST || self.bytes.load(Relaxed) + bytes > MOST_BYTES) {
+            return Err(CommandError::too_many_cursors());
+        }
         self.bytes.fetch_add(bytes, Relaxed);
-        let replaced = self.lock().insert(id, Kept { until_ms: now_ms + cursor.idle_ms, cursor, bytes });
+        let replaced = all.insert(id, Kept { until_ms: now_ms + cursor.idle_ms, cursor, bytes });
         self.bytes.fetch_sub(replaced.map_or(0, |kept| kept.bytes), Relaxed);
+        Ok(())
     }
 
     /// Takes a cursor out, if it is this user's and of this index.

@@ -2,10 +2,12 @@
 //!
 //! A job takes one slice after the other, from the lowest on. The slices behind the current one can be split off at any time.
 
+use super::held::Held;
 use super::indexes::{Indexes, Keys};
 use super::query::{Ask, Task, Told};
 use super::scope::{Gaps, Sight};
 use crate::error::CommandError;
+use crate::state::passing::Passing;
 use cluster::RoutingMap;
 use keyspace::Keyspace;
 use search::{Corpus, Run, Statistics};
@@ -23,6 +25,8 @@ pub struct Step<'a> {
     pub keyspace: &'a mut Keyspace,
     /// The routing map of a cluster.
     pub routing: Option<&'a RoutingMap>,
+    /// The owner of the memory that queries hold.
+    pub passing: &'a Arc<Passing>,
     /// The time, in unix milliseconds.
     pub now_ms: u64,
     /// Gets the keys that are deleted.
@@ -38,6 +42,8 @@ pub struct Answer {
     pub told: Vec<Told>,
     /// What they leave to other nodes.
     pub gaps: Gaps,
+    /// The time that the steps have taken.
+    pub spent_ns: u64,
 }
 
 /// An ask at work on some slices. Sets of slices have one bit for each.
@@ -49,6 +55,8 @@ pub struct Job {
     sight: Option<Box<Sight>>,
     current: Option<Current>,
     work: Work,
+    held: Held,
+    spent_ns: u64,
 }
 
 /// The slice at which a step has ended, as its index was at the first such step.
@@ -74,12 +82,21 @@ impl Job {
         let work = match &ask.task {
             Task::Figures => Work::Told(Vec::new()),
             Task::Statistics(_) => Work::Counted(Statistics::default()),
-            Task::Run(request, statistics) => {
-                Work::Run(Box::new(Run::new(Arc::clone(request), statistics.as_deref())))
+            Task::Run(request, statistics, round) => {
+                Work::Run(Box::new(Run::new(Arc::clone(request), statistics.as_deref(), Arc::clone(round))))
             }
             Task::Delete => Work::Deleted(0),
         };
-        Job { ask, slices, left: slices, sight: None, current: None, work }
+        Job {
+            ask,
+            slices,
+            left: slices,
+            sight: None,
+            current: None,
+            work,
+            held: Held::default(),
+            spent_ns: 0,
+        }
     }
 
     /// Returns what the job is to do.
@@ -115,8 +132,17 @@ impl Job {
         self.left = 0;
     }
 
-    /// Ends the job with an error.
+    /// Adds the time of a step.
+    pub fn spend(&mut self, ns: u64) {
+        self.spent_ns += ns;
+    }
+
+    /// Ends the job with an error. Its rows go to the query, which frees them in steps.
     pub fn fail(&mut self, error: CommandError) {
+        if matches!(self.work, Work::Run(_)) {
+            // The other jobs would go on taking memory for nothing.
+            self.ask.cancel.set();
+        }
         self.end_with(Told::Failed(error));
     }
 
@@ -153,15 +179,19 @@ impl Job {
         let told = match self.work {
             Work::Told(told) => told,
             Work::Counted(statistics) => vec![Told::Statistics(statistics)],
-            Work::Run(run) => vec![Told::Part(Box::new(run.into_part()))],
+            Work::Run(run) => vec![Told::Parts(run.into_parts().collect(), self.held)],
             Work::Deleted(_) => vec![Told::Deleted],
         };
         let gaps = self.sight.map_or_else(Gaps::default, |sight| sight.into_gaps(self.slices, cores));
-        Answer { slices: self.slices, told, gaps }
+        Answer { slices: self.slices, told, gaps, spent_ns: self.spent_ns }
     }
 
     fn end_with(&mut self, told: Told) {
-        (self.work, self.left, self.sight) = (Work::Told(vec![told]), 0, None);
+        let mut all = vec![told];
+        if let Work::Run(run) = std::mem::replace(&mut self.work, Work::Deleted(0)) {
+            all.push(Told::Parts(run.abandon(), std::mem::take(&mut self.held)));
+        }
+        (self.work, self.left, self.sight) = (Work::Told(all), 0, None);
     }
 
     /// Begins the current slice again if its index has another `generation`, or if the node has lost some of its documents. The
@@ -195,8 +225,10 @@ impl Job {
         let local = |slice| indexes.get(slice, self.ask.index).expect("a job moves with its slices");
         if let Work::Run(run) = &mut self.work {
             let documents = &Keys { keyspace: step.keyspace, now_ms, sight };
-            let corpus = Corpus { index_of: &|slice| &local(slice).index, documents, now_ms };
-            return Ok(run.step(&corpus, &mut self.left, budget)?);
+            let has_room = &|bytes| Held::default().fit(step.passing, bytes).is_ok();
+            let corpus = Corpus { index_of: &|slice| &local(slice).index, documents, now_ms, has_room };
+            run.step(&corpus, &mut self.left, budget)?;
+            return self.held.fit(step.passing, run.memory());
         }
         while let Some(slice) = ones(self.left).next().filter(|_| budget > 0) {
             let index = &local(slice).index;

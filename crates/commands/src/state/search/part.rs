@@ -1,26 +1,30 @@
 //! The command by which a node asks another one for its part of a query, and the reply.
 //!
 //! ```text
-//!     FT._PART or FT._PURGE  version  task  fingerprint  timeout  slots  coming  seen  statistics  command index argument ...
+//!     FT._PART or FT._PURGE  version  task  fingerprint  timeout  slots  coming  seen  statistics  [round]  command index argument ...
 //!     the reply:             missed  moving  seen  answer ...
 //! ```
+//!
+//! Version 2 has a `round`, by which rows are ranked first and loaded later. Anything else is sent in version 1, which gives whole
+//! rows. That also serves for each round of a node that lacks version 2, since whole rows answer all that a round asks.
 //!
 //! Slots are pairs of first and last, of two bytes each. `moving` has a slot and a node id for each. A key in `seen` has its length
 //! before it, in four bytes. Numbers are little-endian. An answer is a letter and what `search` has encoded.
 
+use super::held::Held;
 use super::query::{Ask, Task, Told};
 use super::scope::{Gaps, Scope, MOST_SEEN};
 use crate::error::CommandError;
 use cluster::NodeId;
 use resp::{Args, Reply, Response};
-use search::{Figures, Part, Statistics};
+use search::{Figures, Part, Round, Statistics};
 use slot::{Slot, SlotRange, SlotSet};
+use std::sync::Arc;
 
-const VERSION: &[u8] = b"1";
-/// The argument at which the client's command begins.
-pub(crate) const COMMAND_AT: usize = 9;
+/// The argument at which the client's command begins in version 1.
+const COMMAND_AT: usize = 9;
 /// The most bytes of a reply. The reader of replies takes 64 MB.
-const MOST_BYTES: usize = 60 << 20;
+pub(super) const MOST_BYTES: usize = 60 << 20;
 
 /// What the arguments before the client's command say.
 #[derive(Debug, PartialEq)]
@@ -32,28 +36,42 @@ pub(crate) struct Order {
     pub timeout_ms: u64,
     pub scope: Scope,
     pub statistics: Option<Statistics>,
+    pub round: Round,
+    /// The argument at which the client's command begins.
+    pub command_at: usize,
 }
 
-/// Returns the command that asks for a scope. `command` is that of the client, with the name of the index.
+/// Returns the command that asks for a scope. `command` is that of the client, with the name of the index. A node that
+/// `is_old` knows only version 1.
 pub(super) fn request(
     ask: &Ask,
     fingerprint: u64,
     scope: &Scope,
     command: &[&[u8]],
+    is_old: bool,
     now_ms: u64,
 ) -> Vec<Vec<u8>> {
     let name: &[u8] = if matches!(ask.task, Task::Delete) { b"FT._PURGE" } else { b"FT._PART" };
     let task: &[u8] = if matches!(ask.task, Task::Statistics(_)) { b"count" } else { b"run" };
     let timeout_ms = if ask.until_ms == u64::MAX { 0 } else { ask.until_ms.saturating_sub(now_ms).max(1) };
     let mut statistics = Vec::new();
-    if let Task::Run(_, Some(summed)) = &ask.task {
+    if let Task::Run(_, Some(summed), _) = &ask.task {
         summed.encode(&mut statistics);
     }
     let [fingerprint, timeout_ms] = [fingerprint, timeout_ms].map(|number| number.to_string().into_bytes());
     let (slots, coming, seen) = (of_slots(&scope.slots), of_slots(&scope.coming), of_keys(&scope.seen));
+    let round = match &ask.task {
+        Task::Run(_, _, round) if **round != Round::Whole && !is_old => {
+            let mut bytes = Vec::new();
+            round.encode(|slot| scope.slots.contains(slot), &mut bytes);
+            Some(bytes)
+        }
+        _ => None,
+    };
+    let version = if round.is_some() { b"2" } else { b"1" };
     let own =
-        [name.into(), VERSION.into(), task.into(), fingerprint, timeout_ms, slots, coming, seen, statistics];
-    own.into_iter().chain(command.iter().map(|word| word.to_vec())).collect()
+        [name.into(), version.into(), task.into(), fingerprint, timeout_ms, slots, coming, seen, statistics];
+    own.into_iter().chain(round).chain(command.iter().map(|word| word.to_vec())).collect()
 }
 
 /// Reads what [`request`] has written. Returns `None` for anything else.
@@ -66,29 +84,34 @@ pub(crate) fn read_order(args: Args<'_>) -> Option<Order> {
         seen: read_keys(args.get(7))?.into_iter().collect(),
     };
     let statistics = if args.get(8).is_empty() { None } else { Some(Statistics::decode(args.get(8))?) };
-    let order = Order { counts, fingerprint: number(3)?, timeout_ms: number(4)?, scope, statistics };
-    (args.get(1) == VERSION && order.scope.coming.is_subset(&order.scope.slots)).then_some(order)
+    let (round, command_at) = match args.get(1) {
+        b"1" => (Round::Whole, COMMAND_AT),
+        b"2" if args.len() > COMMAND_AT + 2 => (Round::decode(args.get(COMMAND_AT))?, COMMAND_AT + 1),
+        _ => return None,
+    };
+    let (fingerprint, timeout_ms) = (number(3)?, number(4)?);
+    let order = Order { counts, fingerprint, timeout_ms, scope, statistics, round, command_at };
+    order.scope.coming.is_subset(&order.scope.slots).then_some(order)
 }
 
-/// Writes the answers of a node's cores. A failure of the query is an answer, too: an error would mean to try again.
-pub(crate) fn write_reply(told: &[Told], gaps: &Gaps, reply: &mut Reply) {
+/// Writes the answers of a node's cores, and the `parts` that they have encoded. A failure of the query is an answer, too: an error
+/// would mean to try again.
+pub(crate) fn write_reply(told: &[Told], parts: Vec<Vec<u8>>, gaps: &Gaps, reply: &mut Reply) {
+    let mut fail = |error| write_reply(&[Told::Failed(error)], Vec::new(), &Gaps::default(), reply);
     if gaps.seen.len() > MOST_SEEN {
-        return write_reply(
-            &[Told::Failed(CommandError::too_many_moving_matches())],
-            &Gaps::default(),
-            reply,
-        );
+        return fail(CommandError::too_many_moving_matches());
     }
     let missed: SlotSet = gaps.missed.iter().copied().collect();
     let moving =
         gaps.moving.iter().flat_map(|(slot, node)| [&slot.get().to_le_bytes()[..], node.as_bytes()].concat());
     let mut texts = vec![of_slots(&missed), moving.collect(), of_keys(&gaps.seen)];
     texts.extend(told.iter().map(of_told));
-    if texts.iter().map(Vec::len).sum::<usize>() > MOST_BYTES {
-        return write_reply(&[Told::Failed(CommandError::part_too_large())], &Gaps::default(), reply);
+    if texts.iter().chain(&parts).map(Vec::len).sum::<usize>() > MOST_BYTES {
+        return fail(CommandError::part_too_large());
     }
-    reply.array(texts.len());
+    reply.array(texts.len() + parts.len());
     texts.iter().for_each(|text| reply.bulk(text));
+    parts.into_iter().for_each(|part| reply.bulk_pieces(vec![Arc::new(b"P".to_vec()), Arc::new(part)]));
 }
 
 /// Reads what [`write_reply`] has written for this task. Returns `None` for anything else.
@@ -118,10 +141,7 @@ fn of_told(told: &Told) -> Vec<u8> {
             bytes.push(b'S');
             statistics.encode(&mut bytes);
         }
-        Told::Part(part) => {
-            bytes.push(b'P');
-            part.encode(&mut bytes);
-        }
+        Told::Parts(..) => unreachable!("parts are encoded in steps"),
         Told::Deleted => bytes.push(b'D'),
         Told::Failed(error) => bytes.extend([b"E", &*error.text()].concat()),
         Told::Gone => unreachable!("the command begins anew"),
@@ -137,7 +157,7 @@ fn read_told(bytes: &[u8], task: &Task) -> Option<Told> {
             Told::Figures(Box::new(Figures::decode(figures)?), progress)
         }
         ((b'S', rest), Task::Statistics(_)) => Told::Statistics(Statistics::decode(rest)?),
-        ((b'P', rest), Task::Run(..)) => Told::Part(Box::new(Part::decode(rest)?)),
+        ((b'P', rest), Task::Run(..)) => Told::Parts(vec![Part::decode(rest)?], Held::default()),
         ((b'D', []), Task::Delete) => Told::Deleted,
         ((b'E', text), _) => Told::Failed(CommandError::Bytes(text.to_vec())),
         _ => return None,
@@ -194,23 +214,52 @@ mod tests {
         scope.coming.insert(slot(2));
         let ask =
             Ask { index: 1, task: Task::Delete, until_ms: 1_500, scope: None, cancel: Default::default() };
-        let words = request(&ask, 77, &scope, &[b"FT.DROPINDEX", b"i"], 1_000);
+        let words = request(&ask, 77, &scope, &[b"FT.DROPINDEX", b"i"], false, 1_000);
         let sample = b"FT._PURGE 1 run 77 500 \x01\0\x02\x01 \x02\0\x02\0 \x01\0\0\0k  FT.DROPINDEX i";
         assert_eq!(words.join(&b' '), sample);
-        let order = Order { counts: false, fingerprint: 77, timeout_ms: 500, scope, statistics: None };
+        let (statistics, round) = (None, Round::Whole);
+        let order = Order {
+            counts: false,
+            fingerprint: 77,
+            timeout_ms: 500,
+            scope,
+            statistics,
+            round,
+            command_at: 9,
+        };
         assert_eq!(read_order(OwnedBatch::of(&words).args(0)), Some(order));
 
         let id = "a".repeat(40);
         let moving = vec![(slot(2), NodeId::parse(id.as_bytes()).expect("an id"))];
         let (gaps, mut reply) =
             (Gaps { missed: vec![slot(3)], moving, seen: vec![b"k".into()] }, Reply::default());
-        write_reply(&[Told::Deleted], &gaps, &mut reply);
+        write_reply(&[Told::Deleted], Vec::new(), &gaps, &mut reply);
         let sample =
             format!("*4\r\n$4\r\n\x03\0\x03\0\r\n$42\r\n\x02\0{id}\r\n$5\r\n\x01\0\0\0k\r\n$1\r\nD\r\n");
         assert_eq!(reply.as_bytes(), Some(sample.as_bytes()));
         let response = resp::read_response(&mut sample.as_bytes()).expect("a reply");
         assert_eq!(read_reply(&response, &Task::Delete).expect("it is read").1, gaps);
         assert!(read_reply(&response, &Task::Figures).is_none());
+    }
+
+    #[test]
+    fn version_2_is_kept_and_an_old_node_is_asked_in_version_1() {
+        let definition =
+            search::Definition::parse([&b"i"[..], b"SCHEMA", b"n", b"NUMERIC"]).expect("a definition");
+        let command = [&b"FT.SEARCH"[..], b"i", b"*"];
+        let parsed =
+            search::Request::search(&Arc::new(definition), command[1..].to_vec()).expect("a request");
+        let round = Round::Rank { after: None, keep: 3 };
+        let task = Task::Run(Arc::new(parsed), None, Arc::new(round.clone()));
+        let ask = Ask { index: 1, task, until_ms: u64::MAX, scope: None, cancel: Default::default() };
+        let new = b"FT._PART 2 run 77 0     \x01R\x03\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0 FT.SEARCH i *";
+        let old = b"FT._PART 1 run 77 0     FT.SEARCH i *";
+        for (is_old, sample, round, at) in [(false, &new[..], round, 10), (true, old, Round::Whole, 9)] {
+            let words = request(&ask, 77, &Scope::default(), &command, is_old, 0);
+            assert_eq!(words.join(&b' '), sample);
+            let order = read_order(OwnedBatch::of(&words).args(0)).expect("an order");
+            assert_eq!((order.round, order.command_at), (round, at));
+        }
     }
 
     #[test]

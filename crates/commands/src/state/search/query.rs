@@ -1,22 +1,26 @@
-//! A command that asks an index in every slice, from its first round to the parts of its answer.
+//! A command that asks an index in every slice, from its first round to its reply.
 //!
 //! ```text
 //!     FT.INFO             Figures
-//!     FT.SEARCH           [Statistics, where scores count] --> Run
+//!     FT.SEARCH           [Statistics, where scores count] --> Run --> steps of the answer --> [Run --> steps ...]
+//!     FT.CURSOR READ      steps of the answer --> [Run --> steps ...]
+//!     FT._PART            the round that is asked for --> steps that encode the parts
 //!     FT.DROPINDEX DD     Delete
 //! ```
 //!
 //! The statistics of all slices are added before any scores a document, so that scores do not depend on the number of cores.
 //! A round is one wave of asks. In a cluster it may take more (`waves.rs`).
 
+use super::held::Held;
 use super::job::{Job, Step};
 use super::scope::{Gaps, Scope};
 use super::waves::{After, Owners, Waves};
 use super::{part, Defined, Definitions};
 use crate::error::CommandError;
+use crate::state::passing::Passing;
 use cluster::{NodeId, RoutingMap};
 use resp::{Args, Response};
-use search::{Figures, Part, Request, Statistics};
+use search::{Answer, Figures, Need, Part, Request, Round, Statistics};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
@@ -27,8 +31,8 @@ pub enum Task {
     Figures,
     /// To count the terms of a request.
     Statistics(Arc<Request>),
-    /// To answer a request.
-    Run(Arc<Request>, Option<Arc<Statistics>>),
+    /// To do a round of a request.
+    Run(Arc<Request>, Option<Arc<Statistics>>, Arc<Round>),
     /// To delete the keys of all documents.
     Delete,
 }
@@ -78,14 +82,70 @@ pub enum Told {
     Figures(Box<Figures>, Option<f64>),
     /// The statistics.
     Statistics(Statistics),
-    /// Its part of the answer.
-    Part(Box<Part>),
+    /// Its parts of the answer, with their memory.
+    Parts(Vec<Part>, Held),
     /// The deletion has ended.
     Deleted,
     /// The index was dropped or altered meanwhile.
     Gone,
     /// The command fails.
     Failed(CommandError),
+}
+
+/// The answer to a client's FT.SEARCH or FT.AGGREGATE, with what its further rounds need. A cursor keeps this between its reads.
+#[derive(Debug)]
+pub(crate) struct Reading {
+    pub answer: Answer,
+    statistics: Option<Arc<Statistics>>,
+    /// The command that has made a cursor, since other nodes get it with each round.
+    command: Vec<Vec<u8>>,
+    pub held: Held,
+}
+
+impl Reading {
+    /// `args` are those of the command.
+    pub fn new(answer: Answer, args: Args<'_>) -> Reading {
+        let command = answer.request().cursor().map(|_| args.iter().map(<[u8]>::to_vec).collect());
+        Reading { answer, statistics: None, command: command.unwrap_or_default(), held: Held::default() }
+    }
+
+    pub fn memory(&self) -> usize {
+        // The parsed request has the words of the command once more.
+        let command: usize = self.command.iter().map(|word| 2 * (size_of_val(word) + word.len())).sum();
+        size_of::<Reading>() + size_of::<Request>() + command + self.answer.memory()
+    }
+
+    /// Returns the task for the round that the answer needs.
+    pub fn task(&self) -> Task {
+        Task::Run(Arc::clone(self.answer.request()), self.statistics.clone(), Arc::clone(self.answer.round()))
+    }
+}
+
+/// The parts for another node, while they are encoded.
+#[derive(Debug, Default)]
+pub(crate) struct Encoding {
+    parts: Vec<Part>,
+    /// The bytes of the last of `parts` so far.
+    begun: Vec<u8>,
+    pub done: Vec<Vec<u8>>,
+    held: Held,
+}
+
+impl Encoding {
+    /// Returns whether all parts are encoded.
+    fn step(&mut self, passing: &Arc<Passing>, budget: usize) -> Result<bool, CommandError> {
+        let share = budget.div_ceil(self.parts.len().max(1));
+        while self.parts.last_mut().is_some_and(|part| part.encode_some(&mut self.begun, share)) {
+            self.parts.pop();
+            self.done.push(std::mem::take(&mut self.begun));
+        }
+        let encoded = self.begun.len() + self.done.iter().map(Vec::len).sum::<usize>();
+        if encoded > part::MOST_BYTES {
+            return Err(CommandError::part_too_large());
+        }
+        self.held.fit(passing, encoded + self.parts.iter().map(Part::memory).sum::<usize>())?;
+        Ok(self.parts.is_empty())
+    }
 }
 
 /// A command whose rounds are under way.
@@ -101,6 +161,15 @@ pub struct Query {
     pub(crate) gaps: Gaps,
     /// In a cluster, on the node of the client: the id of that node, and how far the round is.
     waves: Option<(NodeId, Box<Waves>)>,
+    /// The nodes that have refused version 2 of FT._PART.
+    old_nodes: Vec<NodeId>,
+    /// The answer for a client, and the number of the cursor that it is read from.
+    pub(crate) reading: Option<Box<Reading>>,
+    pub(crate) cursor: Option<u64>,
+    /// The answer for another node.
+    pub(crate) encoding: Encoding,
+    /// What a query has held that has failed. It is freed in steps before the reply.
+    litter: Vec<(Vec<Part>, Held)>,
 }
 
 /// The asks of one wave of a query.
@@ -112,13 +181,15 @@ pub struct Wave {
     pub others: Vec<(NodeId, Vec<Vec<u8>>)>,
 }
 
-/// What follows a wave.
+/// What follows a wave or a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
     /// Another wave.
     Wave,
     /// Another wave, when the routing map has changed or a moment has passed.
     Rest,
+    /// A step of the query itself: [`Query::step`].
+    Step,
     /// The command is answered.
     Reply,
     /// The command begins anew.
@@ -131,7 +202,28 @@ impl Query {
     /// Returns a query that this node answers alone.
     pub(crate) fn new(index: &Defined, task: Task, until_ms: u64) -> Query {
         let ask = Ask { index: index.id, task, until_ms, scope: None, cancel: Cancel::default() };
-        Query { ask, index: index.clone(), told: Vec::new(), gaps: Gaps::default(), waves: None }
+        let (told, gaps, old_nodes, encoding, litter) = Default::default();
+        Query {
+            ask,
+            index: index.clone(),
+            told,
+            gaps,
+            waves: None,
+            old_nodes,
+            reading: None,
+            cursor: None,
+            encoding,
+            litter,
+        }
+    }
+
+    /// Returns what the query begins with. A cursor may have the rows that are asked for.
+    pub fn first(&self) -> Next {
+        if self.cursor.is_some() {
+            Next::Step
+        } else {
+            Next::Wave
+        }
     }
 
     /// Has all shards answer it, if the node is in a cluster.
@@ -140,7 +232,7 @@ impl Query {
     }
 
     /// Begins a wave of the client's command.
-    pub fn begin_wave(&mut self, owners: &Owners, args: Args<'_>, now_ms: u64) -> Wave {
+    pub fn begin_wave(&mut self, owners: &mut Owners, args: Args<'_>, now_ms: u64) -> Wave {
         let Some((myself, waves)) = &mut self.waves else {
             return Wave { here: Some(self.ask.clone()), others: Vec::new() };
         };
@@ -148,10 +240,17 @@ impl Query {
         let here =
             scopes.remove(myself).map(|scope| Ask { scope: Some(Arc::new(scope)), ..self.ask.clone() });
         // An alias may stand for another index there.
-        let command: Vec<&[u8]> =
-            [args.get(0), self.index.definition.name()].into_iter().chain(args.iter().skip(2)).collect();
-        let request = |scope| part::request(&self.ask, self.index.fingerprint, &scope, &command, now_ms);
-        Wave { here, others: scopes.into_iter().map(|(node, scope)| (node, request(scope))).collect() }
+        let mut command: Vec<&[u8]> = match (&self.reading, self.cursor) {
+            (Some(reading), Some(_)) => reading.command.iter().map(Vec::as_slice).collect(),
+            _ => args.iter().collect(),
+        };
+        command[1] = self.index.definition.name();
+        self.old_nodes.iter().for_each(|node| owners.note_old(*node, now_ms));
+        let request = |node, scope| {
+            let is_old = owners.is_old(node, now_ms);
+            part::request(&self.ask, self.index.fingerprint, &scope, &command, is_old, now_ms)
+        };
+        Wave { here, others: scopes.into_iter().map(|(node, scope)| (node, request(node, scope))).collect() }
     }
 
     /// Takes the answer of a core of this node.
@@ -166,19 +265,32 @@ impl Query {
     }
 
     /// Takes the reply of another node, or the reason why there is none.
-    pub fn handle_reply(&mut self, node: NodeId, reply: Result<Response, String>) {
+    pub fn handle_reply(&mut self, node: NodeId, reply: Result<Response, String>, passing: &Arc<Passing>) {
         let (_, waves) = self.waves.as_mut().expect("it has asked that node");
         let lasts =
             |error: &str| ["ERR ", "NOPERM ", "NOAUTH ", "WRONGPASS "].iter().any(|it| error.starts_with(it));
         let refusal =
             |why: &str| (vec![Told::Failed(CommandError::shard_refuses(node, why))], Gaps::default());
-        let (told, gaps) = match reply {
+        let (mut told, gaps) = match reply {
+            Ok(Response::Error(error))
+                if *error.as_bytes() == *CommandError::unknown_order().text()
+                    && !self.old_nodes.contains(&node) =>
+            {
+                self.old_nodes.push(node);
+                return waves.handle_old(node);
+            }
             Ok(Response::Error(error)) if lasts(&error) => refusal(&error),
             Ok(Response::Error(why)) | Err(why) => return waves.handle_silence(node, &why),
             Ok(reply) => {
                 part::read_reply(&reply, &self.ask.task).unwrap_or_else(|| refusal("its reply is damaged"))
             }
         };
+        for one in &mut told {
+            let Told::Parts(parts, held) = one else { continue };
+            if let Err(error) = held.fit(passing, parts.iter().map(Part::memory).sum()) {
+                *one = Told::Failed(error);
+            }
+        }
         waves.handle_answer(node, told, gaps);
     }
 
@@ -199,41 +311,121 @@ impl Query {
         self.end_round()
     }
 
+    /// Does a step of about this budget with the parts that the last round has given.
+    pub fn step(&mut self, passing: &Arc<Passing>, now_ms: u64, budget: usize) -> Next {
+        if matches!(self.told[..], [Told::Failed(_)]) {
+            return self.free_some(budget);
+        }
+        let next = match self.ask.is_over(now_ms) {
+            true => Err(CommandError::query_timeout()),
+            false => self.work_some(passing, budget),
+        };
+        next.unwrap_or_else(|error| self.fail(error))
+    }
+
+    fn fail(&mut self, error: CommandError) -> Next {
+        let (told, encoding) = (
+            std::mem::replace(&mut self.told, vec![Told::Failed(error)]),
+            std::mem::take(&mut self.encoding),
+        );
+        let of_told = |told| if let Told::Parts(parts, held) = told { Some((parts, held)) } else { None };
+        let of_reading = self.reading.take().map(|reading| (reading.answer.abandon(), reading.held));
+        self.litter = told.into_iter().filter_map(of_told).chain(of_reading).collect();
+        self.litter.push((encoding.parts, encoding.held));
+        Next::Step
+    }
+
+    fn free_some(&mut self, budget: usize) -> Next {
+        let mut work = 0;
+        while let Some((parts, _)) = self.litter.last_mut() {
+            match parts.last_mut().map(|part| part.free_some(&mut work, budget)) {
+                Some(false) => return Next::Step,
+                Some(true) => drop(parts.pop()),
+                None => drop(self.litter.pop()),
+            }
+        }
+        Next::Reply
+    }
+
+    fn work_some(&mut self, passing: &Arc<Passing>, budget: usize) -> Result<Next, CommandError> {
+        // The claims of the parts end here. The query's own takes their place behind the step.
+        let has_parts = !self.told.is_empty();
+        let of_told = |told| if let Told::Parts(parts, _) = told { parts } else { Vec::new() };
+        let parts: Vec<Part> = self.told.drain(..).flat_map(of_told).collect();
+        let Some(reading) = &mut self.reading else {
+            self.encoding.parts.extend(parts);
+            return Ok(if self.encoding.step(passing, budget)? { Next::Reply } else { Next::Step });
+        };
+        if has_parts {
+            reading.answer.handle_parts(parts);
+        }
+        let (need, bytes) = (reading.answer.step(budget)?, reading.memory());
+        reading.held.fit(passing, bytes)?;
+        Ok(match need {
+            Need::Step => Next::Step,
+            Need::Nothing => Next::Reply,
+            Need::Parts => {
+                self.ask.task = reading.task();
+                self.waves
+                    .iter_mut()
+                    .for_each(|(_, waves)| **waves = Waves::of(reading.answer.round().slots()));
+                Next::Wave
+            }
+        })
+    }
+
     fn end_round(&mut self) -> Next {
-        let has_failed = self.told.iter().any(|told| matches!(told, Told::Failed(_)));
-        if has_failed {
-            self.told.retain(|told| matches!(told, Told::Failed(_)));
+        // A job that fails cancels the others, which then fail as at their timeout.
+        let is_cause = |told: &Told| matches!(told, Told::Failed(it) if it.text() != CommandError::query_timeout().text());
+        let is_failure = |told: &Told| matches!(told, Told::Failed(_));
+        if let Some(at) =
+            self.told.iter().position(is_cause).or_else(|| self.told.iter().position(is_failure))
+        {
+            let Told::Failed(error) = self.told.swap_remove(at) else { unreachable!("it was found") };
+            return self.fail(error);
         }
         match &self.ask.task {
-            _ if has_failed => Next::Reply,
             _ if self.told.iter().any(|told| matches!(told, Told::Gone)) => Next::Again,
+            Task::Run(..) => Next::Step,
             // The node that has asked leads the rounds.
             _ if self.ask.scope.is_some() => Next::Reply,
-            Task::Statistics(request) => {
+            Task::Statistics(_) => {
                 let mut sum = Statistics::default();
                 for told in self.told.drain(..) {
                     let Told::Statistics(statistics) = told else { unreachable!("it was asked for") };
                     sum.add(&statistics);
                 }
-                self.ask.task = Task::Run(Arc::clone(request), Some(Arc::new(sum)));
+                let reading = self.reading.as_mut().expect("a client has asked");
+                reading.statistics = Some(Arc::new(sum));
+                self.ask.task = reading.task();
                 Next::Wave
             }
             Task::Delete => Next::Tour,
-            Task::Figures | Task::Run(..) => Next::Reply,
+            Task::Figures => Next::Reply,
         }
     }
 
-    /// Does all rounds at once, with the indexes that are here.
-    pub(crate) fn run_at_once(&mut self, mut step: Step<'_>) {
+    /// Does all rounds at once, with the indexes that are here. Keys expire by the time of `step` all along, and the query fails
+    /// by that and the time that has passed since.
+    pub(crate) fn run_at_once(&mut self, mut step: Step<'_>, passed_ms: &dyn Fn() -> u64) {
+        let (mut next, began_ms) = (self.first(), step.now_ms);
+        let now_ms = || began_ms + passed_ms();
         loop {
-            let mut job = Job::new(self.ask.clone(), step.indexes.slices());
-            while job.left() != 0 {
-                job.step(&mut step, search::STEP);
-            }
-            self.told.extend(job.into_answer(step.keyspace.setup().cores).told);
-            if self.end_round() != Next::Wave {
-                return;
-            }
+            next = match next {
+                Next::Step => self.step(step.passing, now_ms(), search::STEP),
+                Next::Wave => {
+                    let mut job = Job::new(self.ask.clone(), step.indexes.slices());
+                    while job.left() != 0 {
+                        job.step(&mut step, search::STEP);
+                        if job.left() != 0 && self.ask.is_over(now_ms()) {
+                            job.fail(CommandError::query_timeout());
+                        }
+                    }
+                    self.told.extend(job.into_answer(step.keyspace.setup().cores).told);
+                    self.end_round()
+                }
+                Next::Rest | Next::Reply | Next::Again | Next::Tour => return,
+            };
         }
     }
 }

@@ -20,15 +20,30 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Rule 2. A planned failover and the hand-over of a slot take less.
 const PATIENCE_MS: u64 = 3_000;
+/// For how long a node that has refused version 2 of FT._PART is asked in version 1. It may have been upgraded afterwards.
+const OLD_MS: u64 = 10_000;
 
 /// The slots of each node, by one version of the routing map.
 #[derive(Debug, Default)]
 pub struct Owners {
     version: Option<u64>,
     slots: BTreeMap<NodeId, SlotSet>,
+    /// The nodes that know only version 1 of FT._PART, and since when that is known.
+    old: BTreeMap<NodeId, u64>,
 }
 
 impl Owners {
+    /// Notes that a node knows only version 1 of FT._PART.
+    pub(super) fn note_old(&mut self, node: NodeId, now_ms: u64) {
+        self.old.retain(|_, since_ms| now_ms.abs_diff(*since_ms) < OLD_MS);
+        self.old.entry(node).or_insert(now_ms);
+    }
+
+    /// Returns whether a node was lately found to know only that version.
+    pub(super) fn is_old(&self, node: NodeId, now_ms: u64) -> bool {
+        self.old.get(&node).is_some_and(|since_ms| now_ms.abs_diff(*since_ms) < OLD_MS)
+    }
+
     /// Makes them those of this map.
     pub fn follow(&mut self, routing: &RoutingMap) {
         if self.version.replace(routing.version) == Some(routing.version) {
@@ -79,12 +94,28 @@ pub(super) struct Waves {
     least_left: (usize, u64),
     /// Why slots of the current wave are missed.
     trouble: Option<String>,
+    /// Whether a node of the current wave is to be asked again at once, in another version.
+    asks_again: bool,
 }
 
 impl Waves {
     pub fn new() -> Waves {
+        Waves::of(SlotSet::full())
+    }
+
+    /// Returns a round that concerns only these slots.
+    pub fn of(open: SlotSet) -> Waves {
         let (moving, seen, asked, told) = Default::default();
-        Waves { open: SlotSet::full(), moving, seen, asked, told, least_left: (usize::MAX, 0), trouble: None }
+        Waves {
+            open,
+            moving,
+            seen,
+            asked,
+            told,
+            least_left: (usize::MAX, 0),
+            trouble: None,
+            asks_again: false,
+        }
     }
 
     /// Begins a wave. Returns the nodes to ask.
@@ -106,7 +137,7 @@ impl Waves {
             self.open.difference_with(&scope.slots);
             self.asked.insert(*node, Asked { covers: scope.slots.clone(), told: Vec::new() });
         }
-        self.trouble = None;
+        (self.trouble, self.asks_again) = (None, false);
         scopes
     }
 
@@ -127,12 +158,21 @@ impl Waves {
         self.trouble = Some(format!("node {node} does not answer: {why}"));
     }
 
+    /// Notes that a node cannot read the request, and has it asked again.
+    pub fn handle_old(&mut self, node: NodeId) {
+        self.handle_silence(node, "it has an older version");
+        self.asks_again = true;
+    }
+
     /// Ends a wave in which all nodes have answered or are silent. `is_by_node` is rule 3.
     pub fn end(&mut self, is_by_node: bool, now_ms: u64) -> After {
+        let fails =
+            |asked: &Asked| asked.told.iter().any(|told| matches!(told, Told::Failed(_) | Told::Gone));
+        if self.asked.values().any(fails) {
+            let last = std::mem::take(&mut self.asked).into_values().map(|asked| asked.told);
+            return After::End(last.chain(std::mem::take(&mut self.told).into_values()).flatten().collect());
+        }
         for (node, Asked { covers, told }) in std::mem::take(&mut self.asked) {
-            if told.iter().any(|told| matches!(told, Told::Failed(_) | Told::Gone)) {
-                return After::End(told);
-            }
             if !covers.is_empty() {
                 let kept = self.told.entry(node).or_default();
                 kept.retain(|_| !is_by_node);
@@ -155,7 +195,7 @@ impl Waves {
                     .unwrap_or_else(|| format!("slot {} has no owner, or its move is half done", slot.get()));
                 After::End(vec![Told::Failed(CommandError::shard_missing(&why))])
             }
-            Some(_) if self.open.is_empty() => After::Wave,
+            Some(_) if self.open.is_empty() || self.asks_again => After::Wave,
             Some(_) => After::Rest,
         }
     }
@@ -174,7 +214,7 @@ mod tests {
         let (slot, mut one, mut rest) = (slot::slot_of(b"k"), SlotSet::new(), SlotSet::full());
         one.insert(slot);
         rest.remove(slot);
-        (Owners { version: None, slots: [(node(1), one), (node(other), rest)].into() }, slot)
+        (Owners { slots: [(node(1), one), (node(other), rest)].into(), ..Owners::default() }, slot)
     }
 
     fn answer(waves: &mut Waves, digit: u8, gaps: Gaps) {

@@ -47,6 +47,7 @@ impl Core {
         // CLIENT LIST shows this command for the client that asks, and the check may ask the rights of the user to it.
         session.last_command = found.row.map_or(commands::Table::NO_COMMAND, |(index, _)| index);
         let asks = found.row.and_then(|(_, row)| row.asks).filter(|_| !has_all_keys && !has_asked);
+        let begun = self.engine.stopwatch.now();
         let checked = self.engine.with_exec(session, &found, How::default(), |cx| {
             match asks.map_or(Ok(None), |asks| asks(cx, args))? {
                 None => (tour.check)(cx, args).map(|()| None),
@@ -66,6 +67,7 @@ impl Core {
         }
         found.row.into_iter().for_each(|(_, row)| self.engine.note_begun(&mut batch.session, row));
         if let Some(query) = query {
+            batch.session.spent_ns += self.engine.stopwatch.since(begun);
             self.tell_searches(crate::searches::Searches::begin, (batch, query));
             return None;
         }

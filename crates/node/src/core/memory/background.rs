@@ -117,7 +117,8 @@ impl Core {
         self.engine.look_at_audience();
         self.engine.forget_flushed_scripts();
         if self.id == 0 {
-            self.engine.facts().node.cursors.end_idle(now_ms);
+            let node = &self.engine.facts().node;
+            node.cursors.end_idle(&node.definitions, now_ms);
         }
         self.eviction.handle_tick();
         self.count_operations(now_ms);

@@ -14,7 +14,7 @@ impl Core {
     /// Returns how many bytes the core uses, as far as they count for `maxmemory`.
     pub fn used_memory(&self) -> i64 {
         let facts = self.engine.facts();
-        let of_search = facts.indexes.memory() + if self.id == 0 { facts.node.cursors.memory() } else { 0 };
+        let of_search = facts.indexes.memory();
         let of_clients = self.client_memory().total - self.clients.excused;
         self.engine.keyspace.used_memory() + of_search as i64 + of_clients + startup_memory(self.id)
     }

@@ -6,6 +6,8 @@
 //! 1. A client finds the document that it has just written, also within a transaction or a script.
 //! 2. While others write, a query has each lasting document exactly once.
 //! 3. When they rest, a query has exactly the keys that a scan finds.
+//! 4. A page is full and in order, and its documents match as they are shown, though they are loaded after they were ranked.
+//! 5. A cursor gives each lasting document exactly once, whatever happens between its reads.
 
 use super::connection::Connection;
 use super::{Fleet, SECOND_US};
@@ -55,14 +57,78 @@ pub(super) fn found(answer: &Answer) -> Result<Vec<String>, String> {
     Ok(keys)
 }
 
+/// A query whose documents change all the time.
+const PAGE: &str = "FT.SEARCH i @tag:{red}~@n:[0~inf] SORTBY n RETURN 2 n tag LIMIT 1 4";
+
+/// Checks a reply to [`PAGE`] (rule 4).
+fn check_page(answer: &Answer) -> Option<()> {
+    let Answer::Array(all) = answer else { return None };
+    let (Answer::Integer(total), hits) = all.split_first()? else { return None };
+    let number = |hit: &[Answer]| {
+        let Answer::Array(fields) = hit.get(1)? else { return None };
+        let [_, Answer::Bulk(Some(number)), _, Answer::Bulk(Some(tag))] = &fields[..] else { return None };
+        number.parse().ok().filter(|_| tag == "red")
+    };
+    let numbers: Vec<u64> = hits.chunks(2).map(number).collect::<Option<_>>()?;
+    (numbers.is_sorted() && numbers.len() as i64 == (total - 1).clamp(0, 4)).then_some(())
+}
+
+/// A cursor over all documents, and the lasting ones that it has given.
+pub(super) struct Export {
+    host: usize,
+    /// The next command, unless the cursor has ended.
+    next: Option<String>,
+    lasting: Vec<String>,
+}
+
 impl Fleet {
+    /// Opens a cursor, in the order of keys or of a field.
+    pub(super) fn begin_export(&mut self, host: usize) -> Result<Export, String> {
+        let order = ["", " SORTBY 2 @n DESC MAX 9999"][self.random(2) as usize];
+        let line =
+            format!("FT.AGGREGATE i * LOAD 2 __key text{order} WITHCURSOR COUNT {}", 1 + self.random(6));
+        let mut export = Export { host, next: Some(line), lasting: Vec::new() };
+        self.read_export(&mut export, 1).map(|()| export)
+    }
+
+    /// Reads so many batches at most.
+    pub(super) fn read_export(&mut self, export: &mut Export, batches: usize) -> Result<(), String> {
+        for _ in 0..batches {
+            let Some(line) = export.next.take() else { break };
+            let answer = self.line_at(export.host, &line)?;
+            let wrong = || format!("{line} is answered with {answer:?}");
+            let Answer::Array(both) = &answer else { return Err(wrong()) };
+            let [Answer::Array(rows), Answer::Integer(id)] = &both[..] else { return Err(wrong()) };
+            for row in &rows[1..] {
+                let Answer::Array(row) = row else { return Err(wrong()) };
+                let Some(Answer::Bulk(Some(key))) = row.get(1) else { return Err(wrong()) };
+                if key.contains("lasting") && row.get(3) == Some(&Answer::Bulk(Some("rock".into()))) {
+                    export.lasting.push(key.clone());
+                }
+            }
+            export.next = (*id != 0).then(|| format!("FT.CURSOR READ i {id}"));
+        }
+        Ok(())
+    }
+
+    /// Reads a cursor to its end, and checks that it has given so many lasting documents, each once (rule 5).
+    pub(super) fn end_export(&mut self, mut export: Export, count: usize) -> Result<(), String> {
+        self.read_export(&mut export, usize::MAX)?;
+        export.lasting.sort();
+        (export.lasting.len() == count && export.lasting.is_sorted_by(|a, b| a < b))
+            .then_some(())
+            .ok_or_else(|| format!("a cursor gives {:?}", export.lasting))
+    }
+
     /// Runs rounds of writes, each followed by an event and the comparison.
     pub(super) fn search_beside_writes(&mut self, rounds: u64) -> Result<(), String> {
         self.start(0);
         self.make_lasting()?;
         self.line(CREATE)?;
         for round in 0..rounds {
+            let export = self.begin_export(0)?;
             self.write_and_search(round)?;
+            self.end_export(export, LASTING)?;
             self.disturb_index()?;
             self.compare_with_scan()?;
         }
@@ -119,7 +185,7 @@ impl Fleet {
             // Each command, with the keys that its reply has to have.
             let mut sent: Vec<(String, Option<Vec<String>>)> = Vec::new();
             for step in 0..12 {
-                match self.random(6) {
+                match self.random(7) {
                     0 => {
                         let query = ["@tag:{lasting}", "rock"][self.random(2) as usize];
                         sent.push((
@@ -133,6 +199,7 @@ impl Fleet {
                         sent.extend(self.write_and_find(&key, number).into_iter().map(|line| (line, None)));
                         sent.last_mut().expect("just added").1 = Some(vec![key]);
                     }
+                    2 => sent.push((PAGE.to_owned(), None)),
                     _ => sent.extend(self.random_write("d:").split(';').map(|line| (line.to_owned(), None))),
                 }
             }
@@ -151,6 +218,9 @@ impl Fleet {
                     }
                     answer => answer,
                 };
+                if line == PAGE && check_page(&answer).is_none() {
+                    return Err(format!("{line} finds {answer:?}"));
+                }
                 let Some(expected) = expected else { continue };
                 if found(&answer)? != expected {
                     return Err(format!("{line} finds {answer:?}, and not {expected:?}"));

@@ -1,6 +1,7 @@
 //! Asks any node of a cluster for the documents of all shards, while slots move and primaries change.
 //!
 //! 1. During a move or a planned failover, a query has each lasting document exactly once. After a crash it may fail instead.
+//!    So has a cursor that is open while a slot moves.
 //! 2. A client finds what it has just written, and can use an index at any primary as soon as another one has made it.
 //! 3. After any faults, all nodes have the same indexes, and a query has exactly the keys that a scan of the primaries finds.
 
@@ -14,11 +15,12 @@ use runtime::simulated::Crash;
 /// The hash tags of the keys, which belong to different shards.
 const HASH_TAGS: [&str; 4] = ["{a}", "{b}", "{c}", "{d}"];
 const LASTING: usize = 32;
-const QUERIES: [&str; 4] = [
+const QUERIES: [&str; 5] = [
     "FT.SEARCH i @tag:{lasting} NOCONTENT LIMIT 0 100",
     "FT.SEARCH i rock NOCONTENT LIMIT 0 100",
     "FT.SEARCH i @tag:{lasting} LIMIT 0 0",
     "FT.AGGREGATE i @tag:{lasting} GROUPBY 0 REDUCE COUNT 0 AS all",
+    "FT.SEARCH i rock RETURN 1 text LIMIT 5 20",
 ];
 
 fn lasting() -> Vec<String> {
@@ -34,6 +36,11 @@ fn is_right(query: &str, answer: &Answer) -> bool {
     match query {
         _ if query == QUERIES[2] => *answer == Answer::Array(vec![Answer::Integer(LASTING as i64)]),
         _ if query == QUERIES[3] => *answer == Answer::Array(vec![Answer::Integer(1), counted]),
+        _ if query == QUERIES[4] => {
+            let hit = |key: &String| [text(key), Answer::Array(vec![text("text"), text("rock")])];
+            let hits = lasting()[5..25].iter().flat_map(hit).collect();
+            *answer == Answer::Array([vec![Answer::Integer(LASTING as i64)], hits].concat())
+        }
         _ => found(answer) == Ok(lasting()),
     }
 }
@@ -108,7 +115,7 @@ impl Fleet {
 
     fn begin_queries(&mut self, count: usize) -> Vec<Asker> {
         let begin = |host: usize| {
-            let queries: Vec<&str> = (0..count).map(|_| QUERIES[self.random(4) as usize]).collect();
+            let queries: Vec<&str> = (0..count).map(|_| QUERIES[self.random(5) as usize]).collect();
             let mut connection = Connection::open(&self.world, None, self.hosts[host].address())?;
             connection.send_all(
                 queries.iter().map(|line| words(line)).collect::<Vec<_>>().iter().map(Vec::as_slice),
@@ -147,6 +154,7 @@ impl Fleet {
         let (number, name, is_atomic) =
             (slot.to_string(), self.hosts[target].name.clone(), self.random(2) == 0);
         self.log(format!("slot {slot} moves from host {source} to host {target}, atomically: {is_atomic}"));
+        let mut export = self.begin_export(self.any_host())?;
         let askers = self.begin_queries(40);
         if is_atomic {
             self.expect_ok(
@@ -156,6 +164,7 @@ impl Fleet {
             self.end_queries(askers, None)?;
             for _ in 0..20 {
                 let askers = self.begin_queries(2);
+                self.read_export(&mut export, 1)?;
                 self.end_queries(askers, None)?;
                 self.pass(self.random(SECOND_US / 50))?;
             }
@@ -163,12 +172,13 @@ impl Fleet {
         } else {
             self.move_keys(&number, source, target)?;
             self.end_queries(askers, None)?;
+            self.read_export(&mut export, 8)?;
             let askers = self.begin_queries(8);
             self.assign_slot(&number, source, target)?;
             self.end_queries(askers, None)?;
         }
         self.summary.moved += 1;
-        Ok(())
+        self.end_export(export, LASTING)
     }
 
     fn search_beside_a_failover(&mut self) -> Result<(), String> {

@@ -1,0 +1,56 @@
+//! The memory that a job, a query or a cursor holds, as claims on the node's passing memory.
+//!
+//! Other queries and cursors may have used up the share. A small query then counts as a reply, for which there is an overdraft.
+
+use crate::error::CommandError;
+use crate::state::passing::{Claim, Passing, Use, SMALL};
+use std::sync::Arc;
+
+/// A query of up to so many bytes may use the overdraft.
+const MODEST: usize = 1 << 20;
+
+/// Some bytes of a query. They are released when this is dropped.
+#[derive(Debug, Default)]
+pub struct Held {
+    share: Option<Claim>,
+    overdraft: Claim,
+}
+
+impl Held {
+    /// Counts so many bytes in place of those before. Fails if there is no room for them.
+    pub(crate) fn fit(&mut self, passing: &Arc<Passing>, bytes: usize) -> Result<(), CommandError> {
+        let Err(error) = self.keep(passing, bytes) else { return Ok(()) };
+        let more = bytes - self.share.as_ref().map_or(0, Claim::bytes);
+        if more > SMALL && (more > MODEST || passing.room() < 0) {
+            return Err(error);
+        }
+        self.overdraft.hold(passing, Use::Replies, more);
+        Ok(())
+    }
+
+    /// Does the same for bytes that outlast the command, and so get no overdraft.
+    pub(crate) fn keep(&mut self, passing: &Arc<Passing>, bytes: usize) -> Result<(), CommandError> {
+        self.overdraft.hold(passing, Use::Replies, 0);
+        let share = self.share.get_or_insert_with(|| passing.claim());
+        share.resize(bytes).map_err(|_| search::Error::no_room().into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_small_query_runs_and_counts_when_cursors_have_the_whole_share() {
+        let passing = Arc::new(Passing::default());
+        passing.set_limit(160 << 20, 160 << 20);
+        let (mut cursors, mut query) = (Held::default(), Held::default());
+        assert!(cursors.keep(&passing, passing.allowance() as usize).is_ok());
+        assert!(query.fit(&passing, MODEST).is_ok());
+        assert_eq!(passing.total(), passing.allowance() + MODEST as i64);
+        assert_eq!(passing.counted(), passing.allowance(), "no key is evicted for it");
+        assert!(query.fit(&passing, MODEST + 1).is_err() && query.keep(&passing, 1).is_err());
+        drop((cursors, query));
+        assert_eq!(passing.total(), 0);
+    }
+}

@@ -1,0 +1,155 @@
+//! How the rows of an answer are written.
+
+use crate::pipeline::Row;
+use crate::value::Value;
+use resp::{Reply, Segments};
+
+/// How rows are written.
+#[derive(Debug)]
+pub(crate) enum Layout {
+    Hits(Hits),
+    Rows(Vec<Property>),
+}
+
+/// What FT.SEARCH writes behind each key, with the columns that have it.
+#[derive(Debug)]
+pub(crate) struct Hits {
+    pub score: Option<usize>,
+    pub payload: Option<usize>,
+    pub sort_key: Option<usize>,
+    /// Redis marks a number as a string if it returns the whole hash.
+    pub sort_key_is_text: bool,
+    pub has_content: bool,
+}
+
+/// A column that FT.AGGREGATE writes.
+#[derive(Debug)]
+pub(crate) struct Property {
+    pub name: Vec<u8>,
+    pub column: usize,
+    /// A field that a document lacks is left out, but a result that is null is written.
+    pub shows_null: bool,
+}
+
+impl Layout {
+    /// Returns the reply that has these `count` rows. The reply of a cursor is the first element of an array of two.
+    pub fn frame(&self, mut rows: Reply, count: usize, total: u64, is_batch: bool) -> Segments {
+        let (total, mut head) = (total.min(i64::MAX as u64) as i64, Reply::new(rows.protocol()));
+        if is_batch {
+            head.array(2);
+        }
+        if rows.is_resp3() {
+            head.map(5);
+            head.simple("attributes");
+            head.array(0);
+            head.simple("format");
+            head.simple("STRING");
+            head.simple("results");
+            head.array(count);
+            rows.simple("total_results");
+            rows.integer(total);
+            rows.simple("warning");
+            rows.array(0);
+        } else {
+            head.array(1 + count * self.elements());
+            head.integer(total);
+        }
+        let mut whole = rows.take_segments();
+        whole.prepend(head.as_bytes().expect("nothing is spliced"));
+        whole
+    }
+
+    /// Returns how many elements a row has.
+    fn elements(&self) -> usize {
+        match self {
+            Layout::Hits(hits) => {
+                1 + [hits.score, hits.payload, hits.sort_key].iter().flatten().count()
+                    + usize::from(hits.has_content)
+            }
+            Layout::Rows(_) => 1,
+        }
+    }
+
+    /// Writes the elements of a row: for RESP3 as a map, and else one after the other.
+    pub fn write(&self, row: &Row, reply: &mut Reply) {
+        if reply.is_resp3() {
+            reply.map(self.elements() + 1);
+        }
+        match self {
+            Layout::Hits(hits) => hits.write(row, reply),
+            Layout::Rows(properties) => write_content(properties, row, reply),
+        }
+        if reply.is_resp3() {
+            reply.simple("values");
+            reply.array(0);
+        }
+    }
+}
+
+impl Hits {
+    fn write(&self, row: &Row, reply: &mut Reply) {
+        label("id", reply);
+        reply.bulk(&row.key);
+        if let Some(column) = self.score {
+            label("score", reply);
+            reply
+                .double_text(row.value(column).number().unwrap_or(0.0).to_string().to_lowercase().as_bytes());
+        }
+        if let Some(column) = self.payload {
+            label("payload", reply);
+            write_value(row.value(column), reply);
+        }
+        if let Some(column) = self.sort_key {
+            label("sortkey", reply);
+            let is_number = matches!(row.value(column), Value::Number(_)) && !self.sort_key_is_text;
+            match row.value(column).text() {
+                Some(text) => reply.bulk(&[if is_number { b"#" } else { b"$" }, &text[..]].concat()),
+                None => reply.null(),
+            }
+        }
+        if self.has_content {
+            write_content(&[], row, reply);
+        }
+    }
+}
+
+fn label(name: &str, reply: &mut Reply) {
+    if reply.is_resp3() {
+        reply.simple(name);
+    }
+}
+
+fn write_content(properties: &[Property], row: &Row, reply: &mut Reply) {
+    let shown = properties
+        .iter()
+        .filter(|property| property.shows_null || *row.value(property.column) != Value::Null);
+    let fields =
+        row.fields.iter().filter(|(name, _)| !properties.iter().any(|property| property.name == *name));
+    label("extra_attributes", reply);
+    reply.map(shown.clone().count() + fields.clone().count());
+    for property in shown {
+        reply.bulk(&property.name);
+        write_value(row.value(property.column), reply);
+    }
+    for (name, value) in fields {
+        reply.bulk(name);
+        reply.bulk(value);
+    }
+}
+
+fn write_value(value: &Value, reply: &mut Reply) {
+    match value {
+        Value::List(items) => {
+            reply.array(items.len());
+            items.iter().for_each(|item| write_value(item, reply));
+        }
+        Value::Map(items) => {
+            reply.map(items.len() / 2);
+            items.chunks_exact(2).flatten().for_each(|item| write_value(item, reply));
+        }
+        _ => match value.text() {
+            Some(text) => reply.bulk(&text),
+            None => reply.null(),
+        },
+    }
+}
