@@ -5,7 +5,7 @@
 
 mod field;
 
-pub(crate) use field::{Field, Kind};
+pub(crate) use field::{parse_epsilon, Field, Kind};
 
 use crate::arguments::{keyword, Arguments};
 use crate::content::Root;
@@ -175,7 +175,7 @@ impl Definition {
         Ok(self)
     }
 
-    /// Returns the definition after FT.ALTER with these arguments. It needs a new index.
+    /// Returns the definition after FT.ALTER with these arguments.
     pub fn altered<'a>(&self, args: impl IntoIterator<Item = &'a [u8]>) -> Result<Definition> {
         let mut args = Arguments::new(args)?;
         DEFINITION_BYTES.check(args.rest().iter().map(|arg| arg.len()).sum())?;
@@ -187,6 +187,33 @@ impl Definition {
             return Err(Error::new("ALTER must be followed by SCHEMA ADD"));
         }
         self.clone().with_fields(args)
+    }
+
+    /// Returns whether this is an `earlier` definition with further fields, so that an index of that one only has to gain them.
+    pub fn extends(&self, earlier: &Definition) -> bool {
+        let Some((kept, added)) = self.fields.split_at_checked(earlier.fields.len()) else { return false };
+        // The name of a new field may give FILTER another meaning.
+        let is_filtered = |field: &Field| {
+            field.name != field.path
+                && self.filter.as_ref().is_some_and(|it| it.properties.0.contains(&field.name))
+        };
+        !added.iter().any(is_filtered) && *earlier == Definition { fields: kept.to_vec(), ..self.clone() }
+    }
+
+    /// Returns the arguments by which nodes compare definitions. They lack EPSILON, which older versions do not keep.
+    pub fn compared_arguments(&self) -> Vec<Vec<u8>> {
+        let mut compared = self.clone();
+        for field in &mut compared.fields {
+            if let Kind::Vector { graph: Some(graph), .. } = &mut field.kind {
+                graph.epsilon = field::EPSILON;
+            }
+        }
+        compared.arguments()
+    }
+
+    /// Returns the number of fields.
+    pub fn field_count(&self) -> usize {
+        self.fields.len()
     }
 
     /// Returns arguments that parse to an equal definition.

@@ -6,10 +6,12 @@
 //! ```
 //!
 //! 1. Between two calls, the words and the columns say exactly what the records say. A change is the difference of two records.
-//! 2. So nothing that is removed stays behind, and there is nothing to compact. Only the documents of a removed slot wait for steps.
+//! 2. So nothing that is removed stays behind, and there is nothing to compact. Only hidden documents and graphs wait for steps.
 //! 3. Words and columns only narrow a query down. A record alone can tell whether its document matches.
+//! 4. An index can gain fields. The record of a document lacks them until its next update, which the owner sees to.
 
 mod dictionary;
+mod needs;
 mod ordered;
 mod postings;
 mod reading;
@@ -44,6 +46,10 @@ pub struct Index {
     column_bytes: usize,
     /// The number at which the search for hidden documents goes on.
     sweep: u32,
+    /// Numbers of discarded documents, which need no search. Some may have been removed since.
+    discarded: Vec<u32>,
+    /// The version of the table when the index last gained fields (rule 4).
+    extended_at: u64,
     failures: u64,
     /// The last key that could not be indexed, and why.
     last_failure: Option<(Vec<u8>, String)>,
@@ -113,12 +119,29 @@ impl Index {
             with_expiring_fields: Postings::Empty,
             column_bytes: 0,
             sweep: 0,
+            discarded: Vec::new(),
+            extended_at: 0,
             failures: 0,
             last_failure: None,
             definition,
         };
         index.measure();
         index
+    }
+
+    /// Gains the fields of a definition that [extends](Definition::extends) its own (rule 4).
+    pub fn extend(&mut self, definition: Arc<Definition>) {
+        let added = &definition.fields[self.columns.len()..];
+        self.columns.extend(added.iter().map(|field| Column::new(&field.kind, self.seed)));
+        (self.definition, self.identity, self.extended_at) = (definition, Arc::new(()), self.table.version());
+        // The updates that follow count them again.
+        (self.failures, self.last_failure) = (0, None);
+        self.measure();
+    }
+
+    /// Returns whether the index has no document, not even a hidden one.
+    pub fn is_empty(&self) -> bool {
+        self.table.all().len() == 0
     }
 
     /// Returns the definition.
@@ -129,17 +152,18 @@ impl Index {
     /// Returns the bytes that the index takes.
     pub fn memory(&self) -> usize {
         let parts = self.table.memory() + self.words.memory() + self.with_expiring_fields.memory();
-        size_of::<Index>() + parts + self.column_bytes
+        size_of::<Index>() + parts + self.column_bytes + self.discarded.capacity() * size_of::<u32>()
     }
 
     fn measure(&mut self) {
         self.column_bytes = self.columns.iter().map(Column::memory).sum();
     }
 
-    /// Returns about how much of [`Index::memory`] belongs to the documents of removed slots, which steps will free.
+    /// Returns about how much of [`Index::memory`] belongs to hidden documents and dead nodes of graphs, which steps will free.
     pub fn memory_to_be_freed(&self) -> usize {
-        let hidden = self.table.hidden();
-        self.memory() / (hidden + self.table.shown()).max(1) * hidden
+        let (hidden, dead) =
+            (self.table.hidden(), self.stores().map(Store::memory_to_be_freed).sum::<usize>());
+        dead + (self.memory() - dead) / (hidden + self.table.shown()).max(1) * hidden
     }
 
     /// Returns the figures for FT.INFO.
@@ -169,10 +193,37 @@ impl Index {
         (end < self.table.end()).then_some(end)
     }
 
-    /// Removes a key, if it is there.
-    pub fn remove(&mut self, key: &[u8]) {
-        if let Ok(number) = self.table.find(key) {
-            self.remove_number(number);
+    /// Removes a key, if it is there. Returns the work done.
+    pub fn remove(&mut self, key: &[u8]) -> usize {
+        self.table.find(key).map_or(1, |number| self.remove_number(number))
+    }
+
+    /// Hides a key, if it is there, which costs little however large its document is. Steps remove it.
+    pub fn discard(&mut self, key: &[u8]) {
+        let Some(number) = self.table.find(key).ok().filter(|&number| !self.table.is_hidden(number)) else {
+            return;
+        };
+        let is_text =
+            |field: usize| self.columns.get(field).is_some_and(|it| matches!(it.values, Values::Words));
+        let sections = self.table.get(number).into_iter().flat_map(|document| document.record().sections());
+        let words = sections.filter(|(field, _)| is_text(*field)).map(|(_, text)| text.words().0.len()).sum();
+        self.table.discard(number, words);
+        self.discarded.push(number);
+    }
+
+    /// Removes a discarded document. Returns the work done, unless there is none.
+    fn remove_discarded(&mut self) -> Option<usize> {
+        let number = self.discarded.pop()?;
+        if self.discarded.is_empty() {
+            self.discarded = Vec::new();
+        }
+        Some(self.remove_if_hidden(number))
+    }
+
+    fn remove_if_hidden(&mut self, number: u32) -> usize {
+        match self.table.get(number).is_some() && self.table.is_hidden(number) {
+            true => 1 + self.remove_number(number),
+            false => 1,
         }
     }
 
@@ -188,27 +239,67 @@ impl Index {
 
     /// Returns whether [`Index::step`] has something to do.
     pub fn has_work(&self) -> bool {
-        self.table.hidden() > 0 || self.stores().any(Store::has_work)
+        self.has_garbage() || self.waiting() > 0
     }
 
-    /// Removes hidden documents, and then links vectors.
+    /// Returns whether [`Index::sweep`] has something to do.
+    pub fn has_garbage(&self) -> bool {
+        self.table.hidden() > 0 || !self.discarded.is_empty() || self.stores().any(Store::has_dead)
+    }
+
+    /// Returns how many vectors wait to be linked.
+    pub fn waiting(&self) -> usize {
+        self.stores().map(Store::waiting).sum()
+    }
+
+    /// Returns which part of the vectors is linked, if more of them wait than writes alone would leave.
+    pub fn linked_part(&self) -> Option<f64> {
+        let behind = self.stores().filter(|store| store.waiting() > Store::WAITING_MAX);
+        behind.map(|store| 1.0 - store.waiting() as f64 / store.len() as f64).reduce(f64::min)
+    }
+
+    /// Returns whether a field has a graph.
+    pub fn has_graph(&self) -> bool {
+        self.definition.fields.iter().any(|field| matches!(field.kind, Kind::Vector { graph: Some(_), .. }))
+    }
+
+    /// Returns whether updates have brought vectors faster than steps link them, so that writers have to wait.
+    pub fn is_behind(&self) -> bool {
+        self.stores().any(Store::is_behind)
+    }
+
+    /// Has no writer wait for the vectors that are there.
+    pub fn forgive(&mut self) {
+        self.stores_mut().for_each(Store::forgive);
+    }
+
+    /// Removes hidden documents and dead nodes, and links vectors.
     pub fn step(&mut self, budget: usize) {
-        let mut work = 0;
-        while self.table.hidden() > 0 {
-            self.sweep = (self.sweep + 1) % self.table.end();
-            work += 1;
-            if self.table.get(self.sweep).is_some() && self.table.is_hidden(self.sweep) {
-                work += self.remove_number(self.sweep);
-            }
-            if work >= budget {
-                return;
-            }
+        self.work(budget, Store::step);
+    }
+
+    /// Does the same without linking, so that it takes no memory.
+    pub fn sweep(&mut self, budget: usize) {
+        self.work(budget, Store::sweep);
+    }
+
+    fn work(&mut self, budget: usize, in_store: fn(&mut Store, usize) -> usize) {
+        let (budget, mut work) = (budget.max(1), 0);
+        while work < budget {
+            work += match self.remove_discarded() {
+                Some(work) => work,
+                None if self.table.hidden() == 0 => break,
+                None => {
+                    self.sweep = (self.sweep + 1) % self.table.end();
+                    self.remove_if_hidden(self.sweep)
+                }
+            };
         }
-        for column in &mut self.columns {
-            let Values::Vectors(store) = &mut column.values else { continue };
-            if store.has_work() && work < budget.max(1) {
+        for store in self.stores_mut() {
+            // A store for which writers wait does not wait for its turn.
+            if store.has_work() && (work < budget || store.is_behind()) {
                 let cost = distance_cost(store);
-                work += cost * store.step(((budget - work) / cost).max(1));
+                work += cost * in_store(store, budget.saturating_sub(work) / cost);
             }
         }
         self.measure();
@@ -230,6 +321,13 @@ impl Index {
     fn stores(&self) -> impl Iterator<Item = &Store> {
         self.columns.iter().filter_map(|column| match &column.values {
             Values::Vectors(store) => Some(&**store),
+            _ => None,
+        })
+    }
+
+    fn stores_mut(&mut self) -> impl Iterator<Item = &mut Store> {
+        self.columns.iter_mut().filter_map(|column| match &mut column.values {
+            Values::Vectors(store) => Some(&mut **store),
             _ => None,
         })
     }

@@ -63,7 +63,7 @@ fn texts(texts: &[Vec<u8>]) -> Info<'_> {
     Info::List(texts.iter().map(|text| Info::Text(text)).collect())
 }
 
-/// Writes the reply of FT.INFO. `progress` is the share of the keys that the first scan has seen, or `None` after it.
+/// Writes the reply of FT.INFO. `progress` is the part of a build that is done, or `None` after it.
 pub fn write_info(definition: &Definition, figures: &Figures, progress: Option<f64>, reply: &mut Reply) {
     let megabytes = |bytes: u64| Info::Double(bytes as f64 / f64::from(1 << 20));
     let ratio = |a: u64, b: u64| Info::Double(a as f64 / b.max(1) as f64);

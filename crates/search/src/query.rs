@@ -93,6 +93,8 @@ pub struct Probe {
     pub vector: Vector,
     /// The name under which results have the distance.
     pub name: Option<Vec<u8>>,
+    /// The EPSILON of a range, if it is not that of the field.
+    pub epsilon: Option<f64>,
 }
 
 /// KNN.

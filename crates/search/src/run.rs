@@ -16,6 +16,7 @@ mod leaves;
 mod load;
 mod matcher;
 mod proximity;
+mod range;
 mod reading;
 mod score;
 mod shortcut;

@@ -53,6 +53,16 @@ pub struct Graph {
     pub m: usize,
     pub ef_construction: usize,
     pub ef_runtime: usize,
+    /// By which part of its radius VECTOR_RANGE looks further.
+    pub epsilon: f64,
+}
+
+/// The default of [`Graph::epsilon`].
+pub const EPSILON: f64 = 0.01;
+
+/// Reads the value of EPSILON. Any number is accepted, and one below zero acts like zero.
+pub fn parse_epsilon(text: &[u8]) -> Option<f64> {
+    parse_number(text).map(|epsilon| if epsilon > 0.0 { epsilon.min(1e9) } else { 0.0 })
 }
 
 impl Kind {
@@ -166,8 +176,15 @@ impl Field {
                 let common = format!("TYPE {element} DIM {} DISTANCE_METRIC {metric}", space.dimensions());
                 let words = match graph {
                     None => format!("FLAT 6 {common}"),
-                    Some(Graph { m, ef_construction, ef_runtime }) => {
-                        format!("HNSW 12 {common} M {m} EF_CONSTRUCTION {ef_construction} EF_RUNTIME {ef_runtime}")
+                    Some(Graph { m, ef_construction, ef_runtime, epsilon }) => {
+                        let all = format!(
+                            "{common} M {m} EF_CONSTRUCTION {ef_construction} EF_RUNTIME {ef_runtime}"
+                        );
+                        // Versions that ignore EPSILON write the same words for the default.
+                        match *epsilon == EPSILON {
+                            true => format!("HNSW 12 {all}"),
+                            false => format!("HNSW 14 {all} EPSILON {epsilon}"),
+                        }
                     }
                 };
                 out.extend(words.split(' ').map(Vec::from));
@@ -188,7 +205,7 @@ fn parse_vector(args: &mut Arguments<'_>) -> Result<Kind> {
     let algorithm = args.value("VECTOR")?;
     let mut graph = match keyword(algorithm).as_str() {
         "FLAT" => None,
-        "HNSW" => Some(Graph { m: 16, ef_construction: 200, ef_runtime: 10 }),
+        "HNSW" => Some(Graph { m: 16, ef_construction: 200, ef_runtime: 10, epsilon: EPSILON }),
         "SVS-VAMANA" => return Err(Error::unsupported("SVS-VAMANA")),
         _ => return Err(Error::bad_value("vector similarity algorithm", algorithm)),
     };
@@ -204,9 +221,9 @@ fn parse_vector(args: &mut Arguments<'_>) -> Result<Kind> {
             ("M", Some(graph)) => graph.m = args.parsed(&name, up_to(512))?,
             ("EF_CONSTRUCTION", Some(graph)) => graph.ef_construction = args.parsed(&name, up_to(EF_MAX))?,
             ("EF_RUNTIME", Some(graph)) => graph.ef_runtime = args.parsed(&name, up_to(usize::MAX))?,
-            // Memory is taken as it is needed, and ranges are exact.
+            ("EPSILON", Some(graph)) => graph.epsilon = args.parsed(&name, parse_epsilon)?,
+            // Memory is taken as it is needed.
             ("INITIAL_CAP" | "BLOCK_SIZE", _) => _ = args.count(&name)?,
-            ("EPSILON", Some(_)) => _ = args.parsed(&name, parse_number)?,
             _ => return Err(Error::unknown_argument(option)),
         }
     }

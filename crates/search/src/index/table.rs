@@ -2,7 +2,7 @@
 //!
 //! 1. A key keeps its number as long as it is in the index. So a walk by numbers meets it once.
 //! 2. Every change takes the next version. By it a query that has paused finds the documents that have changed since.
-//! 3. A document is hidden if its slot was removed after its last change.
+//! 3. A document is hidden if its slot was removed after its last change, or if it is discarded.
 
 use super::block;
 use super::ordered::{abbreviation, Entry, Ordered, Place};
@@ -14,6 +14,8 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 const NEVER: u64 = u64::MAX;
+/// The version of a discarded document.
+const DISCARDED: u64 = 0;
 
 #[derive(Default)]
 pub struct Document {
@@ -125,10 +127,11 @@ impl Table {
     /// Returns whether a document, which is there, is hidden.
     #[inline]
     pub fn is_hidden(&self, number: u32) -> bool {
-        self.hidden > 0
-            && self
-                .count_of(self.slot(number))
-                .is_ok_and(|at| self.documents[number].version < self.counts[at].removed_at)
+        self.hidden > 0 && {
+            let version = self.documents[number].version;
+            version == DISCARDED
+                || self.count_of(self.slot(number)).is_ok_and(|at| version < self.counts[at].removed_at)
+        }
     }
 
     #[inline]
@@ -258,6 +261,14 @@ impl Table {
         self.all.set(number, false);
         self.by_key.remove(self.place_of(self.documents[number].record().key()));
         self.record_bytes -= block(self.documents.remove(number).record.len());
+        self.version += 1;
+    }
+
+    /// Hides a document that is shown, and has so many words.
+    pub fn discard(&mut self, number: u32, words: usize) {
+        self.count(number, -1, -(words as i64));
+        self.documents[number].version = DISCARDED;
+        self.hidden += 1;
         self.version += 1;
     }
 

@@ -15,8 +15,6 @@ use smallvec::SmallVec;
 /// The work for a document, and for each term or value that it gains or loses.
 const DOCUMENT_COST: usize = 25;
 const VALUE_COST: usize = 12;
-/// The distances that it takes to remove a vector from a graph, about.
-const UNLINKING: usize = 256;
 /// So much of a key that has failed is kept for FT.INFO.
 const FAILED_KEY_BYTES: usize = 1024;
 
@@ -26,6 +24,8 @@ impl Index {
     pub fn update(&mut self, key: &[u8], slot: Slot, content: Content<'_>, due_ms: Option<u64>) -> usize {
         let definition = self.definition.clone();
         let mut work = DOCUMENT_COST;
+        // So documents are not discarded faster than they are removed, however many come.
+        work += self.remove_discarded().unwrap_or(0);
         let mut found = self.table.find(key);
         if let Some(hidden) = found.ok().filter(|&number| self.table.is_hidden(number)) {
             work += self.remove_number(hidden);
@@ -49,8 +49,8 @@ impl Index {
 
         let number = found.unwrap_or_else(|place| self.table.add(place, key, slot));
         let draft = self.draft(&reader, key, number, found.is_ok(), readings, &mut work);
-        let old = self.table.get(number).filter(|_| found.is_ok()).map(|document| document.record());
-        if old.is_none_or(|old| old.0 != draft.record().0) {
+        let old = self.table.get(number).filter(|_| found.is_ok());
+        if old.is_none_or(|old| old.version <= self.extended_at || old.record().0 != draft.record().0) {
             let (applied, more_words) = self.apply(number, found.is_ok(), Some(draft.record()));
             work += applied;
             self.table.replace(number, draft.record(), more_words);
@@ -62,6 +62,14 @@ impl Index {
             self.table.touch(number);
         }
         work
+    }
+
+    /// Returns whether [`Index::update`] would add a document for this value, or give one the fields that the index has gained.
+    pub fn lacks(&self, key: &[u8], content: Content<'_>) -> bool {
+        let number = self.table.find(key).ok().filter(|&number| !self.table.is_hidden(number));
+        number.and_then(|number| self.table.get(number)).is_none_or(|known| known.version <= self.extended_at)
+            && Root::of(content, self.definition.source())
+                .is_some_and(|root| self.definition.admits(key, root))
     }
 
     fn check_room(&self) -> Result<(), String> {
@@ -114,9 +122,7 @@ impl Index {
                 (Reading::Ranks(ranks), _) => ranks.into_iter().for_each(|rank| draft.rank(rank)),
                 (Reading::Vector(vector, hash), Values::Vectors(store)) => {
                     draft.rank(hash);
-                    // A store with too many waiting vectors links one.
-                    let links = store.waiting() >= vectors::Store::WAITING_MAX;
-                    *work += distance_cost(store) * if links { 8 * UNLINKING } else { 8 };
+                    *work += 8 * distance_cost(store);
                     store.insert(number, &vector);
                 }
                 _ => unreachable!("a column has the type of its field"),
@@ -167,10 +173,8 @@ impl Index {
                     });
                 }
                 Values::Vectors(store) => {
-                    if before.is_some() && matches!(field.kind, Kind::Vector { graph: Some(_), .. }) {
-                        work += UNLINKING * distance_cost(store);
-                    }
                     if after.is_none() {
+                        work += distance_cost(store);
                         store.remove(number);
                     }
                 }

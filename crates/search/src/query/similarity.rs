@@ -3,7 +3,7 @@
 use super::scanner::Parser;
 use super::{Id, Nearest, Node, Probe};
 use crate::arguments::{keyword, parse_count};
-use crate::definition::{Field, Kind};
+use crate::definition::{parse_epsilon, Field, Kind};
 use crate::error::{shown, Error, Result};
 use crate::limits::ROWS;
 use crate::value::parse_number;
@@ -36,7 +36,7 @@ impl Parser<'_> {
             };
             Error::new(format_args!("Error parsing vector similarity query: query vector {why}"))
         })?;
-        self.query.probes.push(Probe { field: number, vector, name: None });
+        self.query.probes.push(Probe { field: number, vector, name: None, epsilon: None });
         Ok(self.query.probes.len() - 1)
     }
 
@@ -128,7 +128,9 @@ impl Parser<'_> {
                 ("YIELD_DISTANCE_AS", Some(Node::Near { probe, .. })) => {
                     self.query.probes[*probe].name = Some(value.to_vec());
                 }
-                ("EPSILON", Some(Node::Near { .. })) => _ = parse_number(value).ok_or_else(bad)?,
+                ("EPSILON", Some(Node::Near { probe, .. })) => {
+                    self.query.probes[*probe].epsilon = Some(parse_epsilon(value).ok_or_else(bad)?);
+                }
                 _ => return Err(invalid(&name)),
             }
         }

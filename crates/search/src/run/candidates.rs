@@ -124,7 +124,7 @@ impl Candidates {
             } else if self.costs[frame.id] > frame.within.saturating_mul(leaves::check_cost(node)) {
                 Set::UNKNOWN
             } else {
-                let (set, known) = frame.scan.step(node, index, work, budget)?;
+                let (set, known) = frame.scan.step(node, request, index, work, budget)?;
                 self.known[frame.id] = known;
                 set
             };

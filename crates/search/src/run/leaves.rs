@@ -1,7 +1,8 @@
 //! The candidates of a clause that has no children. A scan that pauses goes on at a value, since places do not last.
 
 use super::candidates::Set;
-use crate::index::{distance_cost, field_bit, Dictionary, Entry, Index, Term, Union};
+use super::range;
+use crate::index::{field_bit, Dictionary, Entry, Index, Term, Union};
 use crate::query::{Fields, Node};
 use crate::request::Request;
 use crate::text::{Language, Pattern};
@@ -29,7 +30,10 @@ pub fn cost(node: &Node, request: &Request, index: &Index) -> usize {
         Node::Words { pattern, .. } => index.words.estimate(pattern.prefix()),
         Node::TagPattern { field, pattern } => index.tags(*field).estimate(pattern.prefix()),
         Node::Range { field, .. } | Node::Circle { field, .. } => ranks(*field).sum(),
-        Node::Near { probe, .. } => distance_cost(index.store(request.query.probes[*probe].field)),
+        // A check by the record takes one distance.
+        Node::Near { probe, .. } => {
+            1 + check_cost(node) * range::distances(&request.query.probes[*probe], index)
+        }
         _ => 0,
     }
 }
@@ -71,6 +75,7 @@ impl Scan {
     pub fn step(
         &mut self,
         node: &Node,
+        request: &Request,
         index: &Index,
         work: &mut usize,
         budget: usize,
@@ -78,7 +83,12 @@ impl Scan {
         let mut meter = Meter { work, budget, has_begun: false };
         let is_done = match node {
             Node::All => return Some((Set::ALL, None)),
-            Node::Near { .. } => return Some((Set::UNKNOWN, None)),
+            Node::Near { probe, radius } => {
+                return Some((
+                    range::candidates(&request.query.probes[*probe], *radius, index, meter.work),
+                    None,
+                ))
+            }
             Node::Missing(field) => {
                 return Some((Set::exactly(index.columns[*field].missing.to_bitmap()), None))
             }

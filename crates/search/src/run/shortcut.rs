@@ -80,7 +80,7 @@ fn search_graph(
     let probe = &matcher.request.query.probes[nearest.probe];
     let (store, matches) = (matcher.index.store(probe.field), found.numbers.len() as usize);
     // The fewer documents pass the filter, the more of the graph is searched to find enough of them.
-    let expected = ef.saturating_mul(DISTANCES_FOR_A_CANDIDATE).saturating_mul(store.len()) / matches.max(1);
+    let expected = ef.saturating_mul(DISTANCES_FOR_A_CANDIDATE).saturating_mul(store.rows()) / matches.max(1);
     let most = matches.min(GRAPH_DISTANCES_MAX);
     if expected + store.waiting() >= most {
         return None;

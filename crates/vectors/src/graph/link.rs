@@ -98,6 +98,15 @@ impl<D: Measure> Graph<D> {
         true
     }
 
+    /// Takes all links from a node. The graph may fall apart by that.
+    pub fn cut(&mut self, gone: u32) {
+        for layer in 0..=self.level(gone) {
+            while let Some(&neighbour) = self.links(gone, layer).first() {
+                self.unlink(gone, neighbour, layer);
+            }
+        }
+    }
+
     /// Takes all links from a node, and links its neighbours with each other instead.
     pub(super) fn bypass(&mut self, gone: u32, layer: usize) {
         let neighbours = self.links(gone, layer).to_vec();

@@ -79,6 +79,34 @@ impl Seen {
     }
 }
 
+/// The nearest of the nodes that are offered. Equal nodes do not displace each other.
+struct Nearest {
+    nodes: BinaryHeap<Near>,
+    most: usize,
+}
+
+impl Nearest {
+    fn new(most: usize) -> Nearest {
+        Nearest { nodes: BinaryHeap::new(), most }
+    }
+
+    #[inline(always)]
+    fn takes(&self, near: Near) -> bool {
+        self.nodes.len() < self.most
+            || self.nodes.peek().is_some_and(|worst| near.distance() < worst.distance())
+    }
+
+    fn offer(&mut self, near: Near) {
+        if self.nodes.len() < self.most {
+            self.nodes.push(near);
+        } else if let Some(mut worst) =
+            self.nodes.peek_mut().filter(|worst| near.distance() < worst.distance())
+        {
+            *worst = near;
+        }
+    }
+}
+
 impl<D: Measure> Graph<D> {
     /// Returns up to `ef` nodes near the query that `accept` takes, the nearest first. Each distance takes one from `budget`.
     /// If that is zero afterwards, the search was cut short.
@@ -93,6 +121,50 @@ impl<D: Measure> Graph<D> {
             Some(start) => self.search_layer(query, start, 0, ef, budget, accept),
             None => Vec::new(),
         }
+    }
+
+    /// Returns up to `wanted` nodes near the query that `accept` takes, the nearest first. The search is one for `ef` candidates of
+    /// any kind, which goes on until it has passed `wanted` accepted ones. So a narrow filter costs a walk to its nearest matches,
+    /// and only expanded nodes are tested. The budget is that of [`Graph::search`].
+    pub fn search_filtered(
+        &self,
+        query: &[u8],
+        ef: usize,
+        wanted: usize,
+        budget: &mut usize,
+        mut accept: impl FnMut(u32) -> bool,
+    ) -> Vec<Near> {
+        let Some(start) = self.descend(query, 0, budget) else { return Vec::new() };
+        let mut seen = Seen::with_room((self.len() / 32 + 2 * self.m).min(ef.saturating_mul(16) + 48));
+        let (mut open, mut fresh) = (BinaryHeap::from([Reverse(start)]), Vec::with_capacity(2 * self.m));
+        let (mut passed, mut found) = (Nearest::new(ef), Nearest::new(wanted));
+        seen.mark(start.at());
+        while let Some(Reverse(nearest)) = open.pop() {
+            if !passed.takes(nearest) && !found.takes(nearest) {
+                break;
+            }
+            passed.offer(nearest);
+            if found.takes(nearest) && accept(nearest.at()) {
+                found.offer(nearest);
+            }
+            // Without a budget, the nodes whose distances are known are still tested.
+            let links = if *budget == 0 { &[] } else { self.links(nearest.at(), 0) };
+            seen.reserve(links.len());
+            fresh.clear();
+            fresh.extend(links.iter().filter(|&&link| seen.mark(link)).map(|&link| (link, self.row(link))));
+            fresh.iter().for_each(|(_, row)| prefetch(&row[..row.len().min(128)]));
+            *budget = budget.saturating_sub(fresh.len());
+            for (index, &(at, row)) in fresh.iter().enumerate() {
+                if let Some((_, next)) = fresh.get(index + 1) {
+                    prefetch(&next[next.len().min(128)..next.len().min(2048)]);
+                }
+                let near = Near::new(self.measure.measure(query, row), at);
+                if found.takes(near) || passed.takes(near) {
+                    open.push(Reverse(near));
+                }
+            }
+        }
+        found.nodes.into_sorted_vec()
     }
 
     /// Walks through the layers above `layer`. Returns the nearest node that it has found.

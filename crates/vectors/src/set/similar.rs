@@ -12,6 +12,12 @@ const DISTANCES_PER_EFFORT: usize = 16;
 /// The most distances of a search in the graph.
 const DISTANCES_MAX: usize = 1_000_000;
 
+/// Returns how many matches a search with a filter has to pass. The last ones that it meets are the least certain, so it takes some
+/// more than the `count` of results, and more with a greater `ef`.
+fn matches_to_pass(count: usize, ef: usize) -> usize {
+    ef.min(count + (count / 4).max(ef / 20))
+}
+
 /// The options of a search.
 pub struct Query<'a> {
     /// The most results.
@@ -69,8 +75,17 @@ impl VectorSet {
         let most = effort.saturating_mul(DISTANCES_PER_EFFORT).min(DISTANCES_MAX);
         // A search would visit all of a small set.
         let is_exact = query.is_exact || self.len() <= ef.saturating_mul(4).min(most);
-        let mut found =
-            if is_exact { Vec::new() } else { self.graph.search(row, ef, &mut { most }, &mut passes) };
+        let mut found = match query.filter {
+            _ if is_exact => Vec::new(),
+            Some(_) => self.graph.search_filtered(
+                row,
+                ef,
+                matches_to_pass(query.count, ef),
+                &mut { most },
+                &mut passes,
+            ),
+            None => self.graph.search(row, ef, &mut { most }, |_| true),
+        };
         if is_exact || (found.len() < query.count && self.len() <= most) {
             found = self.scan(row, query.count, passes);
         }

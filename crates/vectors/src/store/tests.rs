@@ -61,6 +61,7 @@ fn random_operations_agree_with_a_map() {
             assert_eq!(store.len(), model.len());
         }
         model.keys().for_each(|&number| assert!(store.remove(number)));
+        store.sweep(usize::MAX);
         assert_eq!(store.memory(), 0);
     }
 }
@@ -82,6 +83,9 @@ fn recall_and_memory_stay_when_every_vector_is_replaced_ten_times() {
     }
     let before = store.memory();
     (80..800).for_each(|number| assert!(store.remove(number)));
+    assert!(store.memory() - store.memory_to_be_freed() < before / 4);
+    assert!(recall(&store, &mut random, |_| true) > 0.95);
+    store.sweep(usize::MAX);
     assert!(recall(&store, &mut random, |_| true) > 0.95);
     assert!(store.memory() < before / 4);
 }
@@ -103,10 +107,63 @@ fn work_is_bounded() {
     let space = Space::new(Element::Float16, Metric::L2, 8).unwrap();
     let (mut store, mut random) = (Store::hnsw(space, SETTINGS), Random(5));
     (0..2000).for_each(|number| store.insert(number, &vector(space, &mut random)));
-    assert_eq!(store.waiting(), Store::WAITING_MAX);
+    assert_eq!(store.waiting(), 2000, "an insertion links nothing");
+    while store.is_behind() {
+        store.step(1);
+    }
+    assert_eq!(store.waiting(), Store::WAITING_MAX + OWED_MAX);
     while store.has_work() {
         assert!(store.step(1000) < 5000);
     }
+    (0..500).for_each(|number| assert!(store.remove(number)));
+    assert_eq!((store.len(), store.graph.len()), (1500, 2000), "a removal unlinks nothing");
+    assert_eq!((1..).find(|_| store.step(1000) < 5000 && !store.has_work()), Some(250));
     assert_eq!(store.nearest(&vector(space, &mut random), 1, 10, 500, |_| false), None);
     assert!((0..).take_while(|_| !store.dismantle(10)).count() > 10);
+}
+
+#[test]
+fn a_range_costs_what_is_near_it() {
+    let space = Space::new(Element::Float32, Metric::L2, 6).unwrap();
+    let (mut store, mut random) = (Store::hnsw(space, SETTINGS), Random(6));
+    (0..3000).for_each(|number| store.insert(number, &vector(space, &mut random)));
+    store.step(usize::MAX);
+    // Some vectors are dead, and some wait.
+    (0..50).for_each(|number| store.insert(number, &vector(space, &mut random)));
+    for (count, most) in [(1, 500), (100, 2500)] {
+        let (mut agreed, mut spent) = (0, 0);
+        for _ in 0..20 {
+            let query = vector(space, &mut random);
+            let (truth, mut budget) = (scanned(&store, &query, count, |_| true), 10_000);
+            let found = store.within(&query, truth[count - 1].distance, 0.01, 32, &mut budget).unwrap();
+            assert!(found.iter().all(|&number| truth.iter().any(|hit| hit.number == number)));
+            (agreed, spent) = (agreed + found.len(), spent + 10_000 - budget);
+        }
+        assert!(agreed * 100 >= 20 * count * 99 && spent < 20 * most, "{agreed} hits for {spent} distances");
+    }
+    assert_eq!(store.within(&vector(space, &mut random), 1e9, 0.01, 32, &mut 2000), None);
+}
+
+#[test]
+fn a_narrow_filter_costs_the_way_to_its_nearest_matches() {
+    let space = Space::new(Element::Float32, Metric::L2, 6).unwrap();
+    let (mut store, mut random) = (Store::hnsw(space, SETTINGS), Random(7));
+    (0..3000).for_each(|number| store.insert(number, &vector(space, &mut random)));
+    store.step(usize::MAX);
+    let (mut agreed, mut budget, mut tested) = (0, 1_000_000, 0);
+    for _ in 0..20 {
+        let query = vector(space, &mut random);
+        let truth = scanned(&store, &query, 10, |number| number % 25 == 0);
+        let found = store.graph.search_filtered(&query.row, 100, 15, &mut budget, |at| {
+            tested += 1;
+            store.linked[at].is_multiple_of(25)
+        });
+        agreed +=
+            found.iter().filter(|near| truth.iter().any(|hit| hit.number == store.linked[near.at()])).count();
+    }
+    let spent = 1_000_000 - budget;
+    assert!(
+        agreed >= 198 && spent < 20 * 1500 && tested < 20 * 600,
+        "{agreed} hits, {spent} distances, {tested} tests"
+    );
 }
