@@ -16,7 +16,7 @@ mod cluster;
 mod gates;
 mod script;
 
-pub use gates::{BusLoad, Gates, Loading, Pause, PlainGate, SyncGate};
+pub use gates::{BusLoad, Gates, IndexGate, Loading, Pause, PlainGate, SyncGate};
 pub use script::ScriptRights;
 
 use crate::Engine;

@@ -1,9 +1,21 @@
 //! The steps of search that run between commands: building and tidying indexes, and the jobs of queries.
 
-use crate::Engine;
-use commands::indexing::{Job, Step, Task};
+use crate::{Engine, IndexGate};
+use commands::indexing::{Job, Room, Step, Task};
 
 impl Engine {
+    /// Sets what the builds of indexes may take.
+    #[inline]
+    pub fn set_room_for_indexes(&mut self, room: Room) {
+        self.facts.indexes.set_room(room, self.facts.replication.loading);
+    }
+
+    /// Sets which writes wait for indexes. Returns which did before.
+    #[inline]
+    pub fn set_index_gate(&mut self, gate: IndexGate) -> IndexGate {
+        std::mem::replace(&mut self.gates.indexes, gate)
+    }
+
     /// Adds some existing keys to an index that is being built.
     pub fn scan_for_indexes(&mut self, budget: usize) {
         self.facts.indexes.scan_some(&self.keyspace, budget);
@@ -13,6 +25,7 @@ impl Engine {
     pub fn tidy_indexes(&mut self, budget: usize) -> bool {
         let indexes = &mut self.facts.indexes;
         indexes.catch_up(&mut self.keyspace);
+        indexes.forgive(self.facts.replication.is_replica);
         let has_work = indexes.has_work();
         if has_work {
             indexes.tidy(budget);

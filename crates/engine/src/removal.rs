@@ -5,7 +5,7 @@
 use crate::Engine;
 use cluster::RoutingMap;
 use commands::{write_command, Removal};
-use keyspace::{Demand, Evicted, Gone, Progress, Victims};
+use keyspace::{Beside, Demand, Evicted, Gone, Progress, Victims};
 use replication::sync::Changed;
 use slot::{Slot, SlotSet};
 
@@ -36,16 +36,18 @@ impl Engine {
         })
     }
 
-    /// Evicts keys of slots that are not locked. The call belongs between [`Engine::before_removals`] and [`Engine::after_removals`].
+    /// Evicts keys of slots that are not locked, with their documents. The work in indexes counts for the steps of the demand, unless
+    /// it `is_urgent`. The call belongs between [`Engine::before_removals`] and [`Engine::after_removals`].
     pub fn evict(
         &mut self,
         victims: Victims,
         now_ms: u64,
         demand: Demand,
+        is_urgent: bool,
         is_locked: impl Fn(Slot) -> bool,
     ) -> Evicted {
         let Engine { keyspace, log, facts, config, .. } = self;
-        let removal = Removal::Evicted.command(config);
+        let (removal, cores) = (Removal::Evicted.command(config), keyspace.setup().cores);
         let evicted = keyspace.evict(
             victims,
             now_ms,
@@ -56,6 +58,8 @@ impl Engine {
                     write_command(bytes, [removal, key]);
                     1
                 });
+                let beside = if db == 0 { facts.indexes.evict(key, cores) } else { Beside::default() };
+                Beside { steps: if is_urgent { 0 } else { beside.steps }, ..beside }
             },
         );
         facts.totals.evicted += evicted.keys;

@@ -68,6 +68,21 @@ pub struct Demand {
     pub bar: u64,
 }
 
+/// What the eviction of a key frees and costs outside of the keyspace, as in indexes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Beside {
+    /// The bytes that are freed.
+    pub bytes: i64,
+    /// The work, in the steps of a [`Demand`].
+    pub steps: usize,
+}
+
+impl From<()> for Beside {
+    fn from((): ()) -> Beside {
+        Beside::default()
+    }
+}
+
 /// What [`Keyspace::evict`] has done.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Evicted {
@@ -141,21 +156,21 @@ impl Keyspace {
 
     /// Removes keys until the bytes of the demand are free, and a little more. Ends earlier when its steps are used up,
     /// when a sample is empty, or when the best victims are below its bar. Only slots that `home` accepts are visited. `f` is
-    /// told of each key before it goes.
-    pub fn evict(
+    /// told of each key before it goes, and may return what goes with it.
+    pub fn evict<B: Into<Beside>>(
         &mut self,
         victims: Victims,
         now_ms: u64,
         demand: Demand,
         home: impl Fn(Slot) -> bool,
-        mut f: impl FnMut(u16, &[u8]),
+        mut f: impl FnMut(u16, &[u8]) -> B,
     ) -> Evicted {
         let mut evicted = Evicted::default();
         let used = self.used_memory();
         let has_all = self.slices().count_ones() == u32::from(self.setup().cores);
         let spare = if has_all { SPARE } else { (used / SPARE_PART).clamp(0, SPARE) };
-        let mut sample = std::mem::take(&mut self.eviction_sample);
-        while used - self.used_memory() < demand.bytes && evicted.steps < demand.steps {
+        let (mut sample, mut beside) = (std::mem::take(&mut self.eviction_sample), 0);
+        while used - self.used_memory() + beside < demand.bytes && evicted.steps < demand.steps {
             let drawn = sample.draw(self, victims, now_ms, &home, true);
             evicted.steps += drawn.steps;
             evicted.are_rare = drawn.are_rare;
@@ -166,10 +181,11 @@ impl Keyspace {
             evicted.merit = Some(best);
             let bar = victims.bar(best, now_ms).max(demand.bar);
             for Candidate { merit, db, record } in sample.candidates.drain(..) {
-                if merit < bar || used - self.used_memory() >= demand.bytes + spare {
+                if merit < bar || used - self.used_memory() + beside >= demand.bytes + spare {
                     break;
                 }
-                f(db, record.key());
+                let Beside { bytes, steps } = f(db, record.key()).into();
+                (beside, evicted.steps) = (beside + bytes, evicted.steps + steps);
                 self.note(Noted::Evicted, db, record.key());
                 let place = self.locate(record.key());
                 self.adaptive.iter_mut().for_each(|adaptive| adaptive.note_evicted(db, place, record));

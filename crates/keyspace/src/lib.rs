@@ -47,7 +47,7 @@ pub use chunk::has_room;
 pub use cursor::Cursor;
 pub use edit::{Edit, Stored, WrongType};
 pub use entry::Entry;
-pub use evict::{Demand, Evicted, Victims, Worth};
+pub use evict::{Beside, Demand, Evicted, Victims, Worth};
 pub use expire::{ExpiryPlace, Gone};
 pub use keyspace::{
     follow_swap, Chunk, ExpiredKey, FreeChain, Keyspace, Mark, MemoryUse, Moves, Setup, Stats, Touched,

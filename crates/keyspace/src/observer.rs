@@ -38,11 +38,16 @@ impl Observer {
         !self.prefixes.is_empty() && db == 0
     }
 
+    fn has_prefix_of(&self, key: &[u8]) -> bool {
+        let before = self.prefixes.partition_point(|prefix| prefix.as_slice() <= key);
+        before.checked_sub(1).is_some_and(|at| key.starts_with(&self.prefixes[at]))
+    }
+
     #[inline(never)]
     pub fn note_key(&mut self, slot: Slot, key: &[u8]) {
-        let before = self.prefixes.partition_point(|prefix| prefix.as_slice() <= key);
-        let is_observed = before.checked_sub(1).is_some_and(|at| key.starts_with(&self.prefixes[at]));
-        if is_observed && !matches!(self.changes.last(), Some(Change::Key(_, last)) if **last == *key) {
+        if self.has_prefix_of(key)
+            && !matches!(self.changes.last(), Some(Change::Key(_, last)) if **last == *key)
+        {
             self.changes.push(Change::Key(slot, key.into()));
         }
     }
@@ -78,6 +83,11 @@ impl Keyspace {
         prefixes.sort();
         prefixes.dedup_by(|later, earlier| later.starts_with(earlier));
         self.observer.prefixes = prefixes;
+    }
+
+    /// Returns whether the changes of this key are listed.
+    pub fn observes(&self, db: u16, key: &[u8]) -> bool {
+        self.observer.is_on(db) && self.observer.has_prefix_of(key)
     }
 
     /// Returns whether [`Keyspace::take_changes`] has any.

@@ -13,6 +13,7 @@ mod eviction;
 mod field_expiries;
 mod held;
 mod hold;
+mod indexes;
 mod listeners;
 mod loading;
 mod moves;

@@ -239,6 +239,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         passing: Arc::default(),
         scripts: Default::default(),
         audience: Arc::default(),
+        index_status: Arc::default(),
         definitions: Default::default(),
         cursors: Default::default(),
         functions: Default::default(),

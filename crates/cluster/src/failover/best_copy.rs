@@ -76,6 +76,8 @@ pub(crate) struct DataCopy {
     pub is_cut_off: bool,
     /// Whether the node has `cluster-replica-no-failover`. The flag in its headers is also set while it stops.
     pub never_stands: bool,
+    /// Whether the node is a replica that has not finished building its indexes.
+    pub lacks_indexes: bool,
 }
 
 /// Compares the data of two nodes of a shard (rules 1 to 3).
@@ -107,10 +109,11 @@ pub(crate) fn is_fit(replica: &Node) -> bool {
 }
 
 /// Returns the best successor of a primary that hands over. That primary waits until its successor has all writes, so all replicas
-/// that follow it are equally good, and health comes before their offsets.
+/// that follow it are equally good, and health comes before their offsets. So do whole indexes, for which it does not wait.
 pub(crate) fn best_for_hand_over<'a>(replicas: impl Iterator<Item = (NodeKey, &'a Node)>) -> Option<NodeKey> {
+    let fitness = |node: &Node| (is_fit(node), is_fit(node) && !node.copy.lacks_indexes);
     replicas
-        .max_by(|(_, one), (_, other)| is_fit(one).cmp(&is_fit(other)).then(precedence(one, other)))
+        .max_by(|(_, one), (_, other)| fitness(one).cmp(&fitness(other)).then(precedence(one, other)))
         .map(|(key, _)| key)
 }
 

@@ -25,12 +25,21 @@ pub(crate) struct CopyMessage {
 
 impl CopyMessage {
     pub fn encode(&self) -> Vec<u8> {
-        let DataCopy { history, offset, is_unlinked, is_sick, is_recent, is_cut_off, never_stands } =
-            self.copy;
+        let DataCopy {
+            history,
+            offset,
+            is_unlinked,
+            is_sick,
+            is_recent,
+            is_cut_off,
+            never_stands,
+            lacks_indexes,
+        } = self.copy;
         let signs = [(is_unlinked, 'u'), (is_sick, 's'), (is_recent, 'r')];
         let mut signs = String::from_iter(signs.map(|(is_set, sign)| if is_set { sign } else { '-' }));
         signs.extend(is_cut_off.then_some('c'));
         signs.extend(never_stands.then_some('n'));
+        signs.extend(lacks_indexes.then_some('i'));
         let history = history.map_or("-".to_owned(), |history| history.to_string());
         let due = self.due.map_or("-".to_owned(), |due| due.to_string());
         format!("{VERSION} {signs} {history} {offset} {due}").into_bytes()
@@ -47,6 +56,7 @@ impl CopyMessage {
             is_recent: signs.contains('r'),
             is_cut_off: signs.contains('c'),
             never_stands: signs.contains('n'),
+            lacks_indexes: signs.contains('i'),
         };
         Some(CopyMessage { copy, due: if due == "-" { None } else { Some(due.parse().ok()?) } })
     }
@@ -72,6 +82,7 @@ mod tests {
         let read = Vec::from_iter(lines.iter().map(|line| CopyMessage::decode(line).unwrap()));
         assert_eq!(Vec::from_iter(read.iter().map(CopyMessage::encode)), lines);
         assert_eq!((read[0].copy.offset, read[0].due, read[1].copy.is_sick), (900, Some(850), true));
+        assert_eq!([4, 5].map(|at| read[at].copy.lacks_indexes), [false, true]);
         assert_eq!(CopyMessage::decode(b"2 --- - 0 -"), None);
     }
 }

@@ -39,6 +39,8 @@ pub struct Replication {
     pub position: Option<Position>,
     /// Whether the disk keeps this node from taking writes, or would if it were a primary.
     pub is_sick: bool,
+    /// Whether an index is being built, so that queries would wait or be slow.
+    pub lacks_indexes: bool,
 }
 
 /// A place in a replication stream.
@@ -148,6 +150,7 @@ impl Cluster {
             offset: own.map_or(0, |(_, position)| position.offset),
             is_unlinked: self.is_replica() && !is_linked,
             is_sick,
+            lacks_indexes: self.is_replica() && self.replication.lacks_indexes,
             never_stands: self.settings.no_failover,
             ..self.me().copy
         };

@@ -284,6 +284,18 @@ fn health_decides_between_equal_copies() {
 }
 
 #[test]
+fn a_hand_over_prefers_a_replica_with_its_indexes_and_waits_for_none() {
+    for (lacking, successors) in [(&[3][..], &[6][..]), (&[6], &[3]), (&[3, 6], &[3, 6])] {
+        let mut world = world(2);
+        lacking.iter().for_each(|&index| world.members[index].data.lacks_indexes = true);
+        world.run_for(100);
+        [3, 6].into_iter().for_each(|index| world.stream(index));
+        assert!(world.with_node(0, |cluster, now| cluster.hand_over(now)));
+        world.run_until(2000, "it takes over", |world| successors.iter().any(|&index| world.leads(index)));
+    }
+}
+
+#[test]
 fn a_replica_that_has_just_lost_a_voter_keeps_no_vote_from_its_sibling() {
     for (apart, sibling) in [(3, 6), (6, 3)] {
         let mut world = world(2);

@@ -48,6 +48,7 @@ pub struct Data {
     history: (HistoryId, Option<HistoryId>),
     /// Whether the disk is reported as sick.
     pub is_sick: bool,
+    pub lacks_indexes: bool,
     /// Whether the member may not run CLUSTER FAILOVER on others.
     pub is_refused: bool,
     /// Whether the link to the primary is up, and brings nothing.
@@ -106,6 +107,7 @@ impl Data {
             primary: self.follows_id,
             position: (*id != HistoryId::UNCOUNTED).then_some(Position { id: *id, parent: *parent, offset }),
             is_sick: *is_sick,
+            lacks_indexes: self.lacks_indexes,
         }
     }
 

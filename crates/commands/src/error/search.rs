@@ -34,6 +34,11 @@ impl CommandError {
         fixed("ERR a node has at most 1024 indexes, and as many aliases of up to 1024 bytes")
     }
 
+    /// A query needs an index whose build is paused.
+    pub fn index_lacks_memory() -> CommandError {
+        fixed("OOM the index is incomplete, because it does not fit into 'maxmemory'. Raise the limit, delete keys, or drop the index")
+    }
+
     /// A command on indexes in another database than 0.
     pub fn index_outside_of_first_database() -> CommandError {
         fixed("Cannot create index on db != 0")

@@ -85,6 +85,8 @@ pub struct NodeFacts {
     pub audience: Arc<crate::state::subscribers::Audience>,
     /// The libraries of functions.
     pub functions: Arc<crate::state::functions::Functions>,
+    /// How far the indexes are built, and their memory.
+    pub index_status: Arc<crate::state::search::IndexStatus>,
     /// The definitions of indexes.
     pub definitions: Arc<crate::state::search::Definitions>,
     /// The cursors of FT.AGGREGATE.

@@ -22,7 +22,7 @@ pub(crate) use cursors::Cursor;
 pub use cursors::Cursors;
 pub use definitions::{Catalog, Defined, Definitions};
 pub use held::Held;
-pub use indexes::{Indexes, LentIndexes};
+pub use indexes::{IndexStatus, Indexes, LentIndexes, Room, Usage};
 pub use job::{Answer, Job, Step};
 pub(crate) use query::Reading;
 pub use query::{Ask, Cancel, Next, Query, Task, Told, Wave};

@@ -4,7 +4,7 @@ use super::{Caller, KeysAre, Request, Shut};
 use crate::shown::has_data;
 use crate::Engine;
 use commands::facts::{DiskFault, FailoverState};
-use commands::table::{Flags, Trait};
+use commands::table::{Categories, Flags, Trait};
 use commands::{Command, CommandError, Run, Session};
 use replication::sync::Stage;
 use resp::{Args, Protocol};
@@ -145,6 +145,18 @@ pub enum BusLoad {
     FarBehind,
 }
 
+/// Which writes wait until indexes have done their work.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum IndexGate {
+    /// None.
+    #[default]
+    Open,
+    /// Those that may bring documents, because too many vectors wait to be linked.
+    Documents,
+    /// All that need memory, because too much of it waits to be freed.
+    Memory,
+}
+
 /// The state of the gates that are the same for all clients, each true where it is shut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Gates {
@@ -174,6 +186,8 @@ pub struct Gates {
     pub slots_held: bool,
     /// Sync commit.
     pub sync: SyncGate,
+    /// The background work of indexes.
+    pub indexes: IndexGate,
     /// The plain port.
     pub plain: PlainGate,
     /// The cluster bus.
@@ -198,6 +212,7 @@ impl Gates {
         writes_held: false,
         slots_held: false,
         sync: SyncGate::Open,
+        indexes: IndexGate::Open,
         plain: PlainGate::Open,
         bus: BusLoad::KeepsUp,
         pause: Pause { until_ms: 0, writes_only: false },
@@ -208,9 +223,13 @@ impl Gates {
         self.writes_held || self.pause.until_ms != 0
     }
 
-    /// Whether commands wait for the node's disk, its replicas, its bus or a hand-over.
+    /// Whether commands wait for the node's disk, its replicas, its bus, its indexes or a hand-over.
     pub fn wait_for_node(&self) -> bool {
-        self.writes_held || self.slots_held || self.sync.lets_wait() || self.bus != BusLoad::KeepsUp
+        self.writes_held
+            || self.slots_held
+            || self.sync.lets_wait()
+            || self.bus != BusLoad::KeepsUp
+            || self.indexes != IndexGate::Open
     }
 }
 
@@ -297,6 +316,9 @@ impl Engine {
                 return Err(Shut::Paused)
             }
             Gate::Pause if gates.bus != BusLoad::KeepsUp && self.waits_for_bus(session, request) => {
+                return Err(Shut::Paused)
+            }
+            Gate::Pause if gates.indexes != IndexGate::Open && self.waits_for_indexes(session, request) => {
                 return Err(Shut::Paused)
             }
             Gate::InTransaction if flags.has(Flags::NO_MULTI) => CommandError::not_in_transaction(),
@@ -434,6 +456,24 @@ impl Engine {
             waits |= row.has(Trait::Publishes) || is_held_script && self.may_replicate(row, args);
         });
         waits
+    }
+
+    /// Whether a command waits while indexes are behind. A transaction does so as a whole.
+    #[cold]
+    fn waits_for_indexes(&self, session: &Session, request: &Request<'_>) -> bool {
+        const OF_DOCUMENTS: Categories = Categories::HASH.or(Categories::JSON).or(Categories::KEYSPACE);
+        let mut waits = false;
+        request.for_each_command(session, |db, row, args| {
+            let is_script = matches!(row.run, Run::Script(_)) && self.may_replicate(row, args);
+            if !is_script && !row.flags.has(Flags::DENYOOM) {
+                return;
+            }
+            waits |= self.gates.indexes == IndexGate::Memory;
+            if is_script || matches!(row.run, Run::Keys(_)) && row.categories.has(OF_DOCUMENTS) {
+                let _ = row.for_each_key(args, |at| waits |= self.keyspace.observes(db, args.get(at)));
+            }
+        });
+        waits && !matches!(request.caller, Caller::Queue)
     }
 
     /// Whether a command waits while writes are held back. Scripts may write, unless they declare that they do not.

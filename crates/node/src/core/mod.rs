@@ -24,7 +24,7 @@
 //! | | `parking.rs` | slices that move when cores park and wake (R15) |
 //! | `replication` | `roles.rs`, `write_pause.rs`, `promotion.rs`, `errand.rs`, `short_errand.rs`, `loading.rs`, `hand_over.rs`, `own_keys.rs` | what replication asks for |
 //! | | `lost_slots.rs` | keys of slots that another node has taken over |
-//! | `memory` | `background.rs`, `missed.rs`, `evict.rs`, `waste.rs`, `client_memory.rs` | expiry, eviction, defragmentation, timeouts |
+//! | `memory` | `background.rs`, `missed.rs`, `evict.rs`, `waste.rs`, `indexes.rs`, `client_memory.rs` | expiry, eviction, defragmentation, timeouts |
 //!
 //! 1. Nothing leaves the core but by the `poll_*` methods, and those give nothing before `seal`.
 //! 2. After a lock is released, everybody it made ready runs before any other command of this core.
@@ -44,7 +44,7 @@ mod wait;
 
 use self::clients::{back_pressure, hearing, input, inquiry, listing};
 use self::cross_core::{divide, order};
-use self::memory::{background, client_memory, evict, waste};
+use self::memory::{background, client_memory, evict, indexes, waste};
 use self::replication::{errand, loading, roles};
 use crate::blocked::Blocked;
 use crate::busy::Busy;
@@ -169,6 +169,7 @@ pub struct Core {
     system_is_short: bool,
     eviction: evict::Eviction,
     waste: waste::Waste,
+    unfreed: indexes::Unfreed,
     clients: client_memory::ClientLimit,
     /// [`Core::is_calm`], as found before the commands that run now.
     calm: bool,
@@ -189,6 +190,7 @@ impl Core {
         let persistence =
             PersistenceFacts { save_failed: setup.node.starts_unable_to_save, ..Default::default() };
         let facts = CoreFacts {
+            indexes: commands::indexing::Indexes::new(Arc::clone(&setup.node.index_status), setup.node.scale),
             node: setup.node,
             active_expire: true,
             totals: Totals { by_command: vec![Default::default(); table().len()], ..Totals::default() },
@@ -262,6 +264,7 @@ impl Core {
             system_is_short: false,
             eviction: evict::Eviction::default(),
             waste: waste::Waste::default(),
+            unfreed: indexes::Unfreed::default(),
             clients: client_memory::ClientLimit::default(),
             calm: false,
             roles: roles::Roles::default(),
@@ -366,6 +369,9 @@ impl Core {
         self.look_at_memory();
         self.look_at_clients();
         self.look_at_log();
+        if self.look_at_indexes() {
+            self.run_ready();
+        }
         self.look_at_held();
         if self.plain.awaits_listeners() {
             self.look_for_listeners();

@@ -15,8 +15,10 @@ impl Core {
             self.searches.cancel(|conn| self.connections.get(&conn).is_some_and(|it| it.lingers));
         }
         let was_closed = self.locks.is_closed();
+        let mut has_woken = self.look_at_indexes();
         let has_more = self.step_in_indexes();
-        if !self.act_for_searches() && (!was_closed || self.locks.is_closed()) {
+        has_woken |= self.look_at_indexes();
+        if !self.act_for_searches() && !has_woken && (!was_closed || self.locks.is_closed()) {
             return has_more;
         }
         self.run_ready();

@@ -141,14 +141,12 @@ impl Jobs {
         engine.facts().indexes.has_work()
     }
 
-    /// Does the short jobs and a step of a long one, or else a step of a scan. All slots of the core have to be here.
+    /// Does a step of a scan, the short jobs and a step of a long one. All slots of the core have to be here.
     fn step_with_slots(&mut self, engine: &mut Engine) {
         let budget = engine.facts().node.scale.of(STEP);
         if engine.facts().indexes.is_scanning() {
             self.building += budget;
-        }
-        if self.queue.is_empty() {
-            return engine.scan_for_indexes(budget);
+            engine.scan_for_indexes(budget);
         }
         for _ in 0..JOBS {
             let next = self.queue.iter().position(|queued| !self.keys_wait || queued.job.keeps_keys());

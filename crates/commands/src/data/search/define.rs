@@ -11,7 +11,7 @@ use super::{ask, denial, index_of, permit, Outcome};
 use crate::error::CommandError;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
-use crate::state::search::{has_all_slots, Catalog, Defined, Query, Step, Task, Told};
+use crate::state::search::{has_all_slots, Catalog, Defined, Query, Room, Step, Task, Told};
 use cluster::{ClusterState, RoutingMap};
 use resp::{Args, Reply};
 use search::Definition;
@@ -254,6 +254,8 @@ fn drop_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
     let deletes = args.len() == 3 && has_all_slots(visit.facts.routing.as_deref());
     if let (Some(Ok(query)), true) = (&mut gathered.query, deletes) {
         let Visit { facts, keyspace, effects, now, .. } = visit;
+        // The definition is gone, so the keys have to go, too. The index is freed right afterwards.
+        facts.indexes.set_room(Room::default(), false);
         let deleted = &mut |key: &[u8]| {
             effects.dirty += 1;
             effects.log(&[b"UNLINK", key]);

@@ -26,6 +26,8 @@ pub enum Verdict {
     Stopping,
     /// The node loads its own files, or the data of its primary.
     Loading,
+    /// The node has loaded its data, and queries still wait for the indexes.
+    Indexing,
     /// The node could not write to its directory at the start, and still refuses writes.
     Unwritable,
     /// Clients get `-BUSY`.
@@ -99,6 +101,7 @@ impl Verdict {
             }
             (_, Some(trouble)) if trouble.blocks() => Verdict::Disk(trouble),
             _ if !of_role.is_ready() => of_role,
+            _ if facts.node.index_status.is_restoring() => Verdict::Indexing,
             _ if cannot_relay => Verdict::CannotRelay,
             _ => trouble.map_or(of_role, Verdict::Disk),
         }
@@ -126,6 +129,7 @@ impl Verdict {
             Verdict::Witness => ("witness", "the node is a witness"),
             Verdict::Stopping => ("stopping", "the node is shutting down"),
             Verdict::Loading => ("loading", "the node is loading its data"),
+            Verdict::Indexing => ("indexing", "the node is indexing the data that it has loaded"),
             Verdict::Unwritable => ("unwritable", "the node cannot write to its directory"),
             Verdict::Busy => ("busy", "a script keeps the node busy"),
             Verdict::ClusterDown => ("cluster_down", "the cluster is down, or has not formed yet"),

@@ -14,6 +14,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub struct Defined {
     /// A number that no other index of this process has had.
     pub id: u64,
+    /// The id that the index had before it gained fields, or its own.
+    pub origin: u64,
     /// What FT.CREATE and FT.ALTER have said.
     pub definition: Arc<Definition>,
     /// A number that is equal on nodes with this definition.
@@ -57,9 +59,14 @@ impl Catalog {
             self.last_id += 1;
             let name = definition.name().to_vec();
             let mut command = Vec::new();
-            resp::write_command(&mut command, definition.arguments());
+            resp::write_command(&mut command, definition.compared_arguments());
             let (id, fingerprint) = (self.last_id, xxhash_rust::xxh3::xxh3_64(&command));
-            self.indexes.insert(name, Defined { id, definition: Arc::new(definition), fingerprint, scans });
+            let origin = self
+                .named(&name)
+                .filter(|old| definition.extends(&old.definition))
+                .map_or(id, |old| old.origin);
+            self.indexes
+                .insert(name, Defined { id, origin, definition: Arc::new(definition), fingerprint, scans });
         }
     }
 

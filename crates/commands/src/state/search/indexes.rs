@@ -1,37 +1,40 @@
 //! The indexes of one core: for each definition, one for each slice that the core holds.
 //!
 //! ```text
-//!     a new definition, or Change::All --> an empty index --the scan, in steps--> whole --Change::Key, Change::Slot--> whole
+//!     a new definition, or Change::All --> an empty index --its build, in steps--> whole --Change::Key, Change::Slot--> whole
 //! ```
 //!
-//! 1. Changes are indexed at the end of a turn, and before each step of a query. So a client finds what it has written.
-//! 2. Changes are indexed during the scan, too. A query waits for the end of the scan.
+//! 1. Changes are indexed at the end of a turn, and before each step of a query. So a client finds what it has written. Of a burst of
+//!    removals, most documents are only hidden then. Steps remove them, and do all work in graphs.
+//! 2. Changes are indexed during a build, too (`indexes/local.rs`). Builds wait for the end of a load, and for memory (`indexes/room.rs`).
 //! 3. A scan and a query look at keys, so none of the core's slots may be lent during their steps.
 //! 4. Indexes move with their slice. A core that borrows all keys of another one borrows its indexes, too.
+//! 5. Scans go before links, because queries wait only for scans. No writer waits for links that have to wait themselves.
 
+mod local;
+mod room;
+mod status;
+
+pub use room::{Room, Usage};
+pub use status::IndexStatus;
+
+use super::query::{Ask, Task};
 use super::scope::Sight;
-use super::Catalog;
-use keyspace::{Change, Cursor, Entry, Keyspace, ValueRef};
+use super::{Catalog, Defined};
+use crate::error::CommandError;
+use crate::state::facts::Scale;
+use keyspace::{Beside, Change, Entry, Keyspace, ValueRef};
+use local::Local;
 use search::{Content, Documents, Index};
-use slot::{home_of, ones, Slot, SlotSet, SLOTS, SLOTS_IN_A_ROW};
+use slot::{home_of, ones, Slot, SlotSet};
+use status::Report;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Keys that the scan lists at once.
-const SCANNED: usize = 16;
 /// Pieces of a dropped index that a turn frees.
 const FREE_STEPS: usize = 512;
 /// An index with fewer bytes is freed at once. A flush drops one for each slice, and a turn frees only one in steps.
 const SMALL: usize = 32 << 10;
-
-/// An index, and how far it is built.
-pub(super) struct Local {
-    pub id: u64,
-    pub index: Index,
-    /// How often it has begun anew.
-    pub generation: u64,
-    /// Where the scan goes on, unless it has ended.
-    pub scan: Option<Cursor>,
-}
 
 /// The indexes of one slice.
 #[derive(Default)]
@@ -56,10 +59,16 @@ pub struct LentIndexes {
 pub struct Indexes {
     /// By the number of the slice.
     slices: Vec<OfSlice>,
-    /// The slices that have indexes here; those with one that is being scanned; and those with one that has other work.
+    /// The slices that have indexes here; those with a scan; and those with a scan that can go on, or is stalled.
     indexed: u64,
+    unscanned: u64,
     scanning: u64,
+    stalled: u64,
+    /// The slices with something to free; with vectors to link; with so many that writers wait; and with an index that is built again.
     untidy: u64,
+    unlinked: u64,
+    behind: u64,
+    rebuilding: u64,
     /// The slice that was tidied last.
     tidied: u8,
     borrowed: u64,
@@ -67,6 +76,10 @@ pub struct Indexes {
     dropped: Vec<Index>,
     /// The bytes of this core's own indexes, also while they are lent, without what is about to be freed.
     memory: usize,
+    room: Room,
+    is_loading: bool,
+    status: Arc<IndexStatus>,
+    scale: Scale,
 }
 
 impl std::fmt::Debug for Indexes {
@@ -76,6 +89,11 @@ impl std::fmt::Debug for Indexes {
 }
 
 impl Indexes {
+    /// Returns the indexes of a new core, which reports to the status of its node.
+    pub fn new(status: Arc<IndexStatus>, scale: Scale) -> Indexes {
+        Indexes { status, scale, ..Indexes::default() }
+    }
+
     /// Returns the bytes that count for `maxmemory`.
     #[inline]
     pub fn memory(&self) -> usize {
@@ -90,20 +108,50 @@ impl Indexes {
 
     /// Returns whether an index has work that other cores could share by taking slices.
     pub fn is_building(&self) -> bool {
-        self.scanning | self.untidy != 0
+        self.is_scanning() || self.untidy | self.linking() != 0
     }
 
-    /// Returns whether the keys are being scanned for an index.
+    /// Returns whether [`Indexes::scan_some`] has something to do.
     pub fn is_scanning(&self) -> bool {
-        self.scanning != 0
+        self.scanning != 0 && !self.is_loading
     }
 
     /// Returns whether [`Indexes::tidy`] has something to do.
     pub fn has_work(&self) -> bool {
-        !self.dropped.is_empty() || self.untidy != 0
+        !self.dropped.is_empty() || self.untidy | self.linking() != 0
     }
 
-    /// Makes the indexes and drops those that the catalog says, and has the keyspace observe their keys.
+    /// Returns the slices whose vectors may be linked at present (rule 5).
+    fn linking(&self) -> u64 {
+        match () {
+            () if self.unlinked == 0 || self.is_loading || self.scanning != 0 => 0,
+            () if self.room.allows_links(false) => self.unlinked,
+            () if self.room.allows_links(true) => self.unlinked & self.rebuilding,
+            () => 0,
+        }
+    }
+
+    /// Sets what builds may take from here on, and whether the node is loading keys. An index that has to be built during a load
+    /// keeps the node from being ready.
+    #[inline]
+    pub fn set_room(&mut self, room: Room, is_loading: bool) {
+        let concerned = if is_loading && !self.is_loading { self.unscanned } else { self.stalled };
+        (self.room, self.is_loading) = (room, is_loading);
+        for slice in ones(concerned) {
+            for Local { scan, is_rebuild, .. } in &mut self.slices[usize::from(slice)].all {
+                let (Some(scan), allowance) = (scan, room.for_scan(*is_rebuild)) else { continue };
+                scan.is_stalled &= allowance.bytes <= 0 && allowance.is_final == scan.lacks_memory;
+            }
+            self.review(slice);
+        }
+    }
+
+    /// Has queries fail in this turn instead of waiting for eviction, which cannot run beside them.
+    pub(super) fn expect_no_eviction(&mut self) {
+        self.room.make_final();
+    }
+
+    /// Makes, extends and drops the indexes as the catalog says, and has the keyspace observe their keys.
     pub fn follow(&mut self, catalog: &Catalog, keyspace: &mut Keyspace) {
         // What has changed before concerns only the old ones.
         self.catch_up(keyspace);
@@ -112,17 +160,15 @@ impl Indexes {
         let here = self.borrowed | if self.is_lent { 0 } else { keyspace.slices() };
         for slice in ones(if defined.is_empty() { self.indexed } else { here }) {
             let all = &mut self.of_slice(slice).all;
-            let is_gone =
-                |local: &mut Local| defined.binary_search_by_key(&local.id, |defined| defined.id).is_err();
-            let gone: Vec<Local> = all.extract_if(.., is_gone).collect();
-            // New indexes have the highest ids.
-            all.extend(defined[all.len()..].iter().map(|defined| Local {
-                id: defined.id,
-                index: Index::new(Arc::clone(&defined.definition), keyspace.setup().hash_seed),
-                generation: 0,
-                scan: defined.scans.then_some(Cursor::START),
-            }));
-            self.dropped.extend(gone.into_iter().map(|local| local.index).filter(is_large));
+            if !all.iter().map(|local| local.id).eq(defined.iter().map(|defined| defined.id)) {
+                let mut old: BTreeMap<u64, Local> =
+                    all.drain(..).map(|local| (local.origin, local)).collect();
+                all.extend(defined.iter().map(|defined| match old.remove(&defined.origin) {
+                    Some(local) => local.follow(defined),
+                    None => Local::new(defined, keyspace.setup().hash_seed),
+                }));
+                self.dropped.extend(old.into_values().map(|local| local.index).filter(is_large));
+            }
             self.review(slice);
         }
         keyspace.observe(defined.iter().flat_map(|defined| defined.definition.prefixes()).cloned().collect());
@@ -134,6 +180,7 @@ impl Indexes {
             return;
         }
         let (changes, setup, mut changed) = (keyspace.take_changes(), keyspace.setup(), 0);
+        let mut for_removals = self.scale.of(search::STEP);
         for change in &changes {
             let concerned = match *change {
                 Change::Key(slot, _) | Change::Slot(slot) => self.indexed & 1 << home_of(slot, setup.cores),
@@ -142,44 +189,117 @@ impl Indexes {
             changed |= concerned;
             for slice in ones(concerned) {
                 for local in &mut self.slices[usize::from(slice)].all {
-                    local.apply(change, keyspace, &mut self.dropped);
+                    match change {
+                        Change::Key(slot, key) => {
+                            let work = local.apply(*slot, key, keyspace, for_removals == 0);
+                            for_removals = for_removals.saturating_sub(work);
+                        }
+                        Change::Slot(slot) => local.index.remove_slot(*slot),
+                        Change::All => {
+                            self.dropped.extend(Some(local.restart(setup.hash_seed)).filter(is_large))
+                        }
+                    }
                 }
             }
         }
         ones(changed).for_each(|slice| self.review(slice));
     }
 
+    /// Removes the documents of a key that is being evicted, on a node with so many cores. Returns what that frees and takes.
+    #[inline]
+    pub fn evict(&mut self, key: &[u8], cores: u8) -> Beside {
+        if self.indexed == 0 {
+            return Beside::default();
+        }
+        let slice = home_of(slot::slot_of(key), cores);
+        let Some(OfSlice { all, .. }) = self.slices.get_mut(usize::from(slice)) else {
+            return Beside::default();
+        };
+        let covering = all.iter_mut().filter(|local| local.index.definition().covers(key));
+        let (steps, before) = (covering.map(|local| local.index.remove(key)).sum(), self.memory);
+        if steps > 0 {
+            self.review(slice);
+        }
+        Beside { bytes: before as i64 - self.memory as i64, steps }
+    }
+
     /// Goes on with the scans of one definition, for about this budget (rule 3).
-    pub fn scan_some(&mut self, keyspace: &Keyspace, budget: usize) {
+    pub fn scan_some(&mut self, keyspace: &Keyspace, mut budget: usize) {
         let locals = ones(self.scanning).next().map_or(&[][..], |slice| &self.slices[usize::from(slice)].all);
+        let scans = locals
+            .iter()
+            .filter_map(|local| Some((local.id, local.scan.as_ref().filter(|it| !it.is_stalled)?)));
         // A scan that has come far is the one for which a query waits least.
-        if let Some(id) = locals.iter().max_by_key(|local| local.scan).map(|local| local.id) {
-            self.scan_for(self.scanning, id, keyspace, budget);
+        if let Some((id, _)) = scans.max_by_key(|(_, scan)| (scan.is_restoring, scan.cursor)) {
+            ones(self.scanning).for_each(|slice| self.scan_slice(slice, id, keyspace, &mut budget));
         }
     }
 
-    /// Does the same for one index in some slices. Returns whether their scans have ended.
-    pub(super) fn scan_for(&mut self, slices: u64, id: u64, keyspace: &Keyspace, mut budget: usize) -> bool {
-        ones(slices & self.scanning).all(|slice| {
-            let local = self.of_slice(slice).all.iter_mut().find(|local| local.id == id);
-            let has_ended = local.is_none_or(|local| local.scan_some(slice, keyspace, &mut budget));
-            self.review(slice);
-            has_ended
-        })
+    /// Goes on with the scans in some slices for which an ask has to wait. Returns whether these have ended, and fails if they lack
+    /// memory.
+    pub(super) fn prepare(
+        &mut self,
+        slices: u64,
+        ask: &Ask,
+        keyspace: &Keyspace,
+        mut budget: usize,
+    ) -> Result<bool, CommandError> {
+        let needed = match &ask.task {
+            _ if slices & self.unscanned == 0 => return Ok(true),
+            Task::Figures => return Ok(true),
+            Task::Delete => 0,
+            Task::Statistics(request) | Task::Run(request, ..) => request.fields_needed(),
+        };
+        for slice in ones(slices & self.unscanned) {
+            let awaited = |indexes: &Indexes| {
+                let scan = indexes.get(slice, ask.index)?.scan.as_ref()?;
+                scan.whole_fields.is_none_or(|whole| whole < needed).then_some(scan.lacks_memory)
+            };
+            let has_tried = budget > 0;
+            if awaited(self).is_some() {
+                self.scan_slice(slice, ask.index, keyspace, &mut budget);
+            }
+            match awaited(self) {
+                Some(true) if has_tried => return Err(CommandError::index_lacks_memory()),
+                Some(_) => return Ok(false),
+                None => {}
+            }
+        }
+        Ok(true)
     }
 
-    /// Frees, compacts and links, for about this budget. The slices take turns.
+    fn scan_slice(&mut self, slice: u8, id: u64, keyspace: &Keyspace, budget: &mut usize) {
+        let local = self.slices[usize::from(slice)].all.iter_mut().find(|local| local.id == id);
+        if let Some(local) = local.filter(|_| *budget > 0) {
+            local.scan_some(slice, keyspace, budget, &mut self.room);
+            self.review(slice);
+        }
+    }
+
+    /// Has no writer wait for links that cannot be made at present (rule 5), or that a primary's stream has brought.
+    pub fn forgive(&mut self, is_replica: bool) {
+        for slice in ones(self.behind & if is_replica { u64::MAX } else { !self.linking() }) {
+            self.of_slice(slice).all.iter_mut().for_each(|local| local.index.forgive());
+            self.review(slice);
+        }
+    }
+
+    /// Frees and links, for about this budget. The slices take turns, and those for which writers wait go first.
     pub fn tidy(&mut self, budget: usize) {
         if self.dropped.last_mut().is_some_and(|index| index.dismantle(FREE_STEPS)) {
             self.dropped.pop();
         }
-        let later = self.untidy & (!1 << self.tidied);
-        let Some(slice) = ones(later).chain(ones(self.untidy)).next() else { return };
+        let linking = self.linking();
+        let due = if self.behind & linking != 0 { self.behind & linking } else { linking } | self.untidy;
+        let Some(slice) = ones(due & (!1 << self.tidied)).chain(ones(due)).next() else { return };
+        let links = linking >> slice & 1 == 1;
+        let work = if links { Index::step } else { Index::sweep };
+        let has_work = if links { Index::has_work } else { Index::has_garbage };
         let all = &mut self.of_slice(slice).all;
-        let working = all.iter().filter(|local| local.index.has_work()).count();
+        let working = all.iter().filter(|local| has_work(&local.index)).count();
         all.iter_mut()
-            .filter(|local| local.index.has_work())
-            .for_each(|local| local.index.step(budget.div_ceil(working)));
+            .filter(|local| has_work(&local.index))
+            .for_each(|local| work(&mut local.index, budget.div_ceil(working)));
         self.tidied = slice;
         self.review(slice);
     }
@@ -243,6 +363,8 @@ impl Indexes {
         let mut all = Vec::new();
         for slice in ones(slices & self.indexed) {
             all.push((slice, std::mem::take(&mut self.of_slice(slice).all)));
+            // Their status holds until another core has them.
+            self.indexed &= !(1 << slice);
             self.review(slice);
         }
         LentIndexes { slices, all }
@@ -255,83 +377,44 @@ impl Indexes {
         }
     }
 
-    /// Brings the sets of slices and the memory up to date, after the indexes of a slice have changed.
+    /// Brings the sets of slices, the memory and the status up to date, after the indexes of a slice have changed.
     fn review(&mut self, slice: u8) {
         let OfSlice { all, memory } = &mut self.slices[usize::from(slice)];
-        let note = |set: &mut u64, is_in: bool| *set = *set & !(1 << slice) | u64::from(is_in) << slice;
-        note(&mut self.indexed, !all.is_empty());
-        note(&mut self.scanning, all.iter().any(|local| local.scan.is_some()));
-        note(&mut self.untidy, all.iter().any(|local| local.index.has_work()));
+        let mut report = Report::default();
+        for local in all.iter_mut() {
+            if let Some(scan) = &mut local.scan {
+                scan.is_restoring |= self.is_loading;
+                local.is_rebuild |= self.is_loading;
+                report.is_restoring |= scan.is_restoring;
+            }
+            let to_be_freed = local.index.memory_to_be_freed();
+            report.is_unfinished |= local.review_build();
+            report.is_behind |= local.index.is_behind();
+            report.memory += local.index.memory().saturating_sub(to_be_freed);
+            report.to_be_freed += to_be_freed;
+        }
+        if !all.is_empty() || self.indexed >> slice & 1 == 1 {
+            self.status.set(slice, report);
+        }
+        let note = |set: &mut u64, holds: fn(&Local) -> bool| {
+            *set = *set & !(1 << slice) | u64::from(all.iter().any(holds)) << slice
+        };
+        note(&mut self.indexed, |_| true);
+        note(&mut self.unscanned, |local| local.scan.is_some());
+        note(&mut self.scanning, |local| local.scan.as_ref().is_some_and(|scan| !scan.is_stalled));
+        note(&mut self.stalled, |local| local.scan.as_ref().is_some_and(|scan| scan.is_stalled));
+        note(&mut self.untidy, |local| local.index.has_garbage());
+        note(&mut self.unlinked, |local| local.index.waiting() > 0);
+        note(&mut self.behind, |local| local.index.is_behind());
+        note(&mut self.rebuilding, |local| local.is_rebuild);
         if !self.is_lent && self.borrowed & 1 << slice == 0 {
-            self.memory -= *memory;
-            *memory = all
-                .iter()
-                .map(|local| local.index.memory().saturating_sub(local.index.memory_to_be_freed()))
-                .sum();
-            self.memory += *memory;
+            self.memory = self.memory - std::mem::replace(memory, report.memory) + report.memory;
         }
     }
 }
 
 fn is_large(index: &Index) -> bool {
     index.memory() >= SMALL
-}
-
-impl Local {
-    /// Returns which part of the slots the scan has seen, unless it has ended.
-    pub fn progress(&self) -> Option<f64> {
-        self.scan.map(|cursor| cursor.slot().map_or(0.0, |slot| f64::from(slot.get()) / SLOTS as f64))
-    }
-
-    fn apply(&mut self, change: &Change, keyspace: &Keyspace, dropped: &mut Vec<Index>) {
-        match change {
-            Change::Key(slot, key) if self.index.definition().covers(key) => {
-                update(&mut self.index, key, *slot, keyspace.find(0, keyspace.locate(key), key));
-            }
-            Change::Key(..) => {}
-            Change::Slot(slot) => self.index.remove_slot(*slot),
-            Change::All => {
-                let empty = Index::new(Arc::clone(self.index.definition()), keyspace.setup().hash_seed);
-                dropped.extend(Some(std::mem::replace(&mut self.index, empty)).filter(is_large));
-                (self.generation, self.scan) = (self.generation + 1, Some(Cursor::START));
-            }
-        }
-    }
-
-    /// Goes on with the scan of a slice's rows, and takes the work from the budget. Returns whether the scan has ended.
-    fn scan_some(&mut self, slice: u8, keyspace: &Keyspace, budget: &mut usize) -> bool {
-        for first in slot::rows_of(slice, keyspace.setup().cores) {
-            let row = first.get()..first.get() + SLOTS_IN_A_ROW as u16;
-            while let Some(cursor) =
-                self.scan.filter(|cursor| cursor.slot().is_some_and(|slot| slot.get() < row.end))
-            {
-                if *budget == 0 {
-                    return false;
-                }
-                let next = keyspace.scan(0, cursor, row.clone(), SCANNED, |entry| {
-                    let (key, mut work) = (entry.key(), 1);
-                    if self.index.definition().covers(key) {
-                        work += update(&mut self.index, key, slot::slot_of(key), Some(entry));
-                    }
-                    *budget = budget.saturating_sub(work);
-                });
-                self.scan = Some(next).filter(|next| *next != Cursor::START);
-            }
-        }
-        self.scan = None;
-        true
-    }
-}
-
-/// Gives an index a key as it is. Returns the work.
-fn update(index: &mut Index, key: &[u8], slot: Slot, entry: Option<Entry<'_>>) -> usize {
-    // No field has expired at the time 0. Queries see to that, by their own time.
-    let Some((entry, content)) = entry.and_then(|entry| Some((entry, content_of(entry, 0)?))) else {
-        index.remove(key);
-        return 1;
-    };
-    let of_field = if let Content::Hash(hash, _) = content { hash.next_expiry() } else { None };
-    index.update(key, slot, content, entry.expiry().into_iter().chain(of_field).min())
 }
 
 fn content_of(entry: Entry<'_>, now_ms: u64) -> Option<Content<'_>> {

@@ -149,14 +149,15 @@ impl Job {
     /// Does a step of about this budget.
     pub fn step(&mut self, step: &mut Step<'_>, budget: usize) {
         step.indexes.catch_up(step.keyspace);
-        let is_scanned = step.indexes.scan_for(self.left, self.ask.index, step.keyspace, budget);
+        match step.indexes.prepare(self.left, &self.ask, step.keyspace, budget) {
+            Ok(true) => {}
+            Ok(false) => return,
+            Err(error) => return self.fail(error),
+        }
         // All slices of a core have the same definitions.
         let Some(local) = step.indexes.get(self.left.trailing_zeros() as u8, self.ask.index) else {
             return self.end_with(Told::Gone);
         };
-        if !is_scanned && !matches!(self.ask.task, Task::Figures) {
-            return;
-        }
         self.follow_changes(local.generation, step.routing, step.keyspace.setup().cores);
         let worked = self.work_some(step, budget);
         if let Err(error) = self.sight.as_deref().map_or(Ok(()), Sight::check).and(worked) {
@@ -234,7 +235,7 @@ impl Job {
             let index = &local(slice).index;
             match (&mut self.work, &self.ask.task) {
                 (Work::Told(told), _) => {
-                    told.push(Told::Figures(Box::new(index.figures()), local(slice).progress()))
+                    told.push(Told::Figures(Box::new(local(slice).figures()), local(slice).progress()))
                 }
                 (Work::Counted(sum), Task::Statistics(request)) => {
                     budget = budget.saturating_sub(sum.count(request, index))

@@ -410,6 +410,7 @@ impl Query {
     pub(crate) fn run_at_once(&mut self, mut step: Step<'_>, passed_ms: &dyn Fn() -> u64) {
         let (mut next, began_ms) = (self.first(), step.now_ms);
         let now_ms = || began_ms + passed_ms();
+        step.indexes.expect_no_eviction();
         loop {
             next = match next {
                 Next::Step => self.step(step.passing, now_ms(), search::STEP),

@@ -17,6 +17,8 @@
 //! The allocator takes more than the keys need, because blocks of freed values stay between others. If the whole process is
 //! more than a tenth above the limit, keys make room for that, too.
 //!
+//! A key that goes takes its documents out of the indexes at once, and their bytes count as freed.
+//!
 //! What clients are told of evicted keys does not count while it waits to be sent: more keys would go for it, and so on. Nor does what
 //! waits for a slow disk or replica.
 //!
@@ -96,7 +98,7 @@ pub(super) struct Step<'a> {
 pub(super) struct Room {
     /// Whether commands that need memory have to be refused.
     pub is_full: bool,
-    /// How many bytes were freed, if the core has tried to evict keys.
+    /// How many bytes of keys were freed, if the core has tried to evict keys.
     pub freed: Option<i64>,
 }
 
@@ -217,6 +219,11 @@ impl Eviction {
         self.is_heard = is_heard;
     }
 
+    /// Has the other cores woken, so that they look at the node's memory.
+    pub fn wake_others(&mut self) {
+        self.needs_others = true;
+    }
+
     /// Returns [`Eviction::needs_others`], and clears it.
     pub fn poll_need_of_others(&mut self) -> bool {
         std::mem::take(&mut self.needs_others)
@@ -281,6 +288,7 @@ impl Eviction {
         }
         let (elsewhere, is_far) = (self.elsewhere, excess > limit / FAR_ABOVE);
         let (now_ms, before) = (engine.now().unix_ms(), engine.keyspace.used_memory());
+        let of_indexes = engine.facts().indexes.memory() as i64;
         let (merit, overrun) = (self.merit.map(|(merit, _)| merit), self.overrun(used, limit));
         if engine.may_free_removed() && overrun <= 0 {
             // Flushed keys make room as soon as the snapshot has written them.
@@ -309,7 +317,7 @@ impl Eviction {
         }
         let (wanted, bar) = match () {
             () if are_worse => (overrun.min(excess), 0),
-            () if is_shared => (share(excess, limit, before), bar),
+            () if is_shared => (share(excess, limit, before + of_indexes), bar),
             () => (excess, bar),
         };
         let bytes = match elsewhere.has_victims && overrun <= 0 {
@@ -328,9 +336,9 @@ impl Eviction {
         };
         engine.before_removals();
         let demand = Demand { bytes, steps: budget, bar };
-        let evicted = engine.evict(victims, now_ms, demand, |slot| locks.is_held(slot));
+        let evicted = engine.evict(victims, now_ms, demand, overrun > 0, |slot| locks.is_held(slot));
         let freed = before - engine.keyspace.used_memory();
-        let is_enough = freed >= wanted;
+        let is_enough = freed + of_indexes - engine.facts().indexes.memory() as i64 >= wanted;
         self.waits_for = (is_enough && wanted < excess).then_some(elsewhere.used);
         self.has_no_victims = evicted.found_none;
         self.merit = evicted.merit.map(|merit| (merit, before - freed)).or(self.merit);

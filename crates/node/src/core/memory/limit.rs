@@ -25,7 +25,7 @@ impl Core {
     }
 
     /// Returns how many bytes of the node count for `maxmemory`.
-    fn used_by_node(&self) -> i64 {
+    pub(super) fn used_by_node(&self) -> i64 {
         self.lasting_in_node() + self.facts().node.passing.counted()
     }
 

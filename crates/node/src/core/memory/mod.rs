@@ -3,6 +3,7 @@
 pub(crate) mod background;
 pub(crate) mod client_memory;
 pub(crate) mod evict;
+pub(crate) mod indexes;
 mod limit;
 pub(crate) mod missed;
 pub(crate) mod waste;

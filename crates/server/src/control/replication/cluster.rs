@@ -88,7 +88,9 @@ impl Replication {
     fn for_cluster(&self) -> cluster::Replication {
         let (up, offset) = (self.upstream.borrow(), self.log.offset());
         let is_sick = self.env.node.health.disk().is_sick;
-        let mut state = cluster::Replication { position: self.position(), is_sick, ..Default::default() };
+        let lacks_indexes = self.env.node.index_status.is_unfinished();
+        let mut state =
+            cluster::Replication { position: self.position(), is_sick, lacks_indexes, ..Default::default() };
         let Some(primary) = &up.primary else { return cluster::Replication { offset, ..state } };
         if let Some(offset) = up.standing.rank(offset, self.loading.has_whole_data()) {
             let facts = primary.facts(0);

@@ -8,6 +8,8 @@
 //! 3. When they rest, a query has exactly the keys that a scan finds.
 //! 4. A page is full and in order, and its documents match as they are shown, though they are loaded after they were ranked.
 //! 5. A cursor gives each lasting document exactly once, whatever happens between its reads.
+//! 6. An index that gains a field, or whose build has lacked memory, finds what a scan finds.
+//! 7. Vectors are found while their graph is behind, after many have gone at once, and by a node that is ready after a start.
 
 use super::connection::Connection;
 use super::{Fleet, SECOND_US};
@@ -129,7 +131,12 @@ impl Fleet {
             let export = self.begin_export(0)?;
             self.write_and_search(round)?;
             self.end_export(export, LASTING)?;
-            self.disturb_index()?;
+            match self.random(24) {
+                0..=2 => self.alter_beside_writes(round)?,
+                3..=4 => self.build_without_room()?,
+                5 => self.flood_graph()?,
+                _ => self.disturb_index()?,
+            }
             self.compare_with_scan()?;
         }
         Ok(())
@@ -260,6 +267,76 @@ impl Fleet {
         // Another database may have had earlier versions of these.
         self.line("DEL d:own0 d:own1 d:own2")?;
         self.make_lasting()
+    }
+
+    /// Makes the index without its last fields, and adds them while clients write and search (rule 6).
+    fn alter_beside_writes(&mut self, round: u64) -> Result<(), String> {
+        let (create, added) = CREATE.split_at(CREATE.find(" n NUMERIC").expect("it has this field"));
+        self.line("FT.DROPINDEX i")?;
+        self.line(create)?;
+        self.pass(self.random(SECOND_US / 100))?;
+        self.line("DEL d:own0 d:own1 d:own2")?;
+        self.line(&format!("FT.ALTER i SCHEMA ADD{added}"))?;
+        self.write_and_search(round)?;
+        self.line("DEL d:own0 d:own1 d:own2").map(drop)
+    }
+
+    /// Has a build stall, changes keys meanwhile, and gives it room (rule 6).
+    fn build_without_room(&mut self) -> Result<(), String> {
+        let Answer::Bulk(Some(info)) = self.line("INFO memory")? else {
+            return Err("INFO has no text".into());
+        };
+        let used =
+            info.lines().find_map(|line| line.strip_prefix("used_memory:")?.trim().parse::<u64>().ok());
+        // That is less than a build leaves free.
+        let limit = used.ok_or("INFO lacks used_memory")? + 100_000;
+        self.line("FT.DROPINDEX i")?;
+        self.line(&format!("CONFIG SET maxmemory-policy noeviction maxmemory {limit}"))?;
+        self.pass(SECOND_US / 2)?;
+        self.line(CREATE)?;
+        self.line(&format!("DEL d:{} d:own0 d:own1 d:own2", self.random(40)))?;
+        match self.ask(0, &["FT.SEARCH", "i", "@tag:{lasting}", "NOCONTENT", "LIMIT", "0", "100"])? {
+            Answer::Error(error) if error.starts_with("OOM") => {}
+            answer if found(&answer)?.len() == LASTING => {}
+            answer => return Err(format!("a build without room finds {answer:?}")),
+        }
+        self.is_ready()?.then_some(()).ok_or("a build without room makes the node unready")?;
+        self.line("CONFIG SET maxmemory 0").map(drop)
+    }
+
+    fn is_ready(&mut self) -> Result<bool, String> {
+        Ok(matches!(self.line("INFO server")?, Answer::Bulk(Some(info)) if info.contains("ready:1")))
+    }
+
+    /// Writes more vectors at once than may wait for their graph, and removes most of them at once (rule 7).
+    fn flood_graph(&mut self) -> Result<(), String> {
+        const VECTORS: u64 = 1_100;
+        let each =
+            |first: u64, call: &str| format!("EVAL for~i={first},{VECTORS}~do~redis.call({call})~end 0");
+        self.line("FT.CREATE g PREFIX 1 {g} SCHEMA v VECTOR HNSW 10 TYPE UINT8 DIM 4 DISTANCE_METRIC L2 M 2 EF_CONSTRUCTION 4")?;
+        self.line(&each(1, "'hset','{g}'..i,'v',string.format('%04d',i)"))?;
+        self.line("HSET {g}far v zzzz")?;
+        if self.random(2) == 0 {
+            self.pass(2 * SECOND_US)?;
+            self.end_process(0, Crash::Killed);
+            self.start(0);
+            self.pass(3 * SECOND_US)?;
+            self.is_ready()?.then_some(()).ok_or("the node does not get ready")?;
+        }
+        let kept = 1 + self.random(20);
+        self.line(&each(kept + 1, ["'del','{g}'..i", "'pexpire','{g}'..i,1"][self.random(2) as usize]))?;
+        self.pass(2_000 + self.random(SECOND_US / 4))?;
+        let mut expected: Vec<String> = (1..=kept).map(|number| format!("{{g}}{number}")).collect();
+        expected.sort();
+        for query in [format!("*=>[KNN~{kept}~@v~$v]"), "@v:[VECTOR_RANGE~999~$v]".to_owned()] {
+            let answer =
+                self.line(&format!("FT.SEARCH g {query} PARAMS 2 v 0000 NOCONTENT LIMIT 0 100 DIALECT 2"))?;
+            if found(&answer)? != expected {
+                return Err(format!("{query} finds {answer:?}, and not {expected:?}"));
+            }
+        }
+        self.line("FT.DROPINDEX g DD")?;
+        self.line("DEL d:own0 d:own1 d:own2").map(drop)
     }
 
     fn compare_with_scan(&mut self) -> Result<(), String> {
