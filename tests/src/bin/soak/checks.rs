@@ -7,19 +7,22 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::thread;
 use std::time::Duration;
 
+use ringslot_tests::memory::promised_bytes;
 use ringslot_tests::process;
 use ringslot_tests::replicas::differences;
 use ringslot_tests::reply::quoted;
 
-use crate::fleet::{Shard, AOF_BYTES, BACKLOG_BYTES};
+use crate::fleet::{Shard, AOF_BYTES, BACKLOG_BYTES, CORES};
 use crate::loads::stock;
 use crate::node::Node;
 use crate::soak::{Outcome, Soak};
 
 /// The least time between two checks.
 pub const INTERVAL: Duration = Duration::from_secs(25);
-/// What docs/manual/memory.md allows a process beyond 1.15 times `maxmemory`, and room for scripts and the AOF's buffers.
+/// What a process may keep for long: what docs/manual/memory.md allows beyond 1.15 times `maxmemory`, and room for scripts and the AOF's buffers.
 const PROCESS_BYTES: u64 = (100 + 64) << 20;
+/// Room for the writes that wait for a replica. It is their limit while a replica is stalled.
+pub const REPLICA_BYTES: u64 = 32 << 20;
 /// A node has a snapshot, the files of one AOF or of two during a rewrite, and some small ones.
 const MOST_FILES: usize = 14;
 const MOST_DESCRIPTORS: usize = 400;
@@ -36,15 +39,39 @@ pub fn all(soak: &Soak) -> Outcome {
             soak.fleet.nodes.iter().map(|node| scope.spawn(move || await_parking(soak, node))).collect();
         waits.into_iter().try_for_each(|wait| wait.join().expect("a wait does not panic"))
     })?;
+    peaks(soak)?;
     let mut most = [0; 3];
     for node in &soak.fleet.nodes {
         let sizes = await_level(soak, node)?;
         most = [0, 1, 2].map(|index| most[index].max(sizes[index] >> 20));
     }
     let [used, resident, files] = most;
+    let peak =
+        soak.fleet.nodes.iter().map(|node| process::peak_resident_bytes(node.pid()) >> 20).max().unwrap_or(0);
     soak.say(&format!(
-        "digests agree; a node has up to {used} MB used, {resident} MB resident, {files} MB in files"
+        "digests agree; a node has up to {used} MB used, {resident} MB resident ({peak} at its peak), {files} MB in files"
     ));
+    Ok(())
+}
+
+/// Returns the resident memory that docs/manual/memory.md allows a node at any moment.
+pub fn most_resident(soak: &Soak) -> u64 {
+    promised_bytes(soak.fleet.maxmemory as u64, CORES) + BACKLOG_BYTES as u64 + REPLICA_BYTES
+}
+
+/// Fails if a node has ever had more resident memory than it may.
+pub fn peaks(soak: &Soak) -> Outcome {
+    for node in soak.fleet.nodes.iter().filter(|node| node.pid() != 0) {
+        node.check_alive()?;
+        let (peak, most) = (process::peak_resident_bytes(node.pid()), most_resident(soak));
+        if peak > most {
+            return Err(format!(
+                "{node} has had {} MB of resident memory, and {} MB are promised",
+                peak >> 20,
+                most >> 20
+            ));
+        }
+    }
     Ok(())
 }
 

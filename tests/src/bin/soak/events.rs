@@ -9,12 +9,14 @@ mod keys;
 mod messages;
 mod roles;
 mod settings;
+mod stalls;
 
 use std::thread;
 use std::time::Instant;
 
 use ringslot_tests::random::Random;
 
+use crate::checks;
 use crate::options::{Setting, CLUSTERS, EVERYWHERE, SEVERAL_SHARDS};
 use crate::soak::{Outcome, Soak};
 use Company::{Alone, Shared};
@@ -36,6 +38,11 @@ pub const EVENTS: &[Event] = &[
     event("crash-replica", EVERYWHERE, Alone, roles::crash_replica),
     event("replace-primary", EVERYWHERE, Alone, roles::replace_primary),
     event("full-disk", CLUSTERS, Alone, roles::fill_disk),
+    event("stall-primary-disk", EVERYWHERE, Alone, stalls::primary_disk),
+    event("stall-replica-disk", EVERYWHERE, Alone, stalls::replica_disk),
+    event("stall-replica", EVERYWHERE, Alone, stalls::replica),
+    event("stall-subscribers", EVERYWHERE, Alone, stalls::subscribers),
+    event("stall-core", EVERYWHERE, Alone, stalls::core),
 ];
 
 /// Whether another event may happen at the same time.
@@ -95,7 +102,9 @@ impl Deck {
                     soak.attempt(&format!("the event {}", event.name), || {
                         let start = Instant::now();
                         soak.say(event.name);
-                        (event.happen)(soak, &mut random)?;
+                        let outcome = (event.happen)(soak, &mut random);
+                        // A broken promise is often the reason for another failure.
+                        checks::peaks(soak).and(outcome)?;
                         soak.say(&format!("{} took {:.1?}", event.name, start.elapsed()));
                         soak.count_event(event.name);
                         Ok(())

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use ringslot_tests::certificates::{Authority, Credentials};
 use ringslot_tests::client::Address;
+use ringslot_tests::preload;
 use ringslot_tests::server::{free_port, Setup};
 
 use crate::gateway::Gateway;
@@ -11,7 +12,7 @@ use crate::node::{Info, Login, Node};
 use crate::options::{Options, Setting};
 use crate::soak::{Look, Outcome, Soak};
 
-const CORES: usize = 4;
+pub const CORES: usize = 4;
 /// What a node may use beyond its share of the data: for its cores and its clients.
 const SPARE_BYTES: usize = 12 << 20;
 pub const BACKLOG_BYTES: usize = 16 << 20;
@@ -76,6 +77,7 @@ impl Fleet {
         let authority = Authority::new("soak");
         let credentials = is_cluster.then(|| authority.trusted_by(Some(&authority.issue("client"))));
         let mut setup = Setup::subject(CORES)
+            .env("LD_PRELOAD", &preload::compile(preload::SICK_DISK, dir))
             .with("min-active-cores", "1")
             .with("random-active-cores", "yes")
             .with("appendonly", "yes")

@@ -1,5 +1,8 @@
 //! A catalogue with an index of tags, numbers, text and vectors. Its items are rewritten all the time, and none is ever missing.
+//!
+//! Now and then, the load reads all items in ways that take memory, and adds a field to the index.
 
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
@@ -7,11 +10,18 @@ use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
 use ringslot_tests::values::args;
 
-use crate::router::{Answer, Request, Router};
+use crate::node::words;
+use crate::router::{command, Answer, Args, Request, Router};
 use crate::soak::{lock, Outcome, Soak, Tally};
 
 const ITEMS: usize = 1_000;
 const PAUSE: Duration = Duration::from_millis(20);
+/// One of so many rounds reads all items.
+const SURVEY_EVERY: u64 = 40;
+/// One of so many rounds adds a field, until there are so many new ones.
+const ALTER_EVERY: u64 = 150;
+const NEW_FIELDS: u64 = 40;
+const CURSOR_ROWS: usize = 300;
 const CREATE: &str = "FT.CREATE items PREFIX 1 item: SCHEMA shelf TAG stamp NUMERIC title TEXT \
                       vector VECTOR HNSW 6 TYPE FLOAT32 DIM 8 DISTANCE_METRIC L2";
 
@@ -56,10 +66,7 @@ pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
         });
         let mut answers = router.send(&[write(item, stamp, &mut random)])?;
         answers.extend(router.send(&queries)?);
-        let replies = answers.into_iter().map(|answer| match answer {
-            Answer::Reply(reply) => Some(reply),
-            Answer::Refused(_) | Answer::Unknown => None,
-        });
+        let replies = answers.into_iter().map(|answer| reply_in(soak, start, answer));
         if let Some(replies) = replies.collect::<Option<Vec<Value>>>() {
             let total = |reply: &Value| (!reply.is_error()).then(|| reply.items()[0].integer());
             let is_lost = total(&replies[1]) == Some(0) && soak.may_be_lost(start..=Instant::now());
@@ -71,7 +78,75 @@ pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
             let mut tally = lock(tally);
             (tally.balanced, tally.done) = (Some(start), tally.done + 1);
         }
+        let mut survey = Survey { soak, router: &mut router, stamp, start: Instant::now() };
+        if stamp % SURVEY_EVERY == 1 {
+            survey.read_all(&mut random)?;
+        }
+        if stamp % ALTER_EVERY == 2 && stamp / ALTER_EVERY < NEW_FIELDS {
+            survey.add_field()?;
+        }
         std::thread::sleep(PAUSE);
     }
     Ok(())
+}
+
+/// Returns the reply, unless there is none or an upset since `start` excuses it: a stall takes the memory of queries, and a
+/// cursor ends with its node.
+fn reply_in(soak: &Soak, start: Instant, answer: Answer) -> Option<Value> {
+    let Answer::Reply(reply) = answer else { return None };
+    let is_excused = ["OOM", "Cursor not found"].iter().any(|error| reply.text().starts_with(error));
+    (!(is_excused && soak.last_upset() >= Some(start))).then_some(reply)
+}
+
+/// Commands that go to one shard, which the stamp picks.
+struct Survey<'a, 'b> {
+    soak: &'a Soak<'a>,
+    router: &'b mut Router<'a>,
+    stamp: u64,
+    start: Instant,
+}
+
+impl Survey<'_, '_> {
+    fn ask(&mut self, command: Args) -> Outcome<Option<Value>> {
+        let name = String::from_utf8_lossy(&command[0]).into_owned();
+        let mut answers = self.router.send(&[Request::at(&self.stamp.to_le_bytes(), vec![command])])?;
+        match reply_in(self.soak, self.start, answers.remove(0)) {
+            Some(Value::Error(error)) => Err(format!("{name} is answered with {error}")),
+            reply => Ok(reply),
+        }
+    }
+
+    /// Checks that the last page, a wide range of vectors and a cursor each find all items.
+    fn read_all(&mut self, random: &mut Random) -> Outcome {
+        let last_page = args(&format!("FT.SEARCH items * SORTBY stamp NOCONTENT LIMIT {} 10", ITEMS - 5));
+        let range = command(&["FT.SEARCH", "items", "@vector:[VECTOR_RANGE 100000000 $v]"]);
+        let range = [range, args("NOCONTENT LIMIT 0 5 DIALECT 2 PARAMS 2 v"), vec![vector(random)]].concat();
+        for (what, query) in [("the last page", last_page), ("a range of vectors", range)] {
+            let is_wrong =
+                |reply: &Value| reply.items().len() != 6 || reply.items()[0].integer() != ITEMS as i64;
+            if let Some(reply) = self.ask(query)?.filter(is_wrong) {
+                return Err(format!("the query for {what} is answered with {}", words(&reply)));
+            }
+        }
+        let (mut next, mut keys) =
+            (format!("FT.AGGREGATE items * LOAD 1 @__key WITHCURSOR COUNT {CURSOR_ROWS}"), Vec::new());
+        loop {
+            let Some(reply) = self.ask(args(&next))? else { return Ok(()) };
+            keys.extend(reply.items()[0].items()[1..].iter().map(words));
+            match reply.items()[1].integer() {
+                0 => break,
+                cursor => next = format!("FT.CURSOR READ items {cursor}"),
+            }
+        }
+        let (rows, different) = (keys.len(), BTreeSet::from_iter(keys).len());
+        match rows == ITEMS && different == ITEMS {
+            true => Ok(()),
+            false => Err(format!("a cursor has read {rows} rows with {different} of {ITEMS} items")),
+        }
+    }
+
+    /// Adds a field that each item has. The next queries meet its build.
+    fn add_field(&mut self) -> Outcome {
+        self.ask(args(&format!("FT.ALTER items SCHEMA ADD shelf AS shelf{} TAG", self.stamp))).map(drop)
+    }
 }
