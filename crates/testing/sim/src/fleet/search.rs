@@ -283,6 +283,8 @@ impl Fleet {
 
     /// Has a build stall, changes keys meanwhile, and gives it room (rule 6).
     fn build_without_room(&mut self) -> Result<(), String> {
+        // A small index would be built all the same.
+        self.line("EVAL for~i=1,40~do~redis.call('hset','d:large'..i,'tag',i..string.rep('x',10000))~end 0")?;
         let Answer::Bulk(Some(info)) = self.line("INFO memory")? else {
             return Err("INFO has no text".into());
         };
@@ -301,7 +303,8 @@ impl Fleet {
             answer => return Err(format!("a build without room finds {answer:?}")),
         }
         self.is_ready()?.then_some(()).ok_or("a build without room makes the node unready")?;
-        self.line("CONFIG SET maxmemory 0").map(drop)
+        self.line("CONFIG SET maxmemory 0")?;
+        self.line("EVAL for~i=1,40~do~redis.call('del','d:large'..i)~end 0").map(drop)
     }
 
     fn is_ready(&mut self) -> Result<bool, String> {

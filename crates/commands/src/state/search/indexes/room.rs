@@ -5,6 +5,7 @@
 //! 2. Under an eviction policy, keys make room for a build, until indexes have two thirds of the limit.
 //! 3. What is built again, as after a start, has fitted before. It may take a little more than the limit, since it is never the same
 //!    to the byte. So may the builds of a replica, whose primary decides what fits.
+//! 4. Small indexes are built in a full node, too. One shard that lacks a few kilobytes would fail the queries of all.
 
 /// A build that cannot evict leaves one of so many parts of the limit free, and so many bytes at least. Otherwise writes would be
 /// refused, or would evict keys for the next step of the build.
@@ -15,6 +16,9 @@ const AHEAD: i64 = 32;
 /// Rule 3 allows one of so many parts of the limit, and so many bytes.
 const TOLERANCE: i64 = 10;
 const TOLERANCE_BYTES: i64 = 1 << 20;
+
+/// Indexes are small while they take fewer bytes together (rule 4).
+const SMALL_BYTES: i64 = 256 << 10;
 
 /// The memory of a node that has a limit, in bytes.
 #[derive(Clone, Copy, Debug)]
@@ -60,7 +64,8 @@ impl Default for Room {
 impl Room {
     /// Returns the room of a node with a limit.
     pub fn of(Usage { limit, used, of_indexes, evicts, is_copy }: Usage) -> Room {
-        let up_to = |most: i64, is_final| Allowance { bytes: most - used, is_final };
+        let up_to =
+            |most: i64, is_final| Allowance { bytes: (most - used).max(SMALL_BYTES - of_indexes), is_final };
         let most = limit.saturating_add(limit / TOLERANCE + TOLERANCE_BYTES);
         let reserved = up_to(limit - (limit / RESERVE).max(RESERVE_BYTES), true);
         let ahead = up_to(limit.saturating_add(limit / AHEAD), false);
@@ -105,9 +110,11 @@ mod tests {
 
     #[test]
     fn only_what_has_fitted_before_goes_beyond_the_limit() {
-        let full = Usage { limit: 100 << 20, used: 100 << 20, of_indexes: 0, evicts: false, is_copy: false };
+        let full =
+            Usage { limit: 100 << 20, used: 100 << 20, of_indexes: 1 << 20, evicts: false, is_copy: false };
         let go_on = |usage| [false, true].map(|is_rebuild| Room::of(usage).for_scan(is_rebuild).bytes > 0);
         assert_eq!(go_on(full), [false, true]);
+        assert_eq!(go_on(Usage { of_indexes: 0, ..full }), [true, true]);
         assert_eq!(go_on(Usage { used: 112 << 20, ..full }), [false, false]);
         assert_eq!(go_on(Usage { evicts: true, ..full }), [true, true]);
         assert_eq!(go_on(Usage { evicts: true, of_indexes: 70 << 20, ..full }), [false, true]);
