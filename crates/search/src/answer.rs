@@ -21,7 +21,7 @@ pub(crate) use layout::{Hits, Layout, Property};
 use crate::error::Result;
 use crate::limits::RESULT_BYTES;
 use crate::part::{Part, Round};
-use crate::pipeline::{Groups, Presence, Row};
+use crate::pipeline::{Groups, Packed, Presence, Row};
 use crate::request::{Deferred, Request};
 use crate::BYTES_A_UNIT;
 use merge::Merge;
@@ -77,7 +77,7 @@ pub struct Answer {
 /// The rows that are not written yet.
 #[derive(Debug, Default)]
 struct Rows {
-    all: VecDeque<Row>,
+    all: VecDeque<Packed>,
     bytes: usize,
 }
 
@@ -90,19 +90,26 @@ struct Loading {
 }
 
 impl Rows {
-    fn push(&mut self, row: Row) {
+    fn push(&mut self, row: Packed) {
         self.bytes += row.memory();
         self.all.push_back(row);
     }
 
     /// Takes out the first row, unless it is unread.
     fn pop(&mut self) -> Option<Row> {
-        let row = self.all.pop_front_if(|row| !matches!(row.presence, Presence::Unread(_)))?;
+        let row = self.all.pop_front_if(|row| !matches!(row.presence(), Presence::Unread(_)))?;
         self.bytes -= row.memory();
         if self.all.len() < self.all.capacity() / 4 {
             self.all.shrink_to_fit();
         }
-        Some(row)
+        Some(row.unpack())
+    }
+
+    fn change(&mut self, place: usize, change: impl FnOnce(&mut Row)) {
+        let row = &mut self.all[place];
+        self.bytes -= row.memory();
+        row.change(change);
+        self.bytes += row.memory();
     }
 }
 
@@ -163,7 +170,7 @@ impl Answer {
     /// Returns whether the next reply of a cursor, with `count` rows or as many as before, needs no round.
     pub fn has_at_hand(&self, count: Option<usize>) -> bool {
         let (count, rows) = (count.unwrap_or(self.wanted), &self.rows.all);
-        rows.iter().take(count).all(|row| row.presence == Presence::Whole)
+        rows.iter().take(count).all(|row| row.presence() == Presence::Whole)
             && (rows.len() >= count || self.next_page.is_none())
     }
 
@@ -262,9 +269,9 @@ impl Answer {
         }
         let next = self.rows.all.iter().take(Round::MOST_KEYS.min(self.wanted - self.written)).enumerate();
         let mut unread: Vec<_> =
-            next.filter(|(_, row)| matches!(row.presence, Presence::Unread(_))).collect();
-        unread.sort_unstable_by(|a, b| a.1.key.cmp(&b.1.key));
-        let keys = unread.iter().map(|(_, row)| (slot::slot_of(&row.key), row.key.clone()));
+            next.filter(|(_, row)| matches!(row.presence(), Presence::Unread(_))).collect();
+        unread.sort_unstable_by(|a, b| a.1.key().cmp(b.1.key()));
+        let keys = unread.iter().map(|(_, row)| (slot::slot_of(row.key()), row.key().to_vec()));
         self.round = Arc::new(Round::Load(keys.collect()));
         let places = unread.iter().map(|&(place, _)| (place, false)).collect();
         self.loading = Some(Loading { places, parts: Vec::new() });
@@ -281,10 +288,11 @@ impl Answer {
         let Some(part) = loading.parts.last_mut() else {
             let places = self.loading.take().into_iter().flat_map(|loading| loading.places);
             let gone = places.filter(|(_, is_named)| !is_named);
-            let count = gone.map(|(place, _)| self.rows.all[place].presence = Presence::Gone).count();
+            let count =
+                gone.map(|(place, _)| self.rows.change(place, |row| row.presence = Presence::Gone)).count();
             return Ok(count == 0 || is_cursor);
         };
-        let Some(mut loaded) = part.pop_row()? else {
+        let Some(mut loaded) = part.pop_row()?.map(Packed::unpack) else {
             loading.parts.pop();
             return Ok(true);
         };
@@ -292,23 +300,25 @@ impl Answer {
         // A node that cannot load single keys gives all its rows.
         let Ok(at) = keys.binary_search_by(|(_, key)| key.cmp(&loaded.key)) else { return Ok(true) };
         loading.places[at].1 = true;
-        let row = &mut self.rows.all[loading.places[at].0];
-        let (Presence::Unread(stamp), Presence::Whole) = (row.presence, loaded.presence) else {
+        let place = loading.places[at].0;
+        let (Presence::Unread(stamp), Presence::Whole) = (self.rows.all[place].presence(), loaded.presence)
+        else {
             return Ok(true);
         };
         if !is_cursor && stamp != stamp_of(request, &loaded) {
             return Ok(false);
         }
-        self.rows.bytes -= row.memory();
-        if request.plan.deferred == Deferred::Row {
-            for stage in request.later_stages() {
-                *work += stage.cost();
-                stage.run_on(&mut loaded.values)?;
-            }
-            row.values = loaded.values;
+        let has_columns = request.plan.deferred != Deferred::Row;
+        for stage in request.later_stages().iter().filter(|_| !has_columns) {
+            *work += stage.cost();
+            stage.run_on(&mut loaded.values)?;
         }
-        (row.fields, row.presence) = (loaded.fields, Presence::Whole);
-        self.rows.bytes += row.memory();
+        self.rows.change(place, |row| {
+            (row.fields, row.presence) = (loaded.fields, Presence::Whole);
+            if !has_columns {
+                row.values = loaded.values;
+            }
+        });
         Ok(true)
     }
 

@@ -8,7 +8,7 @@
 //! large group is sent as several groups with the same values.
 
 use crate::error::{Error, Result};
-use crate::pipeline::{Group, Groups, Presence, Row};
+use crate::pipeline::{Group, Groups, Packed, Presence, Row};
 use crate::wire::Wire;
 use crate::BYTES_A_UNIT;
 use slot::{Slot, SlotSet};
@@ -62,7 +62,7 @@ pub struct Part {
     pub(crate) best_score: f64,
     /// Whether it answers [`Round::Whole`].
     pub(crate) is_whole: bool,
-    rows: Vec<Row>,
+    rows: Vec<Packed>,
     row_bytes: usize,
     pub(crate) groups: Groups,
     /// Of a part from another node: its bytes, how many of them are decoded, and how many rows or groups follow.
@@ -77,7 +77,7 @@ impl Part {
     pub(crate) fn new(
         total: u64,
         best_score: f64,
-        (rows, row_bytes): (Vec<Row>, usize),
+        (rows, row_bytes): (Vec<Packed>, usize),
         groups: Groups,
     ) -> Part {
         Part { total, best_score, rows, row_bytes, groups, ..Part::default() }
@@ -106,7 +106,7 @@ impl Part {
         let mut work = 0;
         while work < budget.max(1) {
             let before = out.len();
-            if let Some(row) = self.pop_own_row() {
+            if let Some(row) = self.pop_own_row().map(Packed::unpack) {
                 row.put(out);
                 out.extend((!self.is_whole).then_some(u8::from(row.presence != Presence::Whole)));
                 if self.rows.is_empty() {
@@ -142,14 +142,16 @@ impl Part {
         while *work < budget {
             *work += match (self.rows.pop(), self.groups.pop_piece()) {
                 (None, None) => return true,
-                (row, group) => 2 + row.map_or(0, |it| it.values.len()) + group.map_or(0, |it| it.cost() / 4),
+                (row, group) => {
+                    2 + row.map_or(0, |it| it.memory() / BYTES_A_UNIT) + group.map_or(0, |it| it.cost() / 4)
+                }
             };
         }
         false
     }
 
     /// Returns a part that is only to be freed.
-    pub(crate) fn litter(rows: Vec<Row>, groups: Groups) -> Part {
+    pub(crate) fn litter(rows: Vec<Packed>, groups: Groups) -> Part {
         Part { rows, groups, ..Part::default() }
     }
 
@@ -164,10 +166,10 @@ impl Part {
     }
 
     /// Takes out any row.
-    pub(crate) fn pop_row(&mut self) -> Result<Option<Row>> {
+    pub(crate) fn pop_row(&mut self) -> Result<Option<Packed>> {
         match self.encoded_rows {
             0 => Ok(self.pop_own_row()),
-            _ => self.decode_row().map(Some).ok_or_else(Error::damaged_part),
+            _ => self.decode_row().map(|row| Some(Packed::new(row))).ok_or_else(Error::damaged_part),
         }
     }
 
@@ -180,7 +182,7 @@ impl Part {
         self.decode_next(Group::take).map(Some).ok_or_else(Error::damaged_part)
     }
 
-    fn pop_own_row(&mut self) -> Option<Row> {
+    fn pop_own_row(&mut self) -> Option<Packed> {
         let row = self.rows.pop()?;
         self.row_bytes -= row.memory();
         if self.rows.len() > Round::MOST_KEYS && self.rows.len() < self.rows.capacity() / 2 {
@@ -233,10 +235,13 @@ mod tests {
             let sample =
                 [&[version][..], &number(7), &number(0), &number(1), &row, mark, &number(0)].concat();
             let row = Row { rank: b"r".into(), key: b"k".into(), presence, ..Row::default() };
-            let (rows, mut bytes) = ((vec![row.clone()], row.memory()), Vec::new());
+            let (rows, mut bytes) = ((vec![Packed::new(row.clone())], 1000), Vec::new());
             assert!(Part::new(7, 0.0, rows, Groups::default()).of_round(round).encode_some(&mut bytes, 100));
             assert_eq!(bytes, sample);
-            assert_eq!(Part::decode(&sample).expect("a part").pop_row(), Ok(Some(row)));
+            assert_eq!(
+                Part::decode(&sample).expect("a part").pop_row().map(|it| it.map(Packed::unpack)),
+                Ok(Some(row))
+            );
             assert!(Part::decode(&sample[..sample.len() - 1]).expect("a beginning").pop_row().is_err());
         }
         for (round, sample) in [

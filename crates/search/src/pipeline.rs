@@ -5,11 +5,13 @@
 mod expression;
 mod functions;
 mod groups;
+mod packed;
 mod reducer;
 mod sorter;
 
 pub use expression::{Expression, Names};
 pub use groups::{Group, Grouping, Groups};
+pub use packed::Packed;
 pub use reducer::{Moments, Reducer, State};
 pub use sorter::Sorter;
 

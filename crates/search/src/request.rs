@@ -170,8 +170,10 @@ impl Request {
                 .all(|stage| matches!(stage, Stage::Limit { .. } | Stage::Apply(..)));
         let has_fields = self.returned.all || !self.returned.listed.is_empty();
         let has_texts = self.origins.iter().any(|it| matches!(it, Origin::Stored(_) | Origin::MatchedTerms));
+        // Even a row without content takes several times the bytes of its rank. That counts if it is only skipped, or waits in a cursor.
+        let is_many = self.page().0 > 0 || self.cursor.is_some();
         self.plan.deferred = match () {
-            () if only_cuts && (has_fields || has_texts || self.plan.by_row > 0) => Deferred::Row,
+            () if only_cuts && (has_fields || has_texts || self.plan.by_row > 0 || is_many) => Deferred::Row,
             () if has_fields && !self.stages.iter().any(|it| matches!(it, Stage::Group(_))) => {
                 Deferred::Fields
             }

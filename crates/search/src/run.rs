@@ -43,6 +43,8 @@ use std::sync::Arc;
 const CLAUSE_COST: usize = 6;
 /// A run reads its rows while it ranks them, as long as they have at most so many bytes for each unit of its budget.
 const ALLOWANCE: usize = 7;
+/// A run reads no rows while it ranks if the request skips more than so many.
+const FEW_SKIPPED: usize = 100;
 
 /// A request at work on the indexes of some slices.
 pub struct Run {
@@ -173,10 +175,10 @@ impl Run {
 
     fn allowance(&self, budget: usize) -> usize {
         match *self.round {
-            Round::Rank { .. } if self.request.plan.deferred != Deferred::Nothing => {
-                ALLOWANCE.saturating_mul(budget)
-            }
-            _ => usize::MAX,
+            Round::Whole | Round::Load(_) => usize::MAX,
+            Round::Rank { .. } if self.request.plan.deferred == Deferred::Nothing => usize::MAX,
+            Round::Rank { after: None, .. } if self.request.page().0 > FEW_SKIPPED => 0,
+            Round::Rank { .. } => ALLOWANCE.saturating_mul(budget),
         }
     }
 

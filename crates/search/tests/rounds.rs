@@ -98,7 +98,7 @@ fn a_deep_page_holds_keys_and_loads_only_its_documents() {
         for (has_old_node, budget) in [(false, STEP), (false, 50), (true, STEP)] {
             (node.has_old_node, node.most_held) = (has_old_node, 0);
             assert!(node.run(&split(line), budget, &mut |_| {}).unwrap() == expected, "{line}");
-            assert!(has_old_node || node.most_held < 1200 * BODY / 5, "{line}: {}", node.most_held);
+            assert!(has_old_node || node.most_held < 1200 * BODY / 8, "{line}: {}", node.most_held);
         }
     }
     node.rounds = 0;
@@ -143,7 +143,7 @@ fn a_page_is_whole_whatever_happens_to_its_documents_before_they_are_loaded() {
 fn a_cursor_takes_rows_in_batches() {
     let command = split("FT.AGGREGATE i * LOAD 1 __key WITHCURSOR COUNT 3");
     let mut node = with_documents(4, 1);
-    let mut answer = node.run_in(Protocol::Resp2, &command, 1, &mut |_| {}).unwrap();
+    let mut answer = node.run_in(Protocol::Resp2, &command, STEP, &mut |_| {}).unwrap();
     let first = "[[4 [__key doc:00000] [__key doc:00001] [__key doc:00002]] 1]";
     assert_eq!(show(&bytes_of(&mut answer)), first);
     assert!(answer.has_at_hand(None));

@@ -10,7 +10,7 @@ use super::{stamp_of, Rows};
 use crate::error::Result;
 use crate::limits::ROWS;
 use crate::part::{Part, Round};
-use crate::pipeline::{write_rank, Grouping, Groups, Presence, Row, Sorter, Stage};
+use crate::pipeline::{write_rank, Grouping, Groups, Packed, Presence, Row, Sorter, Stage};
 use crate::request::{Deferred, Request};
 use crate::value::Value;
 use crate::BYTES_A_UNIT;
@@ -56,8 +56,10 @@ pub struct Merge {
 #[derive(Debug)]
 struct First {
     keep: usize,
-    /// The hashes of the keys so far.
+    /// The hashes of the keys that are kept. The first rows, which a limit `skips`, are compared only with the `last` one.
     keys: HashSet<u128>,
+    skips: usize,
+    last: Option<u128>,
     /// With KNN, the best score is that of the rows which are kept. So the pass only finds it.
     best_score: Option<f64>,
 }
@@ -98,10 +100,17 @@ impl Merge {
             }
             None => {
                 let keep = if let Round::Rank { keep, .. } = round { *keep } else { request.plan.keep };
-                let count = parts.iter().map(Part::rows_left).sum::<usize>().min(ROWS.most);
-                let keys = HashSet::with_capacity(count);
+                let count = parts.iter().map(Part::rows_left).sum::<usize>().min(keep).min(ROWS.most);
+                let skips = match request.later_stages() {
+                    [Stage::Limit { offset, .. }, ..] if round.after().is_none() => *offset,
+                    _ => 0,
+                };
+                let keys = HashSet::with_capacity(count.saturating_sub(skips));
                 let best_score = (request.normalizes() && request.query.nearest.is_some()).then_some(0.0);
-                (Store::Sorted(Sorter::new(usize::MAX)), Some(First { keep, keys, best_score }))
+                (
+                    Store::Sorted(Sorter::new(usize::MAX)),
+                    Some(First { keep, keys, skips, last: None, best_score }),
+                )
             }
         };
         let mut merge = Merge {
@@ -153,7 +162,7 @@ impl Merge {
                 continue;
             }
             let row = match &mut self.source {
-                Store::Sorted(rows) => rows.pop(),
+                Store::Sorted(rows) => rows.pop().map(Packed::unpack),
                 Store::Grouped(groups, stage) => groups.pop_row(grouping_at(request, *stage), work),
             };
             *work += SORT_COST;
@@ -186,7 +195,7 @@ impl Merge {
             (Some(row), Store::Sorted(rows)) => {
                 *work += row.memory() / BYTES_A_UNIT;
                 // A node that knows no pages gives all its rows each time.
-                if round.after().is_none_or(|after| *row.key > *after) {
+                if round.after().is_none_or(|after| row.key() > after) {
                     rows.push(row);
                 }
             }
@@ -208,12 +217,16 @@ impl Merge {
     /// In the first pass, takes each key once, and only the best rows.
     fn admit(&mut self, request: &Request, mut row: Row) -> Option<Row> {
         let Some(first) = &mut self.first else { return Some(row) };
-        if !first.keys.insert(xxh3_128(&row.key)) {
+        let hash = xxh3_128(&row.key);
+        if first.last.replace(hash) == Some(hash) || first.keys.contains(&hash) {
             self.total = self.total.saturating_sub(1);
             return None;
         }
         if self.kept >= first.keep {
             return None;
+        }
+        if self.kept >= first.skips {
+            first.keys.insert(hash);
         }
         self.kept += 1;
         if self.kept == first.keep && request.plan.is_paged {
@@ -255,19 +268,19 @@ impl Merge {
             (Some(Store::Sorted(sorter)), _)
                 if self.first.as_ref().is_some_and(|it| it.best_score.is_some()) =>
             {
-                sorter.push(row);
+                sorter.push(Packed::new(row));
                 return Ok(());
             }
             (Some(Store::Sorted(sorter)), Some(Stage::Sort(order))) => {
                 row.rank.clear();
                 write_rank(order, &row.values, &mut row.rank);
                 row.rank.extend_from_slice(&(place as u32).to_be_bytes());
-                sorter.push(row);
+                sorter.push(Packed::new(row));
             }
             (Some(Store::Grouped(groups, _)), Some(stage @ Stage::Group(grouping))) => {
                 *work += stage.cost() * weight + groups.add(grouping, &row)?;
             }
-            _ => rows.push(Row { rank: Vec::new(), ..row }),
+            _ => rows.push(Packed::new(Row { rank: Vec::new(), ..row })),
         }
         self.counts[self.stages.end] += 1;
         ROWS.check(self.kept)

@@ -1,6 +1,6 @@
 //! Sorts rows by their ranks with bounded work for each call: short runs are sorted as they fill, and merged as rows are taken.
 
-use super::Row;
+use super::Packed;
 use std::cmp::Ordering;
 use std::collections::binary_heap::{BinaryHeap, PeekMut};
 
@@ -11,7 +11,7 @@ const RUN: usize = 1024;
 pub struct Sorter {
     /// Only so many rows are needed. More may be given.
     keep: usize,
-    unsorted: Vec<Row>,
+    unsorted: Vec<Packed>,
     runs: BinaryHeap<Run>,
     len: usize,
     bytes: usize,
@@ -19,11 +19,11 @@ pub struct Sorter {
 
 /// Sorted rows, the first at the end. There is at least one.
 #[derive(Debug)]
-struct Run(Vec<Row>);
+struct Run(Vec<Packed>);
 
 impl Run {
     fn first(&self) -> Option<&[u8]> {
-        self.0.last().map(|row| &row.rank[..])
+        self.0.last().map(Packed::rank)
     }
 }
 
@@ -60,7 +60,7 @@ impl Sorter {
         self.bytes
     }
 
-    pub fn push(&mut self, row: Row) {
+    pub fn push(&mut self, row: Packed) {
         (self.len, self.bytes) = (self.len + 1, self.bytes + row.memory());
         self.unsorted.push(row);
         if self.unsorted.len() == RUN {
@@ -69,7 +69,7 @@ impl Sorter {
     }
 
     /// Takes out the first row.
-    pub fn pop(&mut self) -> Option<Row> {
+    pub fn pop(&mut self) -> Option<Packed> {
         if !self.unsorted.is_empty() {
             self.end_run();
         }
@@ -85,13 +85,13 @@ impl Sorter {
     }
 
     /// Returns the rows in no order.
-    pub fn into_runs(self) -> impl Iterator<Item = Vec<Row>> {
+    pub fn into_runs(self) -> impl Iterator<Item = Vec<Packed>> {
         self.runs.into_iter().map(|run| run.0).chain([self.unsorted])
     }
 
     fn end_run(&mut self) {
         let mut rows = std::mem::take(&mut self.unsorted);
-        rows.sort_unstable_by(|a, b| b.rank.cmp(&a.rank));
+        rows.sort_unstable_by(|a, b| b.cmp(a));
         if rows.len() > self.keep {
             for row in rows.drain(..rows.len() - self.keep) {
                 (self.len, self.bytes) = (self.len - 1, self.bytes - row.memory());

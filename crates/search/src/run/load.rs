@@ -6,7 +6,7 @@
 use super::matcher::Matcher;
 use crate::error::Result;
 use crate::part::Part;
-use crate::pipeline::{Groups, Presence, Row, Stage};
+use crate::pipeline::{Groups, Packed, Presence, Row, Stage};
 use slot::Slot;
 
 /// A run stops reading when it has so many bytes for each unit of its budget. So the rows of 64 cores fit into a reply to another node.
@@ -16,7 +16,7 @@ const FIND_COST: usize = 8;
 
 #[derive(Default)]
 pub struct Load {
-    rows: Vec<Row>,
+    rows: Vec<Packed>,
     bytes: usize,
     /// How many keys were looked for in the present index.
     done: usize,
@@ -48,7 +48,7 @@ impl Load {
             }
             self.done += 1;
             if matcher.index.slots().contains(*slot) {
-                if let Some(row) = self.read(key, matcher, stage_cost, budget)? {
+                if let Some(row) = self.read(key, matcher, stage_cost, budget)?.map(Packed::new) {
                     self.bytes += row.memory();
                     self.rows.push(row);
                 }

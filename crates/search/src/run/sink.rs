@@ -7,9 +7,8 @@ use super::matcher::{Matcher, Subject};
 use crate::error::Result;
 use crate::limits::{RESULT_BYTES, ROWS};
 use crate::part::Part;
-use crate::pipeline::{Groups, Pairs, Presence, Row, Stage};
+use crate::pipeline::{Groups, Packed, Pairs, Presence, Row, Stage};
 use crate::request::{Deferred, Request};
-use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 
 /// If no more rows are kept, they are read at the end of a step. Most that were among the best for a while are never read then.
@@ -35,36 +34,18 @@ pub struct Sink {
     normalized: Option<usize>,
 }
 
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Kept {
-    row: Row,
+    row: Packed,
     unread: Option<Unread>,
 }
 
 /// The document of a row, until what is returned of it has been read.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub struct Unread {
     pub slice: u8,
     pub number: u32,
 }
-
-impl Ord for Kept {
-    fn cmp(&self, other: &Kept) -> Ordering {
-        self.row.rank.cmp(&other.row.rank)
-    }
-}
-
-impl PartialOrd for Kept {
-    fn partial_cmp(&self, other: &Kept) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl PartialEq for Kept {
-    fn eq(&self, other: &Kept) -> bool {
-        self.cmp(other).is_eq()
-    }
-}
-
-impl Eq for Kept {}
 
 impl Sink {
     pub fn new(request: &Request) -> Sink {
@@ -115,23 +96,31 @@ impl Sink {
     /// Returns whether a row whose rank begins like this cannot be among the best.
     fn is_too_late(&self, matcher: &Matcher<'_>, rank: &[u8]) -> bool {
         matcher.is_beyond_bound(rank)
-            || self.kept.len() >= matcher.keep && self.kept.peek().is_none_or(|worst| *rank > *worst.row.rank)
+            || self.kept.len() >= matcher.keep && self.kept.peek().is_none_or(|worst| rank > worst.row.rank())
     }
 
     fn keep<'a>(&mut self, matcher: &Matcher<'a>, subject: &Subject<'a>) -> Result<()> {
         matcher.spend(KEEP_COST);
-        // The row that drops out gives its memory to the next document.
-        let spare =
+        let dropped =
             if self.kept.len() >= matcher.keep { self.kept.pop().map(|worst| worst.row) } else { None };
-        self.bytes -= spare.as_ref().map_or(0, Row::memory);
-        let mut row = std::mem::replace(&mut self.row, spare.unwrap_or_default());
-        subject.record.key().clone_into(&mut row.key);
-        (row.fields, row.presence) = (Pairs::default(), Presence::Whole);
-        let is_late = matcher.keep <= READ_LATE_MAX;
-        if !is_late && !self.defers {
-            row.fields = matcher.read_returned(subject)?;
+        self.bytes -= dropped.as_ref().map_or(0, Packed::memory);
+        let (request, key, is_late) = (matcher.request, subject.record.key(), matcher.keep <= READ_LATE_MAX);
+        let mut row = match dropped {
+            _ if self.defers && request.plan.deferred == Deferred::Row => {
+                Packed::thin(&self.row.rank, key.len())
+            }
+            // The row that drops out gives its memory to the next document.
+            Some(full @ Packed::Full(_)) => full,
+            _ => Packed::Full(Box::default()),
+        };
+        if let Packed::Full(row) = &mut row {
+            std::mem::swap(&mut **row, &mut self.row);
+            key.clone_into(&mut row.key);
+            row.presence = Presence::Whole;
+            row.fields =
+                if is_late || self.defers { Pairs::default() } else { matcher.read_returned(subject)? };
         }
-        self.count(&mut row, matcher.request, matcher.allowance)?;
+        self.count(&mut row, request, matcher.allowance)?;
         let unread =
             (is_late && !self.defers).then_some(Unread { slice: matcher.slice, number: subject.number });
         self.kept.push(Kept { row, unread });
@@ -139,13 +128,16 @@ impl Sink {
     }
 
     /// Counts the bytes of a row. If they are beyond the allowance, the row loses what can be loaded later.
-    fn count(&mut self, row: &mut Row, request: &Request, allowance: usize) -> Result<()> {
+    fn count(&mut self, row: &mut Packed, request: &Request, allowance: usize) -> Result<()> {
         self.defers = self.defers || self.bytes + row.memory() > allowance;
-        if self.defers {
-            (row.fields, row.presence) = (Pairs::default(), Presence::Unread(0));
-            if request.plan.deferred == Deferred::Row {
-                row.values = Vec::new();
+        match row {
+            Packed::Full(full) if self.defers && request.plan.deferred == Deferred::Row => {
+                *row = Packed::thin(&full.rank, full.key.len());
             }
+            Packed::Full(full) if self.defers => {
+                (full.fields, full.presence) = (Pairs::default(), Presence::Unread(0))
+            }
+            _ => {}
         }
         self.bytes += row.memory();
         RESULT_BYTES.check(self.bytes)
@@ -166,7 +158,8 @@ impl Sink {
             let Some(unread) = unread.take() else { continue };
             self.bytes -= row.memory();
             if !self.defers {
-                row.fields = read(unread)?.unwrap_or_default();
+                let fields = read(unread)?.unwrap_or_default();
+                row.change(|row| row.fields = fields);
             }
             self.count(row, request, allowance)?;
         }
@@ -186,7 +179,7 @@ impl Sink {
 
     /// Returns the rank of the worst row, if the sink has as many rows as it may keep.
     pub fn bound(&self, keep: usize) -> Option<&[u8]> {
-        self.kept.peek().filter(|_| self.kept.len() >= keep).map(|worst| &worst.row.rank[..])
+        self.kept.peek().filter(|_| self.kept.len() >= keep).map(|worst| worst.row.rank())
     }
 
     /// Adds the sink of another index. `total` is the number of matches if that sink has not seen all. Returns the rows and groups

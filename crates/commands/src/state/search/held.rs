@@ -19,6 +19,8 @@ pub struct Held {
 impl Held {
     /// Counts so many bytes in place of those before. Fails if there is no room for them.
     pub(crate) fn fit(&mut self, passing: &Arc<Passing>, bytes: usize) -> Result<(), CommandError> {
+        // Buffers that grow, and blocks that pass between cores, leave about this much behind in the allocator.
+        let bytes = bytes + bytes / 2;
         let Err(error) = self.keep(passing, bytes) else { return Ok(()) };
         let more = bytes - self.share.as_ref().map_or(0, Claim::bytes);
         if more > SMALL && (more > MODEST || passing.room() < 0) {
@@ -46,10 +48,10 @@ mod tests {
         passing.set_limit(160 << 20, 160 << 20);
         let (mut cursors, mut query) = (Held::default(), Held::default());
         assert!(cursors.keep(&passing, passing.allowance() as usize).is_ok());
-        assert!(query.fit(&passing, MODEST).is_ok());
-        assert_eq!(passing.total(), passing.allowance() + MODEST as i64);
+        assert!(query.fit(&passing, MODEST / 2).is_ok());
+        assert_eq!(passing.total(), passing.allowance() + MODEST as i64 * 3 / 4);
         assert_eq!(passing.counted(), passing.allowance(), "no key is evicted for it");
-        assert!(query.fit(&passing, MODEST + 1).is_err() && query.keep(&passing, 1).is_err());
+        assert!(query.fit(&passing, MODEST).is_err() && query.keep(&passing, 1).is_err());
         drop((cursors, query));
         assert_eq!(passing.total(), 0);
     }
