@@ -254,6 +254,22 @@ mod tests {
     }
 
     #[test]
+    fn an_old_node_is_asked_again_at_once_and_is_old_for_a_while() {
+        let ((mut owners, _), mut waves) = (owners(2), Waves::new());
+        waves.begin(&owners);
+        answer(&mut waves, 1, Gaps::default());
+        waves.handle_old(node(2));
+        assert!(matches!(waves.end(false, 0), After::Wave));
+        assert_eq!(waves.begin(&owners).into_keys().collect::<Vec<_>>(), [node(2)]);
+        owners.note_old(node(2), 5);
+        assert!(
+            owners.is_old(node(2), OLD_MS)
+                && !owners.is_old(node(2), 5 + OLD_MS)
+                && !owners.is_old(node(1), 5)
+        );
+    }
+
+    #[test]
     fn a_slot_that_stays_missed_fails_the_round() {
         let ((owners, slot), mut waves) = (owners(2), Waves::new());
         let missed = Gaps { missed: vec![slot], ..Gaps::default() };
