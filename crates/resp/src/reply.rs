@@ -14,6 +14,7 @@
 //!    first.
 //! 3. A `Mark` is valid until something before it changes, that is, until an array, map or set that was begun before it
 //!    is ended.
+//! 4. A reply can be [cut](Reply::cut_after): beyond some length, strings are only measured. What was cut is never sent.
 
 use crate::integer::{format_integer, push_number_line};
 use std::ops::Range;
@@ -21,6 +22,10 @@ use std::sync::Arc;
 
 /// Values from this length on are sent by reference. Copying a shorter one costs less than sending several pieces.
 pub const SPLICE_FROM: usize = 16 * 1024;
+
+/// What is assumed of elements that are left out: the bytes around a string, and the text of a double.
+const AROUND_STRING: usize = 8;
+const LONGEST_DOUBLE: usize = 24;
 
 /// The version of the protocol that a client uses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,13 +56,23 @@ impl Splice {
 }
 
 /// The replies to one or more commands.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Reply {
     bytes: Vec<u8>,
     splices: Vec<Splice>,
-    /// How many bytes all splices have together.
+    /// How many bytes will be sent that are not in `bytes`: those of all splices, and those that were left out.
     spliced: usize,
+    /// Strings are left out that would make `bytes` longer than this.
+    most: usize,
+    /// How many bytes were left out, about.
+    left_out: usize,
     protocol: Protocol,
+}
+
+impl Default for Reply {
+    fn default() -> Reply {
+        Reply::new(Protocol::default())
+    }
 }
 
 /// A place in a reply. [`Reply::truncate`] returns to it, and two marks enclose a part. The default is the beginning.
@@ -77,7 +92,7 @@ pub struct Deferred {
 impl Reply {
     /// Returns an empty reply.
     pub fn new(protocol: Protocol) -> Reply {
-        Reply { protocol, ..Reply::default() }
+        Reply { bytes: Vec::new(), splices: Vec::new(), spliced: 0, most: usize::MAX, left_out: 0, protocol }
     }
 
     /// Returns the client's version of the protocol.
@@ -115,6 +130,12 @@ impl Reply {
     #[inline]
     pub fn memory(&self) -> usize {
         self.bytes.len() + self.splices.iter().map(Splice::memory).sum::<usize>()
+    }
+
+    /// Returns how many of the bytes are in the reply's own buffer.
+    #[inline]
+    pub fn copied(&self) -> usize {
+        self.bytes.len()
     }
 
     /// Returns whether nothing has been written.
@@ -166,6 +187,9 @@ impl Reply {
     /// Writes a string.
     #[inline]
     pub fn bulk(&mut self, value: &[u8]) {
+        if self.bytes.len() + value.len() > self.most {
+            return self.leave_out(value.len() + AROUND_STRING);
+        }
         self.bytes.reserve(value.len() + 16);
         self.header(b'$', value.len());
         self.bytes.extend_from_slice(value);
@@ -184,21 +208,20 @@ impl Reply {
         }
         assert!(range.end <= value.len(), "a part of the value");
         self.header(b'$', range.len());
-        self.spliced += range.len();
-        self.splices.push(Splice { at: self.bytes.len(), value: Arc::clone(value), range });
+        self.add_splice(Arc::clone(value), range);
         self.bytes.extend_from_slice(b"\r\n");
     }
 
-    /// Writes a string that consists of pieces. Large pieces are sent by reference.
+    /// Writes a string that consists of pieces. Large pieces are sent by reference, unless the reply may be cut.
     pub fn bulk_pieces(&mut self, pieces: Vec<Arc<Vec<u8>>>) {
         self.header(b'$', pieces.iter().map(|piece| piece.len()).sum());
         for piece in pieces {
-            if piece.len() < SPLICE_FROM {
-                self.bytes.extend_from_slice(&piece);
+            if piece.len() < SPLICE_FROM || self.most != usize::MAX {
+                self.raw(&piece);
                 continue;
             }
-            self.spliced += piece.len();
-            self.splices.push(Splice { at: self.bytes.len(), range: 0..piece.len(), value: piece });
+            let all = 0..piece.len();
+            self.add_splice(piece, all);
         }
         self.bytes.extend_from_slice(b"\r\n");
     }
@@ -228,6 +251,9 @@ impl Reply {
     /// Writes a double; for RESP2 a string. `write` appends its text, which has at most 99 bytes.
     #[inline]
     pub fn double(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
+        if self.bytes.len() > self.most {
+            return self.leave_out(LONGEST_DOUBLE + AROUND_STRING);
+        }
         match self.protocol {
             Protocol::Resp2 => {
                 // The length has at most two digits, so it can be filled in afterwards.
@@ -295,6 +321,9 @@ impl Reply {
 
     /// Writes bytes that are in the format of the protocol already.
     pub fn raw(&mut self, bytes: &[u8]) {
+        if self.bytes.len() + bytes.len() > self.most {
+            return self.leave_out(bytes.len());
+        }
         self.bytes.extend_from_slice(bytes);
     }
 
@@ -386,6 +415,56 @@ impl Reply {
         for splice in self.splices.drain(mark.splices..) {
             self.spliced -= splice.range.len();
         }
+    }
+
+    /// Lets the buffer grow by about so many bytes, until [`Reply::end_cut`] is called.
+    #[inline]
+    pub fn cut_after(&mut self, bytes: usize) {
+        self.most = self.bytes.len().saturating_add(bytes);
+    }
+
+    /// Lets the buffer grow freely again. If something was left out, this removes all that was written since the mark, and returns
+    /// how many bytes of the buffer it would have taken, about.
+    #[inline]
+    pub fn end_cut(&mut self, mark: Mark) -> Option<usize> {
+        self.most = usize::MAX;
+        if self.left_out == 0 {
+            return None;
+        }
+        let needed = self.bytes.len() - mark.bytes + self.left_out;
+        self.spliced -= std::mem::take(&mut self.left_out);
+        self.discard_from(mark);
+        Some(needed)
+    }
+
+    /// Removes everything that was written since the mark, and gives its memory back.
+    #[cold]
+    pub fn discard_from(&mut self, mark: Mark) {
+        let was_long = self.bytes.len() - mark.bytes > SPLICE_FROM;
+        self.truncate(mark);
+        if was_long {
+            self.bytes.shrink_to_fit();
+        }
+    }
+
+    /// Returns the same reply in a form of which copies take little memory: all long pieces are sent by reference.
+    pub fn into_shared(self) -> Reply {
+        let mut shared = Reply::new(self.protocol);
+        let (mut splices, mut from) = (self.splices.into_iter(), 0);
+        loop {
+            let next = splices.next();
+            // A reply is never without bytes of its own, so the last line end stays in the buffer.
+            let to = next.as_ref().map_or(self.bytes.len().saturating_sub(2).max(from), |splice| splice.at);
+            match &self.bytes[from..to] {
+                short if short.len() < SPLICE_FROM => shared.bytes.extend_from_slice(short),
+                long => shared.add_splice(Arc::new(long.to_vec()), 0..long.len()),
+            }
+            from = to;
+            let Some(Splice { value, range, .. }) = next else { break };
+            shared.add_splice(value, range);
+        }
+        shared.bytes.extend_from_slice(&self.bytes[from..]);
+        shared
     }
 
     /// Removes everything, and keeps the memory.
@@ -505,6 +584,19 @@ impl Reply {
         self.splices.is_empty().then_some(&self.bytes)
     }
 
+    fn add_splice(&mut self, value: Arc<Vec<u8>>, range: Range<usize>) {
+        self.spliced += range.len();
+        self.splices.push(Splice { at: self.bytes.len(), value, range });
+    }
+
+    #[cold]
+    fn leave_out(&mut self, bytes: usize) {
+        // The reply is of no use any more, so shorter strings are left out, too.
+        self.most = 0;
+        self.left_out += bytes;
+        self.spliced += bytes;
+    }
+
     fn mark_of(&self, resp3: u8) -> u8 {
         match self.protocol {
             Protocol::Resp2 => b'*',
@@ -607,6 +699,38 @@ fn pieces<'a>(bytes: &'a [u8], splices: &'a [Splice]) -> impl Iterator<Item = &'
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    #[test]
+    fn a_reply_that_is_cut_is_removed_and_measured() {
+        let mut reply = Reply::default();
+        reply.ok();
+        let mark = reply.mark();
+        let write = |reply: &mut Reply| {
+            let array = reply.begin_array();
+            (0..1000).for_each(|_| reply.bulk(&[b'x'; 100]));
+            reply.end_array(array, 1000);
+        };
+        reply.cut_after(5000);
+        write(&mut reply);
+        assert!(reply.copied() < 5100 && reply.len() > 100_000, "a loop that looks at the length ends");
+        let needed = reply.end_cut(mark).expect("it was cut");
+        assert_eq!((reply.to_vec(), reply.len()), (b"+OK\r\n".to_vec(), 5));
+        reply.cut_after(needed);
+        write(&mut reply);
+        assert_eq!((reply.end_cut(mark), reply.len_since(mark)), (None, needed));
+    }
+
+    #[test]
+    fn a_shared_reply_has_the_same_bytes() {
+        let mut reply = Reply::default();
+        for _ in 0..2 {
+            (0..100).for_each(|_| reply.bulk(&[b'x'; 1000]));
+            reply.bulk_shared(&Arc::new(vec![b'y'; SPLICE_FROM]));
+            let shared = reply.clone().into_shared();
+            assert_eq!((shared.to_vec(), shared.len()), (reply.to_vec(), reply.len()));
+            assert_eq!(shared.copied(), 2);
+        }
+    }
 
     #[test]
     fn parts_of_a_reply_are_appended_with_their_splices() {
