@@ -2,6 +2,10 @@
 //!
 //! To free a huge value or a whole table takes long, and a data core must not pause. So what FLUSHALL, a dropped slot
 //! or a removed key leaves is put aside here, and [`Keyspace::background`](crate::Keyspace::background) frees it.
+//!
+//! Commands can make garbage faster than that. So while much of it waits, a command that takes memory frees as much
+//! ([`Garbage::keep_pace`]). Keys and garbage together then take no more than the keys alone have taken, and a command that only
+//! deletes stays quick.
 
 use crate::chunk::give_back_within;
 use crate::memory::MemoryId;
@@ -21,8 +25,12 @@ const FREE_AT_ONCE: usize = 64 << 10;
 const NODES_AT_ONCE: usize = 64;
 /// Pieces of a collection that one step frees.
 const DISMANTLE_STEPS: usize = 512;
+/// The bytes that such a step is taken to free at least.
+const LEAST_STEP: usize = 16 * DISMANTLE_STEPS;
 /// Bytes of a huge buffer that one step gives back: some 0.1 ms of the kernel's time.
 pub(crate) const FREE_STEP: usize = 2 << 20;
+/// So many bytes of values may wait before commands have to free some.
+const UNPACED: usize = 1 << 20;
 
 /// Tables and values that nobody needs any more and that are not freed yet.
 #[derive(Default)]
@@ -33,9 +41,14 @@ pub(crate) struct Garbage {
     /// What is removed, while a snapshot may need it.
     pub kept: Option<Removed>,
     buffers: Vec<Arc<Vec<u8>>>,
-    collections: Vec<Large>,
+    /// Each with the bytes of it that are not freed.
+    collections: Vec<(Large, usize)>,
     /// The huge buffer that is being freed, and how many of its bytes were given back.
     going: Option<(Vec<u8>, usize)>,
+    /// The bytes of these buffers and collections.
+    bytes: usize,
+    /// While much waits: the fewest bytes that keys and garbage have taken together, and the slices that the core had then.
+    level: Option<(i64, u64)>,
     /// Whether that buffer was kept for reuse. Its value was counted as freed then.
     was_kept: bool,
     /// Huge buffers for the next values.
@@ -64,7 +77,11 @@ impl Garbage {
                     give_back_within(&mut buffer, 0, HUGE);
                 }
             }
-            Some(Boxed::Large(large)) if takes_long_to_free(&large) => self.collections.push(large),
+            Some(Boxed::Large(large)) if takes_long_to_free(&large) => {
+                let bytes = large.memory();
+                self.bytes += bytes;
+                self.collections.push((large, bytes));
+            }
             _ => {}
         }
     }
@@ -80,15 +97,43 @@ impl Garbage {
     /// Keeps a huge buffer for reuse, or puts it aside.
     fn discard_huge(&mut self, buffer: Arc<Vec<u8>>) {
         if self.is_thrifty || !self.reusable.wants(buffer.capacity()) {
-            return self.buffers.push(buffer);
+            return self.put_aside(buffer);
         }
         match Arc::try_unwrap(buffer) {
             Ok(buffer) => {
                 self.reusable.keep(buffer);
                 self.freed += 1;
             }
-            Err(shared) => self.buffers.push(shared),
+            Err(shared) => self.put_aside(shared),
         }
+    }
+
+    fn put_aside(&mut self, buffer: Arc<Vec<u8>>) {
+        self.bytes += buffer.capacity();
+        self.buffers.push(buffer);
+    }
+
+    /// Returns how many bytes of values wait to be freed.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Returns whether [`Garbage::keep_pace`] has to be called after each command.
+    #[inline]
+    pub fn is_much(&self) -> bool {
+        self.bytes > UNPACED
+    }
+
+    /// Frees as many bytes as keys and garbage have grown by together. The keys of these `slices` take `of_keys` bytes.
+    #[cold]
+    pub fn keep_pace(&mut self, of_keys: i64, slices: u64) {
+        let sum = |garbage: &Garbage| of_keys + garbage.bytes as i64;
+        // Keys that have come with a slice are no growth.
+        let level = self.level.filter(|(_, then)| *then == slices).map_or(sum(self), |(level, _)| level);
+        while self.is_much() && sum(self) > level && self.step() {}
+        // A step frees more than is owed, and the next commands get the rest.
+        let level = level.min(sum(self) + FREE_STEP as i64);
+        self.level = self.is_much().then_some((level, slices));
     }
 
     /// Returns how many values wait to be freed.
@@ -104,33 +149,47 @@ impl Garbage {
 
     /// Frees a piece of a huge buffer or of a collection. Returns whether there was one.
     pub fn step(&mut self) -> bool {
+        if !self.is_much() {
+            self.level = None;
+        }
         if let Some((buffer, gone)) = &mut self.going {
             // This buffer has no other owner. One that has is freed by its last owner, not here.
-            *gone = give_back_within(buffer, *gone, FREE_STEP);
+            let before = *gone;
+            *gone = give_back_within(buffer, before, FREE_STEP);
+            self.bytes -= *gone - before;
             if *gone >= buffer.capacity() {
                 self.going = None;
                 self.freed += u64::from(!std::mem::take(&mut self.was_kept));
             }
             return true;
         }
-        if let Some(collection) = self.collections.last_mut() {
-            if collection.dismantle(DISMANTLE_STEPS) {
+        if let Some((collection, bytes)) = self.collections.last_mut() {
+            let is_gone = collection.dismantle(DISMANTLE_STEPS);
+            // Some types do not count what they take while they are dismantled.
+            let left = if is_gone { 0 } else { collection.memory().min(bytes.saturating_sub(LEAST_STEP)) };
+            self.bytes -= std::mem::replace(bytes, left) - left;
+            if is_gone {
                 self.collections.pop();
                 self.freed += 1;
             }
             return true;
         }
         if let Some(buffer) = self.reusable.poll_unwanted() {
+            self.bytes += buffer.capacity();
             (self.going, self.was_kept) = (Some((buffer, 0)), true);
             return true;
         }
         let Some(buffer) = self.buffers.pop() else { return false };
+        let bytes = buffer.capacity();
         self.going = Arc::into_inner(buffer).map(|mut buffer| {
             buffer.clear();
             (buffer, 0)
         });
         // A buffer that has other owners is theirs.
-        self.freed += u64::from(self.going.is_none());
+        if self.going.is_none() {
+            self.bytes -= bytes;
+            self.freed += 1;
+        }
         true
     }
 }

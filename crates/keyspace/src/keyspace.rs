@@ -883,6 +883,19 @@ impl Keyspace {
         }
     }
 
+    /// To be called after each command: while many values wait to be freed, frees as much as the command has taken.
+    #[inline]
+    pub fn keep_pace_with_garbage(&mut self) {
+        if self.garbage.is_much() {
+            self.garbage.keep_pace(self.own_memory(), self.memory.slices());
+        }
+    }
+
+    /// Returns how many bytes of values [`Keyspace::background`] has yet to free. They are not a part of [`Keyspace::used_memory`].
+    pub fn garbage_memory(&self) -> usize {
+        self.garbage.bytes()
+    }
+
     /// Frees a large collection: at once if that is quick, else by [`Keyspace::background`].
     pub fn discard(&mut self, large: Large) {
         self.garbage.discard(Some(Boxed::Large(large)));
@@ -978,6 +991,12 @@ impl Keyspace {
     #[inline]
     pub fn moved_memory(&self) -> i64 {
         self.memory.moved
+    }
+
+    /// Returns that sum, which changes only by what this core allocates and frees, and when slices move.
+    #[inline]
+    pub fn own_memory(&self) -> i64 {
+        self.used_memory() + self.moved_memory()
     }
 
     /// Returns whether a control thread should populate a chunk. There is no further request until
