@@ -5,7 +5,7 @@ use crate::sys::{advise, Advice};
 use std::io;
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::thread::Thread;
 use std::time::Duration;
 
@@ -50,6 +50,22 @@ static GIVER: OnceLock<Thread> = OnceLock::new();
 pub fn give_back_all() {
     IS_ASKED.store(true, Ordering::Relaxed);
     GIVER.get().into_iter().for_each(Thread::unpark);
+}
+
+/// How many threads are short of memory.
+static SHORT: Mutex<usize> = Mutex::new(0);
+/// Up to this size, the system's allocator keeps freed blocks again when no thread is short of memory any more.
+const KEPT_AFTER_SHORTAGE: usize = 8 << 20;
+
+/// Notes that the calling thread has become short of memory, or is not any more. While one is, large blocks go back to the kernel as
+/// soon as they are freed. Otherwise the system's allocator keeps up to 64 MB of them for each thread, to save their page faults.
+pub fn note_short(is_short: bool) {
+    let mut threads = SHORT.lock().unwrap_or_else(PoisonError::into_inner);
+    *threads = if is_short { *threads + 1 } else { threads.saturating_sub(1) };
+    purging::map_from(if *threads > 0 { LARGE } else { KEPT_AFTER_SHORTAGE });
+    if is_short {
+        give_back_all();
+    }
 }
 
 /// Releases the empty pages that mimalloc keeps for the calling thread, so that they can be given back. Only that thread notices
@@ -138,6 +154,14 @@ mod purging {
         // SAFETY: the page stays as long as the block, which is the caller's. The function only reads a few numbers of the page,
         // which may be old ones where another thread changes them.
         unsafe { mi_unsafe_heap_page_is_under_utilized(null_mut(), block.as_ptr().cast(), SPARSE) }
+    }
+
+    /// Has the system's allocator give blocks from this size on their own mappings.
+    pub(super) fn map_from(bytes: usize) {
+        for (option, bytes) in [(libc::M_MMAP_THRESHOLD, bytes), (libc::M_TRIM_THRESHOLD, 2 * bytes)] {
+            // SAFETY: it takes two numbers, and any thread may call it. Blocks that exist are freed as they were made.
+            unsafe { libc::mallopt(option, bytes as c_int) };
+        }
     }
 
     /// Gives the free pages of the system's allocator back, which it keeps between blocks in use.

@@ -110,6 +110,8 @@ pub struct EpollIo {
     ended: Vec<ConnId>,
     /// The application waits for something in `ended`.
     must_not_sleep: bool,
+    /// The application wants few bytes of each connection in a turn.
+    is_sparing: bool,
     /// The cores that `flush` wakes, one bit each.
     to_wake: u64,
     call: Option<Call>,
@@ -188,6 +190,10 @@ impl Io for EpollIo {
         if length == 0 {
             self.note_end(conn, true);
         }
+    }
+
+    fn receive_sparingly(&mut self, is_sparing: bool) {
+        self.is_sparing = is_sparing;
     }
 
     fn pause_accept(&mut self) {

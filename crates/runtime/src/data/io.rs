@@ -32,7 +32,7 @@ use crate::data::outgoing::{Incoming, Outgoing};
 use crate::data::peers::Peers;
 use crate::data::processor::Processor;
 use crate::data::ring::{Entered, Ring};
-use crate::data::short_receives::{ShortReceives, SHORT_RECEIVE};
+use crate::data::short_receives::{ShortReceives, SHORT_RECEIVE, SPARING_RECEIVE};
 use crate::data::target::{Target, MOST_REGISTERED};
 use crate::data::{
     listen, quiet, Call, CloseReason, ConnId, CoreApp, Io, Listener, ListenerChange, LoopConfig, Moved, Peer,
@@ -104,6 +104,8 @@ struct Conn {
     generation: u32,
     stage: ConnStage,
     receive: Receive,
+    /// The receive that was armed last is no multishot receive.
+    is_single: bool,
     short_receives: ShortReceives,
     paused: bool,
     /// The peer has closed or the socket failed: nothing more is received.
@@ -191,6 +193,8 @@ pub struct RingIo {
     msg_ring_works: bool,
     /// The application takes no new connections for now.
     accept_paused: bool,
+    /// The application wants few bytes of each connection in a turn.
+    is_sparing: bool,
     gather: Gather,
     processor: Processor,
     stopping: bool,
@@ -273,6 +277,15 @@ impl Io for RingIo {
                     self.must_not_sleep = true;
                 }
                 _ => self.update_operations(conn),
+            }
+        }
+    }
+
+    fn receive_sparingly(&mut self, is_sparing: bool) {
+        self.is_sparing = is_sparing;
+        for slot in 0..if is_sparing { self.conns.len() } else { 0 } {
+            if self.conns[slot].stage == ConnStage::Open && self.conns[slot].receive == Receive::Armed {
+                self.update_operations(ConnId { slot: slot as u32, generation: self.conns[slot].generation });
             }
         }
     }
@@ -495,7 +508,7 @@ impl RingIo {
         let direct = state.incoming.as_deref_mut();
         let multishot = !state.paused && !state.ended && direct.is_none();
         match (state.receive, direct) {
-            (Receive::Armed, _) if !multishot => {
+            (Receive::Armed, _) if !multishot || self.is_sparing && !state.is_single => {
                 state.receive = Receive::Cancelling;
                 state.inflight += 1;
                 let entry = opcode::AsyncCancel::new(user_data(Kind::Receive, conn)).build();
@@ -511,8 +524,10 @@ impl RingIo {
             (Receive::Idle, None) if multishot => {
                 state.receive = Receive::Armed;
                 state.inflight += 1;
-                let entry = match state.short_receives.are_wanted() {
-                    true => opcode::Recv::new(target.fd(), std::ptr::null_mut(), SHORT_RECEIVE)
+                let most = if state.short_receives.are_wanted() { SHORT_RECEIVE } else { SPARING_RECEIVE };
+                state.is_single = state.short_receives.are_wanted() || self.is_sparing;
+                let entry = match state.is_single {
+                    true => opcode::Recv::new(target.fd(), std::ptr::null_mut(), most)
                         .buf_group(buffers::GROUP)
                         .build()
                         .flags(squeue::Flags::BUFFER_SELECT),
@@ -675,6 +690,7 @@ impl Conn {
             generation: 0,
             stage: ConnStage::Free,
             receive: Receive::Idle,
+            is_single: false,
             short_receives: ShortReceives::default(),
             paused: false,
             ended: false,

@@ -244,6 +244,10 @@ pub trait Io {
     /// Where `buf` is shorter than `from`, or a direct receive is under way.
     fn receive_direct(&mut self, conn: ConnId, buf: Vec<u8>, from: usize, length: usize);
 
+    /// Sets whether a turn receives at most some 32 KB of each connection. Otherwise one connection may fill all receive buffers
+    /// before the application can pause it.
+    fn receive_sparingly(&mut self, is_sparing: bool);
+
     /// Takes no new connections until `resume_accept` (back-pressure): they wait in the kernel's backlog. Those
     /// that the kernel has accepted already still come.
     fn pause_accept(&mut self);

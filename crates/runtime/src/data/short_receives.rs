@@ -10,6 +10,8 @@
 
 /// The most bytes of a short receive.
 pub(super) const SHORT_RECEIVE: u32 = 4096;
+/// The most bytes of a receive while the application is short of memory ([`Io::receive_sparingly`](super::Io::receive_sparingly)).
+pub(super) const SPARING_RECEIVE: u32 = 32 << 10;
 /// From this length on, a second copy of a value costs more than another turn.
 const HUGE: usize = 64 << 10;
 /// How many short requests may come between two huge values.

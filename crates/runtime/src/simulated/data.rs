@@ -155,6 +155,9 @@ impl Io for SimulatedIo {
         }
     }
 
+    /// A simulated host always receives little at a time.
+    fn receive_sparingly(&mut self, _is_sparing: bool) {}
+
     fn pause_accept(&mut self) {
         self.accept_paused = true;
     }

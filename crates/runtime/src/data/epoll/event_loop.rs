@@ -11,6 +11,7 @@ use crate::clock;
 use crate::data::gather::Patience;
 use crate::data::plane::EventLoop;
 use crate::data::relief::StandIn;
+use crate::data::short_receives::SPARING_RECEIVE;
 use crate::data::{CoreApp, LoopConfig, Peer, StartError, Turn};
 use std::os::fd::RawFd;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -44,6 +45,7 @@ impl EventLoop for Prepared {
             open: 0,
             changed: Vec::new(),
             ended: Vec::new(),
+            is_sparing: false,
             must_not_sleep: false,
             to_wake: 0,
             call: None,
@@ -131,7 +133,8 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
         }
         self.tell_ends();
         let found = self.io.poller.found();
-        let share = (self.turn_bytes / found.max(1)).clamp(1, self.buffer.len());
+        let most = if self.io.is_sparing { SPARING_RECEIVE as usize } else { usize::MAX };
+        let share = (self.turn_bytes / found.max(1)).min(most).clamp(1, self.buffer.len());
         for index in 0..found {
             match self.io.poller.event(index) {
                 (Token::Conn(conn), ready) => self.serve(conn, ready, share),

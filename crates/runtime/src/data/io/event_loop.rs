@@ -60,6 +60,7 @@ impl EventLoop for Prepared {
             quiet_taken: Vec::new(),
             complete_already: Vec::new(),
             resting: Vec::new(),
+            is_sparing: false,
             must_not_sleep: false,
             deadlines: Deadlines::default(),
             alarm: Alarm::default(),
@@ -284,7 +285,7 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
             let state = &mut self.io.conns[conn.slot()];
             state.receive = Receive::Idle;
             state.inflight -= 1;
-            if result > 0 && state.short_receives.are_wanted() {
+            if result > 0 && (state.is_single || state.short_receives.are_wanted()) {
                 state.short_receives.handle_received(result as u32);
                 state.receive = Receive::Resting;
                 self.io.resting.push(conn);
