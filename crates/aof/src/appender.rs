@@ -154,9 +154,9 @@ impl Appender {
         self.buffer.queued
     }
 
-    /// Returns whether more waits to be written than clients may add to.
-    pub fn is_behind(&self) -> bool {
-        self.queued() > BEHIND
+    /// Returns whether more waits to be written than clients may add to, or more than `most` bytes.
+    pub fn is_behind(&self, most: usize) -> bool {
+        self.queued() > BEHIND.min(most as u64)
     }
 
     /// Returns whether the next batch begins another file or replaces the manifest.

@@ -89,7 +89,7 @@ impl TestNode {
 
     /// Leaves so many bytes below `maxmemory`, for commands that ask for room.
     pub fn leave_room(&mut self, bytes: u64) {
-        self.facts.room = Some(bytes);
+        self.facts.most_for_keys = Some(self.keyspace.own_memory().saturating_add_unsigned(bytes));
     }
 
     /// Moves the clock forward.

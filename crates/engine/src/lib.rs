@@ -15,6 +15,7 @@ mod exports;
 mod functions;
 mod indexing;
 mod lend;
+mod long_replies;
 mod pushes;
 mod random;
 mod removal;
@@ -46,6 +47,7 @@ use config::Config;
 pub use confined::is_confined;
 use keyspace::{Access, Expired, ExpiredKey, Keyspace, Pin, Place, Touch, View};
 pub use lend::{LentCore, Slice};
+pub use long_replies::ReplyRoom;
 pub use quanta::Clock;
 pub use random::Random;
 use replication::sync::Changed;
@@ -93,6 +95,8 @@ pub struct How {
     pub goes_with_next: bool,
     /// Clients that monitor have seen the command: it was tried before.
     pub is_shown: bool,
+    /// A read may wait for room for its reply ([`Later::Room`]).
+    pub may_wait_for_room: bool,
 }
 
 /// What a command gets beside its arguments.
@@ -110,7 +114,7 @@ pub enum Input {
 pub enum Outcome {
     /// The command is answered, with its result or an error.
     Answered,
-    /// The command waits for a key, or has to be done in steps.
+    /// The command waits for a key or for room, or has to be done in steps.
     Later(Box<Later>),
     /// The command calls a script, which has stopped before its end.
     Script(ScriptStop),
@@ -157,6 +161,8 @@ pub struct Engine {
     facts: CoreFacts,
     /// Measures how long commands take.
     pub stopwatch: Stopwatch,
+    /// How long replies may get.
+    reply_room: ReplyRoom,
     /// Which commands are looked at more closely.
     samples: Samples,
     /// The id of the last entry in the slow log whose client this core does not know.
@@ -203,6 +209,7 @@ impl Engine {
             facts,
             // The stopwatch stands still until the shell gives the core a clock.
             stopwatch: Stopwatch::new(quanta::Clock::mock().0),
+            reply_room: ReplyRoom::default(),
             samples: Samples::new(!seed),
             slow_entry: None,
             log: CoreLog::default(),
@@ -282,6 +289,9 @@ impl Engine {
         self.look_at_audience();
         let (_, row) = found.row.expect("a planned command has a row");
         match row.run {
+            Run::Keys(_) if self.reply_room.is_bounded() && row.can_repeat() => {
+                self.run_read(session, reply, args, found, how)
+            }
             Run::Keys(handler)
             | Run::Here(handler)
             | Run::Shard(handler)
@@ -302,7 +312,7 @@ impl Engine {
             }
             Run::Transaction(_) => {
                 self.note_shown_by_exec(session);
-                let outcome = self.run_transaction(session, reply, args, found, core);
+                let outcome = self.run_transaction(session, reply, args, found, how, core);
                 if outcome.is_answered() && self.effects.is_monitored() {
                     self.show(session.db, session, args);
                 }
@@ -389,6 +399,7 @@ impl Engine {
             true => self.log_and_note_shown(session, db, args, found),
             false => self.log_effects(db, args),
         }
+        self.keyspace.keep_pace_with_garbage();
         after_command(session, reply, mark, mode, row);
         Outcome::Answered
     }
@@ -412,6 +423,8 @@ impl Engine {
             // XREADGROUP has made its consumer.
             Later::Key(_) if !self.effects.logged.is_empty() => self.log_effects(session.db, args),
             Later::Key(_) => {}
+            // Keys may have expired.
+            Later::Room(_) => self.log_effects(session.db, args),
             Later::Steps(_) => self.note_any_shown(session, row),
         }
         session.spent_ns += self.stopwatch.lap();

@@ -4,6 +4,7 @@
 //! is one comparison for each command. The commands of a share are measured by the core of their connection, which alone knows
 //! the client and has all parts of a reply.
 
+use super::long_replies::is_of_share;
 use super::Engine;
 use commands::command_log::LogKind;
 use commands::table::Flags;
@@ -28,8 +29,7 @@ impl Engine {
     #[cold]
     #[inline(never)]
     fn measure(&self, session: &Session, row: &Command, args: Args<'_>, (reply, mark): (&Reply, Mark)) {
-        let is_of_share = session.peer.is_empty() && !session.in_script && session.stream.is_none();
-        if is_of_share || row.flags.has(Flags::SKIP_SLOWLOG) || self.facts.replication.loading {
+        if is_of_share(session) || row.flags.has(Flags::SKIP_SLOWLOG) || self.facts.replication.loading {
             return;
         }
         // A command that a script calls has not come over the network.

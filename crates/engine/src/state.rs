@@ -120,7 +120,8 @@ impl Engine {
     /// Sets how many bytes commands may reserve in this turn, if there is a `maxmemory`.
     #[inline]
     pub fn set_room(&mut self, bytes: Option<u64>) {
-        self.facts.room = bytes;
+        self.facts.most_for_keys =
+            bytes.map(|bytes| self.keyspace.own_memory().saturating_add_unsigned(bytes));
     }
 
     /// Sets the facts of replication and persistence.

@@ -6,7 +6,7 @@
 //! commands can be undone. If the trial fails, EXEC is planned again, and gets all keys of the node.
 
 use super::{after_command, begin_command, CoreState, Engine, Found, How, KeysAre, Outcome, Request, Shut};
-use commands::{ReplyMode, Run, Session, Transaction};
+use commands::{CommandError, Later, ReplyMode, Run, Session, Transaction};
 use resp::{Args, Reply};
 use slot::Slot;
 
@@ -21,6 +21,7 @@ impl Engine {
         reply: &mut Reply,
         args: Args<'_>,
         exec: &Found,
+        how: How,
         core: &CoreState,
     ) -> Outcome {
         let (index, row) = exec.row.expect("a planned command has a row");
@@ -39,16 +40,33 @@ impl Engine {
             reply.null_array();
         } else {
             let is_trial = transaction.may_be_tried(watched.as_deref());
+            // Monitors would see the commands twice.
+            let may_repeat =
+                self.reply_room.is_bounded() && how.may_wait_for_room && !self.effects.is_monitored();
+            if may_repeat && transaction.only_reads() {
+                self.begin_whole_reply(session, reply, how);
+            }
             reply.array(transaction.len());
             let is_hopeless = is_trial && self.has_reaching_script(&transaction, session.db);
-            if is_hopeless
-                || !self.run_queued(session, reply, (&transaction, is_trial), index, &mut slot, core)
-            {
-                transaction.give_up_trying();
+            let has_run = !is_hopeless
+                && self.run_queued(session, reply, (&transaction, is_trial), index, &mut slot, core);
+            let again = match self.end_whole_reply(session, (reply, mark), how) {
+                Some(Ok(bytes)) => Some(Outcome::Later(Box::new(Later::Room(bytes)))),
+                Some(Err(error)) => {
+                    self.write_error(reply, &CommandError::exec_refused(&error));
+                    None
+                }
+                None if has_run => None,
+                None => {
+                    transaction.give_up_trying();
+                    Some(Outcome::PlanAgain)
+                }
+            };
+            if let Some(outcome) = again {
                 reply.truncate(mark);
                 (session.transaction, session.watched) = (Some(transaction), watched);
                 (session.reply_mode, (session.asking, session.caching)) = (mode, flags);
-                return Outcome::PlanAgain;
+                return outcome;
             }
         }
         if is_skipped && session.reply_mode == ReplyMode::Off {
@@ -104,8 +122,13 @@ impl Engine {
                 return true;
             }
             let how = How { at_once: true, ..How::default() };
-            (!is_trial || self.keep_for_trial(session, queued.1, args))
-                && self.dispatch(session, reply, args, &found, how, core).is_answered()
+            let (mark, before) = (reply.mark(), reply.copied());
+            let has_run = (!is_trial || self.keep_for_trial(session, queued.1, args))
+                && self.dispatch(session, reply, args, &found, how, core).is_answered();
+            if self.has_overrun(session, reply, before) {
+                reply.truncate(mark);
+            }
+            has_run
         });
         assert!(lasts || is_trial, "nothing waits in a transaction");
         if is_trial {

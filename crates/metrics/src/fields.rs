@@ -72,7 +72,7 @@ pub const OF_NODE: &[Metric] = &[
     metric("redis_client_recent_max_output_buffer_bytes", "client_recent_max_output_buffer", "The largest output buffer of a client."),
     metric("redis_connections_received_total", "total_connections_received", "Connections that were accepted."),
     metric("redis_rejected_connections_total", "rejected_connections", "Connections that were refused."),
-    metric("redis_evicted_clients_total", "evicted_clients", "Clients that maxmemory-clients has closed."),
+    metric("redis_evicted_clients_total", "evicted_clients", "Clients that were closed for the memory that they took."),
     metric("redis_acl_access_denied_auth_total", "acl_access_denied_auth", "Logins that failed."),
     metric("redis_acl_access_denied_cmd_total", "acl_access_denied_cmd", "Refusals of a command by ACL."),
     metric("redis_acl_access_denied_key_total", "acl_access_denied_key", "Refusals of a key by ACL."),

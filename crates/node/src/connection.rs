@@ -3,6 +3,7 @@
 //!     Ready --commands for other cores--> Away --batch comes home--> Ready
 //!     Ready --CLUSTER, CONFIG SET-------> Waiting (the batch is kept here) --answer--> Ready
 //!     Away  --batch comes home parked---> Blocked --claimed, or its time is over--> Away
+//!     any   --no room for more replies--> Resting (the commands are kept here) --room--> Ready
 //!     any   --peer sends nothing more---> half-closed: what was read is executed and answered, then it is closed
 //!     any   --peer gone-----------------> gone: what was read is still executed, replies are dropped
 //!
@@ -12,15 +13,17 @@
 //! 3. While a batch is out, nothing of the connection is executed here: order (rule R8).
 //! 4. If the client leaves while its batch waits, `presence.rs` decides whether the rest is executed.
 
+use crate::holdings::{Holdings, Rest};
 use crate::message::{Batch, ConnId};
 use crate::presence::{Delay, Presence};
 use crate::pushes::Unsent;
 use crate::relocation::Placement;
 use crate::stall::Stall;
 use crate::waiters::WaitedKey;
+use commands::passing::SMALL;
 use commands::Session;
 use replication::sync::Shown;
-use resp::{Partial, Reply};
+use resp::{OwnedBatch, Partial, Reply};
 use slot::Slot;
 use std::ops::Range;
 
@@ -28,6 +31,8 @@ use std::ops::Range;
 pub const INPUT_KEPT: usize = 64 * 1024;
 /// Unsent replies above which a connection's commands wait, bytes.
 pub const REPLIES_KEPT: usize = 1024 * 1024;
+/// Buffers with more spare bytes have pages of their own, which take no memory until they are used.
+const MOST_SPARE: usize = 16 << 20;
 /// Input that is moved to the front of its buffer at once, bytes.
 const MOVED_AT_ONCE: usize = 1024 * 1024;
 
@@ -45,6 +50,8 @@ pub enum Whereabouts {
     Blocked(Box<Batch>),
     /// The next command of this batch does not run on this node: the client of a plain port takes it along.
     Stopped(Box<Batch>),
+    /// These commands wait for the client to read, or for room for a reply (`core/memory/room.rs`).
+    Resting(Box<Rest>),
 }
 
 /// A claim that came while the batch was away.
@@ -70,7 +77,7 @@ pub struct BigValue {
 }
 
 /// Bytes that have passed on a connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Moved {
     /// From the client.
     pub received: u64,
@@ -159,6 +166,15 @@ impl Input {
     }
 }
 
+/// Returns the unused bytes in the buffer of long replies. The allocator may have given it pages that are resident already.
+#[inline]
+pub fn spare_bytes(reply: &Reply) -> usize {
+    match reply.copied() {
+        ..=SMALL => 0,
+        used => (reply.capacity() - used).min(MOST_SPARE),
+    }
+}
+
 /// The connections of a core.
 pub(crate) type Connections = std::collections::HashMap<ConnId, Box<Connection>, relay::BuildIdHasher>;
 
@@ -185,6 +201,8 @@ pub struct Connection {
     pub in_flight: usize,
     /// Memory that these take.
     pub in_flight_memory: usize,
+    /// The same with the spare bytes of their buffer.
+    pub in_flight_capacity: usize,
     /// How long the replies were that were sent last.
     pub last_sent: usize,
     /// Where its commands run.
@@ -195,6 +213,10 @@ pub struct Connection {
     pub replies_room: usize,
     /// Receiving stops while more bytes than these wait to be executed.
     pub input_room: usize,
+    /// Whether these two are larger than usual, because the client writes before it reads.
+    pub has_more_room: bool,
+    /// Its passing memory.
+    pub holdings: Holdings,
     /// The client is in the core's list of clients that are held back or have more room than usual.
     pub is_looked_at: bool,
     /// The shell's last answer about how many bytes have passed.
@@ -243,8 +265,6 @@ pub struct Connection {
     pub above_soft_since_ms: Option<u64>,
     /// Bytes that it has in the core's sum of what clients take.
     pub counted: i64,
-    /// How many of these bytes do not count for `maxmemory`.
-    pub excused: i64,
     /// How many bytes of what is unsent tell of evicted keys, about.
     pub of_eviction: usize,
     /// When its replies have last waited for the node.
@@ -266,11 +286,14 @@ impl Connection {
             unsent: Unsent::default(),
             in_flight: 0,
             in_flight_memory: 0,
+            in_flight_capacity: 0,
             last_sent: 0,
             whereabouts: Whereabouts::Ready,
             missed: Vec::new(),
             replies_room: REPLIES_KEPT,
             input_room: INPUT_KEPT,
+            has_more_room: false,
+            holdings: Holdings::default(),
             is_looked_at: false,
             moved: None,
             taken_us: 0,
@@ -295,7 +318,6 @@ impl Connection {
             stranger_since_ms: None,
             above_soft_since_ms: None,
             counted: 0,
-            excused: 0,
             of_eviction: 0,
             stall: Stall::default(),
         }
@@ -321,9 +343,95 @@ impl Connection {
     pub fn is_held_back(&self) -> bool {
         let waits_for_reader = match self.half_closed {
             true => self.output_bytes() > 0,
-            false => self.is_ready() && !self.input.is_empty() && self.output_bytes() >= self.replies_room,
+            false => self.waits_for_reader(),
         };
         !self.gone && !self.close_after_replies && !self.runnable && (waits_for_reader || self.receive_paused)
+    }
+
+    /// Takes back the room that the client has got beyond the usual, which is so many bytes of `replies`.
+    pub fn take_usual_room(&mut self, replies: usize) {
+        (self.replies_room, self.input_room, self.has_more_room) = (replies, INPUT_KEPT, false);
+    }
+
+    /// Whether it has commands that wait until it has read some of its replies.
+    pub fn waits_for_reader(&self) -> bool {
+        let has_commands = if self.is_ready() { !self.input.is_empty() } else { self.runs_here() };
+        has_commands && !self.has_read_enough()
+    }
+
+    /// Whether so few replies are unsent that its commands may run.
+    #[inline]
+    pub fn has_read_enough(&self) -> bool {
+        self.gone || self.output_bytes() < self.replies_room
+    }
+
+    /// Whether its next command is at the connection.
+    pub fn runs_here(&self) -> bool {
+        matches!(self.whereabouts, Whereabouts::Ready | Whereabouts::Resting(_))
+    }
+
+    /// Whether it waits for something that another client or another node has to do.
+    pub fn waits_for_others(&self) -> bool {
+        matches!(
+            self.whereabouts,
+            Whereabouts::Blocked(_) | Whereabouts::Waiting(_) | Whereabouts::Stopped(_)
+        )
+    }
+
+    /// Whether the node may close it for the memory that it takes.
+    pub fn may_be_evicted(&self) -> bool {
+        !self.session.no_evict && !self.gone && !self.leaves
+    }
+
+    /// Notes that so many bytes are reserved for the first of the commands that rest.
+    pub fn reserve_for_rest(&mut self, bytes: usize) {
+        if let Whereabouts::Resting(rest) = &mut self.whereabouts {
+            (rest.needs, self.session.reply_room) = (0, bytes);
+        }
+    }
+
+    /// Takes the commands that rest, if they may go on.
+    pub fn take_rest(&mut self) -> Option<OwnedBatch> {
+        let may_go_on = self.has_read_enough();
+        match std::mem::take(&mut self.whereabouts) {
+            Whereabouts::Resting(rest) if rest.needs == 0 && may_go_on => return Some(rest.commands),
+            other => self.whereabouts = other,
+        }
+        None
+    }
+
+    /// Whether what it sends next makes a long command or a long transaction longer.
+    pub fn grows_input(&self) -> bool {
+        let is_receiving = match &self.big {
+            Some(big) => !big.asked,
+            None => self.is_ready() && !self.runnable && self.has_read_enough(),
+        };
+        is_receiving && !self.gone && !self.close_after_replies && self.input_memory() > INPUT_KEPT
+    }
+
+    /// Bytes of a big value that have not come, and that the shell was not asked for.
+    pub fn unasked_bytes(&self) -> usize {
+        self.big.as_ref().filter(|big| !big.asked).map_or(0, |big| big.whole - big.buffer.len())
+    }
+
+    /// Bytes of its commands that are not answered, with all of a big value that has begun.
+    #[inline]
+    pub fn input_memory(&self) -> usize {
+        self.query_bytes() + self.unasked_bytes() + self.session.queued_memory() + self.holdings.departed
+    }
+
+    /// Bytes of its replies, with those that are reserved for the next one. Pushes that are kept by reference are not among them.
+    #[inline]
+    pub fn reply_memory(&self) -> usize {
+        let reserved = if self.waits_for_others() { 0 } else { self.session.reply_room };
+        let in_flight = if self.in_flight > 0 { self.in_flight_capacity } else { 0 };
+        in_flight + self.out.memory() + spare_bytes(&self.out) + reserved
+    }
+
+    /// Bytes of the replies that are made and not sent.
+    #[inline]
+    pub fn made_memory(&self) -> usize {
+        self.out.memory() + if self.in_flight > 0 { self.in_flight_memory } else { 0 }
     }
 
     /// Whether the shell is receiving a big value.
@@ -344,8 +452,7 @@ impl Connection {
     }
 
     fn output_memory(&self) -> usize {
-        let in_flight = if self.in_flight > 0 { self.in_flight_memory } else { 0 };
-        in_flight + self.out.memory() + self.unsent.bytes()
+        self.made_memory() + self.unsent.bytes()
     }
 
     /// Returns the part of [`Connection::memory`] that grows while replies wait.
@@ -376,6 +483,7 @@ impl Connection {
     /// Takes the replies that a batch has so far.
     pub fn take_replies(&mut self, batch: &mut Batch) {
         self.out.append(batch.reply.take_segments());
+        batch.room.claim = Default::default();
         self.session.shown.add(std::mem::take(&mut batch.session.shown));
     }
 

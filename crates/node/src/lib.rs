@@ -15,6 +15,7 @@ mod cluster_cache;
 pub mod connection;
 pub mod control;
 pub mod core;
+mod holdings;
 mod loans;
 pub mod locks;
 pub mod message;

@@ -8,6 +8,7 @@ use crate::control::HeldBy;
 use crate::core::cross_core::alone::Running;
 use crate::core::cross_core::mixed::Mixed;
 use crate::core::replication::own_keys::OwnKey;
+use crate::holdings::BatchRoom;
 use crate::migrate::Moving;
 use crate::parking::{Instruction, MovingSlices, Progress};
 use crate::presence::{Delay, Presence};
@@ -210,6 +211,8 @@ pub struct Batch {
     pub next: usize,
     /// The replies so far.
     pub reply: Reply,
+    /// The memory of these.
+    pub room: BatchRoom,
     /// The highest log number of what it wrote or read; numbers of this turn are filled in by the seal.
     pub highest: u64,
     /// Slots that its next command reads beyond those of its keys, once some of them were found elsewhere.

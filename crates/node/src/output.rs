@@ -23,6 +23,9 @@ pub enum Output {
         /// Bytes of the whole.
         whole: usize,
     },
+    /// Passing memory has become short, or is not any more. Meanwhile, receive little of each connection in a turn, and keep no
+    /// freed buffers.
+    ShortOfMemory(bool),
     /// Take no new connections.
     PauseAccept,
     /// Take new connections again.

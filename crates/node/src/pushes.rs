@@ -10,7 +10,8 @@
 use crate::connection::Connection;
 use crate::core::Core;
 use crate::message::ConnId;
-use crate::share::{Share, Task};
+use crate::share::{Posted, Share, Task};
+use commands::passing::{Claim, Passing, Use, SMALL};
 use commands::subscribers::Push;
 use commands::Published;
 use cross_core::order::{Order, Stamp};
@@ -34,6 +35,11 @@ pub struct Pushes {
     here: Vec<Arc<Push>>,
     /// Pushes that other cores have to deliver, too, until the end of the turn.
     waiting: Vec<Arc<Push>>,
+    /// The bytes of these, and their claim if they are many.
+    waiting_bytes: usize,
+    waiting_claim: Claim,
+    /// The most unsent bytes that a client of this core has had since the last tick.
+    backlog: usize,
     /// The ids of the clients whose commands have caused invalidations among these; 0 stands for commands of shares.
     invalidators: BTreeSet<u64>,
     /// Messages for the other nodes of the cluster, until the end of the turn.
@@ -75,7 +81,7 @@ impl Pushes {
     }
 
     /// Adds a push that a command of the client with the id `by` has made on the core with this number.
-    pub fn add(&mut self, core: u8, by: u64, push: Arc<Push>) {
+    pub fn add(&mut self, core: u8, by: u64, push: Arc<Push>, passing: &Arc<Passing>) {
         let (here, cores) = (1 << core, push.to.cores());
         let is_at_once = push.is_invalidation() || cores == here && self.waiting.is_empty();
         if is_at_once && cores & here != 0 {
@@ -83,7 +89,23 @@ impl Pushes {
         }
         if !is_at_once || cores != here {
             self.invalidators.extend(push.is_invalidation().then_some(by));
+            self.waiting_bytes += push.memory();
+            if self.waiting_bytes > self.waiting_claim.bytes() + SMALL {
+                self.waiting_claim.hold(passing, Use::Posted, self.waiting_bytes);
+            }
             self.waiting.push(push);
+        }
+    }
+
+    /// Returns the most unsent bytes that a client of this core has had since the last tick.
+    pub fn backlog(&self) -> usize {
+        self.backlog
+    }
+
+    /// Sets that number, and tells the other cores.
+    pub fn set_backlog(&mut self, passing: &Passing, core: u8, bytes: usize) {
+        if std::mem::replace(&mut self.backlog, bytes) != bytes {
+            passing.set_backlog(core, bytes);
         }
     }
 
@@ -133,7 +155,9 @@ impl Pushes {
         self.invalidators.clear();
         self.posts += 1;
         // This core has a part in any case: it has drawn the number.
-        let (cores, pushes) = (cores | 1 << from, Arc::new(std::mem::take(&mut self.waiting)));
+        let cores = cores | 1 << from;
+        self.waiting_bytes = 0;
+        let pushes = Arc::new((std::mem::take(&mut self.waiting), std::mem::take(&mut self.waiting_claim)));
         Some(Post { from, stamp: Arc::default(), cores, pushes })
     }
 
@@ -184,6 +208,8 @@ impl Pushes {
 pub struct Unsent {
     pushes: VecDeque<Arc<Push>>,
     bytes: usize,
+    /// The memory of the list itself, if it is long.
+    claim: Claim,
 }
 
 impl Unsent {
@@ -200,9 +226,14 @@ impl Unsent {
     }
 
     /// Adds one behind the others.
-    pub(crate) fn add(&mut self, push: &Arc<Push>) {
+    pub(crate) fn add(&mut self, push: &Arc<Push>, passing: &Arc<Passing>) {
         self.bytes += push.notice.len();
         self.pushes.push_back(Arc::clone(push));
+        // A few pushes often wait for a moment, behind the replies of their client.
+        if self.bytes > SMALL {
+            push.count_as_unsent(passing);
+            self.claim.hold(passing, Use::Unsent, self.pushes.capacity() * size_of::<Arc<Push>>());
+        }
     }
 
     /// Takes the first one.
@@ -210,7 +241,7 @@ impl Unsent {
         let push = self.pushes.pop_front()?;
         self.bytes -= push.notice.len();
         if self.pushes.is_empty() {
-            self.pushes = VecDeque::new();
+            *self = Unsent::default();
         }
         Some(push)
     }
@@ -221,7 +252,7 @@ pub struct Post {
     from: u8,
     stamp: Arc<Stamp>,
     cores: u64,
-    pushes: Arc<Vec<Arc<Push>>>,
+    pushes: Posted,
 }
 
 impl Post {

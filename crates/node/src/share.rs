@@ -6,6 +6,7 @@
 use crate::core::Found;
 use crate::message::ConnId;
 use cluster::Family;
+use commands::passing::Claim;
 use commands::subscribers::Push;
 use commands::tracking::Tracker;
 use commands::{Command, Session, Table};
@@ -26,8 +27,8 @@ pub struct Share {
     pub task: Task,
 }
 
-/// The pushes of one entry, which all its cores share.
-pub type Posted = Arc<Vec<Arc<Push>>>;
+/// The pushes of one entry, which all its cores share, and the claim for their memory.
+pub type Posted = Arc<(Vec<Arc<Push>>, Claim)>;
 
 /// The task of a core at the place of an entry.
 pub enum Task {
@@ -66,6 +67,10 @@ pub struct Commands {
     pub reply: Reply,
     /// Where each of them ends.
     pub ends: Vec<Mark>,
+    /// The memory of the replies, if they are long.
+    pub claim: Claim,
+    /// For each client whose last reads had no room: its number as a member, and the tag of the first of them. They have no replies.
+    pub put_off: Vec<(u32, u32)>,
     /// Replies of commands that had to wait for their slot or key, by their index. In `reply` they have no bytes.
     pub late: Vec<(usize, Reply)>,
     /// Commands that were done key by key, and the commands behind all others that they became.
@@ -88,6 +93,8 @@ impl Commands {
         self.sections.clear();
         self.trackers.clear();
         self.late.clear();
+        self.put_off.clear();
+        self.claim = Claim::default();
         self.splits.clear();
         self.slow.clear();
         (self.parts, self.highest, self.prefetched) = (0, 0, 0);
@@ -147,6 +154,8 @@ pub struct Piece {
     first_key: u16,
     /// Another core has a part of the same command, and counts it.
     pub is_counted: bool,
+    /// The client has sent only reads from this command on, so that all of them can be done again later.
+    pub may_be_put_off: bool,
     /// Where the command stands among all of the entry: the log has them in this order.
     pub tag: u32,
 }
@@ -155,7 +164,13 @@ impl Piece {
     /// A command with this row, and its first key at this argument and place.
     pub fn new(row: u16, first_key: usize, place: Place, tag: u32, is_counted: bool) -> Piece {
         let Place { slot, hash } = place;
-        Piece { hash, slot, row, first_key: first_key as u16, is_counted, tag }
+        Piece { hash, slot, row, first_key: first_key as u16, is_counted, may_be_put_off: false, tag }
+    }
+
+    /// Returns the same piece, which may be put off for room or not.
+    #[inline]
+    pub fn with_put_off(self, may_be_put_off: bool) -> Piece {
+        Piece { may_be_put_off, ..self }
     }
 
     /// Returns the piece for one key of the command, whose place is given. Only one of a command's parts is counted.
@@ -167,7 +182,7 @@ impl Piece {
     /// How the command runs. The owner of the entry has shown it to the clients that monitor.
     #[inline]
     pub fn how(&self) -> How {
-        How { is_counted: self.is_counted, is_shown: true, at_once: true, goes_with_next: false }
+        How { is_counted: self.is_counted, is_shown: true, at_once: true, ..How::default() }
     }
 
     /// The command's row.

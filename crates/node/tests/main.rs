@@ -26,6 +26,7 @@ mod presence;
 mod pushes;
 mod relocate;
 mod reports;
+mod room;
 mod script_slots;
 mod searches;
 mod shares;

@@ -86,9 +86,9 @@ impl Stream {
         self.merge.is_none() || self.passed >= number
     }
 
-    /// Returns whether too much of the log waits for a busy core.
-    pub fn is_behind(&self) -> bool {
-        self.merge.as_ref().is_some_and(|merge| merge.waiting_bytes() > LOG_WAITING)
+    /// Returns whether too much of the log waits for a busy core, or more than `most` bytes.
+    pub fn is_behind(&self, most: usize) -> bool {
+        self.merge.as_ref().is_some_and(|merge| merge.waiting_bytes() > LOG_WAITING.min(most))
     }
 
     /// Takes a batch that a core has sealed.
@@ -176,7 +176,7 @@ mod tests {
     fn without_a_log_every_number_is_passed() {
         let mut stream = Stream::new(ReplicationId::NONE);
         stream.hold = Hold::Until(9);
-        assert!(stream.has_passed(9) && !stream.is_behind());
+        assert!(stream.has_passed(9) && !stream.is_behind(usize::MAX));
         assert_eq!(stream.poll_final_offset(), Some(0));
     }
 
@@ -196,9 +196,9 @@ mod tests {
     fn the_log_is_behind_while_too_much_waits_for_a_missing_number() {
         let mut stream = begun();
         stream.handle_sealed(change(3, LOG_WAITING));
-        assert!(!stream.is_behind());
+        assert!(!stream.is_behind(usize::MAX) && stream.is_behind(LOG_WAITING / 2));
         stream.handle_sealed(change(4, 1));
-        assert!(stream.is_behind());
+        assert!(stream.is_behind(usize::MAX));
     }
 
     #[test]

@@ -88,6 +88,37 @@ fn a_frozen_disk_keeps_no_reader_out_and_shows_in_the_ping_of_sentinel() {
 }
 
 #[test]
+fn a_replica_with_a_frozen_disk_leaves_the_stream_at_its_primary() {
+    let (setup, _library) = setup();
+    let primary = Setup::subject(1).with("repl-diskless-sync-delay", "0").start();
+    let replica = setup.with("maxmemory", "20mb").start();
+    let (mut writer, mut reader) = (primary.client(), replica.client());
+    follow(&mut reader, primary.port());
+    wait_in_sync(&mut writer, &mut reader);
+    wait::until_ok("the replica has its AOF", PATIENCE, || {
+        let reply =
+            writer.pipeline(&[vec!["SET", "first", "1"], vec!["WAITAOF", "0", "1", "2000"]]).remove(1);
+        (reply == Value::Array(vec![Value::Integer(0), Value::Integer(1)]))
+            .then_some(())
+            .ok_or(format!("{reply:?}"))
+    });
+    spoil(&replica, "frozen");
+    let value = "x".repeat(1 << 20);
+    for _ in 0..100 {
+        writer.pipeline(&[vec!["SET", "page", &value], vec!["WAIT", "1", "20"]]);
+    }
+    writer.call(&["SET", "last", "1"]).ok();
+    assert_eq!(
+        writer.call(&["WAIT", "1", "500"]),
+        Value::Integer(0),
+        "the replica has taken 100 MB into its memory"
+    );
+    mend(&replica, "frozen");
+    wait_in_sync(&mut writer, &mut reader);
+    assert_eq!(info(&mut writer, "stats", "sync_full"), "1");
+}
+
+#[test]
 fn a_rewrite_on_a_frozen_disk_holds_up_no_full_sync() {
     let (setup, _library) = setup();
     let (server, replica) = (setup.start(), Setup::subject(1).start());

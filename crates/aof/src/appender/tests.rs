@@ -150,7 +150,7 @@ fn the_buffer_of_a_failed_disk_is_bounded() {
     let (mut aof, bytes) = (Appender::complete(0), vec![0; BEHIND as usize + 1]);
     aof.handle_fault(ENOSPC);
     aof.handle_stream(Appended::Bytes(&bytes));
-    assert!(aof.is_behind() && aof.is_complete());
+    assert!(aof.is_behind(usize::MAX) && aof.is_complete());
     aof.handle_stream(Appended::Bytes(&bytes));
-    assert!(!aof.is_behind() && aof.is_missed());
+    assert!(!aof.is_behind(usize::MAX) && aof.is_missed());
 }

@@ -322,7 +322,7 @@ fn memory(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("mem_fragmentation_ratio", Value::two_digits(figures.fragmentation().0));
     report.field("mem_fragmentation_bytes", figures.fragmentation().1);
     // Buffers of replicas and of the journal are not among `used_memory`.
-    report.field("mem_not_counted_for_evict", totals.excused_memory);
+    report.field("mem_not_counted_for_evict", totals.excused_memory.max(0));
     report.field("mem_replication_backlog", figures.backlog);
     report.field("mem_total_replication_buffers", figures.backlog + figures.replicas);
     report.field("mem_clients_slaves", figures.replicas);

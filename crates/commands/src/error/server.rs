@@ -80,6 +80,11 @@ impl CommandError {
         fixed("ERR the transaction is too long")
     }
 
+    /// A reply would take more memory than `maxmemory` leaves, and is far longer than the values that it shows.
+    pub fn reply_too_long() -> CommandError {
+        fixed("OOM the reply would take more memory than 'maxmemory' leaves for replies")
+    }
+
     /// The number of keys of a script is negative.
     pub fn negative_keys() -> CommandError {
         fixed("ERR Number of keys can't be negative")

@@ -180,6 +180,7 @@ fn texts_are_those_of_redis() {
             CommandError::exec_refused(&CommandError::OutOfMemory),
             "EXECABORT Transaction discarded because of: OOM command not allowed when used memory > 'maxmemory'.",
         ),
+        (CommandError::reply_too_long(), "OOM the reply would take more memory than 'maxmemory' leaves for replies"),
         (CommandError::not_in_transaction(), "ERR Command not allowed inside a transaction"),
         (CommandError::watch_in_multi(), "ERR WATCH inside MULTI is not allowed"),
         (CommandError::no_shutdown(), "ERR No shutdown in progress."),

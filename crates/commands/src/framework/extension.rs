@@ -31,8 +31,9 @@ impl Exec<'_> {
         if self.session.stream.is_some() {
             return Ok(());
         }
-        if let Some(room) = &mut self.facts.room {
-            *room = room.checked_sub(bytes as u64).ok_or(CommandError::OutOfMemory)?;
+        let used = self.keys.keyspace().own_memory();
+        if self.facts.most_for_keys.is_some_and(|most| i128::from(used) + bytes as i128 > i128::from(most)) {
+            return Err(CommandError::OutOfMemory);
         }
         match bytes >= ASKED_FROM && !keyspace::has_room(bytes) {
             true => Err(CommandError::NoMemory),

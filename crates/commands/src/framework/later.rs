@@ -23,6 +23,8 @@ pub enum Later {
     Key(Wait),
     /// The command is done in steps.
     Steps(Steps),
+    /// The command only reads, and waits until there is room for a reply of so many bytes.
+    Room(usize),
 }
 
 /// The work that `node` does in steps for a command.

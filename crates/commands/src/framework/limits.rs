@@ -2,8 +2,11 @@
 //!
 //! `TypeLimits` is made once for each version of the configuration, because every change of a collection reads it.
 
+use crate::error::CommandError;
+use crate::state::facts::CoreFacts;
 use config::Config;
 use datatypes::{hash, list, set, sorted_set, stream};
+use resp::Reply;
 
 /// The limits of all types.
 #[derive(Clone, Copy, Debug)]
@@ -50,11 +53,22 @@ impl TypeLimits {
     }
 }
 
-/// Returns how long a reply may get before the server disconnects its client (`client-output-buffer-limit normal`).
-/// A command that is asked for any number of elements stops writing there, because the client will not read them.
-pub fn longest_reply(config: &Config) -> usize {
+/// The bytes of the shortest string in a reply.
+const SHORTEST_ELEMENT: usize = 6;
+
+/// Returns up to which length `reply` may grow for a command that is asked for any number of `elements`. At
+/// `client-output-buffer-limit normal` it stops writing, because the client will not read them. Fails if `maxmemory` leaves no room
+/// for so many.
+pub fn longest_reply(
+    config: &Config,
+    facts: &CoreFacts,
+    reply: &Reply,
+    elements: usize,
+) -> Result<usize, CommandError> {
+    let has_no_room = elements > facts.node.passing.most() as usize / SHORTEST_ELEMENT;
     match config.client_output_buffer_limit().normal.hard_bytes {
-        0 => usize::MAX,
-        limit => usize::try_from(limit).unwrap_or(usize::MAX),
+        0 if has_no_room && config.maxmemory() != 0 => Err(CommandError::reply_too_long()),
+        0 => Ok(usize::MAX),
+        limit => Ok(reply.len().saturating_add(usize::try_from(limit).unwrap_or(usize::MAX))),
     }
 }

@@ -307,6 +307,26 @@ impl Command {
             && !self.has(Trait::NeverQueued)
     }
 
+    /// Whether the command only reads its keys, so that it can run again if there is no room for its reply.
+    #[inline]
+    pub const fn can_repeat(&self) -> bool {
+        matches!(self.run, Run::Keys(_))
+            && self.flags.has(Flags::READONLY)
+            && !self.flags.has(Flags::MAY_REPLICATE)
+    }
+
+    /// Whether the reply may be long, although the command cannot [repeat](Command::can_repeat). Strings are sent by reference.
+    pub fn makes_long_reply_once(&self) -> bool {
+        let returns_data = || self.keys.iter().any(|spec| spec.flags.has(KeyFlags::ACCESS));
+        let is_of_strings = self.categories.has(Categories::STRING.or(Categories::BITMAP));
+        match self.run {
+            Run::Script(_) | Run::Transaction(_) => true,
+            Run::Keys(_) if self.is_write() => returns_data() && !is_of_strings,
+            Run::Keys(_) => self.steps,
+            _ => self.flags.has(Flags::READONLY) && !self.flags.has(Flags::FAST),
+        }
+    }
+
     /// Whether the command is a write, or calls a script that may write.
     #[inline]
     pub fn may_write(&self) -> bool {

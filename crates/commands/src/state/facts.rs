@@ -189,8 +189,8 @@ pub struct CoreFacts {
     pub slot_uses: SlotUses,
     /// The indexes of this core's keys.
     pub indexes: crate::state::search::Indexes,
-    /// How many more bytes commands may reserve in this turn, if there is a `maxmemory`: what is free, or can be evicted.
-    pub room: Option<u64>,
+    /// Up to where commands may make this core's keys grow in this turn, if there is a `maxmemory`: by what is free, or can be evicted.
+    pub most_for_keys: Option<i64>,
     /// The script that takes long on this core, if one does.
     pub slow_script: Option<SlowScript>,
     /// Whether that script shall be killed (SCRIPT KILL, FUNCTION KILL).

@@ -64,7 +64,7 @@ pub struct Passing {
     free: AtomicI64,
     held: [AtomicI64; Use::JudgedUnsent as usize + 1],
     is_pass_taken: AtomicBool,
-    /// How many clients wait for room.
+    /// How many cores have clients that wait for room.
     waiting: AtomicI64,
     /// For each core, the unsent bytes of its slowest subscriber.
     backlogs: [AtomicI64; u64::BITS as usize],
@@ -137,6 +137,11 @@ impl Passing {
         self.allowance() + self.limit.load(Relaxed) / OVERDRAFT + OVERDRAFT_BYTES
     }
 
+    /// Returns how many bytes of changes may wait in one place for a disk or a core, before their producers wait.
+    pub fn most_in_backlog(&self) -> usize {
+        self.most() as usize / 2
+    }
+
     /// Returns how many more bytes replies may take. The number is negative if there are too many.
     pub fn room(&self) -> i64 {
         self.most() - self.ordinary() - self.oversize()
@@ -172,9 +177,9 @@ impl Passing {
         self.waiting.load(Relaxed) > 0
     }
 
-    /// Notes that so many more clients wait for room, or fewer.
-    pub fn add_waiting(&self, clients: i64) {
-        self.waiting.fetch_add(clients, Relaxed);
+    /// Notes that a core has got clients that wait for room, or has none any more.
+    pub fn note_waiting(&self, has_some: bool) {
+        self.waiting.fetch_add(if has_some { 1 } else { -1 }, Relaxed);
     }
 
     /// Sets how many bytes the slowest subscriber of a core has not taken.

@@ -58,6 +58,10 @@ pub struct Session {
     pub is_import_source: bool,
     /// Whether the connection is closed once the reply to the current command is sent (QUIT, protocol errors).
     pub close: bool,
+    /// Whether a reply has outgrown `client-output-buffer-limit` while it was made. No more replies are sent.
+    pub has_overrun: bool,
+    /// The bytes that are reserved for the reply to the next command, which has waited for them.
+    pub reply_room: usize,
     /// The client's name (CLIENT SETNAME).
     pub name: Option<Arc<[u8]>>,
     /// The name of the client's library (CLIENT SETINFO LIB-NAME).
@@ -155,11 +159,16 @@ impl Session {
     /// Returns how many bytes the client's state takes, about: its queued commands, and what it watches and subscribes to.
     #[inline]
     pub fn memory(&self) -> usize {
-        let queued = self.transaction.as_ref().map_or(0, |transaction| transaction.memory());
         let watched = self.watched.as_ref().map_or(0, |watched| watched.keys.len());
         let subscriptions = self.subscriptions.as_ref().map_or(0, |all| all.counts().iter().sum());
         let prefixes = self.tracker.as_ref().map_or(0, |tracker| tracker.options().prefixes.len());
-        queued + (watched + subscriptions + prefixes) * NAME_BYTES
+        self.queued_memory() + (watched + subscriptions + prefixes) * NAME_BYTES
+    }
+
+    /// Returns how many bytes the commands since MULTI take.
+    #[inline]
+    pub fn queued_memory(&self) -> usize {
+        self.transaction.as_ref().map_or(0, |transaction| transaction.memory())
     }
 
     /// Returns whether the node itself asks, for the history of its console. MONITOR and the logs of commands leave that out.
@@ -202,6 +211,8 @@ impl Session {
             follows_redirects: false,
             is_import_source: false,
             close: false,
+            has_overrun: false,
+            reply_room: 0,
             name: None,
             lib_name: None,
             lib_ver: None,

@@ -14,6 +14,7 @@
 
 use crate::state::core_ports::divide_move;
 use crate::state::event_topics;
+use crate::state::passing::{Claim, Passing, Use};
 use crate::state::tracking::{Caches, Tracker};
 use crate::state::Session;
 use cluster::{ClientKind, RoutingNode, SlotMove, SlotNotice};
@@ -22,7 +23,9 @@ use slot::SlotSet;
 use std::collections::{BTreeSet, HashMap};
 use std::hash::BuildHasher;
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, Weak};
+use std::sync::{
+    Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, Weak,
+};
 
 /// Locks over which channels are spread: as many as there may be cores.
 const LOCKS: usize = 64;
@@ -139,12 +142,45 @@ pub struct Push {
     pub period: u32,
     /// The core at whose port the push is heard, if not at the ports of all cores.
     pub of_core: Option<u8>,
+    unsent: UnsentClaim,
+}
+
+/// The memory of a push, from the first time that a receiver has not taken it at once.
+#[derive(Debug, Default)]
+struct UnsentClaim(OnceLock<Claim>);
+
+impl Clone for UnsentClaim {
+    fn clone(&self) -> UnsentClaim {
+        UnsentClaim::default()
+    }
 }
 
 impl Push {
     /// Makes a push that does not tell of evicted keys.
     pub fn new(to: Receivers, notice: Notice, made_at: u64) -> Push {
-        Push { to, notice, made_at, is_of_eviction: false, period: 0, of_core: None }
+        Push {
+            to,
+            notice,
+            made_at,
+            is_of_eviction: false,
+            period: 0,
+            of_core: None,
+            unsent: UnsentClaim::default(),
+        }
+    }
+
+    /// Returns how many bytes of memory the push takes, about.
+    pub fn memory(&self) -> usize {
+        size_of::<Push>() + self.notice.len()
+    }
+
+    /// Counts the push as unsent until it is dropped, once for all its receivers.
+    pub fn count_as_unsent(&self, passing: &Arc<Passing>) {
+        self.unsent.0.get_or_init(|| {
+            let mut claim = Claim::default();
+            claim.hold(passing, Use::Unsent, self.memory());
+            claim
+        });
     }
 
     /// Whether the receivers have to drop keys from their caches.

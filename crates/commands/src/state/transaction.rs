@@ -89,6 +89,11 @@ impl Transaction {
         exec.without(self.lacking.only(Flags::STALE.or(Flags::LOADING))).or(self.any.only(any))
     }
 
+    /// Whether all commands only read keys, without scripts, so that the transaction can run again.
+    pub fn only_reads(&self) -> bool {
+        !self.lacking.has(Flags::READONLY) && !self.any.has(Flags::NOSCRIPT.or(Flags::MAY_REPLICATE))
+    }
+
     /// Whether the transaction needs all keys of the node, if its commands run in several places.
     pub fn needs_all_keys(&self, watched: Option<&Watched>) -> bool {
         self.needs_all_keys || self.reaches || self.slots != Slots::None || watched.is_some()

@@ -141,7 +141,7 @@ pub struct Totals {
     pub startup_memory: i64,
     /// Bytes that clients have sent and the core has not run, and replies that clients have not taken.
     pub client_memory: u64,
-    /// Bytes that clients take and that do not count for `maxmemory`: unsent news of evicted keys.
+    /// Bytes of passing memory for which no key is evicted. Only the sum of all cores has a meaning.
     pub excused_memory: i64,
     /// How many of these bytes belong to the tables that find the keys.
     pub table_memory: i64,

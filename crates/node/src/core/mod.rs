@@ -25,6 +25,7 @@
 //! | `replication` | `roles.rs`, `write_pause.rs`, `promotion.rs`, `errand.rs`, `short_errand.rs`, `loading.rs`, `hand_over.rs`, `own_keys.rs` | what replication asks for |
 //! | | `lost_slots.rs` | keys of slots that another node has taken over |
 //! | `memory` | `background.rs`, `missed.rs`, `evict.rs`, `waste.rs`, `indexes.rs`, `client_memory.rs` | expiry, eviction, defragmentation, timeouts |
+//! | | `room.rs`, `hoarders.rs` | clients that wait for passing memory, and clients that hold it |
 //!
 //! 1. Nothing leaves the core but by the `poll_*` methods, and those give nothing before `seal`.
 //! 2. After a lock is released, everybody it made ready runs before any other command of this core.
@@ -44,12 +45,12 @@ mod wait;
 
 use self::clients::{back_pressure, hearing, input, inquiry, listing};
 use self::cross_core::{divide, order};
-use self::memory::{background, client_memory, evict, indexes, waste};
+use self::memory::{background, client_memory, evict, indexes, room, waste};
 use self::replication::{errand, loading, roles};
 use crate::blocked::Blocked;
 use crate::busy::Busy;
 use crate::cluster_cache::ClusterCache;
-use crate::connection::Connection;
+use crate::connection::{spare_bytes, Connection};
 use crate::control::{FromControl, ToAdmin, ToCluster, ToControl, ToReplication};
 use crate::loans::Loans;
 use crate::locks::{Admits, Locks, Ready, Waiter};
@@ -171,6 +172,7 @@ pub struct Core {
     waste: waste::Waste,
     unfreed: indexes::Unfreed,
     clients: client_memory::ClientLimit,
+    room: room::RoomQueue,
     /// [`Core::is_calm`], as found before the commands that run now.
     calm: bool,
     roles: roles::Roles,
@@ -266,6 +268,7 @@ impl Core {
             waste: waste::Waste::default(),
             unfreed: indexes::Unfreed::default(),
             clients: client_memory::ClientLimit::default(),
+            room: room::RoomQueue::default(),
             calm: false,
             roles: roles::Roles::default(),
             reports: Reports::new(setup.core, setup.cores),
@@ -373,6 +376,7 @@ impl Core {
             self.run_ready();
         }
         self.look_at_held();
+        self.look_at_room();
         if self.plain.awaits_listeners() {
             self.look_for_listeners();
         }
@@ -530,6 +534,8 @@ impl Core {
                 self.set_gates();
                 self.trim_caches();
                 self.review_eviction();
+                self.look_at_limit();
+                self.review_room();
                 self.tell(ToAdmin::ConfigApplied(number));
             }
             FromControl::Routing(map) => {
@@ -696,11 +702,14 @@ impl Core {
             }
             connection.in_flight = connection.out.len();
             connection.in_flight_memory = connection.out.memory();
+            connection.in_flight_capacity = connection.in_flight_memory + spare_bytes(&connection.out);
             let ends = connection.close_after_replies
                 || connection.half_closed
                 || connection.leaves
                 || connection.placement.is_leaving();
-            let is_awaited = ends || !connection.input.is_empty() || !connection.unsent.is_empty();
+            let has_more = !connection.input.is_empty() || !connection.unsent.is_empty();
+            let is_awaited =
+                ends || has_more || !connection.holdings.is_empty() || connection.waits_for_reader();
             let shown = connection.take_shown();
             let (segments, is_relayed) = (connection.out.take_segments(), connection.session.is_relayed);
             let begins_relay = is_relayed && std::mem::take(&mut connection.session.begins_relay);
@@ -811,7 +820,8 @@ impl Core {
 
     fn note_replies(&mut self, connection: &mut Connection) {
         if connection.gone {
-            connection.out.clear();
+            let (replies, _) = connection.out.take_segments().into_parts();
+            self.let_go(replies);
         } else if connection.in_flight > 0 {
             connection.has_later_replies = true;
         } else if !connection.has_replies && !connection.out.is_empty() {
@@ -846,8 +856,9 @@ impl Core {
             return self.forget(&connection);
         }
         self.refill(&mut connection);
+        self.settle_holdings(&mut connection);
         self.balance_receiving(&mut connection);
-        if connection.gone && finished {
+        if connection.gone && connection.is_ready() && !connection.runnable {
             return self.forget(&connection);
         }
         let is_last = connection.close_after_replies && finished && connection.unsent.is_empty();

@@ -239,7 +239,10 @@ impl Core {
     fn queue(&mut self, session: &mut Session, reply: &mut Reply, args: Args<'_>, found: &Found) {
         let (_, row) = found.row.expect("a planned command has a row");
         let transaction = session.transaction.as_mut().expect("it is in one");
-        if transaction.memory() > self.engine.settings().limits.max_query.min(MOST_QUEUED) {
+        // What a transaction stores may take all of `maxmemory`.
+        let room =
+            self.engine.settings().maxmemory as usize + self.engine.facts().node.passing.most() as usize;
+        if transaction.memory() > self.engine.settings().limits.max_query.min(MOST_QUEUED).min(room) {
             **transaction = Transaction::default();
             return self.engine.refuse(session, reply, found.row, &CommandError::transaction_too_long());
         }
@@ -270,7 +273,8 @@ impl Core {
     /// Runs the next command of a batch, with the result of its earlier steps and at the time of its transaction.
     fn run_next(&mut self, batch: &mut Batch, found: &Found, holding: Holding<'_>) -> Outcome {
         let at_once = batch.atomic || batch.session.in_exec;
-        let mut how = How { at_once, is_shown: batch.wait.is_some(), ..How::default() };
+        let may_wait_for_room = batch.may_rest();
+        let mut how = How { at_once, is_shown: batch.wait.is_some(), may_wait_for_room, ..How::default() };
         let mut input = match needs_core_state(&batch.session, found) {
             true => Input::Script(self.state_for_script(holding)),
             false => Input::None,
@@ -307,6 +311,7 @@ impl Core {
         if let Some(wait) = batch.wait.take() {
             self.leave_queues(batch.conn, &wait);
         }
+        self.count_replies(batch);
     }
 
     /// Notes in a batch what has become of its next command, which has just run.
@@ -319,6 +324,7 @@ impl Core {
             Outcome::Later(later) => match *later {
                 Later::Key(wait) => self.take_tickets(batch, wait),
                 Later::Steps(steps) => batch.work = Some(Box::new(Work::Begin(steps))),
+                Later::Room(bytes) => batch.room.rests = Some(bytes),
             },
             Outcome::Script(why) => self.script_has_stopped(batch, why),
             Outcome::PlanAgain => {}

@@ -200,7 +200,7 @@ impl App {
         let elsewhere = account.exchange(ledger, core.id(), used, core.merit_of_victims());
         core.set_elsewhere(elsewhere);
         core.set_clients_elsewhere(account.exchange_clients(ledger, core.id(), clients));
-        used + elsewhere.used
+        used + elsewhere.used + core.facts().node.passing.counted()
     }
 
     /// Returns the cores that may not have read all that clients have sent to them, one bit each.
@@ -391,6 +391,10 @@ impl App {
                         io.receive_direct(shell(conn), received, from, whole - from);
                     }
                 },
+                Output::ShortOfMemory(is_short) => {
+                    io.receive_sparingly(is_short);
+                    runtime::memory::note_short(is_short);
+                }
                 Output::PauseAccept => io.pause_accept(),
                 Output::ResumeAccept => io.resume_accept(),
                 Output::EndWithSend(conn) => match self.state.links.get(shell(conn)) {

@@ -9,6 +9,7 @@
 
 mod hold;
 mod inquiries;
+mod little_room;
 mod long_hold;
 mod parking;
 pub(crate) mod replay;
@@ -31,6 +32,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
+pub use little_room::run_with_little_room;
 pub use long_hold::run_with_long_hold;
 pub use parking::PARKING;
 
@@ -169,9 +171,14 @@ pub(crate) fn new_core_of(node: &Arc<NodeFacts>, core: u8, seed: u64, config: &A
 impl World {
     /// Makes a world with a random number of cores and clients. `op` makes the commands of the clients.
     pub(crate) fn new(seed: u64, op: fn(&mut World) -> Op) -> World {
+        World::like(&NodeFacts::default(), seed, op)
+    }
+
+    /// Does the same for a node that has the scale and the passing memory of `model`.
+    fn like(model: &NodeFacts, seed: u64, op: fn(&mut World) -> Op) -> World {
         let mut random = Random::new(seed);
         let count = 1 + random.below(4) as usize;
-        let mut world = World::of(count, random);
+        let mut world = World::of_model(model, count, random);
         world.park_by(seed);
         world.cut_at = (world.random.below(2) == 0).then(|| 1 + world.random.below(100));
         let clients = 2 + world.random.below(2) as usize;
@@ -185,7 +192,11 @@ impl World {
     }
 
     /// Makes a world with `count` cores and without clients.
-    pub(crate) fn of(count: usize, mut random: Random) -> World {
+    pub(crate) fn of(count: usize, random: Random) -> World {
+        World::of_model(&NodeFacts::default(), count, random)
+    }
+
+    fn of_model(model: &NodeFacts, count: usize, mut random: Random) -> World {
         let config = Arc::new(config::Config::default());
         let (memory, client_cores) = (keyspace::NodeMemory::default(), Arc::default());
         let node = || {
@@ -193,6 +204,8 @@ impl World {
                 cores: count as u8,
                 memory: memory.clone(),
                 client_cores: Arc::clone(&client_cores),
+                passing: Arc::clone(&model.passing),
+                scale: model.scale,
                 ..NodeFacts::default()
             })
         };

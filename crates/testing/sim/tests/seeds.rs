@@ -49,6 +49,11 @@ in_chunks!(
 );
 
 #[test]
+fn commands_that_wait_for_room_keep_their_order() {
+    run_all(0..1000, sim::run_with_little_room);
+}
+
+#[test]
 fn clients_that_give_up_in_a_long_hold_make_way() {
     run_all(0..600, sim::run_with_long_hold);
 }

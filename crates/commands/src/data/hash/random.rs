@@ -44,7 +44,7 @@ pub(super) fn hrandfield(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
     if count < 0 {
         let draws = if there == 0 { 0 } else { wanted };
         begin(reply, draws, values);
-        let longest = longest_reply(cx.config);
+        let longest = longest_reply(cx.config, cx.facts, reply, draws)?;
         for _ in 0..draws {
             if reply.len() >= longest {
                 break;

@@ -118,7 +118,7 @@ pub(super) fn srandmember(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outco
     let wanted = count.unsigned_abs() as usize;
     if count < 0 {
         reply.array(wanted);
-        let longest = longest_reply(cx.config);
+        let longest = longest_reply(cx.config, cx.facts, reply, wanted)?;
         for _ in 0..wanted {
             if reply.len() >= longest {
                 break;

@@ -40,7 +40,7 @@ pub(super) fn zrandmember(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outco
     let wanted = count.unsigned_abs() as usize;
     if count < 0 {
         begin(reply, wanted, with_scores);
-        let longest = longest_reply(cx.config);
+        let longest = longest_reply(cx.config, cx.facts, reply, wanted)?;
         for _ in 0..wanted {
             if reply.len() >= longest {
                 break;

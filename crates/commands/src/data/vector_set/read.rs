@@ -127,7 +127,7 @@ pub(super) fn vrandmember(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outco
                 return Err(VectorError::LargeCount(COUNT_MAX).into());
             }
             reply.array(draws);
-            let longest = longest_reply(cx.config);
+            let longest = longest_reply(cx.config, cx.facts, reply, draws)?;
             for _ in 0..draws {
                 if reply.len() >= longest {
                     break;

@@ -15,8 +15,10 @@
 //! 2. The kernel is asked how much has moved only for clients that are held back, or that `timeout` is about to end.
 //! 3. `client-output-buffer-limit` ends a client as soon as its replies are above it, whatever room there is.
 //! 4. A client that waits for the node gets no room: that wait ends without it (`stall.rs`).
+//! 5. With `maxmemory`, room grows by quarters, and only within that of the node (`commands::passing`). When that gets tight, a client
+//!    that has to write on gets room for its commands instead, if these are shorter than their replies.
 
-use crate::connection::{Connection, Moved, Whereabouts, INPUT_KEPT, REPLIES_KEPT};
+use crate::connection::{Connection, Moved, Whereabouts, REPLIES_KEPT};
 use crate::core::{table, Core};
 use crate::message::ConnId;
 use crate::output::Output;
@@ -39,6 +41,13 @@ pub(crate) struct Held {
     look_at_ms: Option<u64>,
     /// When the shell has last told whose replies it holds, unix microseconds.
     told_us: u64,
+}
+
+impl Held {
+    /// Returns when the shell has last told whose replies it holds, unix microseconds.
+    pub fn told_us(&self) -> u64 {
+        self.told_us
+    }
 }
 
 impl Core {
@@ -77,6 +86,7 @@ impl Core {
             self.next_move_ms().map(|ms| self.engine.now().unix_ms() + ms),
             self.blocked.first_deadline(),
             self.held.look_at_ms,
+            self.next_look_for_room_ms().map(|ms| self.engine.now().unix_ms() + ms),
             self.plain.next_look_ms(self.engine.now()),
         ]
         .into_iter()
@@ -89,13 +99,13 @@ impl Core {
         if self.held.look_at_ms.is_none_or(|at| at > self.engine.now().unix_ms()) {
             return;
         }
-        let Core { held, connections, outputs, .. } = self;
+        let Core { held, connections, outputs, room, .. } = self;
         held.clients.retain(|conn| {
             let Some(connection) = connections.get_mut(conn) else { return false };
             if connection.is_held_back() {
                 outputs.push_back(Output::AskMoved(*conn));
-            } else if connection.is_ready() && connection.output_bytes() < REPLIES_KEPT {
-                (connection.replies_room, connection.input_room) = (REPLIES_KEPT, INPUT_KEPT);
+            } else if connection.is_ready() && connection.output_bytes() < room.replies_kept() {
+                connection.take_usual_room(room.replies_kept());
                 connection.is_looked_at = false;
             }
             connection.is_looked_at
@@ -113,9 +123,12 @@ impl Core {
         }
         if before.is_none_or(|before| before.taken != taken) {
             connection.taken_us = now_us;
-            (connection.replies_room, connection.input_room) = (REPLIES_KEPT, INPUT_KEPT);
+            connection.take_usual_room(self.room.replies_kept());
         } else if connection.is_held_back() && now_us.saturating_sub(connection.taken_us) >= STILL_US {
             self.make_room(&mut connection);
+        }
+        if self.has_memory_limit() {
+            self.close_if_hoarding(&mut connection, before);
         }
         if self.is_idle_too_long(&connection) {
             self.end_idle(&mut connection);
@@ -139,7 +152,10 @@ impl Core {
         if is_at_gate || connection.stall.is_held(self.held.told_us) {
             return;
         }
-        if !connection.is_ready() {
+        if self.has_memory_limit() && connection.session.is_admitted(self.engine.config().users()) {
+            return self.make_room_within_limit(connection);
+        }
+        if !connection.runs_here() {
             connection.input_room = 2 * connection.input.len();
             return;
         }
@@ -150,7 +166,7 @@ impl Core {
         };
         let unsent = connection.output_bytes();
         if unsent < most {
-            connection.replies_room = (2 * unsent).min(most);
+            (connection.replies_room, connection.has_more_room) = ((2 * unsent).min(most), true);
             self.make_runnable(connection);
         } else if !is_patient {
             self.log(
@@ -159,6 +175,36 @@ impl Core {
                 connection,
             );
             self.end_connection(connection);
+        }
+    }
+
+    /// Rule 5: does the same with the room that `maxmemory` leaves.
+    fn make_room_within_limit(&mut self, connection: &mut Connection) {
+        let passing = &self.engine.facts().node.passing;
+        let (unsent, input) = (connection.output_bytes(), connection.input.len());
+        let fits = |bytes: usize, left: i64| (bytes / 4) as i64 <= passing.room() - left;
+        let (half, eighth) = (passing.most() / 2, passing.most() / 8);
+        let Moved { received, taken } = connection.moved.unwrap_or_default();
+        let are_replies_shorter = taken + (unsent as u64) < received.saturating_sub(input as u64);
+        let left_by_replies = if are_replies_shorter { eighth } else { half };
+        let has_room_for_input = match connection.waits_for_reader() {
+            true => fits(input, eighth),
+            false => (input / 4) as i64 <= passing.room_for_input(),
+        };
+        if connection.waits_for_reader()
+            && unsent < REPLIES_MOST
+            && fits(connection.made_memory(), left_by_replies)
+        {
+            (connection.replies_room, connection.has_more_room) = (unsent + unsent / 4, true);
+            self.make_runnable(connection);
+        } else if !connection.receive_paused || connection.holdings.is_starved {
+            // The client has written everything, or waits for its turn.
+        } else if has_room_for_input && input < self.engine.settings().limits.max_query {
+            (connection.input_room, connection.has_more_room) = (input + input / 4, true);
+        } else if (connection.waits_for_reader() || matches!(connection.whereabouts, Whereabouts::Blocked(_)))
+            && self.engine.now().unix_us.saturating_sub(connection.last_us) > PATIENCE_US
+        {
+            self.close_for_memory(connection);
         }
     }
 

@@ -12,7 +12,7 @@
 //! 3. Receiving stops when the commands that may not run fill the room for these. `back_pressure.rs` makes more of both where a
 //!    client would wait for ever.
 
-use crate::connection::{BigValue, Connection, Share, INPUT_KEPT};
+use crate::connection::{BigValue, Connection, Share, Whereabouts, INPUT_KEPT};
 use crate::core::cross_core::mixed::Mixed;
 use crate::core::{table, Core};
 use crate::message::ConnId;
@@ -93,6 +93,9 @@ impl Core {
 
     /// Runs what the connection's input holds, as far as it may.
     pub(crate) fn advance(&mut self, connection: &mut Connection) {
+        if matches!(connection.whereabouts, Whereabouts::Resting(_)) {
+            return self.end_rest(connection);
+        }
         if !self.may_run(connection) || connection.big.is_some() {
             return;
         }
@@ -104,9 +107,7 @@ impl Core {
     }
 
     fn may_run(&self, connection: &Connection) -> bool {
-        connection.is_ready()
-            && !connection.close_after_replies
-            && (connection.gone || connection.output_bytes() < connection.replies_room)
+        connection.is_ready() && !connection.close_after_replies && connection.has_read_enough()
     }
 
     /// Runs commands of `bytes`, which begins at a command's start. The part of it to be kept.
@@ -143,6 +144,7 @@ impl Core {
             let parsed = resp::parse(rest, &mut connection.partial, &limits, most, &mut scratch.batch);
             let last = scratch.batch.commands().last().map_or(0, |frame| frame.end as usize);
             connection.share.commands -= scratch.batch.len();
+            connection.holdings.short_run += scratch.batch.len();
             self.parsed += scratch.batch.len() as u64;
             connection.share.args = share.args.saturating_sub(scratch.batch.argument_count());
             match self.engine.translate((0..scratch.batch.len()).map(|i| scratch.batch.args(rest, i))) {
@@ -219,7 +221,8 @@ impl Core {
     pub(crate) fn ask_for_big_values(&mut self) {
         for conn in std::mem::take(&mut self.receiving_big) {
             let Some(connection) = self.connections.get_mut(&conn).filter(|c| !c.gone) else { continue };
-            let Some(big) = connection.big.as_mut().filter(|big| !big.asked) else { continue };
+            let has_room = !connection.holdings.is_starved;
+            let Some(big) = connection.big.as_mut().filter(|big| !big.asked && has_room) else { continue };
             big.asked = true;
             let (received, whole) = (std::mem::take(&mut big.buffer), big.whole);
             if self.engine.settings().maxmemory_clients != 0 {
@@ -273,7 +276,15 @@ impl Core {
         }
         self.calm = self.is_calm();
         self.engine.stopwatch.begin();
+        let rests_from = match self.engine.reply_room().is_bounded() {
+            true => connection.out.copied() + self.room.replies_kept(),
+            false => usize::MAX,
+        };
         for i in 0..scratch.found.len() {
+            if connection.out.copied() >= rests_from {
+                self.engine.measure_unread();
+                return self.let_rest(connection, scratch.batch.to_owned(bytes, i), 0);
+            }
             if !is_alone && i == divisible {
                 match self.divide(connection, bytes, scratch, i) {
                     Some(next) => divisible = next,
@@ -285,7 +296,8 @@ impl Core {
             let args = batch.args(bytes, i);
             let plan = self.plan(&connection.session, args, found, self.calm);
             let next = scratch.found.get(i + 1).filter(|_| is_alone || i + 1 != divisible);
-            let how = How { goes_with_next: self.engine.goes_with(found, next), ..How::default() };
+            let goes_with_next = self.engine.goes_with(found, next);
+            let how = How { goes_with_next, may_wait_for_room: true, ..How::default() };
             match self.carry_out(plan, (&mut connection.session, &mut connection.out), args, found, how) {
                 Ok(Outcome::Answered) => self.push_behind_reply(connection),
                 result => {
@@ -384,8 +396,10 @@ impl Core {
             return;
         }
         let waiting = connection.input.len();
-        let room = if connection.is_ready() { INPUT_KEPT } else { connection.input_room };
-        let pause = waiting > room && (!self.may_run(connection) || connection.runnable);
+        let is_stuck = !connection.is_ready() || connection.has_more_room;
+        let room = if is_stuck { connection.input_room } else { INPUT_KEPT };
+        let pause = waiting > room && (!self.may_run(connection) || connection.runnable)
+            || connection.holdings.is_starved;
         if pause != connection.receive_paused {
             connection.receive_paused = pause;
             self.outputs.push_back(match pause {
@@ -393,7 +407,7 @@ impl Core {
                 false => Output::ResumeReceive(connection.id),
             });
         }
-        if waiting > 0 && connection.is_held_back() {
+        if (waiting > 0 || !connection.is_ready()) && connection.is_held_back() {
             self.hold_back(connection);
             if !connection.is_ready() && waiting > self.engine.settings().limits.max_query {
                 self.log(LogLevel::Warning, QUERY_TOO_LONG, connection);
@@ -409,7 +423,8 @@ impl Core {
             connection.above_soft_since_ms = None;
         }
         let too_long = above_soft && now_ms.saturating_sub(since) > u64::from(limit.soft_seconds) * 1000;
-        if (limit.hard_bytes != 0 && unsent >= limit.hard_bytes) || too_long {
+        if (limit.hard_bytes != 0 && unsent >= limit.hard_bytes) || too_long || connection.session.has_overrun
+        {
             self.log(LogLevel::Warning, "Closing client for overcoming of output buffer limits", connection);
             self.end_connection(connection);
         }
@@ -418,6 +433,9 @@ impl Core {
     /// Closes a connection at once: nothing more is read, replies are dropped.
     pub(crate) fn end_connection(&mut self, connection: &mut Connection) {
         connection.gone = true;
+        if connection.runs_here() {
+            connection.whereabouts = Whereabouts::Ready;
+        }
         self.drop_buffers(connection);
         if !std::mem::take(&mut connection.runs_on) {
             self.outputs.push_back(Output::Close(connection.id));
@@ -433,7 +451,9 @@ impl Core {
 
     /// Drops what a connection would be told.
     pub(crate) fn drop_replies(&mut self, connection: &mut Connection) {
+        self.claim_closed(connection);
         connection.in_flight = 0;
+        connection.unsent = Default::default();
         let (replies, _) = connection.out.take_segments().into_parts();
         self.let_go(replies);
     }

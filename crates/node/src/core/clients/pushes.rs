@@ -24,6 +24,7 @@ use crate::message::ConnId;
 use crate::pushes::Post;
 use crate::relocation::missed_pushes::Via;
 use cluster::{ClientKind, SlotNotice};
+use commands::passing::SMALL;
 use commands::subscribers::{Kind, Notice, Push, Receivers};
 use commands::Session;
 use cross_core::order::Place;
@@ -70,7 +71,7 @@ impl Core {
             if periods.leads() {
                 Arc::make_mut(&mut push).period = periods.current();
             }
-            self.pushes.add(self.id, by, push);
+            self.pushes.add(self.id, by, push, &self.engine.facts().node.passing);
         }
     }
 
@@ -152,9 +153,14 @@ impl Core {
             let is_under_way = !connection.is_idle();
             let is_behind = connection.output_bytes() > COPIED && !connection.has_replies;
             if is_under_way || is_behind || !connection.unsent.is_empty() {
-                pushes.iter().for_each(|push| connection.unsent.add(push));
+                let passing = &self.engine.facts().node.passing;
+                pushes.iter().for_each(|push| connection.unsent.add(push, passing));
+                if connection.unsent.bytes() > self.pushes.backlog().max(SMALL) && connection.may_be_evicted()
+                {
+                    self.pushes.set_backlog(passing, self.id, connection.unsent.bytes());
+                }
             } else if pushes.iter().all(|push| connection.session.wants(push)) {
-                append(&mut encoded, pushes, &mut connection.out);
+                append(&mut encoded, pushes, conns.len(), &mut connection.out);
             } else {
                 let wanted = pushes.iter().filter(|push| connection.session.wants(push));
                 wanted.for_each(|push| push.notice.write(&mut connection.out));
@@ -175,6 +181,7 @@ impl Core {
             // A client that is above a limit for long enough is closed.
             self.connections.remove(&conn).into_iter().for_each(|connection| self.put_back(connection));
         }
+        self.close_slowest_subscribers();
     }
 
     /// Delivers what this core alone has to. To be called before a client that may get some of it is told anything else.
@@ -202,7 +209,7 @@ impl Core {
     fn give_kept_pushes(&mut self, connection: &mut Connection) {
         let is_far = self.is_far_above_limit();
         for push in self.pushes.take_for_running(connection.id) {
-            connection.unsent.add(&push);
+            connection.unsent.add(&push, &self.engine.facts().node.passing);
             if !connection.is_idle() && !connection.gone {
                 tell_ahead(connection, &push, is_far);
             }
@@ -342,13 +349,16 @@ fn concerns_reader(push: &Push) -> bool {
     matches!(push.notice, Notice::Invalidated { by_reader: false, redirected: None, .. })
 }
 
-/// Appends pushes in the receiver's version of the protocol. They are encoded once for each version.
-fn append(encoded: &mut [Option<Reply>; 2], pushes: &[Arc<Push>], out: &mut Reply) {
+/// Appends pushes in the receiver's version of the protocol. They are encoded once for each version, and several `receivers` share many.
+fn append(encoded: &mut [Option<Reply>; 2], pushes: &[Arc<Push>], receivers: usize, out: &mut Reply) {
     let protocol = out.protocol();
     let reply = encoded[usize::from(protocol == Protocol::Resp3)].get_or_insert_with(|| {
         let mut reply = Reply::new(protocol);
         pushes.iter().for_each(|push| push.notice.write(&mut reply));
-        reply
+        match receivers > 1 && reply.copied() > SMALL {
+            true => reply.into_shared(),
+            false => reply,
+        }
     });
     out.append_part(reply, Mark::default(), reply.mark());
 }

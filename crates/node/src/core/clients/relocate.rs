@@ -149,7 +149,7 @@ impl Core {
         self.pass_on(0);
         self.deliver_here();
         for notice in self.missed_pushes.poll_notices(self.id, self.pushes.posts_with_waiting()) {
-            self.pushes.add(self.id, 0, notice);
+            self.pushes.add(self.id, 0, notice, &self.engine.facts().node.passing);
         }
         let audience = &self.engine.facts().node.audience;
         for (to, message) in

@@ -72,9 +72,10 @@ impl Batch {
         self.transaction.as_ref().is_some_and(|running| running.has_all_keys)
     }
 
-    /// Whether no command is left to run. A transaction runs to its end although its client is to be closed.
+    /// Whether no command is left to run before the batch goes home. A transaction runs to its end although its client is to be closed.
     pub fn is_over(&self) -> bool {
-        self.next >= self.commands.len() || self.session.close && self.transaction.is_none()
+        self.next >= self.commands.len()
+            || (self.session.close || self.room.rests.is_some()) && self.transaction.is_none()
     }
 }
 

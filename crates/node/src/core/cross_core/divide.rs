@@ -18,6 +18,8 @@
 //!    is told before the rest runs. Monitors get their lines from this core, in the order of the commands.
 //! 5. A confined script with one key is divided like any command. No other script is: it may have to begin again, when later
 //!    commands have run on other cores (rule R8).
+//! 6. Where replies are bounded, only the reads behind the last write can be put off for room (`order.rs`). So unless a client's replies
+//!    have been short for long, no write is divided together with an earlier command that may have a long reply.
 
 use crate::connection::{Connection, Whereabouts};
 use crate::core::clients::input::Scratch;
@@ -172,12 +174,20 @@ impl Entries {
 
 impl Core {
     /// The cores that the commands from the `from`-th on concern, one bit each, and up to which of them they may be divided.
-    fn homes_of(&self, session: &Session, bytes: &[u8], scratch: &Scratch, from: usize) -> (u64, usize) {
+    fn homes_of(
+        &self,
+        connection: &Connection,
+        bytes: &[u8],
+        scratch: &Scratch,
+        from: usize,
+    ) -> (u64, usize) {
+        let session = &connection.session;
         let is_plain = session.stream.is_none()
             && session.transaction.is_none()
             && session.reply_mode == ReplyMode::On
             && !session.asking
             && !session.caching
+            && session.reply_room == 0
             // A monitor gets the line of each of its own commands behind the reply.
             && session.monitor.is_none()
             // While a script runs, lines for monitors wait for its end.
@@ -188,8 +198,17 @@ impl Core {
         let is_calm = self.is_calm();
         let has_listeners = self.engine.effects().is_listening() || session.tracker.is_some();
         let (mut homes, mut last_script) = (0, None);
+        let is_careful = self.engine.reply_room().is_bounded()
+            && (self.room.is_tight() || !connection.holdings.expects_short_replies());
+        let mut may_be_long = false;
         for (i, found) in scratch.found.iter().enumerate().skip(from) {
             let (Some((index, row)), Some((at, place))) = (found.row, found.first) else { return (homes, i) };
+            if is_careful {
+                if may_be_long && (!row.can_repeat() || self.engine.effects().is_monitored()) {
+                    return (homes, i);
+                }
+                may_be_long |= row.can_repeat() || row.makes_long_reply_once();
+            }
             let (args, slot) = (scratch.batch.args(bytes, i), place.slot);
             let is_single = row.has_always_one_key() || row.is_single_key(args);
             let can_be_divided = at <= usize::from(u16::MAX)
@@ -302,7 +321,7 @@ impl Core {
         scratch: &Scratch,
         from: usize,
     ) -> Option<usize> {
-        let (homes, until) = self.homes_of(&connection.session, bytes, scratch, from);
+        let (homes, until) = self.homes_of(connection, bytes, scratch, from);
         if homes.count_ones() < 2 || homes & self.entries.crowded != 0 || self.entries.is_held {
             return Some(until + 1);
         }
@@ -329,20 +348,21 @@ impl Core {
         if self.engine.effects().is_monitored() {
             self.show_divided(&connection.session, bytes, scratch, from..until);
         }
+        let only_reads_from = self.only_reads_from(&scratch.found[..until]);
         for (i, found) in scratch.found[..until].iter().enumerate().skip(from) {
             let (Some((index, row)), Some((at, place))) = (found.row, found.first) else {
                 unreachable!("it has a key")
             };
             let args = || scratch.batch.args(bytes, i);
             if !row.has_always_one_key() && !row.is_single_key(args()) {
-                self.join(&mut entry, args(), found);
+                self.join(&mut entry, args(), found, i >= only_reads_from);
                 continue;
             }
             let home = self.homes.of(place.slot);
             let share = entry.shares[usize::from(home)].as_mut().expect("just made");
             share.batch.push_from(&scratch.batch, bytes, i);
             let tag = entry.sources.len() as u32 + 1;
-            share.pieces.push(Piece::new(index, at, place, tag, false));
+            share.pieces.push(Piece::new(index, at, place, tag, false).with_put_off(i >= only_reads_from));
             share.parts |= u8::from(row.may_write());
             entry.sources.push(Source::Core(home));
         }
@@ -357,9 +377,22 @@ impl Core {
         });
         self.entries.entries[number as usize] = entry;
         connection.whereabouts = Whereabouts::Away;
+        connection.holdings.departed = scratch.batch.args(bytes, from).sent_len_bound();
         connection.session.last_command =
             scratch.found[until - 1].row.map_or(commands::Table::NO_COMMAND, |(index, _)| index);
         None
+    }
+
+    /// Rule 6: returns from which of these commands on all can be put off.
+    fn only_reads_from(&self, commands: &[Found]) -> usize {
+        // Monitors would see the commands twice.
+        if !self.engine.reply_room().is_bounded() || self.engine.effects().is_monitored() {
+            return commands.len();
+        }
+        commands
+            .iter()
+            .rposition(|found| !found.row.is_some_and(|(_, row)| row.can_repeat()))
+            .map_or(0, |at| at + 1)
     }
 
     /// Shows commands that are divided to the clients that monitor.
@@ -374,7 +407,7 @@ impl Core {
     }
 
     /// Gives each core its keys of one command.
-    fn join(&mut self, entry: &mut Entry, args: Args<'_>, found: &Found) {
+    fn join(&mut self, entry: &mut Entry, args: Args<'_>, found: &Found, may_be_put_off: bool) {
         let (Some((index, row)), tag) = (found.row, entry.sources.len() as u32 + 1) else {
             unreachable!("it was planned")
         };
@@ -390,7 +423,7 @@ impl Core {
             share.batch.push_some(args, (0..first).chain(groups));
             let key = keys.map(|(key, _)| first + key * step).next().expect("it has one there");
             let place = self.engine.keyspace.locate(args.get(key));
-            share.pieces.push(Piece::new(index, first, place, tag, is_counted));
+            share.pieces.push(Piece::new(index, first, place, tag, is_counted).with_put_off(may_be_put_off));
             share.parts |= u8::from(row.is_write());
             is_counted = true;
         }
@@ -571,7 +604,12 @@ impl Core {
         let bound =
             entry.used_shares().fold(0_usize, |sum, (_, share)| sum.saturating_add(share.size_bound()));
         let may_be_large = bound >= self.engine.settings().large_from;
-        for source in &entry.sources[member_commands] {
+        let put_off = entry
+            .used_shares()
+            .flat_map(|(_, share)| &share.put_off)
+            .filter(|(member, _)| *member == at as u32);
+        let answered = put_off.map(|(_, tag)| *tag as usize - 1).min().unwrap_or(member_commands.end);
+        for source in &entry.sources[member_commands.start..answered] {
             let mark = connection.out.mark();
             match *source {
                 Source::Core(core) => {
@@ -589,11 +627,20 @@ impl Core {
         let highest = entry.used_shares().map(|(_, share)| share.highest).max();
         connection.highest = connection.highest.max(highest.unwrap_or(0));
         // The client may have been killed while a command waited for a busy key.
-        if let Some(rest) = rest.filter(|_| connection.is_listed()) {
+        if answered < member_commands.end && connection.is_listed() {
+            let mut commands = replies.take_commands(&entry.sources[answered..member_commands.end]);
+            rest.iter().for_each(|rest| (0..rest.len()).for_each(|at| commands.push(rest.args(at))));
+            // With room of its own, however little, the first of them is not divided again.
+            connection.session.reply_room = 1;
+            self.let_rest(&mut connection, commands, 0);
+        } else if let Some(rest) = rest.filter(|_| connection.is_listed()) {
             if connection.session.gets_pushes() {
                 self.push_unsent(&mut connection);
             }
-            self.execute_owned(&mut connection, rest);
+            match self.engine.reply_room().is_bounded() && !connection.has_read_enough() {
+                true => self.let_rest(&mut connection, rest, 0),
+                false => self.execute_owned(&mut connection, rest),
+            }
         }
         self.note_replies(&mut connection);
         if !connection.input.is_empty() {
@@ -668,6 +715,27 @@ impl<'a> Replies<'a> {
             *at += step;
         }
         OwnedBatch::of(&words)
+    }
+
+    /// Returns the next commands instead of their replies.
+    #[cold]
+    fn take_commands(&mut self, sources: &[Source]) -> OwnedBatch {
+        let (entry, mut commands) = (self.entry, OwnedBatch::new());
+        for source in sources {
+            match *source {
+                Source::Core(core) => {
+                    self.next(core);
+                    commands.push(self.last(core).0);
+                }
+                Source::Joined(_, from, to) => {
+                    let keys = &entry.key_cores[from as usize..to as usize];
+                    slot::ones(keys.iter().fold(0, |cores, core| cores | 1 << core))
+                        .for_each(|core| _ = self.next(core));
+                    commands.push(self.whole(keys).args(0));
+                }
+            }
+        }
+        commands
     }
 
     /// Makes one reply of those to the parts of a command. `keys` are the cores of its keys.

@@ -314,7 +314,11 @@ impl Core {
 
     /// Runs the commands of a batch that a loan covers.
     fn run_covered(&mut self, batch: &mut Batch, until: usize, loan: &Loan) {
-        while batch.next < until && !batch.session.close && !batch.is_unwanted(self.engine.now()) {
+        while batch.next < until
+            && !batch.session.close
+            && batch.room.rests.is_none()
+            && !batch.is_unwanted(self.engine.now())
+        {
             let step = self.step(batch, Holding::Slots(&loan.slots));
             if batch.transaction.is_some() && self.is_script_of_one_slot(batch) {
                 // The script is undone. At the home of its keys it may take long without stopping the other cores.

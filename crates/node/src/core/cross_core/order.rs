@@ -12,6 +12,8 @@
 //!    command that this core refuses for itself (moved, out of memory, read only) takes no other with it.
 //! 4. A core that a script or a tour has closed still delivers pushes, which touch no key. Its clients go on with other cores,
 //!    so later replies and messages would pass these pushes.
+//! 5. Nothing in the order waits for room for its reply. Reads at the end of a pipeline are put off instead: the core of their client
+//!    drops the replies from the first such read on, and runs these commands again.
 
 use crate::core::{Core, Found};
 use crate::loans::Taker;
@@ -22,7 +24,8 @@ use crate::prefetch;
 use crate::share::{Commands, Piece, Posted, Share, Task};
 use crate::wait::Wait;
 use commands::joined::join;
-use commands::Session;
+use commands::passing::{Use, SMALL};
+use commands::{Later, Session};
 use cross_core::order::Place;
 use engine::{Caller, How, KeysAre, Outcome, Request};
 use resp::{Args, Mark, OwnedBatch, Reply};
@@ -34,6 +37,8 @@ enum Late {
     Slots,
     /// This key is busy in this database.
     Busy(u16, Vec<u8>),
+    /// There is no room for its reply (rule 5).
+    Room,
 }
 
 /// Shares that wait for their places.
@@ -161,7 +166,7 @@ impl Core {
             self.run_ready();
         }
         while let Some((place, from, pushes)) = self.order.take_post(self.id, end) {
-            self.deliver_post(place, from, &pushes);
+            self.deliver_post(place, from, &pushes.0);
         }
         if has_opened {
             self.order.admits = Admits::All;
@@ -194,7 +199,7 @@ impl Core {
                 if from == self.id {
                     self.engine.log.seal_part(place.number(), 1);
                 }
-                self.deliver_post(place, from, &pushes)
+                self.deliver_post(place, from, &pushes.0)
             }
         }
     }
@@ -210,11 +215,14 @@ impl Core {
         self.engine.take_slow_entry();
         let (count, mut next) = (commands.batch.len(), 0);
         let mut behind = commands.pieces.first().map(Piece::found);
+        // The length of the replies from which on the reads of the present client are put off.
+        let mut puts_off_from = usize::MAX;
         for i in 0..count {
             if let Some(section) = commands.sections.get(next).filter(|section| section.first == i) {
                 commands.apply(section, &mut guest);
                 commands.reply.set_protocol(guest.protocol);
                 next += 1;
+                puts_off_from = self.claim_share(&mut commands);
             }
             if i == commands.prefetched {
                 self.prefetch_keys(&mut commands);
@@ -227,9 +235,16 @@ impl Core {
             // Another client's command is measured apart.
             let is_last = sections.get(next).map_or(count, |section| section.first) == i + 1;
             let goes_with_next = !is_last && self.engine.goes_with(&found, behind.as_ref());
-            let how = How { goes_with_next, ..piece.how() };
-            if let Err(why) = self.run_numbered(&mut guest, reply, batch.args(i), (piece, &found), how, false)
-            {
+            let how = How { goes_with_next, may_wait_for_room: piece.may_be_put_off, ..piece.how() };
+            let result = match reply.copied() >= puts_off_from && piece.may_be_put_off {
+                true => Err(Late::Room),
+                false => self.run_numbered(&mut guest, reply, batch.args(i), (piece, &found), how, false),
+            };
+            if let Err(Late::Room) = result {
+                self.engine.measure_unread();
+                let first = (sections[next - 1].member, piece.tag);
+                commands.put_off.extend((std::mem::take(&mut puts_off_from) != 0).then_some(first));
+            } else if let Err(why) = result {
                 // At once: a later command on the same key has to wait behind it.
                 let parts = self.delay(&mut commands, &mut guest, Delayed { share, command: i }, why, false);
                 late += parts;
@@ -245,6 +260,7 @@ impl Core {
             }
             commands.ends.push(commands.reply.mark());
         }
+        self.claim_share(&mut commands);
         self.engine.log.set_tag(0);
         self.order.keep_guest(guest);
         if commands.parts > 0 {
@@ -255,6 +271,20 @@ impl Core {
         }
         self.order.last_kept = share;
         self.order.kept.insert(share, (commands, late));
+    }
+
+    /// Claims the replies of a share. Returns up to which length they may grow for the next client.
+    #[inline]
+    fn claim_share(&mut self, commands: &mut Commands) -> usize {
+        let bytes = commands.reply.copied();
+        if !self.engine.reply_room().is_bounded() {
+            return usize::MAX;
+        }
+        if bytes > commands.claim.bytes().max(SMALL) {
+            commands.claim.hold(&self.engine.facts().node.passing, Use::Replies, commands.reply.capacity());
+            self.review_room();
+        }
+        bytes + self.room.replies_kept().min(self.engine.reply_room().first_try())
     }
 
     /// Runs or refuses a command of a share, or tells for what it has to wait. If it `has_slots`, no lock concerns it.
@@ -279,6 +309,7 @@ impl Core {
         }
         match self.carry_out(plan, (session, reply), args, found, how) {
             Ok(Outcome::Answered) => Ok(()),
+            Ok(Outcome::Later(later)) if matches!(*later, Later::Room(_)) => Err(Late::Room),
             Ok(_) => unreachable!("it ends at once"),
             Err(Detour::Wait(Wait::BusyKey(db, key))) => Err(Late::Busy(db, key)),
             Err(_) => Err(Late::Slots),

@@ -117,6 +117,7 @@ impl Core {
             let slices = ones(numbers).map(|slice| self.engine.give_slice(slice)).collect();
             let bytes = before - self.counted_memory();
             self.eviction.handle_moved(bytes);
+            self.look_at_limit();
             let moving = MovingSlices {
                 numbers,
                 jobs: self.searches.give_jobs(numbers),
@@ -139,6 +140,7 @@ impl Core {
         self.engine.log.take_slots(last_changes, highest);
         slices.into_iter().for_each(|slice| self.engine.take_slice(slice));
         self.eviction.handle_moved(-bytes);
+        self.look_at_limit();
         if !is_planted(Bug::SliceLeavesWaiters) {
             self.waiters.merge(waiters);
         }

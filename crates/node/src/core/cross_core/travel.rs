@@ -16,6 +16,7 @@ use crate::connection::{Connection, Whereabouts};
 use crate::control::ControlRequest;
 use crate::core::step::{Holding, Step};
 use crate::core::{table, Answer, Core};
+use crate::holdings::{BatchRoom, Rest};
 use crate::message::{Batch, ConnId, Message};
 use crate::plan::Detour;
 use crate::wait::{Event, Wait};
@@ -27,6 +28,7 @@ impl Core {
     /// Makes a batch of the rest of a connection's commands. It may go once the connection is back in its place.
     pub(crate) fn depart(&mut self, connection: &mut Connection, commands: OwnedBatch) -> Box<Batch> {
         connection.whereabouts = Whereabouts::Away;
+        connection.holdings.departed = commands.memory() + connection.session.queued_memory();
         // What is queued may be long, and is not copied.
         let transaction = connection.session.transaction.take();
         Box::new(Batch {
@@ -36,6 +38,7 @@ impl Core {
             commands,
             next: 0,
             reply: Reply::new(connection.session.protocol),
+            room: BatchRoom { reserved: connection.session.reply_room, ..BatchRoom::default() },
             highest: connection.highest,
             reach: None,
             wait: None,
@@ -65,6 +68,8 @@ impl Core {
                     None => return,
                 }
             }
+            // Commands that are answered in steps, and transactions, end elsewhere.
+            self.count_replies(&mut batch);
             if batch.is_over() {
                 if self.awaits_eviction(&batch.session) {
                     return self.park(batch, Wait::Eviction);
@@ -137,6 +142,7 @@ impl Core {
         if !batch.is_over() {
             return self.travel(batch);
         }
+        let rest = batch.take_rest();
         for big in batch.commands.take_bigs() {
             self.engine.keyspace.discard_buffer(big);
         }
@@ -166,6 +172,8 @@ impl Core {
         if connection.session.close {
             connection.close_after_replies = true;
             connection.input.take();
+        } else if let Some(Rest { commands, needs }) = rest.filter(|_| connection.is_listed()) {
+            self.let_rest(&mut connection, commands, needs);
         }
         self.note_replies(&mut connection);
         if !connection.input.is_empty() {

@@ -15,6 +15,7 @@ use crate::message::ConnId;
 use crate::output::Output;
 use crate::wait::{Event, Queue};
 use cluster::LogLevel;
+use commands::passing::Use;
 use commands::LatencyEvent;
 use keyspace::ExpiryPlace;
 
@@ -102,6 +103,7 @@ impl Core {
         self.review_eviction();
         self.engine.keyspace.age_buffers();
         self.entries.handle_tick();
+        self.age_room();
         // Core 0 never parks, and will need its buffers again.
         if self.id != 0 {
             self.spare.handle_tick();
@@ -147,6 +149,7 @@ impl Core {
             || self.facts().totals.ops_per_second != 0
             || self.facts().totals.commands > self.upkeep.commands_then
             || !self.upkeep.was_idle
+            || self.room.needs_ticks()
             || !self.roles.own_keys.is_empty()
             || !self.is_at_rest(self.now())
     }
@@ -291,7 +294,8 @@ impl Core {
         let idle_us = self.engine.now().unix_us.saturating_sub(connection.last_us);
         let waits_for_client = connection.is_ready()
             && connection.session.subscriptions.is_none()
-            && connection.session.monitor.is_none();
+            && connection.session.monitor.is_none()
+            && !connection.holdings.is_starved;
         timeout_us != 0 && idle_us > timeout_us && waits_for_client && !connection.gone
     }
 
@@ -349,16 +353,20 @@ impl Core {
             }
             (totals.blocking_keys, totals.blocking_keys_on_deletion) = self.waiters.count_keys();
         }
-        let (used, buffers) = (self.used_memory(), self.client_memory().total as u64);
-        let of_queries = if self.id == 0 { self.facts().node.passing.counted() } else { 0 };
+        // The first core tells what the cores have in common.
+        let passing = Some(&self.engine.facts().node.passing).filter(|_| self.id == 0);
+        let held = |of: Use| passing.map_or(0, |passing| passing.held(of));
+        let buffers = self.clients.buffers + held(Use::Unsent) + held(Use::Posted);
+        let in_passing = buffers + held(Use::Query) + self.engine.keyspace.garbage_memory() as i64;
+        let (used, counted) = (self.used_memory(), passing.map_or(0, |passing| passing.counted()));
         let totals = self.engine.totals_mut();
         totals.clients = self.connections.len() as u64;
         totals.moved_clients = self.relocation.moved_away();
         totals.own_keys = self.roles.own_keys.len() as u64;
         totals.timed_clients = self.blocked.count_timed() as u64;
-        totals.client_memory = buffers;
-        totals.used_memory = used + self.clients.excused + of_queries;
-        totals.excused_memory = self.clients.excused;
+        totals.client_memory = (self.clients.lasting + buffers) as u64;
+        totals.used_memory = used + in_passing;
+        totals.excused_memory = in_passing - counted;
         totals.startup_memory = startup_memory(self.id);
     }
 }

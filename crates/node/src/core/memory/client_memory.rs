@@ -5,11 +5,14 @@
 //!
 //! 1. With a limit, the sum is brought up to date whenever a connection is [put back](Core::put_back). Without one, it is made
 //!    when INFO or `maxmemory` want it.
+//! 2. For `maxmemory`, the connections themselves count like keys. Their buffers are passing memory, of which a tick tells how much
+//!    may cost keys (`commands::passing`).
 
 use crate::connection::Connection;
 use crate::core::Core;
 use crate::message::ConnId;
 use cluster::LogLevel;
+use commands::passing::{Claim, Use};
 
 /// What clients take.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -25,8 +28,11 @@ pub struct ClientMemory {
 pub(crate) struct ClientLimit {
     here: ClientMemory,
     elsewhere: ClientMemory,
-    /// Bytes of the clients here that do not count for `maxmemory`.
-    pub excused: i64,
+    /// Rule 2: the bytes of the connections here without their buffers, and those of the buffers.
+    pub lasting: i64,
+    pub buffers: i64,
+    /// The bytes of buffers and of unsent messages that may cost keys.
+    judged: [Claim; 2],
     /// Whether there is a `maxmemory`, and replies may wait for the AOF or for sync commit.
     may_be_held: bool,
     needs_others: bool,
@@ -47,17 +53,10 @@ impl ClientLimit {
     pub fn count(&mut self, connection: &mut Connection) {
         let bytes = connection.memory() as i64;
         self.here.total += bytes - std::mem::replace(&mut connection.counted, bytes);
-        let excused = connection.excused_memory(self.may_be_held) as i64;
-        self.excused += excused - std::mem::replace(&mut connection.excused, excused);
-        if may_close(connection) {
+        if connection.may_be_evicted() {
             self.here.greediest = self.here.greediest.max(bytes);
         }
     }
-}
-
-/// Returns whether `maxmemory-clients` may close a client.
-fn may_close(connection: &Connection) -> bool {
-    !connection.session.no_evict && !connection.gone && !connection.leaves
 }
 
 impl Core {
@@ -84,27 +83,42 @@ impl Core {
         if self.has_memory_limit() || self.has_client_limit() {
             self.measure_clients(self.clients.may_be_held);
         }
+        if self.has_memory_limit() {
+            self.look_for_hoarders();
+        }
     }
 
     /// Adds up what the clients of this core take. With `judges`, a tick has told whether their replies are held.
     pub(crate) fn measure_clients(&mut self, judges: bool) {
-        (self.clients.here, self.clients.excused) = Default::default();
+        let (clients, passing) = (&mut self.clients, &self.engine.facts().node.passing);
+        (clients.here, clients.lasting, clients.buffers) = Default::default();
+        let (mut judged, mut judged_unsent) = (0, 0);
         for connection in self.connections.values_mut() {
             if judges {
                 connection.judge_buffers();
             }
-            (connection.counted, connection.excused) = (0, 0);
+            connection.counted = 0;
             let buffers = connection.buffers();
             connection.stall.review(buffers, connection.last_us, self.engine.now().unix_us);
-            self.clients.count(connection);
+            clients.count(connection);
+            let (unsent, excused) =
+                (connection.unsent.bytes(), connection.excused_memory(clients.may_be_held));
+            let own =
+                connection.query_bytes() + connection.session.queued_memory() + connection.made_memory();
+            let own_excused = excused.saturating_sub(unsent).min(own);
+            clients.lasting += connection.counted - (own + unsent) as i64;
+            clients.buffers += own as i64;
+            judged += own - own_excused;
+            judged_unsent += unsent.saturating_sub(excused);
         }
+        clients.judged[0].hold(passing, Use::JudgedBuffers, judged);
+        clients.judged[1].hold(passing, Use::JudgedUnsent, judged_unsent);
     }
 
     /// Takes a connection that may be about to end out of the sum.
     #[inline]
     pub(crate) fn discount_client(&mut self, connection: &mut Connection) {
         self.clients.here.total -= std::mem::take(&mut connection.counted);
-        self.clients.excused -= std::mem::take(&mut connection.excused);
     }
 
     /// Closes the greediest clients if all clients together are above the limit.
@@ -119,7 +133,7 @@ impl Core {
 
     #[cold]
     fn close_greediest(&mut self, mut excess: i64) {
-        let all = self.connections.values().filter(|connection| may_close(connection));
+        let all = self.connections.values().filter(|connection| connection.may_be_evicted());
         let mut greediest: Vec<(i64, ConnId)> =
             all.map(|connection| (connection.counted, connection.id)).collect();
         greediest.sort_unstable();

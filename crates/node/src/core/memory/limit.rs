@@ -11,12 +11,11 @@ impl Core {
         self.engine.settings().maxmemory != 0
     }
 
-    /// Returns how many bytes the core uses, as far as they count for `maxmemory`.
+    /// Returns how many bytes the core uses, without passing memory.
     pub fn used_memory(&self) -> i64 {
         let facts = self.engine.facts();
         let of_search = facts.indexes.memory();
-        let of_clients = self.client_memory().total - self.clients.excused;
-        self.engine.keyspace.used_memory() + of_search as i64 + of_clients + startup_memory(self.id)
+        self.engine.keyspace.used_memory() + of_search as i64 + self.clients.lasting + startup_memory(self.id)
     }
 
     /// Returns this core's part in the node's sum of [`Core::used_memory`]. Keys that move between cores do not change the parts.
@@ -92,12 +91,14 @@ impl Core {
     pub(crate) fn look_at_process(&mut self) {
         let (resident, limit) =
             (self.engine.facts().process.rss as i64, self.engine.settings().maxmemory as i64);
-        let facts = &self.engine.facts().replication;
+        let (facts, passing) = (&self.engine.facts().replication, &self.engine.facts().node.passing);
         let backlog = facts.backlog.map_or(0, |(_, length)| length);
         let journal = facts.persistence.journal.as_ref().map_or(0, |journal| journal.buffered);
-        // The clients of the other cores wait for the same disk and the same replicas.
-        let waiting =
-            (backlog + facts.queued + journal) as i64 + self.clients.excused * i64::from(self.active_cores());
+        // Evicting keys would not make any of this go sooner.
+        let garbage = self.engine.keyspace.garbage_memory() as i64 * i64::from(self.active_cores());
+        let waiting = (backlog + facts.queued + journal) as i64
+            + (passing.total() - passing.counted()).max(0)
+            + garbage;
         self.eviction.handle_resident(resident - waiting - bytes_of_further_cores(self.cores), limit);
         self.waste.handle_resident(resident, self.used_by_node(), &mut self.engine);
     }
@@ -107,11 +108,7 @@ impl Core {
     pub(crate) fn look_at_memory(&mut self) {
         let limit = self.engine.settings().maxmemory;
         self.engine.keyspace.follow_time();
-        self.facts()
-            .node
-            .passing
-            .set_limit(limit as i64, if limit == 0 { 0 } else { self.lasting_in_node() });
-        self.engine.set_room((limit != 0).then(|| self.room_to_reserve(limit)));
+        self.look_at_limit();
         if limit == 0
             && !self.engine.gates().out_of_memory
             && !self.system_is_short
@@ -129,6 +126,17 @@ impl Core {
             self.eviction.handle_heard(is_heard);
         }
         self.engine.set_out_of_memory(self.system_is_short || room.is_full);
+    }
+
+    /// Tells the commands and the owner of passing memory what the keys leave of the limit.
+    #[inline]
+    pub(crate) fn look_at_limit(&mut self) {
+        let limit = self.engine.settings().maxmemory;
+        self.facts()
+            .node
+            .passing
+            .set_limit(limit as i64, if limit == 0 { 0 } else { self.lasting_in_node() });
+        self.engine.set_room((limit != 0).then(|| self.room_to_reserve(limit)));
     }
 
     /// Returns how many bytes a command may take at once. Where keys are evicted, half of the limit can be made free.

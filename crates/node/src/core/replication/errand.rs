@@ -109,6 +109,7 @@ impl Core {
             commands,
             next: 0,
             reply,
+            room: Default::default(),
             highest: 0,
             reach: None,
             wait: None,

@@ -21,7 +21,7 @@ pub(crate) fn is_blocked(connection: &Connection) -> bool {
             let found = table().find(batch.commands.args(batch.next));
             found.is_some_and(|(_, row)| row.flags.has(Flags::BLOCKING))
         }
-        Whereabouts::Ready | Whereabouts::Away | Whereabouts::Stopped(_) => false,
+        Whereabouts::Ready | Whereabouts::Away | Whereabouts::Stopped(_) | Whereabouts::Resting(_) => false,
     }
 }
 

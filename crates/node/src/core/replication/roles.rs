@@ -244,8 +244,17 @@ impl Core {
 
     /// Holds writes back while the log waits for too long to be read.
     pub(crate) fn look_at_log(&mut self) {
-        let (kept, most) = (self.engine.log.kept(), self.engine.facts().node.scale.of(LOG_KEPT));
-        let is_long = self.roles.log_is_behind || kept > if self.roles.log_is_long { most / 2 } else { most };
+        let (kept, node) = (self.engine.log.kept(), &self.engine.facts().node);
+        let (most, has_too_many_posted) = match self.has_memory_limit() {
+            true => (
+                node.passing.most_in_backlog().min(node.scale.of(LOG_KEPT)),
+                node.passing.has_too_many_posted(),
+            ),
+            false => (node.scale.of(LOG_KEPT), false),
+        };
+        let is_long = self.roles.log_is_behind
+            || has_too_many_posted
+            || kept > if self.roles.log_is_long { most / 2 } else { most };
         if is_long != self.roles.log_is_long {
             self.roles.log_is_long = is_long;
             self.set_gates();

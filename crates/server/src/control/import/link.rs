@@ -211,6 +211,7 @@ impl Imports {
             let applier = open.applier.borrow();
             applier.buffered() >= self.env.node.scale.of(UNAPPLIED) && !applier.is_idle()
                 || self.replication.most_unsent() > UNSENT
+                || self.storage.holds_streams()
         };
         let has_failed = || open.failure.borrow().is_some();
         while let Ok(length @ 1..) = reader.read(&mut buffer).await {

@@ -276,7 +276,8 @@ impl Log {
 
     /// Tells the cores whether too much of the log waits for a busy core or for the disk. Then writes wait as well.
     pub fn tell_whether_behind(&self) {
-        self.env.lines.set_log_behind(self.stream().is_behind() || self.storage.get().is_behind());
+        let most = self.env.node.passing.most_in_backlog();
+        self.env.lines.set_log_behind(self.stream().is_behind(most) || self.storage.get().is_behind());
     }
 
     /// Sets whether the stream may grow.

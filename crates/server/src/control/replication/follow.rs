@@ -11,6 +11,7 @@
 //! 1. This node's history has the applied bytes exactly as they came, so its replicas have the offsets of the primary.
 //! 2. Before the next link begins, or the role changes, the cores have done everything that came by the last one
 //!    ([`Replication::drain_received`]).
+//! 3. While the cores or the AOF are far behind, the link is not read. The stream then waits at the primary, within its limit.
 
 use super::replace::Payload;
 use super::Replication;
@@ -255,7 +256,7 @@ impl Replication {
         self.tell_cluster_in_order();
     }
 
-    /// Gives bytes of the stream to the cores, and waits while too many of them are not applied. Fails if the bytes are
+    /// Gives bytes of the stream to the cores, and waits while too many of them are not applied or not in the AOF. Fails if the bytes are
     /// not a valid stream.
     async fn apply(self: &Rc<Self>, bytes: &[u8]) -> Result<(), String> {
         // A snapshot for a replica of this node needs all cores at one offset.
@@ -276,6 +277,7 @@ impl Replication {
                 })
             })
             .await;
+        self.env.until(|| !self.storage.holds_streams()).await;
         Ok(())
     }
 
@@ -360,7 +362,8 @@ impl Replication {
         let Some(primary) = &up.primary else { return };
         let silent_ms = runtime::clock::unix_ms().saturating_sub(primary.heard_ms);
         let is_loading = self.loading.is_under_way() || self.storage.is_putting_aside();
-        let is_silent = primary.link != LinkState::Connect && !is_loading && silent_ms > timeout_ms;
+        let is_read = !is_loading && !self.storage.holds_streams();
+        let is_silent = primary.link != LinkState::Connect && is_read && silent_ms > timeout_ms;
         if second && is_loading {
             primary.tell(b"\n".to_vec());
         }

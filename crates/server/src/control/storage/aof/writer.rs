@@ -157,6 +157,10 @@ impl Storage {
             };
             files = done.files;
             let (sync_us, has_synced) = (done.written.took_us.1, done.written.rest.syncs);
+            if self.is_behind() {
+                // A stream may be waiting for this write. It goes on when this task has noted the result.
+                self.env.changed.notify();
+            }
             match self.note_written(writer, &files, done.written) {
                 Outcome::Usual => {
                     let wait = group.end_sync(done.held_replies, sync_us).filter(|_| has_synced);

@@ -1,0 +1,245 @@
+//! Keeps the replies of reads within the room that `maxmemory` and `client-output-buffer-limit` leave, while they are made.
+//!
+//! ```text
+//!     a read --its reply fits the first try--> answered
+//!            --it is cut, and measured--+--> above the client's limit: the client is closed
+//!                                       +--> far longer than its values, and than all room: an error
+//!                                       '--> it waits until so many bytes are reserved, and runs again
+//! ```
+//!
+//! 1. A transaction that only reads is tried, measured and repeated as a whole.
+//! 2. A read that cannot wait, as behind a write in a transaction, has all the room of the node, whatever other clients take. If
+//!    that is too much together, the gate `overdrawn` holds the next such commands back before they begin.
+//! 3. The reply of a write is never cut. If a transaction goes on making long replies when they fill all room, its client is closed.
+//! 4. A read that takes steps reserves as much as its value takes before it begins.
+//!
+//! Not here: waiting and reserving (`node`).
+
+use crate::{Engine, Found, How, Outcome};
+use commands::passing::SMALL;
+use commands::{CommandError, Later, Run, Session};
+use resp::{Args, Mark, Reply};
+
+/// A reply that shows each of its values once is at most so many times as long as they are in memory.
+const EXPANSION: usize = 16;
+
+/// How long the replies of one core may get.
+#[derive(Debug, Default)]
+pub struct ReplyRoom {
+    /// Whether the configuration has a limit.
+    is_bounded: bool,
+    /// The bytes that a reply may take without a reservation.
+    first_try: usize,
+    /// The bytes that all replies of the node may take.
+    most: usize,
+    /// Rule 1: the try of the transaction that runs.
+    whole: Option<WholeTry>,
+}
+
+/// The try of a transaction that only reads.
+#[derive(Clone, Copy, Debug)]
+struct WholeTry {
+    /// The length of the buffer at its beginning, and the length up to which the buffer may grow.
+    from: usize,
+    until: usize,
+    /// The bytes of the replies that were cut, and of the longest one that shows each value once.
+    missing: usize,
+    longest: usize,
+}
+
+impl ReplyRoom {
+    /// Returns whether `maxmemory` or `client-output-buffer-limit` bounds replies.
+    #[inline]
+    pub fn is_bounded(&self) -> bool {
+        self.is_bounded
+    }
+
+    /// Returns how many bytes a reply may take without a reservation.
+    #[inline]
+    pub fn first_try(&self) -> usize {
+        self.first_try
+    }
+}
+
+/// What becomes of a command whose reply was cut.
+enum Verdict {
+    Waits,
+    RunsAgain,
+    IsRefused,
+}
+
+impl Engine {
+    /// Returns how long replies may get.
+    #[inline]
+    pub fn reply_room(&self) -> &ReplyRoom {
+        &self.reply_room
+    }
+
+    /// Takes the room of the node into account. So many `cores` may be making replies at this moment.
+    #[inline]
+    pub fn review_reply_room(&mut self, cores: u8) {
+        let is_bounded = self.settings.maxmemory != 0 || self.settings.output_limits.normal.hard_bytes != 0;
+        (self.reply_room.is_bounded, self.gates.overdrawn) = (is_bounded, false);
+        if is_bounded {
+            let (passing, least) = (&self.facts.node.passing, self.facts.node.scale.of(SMALL));
+            self.reply_room.first_try = (passing.room() / i64::from(cores.max(1))).max(least as i64) as usize;
+            self.reply_room.most = passing.most() as usize;
+            self.gates.overdrawn = passing.is_overdrawn();
+        }
+    }
+
+    /// Runs a command that can repeat.
+    pub(crate) fn run_read(
+        &mut self,
+        session: &mut Session,
+        reply: &mut Reply,
+        args: Args<'_>,
+        found: &Found,
+        how: How,
+    ) -> Outcome {
+        let Some(Run::Keys(handler)) = found.row.map(|(_, row)| row.run) else { unreachable!("it has keys") };
+        let has_reserved = session.reply_room > SMALL;
+        let mut room = self.room_for(session, reply, how);
+        loop {
+            let outcome = self.run_as(session, reply, args, found, how, |cx, reply| {
+                let mark = reply.mark();
+                reply.cut_after(room);
+                let result = handler(cx, args, reply);
+                if let Some(bytes) = reply.end_cut(mark).filter(|_| result.is_ok()) {
+                    *cx.later = Some(Later::Room(bytes));
+                }
+                result
+            });
+            let Outcome::Later(later) = &outcome else { return outcome };
+            let bytes = match **later {
+                Later::Room(bytes) => bytes,
+                Later::Steps(_) if how.may_wait_for_room && !has_reserved && self.settings.maxmemory != 0 => {
+                    return Outcome::Later(Box::new(Later::Room(
+                        self.memory_of_keys(session, args, found).max(1),
+                    )))
+                }
+                _ => return outcome,
+            };
+            let of_values = self.memory_of_keys(session, args, found).saturating_mul(EXPANSION);
+            if let Some(whole) = &mut self.reply_room.whole {
+                (whole.missing, whole.longest) =
+                    (whole.missing + bytes, whole.longest.max(bytes.min(of_values)));
+                return Outcome::Answered;
+            }
+            match self.judge(session, reply, how, bytes, of_values) {
+                Verdict::Waits => return outcome,
+                Verdict::RunsAgain => room = usize::MAX,
+                Verdict::IsRefused => {
+                    return self
+                        .run_as(session, reply, args, found, how, |_, _| Err(CommandError::reply_too_long()))
+                }
+            }
+        }
+    }
+
+    /// Rule 1: lets the reads of a transaction share one try.
+    pub(crate) fn begin_whole_reply(&mut self, session: &mut Session, reply: &mut Reply, how: How) {
+        let (from, room) = (reply.copied(), self.room_for(session, reply, how));
+        self.reply_room.whole =
+            Some(WholeTry { from, until: from.saturating_add(room), missing: 0, longest: 0 });
+    }
+
+    /// Ends that try. If a reply was cut, this removes all since `mark`. It returns then for how many bytes the transaction has to
+    /// wait, or the error that answers it.
+    pub(crate) fn end_whole_reply(
+        &mut self,
+        session: &mut Session,
+        (reply, mark): (&mut Reply, Mark),
+        how: How,
+    ) -> Option<Result<usize, CommandError>> {
+        let whole = self.reply_room.whole.take().filter(|whole| whole.missing > 0)?;
+        let bytes = reply.copied() - whole.from + whole.missing;
+        reply.discard_from(mark);
+        Some(match self.judge(session, reply, how, bytes, self.reply_room.most + whole.longest) {
+            Verdict::Waits => Ok(bytes),
+            Verdict::RunsAgain | Verdict::IsRefused => Err(CommandError::reply_too_long()),
+        })
+    }
+
+    /// Rule 3: looks at the replies of a transaction, which had so many bytes `before` its last command. Returns whether they are
+    /// to be dropped, because the client is closed.
+    #[inline]
+    pub fn has_overrun(&self, session: &mut Session, reply: &Reply, before: usize) -> bool {
+        if self.reply_room.is_bounded && reply.copied() > before + SMALL && session.stream.is_none() {
+            let is_full = before >= self.reply_room.most && self.reply_room.whole.is_none();
+            if is_full || self.hard_limit(session).is_some_and(|limit| reply.copied() >= limit) {
+                (session.has_overrun, session.close) = (true, true);
+            }
+        }
+        session.has_overrun
+    }
+
+    /// Returns by how many bytes a command may make its reply grow in this try.
+    #[inline]
+    fn room_for(&self, session: &mut Session, reply: &mut Reply, how: How) -> usize {
+        let ReplyRoom { first_try, most, whole, .. } = self.reply_room;
+        let room = match whole {
+            Some(WholeTry { until, missing: 0, .. }) => return until.saturating_sub(reply.copied()),
+            Some(_) => return 0,
+            // Nobody gets the replies to the primary's stream, and the admin port has bounds of its own.
+            None if session.stream.is_some() || session.is_inquiry => return usize::MAX,
+            None if how.may_wait_for_room && session.reply_room > 0 => {
+                // A buffer that grows by itself would take up to twice what is reserved.
+                reply.try_grow_to(reply.copied() + session.reply_room);
+                first_try.max(std::mem::take(&mut session.reply_room))
+            }
+            None if how.may_wait_for_room => first_try,
+            None => most.saturating_sub(reply.copied()).max(SMALL),
+        };
+        match self.hard_limit(session) {
+            Some(limit) if !is_of_share(session) => room.min(limit.saturating_sub(reply.copied())),
+            Some(limit) if how.may_wait_for_room => room.min(limit),
+            _ => room,
+        }
+    }
+
+    /// Returns the bytes of replies at which a client is closed. A script's commands reply to the script.
+    #[inline]
+    fn hard_limit(&self, session: &Session) -> Option<usize> {
+        let limit = self.settings.output_limit_of(session).hard_bytes as usize;
+        (limit != 0 && !session.in_script).then_some(limit)
+    }
+
+    /// Decides about a reply of so many `bytes`, which would come behind `reply`. Beyond all room, it may have `at_most` bytes.
+    #[cold]
+    fn judge(&self, session: &mut Session, reply: &Reply, how: How, bytes: usize, at_most: usize) -> Verdict {
+        if is_of_share(session) && how.may_wait_for_room {
+            // The core of the client runs the command again, and decides then.
+            return Verdict::Waits;
+        }
+        let limit = self.hard_limit(session).filter(|_| !is_of_share(session));
+        if limit.is_some_and(|limit| reply.copied() + bytes >= limit) {
+            (session.has_overrun, session.close) = (true, true);
+            return Verdict::IsRefused;
+        }
+        let most = self.reply_room.most;
+        match how.may_wait_for_room {
+            _ if bytes > most.max(at_most) => Verdict::IsRefused,
+            true => Verdict::Waits,
+            // One reply of any length is let through, as with the pass.
+            false if bytes > most && reply.copied() < most => Verdict::RunsAgain,
+            false => Verdict::IsRefused,
+        }
+    }
+
+    /// Returns how many bytes the different keys of a command take.
+    #[cold]
+    fn memory_of_keys(&self, session: &Session, args: Args<'_>, found: &Found) -> usize {
+        let mut keys = Vec::new();
+        found.row.into_iter().for_each(|(_, row)| _ = row.for_each_key(args, |at| keys.push(args.get(at))));
+        keys.sort_unstable();
+        keys.dedup();
+        let find = |key| self.keyspace.find(session.db, self.keyspace.locate(key), key);
+        keys.into_iter().filter_map(find).map(|entry| entry.memory()).sum()
+    }
+}
+
+/// Returns whether a command runs in a share of the node's order, whose replies belong to several clients.
+pub(crate) fn is_of_share(session: &Session) -> bool {
+    session.peer.is_empty() && !session.in_script && session.stream.is_none()
+}

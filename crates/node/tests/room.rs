@@ -1,0 +1,232 @@
+//! Passing memory under `maxmemory`: who waits for room, who is closed, and what it costs the keys.
+
+use crate::harness::{brief, key_of, Node};
+use commands::passing::{Claim, Passing, Use};
+use node::{ConnId, Output};
+use std::sync::Arc;
+
+/// The bytes of each list, about, and of its reply.
+const LIST: usize = 500_000;
+
+/// Returns a node with a limit of 16 MB, and with the list `a` on core 0 and the list `b` on its last core.
+fn with_lists(cores: u8, directives: &[&str]) -> (Node, [String; 2]) {
+    let limit = ["--maxmemory", "16mb", "--maxmemory-policy", "allkeys-lru"];
+    let mut node = Node::started_with(cores, None, &[&limit, directives].concat());
+    node.shares_memory = true;
+    let (lists, element) = ([key_of(0, "a"), key_of(1, "b")], "x".repeat(LIST / 50));
+    for list in &lists {
+        (0..50).for_each(|_| drop(node.ask(0, &["RPUSH", list, &element])));
+    }
+    (node, lists)
+}
+
+fn passing(node: &Node) -> Arc<Passing> {
+    Arc::clone(&node.cores[0].facts().node.passing)
+}
+
+/// Takes all room, as other clients would.
+fn take_all_room(node: &Node) -> Claim {
+    let (mut claim, passing) = (Claim::default(), passing(node));
+    claim.hold(&passing, Use::Replies, passing.room() as usize);
+    claim
+}
+
+fn send(node: &mut Node, client: u8, text: &str) {
+    node.receive(client, text.as_bytes());
+    run(node);
+}
+
+/// Gives the cores enough turns for all that can go on.
+fn run(node: &mut Node) {
+    (0..300).for_each(|_| _ = node.step());
+}
+
+fn is_closed(node: &Node, client: u64) -> bool {
+    node.outputs.iter().any(|output| matches!(output, Output::Close(conn) if *conn == ConnId(client)))
+}
+
+#[test]
+fn a_command_that_replaces_a_value_frees_as_much_as_it_takes() {
+    let mut node = Node::new(1);
+    let members: Vec<String> = (0..8_000).map(|number| format!("{number:064}")).collect();
+    node.ask(0, &["SADD", "all"].into_iter().chain(members.iter().map(String::as_str)).collect::<Vec<_>>());
+    node.receive(0, "SUNIONSTORE copy all\r\n".repeat(60).as_bytes());
+    assert!(node.cores[0].keyspace().garbage_memory() < 5 << 20, "30 MB were replaced");
+
+    node.receive(0, (0..30).map(|copy| format!("COPY all {copy}\r\n")).collect::<String>().as_bytes());
+    node.receive(0, (0..30).map(|copy| format!("DEL {copy}\r\n")).collect::<String>().as_bytes());
+    assert!(node.cores[0].keyspace().garbage_memory() > 10 << 20, "to delete stays quick");
+    node.settle();
+    assert_eq!(node.cores[0].keyspace().garbage_memory(), 0);
+}
+
+#[test]
+fn a_long_read_waits_for_room_and_short_commands_do_not() {
+    for (cores, in_transaction) in [(1, false), (1, true), (2, false), (2, true)] {
+        let (mut node, [a, b]) = with_lists(cores, &[]);
+        let reads = format!("LRANGE {a} 0 -1\r\nLRANGE {b} 0 -1\r\n");
+        let reads = if in_transaction { format!("MULTI\r\n{reads}EXEC\r\n") } else { reads };
+        let request = format!("{reads}LPOP {a}\r\nLPUSH {a} {}\r\n", "x".repeat(LIST / 50));
+        send(&mut node, 0, &request);
+        let expected = node.replies(0);
+        let (others, pass) = (take_all_room(&node), passing(&node).take_pass());
+        send(&mut node, 0, &request);
+        let mut replies = node.replies(0);
+        assert!(replies.len() < 100, "{}", brief(&replies));
+        assert_eq!(node.ask(1, &["LLEN", &a]), ":50\r\n");
+        // One client at a time goes on without room.
+        drop(pass);
+        run(&mut node);
+        replies.extend(node.replies(0));
+        assert!(replies == expected && expected.len() > 2 * LIST, "{cores} cores: {}", brief(&replies));
+        drop(others);
+        assert!(passing(&node).total() == 0 && passing(&node).take_pass().is_some());
+    }
+}
+
+#[test]
+fn a_pipeline_stops_while_its_replies_are_unread() {
+    for (cores, between) in [(1, ""), (2, ""), (2, "INCR n\r\n")] {
+        let (mut node, [a, b]) = with_lists(cores, &[]);
+        node.reads = false;
+        send(&mut node, 0, &format!("LRANGE {a} 0 -1\r\n{between}LRANGE {b} 0 -1\r\n").repeat(20));
+        assert!((1 << 20..6 << 20).contains(&passing(&node).total()), "{}", passing(&node).total());
+        node.reads = true;
+        node.play(0, |core| core.handle_sent(ConnId(0), None));
+        run(&mut node);
+        assert_eq!(passing(&node).total(), 0);
+        assert!(node.replies(0).len() > 30 * LIST);
+        assert_eq!(node.ask(0, &["INCR", "n"]), if between.is_empty() { ":1\r\n" } else { ":21\r\n" });
+    }
+}
+
+#[test]
+fn a_reply_that_repeats_values_beyond_all_room_is_an_error() {
+    for cores in [1, 2] {
+        let (mut node, [a, b]) = with_lists(cores, &[]);
+        let texts = [key_of(0, "c"), key_of(1, "d")];
+        texts.iter().for_each(|key| drop(node.ask(0, &["SET", key, &"x".repeat(16_000)])));
+        let keys: Vec<&str> = texts.iter().map(String::as_str).cycle().take(5_000).collect();
+        send(&mut node, 0, &format!("MGET {}\r\n", keys.join(" ")));
+        assert!(node.text(0).starts_with("-OOM the reply would take more"));
+        let reads = format!("LRANGE {a} 0 -1\r\nLRANGE {b} 0 -1\r\n").repeat(100);
+        send(&mut node, 0, &format!("MULTI\r\n{reads}EXEC\r\n"));
+        assert!(node.text(0).ends_with(
+            "because of: OOM the reply would take more memory than 'maxmemory' leaves for replies\r\n"
+        ));
+        node.ask(0, &["SADD", "set", "member"]);
+        assert!(node.ask(0, &["SRANDMEMBER", "set", "-9000000000000"]).starts_with("-OOM the reply"));
+    }
+}
+
+#[test]
+fn a_transaction_that_outgrows_the_output_limit_is_done_and_its_client_closed() {
+    for cores in [1, 2] {
+        let (mut node, [a, _]) = with_lists(cores, &["--client-output-buffer-limit", "normal 2mb 0 0"]);
+        send(
+            &mut node,
+            0,
+            &format!(
+                "MULTI\r\nINCR n\r\n{}INCR n\r\nEXEC\r\nINCR n\r\n",
+                format!("LRANGE {a} 0 -1\r\n").repeat(9)
+            ),
+        );
+        assert!(is_closed(&node, 0) && node.replies(0).len() < 200);
+        assert_eq!(node.ask(1, &["GET", "n"]), "$1\r\n2\r\n");
+    }
+}
+
+#[test]
+fn a_large_value_stays_in_its_socket_until_there_is_room() {
+    let (mut node, _) = with_lists(1, &[]);
+    let is_asked =
+        |node: &Node| node.outputs.iter().any(|output| matches!(output, Output::ReceiveBig { .. }));
+    let (others, _pass) = (take_all_room(&node), passing(&node).take_pass());
+    send(&mut node, 0, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\nx");
+    assert!(!is_asked(&node) && node.outputs.iter().any(|output| matches!(output, Output::PauseReceive(_))));
+    drop(others);
+    run(&mut node);
+    assert!(is_asked(&node) && passing(&node).total() > 1_000_000);
+}
+
+#[test]
+fn a_value_that_is_announced_and_never_sent_costs_no_keys_and_not_for_long() {
+    let (mut node, _) = with_lists(1, &[]);
+    send(&mut node, 0, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$400000000\r\nx");
+    node.play_ticks(50);
+    assert_eq!((node.cores[0].keys(), is_closed(&node, 0)), (2, false));
+    node.play_ticks(60);
+    assert_eq!((node.cores[0].keys(), is_closed(&node, 0), passing(&node).total()), (2, true, 0));
+}
+
+#[test]
+fn a_client_that_reads_nothing_is_closed_when_another_waits_for_its_memory() {
+    let (mut node, [a, _]) = with_lists(1, &[]);
+    let _others = take_all_room(&node);
+    node.reads = false;
+    (0..2).for_each(|client| send(&mut node, client, &format!("LRANGE {a} 0 -1\r\n")));
+    for _ in 0..100 {
+        node.moved.1 += 1;
+        node.play_ticks(1);
+    }
+    assert!(!is_closed(&node, 0), "it reads, however slowly");
+    node.reads = true;
+    node.play_ticks(25);
+    run(&mut node);
+    assert!(is_closed(&node, 0) && node.replies(1).len() > LIST);
+}
+
+#[test]
+fn scripts_wait_while_replies_have_overdrawn_their_room() {
+    let (mut node, _) = with_lists(1, &[]);
+    let (mut others, passing) = (Claim::default(), passing(&node));
+    others.hold(&passing, Use::Replies, 2 * passing.most() as usize);
+    assert_eq!(node.ask(0, &["EVAL", "return 7", "0"]), "");
+    assert_eq!([node.ask(1, &["SET", "k", "v"]), node.ask(1, &["GET", "k"])], ["+OK\r\n", "$1\r\nv\r\n"]);
+    drop(others);
+    run(&mut node);
+    assert_eq!(node.text(0), ":7\r\n");
+}
+
+#[test]
+fn a_message_counts_once_and_stuck_subscribers_go_before_the_keys() {
+    let (mut node, _) = with_lists(2, &["--client-output-buffer-limit", "pubsub 0 0 0"]);
+    (1..4).for_each(|client| drop(node.ask(client, &["SUBSCRIBE", "news"])));
+    node.reads = false;
+    let message = "x".repeat(1 << 20);
+    let publish = |node: &mut Node, times| {
+        for _ in 0..times {
+            node.ask(0, &["PUBLISH", "news", &message]);
+            node.play(0, |core| core.handle_sent(ConnId(0), None));
+        }
+        node.play_ticks(1);
+    };
+    publish(&mut node, 10);
+    assert!((8 << 20..11 << 20).contains(&passing(&node).held(Use::Unsent)));
+    publish(&mut node, 50);
+    assert!((1..4).all(|client| is_closed(&node, client)) && !is_closed(&node, 0));
+    assert_eq!((node.cores[0].keys() + node.cores[1].keys(), passing(&node).total()), (2, 0));
+}
+
+#[test]
+fn a_client_that_writes_before_it_reads_gets_room_for_its_commands() {
+    let (mut node, _) = with_lists(1, &[]);
+    node.ask(0, &["SET", "page", &"x".repeat(10_000)]);
+    let mut others = Claim::default();
+    others.hold(&passing(&node), Use::Replies, passing(&node).most() as usize / 2);
+    node.reads = false;
+    let piece = "GET page\r\n".repeat(10_000);
+    for _ in 0..20 {
+        node.moved.0 += 1;
+        node.receive(0, piece.as_bytes());
+        for _ in 0..30 {
+            node.pass_ms(10);
+            node.step();
+        }
+        let pauses = node.outputs.iter().filter(|output| matches!(output, Output::PauseReceive(_))).count();
+        let resumes = node.outputs.iter().filter(|output| matches!(output, Output::ResumeReceive(_))).count();
+        assert_eq!(pauses, resumes, "it can write on");
+    }
+    drop(others);
+    assert!(passing(&node).total() < 4 << 20, "the replies would take 2 GB");
+}
