@@ -4,7 +4,7 @@
 //! or a removed key leaves is put aside here, and [`Keyspace::background`](crate::Keyspace::background) frees it.
 //!
 //! Commands can make garbage faster than that. So while much of it waits, a command that takes memory frees as much
-//! ([`Garbage::keep_pace`]). Keys and garbage together then take no more than the keys alone have taken, and a command that only
+//! ([`Keyspace::keep_pace_with_garbage`]). Keys and garbage together then take no more than the keys alone have taken, and a command that only
 //! deletes stays quick.
 
 use crate::chunk::give_back_within;
@@ -13,6 +13,7 @@ use crate::record::{Boxed, MOST_GATHERED};
 use crate::removed::{Removed, RemovedTable};
 use crate::reuse::Reusable;
 use crate::table::Table;
+use crate::Keyspace;
 use datatypes::collection::Large;
 use slot::Slot;
 use std::sync::Arc;
@@ -31,6 +32,8 @@ const LEAST_STEP: usize = 16 * DISMANTLE_STEPS;
 pub(crate) const FREE_STEP: usize = 2 << 20;
 /// So many bytes of values may wait before commands have to free some.
 const UNPACED: usize = 1 << 20;
+/// Records of tables that they free at a time.
+const RECORDS_A_STEP: usize = 16;
 
 /// Tables and values that nobody needs any more and that are not freed yet.
 #[derive(Default)]
@@ -58,6 +61,35 @@ pub(crate) struct Garbage {
     /// Whether the pages of a long buffer go back to the system when it is freed. Defragmentation does not move such buffers,
     /// and the allocator keeps their pages as long as one of their neighbours lives.
     pub is_thrifty: bool,
+}
+
+impl Keyspace {
+    /// To be called after each command: while much waits to be freed, frees as much as the command has taken.
+    #[inline]
+    pub fn keep_pace_with_garbage(&mut self) {
+        if self.garbage.is_much() {
+            self.free_growth();
+        }
+    }
+
+    /// Returns how many bytes of values [`Keyspace::background`] has yet to free. They are not a part of [`Keyspace::used_memory`].
+    pub fn garbage_memory(&self) -> usize {
+        self.garbage.bytes
+    }
+
+    /// Frees as many bytes as keys and garbage have grown by together.
+    #[cold]
+    fn free_growth(&mut self) {
+        let sum = |keyspace: &Keyspace| keyspace.own_memory() + keyspace.garbage.bytes as i64;
+        // Keys that have come with a slice are no growth.
+        let slices = self.memory.slices();
+        let level =
+            self.garbage.level.filter(|(_, then)| *then == slices).map_or(sum(self), |(level, _)| level);
+        while self.garbage.is_much() && sum(self) > level && self.background(RECORDS_A_STEP) {}
+        // A step frees more than is owed, and the next commands get the rest.
+        let level = level.min(sum(self) + FREE_STEP as i64);
+        self.garbage.level = self.garbage.is_much().then_some((level, slices));
+    }
 }
 
 fn takes_long_to_free(large: &Large) -> bool {
@@ -113,27 +145,10 @@ impl Garbage {
         self.buffers.push(buffer);
     }
 
-    /// Returns how many bytes of values wait to be freed.
-    pub fn bytes(&self) -> usize {
-        self.bytes
-    }
-
-    /// Returns whether [`Garbage::keep_pace`] has to be called after each command.
+    /// Returns whether commands have to keep pace with it. Nobody knows how much the values of a table take.
     #[inline]
-    pub fn is_much(&self) -> bool {
-        self.bytes > UNPACED
-    }
-
-    /// Frees as many bytes as keys and garbage have grown by together. The keys of these `slices` take `of_keys` bytes.
-    #[cold]
-    pub fn keep_pace(&mut self, of_keys: i64, slices: u64) {
-        let sum = |garbage: &Garbage| of_keys + garbage.bytes as i64;
-        // Keys that have come with a slice are no growth.
-        let level = self.level.filter(|(_, then)| *then == slices).map_or(sum(self), |(level, _)| level);
-        while self.is_much() && sum(self) > level && self.step() {}
-        // A step frees more than is owed, and the next commands get the rest.
-        let level = level.min(sum(self) + FREE_STEP as i64);
-        self.level = self.is_much().then_some((level, slices));
+    fn is_much(&self) -> bool {
+        self.bytes > UNPACED || !self.tables.is_empty()
     }
 
     /// Returns how many values wait to be freed.

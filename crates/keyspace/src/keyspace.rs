@@ -883,19 +883,6 @@ impl Keyspace {
         }
     }
 
-    /// To be called after each command: while many values wait to be freed, frees as much as the command has taken.
-    #[inline]
-    pub fn keep_pace_with_garbage(&mut self) {
-        if self.garbage.is_much() {
-            self.garbage.keep_pace(self.own_memory(), self.memory.slices());
-        }
-    }
-
-    /// Returns how many bytes of values [`Keyspace::background`] has yet to free. They are not a part of [`Keyspace::used_memory`].
-    pub fn garbage_memory(&self) -> usize {
-        self.garbage.bytes()
-    }
-
     /// Frees a large collection: at once if that is quick, else by [`Keyspace::background`].
     pub fn discard(&mut self, large: Large) {
         self.garbage.discard(Some(Boxed::Large(large)));

@@ -58,6 +58,14 @@ fn a_command_that_replaces_a_value_frees_as_much_as_it_takes() {
     assert!(node.cores[0].keyspace().garbage_memory() > 10 << 20, "to delete stays quick");
     node.settle();
     assert_eq!(node.cores[0].keyspace().garbage_memory(), 0);
+
+    let flushes = "COPY all copy DB 1\r\nSELECT 1\r\nFLUSHDB\r\nSELECT 0\r\n".repeat(60);
+    node.receive(0, format!("MULTI\r\n{flushes}EXEC\r\n").as_bytes());
+    while !node.text(0).contains("*240") {
+        node.step();
+    }
+    let keyspace = node.cores[0].keyspace();
+    assert!(keyspace.used_memory() + (keyspace.garbage_memory() as i64) < 10 << 20, "30 MB were flushed");
 }
 
 #[test]
