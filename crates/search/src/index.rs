@@ -97,9 +97,9 @@ impl Column {
     }
 }
 
-/// Returns what the allocator takes for so many bytes, about.
+/// Returns what the allocator takes for so many bytes. Its sizes rise in steps of 16, and then four times in each doubling.
 fn block(bytes: usize) -> usize {
-    bytes.next_multiple_of(8)
+    bytes.next_multiple_of(if bytes <= 128 { 16 } else { (1 << ((bytes - 1).ilog2() - 2)).min(4096) })
 }
 
 /// Returns the work of one distance.

@@ -50,7 +50,7 @@ fn memory_is_true_and_stays_bounded() {
             rewrite(&mut node, round, &mut value);
             let (said, taken) = (node.indexes[0].memory(), ALLOCATOR.current_usage() - before);
             // The index counts that an allocator rounds small blocks up, which this allocator does not show.
-            assert!(said.abs_diff(taken) < taken / 12, "{fields}: says {said}, takes {taken}");
+            assert!((taken..taken + taken / 5).contains(&said), "{fields}: says {said}, takes {taken}");
             assert!(taken < DOCUMENTS * bytes_each, "{fields}: {} bytes each", taken / DOCUMENTS);
         }
         let index = &mut node.indexes[0];
