@@ -1,7 +1,7 @@
 //! A snapshot is the keys as they were at its cut, whatever commands do meanwhile; with the log behind the cut it
 //! gives the keys as they are.
 
-use crate::harness::Node;
+use crate::harness::{key_of, Node};
 use apply::applier::{Applier, Rules};
 use apply::joiner::Joiner;
 use commands::dump::value::{limits, to_store};
@@ -300,6 +300,49 @@ fn a_script_that_needs_all_keys_does_not_meet_one_busy_key_after_the_other() {
     let mut copy = Node::new(1);
     load(&mut copy, format, snapshot, 2);
     assert!(copy.contents() == at_the_cut);
+}
+
+#[test]
+fn scripts_and_transactions_wait_until_a_huge_value_is_written_in_steps() {
+    const PUSH: &str = "return redis.call('rpush', KEYS[1], 'x')";
+    const PUSH_AND_COUNT: &str = "redis.call('dbsize') return redis.call('rpush', KEYS[1], 'x')";
+    let (huge, other) = (key_of(1, "huge"), key_of(0, "other"));
+    let (huge, other, neighbour) = (&huge[..], &other[..], &format!("{{{huge}}}neighbour")[..]);
+    let writes: [&[&[&str]]; 7] = [
+        &[&["EVAL", PUSH, "1", huge]],
+        &[&["EVAL", PUSH, "2", huge, other]],
+        &[&["EVAL", PUSH_AND_COUNT, "2", huge, other]],
+        &[&["MULTI"], &["SET", other, "x"], &["RPUSH", huge, "x"], &["EXEC"]],
+        &[&["MULTI"], &["DBSIZE"], &["EVAL", PUSH, "1", huge], &["EXEC"]],
+        &[&["LMOVE", huge, other, "LEFT", "LEFT"]],
+        &[&["MSETNX", other, "x", neighbour, "x"]],
+    ];
+    let mut random = Random::new(1);
+    let element: String = (0..10_000).map(|_| char::from(33 + random.below(94) as u8)).collect();
+    for (commands, client) in writes.iter().flat_map(|commands| [(commands, 0), (commands, 1)]) {
+        // The walk is so slow that only the commands make it write.
+        let mut node = Node::started_with(2, None, &["--rdb-key-save-delay", "1000000000"]);
+        node.ask(0, &[&["RPUSH", huge][..], &[&element[..]; 50]].concat());
+        node.tick_until_settled();
+        node.told.clear();
+        let (at_the_cut, snapshot) = (node.contents(), Some(FORMATS[0]));
+        node.control(0, FromControl::Cut(Cut { id: 9, keep_log: true, snapshot, exported: None }));
+        let mut replies: String = commands.iter().map(|words| node.ask(client, words)).collect();
+        node.play_ticks(100);
+        replies += &node.text(client);
+        assert!(
+            !replies.lines().any(|line| line.starts_with("-ERR")) && node.contents() != at_the_cut,
+            "{commands:?}: {replies}"
+        );
+        node.pass_ms(100_000_000);
+        node.play_ticks(100);
+        let snapshot = parts(&mut node);
+        let largest = snapshot.iter().map(|part| part.bytes.len()).max();
+        assert!(largest < Some(200_000), "{commands:?} of client {client}: {largest:?}");
+        let mut copy = Node::new(1);
+        load(&mut copy, FORMATS[0], snapshot, 2);
+        assert!(copy.contents() == at_the_cut, "{commands:?}");
+    }
 }
 
 #[test]

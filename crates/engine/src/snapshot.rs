@@ -13,7 +13,7 @@
 //! 3. What is flushed, evicted or dropped with its slot is written all the same (`removals.rs`), and SWAPDB changes nothing
 //!    (`databases.rs`). Only what has expired since the cut may be missing: whoever reads the snapshot would remove it.
 //! 4. A huge value is read in steps ([`Reading`]): writes of its key wait meanwhile, everybody else goes on. It is
-//!    written at once where its slot is lent, and up to [`HUGE_IN_DEMAND`] while somebody waits for all keys.
+//!    written at once for a script that changes it without naming it, and up to [`HUGE_IN_DEMAND`] while somebody waits for all keys.
 //! 5. The walk stops while the receiver has not taken [`SNAPSHOT_AHEAD`] bytes. Commands do not wait for the receiver: what
 //!    they are about to change is written all the same, also a huge value. By rule 1 that is at most one copy of each
 //!    changed key. Only with [`MOST_AHEAD`] bytes on their way, no further huge value is begun.
@@ -41,7 +41,7 @@ use commands::table::Trait;
 use commands::Command;
 use databases::Databases;
 use expiries::Expiries;
-use keyspace::{Key, Keyspace, Pinned};
+use keyspace::{Entry, Key, Keyspace, Pinned};
 use output::{HugeStep, Output, Pace, Source};
 use resp::Args;
 use slot::{home_of, Slot, SlotSet};
@@ -51,6 +51,9 @@ use walks::Walks;
 
 pub use part::{SnapshotPart, SnapshotState, SnapshotTally};
 pub use writer::SnapshotFormat;
+
+/// The keys of huge values, each with the present number of its database.
+type HugeKeys = Vec<(u16, Vec<u8>)>;
 
 /// Bytes of a core that may be on their way to the receiver.
 pub const SNAPSHOT_AHEAD: usize = 4 << 20;
@@ -107,6 +110,16 @@ impl Snapshots {
         let snapshot = self.open.as_deref_mut()?;
         snapshot.output.now_ms = now_ms;
         Some(snapshot)
+    }
+}
+
+impl Snapshot {
+    /// Whether a key has a huge value that is still to be written, and can be read in steps.
+    fn lacks_huge(&self, keyspace: &Keyspace, db: u16, key: &Key<'_>) -> bool {
+        let Snapshot { walks, output } = self;
+        let is_huge = |entry: Entry<'_>| entry.can_be_pinned() && output.is_huge(entry.memory());
+        walks.get(key.place.slot).is_some_and(|walk| walk.lacks(output.databases.at_cut(db), key))
+            && keyspace.find(db, key.place, key.bytes).is_some_and(is_huge)
     }
 }
 
@@ -278,20 +291,21 @@ impl Engine {
         Some((walks.get_mut(slot)?, output, keyspace))
     }
 
-    /// A slot is about to be lent, to be changed or only to be read.
-    pub fn write_before_lending(&mut self, slot: Slot, is_changed: bool) {
-        if let Some((walk, output, keyspace)) = self.walk_of(slot) {
-            walk.before_lending(keyspace, output, slot, is_changed);
-            self.send_written();
-        }
+    /// A slot is about to be lent and changed: writes its keys. Returns those of huge values, which the caller has to write.
+    pub fn write_slot(&mut self, slot: Slot) -> HugeKeys {
+        let walk = self.walk_of(slot);
+        walk.map(|(walk, output, keyspace)| walk.finish_slot(keyspace, output, slot)).unwrap_or_default()
     }
 
-    /// A slot is back.
-    pub fn write_after_lending(&mut self, slot: Slot) {
-        if let Some((walk, output, keyspace)) = self.walk_of(slot) {
-            walk.after_lending(keyspace, output, slot);
-            self.send_written();
-        }
+    /// A slot is about to be lent.
+    pub fn note_lending(&mut self, slot: Slot) {
+        self.walk_of(slot).into_iter().for_each(|(walk, ..)| walk.before_lending(slot));
+    }
+
+    /// A slot is back. It is written if the walk has waited for it, as by [`Engine::write_slot`].
+    pub fn write_after_lending(&mut self, slot: Slot) -> HugeKeys {
+        let walk = self.walk_of(slot);
+        walk.map(|(walk, output, keyspace)| walk.after_lending(keyspace, output, slot)).unwrap_or_default()
     }
 
     /// The contents of two databases were exchanged.
@@ -341,13 +355,25 @@ impl Engine {
 
     /// Whether a command would change a huge value of this core that is still to be written.
     pub fn lacks_huge(&self, db: u16, key: &Key<'_>) -> bool {
-        self.snapshots.open.as_deref().is_some_and(|Snapshot { walks, output }| {
-            walks.get(key.place.slot).is_some_and(|walk| walk.lacks(output.databases.at_cut(db), key))
-                && self
-                    .keyspace
-                    .find(db, key.place, key.bytes)
-                    .is_some_and(|entry| output.is_huge(entry.memory()))
-        })
+        self.snapshots.open.as_deref().is_some_and(|snapshot| snapshot.lacks_huge(&self.keyspace, db, key))
+    }
+
+    /// Returns whether this core has a snapshot, or the keys and the snapshot of another.
+    pub fn has_any_snapshot(&mut self) -> bool {
+        self.writes_snapshot() || self.guests.iter_mut().any(|guest| guest.snapshot().is_some())
+    }
+
+    /// Does the same as [`Engine::lacks_huge`] while all keys are here, and leaves a note for the key's core.
+    pub fn want_huge(&mut self, db: u16, key: &Key<'_>) -> bool {
+        let snapshot =
+            self.snapshot_of(key.place.slot).filter(|(snapshot, keys)| snapshot.lacks_huge(keys, db, key));
+        snapshot.map(|(snapshot, _)| snapshot.output.wanted.push((db, key.bytes.to_vec()))).is_some()
+    }
+
+    /// Takes the notes of [`Engine::want_huge`] for this core.
+    pub fn take_wanted_huge(&mut self) -> HugeKeys {
+        let open = self.snapshots.open.as_deref_mut();
+        open.map(|snapshot| std::mem::take(&mut snapshot.output.wanted)).unwrap_or_default()
     }
 
     /// A huge value is to be written in steps while it is read.

@@ -138,6 +138,11 @@ impl Engine {
         self.declares_no_writes(row, args) == Some(false)
     }
 
+    /// Whether a command may change its keys. A script may, unless it is called or declared as one that only reads.
+    pub fn may_write(&self, row: &Command, args: Args<'_>) -> bool {
+        row.may_write() && self.declares_no_writes(row, args) != Some(true)
+    }
+
     /// Whether the script or function of a command has the flag `no-writes`. Nothing if it is unknown or has no header.
     fn declares_no_writes(&self, row: &Command, args: Args<'_>) -> Option<bool> {
         let (Run::Script(call), Some(name)) = (row.run, args.try_get(1)) else { return None };

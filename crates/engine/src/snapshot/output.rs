@@ -74,6 +74,8 @@ pub(super) struct Output {
     pub databases: Databases,
     pub pace: Pace,
     pub expiries: Expiries,
+    /// The huge values for which a transaction or a script has given all keys back.
+    pub wanted: super::HugeKeys,
     config: Arc<Config>,
     scale: Scale,
     writer: EntryWriter,
@@ -97,6 +99,7 @@ impl Output {
             scale: engine.facts.node.scale,
             writer: EntryWriter::new(format, 2 * core),
             expiries: Expiries::default(),
+            wanted: Vec::new(),
             huge: VecDeque::new(),
             huge_writer: EntryWriter::new(format, 2 * core + 1),
             bytes: Vec::new(),

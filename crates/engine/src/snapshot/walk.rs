@@ -2,6 +2,7 @@
 
 use super::changed::{Changed, Keys};
 use super::output::Output;
+use super::HugeKeys;
 use keyspace::{Cursor, Key, Keyspace, Place, RemovedTable};
 use slot::{Slot, SlotSet, SLOTS};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -74,21 +75,37 @@ impl Walk {
         !self.is_behind(db, key.place) && self.changed.insert(db, key)
     }
 
-    /// A slot is about to be lent, to be changed or only to be read.
-    pub fn before_lending(&mut self, keyspace: &Keyspace, output: &mut Output, slot: Slot, is_changed: bool) {
-        match is_changed {
-            _ if self.at.is_none() || !self.unwritten.contains(slot) => {}
-            true => self.finish_slot(keyspace, output, slot),
-            false => _ = self.away.insert(slot),
+    /// A slot is about to be lent. It is written already if it may be changed.
+    pub fn before_lending(&mut self, slot: Slot) {
+        if self.at.is_some() && self.unwritten.contains(slot) {
+            self.away.insert(slot);
         }
     }
 
-    /// A slot is back.
-    pub fn after_lending(&mut self, keyspace: &Keyspace, output: &mut Output, slot: Slot) {
+    /// A slot is back. Returns the keys of huge values that the caller has to write, as [`Walk::finish_slot`] does.
+    pub fn after_lending(&mut self, keyspace: &Keyspace, output: &mut Output, slot: Slot) -> HugeKeys {
         let waited = self.waits();
-        if self.away.remove(&slot) && waited && !self.waits() {
-            self.finish_slot(keyspace, output, slot);
+        match self.away.remove(&slot) && waited && !self.waits() {
+            true => self.finish_slot(keyspace, output, slot),
+            false => Vec::new(),
         }
+    }
+
+    /// Writes what is missing of a slot in all databases, but for huge values. Returns their keys: the caller has to write them.
+    pub fn finish_slot(&mut self, keyspace: &Keyspace, output: &mut Output, slot: Slot) -> HugeKeys {
+        let (mut all, mut huge) = (Vec::new(), Vec::new());
+        let Some((first, cursor)) = self.at.filter(|_| self.unwritten.contains(slot)) else { return all };
+        let start = Cursor::at_slot(slot.get());
+        for db in first..keyspace.setup().databases {
+            let from = if db == first { start.max(cursor) } else { start };
+            if from.slot() == Some(slot) {
+                self.scan(keyspace, output, (db, from), slot.get()..slot.get() + 1, false, &mut huge);
+                all.extend(huge.drain(..).map(|key| (output.databases.now(db), key)));
+            }
+            self.changed.take(db, slot);
+        }
+        self.unwritten.remove(slot);
+        all
     }
 
     /// Takes a table that was removed from a database, if it has keys that are still to be written. Otherwise gives it back.
@@ -150,7 +167,7 @@ impl Walk {
             let wanted = self.wanted.get(self.wanted.partition_point(|range| range.end <= here));
             let wanted = wanted.filter(|_| !keyspace.is_empty(output.databases.now(db)));
             let slots = wanted.map_or(end..end, |range| range.start..range.end.min(end));
-            let (next, walked) = self.scan(keyspace, output, (db, cursor), slots, Some(&mut huge));
+            let (next, walked) = self.scan(keyspace, output, (db, cursor), slots, true, &mut huge);
             // There may be thousands of empty databases.
             *budget = budget.saturating_sub(walked.max(1));
             self.at = match next == Cursor::START {
@@ -182,45 +199,32 @@ impl Walk {
 
     /// Writes the missing keys of `slots` from a cursor on. Returns the next cursor, and the bytes that were walked over.
     ///
-    /// With a list for the keys of `huge` values, this is a step of the walk, and takes few keys. Without one a command waits, so
-    /// all keys are written, and nothing is compressed.
+    /// The keys of `huge` values are only listed. A step of the walk takes few keys. Otherwise a command waits, so all keys are
+    /// written, and nothing is compressed.
     fn scan(
         &self,
         keyspace: &Keyspace,
         output: &mut Output,
         (db, from): (u16, Cursor),
         slots: Range<u16>,
-        mut huge: Option<&mut Vec<Vec<u8>>>,
+        is_step: bool,
+        huge: &mut Vec<Vec<u8>>,
     ) -> (Cursor, usize) {
-        let (keys, mut walked) = (if huge.is_some() { KEYS } else { usize::MAX }, 0);
+        let (keys, mut walked) = (if is_step { KEYS } else { usize::MAX }, 0);
         let next = keyspace.scan(output.databases.now(db), from, slots, keys, |entry| {
             let slot = slot::slot_of(entry.key());
             walked += PASSED;
             let key = || Key { bytes: entry.key(), place: keyspace.locate(entry.key()) };
             let is_changed = self.changed.has_any(db, slot) && self.changed.contains(db, &key());
-            match &mut huge {
-                _ if is_changed || self.skips(db, slot) => {}
-                Some(huge) if output.is_huge(entry.memory()) => huge.push(entry.key().to_vec()),
-                _ => {
+            match () {
+                () if is_changed || self.skips(db, slot) => {}
+                () if output.is_huge(entry.memory()) => huge.push(entry.key().to_vec()),
+                () => {
                     walked += entry.memory();
-                    output.write(db, entry, huge.is_some());
+                    output.write(db, entry, is_step);
                 }
             }
         });
         (next, walked)
-    }
-
-    /// Writes what is missing of a slot in all databases.
-    fn finish_slot(&mut self, keyspace: &Keyspace, output: &mut Output, slot: Slot) {
-        let Some((first, cursor)) = self.at else { return };
-        let start = Cursor::at_slot(slot.get());
-        for db in first..keyspace.setup().databases {
-            let from = if db == first { start.max(cursor) } else { start };
-            if from.slot() == Some(slot) {
-                self.scan(keyspace, output, (db, from), slot.get()..slot.get() + 1, None);
-            }
-            self.changed.take(db, slot);
-        }
-        self.unwritten.remove(slot);
     }
 }

@@ -6,22 +6,25 @@
 //!
 //! A value is read at the pace of the snapshot's receiver until a command waits for it. From then on it is read as fast as the
 //! core can, and its copy waits for the receiver. The engine does the rest of a snapshot.
+//!
+//! A transaction or a script waits before it begins, for all keys that it names. One that has borrowed slots, or all keys, gives them
+//! back first.
 
-use super::Core;
+use super::{table, Core};
+use crate::message::Batch;
+use crate::share::{ChangedKey, Loan};
 use commands::table::Trait;
 use commands::{Command, Session};
 use keyspace::Key;
 use resp::Args;
-use std::collections::BTreeSet;
+use slot::Slot;
 
 impl Core {
-    /// Does the same as [`Core::read_before`] for a command, or for all commands of the transaction that EXEC runs.
+    /// A command, or the transaction that EXEC runs, is about to begin: does what [`Core::read_before`] does.
     #[cold]
     pub(super) fn read_before_all(&mut self, session: &Session, row: &Command, args: Args<'_>) -> bool {
-        let transaction = session.transaction.as_ref().filter(|_| row.has(Trait::EndsTransaction));
-        let Some(transaction) = transaction else { return self.read_before(session.db, row, args) };
         let mut reads = false;
-        transaction.for_each(session.db, |db, row, args| reads |= self.read_before(db, row, args));
+        for_each_command(session, row, args, |db, row, args| reads |= self.read_before(db, row, args));
         reads
     }
 
@@ -29,31 +32,103 @@ impl Core {
     /// there are any: then the command has to wait.
     #[cold]
     pub(super) fn read_before(&mut self, db: u16, row: &Command, args: Args<'_>) -> bool {
-        if !row.is_write() {
-            return false;
-        }
-        // The command may name a key twice.
-        let mut found = BTreeSet::new();
-        // Keys that cannot be found are for the handler to refuse.
-        let _ = row.for_each_key(args, |at| {
-            let key = Key { bytes: args.get(at), place: self.engine.keyspace.locate(args.get(at)) };
-            let slot = key.place.slot;
-            if self.engine.is_home(slot) && !self.locks.is_held(slot) && self.engine.lacks_huge(db, &key) {
-                found.insert(key.bytes.to_vec());
-            }
-        });
         let mut reads = false;
-        for key in found {
-            reads |= self.read_huge(db, key);
+        if row.may_write() {
+            // Keys that cannot be found are for the handler to refuse.
+            let _ = row.for_each_key(args, |at| {
+                let key = self.key_of(args.get(at));
+                let is_free = self.engine.is_home(key.place.slot) && !self.locks.is_held(key.place.slot);
+                reads |= is_free
+                    && self.engine.lacks_huge(db, &key)
+                    && self.engine.may_write(row, args)
+                    && self.read_huge(db, key.bytes);
+            });
         }
         reads
     }
 
+    /// Does the same for those of the keys that are this core's, in slots that `is_here` accepts.
+    #[cold]
+    pub(super) fn read_before_changes(
+        &mut self,
+        changed: &[ChangedKey],
+        is_here: impl Fn(&Core, Slot) -> bool,
+    ) {
+        for (slot, db, key) in changed {
+            if self.engine.is_home(*slot) && is_here(self, *slot) {
+                let databases = db.map_or(0..self.engine.keyspace.setup().databases, |db| db..db + 1);
+                databases.for_each(|db| self.read_if_lacking(db, key));
+            }
+        }
+    }
+
+    /// The slots of a loan are locked. The snapshot gets those that another core will change, and begins to read the huge values
+    /// that the loan has to wait for.
+    #[cold]
+    pub(super) fn read_before_loan(&mut self, loan: &Loan) {
+        if loan.runner == self.id {
+            return self.read_before_changes(&loan.changed, |_, _| true);
+        }
+        for (slot, ..) in &loan.changed {
+            if self.engine.is_home(*slot) {
+                let huge = self.engine.write_slot(*slot);
+                self.write_huge_of_slot(huge);
+            }
+        }
+    }
+
+    /// Has the huge values of a slot written whose other keys are written.
+    pub(super) fn write_huge_of_slot(&mut self, huge: Vec<(u16, Vec<u8>)>) {
+        huge.into_iter().for_each(|(db, key)| self.write_met(db, &key, true));
+        self.engine.send_written();
+    }
+
+    /// Whether a batch that has got all keys has to give them back, because its next command or its transaction would change a huge
+    /// value that a snapshot lacks. The value's core begins to read it then.
+    pub(super) fn waits_for_huge(&mut self, batch: &Batch) -> bool {
+        let args = batch.commands.args(batch.next);
+        let Some((_, row)) = table().find(args).filter(|_| self.engine.has_any_snapshot()) else {
+            return false;
+        };
+        let mut waits = false;
+        for_each_command(&batch.session, row, args, |db, row, args| {
+            if self.engine.may_write(row, args) {
+                let _ = row
+                    .for_each_key(args, |at| waits |= self.engine.want_huge(db, &self.key_of(args.get(at))));
+            }
+        });
+        waits
+    }
+
+    /// This core has only its own keys again: begins to read the values of [`Core::waits_for_huge`].
+    pub(super) fn read_wanted(&mut self) {
+        self.engine.take_wanted_huge().into_iter().for_each(|(db, key)| self.read_if_lacking(db, &key));
+    }
+
+    fn key_of<'k>(&self, bytes: &'k [u8]) -> Key<'k> {
+        Key { bytes, place: self.engine.keyspace.locate(bytes) }
+    }
+
+    fn read_if_lacking(&mut self, db: u16, key: &[u8]) {
+        if !self.engine.keyspace.is_empty(db) && self.engine.lacks_huge(db, &self.key_of(key)) {
+            self.read_huge(db, key);
+        }
+    }
+
     /// Begins to read a value in steps, unless it is to be read at once.
-    fn read_huge(&mut self, db: u16, key: Vec<u8>) -> bool {
-        let place = self.engine.keyspace.locate(&key);
-        let reading = self.begin_reading(db, &Key { bytes: &key, place });
-        reading.map(|reading| self.engine.add_huge(db, key, reading)).is_some()
+    fn read_huge(&mut self, db: u16, key: &[u8]) -> bool {
+        let reading = self.begin_reading(db, &self.key_of(key));
+        reading.map(|reading| self.engine.add_huge(db, key.to_vec(), reading)).is_some()
+    }
+
+    /// Has a huge value written that a walk has passed: in steps if it `may_wait`, and else at once.
+    fn write_met(&mut self, db: u16, key: &[u8], may_wait: bool) {
+        // Whoever needs all keys waits until no core has a busy key. Among many huge values, that moment would never come.
+        let hurries =
+            self.busy.is_in_demand(self.engine.now().unix_ms()) && self.engine.is_soon_written(db, key);
+        if hurries || !may_wait || !self.read_huge(db, key) {
+            self.engine.write_whole(db, key);
+        }
     }
 
     /// Lets values go that nobody reads any more.
@@ -95,16 +170,21 @@ impl Core {
             return self.engine.write_huge(|hold| self.busy.is_awaited(hold));
         }
         let Some((db, huge)) = self.engine.walk_on() else { return false };
-        // Whoever needs all keys waits until no core has a busy key. Among many huge values, that moment would never come.
-        let is_in_demand = self.busy.is_in_demand(self.engine.now().unix_ms());
-        for key in huge {
-            let slot = slot::slot_of(&key);
-            let hurries = is_in_demand && self.engine.is_soon_written(db, &key);
-            if hurries || self.locks.is_held(slot) || !self.read_huge(db, key.clone()) {
-                self.engine.write_whole(db, &key);
-            }
-        }
+        huge.iter().for_each(|key| self.write_met(db, key, !self.locks.is_held(slot::slot_of(key))));
         self.engine.send_written();
         self.engine.writes_snapshot()
+    }
+}
+
+/// Passes a command to `each` with its database, or all commands of the transaction that it ends.
+fn for_each_command(
+    session: &Session,
+    row: &Command,
+    args: Args<'_>,
+    mut each: impl FnMut(u16, &Command, Args<'_>),
+) {
+    match session.transaction.as_ref().filter(|_| row.has(Trait::EndsTransaction)) {
+        Some(transaction) => transaction.for_each(session.db, |db, row, args| each(db, row, args)),
+        None => each(session.db, row, args),
     }
 }

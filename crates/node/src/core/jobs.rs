@@ -43,9 +43,9 @@ impl Core {
     }
 
     /// Begins to read a value in steps: until the end of it, writes of its key wait. None if there is no such key,
-    /// or if its value is small and to be read at once. The key's slot must be this core's, and free.
+    /// or if its value is small and to be read at once. The key's slot must be this core's, and not lent.
     pub(super) fn begin_reading(&mut self, db: u16, key: &Key<'_>) -> Option<Reading> {
-        debug_assert!(self.homes.of(key.place.slot) == self.id && !self.locks.is_held(key.place.slot));
+        debug_assert!(self.homes.of(key.place.slot) == self.id);
         let pin = self.engine.keyspace.pin(db, key)?;
         Some(Reading { pin, hold: self.busy.hold(db, key.bytes) })
     }

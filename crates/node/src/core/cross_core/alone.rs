@@ -187,7 +187,7 @@ impl Core {
             batch.session.in_exec = false;
             let args = batch.commands.args(batch.next);
             match self.plan_locked(&batch.session, args, &self.engine.find(args)) {
-                Plan::Run => batch.session.in_exec = true,
+                Plan::Run if !self.waits_for_huge(&batch) => batch.session.in_exec = true,
                 plan => return self.may_not_begin(batch, plan),
             }
         }
@@ -199,7 +199,7 @@ impl Core {
         }
         let args = batch.commands.args(batch.next);
         match self.plan_locked(&batch.session, args, &self.engine.find(args)) {
-            Plan::Detour(Detour::Home) => {
+            Plan::Detour(Detour::Home) if !self.waits_for_huge(&batch) => {
                 self.engine.log.begin_transaction();
                 self.unroll(batch, true)
             }
@@ -307,6 +307,7 @@ impl Core {
         for keys in self.engine.return_all() {
             self.send(keys.home(), Message::Reopen(Box::new(Reopened { keys, highest: 0 })));
         }
+        self.read_wanted();
         self.wake(Event::KeysAtHome);
     }
 
@@ -315,6 +316,7 @@ impl Core {
         self.engine.log.raise(reopened.highest);
         self.engine.take_back_all(reopened.keys);
         self.tours.set_lent_keys(false);
+        self.read_wanted();
         self.engine.end_busy_replies();
         self.reopen_here();
         self.wake(Event::KeysAtHome);

@@ -161,7 +161,13 @@ impl Core {
     }
 
     /// Whether an atomic batch needs locks: its slots are on several cores, or one that is here is taken.
-    pub(crate) fn must_lock(&self, batch: &Batch) -> bool {
+    pub(crate) fn must_lock(&mut self, batch: &Batch) -> bool {
+        if self.engine.writes_snapshot() && !self.locks.exclusive() {
+            // Otherwise a command in its middle would find that it has to wait.
+            self.read_before_changes(&self.wanted_slots(batch).changed, |core, slot| {
+                !core.locks.is_held(slot)
+            });
+        }
         if self.homes.are_all_at(self.id) && self.locks.are_free() && self.busy.is_empty() {
             return false;
         }
@@ -238,16 +244,17 @@ impl Core {
     }
 
     fn lend_now(&mut self, loan: Arc<Loan>) {
+        if self.engine.writes_snapshot() {
+            self.read_before_loan(&loan);
+        }
         if self.busy_key_of(&loan.slots, &loan.changed).is_some() {
             self.locks.release(loan.slots_of(self.id));
             return self.answer_loan(&loan, Vec::new(), true);
         }
         let mut lent = Vec::new();
         if loan.runner != self.id {
-            let mut changed = SlotSet::new();
-            loan.changed.iter().for_each(|(slot, ..)| _ = changed.insert(*slot));
             for slot in loan.slots_of(self.id) {
-                self.engine.write_before_lending(slot, changed.contains(slot));
+                self.engine.note_lending(slot);
                 lent.push((slot, self.engine.keyspace.detach(slot)));
             }
         }
@@ -367,7 +374,10 @@ impl Core {
         for (slot, content) in returned.slots {
             self.engine.keyspace.attach(content);
             self.engine.keyspace.watch_slot(slot, self.waiters.has_slot(slot));
-            self.engine.write_after_lending(slot);
+            if self.engine.writes_snapshot() {
+                let huge = self.engine.write_after_lending(slot);
+                self.write_huge_of_slot(huge);
+            }
         }
         self.locks.release(slots.into_iter());
     }
