@@ -1,5 +1,6 @@
 //! The limits of documents and paths, and the budget that keeps one command within them.
 
+use crate::path::Patterns;
 use crate::Error;
 
 /// The most arrays and objects that lie within each other. This bounds every recursion over a value.
@@ -31,17 +32,31 @@ pub struct Budget {
     allowance: usize,
     matches: usize,
     reply_bytes: usize,
+    /// The regular expressions whose compilation is paid for.
+    pub(crate) patterns: Patterns,
 }
 
 impl Budget {
     /// Returns the budget of a client's command.
     pub fn limited() -> Budget {
-        Budget { steps: WORK, allowance: DOCUMENT_BYTES, matches: MATCHES, reply_bytes: REPLY_BYTES }
+        Budget {
+            steps: WORK,
+            allowance: DOCUMENT_BYTES,
+            matches: MATCHES,
+            reply_bytes: REPLY_BYTES,
+            patterns: Patterns::default(),
+        }
     }
 
     /// Returns the budget of a command that a primary has already accepted.
     pub fn unlimited() -> Budget {
-        Budget { steps: usize::MAX, allowance: 0, matches: usize::MAX, reply_bytes: usize::MAX }
+        Budget {
+            steps: usize::MAX,
+            allowance: 0,
+            matches: usize::MAX,
+            reply_bytes: usize::MAX,
+            patterns: Patterns::default(),
+        }
     }
 
     /// Adds the steps for a text of so many bytes that the command works on.

@@ -25,6 +25,7 @@ use smallvec::SmallVec;
 use syntax::{Expression, Segment, Segments, Selector};
 
 pub use evaluate::Item;
+pub(crate) use pattern::Patterns;
 
 /// A path that was parsed.
 #[derive(Debug)]

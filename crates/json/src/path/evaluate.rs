@@ -154,7 +154,7 @@ impl<'a> Search<'a, '_> {
             Relation::LessOrEqual => order(left, right, self.budget)?.is_some_and(Ordering::is_le),
             Relation::Greater => order(left, right, self.budget)?.is_some_and(Ordering::is_gt),
             Relation::GreaterOrEqual => order(left, right, self.budget)?.is_some_and(Ordering::is_ge),
-            Relation::Finds => self.patterns.test(Mode::Operator, left, right, self.budget)?,
+            Relation::Finds => super::pattern::test(Mode::Operator, left, right, self.budget)?,
             Relation::In => self.contains(right, left)?,
             Relation::NotIn => !self.contains(right, left)?,
             Relation::SubsetOf | Relation::AnyOf | Relation::NoneOf => {

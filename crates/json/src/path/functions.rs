@@ -96,7 +96,7 @@ impl<'a> Search<'a, '_> {
             (Function::Pattern(mode), [strings, patterns]) => {
                 let holds = any(strings.iter(), |string| {
                     any(patterns.iter(), |pattern| {
-                        self.patterns.test(mode, string.json(), pattern.json(), self.budget)
+                        super::pattern::test(mode, string.json(), pattern.json(), self.budget)
                     })
                 })?;
                 one(Some(Item::boolean(holds)))

@@ -1,15 +1,15 @@
 //! Regular expressions: `=~`, `match()` and `search()`.
 //!
 //! A search takes at most the size of its pattern times the length of its text. That is paid for before it begins, and so is
-//! compiling. An invalid pattern matches nothing.
+//! compiling, once for all documents of a command. An invalid pattern matches nothing.
 
 use crate::{limits, Budget, Error, Json};
 use regex_automata::nfa::thompson::pikevm::{Cache, PikeVM};
 use regex_automata::nfa::thompson::{Compiler, Config, WhichCaptures};
 use regex_syntax::hir::{Hir, HirKind, Look};
 
-/// How many compiled patterns one search keeps.
-const KEPT: usize = 8;
+/// How many compiled patterns one command keeps.
+const KEPT: usize = 32;
 /// The most groups and repetitions within each other. The compiler recurses over them.
 const NESTING: u32 = 32;
 /// What parsing costs for each byte: `\w` stands for hundreds of ranges.
@@ -27,42 +27,37 @@ pub enum Mode {
     Match,
 }
 
+#[derive(Debug)]
 struct Compiled {
     engine: PikeVM,
     cache: Cache,
     size: usize,
 }
 
-/// The patterns that were used last.
-#[derive(Default)]
+/// The patterns that a command has compiled.
+#[derive(Debug, Default)]
 pub struct Patterns(Vec<(Mode, Vec<u8>, Option<Compiled>)>);
 
-impl Patterns {
-    /// Returns whether both values are strings, and the first matches the second.
-    pub fn test(
-        &mut self,
-        mode: Mode,
-        string: Json<'_>,
-        pattern: Json<'_>,
-        budget: &mut Budget,
-    ) -> Result<bool, Error> {
-        budget.spend(1)?;
-        let (Some(escaped), Some(pattern)) = (string.escaped(), pattern.escaped()) else { return Ok(false) };
-        budget.read(pattern.len())?;
-        let known = self.0.iter().position(|known| known.0 == mode && known.1 == pattern);
-        let index = match known {
-            Some(index) => index,
-            None => {
-                let compiled = compile(mode, &crate::unescape(pattern), budget)?;
-                self.0.truncate(KEPT - 1);
-                self.0.push((mode, pattern.to_vec(), compiled));
-                self.0.len() - 1
-            }
-        };
-        let Some(Compiled { engine, cache, size }) = &mut self.0[index].2 else { return Ok(false) };
-        budget.spend(size.saturating_mul(escaped.len() + 1) / 4)?;
-        Ok(engine.is_match(cache, &crate::unescape(escaped)[..]))
-    }
+/// Returns whether both values are strings, and the first matches the second.
+pub fn test(mode: Mode, string: Json<'_>, pattern: Json<'_>, budget: &mut Budget) -> Result<bool, Error> {
+    budget.spend(1)?;
+    let (Some(escaped), Some(pattern)) = (string.escaped(), pattern.escaped()) else { return Ok(false) };
+    budget.read(pattern.len())?;
+    let known = budget.patterns.0.iter().position(|known| known.0 == mode && known.1 == pattern);
+    let index = match known {
+        Some(index) => index,
+        None => {
+            let compiled = compile(mode, &crate::unescape(pattern), budget)?;
+            let Patterns(kept) = &mut budget.patterns;
+            kept.truncate(KEPT - 1);
+            kept.push((mode, pattern.to_vec(), compiled));
+            kept.len() - 1
+        }
+    };
+    let size = budget.patterns.0[index].2.as_ref().map_or(0, |compiled| compiled.size);
+    budget.spend(size.saturating_mul(escaped.len() + 1) / 4)?;
+    let Some(Compiled { engine, cache, .. }) = &mut budget.patterns.0[index].2 else { return Ok(false) };
+    Ok(engine.is_match(cache, &crate::unescape(escaped)[..]))
 }
 
 fn compile(mode: Mode, pattern: &[u8], budget: &mut Budget) -> Result<Option<Compiled>, Error> {

@@ -1,6 +1,5 @@
 //! Follows the segments of a query: each makes a list of values from the list before it.
 
-use super::pattern::Patterns;
 use super::syntax::{Segment, Selector};
 use super::{AllLocated, Located};
 use crate::edit::Place;
@@ -11,7 +10,6 @@ use smallvec::{smallvec, SmallVec};
 pub struct Search<'a, 'b> {
     pub(super) root: Json<'a>,
     pub(super) budget: &'b mut Budget,
-    pub(super) patterns: Patterns,
 }
 
 /// A value that the search has reached.
@@ -58,7 +56,7 @@ impl<'a> Next<'a, '_> {
 
 impl<'a, 'b> Search<'a, 'b> {
     pub fn new(root: Json<'a>, budget: &'b mut Budget) -> Search<'a, 'b> {
-        Search { root, budget, patterns: Patterns::default() }
+        Search { root, budget }
     }
 
     /// Returns what some segments select from the root, with the places.

@@ -274,3 +274,11 @@ fn a_write_that_differs_in_valkey_fails_only_in_its_stream() {
     node.follow_a_primary();
     node.check("JSON.ARRTRIM d .a 1 -1", ":1");
 }
+
+#[test]
+fn a_pattern_is_compiled_once_for_all_documents() {
+    let mut node = TestNode::new();
+    node.check(r#"JSON.SET d $ '["A"]'"#, "+OK");
+    let line = format!(r#"JSON.MGET {}'$[?(@ =~ "(?i)^[a-m]")]'"#, "d ".repeat(50));
+    node.check(&line, &format!("*50{}", r#" $5 ["A"]"#.repeat(50)));
+}
