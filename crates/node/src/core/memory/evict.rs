@@ -55,6 +55,8 @@ const NEAR: i64 = 4;
 
 /// Keys make room for what nobody uses up to this part of `maxmemory`.
 const MOST_UNUSED: i64 = 5;
+/// For so many seconds after a load, the process may still have the buffers of that. No key makes room for them.
+const AFTER_LOAD_S: u8 = 3;
 
 /// The memory of a node without any key. It counts as used, as in Redis, and is the same for any number of cores, so that a limit
 /// holds the same keys on every machine.
@@ -117,6 +119,8 @@ pub(crate) struct Eviction {
     moved: i64,
     /// Bytes of the process that no core uses, as far as keys have to make room for them.
     unused: i64,
+    /// For how many more seconds the size of the process says nothing about the keys.
+    after_load_s: u8,
     /// Whether this core had no key that could go when it looked last.
     has_no_victims: bool,
     /// The merit of this core's best victims, and how many bytes its keys used when it has looked at them.
@@ -206,7 +210,15 @@ impl Eviction {
 
     /// Takes the size of the process, once a second.
     pub fn handle_resident(&mut self, resident: i64, limit: i64) {
-        self.unused = unused(self.unused, resident, limit);
+        match self.after_load_s {
+            0 => self.unused = unused(self.unused, resident, limit),
+            _ => self.after_load_s -= 1,
+        }
+    }
+
+    /// Notes that the node is loading its data.
+    fn handle_loading(&mut self) {
+        (self.unused, self.after_load_s) = (0, AFTER_LOAD_S);
     }
 
     /// Ends the wait for the shares of other cores, which may be stuck.
@@ -255,6 +267,9 @@ impl Eviction {
     /// Evicts keys if the node is above `maxmemory`.
     pub(super) fn make_room(&mut self, mut step: Step<'_>) -> Room {
         let (limit, victims) = (step.engine.settings().maxmemory as i64, step.engine.settings().victims);
+        if step.engine.facts().replication.loading {
+            self.handle_loading();
+        }
         let excess = step.used + victims.map_or(0, |_| self.unused) - limit;
         let of_keys = step.engine.keyspace.used_memory();
         self.is_evicting = false;
@@ -376,6 +391,18 @@ impl Eviction {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_key_makes_room_for_the_buffers_of_a_load() {
+        let mut eviction = Eviction::default();
+        eviction.handle_resident(1 << 30, 1 << 20);
+        eviction.handle_loading();
+        let is_unused = [(); 4].map(|()| {
+            eviction.handle_resident(1 << 30, 1 << 20);
+            eviction.unused > 0
+        });
+        assert_eq!(is_unused, [false, false, false, true]);
+    }
 
     /// Keys take three quarters of the memory that the process has, whatever is evicted.
     #[test]
