@@ -40,6 +40,7 @@ mod long;
 #[cfg(test)]
 mod tests;
 
+use crate::footprint::of_vector;
 use crate::gather::{gather, IsSparse};
 use bucket::{Bucket, Entry, MOST_INLINE};
 pub use keyed_hash::keyed_hash;
@@ -143,14 +144,12 @@ impl Dict {
 
     /// Returns the bytes of heap that the dict takes, without the struct itself.
     pub fn memory(&self) -> usize {
-        let buckets = match self.pages.last() {
-            Some(last) => (self.pages.len() - 1) * PAGE + last.capacity(),
-            None => 0,
-        };
+        let full = self.pages.len().saturating_sub(1) * PAGE * mem::size_of::<Bucket>();
         self.taken
             + self.longs.memory()
-            + buckets * mem::size_of::<Bucket>()
-            + self.pages.capacity() * mem::size_of::<Vec<Bucket>>()
+            + full
+            + self.pages.last().map_or(0, of_vector)
+            + of_vector(&self.pages)
     }
 
     /// Returns the place of a key, or the place where it would be put.
@@ -276,13 +275,28 @@ impl Dict {
             self.iter().filter(|_| chosen.next(draw)).for_each(|(key, value)| f(key, value));
             return;
         }
-        let mut seen = Dict::new(keyed_hash(self.seed, b"sample"));
-        while seen.len() < count {
+        self.draw_different(count, draw, &mut |key, value| {
+            f(key, value);
+            true
+        });
+    }
+
+    /// Passes different random entries to `takes` until it has taken `count` of them. It has to take far more of all entries.
+    pub(crate) fn draw_different(
+        &self,
+        mut count: usize,
+        draw: &mut dyn FnMut() -> u64,
+        takes: &mut dyn FnMut(&[u8], &[u8]) -> bool,
+    ) {
+        let mut taken = Dict::new(keyed_hash(self.seed, b"sample"));
+        while count > 0 {
             let Some((address, index)) = self.draw(draw) else { return };
             // A bucket has less than 2^16 entries.
-            if seen.add(&((address << 16 | index) as u64).to_le_bytes(), &[]) {
-                let (key, value) = self.bucket(address).get(index, &self.longs);
-                f(key, value);
+            let name = ((address << 16 | index) as u64).to_le_bytes();
+            let (place, (key, value)) = (taken.find(&name), self.bucket(address).get(index, &self.longs));
+            if !place.is_taken() && takes(key, value) {
+                taken.insert_at(place, &name, &[]);
+                count -= 1;
             }
         }
     }
@@ -461,7 +475,7 @@ impl Dict {
         }
         let page = self.pages.last_mut().expect("there is a page");
         if page.len() == page.capacity() {
-            page.reserve_exact(page.len().max(2));
+            page.reserve_exact(page.len().max(2).min(PAGE - page.len()));
         }
         page.push(Bucket::default());
         self.buckets += 1;

@@ -13,6 +13,7 @@
 //!
 //! Not here: the list of the kinds, which `rdb` has.
 
+use crate::footprint::allocated;
 use crate::gather::IsSparse;
 use std::any::Any;
 
@@ -60,7 +61,7 @@ pub trait Value: Any + Send + Sync {
         self.kind().formats[0]
     }
 
-    /// Returns the bytes that the value takes, with `size_of::<Self>()`. Every change asks, so this must not walk a large value.
+    /// Returns the bytes that the value takes, itself included ([`crate::footprint`]). Every change asks, so this must not walk a large value.
     fn memory(&self) -> usize;
 
     /// Returns a copy.
@@ -213,7 +214,7 @@ impl Clone for Boxed {
 impl Boxed {
     /// Returns the bytes that the value takes.
     pub fn memory(&self) -> usize {
-        size_of::<Boxed>() + self.0.memory()
+        allocated(size_of::<Boxed>()) + self.0.memory()
     }
 }
 

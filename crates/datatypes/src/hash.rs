@@ -17,21 +17,24 @@
 //!    it is still there and counts in [`HashRef::len`] until [`Hash::expire_fields`] or a write removes it.
 //! 4. Setting the value of a field ends its expiry, unless [`SetExpiry::Keep`] is given.
 //!
-//! Writing is in `change.rs`, and the pairs and triples of a listpack are in `packed.rs`. Not here: keys, replies,
+//! Writing is in `change.rs`, random fields are in `random.rs`, and the pairs and triples of a listpack are in `packed.rs`. Not here: keys, replies,
 //! the clock, and what happens to a hash without fields.
 
 mod change;
 mod expiry;
 mod packed;
+mod random;
 #[cfg(test)]
 mod tests;
 
-use crate::dict::{self, below, Dict, Selection};
+use crate::dict::{self, Dict};
+use crate::footprint::allocated;
 use crate::gather::IsSparse;
 use crate::listpack::{self, Item, Listpack};
 pub use change::{ExpirySet, IncrementError, Persisted, SetExpiry, LATEST_EXPIRY};
 use expiry::Expiries;
 use packed::Packed;
+pub use random::Draws;
 use std::mem;
 
 /// The limits up to which a hash has a compact encoding.
@@ -73,7 +76,7 @@ impl LargeHash {
     /// Returns the bytes of heap that the hash takes, itself included.
     pub fn memory(&self) -> usize {
         let expiries = self.expiries.as_ref().map_or(0, |expiries| expiries.memory());
-        mem::size_of::<LargeHash>() + self.fields.memory() + expiries
+        allocated(mem::size_of::<LargeHash>()) + self.fields.memory() + expiries
     }
 
     /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
@@ -169,6 +172,14 @@ impl<'a> HashRef<'a> {
         }
     }
 
+    /// Returns the number of fields that have not expired, or `most` if there are more. It looks at no further ones.
+    pub fn live_len(self, most: usize, now_ms: u64) -> usize {
+        match self.next_expiry().is_some_and(|at| is_expired(at, now_ms)) {
+            true => self.iter(now_ms).take(most).count(),
+            false => self.len().min(most),
+        }
+    }
+
     /// Returns whether there are no fields.
     pub fn is_empty(self) -> bool {
         self.len() == 0
@@ -236,47 +247,6 @@ impl<'a> HashRef<'a> {
             _ => self.entries(),
         };
         entries.filter(move |entry| entry.is_live(now_ms)).map(|entry| (entry.field, entry.value))
-    }
-
-    /// Returns a random field with its value, each with the same probability.
-    pub fn random(self, now_ms: u64, draw: &mut dyn FnMut() -> u64) -> Option<(Item<'a>, Item<'a>)> {
-        if let HashRef::Large(large) = self {
-            let expiries = large.overdue(now_ms);
-            // Expired fields are few, unless all of them expired at once.
-            for _ in 0..32 {
-                let (field, value) = large.fields.random(draw)?;
-                let expiry = expiries.and_then(|expiries| expiries.get(field));
-                if expiry.is_none_or(|at| !is_expired(at, now_ms)) {
-                    return Some((Item::Str(field), Item::Str(value)));
-                }
-            }
-        }
-        let live = self.iter(now_ms).count();
-        if live == 0 {
-            return None;
-        }
-        self.iter(now_ms).nth(below(live, draw))
-    }
-
-    /// Passes `count` different random fields with their values to `f`, or all fields if there are no more. Each
-    /// choice has the same probability, and the order has no meaning.
-    pub fn sample(
-        self,
-        count: usize,
-        now_ms: u64,
-        draw: &mut dyn FnMut() -> u64,
-        f: &mut dyn FnMut(Item<'_>, Item<'_>),
-    ) {
-        match self {
-            HashRef::Large(large) if large.overdue(now_ms).is_none() => {
-                large.fields.sample(count, draw, &mut |field, value| f(Item::Str(field), Item::Str(value)));
-            }
-            _ => {
-                let mut chosen = Selection::new(count, self.iter(now_ms).count());
-                let sampled = self.iter(now_ms).filter(|_| chosen.next(draw));
-                sampled.for_each(|(field, value)| f(field, value));
-            }
-        }
     }
 
     /// Passes about `count` fields with their values from a cursor on to `f`, and returns the next cursor, which is

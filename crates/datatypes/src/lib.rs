@@ -7,6 +7,7 @@
 //!     listpack  intset                        Redis's compact encodings, byte for byte
 //!     dict                                    a hash table of byte strings, for millions of entries
 //!     string  integer  long_double            strings, and numbers as Redis reads and writes them
+//!     footprint                               what blocks really take of the allocator
 //!     gather                                  moving the blocks of collections out of sparse pages
 //!     bits  bitfield  hyperloglog  geo        operations on strings and sorted sets: bits, counts, places on the map
 //!     vector                                  the vector instructions of the processor, for bits and HyperLogLogs
@@ -17,6 +18,7 @@ pub mod bits;
 pub mod collection;
 pub mod dict;
 pub mod extension;
+pub mod footprint;
 pub mod gather;
 pub mod geo;
 pub mod hash;

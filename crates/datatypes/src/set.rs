@@ -24,6 +24,7 @@ mod algebra;
 mod tests;
 
 use crate::dict::{self, below, Dict, Selection};
+use crate::footprint::allocated;
 use crate::gather::IsSparse;
 use crate::integer::parse_i64;
 use crate::intset::{self, Intset};
@@ -81,7 +82,7 @@ impl LargeSet {
 
     /// Returns the bytes of heap that the set takes, itself included.
     pub fn memory(&self) -> usize {
-        mem::size_of::<LargeSet>() + self.members.memory()
+        allocated(mem::size_of::<LargeSet>()) + self.members.memory()
     }
 
     /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.

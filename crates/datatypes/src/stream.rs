@@ -49,6 +49,7 @@ pub use producers::{Producer, Producers, Window};
 pub use range::Entries;
 pub use trim::{Trim, Trimmed, Trimming};
 
+use crate::footprint::{allocated, of_tree};
 use crate::gather::IsSparse;
 use node::{Node, NodeView};
 use std::collections::BTreeMap;
@@ -56,10 +57,6 @@ use std::ops::{Deref, DerefMut};
 
 /// The greatest length of one entry's fields and values, and of a node if the configuration sets no limit.
 const MOST_BYTES: usize = 1 << 30;
-/// The bytes that the tree of nodes takes for each node, about: its key, the node, and unused memory of the tree.
-const NODE_OVERHEAD: usize = 80;
-/// The bytes that a group takes besides its contents, about.
-const GROUP_OVERHEAD: usize = 96;
 /// Up to this many nodes, the size of Redis's radix tree is computed exactly. Beyond, it is estimated from these.
 const MOST_SHAPED: usize = 16_384;
 
@@ -185,7 +182,7 @@ pub struct StreamLarge {
     counters: Counters,
     groups: BTreeMap<Box<[u8]>, Group>,
     producers: Option<Box<Producers>>,
-    /// The bytes of heap of the nodes and of the groups.
+    /// The bytes of heap of the nodes and of the groups, without the trees that have them.
     nodes_heap: usize,
     groups_heap: usize,
 }
@@ -283,7 +280,10 @@ impl StreamLarge {
 
     /// Returns the bytes of heap that the stream takes, itself included.
     pub fn memory(&self) -> usize {
-        size_of::<StreamLarge>()
+        // A tree keeps its last node.
+        allocated(size_of::<StreamLarge>())
+            + of_tree::<StreamId, Node>(self.nodes.len().max(1))
+            + of_tree::<Box<[u8]>, Group>(self.groups.len())
             + self.nodes_heap
             + self.groups_heap
             + self.producers().map_or(0, Producers::memory)
@@ -419,13 +419,13 @@ impl StreamLarge {
     }
 
     fn insert_node(&mut self, master: StreamId, node: Node) {
-        self.nodes_heap += NODE_OVERHEAD + node.heap();
+        self.nodes_heap += node.heap();
         self.nodes.insert(master, node);
     }
 
     fn remove_node(&mut self, master: StreamId) -> Option<Node> {
         let node = self.nodes.remove(&master)?;
-        self.nodes_heap -= NODE_OVERHEAD + node.heap();
+        self.nodes_heap -= node.heap();
         Some(node)
     }
 
@@ -443,10 +443,10 @@ impl StreamLarge {
         }
         while steps > 0 {
             let Some(mut group) = self.groups.first_entry() else { break };
-            let before = group.get().memory();
+            let (name, before) = (allocated(group.key().len()), group.get().memory());
             if group.get_mut().dismantle(&mut steps) {
                 group.remove();
-                self.groups_heap -= GROUP_OVERHEAD + before;
+                self.groups_heap -= name + before;
                 steps = steps.saturating_sub(1);
             } else {
                 self.groups_heap = self.groups_heap + group.get().memory() - before;
@@ -469,7 +469,7 @@ impl StreamLarge {
             return false;
         }
         let group = Group::new(last_id, entries_read);
-        self.groups_heap += GROUP_OVERHEAD + group.memory();
+        self.groups_heap += allocated(name.len()) + group.memory();
         self.groups.insert(name.into(), group);
         true
     }
@@ -484,7 +484,7 @@ impl StreamLarge {
     /// in steps.
     pub fn destroy_group(&mut self, name: &[u8]) -> Option<Stream> {
         let (name, group) = self.groups.remove_entry(name)?;
-        let heap = GROUP_OVERHEAD + group.memory();
+        let heap = allocated(name.len()) + group.memory();
         self.groups_heap -= heap;
         let mut rest = StreamLarge { groups_heap: heap, ..StreamLarge::default() };
         rest.groups.insert(name, group);

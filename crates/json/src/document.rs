@@ -8,6 +8,7 @@ use crate::{limits, Error, Json};
 use datatypes::extension::{
     Compact, Extension, ExtensionRef, Field, Fields, Format, Invalid, Kind, Loaded, Unfinished, Value,
 };
+use datatypes::footprint::allocated;
 use datatypes::gather::IsSparse;
 
 pub const FORM: u8 = 0;
@@ -107,7 +108,7 @@ impl Value for Document {
     }
 
     fn memory(&self) -> usize {
-        size_of::<Document>() + self.root.memory()
+        allocated(size_of::<Document>()) + self.root.memory()
     }
 
     fn copy(&self) -> Box<dyn Value> {

@@ -19,6 +19,7 @@ use crate::edit::Change;
 use crate::parse::{Parsed, Parser, Spelling};
 use crate::view::Form;
 use crate::{text, Json};
+use datatypes::footprint::of_vector;
 use datatypes::gather::{gather, IsSparse};
 
 /// The most bytes of an item that lies in a run. A change within such an item scans it.
@@ -90,7 +91,7 @@ impl Node {
     /// Returns the bytes that the node has on the heap.
     pub fn memory(&self) -> usize {
         match self {
-            Node::Leaf(leaf) => leaf.text.capacity(),
+            Node::Leaf(leaf) => of_vector(&leaf.text),
             Node::Container(container) => container.memory(),
         }
     }

@@ -237,10 +237,12 @@ mod tests {
     #[test]
     fn the_biggest_keys_are_listed_at_once_and_after_others_are_gone() {
         let mut keys = keyspace();
-        let count = if cfg!(miri) { 220 } else { 3_000 };
+        let count: usize = if cfg!(miri) { 220 } else { 3_000 };
         // Big and small values in any order.
         for n in (0..count).map(|n| n * 1_009 % count) {
-            set(&mut keys, (n % 2) as u16, &format!("key:{n}"), 100 + 10 * n);
+            // The biggest ones are so large that each byte counts.
+            let more = if n + 130 >= count { 64 << 10 } else { 0 };
+            set(&mut keys, (n % 2) as u16, &format!("key:{n}"), 100 + 10 * n + more);
         }
         let names = |from: usize| (from - 20..from).rev().map(|n| format!("key:{n}")).collect::<Vec<_>>();
         assert_eq!(top(&keys, 20), names(count));
@@ -286,7 +288,7 @@ mod tests {
         let mut keys = keyspace();
         let mut bulk = crate::Bulk::new(&mut keys);
         for n in 0..100 {
-            let (name, value) = (format!("key:{n}"), vec![b'x'; if n % 10 == 0 { 2_000 + n } else { 5 }]);
+            let (name, value) = (format!("key:{n}"), vec![b'x'; if n % 10 == 0 { 70_000 + n } else { 5 }]);
             let at = bulk.keyspace().locate(name.as_bytes());
             bulk.insert(0, at, name.as_bytes(), NewValue::Copy(&value, Form::Raw), None, AccessClock::new(0));
         }

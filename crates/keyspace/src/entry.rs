@@ -1,9 +1,11 @@
 //! A key and its value, as found in the table. `record.rs` reads the key and the value themselves.
 
 use crate::keyspace::Keyspace;
-use crate::record::Record;
+use crate::memory::MAX_SLAB;
+use crate::record::{buffer_memory, Record};
 use crate::value::{AccessClock, OwnedRecord, OwnedValue, ValueRef, ValueType};
 use datatypes::extension::ExtensionRef;
+use datatypes::footprint::allocated;
 use datatypes::hash::HashRef;
 use datatypes::list::ListRef;
 use datatypes::set::SetRef;
@@ -77,10 +79,10 @@ impl Entry<'_> {
     /// Returns the bytes that the key and its value take, with their place in the table (MEMORY
     /// USAGE).
     pub fn memory(self) -> usize {
-        // The sum has the record's block, a boxed value with its two headers, and the key's share
+        // The sum has the record's block, a boxed value, and the key's share
         // of the table.
         let boxed = match self.value() {
-            ValueRef::Str(string) => string.shared.map_or(0, |buffer| buffer.capacity() + 48),
+            ValueRef::Str(string) => string.shared.map_or(0, buffer_memory),
             ValueRef::List(ListRef::Large(list)) => list.memory(),
             ValueRef::Set(SetRef::Large(set)) => set.memory(),
             ValueRef::SortedSet(SortedSetRef::Large(set)) => set.memory(),
@@ -89,6 +91,10 @@ impl Entry<'_> {
             ValueRef::Extension(ExtensionRef::Large(boxed)) => boxed.memory(),
             _ => 0,
         };
-        self.record.size().next_multiple_of(8) + boxed + 10
+        let block = match self.record.size() {
+            size @ ..=MAX_SLAB => size.next_multiple_of(8),
+            size => allocated(size),
+        };
+        block + boxed + 10
     }
 }

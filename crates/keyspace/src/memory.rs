@@ -34,6 +34,7 @@ pub(crate) use slab::{Slab, MAX_SLAB};
 
 use crate::chunk::Chunk;
 use crate::keyspace::MemoryUse;
+use datatypes::footprint::allocated;
 use datatypes::gather::IsSparse;
 use slot::{Slot, SLOTS_IN_A_ROW, SLOT_COUNT};
 use std::alloc::{alloc, dealloc, handle_alloc_error, Layout};
@@ -340,7 +341,7 @@ impl Memory {
 
     #[cold]
     fn alloc_large(&mut self, size: usize) -> NonNull<u8> {
-        self.add_large(size as i64);
+        self.add_large(allocated(size) as i64);
         let layout = large_layout(size);
         // SAFETY: the layout is not empty.
         NonNull::new(unsafe { alloc(layout) }).unwrap_or_else(|| handle_alloc_error(layout))
@@ -356,7 +357,7 @@ impl Memory {
         // SAFETY: the caller's promise.
         unsafe {
             if size > MAX_SLAB {
-                self.count_large(-(size as i64));
+                self.count_large(-(allocated(size) as i64));
                 dealloc(block.as_ptr(), large_layout(size));
                 return;
             }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!     inline   | head | clock 3 | [expiry 8] | key length | value length | key | value |
-//!     boxed    | head | clock 3 | 4 unused   | pointer 8  | [expiry 8]   | key length | key |
+//!     boxed    | head | clock 3 | hits 4     | pointer 8  | [expiry 8]   | key length | key |
 //!     head     type 3 bits | volatile | has an expiry | form 2 bits | boxed     lengths are LEB128
 //! ```
 //!
@@ -25,6 +25,7 @@ use crate::memory::{Memory, MAX_SLAB};
 use crate::value::{AccessClock, Form, NewValue, OwnedValue, StrRef, ValueRef, INLINE_MAX};
 use datatypes::collection::{Large, Parts, ValueType};
 use datatypes::extension::ExtensionRef;
+use datatypes::footprint::{allocated, of_vector};
 use datatypes::gather::{gather, IsSparse};
 use datatypes::hash::HashRef;
 use datatypes::list::ListRef;
@@ -52,6 +53,7 @@ const EXPIRES: u8 = 1 << 4;
 const FORM: u32 = 5;
 const BOXED: u8 = 1 << 7;
 const INLINE_FRONT: usize = 4;
+const HITS: usize = 4;
 const BOXED_FRONT: usize = 16;
 const EXPIRY: usize = 8;
 
@@ -92,10 +94,16 @@ impl Boxed {
     #[inline]
     fn memory(&self) -> i64 {
         match self {
-            Boxed::Buffer(buffer) => buffer.capacity() as i64,
+            Boxed::Buffer(buffer) => buffer_memory(buffer) as i64,
             Boxed::Large(large) => large.memory() as i64,
         }
     }
+}
+
+/// Returns the bytes that the buffer of a large string takes, with its counts of references.
+#[inline]
+pub(crate) fn buffer_memory(buffer: &Arc<Vec<u8>>) -> usize {
+    allocated(2 * size_of::<usize>() + size_of::<Vec<u8>>()) + of_vector(buffer)
 }
 
 /// The parts of a new record.
@@ -199,15 +207,18 @@ impl Record {
     pub(crate) unsafe fn replace(self, memory: &mut Memory, draft: Draft<'_>) -> (Record, Option<Boxed>) {
         let old = self.size();
         let new = draft.size();
-        let boxed = self.take_box(self.value_type(), memory);
-        if same_block(old, new) {
+        let (hits, boxed) = (self.hits(), self.take_box(self.value_type(), memory));
+        let record = if same_block(old, new) {
             // SAFETY: the block has room for `new` bytes, and the caller saw to it that it does not overlap.
             unsafe { self.write(memory, draft) };
-            return (self, boxed);
-        }
-        // SAFETY: the old block is not referred to any more once the caller has the new record.
-        unsafe { memory.free_record(self.0, old) };
-        (Unlinked::create(memory, draft).0, boxed)
+            self
+        } else {
+            // SAFETY: the old block is not referred to any more once the caller has the new record.
+            unsafe { memory.free_record(self.0, old) };
+            Unlinked::create(memory, draft).0
+        };
+        hits.into_iter().for_each(|hits| record.set_hits(hits));
+        (record, boxed)
     }
 
     /// # Safety
@@ -245,6 +256,7 @@ impl Record {
                 NewValue::Large(large) => Boxed::Large(large),
             };
             memory.add_large(value.memory());
+            self.set_hits(0.0);
             self.put_box(value);
         }
     }
@@ -489,6 +501,22 @@ impl Record {
         unsafe { self.0.as_ptr().add(1).cast::<[u8; 3]>().write([a, b, c]) };
     }
 
+    /// Returns the count of hits that the adaptive policy keeps for a boxed value. An overwrite keeps it.
+    #[inline]
+    pub(crate) fn hits(self) -> Option<f32> {
+        // SAFETY: a boxed record has this field, which is written with it.
+        self.is_boxed().then(|| unsafe { self.0.add(HITS).cast::<f32>().read_unaligned() })
+    }
+
+    /// Sets that count, if the value is boxed.
+    #[inline]
+    pub(crate) fn set_hits(self, hits: f32) {
+        if self.is_boxed() {
+            // SAFETY: a boxed record has this field.
+            unsafe { self.0.add(HITS).cast::<f32>().write_unaligned(hits) };
+        }
+    }
+
     /// Writes into an inline value, which becomes [`Form::Raw`]. Panics if the value is too short.
     pub(crate) fn overwrite(self, offset: usize, bytes: &[u8]) {
         let parts = self.parts();
@@ -507,9 +535,9 @@ impl Record {
         assert!(self.has_buffer());
         // SAFETY: as in `Entry::string`; nobody else refers to the field while the caller edits.
         let buffer = unsafe { &mut *self.0.as_ptr().add(8).cast::<Arc<Vec<u8>>>() };
-        memory.count_large(-(buffer.capacity() as i64));
+        memory.count_large(-(buffer_memory(buffer) as i64));
         edit(Arc::make_mut(buffer));
-        memory.add_large(buffer.capacity() as i64);
+        memory.add_large(buffer_memory(buffer) as i64);
         // SAFETY: the head of a live record.
         unsafe { self.0.as_ptr().write(self.head() & !(3 << FORM) | form_bits(Form::Raw)) };
     }

@@ -27,6 +27,8 @@ pub fn advise_hugepage(start: *mut u8, length: usize) -> io::Result<()> {
 /// come. The system's allocator maps large blocks, which cost nothing until they are filled, and moves them
 /// by remapping when they grow.
 ///
+/// mimalloc leaves a block as it is when it shrinks by up to half, and nobody would count the rest. Here it moves to a smaller one.
+///
 /// Left alone, mimalloc also gives free pages back to the kernel, and does it while it serves whoever asks for memory
 /// next: all that was freed at once, which holds a data core up for 60 ms after a sorted set of 5 million members, and
 /// never where nobody asks. With [`give_back_aside`] a thread of its own does it.
@@ -202,6 +204,16 @@ mod allocator {
     use mimalloc::MiMalloc;
     use std::alloc::{GlobalAlloc, Layout, System};
 
+    extern "C" {
+        fn mi_good_size(size: usize) -> usize;
+    }
+
+    /// Returns whether mimalloc has smaller blocks for `size` bytes than for `before`.
+    fn is_smaller_class(size: usize, before: usize) -> bool {
+        // SAFETY: the function only computes.
+        size < before && unsafe { mi_good_size(size) < mi_good_size(before) }
+    }
+
     // SAFETY: both allocators keep the contract; which of them has a block is told by its size alone, and
     // where a new size changes the side, `realloc` moves the bytes.
     unsafe impl GlobalAlloc for Allocator {
@@ -240,7 +252,9 @@ mod allocator {
             unsafe {
                 match (layout.size() >= LARGE, size >= LARGE) {
                     (true, true) => System.realloc(block, layout, size),
-                    (false, false) => MiMalloc.realloc(block, layout, size),
+                    (false, false) if !is_smaller_class(size, layout.size()) => {
+                        MiMalloc.realloc(block, layout, size)
+                    }
                     _ => {
                         let new = self.alloc(Layout::from_size_align_unchecked(size, layout.align()));
                         if !new.is_null() {

@@ -15,6 +15,7 @@
 
 use crate::{array, math, murmur, raise, require, Refused, Room, MAX_ARRAY, MAX_TOTAL};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Undo, Value};
+use datatypes::footprint::{allocated, of_vector};
 use datatypes::gather::IsSparse;
 
 /// The type.
@@ -58,8 +59,9 @@ pub struct Bloom {
     filters: Vec<SubFilter>,
     items: u64,
     expansion: u32,
-    /// The bytes of all bitmaps.
+    /// The bytes of all bitmaps, and of their blocks.
     bytes: usize,
+    taken: usize,
 }
 
 /// One bitmap of a [`Bloom`].
@@ -163,7 +165,8 @@ impl Bloom {
         // A whole number of hashes is up to 8% worse than the ideal number.
         let share = if expansion == 0 { 0.9 } else { 0.5 };
         let first = SubFilter::new(capacity, error_rate.min(MAX_ERROR_RATE) * share, room)?;
-        Ok(Bloom { bytes: first.bitmap.len(), filters: vec![first], items: 0, expansion })
+        let bytes = first.bitmap.len();
+        Ok(Bloom { bytes, taken: allocated(bytes), filters: vec![first], items: 0, expansion })
     }
 
     /// Returns the sub-filters, the oldest first.
@@ -230,6 +233,7 @@ impl Bloom {
         let next =
             SubFilter::new(last.capacity.saturating_mul(self.expansion.into()).min(most), error_rate, room)?;
         self.bytes += next.bitmap.len();
+        self.taken += allocated(next.bitmap.len());
         self.filters.reserve_exact(1);
         self.filters.push(next);
         Ok(())
@@ -268,7 +272,10 @@ impl Undo for Before {
 
     fn apply(self: Box<Self>, value: &mut dyn Value) {
         let bloom: &mut Bloom = value.downcast_mut().expect("adding keeps the type");
-        bloom.bytes -= bloom.filters.drain(self.filters..).map(|filter| filter.bitmap.len()).sum::<usize>();
+        for filter in bloom.filters.drain(self.filters..) {
+            bloom.bytes -= filter.bitmap.len();
+            bloom.taken -= allocated(filter.bitmap.len());
+        }
         bloom.filters.shrink_to_fit();
         bloom.items = self.items;
         let last = &mut bloom.filters[self.filters - 1];
@@ -293,7 +300,8 @@ fn load(format: Format, fields: &mut Fields) -> Result<Loaded, Invalid> {
     let mut filters = (0..count).map(|_| SubFilter::load(fields)).collect::<Result<Vec<_>, _>>()?;
     filters.shrink_to_fit();
     let bytes = filters.iter().map(|filter| filter.bitmap.len()).sum();
-    Ok(Loaded::Value(Extension::of(Bloom { filters, items, expansion: expansion as u32, bytes })))
+    let taken = filters.iter().map(|filter| allocated(filter.bitmap.len())).sum();
+    Ok(Loaded::Value(Extension::of(Bloom { filters, items, expansion: expansion as u32, bytes, taken })))
 }
 
 impl Value for Bloom {
@@ -306,7 +314,7 @@ impl Value for Bloom {
     }
 
     fn memory(&self) -> usize {
-        size_of::<Bloom>() + size_of_val(&self.filters[..]) + self.bytes
+        allocated(size_of::<Bloom>()) + of_vector(&self.filters) + self.taken
     }
 
     fn copy(&self) -> Box<dyn Value> {

@@ -10,6 +10,7 @@
 
 use crate::{array, math, murmur, raise, require, Refused, Room, MAX_TOTAL};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Undo, Value};
+use datatypes::footprint::{allocated, of_vector};
 use datatypes::gather::IsSparse;
 
 /// The type.
@@ -162,7 +163,7 @@ impl Value for CountMin {
     }
 
     fn memory(&self) -> usize {
-        size_of::<CountMin>() + self.counters.len()
+        allocated(size_of::<CountMin>()) + of_vector(&self.counters)
     }
 
     fn copy(&self) -> Box<dyn Value> {

@@ -18,6 +18,7 @@
 
 use crate::{array, murmur, raise, require, Refused, Room, MAX_ARRAY, MAX_TOTAL};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Undo, Value};
+use datatypes::footprint::{allocated, of_vector};
 use datatypes::gather::IsSparse;
 use table::{Item, Table};
 
@@ -58,8 +59,9 @@ pub struct Cuckoo {
     filters: Vec<Table>,
     items: u64,
     deletions: u64,
-    /// The bytes of all sub-filters.
+    /// The bytes of all sub-filters, and of their blocks.
     bytes: usize,
+    taken: usize,
     iterations: u16,
     expansion: u16,
 }
@@ -90,7 +92,7 @@ impl Cuckoo {
         let bytes = array::length(&[buckets.ok_or(Refused::TooLarge)?, bucket_size.into()])?;
         let filters = vec![Table::new(array::zeroed(bytes, room)?, bucket_size)];
         let expansion = if expansion == 0 { 0 } else { expansion.next_power_of_two() };
-        Ok(Cuckoo { filters, items: 0, deletions: 0, bytes, iterations, expansion })
+        Ok(Cuckoo { filters, items: 0, deletions: 0, bytes, taken: allocated(bytes), iterations, expansion })
     }
 
     /// Returns the shape from which the filter was made, after rounding.
@@ -230,13 +232,17 @@ impl Cuckoo {
         let factor = usize::from(self.expansion).min(1 << (MAX_ARRAY / last.cells.len()).ilog2());
         let next = Table::new(array::zeroed(last.cells.len() * factor, room)?, last.bucket_size);
         self.bytes += next.cells.len();
+        self.taken += allocated(next.cells.len());
         self.filters.reserve_exact(1);
         self.filters.push(next);
         Ok(())
     }
 
     fn keep_filters(&mut self, count: usize) {
-        self.bytes -= self.filters.drain(count..).map(|filter| filter.cells.len()).sum::<usize>();
+        for filter in self.filters.drain(count..) {
+            self.bytes -= filter.cells.len();
+            self.taken -= allocated(filter.cells.len());
+        }
         self.filters.shrink_to_fit();
     }
 }
@@ -299,7 +305,16 @@ fn load(format: Format, fields: &mut Fields) -> Result<Loaded, Invalid> {
     }
     filters.shrink_to_fit();
     let bytes = filters.iter().map(|filter| filter.cells.len()).sum();
-    Ok(Loaded::Value(Extension::of(Cuckoo { filters, items, deletions, bytes, iterations, expansion })))
+    let taken = filters.iter().map(|filter| allocated(filter.cells.len())).sum();
+    Ok(Loaded::Value(Extension::of(Cuckoo {
+        filters,
+        items,
+        deletions,
+        bytes,
+        taken,
+        iterations,
+        expansion,
+    })))
 }
 
 impl Value for Cuckoo {
@@ -308,7 +323,7 @@ impl Value for Cuckoo {
     }
 
     fn memory(&self) -> usize {
-        size_of::<Cuckoo>() + size_of_val(&self.filters[..]) + self.bytes
+        allocated(size_of::<Cuckoo>()) + of_vector(&self.filters) + self.taken
     }
 
     fn copy(&self) -> Box<dyn Value> {

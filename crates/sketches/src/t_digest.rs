@@ -15,6 +15,7 @@
 
 use crate::{array, math, raise, require, Refused, Room, MAX_TOTAL};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Value};
+use datatypes::footprint::{allocated, of_vector};
 use datatypes::gather::IsSparse;
 
 mod estimate;
@@ -265,7 +266,7 @@ impl Value for TDigest {
     }
 
     fn memory(&self) -> usize {
-        size_of::<TDigest>() + self.centroids.capacity() * size_of::<Centroid>()
+        allocated(size_of::<TDigest>()) + of_vector(&self.centroids)
     }
 
     fn copy(&self) -> Box<dyn Value> {

@@ -17,6 +17,7 @@
 
 use crate::{array, murmur, require, Refused, Room};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Value};
+use datatypes::footprint::{allocated, of_vector};
 use datatypes::gather::IsSparse;
 use decay::{Dice, Worn};
 
@@ -151,7 +152,7 @@ impl TopK {
         }
         let entry = Entry { fingerprint, count, stored_name: [item, &[0]].concat().into() };
         let mut expelled = std::mem::replace(&mut self.heap[0], entry).stored_name.into_vec();
-        self.names = self.names + item.len() + 1 - expelled.len();
+        self.names = self.names + allocated(item.len() + 1) - allocated(expelled.len());
         self.sift_down(0);
         expelled.pop().map(|_| expelled)
     }
@@ -229,7 +230,7 @@ fn load(_: Format, fields: &mut Fields) -> Result<Loaded, Invalid> {
         dice = Dice::new(u64::from_le_bytes(state));
         heap.push(Entry { fingerprint, count, stored_name: name.into() });
     }
-    let names = heap.iter().map(|entry| entry.stored_name.len()).sum();
+    let names = heap.iter().map(|entry| allocated(entry.stored_name.len())).sum();
     require(names > 0 || buckets.iter().all(|&byte| byte == 0), "items were counted, but the list is empty")?;
     Ok(Loaded::Value(Extension::of(TopK { shape, buckets, heap, names, dice })))
 }
@@ -240,7 +241,7 @@ impl Value for TopK {
     }
 
     fn memory(&self) -> usize {
-        size_of::<TopK>() + self.buckets.len() + size_of_val(&self.heap[..]) + self.names
+        allocated(size_of::<TopK>()) + of_vector(&self.buckets) + of_vector(&self.heap) + self.names
     }
 
     fn copy(&self) -> Box<dyn Value> {

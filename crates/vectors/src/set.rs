@@ -26,6 +26,7 @@ pub use similar::{Query, Similar};
 use crate::graph::{Graph, Measure};
 use crate::random::Random;
 use crate::rows::Rows;
+use datatypes::footprint::{allocated, of_shared};
 use projection::Projection;
 use quantized::Quantizer;
 use std::collections::BTreeMap;
@@ -62,11 +63,8 @@ struct Member {
 }
 
 impl Member {
-    /// What a name takes beside its bytes: its counts of references, and its share of the tree of names.
-    const NAME_OVERHEAD: usize = 56;
-
     fn memory(&self) -> usize {
-        Member::NAME_OVERHEAD + self.name.len() + self.attributes.as_ref().map_or(0, |text| text.len())
+        of_shared(self.name.len()) + self.attributes.as_ref().map_or(0, |text| allocated(text.len()))
     }
 }
 

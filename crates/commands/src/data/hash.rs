@@ -357,7 +357,7 @@ fn hgetall(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         reply.map(0);
         return Ok(());
     };
-    reply.map(live_len(hash, now));
+    reply.map(hash.live_len(usize::MAX, now));
     for (field, value) in hash.iter(now) {
         write_item(reply, field);
         write_item(reply, value);
@@ -386,7 +386,7 @@ fn write_each(
         reply.array(0);
         return Ok(());
     };
-    reply.array(live_len(hash, now));
+    reply.array(hash.live_len(usize::MAX, now));
     hash.iter(now).for_each(|pair| write_item(reply, part(pair)));
     Ok(())
 }
@@ -412,15 +412,6 @@ fn hscan(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     });
     page.answer(next, reply);
     Ok(())
-}
-
-/// Returns the number of fields that have not expired.
-fn live_len(hash: HashRef, now_ms: u64) -> usize {
-    if hash.next_expiry().is_none_or(|at| at >= now_ms) {
-        hash.len()
-    } else {
-        hash.iter(now_ms).count()
-    }
 }
 
 /// Writes a field or value as an element of the reply.

@@ -15,6 +15,7 @@
 //! 4. A block has a size that the allocator has, so growth by a quarter costs a copy but wastes no memory.
 
 use super::long::Longs;
+use crate::footprint::allocated;
 use crate::gather::{gather, IsSparse};
 
 const FRONT: usize = 4;
@@ -27,16 +28,6 @@ pub(super) const MOST_INLINE: usize = 254;
 /// A block of more bytes than this only takes long entries: it is far beyond its usual size, and offsets have 16
 /// bits.
 const CROWDED: usize = 32 << 10;
-
-/// Returns the size that the allocator gives for a request: a multiple of 16 up to 128, then one of four sizes
-/// in each doubling.
-pub(super) fn allocated(bytes: usize) -> usize {
-    if bytes <= 128 {
-        return bytes.next_multiple_of(16);
-    }
-    let step = 1 << ((bytes - 1).ilog2() - 2);
-    bytes.next_multiple_of(step)
-}
 
 /// An entry as the bucket stores it.
 #[derive(Clone, Copy)]
@@ -86,7 +77,7 @@ impl Entry<'_> {
     }
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(super) struct Bucket {
     block: Vec<u8>,
 }
@@ -95,6 +86,15 @@ pub(super) struct Bucket {
 #[inline]
 fn zero_bytes(word: u64) -> u64 {
     word.wrapping_sub(0x0101_0101_0101_0101) & !word & 0x8080_8080_8080_8080
+}
+
+impl Clone for Bucket {
+    /// Returns a copy whose capacity is the size of its block.
+    fn clone(&self) -> Bucket {
+        let mut block = Vec::with_capacity(allocated(self.block.len()));
+        block.extend_from_slice(&self.block);
+        Bucket { block }
+    }
 }
 
 impl Bucket {

@@ -8,6 +8,7 @@
 //! The hash stands beside the key so that splitting a bucket need not read keys of megabytes. Pages are not
 //! freed before the last entry is removed, because the numbers in buckets would have to change.
 
+use crate::footprint::{allocated, of_vector};
 use crate::gather::{gather, gather_slice, IsSparse};
 use std::mem;
 
@@ -98,7 +99,7 @@ impl Longs {
 
     pub(crate) fn insert(&mut self, hash: u64, key: &[u8], value: &[u8]) -> u32 {
         let block = pack(hash, key, value);
-        self.bytes += block.len();
+        self.bytes += allocated(block.len());
         self.used += 1;
         if self.free != NONE {
             let number = self.free;
@@ -117,7 +118,7 @@ impl Longs {
         if page.len() == page.capacity() {
             // The page grows by 4, 8, .. up to 256 slots, so that a dict of a few long entries has no page
             // of 4 KB.
-            page.reserve_exact(page.len().max(4));
+            page.reserve_exact(page.len().max(4).min(PAGE - page.len()));
         }
         page.push(Slot::Used(block));
         u32::try_from(last * PAGE + page.len() - 1).expect("a dict holds less than 2^32 long entries")
@@ -130,7 +131,7 @@ impl Longs {
             return;
         }
         let block = pack(hash, key, value);
-        self.bytes = self.bytes - old + block.len();
+        self.bytes = self.bytes - allocated(old) + allocated(block.len());
         *self.slot_mut(number) = Slot::Used(block);
     }
 
@@ -140,7 +141,7 @@ impl Longs {
             panic!("a long entry is removed once");
         };
         self.free = number;
-        self.bytes -= block.len();
+        self.bytes -= allocated(block.len());
         self.used -= 1;
         if self.used == 0 {
             *self = Longs::new();
@@ -149,11 +150,8 @@ impl Longs {
 
     /// Returns the bytes of heap in use.
     pub(crate) fn memory(&self) -> usize {
-        let slots = match self.pages.last() {
-            Some(last) => (self.pages.len() - 1) * PAGE + last.capacity(),
-            None => 0,
-        };
-        self.bytes + slots * mem::size_of::<Slot>() + self.pages.capacity() * mem::size_of::<Vec<Slot>>()
+        let full = self.pages.len().saturating_sub(1) * PAGE * mem::size_of::<Slot>();
+        self.bytes + full + self.pages.last().map_or(0, of_vector) + of_vector(&self.pages)
     }
 
     /// Frees up to `steps` entries. Returns how many steps are left over.
@@ -162,7 +160,7 @@ impl Longs {
             let Some(page) = self.pages.last_mut() else { break };
             match page.pop() {
                 Some(Slot::Used(block)) => {
-                    self.bytes -= block.len();
+                    self.bytes -= allocated(block.len());
                     steps -= 1;
                 }
                 Some(Slot::Free(_)) => {}

@@ -1,7 +1,6 @@
 //! A dict must do what a `HashMap` does: every operation, growth and shrinkage, cursors and random
 //! choices.
 
-use super::bucket::allocated;
 use super::*;
 use proptest::prelude::*;
 use std::collections::{HashMap, HashSet};
@@ -432,15 +431,4 @@ fn a_bucket_that_is_hit_all_the_time_takes_long_entries() {
         assert!(dict.remove(key));
     }
     assert_eq!(dict.longs.memory(), 0);
-}
-
-#[test]
-fn blocks_are_of_sizes_that_the_allocator_has() {
-    assert_eq!(
-        [1, 16, 17, 128, 129, 160, 161, 257, 640, 641, 1025].map(allocated),
-        [16, 16, 32, 128, 160, 160, 192, 320, 640, 768, 1280]
-    );
-    for bytes in 1..5000 {
-        assert!(allocated(bytes) >= bytes && allocated(bytes) * 4 <= bytes * 5 + 64);
-    }
 }

@@ -4,6 +4,7 @@
 //! expiries only if a field has expired. So expiry costs nothing where it is not used.
 
 use crate::dict::{keyed_hash, Dict};
+use crate::footprint::{allocated, of_tree};
 use std::collections::BTreeSet;
 use std::mem;
 
@@ -46,7 +47,7 @@ impl Expiries {
         self.remove(field);
         self.times.insert(field, &at_ms.to_le_bytes());
         self.order.insert((at_ms, field.into()));
-        self.names += field.len();
+        self.names += allocated(field.len());
     }
 
     /// Removes the expiry of a field. Returns false if it has none.
@@ -54,21 +55,20 @@ impl Expiries {
         let Some(at) = self.get(field) else { return false };
         self.times.remove(field);
         self.order.remove(&(at, field.into()));
-        self.names -= field.len();
+        self.names -= allocated(field.len());
         true
     }
 
-    /// Returns the bytes of heap in use, the struct included. Nodes of the tree are assumed to be three quarters
-    /// full.
+    /// Returns the bytes of heap in use, the struct included.
     pub(super) fn memory(&self) -> usize {
-        let elements = self.order.len() * mem::size_of::<(u64, Box<[u8]>)>() * 4 / 3;
-        mem::size_of::<Expiries>() + self.times.memory() + elements + self.names
+        let elements = of_tree::<(u64, Box<[u8]>), ()>(self.order.len());
+        allocated(mem::size_of::<Expiries>()) + self.times.memory() + elements + self.names
     }
 
     pub(super) fn dismantle(&mut self, steps: usize) -> bool {
         for left in (0..steps).rev() {
             match self.order.pop_first() {
-                Some((_, field)) => self.names -= field.len(),
+                Some((_, field)) => self.names -= allocated(field.len()),
                 None => return self.times.dismantle(left),
             }
         }

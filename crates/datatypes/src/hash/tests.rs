@@ -337,6 +337,25 @@ fn a_large_hash_in_which_all_fields_are_expired_has_no_random_one() {
 }
 
 #[test]
+fn random_fields_cost_few_draws_while_others_have_expired() {
+    let mut hash = hash_of(5_000);
+    (0..5_000).step_by(2).for_each(|n| _ = hash.set_expiry(format!("f{n}").as_bytes(), 100, 0));
+    let (hash, mut random, mut draws) = (hash.as_ref(), numbers(1), 0);
+    let mut draw = || {
+        draws += 1;
+        random()
+    };
+    let mut fields = BTreeSet::new();
+    hash.sample(5, 101, &mut draw, &mut |field, _| assert!(fields.insert(field.to_bytes().into_owned())));
+    assert_eq!(fields.len(), 5);
+    let repeating = hash.draws(5, 101).expect("half of the fields are left");
+    fields.extend((0..5).map(|_| repeating.next(&mut draw).0.to_bytes().into_owned()));
+    assert!(fields.iter().all(|field| hash.contains(field, 101)));
+    assert!(draws < 200, "{draws}");
+    assert_eq!([7, usize::MAX].map(|most| hash.live_len(most, 101)), [7, 2_500]);
+}
+
+#[test]
 fn large_hashes_account_for_their_memory() {
     let limits = Limits::with_seed(3);
     let mut hash = Hash::new();

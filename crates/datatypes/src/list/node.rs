@@ -13,6 +13,7 @@
 //! quicklist becomes a listpack at the same moment.
 
 use super::{End, Limits, NodeRef};
+use crate::footprint::of_vector;
 use crate::gather::{gather, IsSparse};
 use crate::listpack::{self, Encoded, Item, Listpack, Pos};
 
@@ -73,7 +74,7 @@ impl Node {
     /// Returns the bytes of heap that the node takes.
     #[inline]
     pub fn heap(&self) -> usize {
-        self.bytes.capacity()
+        of_vector(&self.bytes)
     }
 
     pub fn is_plain(&self) -> bool {

@@ -17,6 +17,7 @@
 use super::node::Node;
 use super::tree::Tree;
 use super::{equal_places, End, Limits};
+use crate::footprint::allocated;
 use crate::gather::IsSparse;
 use crate::listpack::{Item, Iter, Listpack, Pos};
 
@@ -60,7 +61,7 @@ impl Quicklist {
 
     /// Returns the bytes of heap that the list takes, itself included.
     pub fn memory(&self) -> usize {
-        size_of::<Quicklist>() + self.tree.heap()
+        allocated(size_of::<Quicklist>()) + self.tree.heap()
     }
 
     /// Returns the number of nodes.

@@ -22,6 +22,7 @@
 //!    its turn.
 
 use super::leaves::LeafId;
+use crate::footprint::allocated;
 
 /// The bits of a hash that a cell has. With a hundred million members, every second look-up reads a record in vain.
 const HASH_BITS: u32 = 27;
@@ -112,13 +113,9 @@ fn address_of(cell: u64) -> Address {
     Address(cell & ((1 << ADDRESS_BITS) - 1))
 }
 
-/// Returns the size of the block for so many bytes. There are four sizes in each doubling, as allocators have them.
+/// Returns the size of the block for so many bytes.
 fn block_size(bytes: usize) -> usize {
-    if bytes <= 64 {
-        return 64;
-    }
-    let step = (bytes - 1).ilog2() - 2;
-    bytes.div_ceil(1 << step) << step
+    allocated(bytes.max(64))
 }
 
 /// Returns the place of the first cell whose hash is not below `hash`. The hashes of the run have their first `depth` bits

@@ -3,6 +3,7 @@
 use super::elements::New;
 use super::index::{Address, Hash};
 use super::tree::Tree;
+use crate::footprint::allocated;
 use crate::gather::IsSparse;
 use std::ops::Range;
 
@@ -42,7 +43,7 @@ impl LargeSortedSet {
 
     /// Returns the bytes of heap that the set takes, itself included.
     pub fn memory(&self) -> usize {
-        size_of::<LargeSortedSet>() + self.tree.memory()
+        allocated(size_of::<LargeSortedSet>()) + self.tree.memory()
     }
 
     /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.

@@ -8,6 +8,7 @@
 //! once, however many elements are left.
 
 use super::leaf::Leaf;
+use crate::footprint::of_vector;
 use crate::gather::{gather, IsSparse};
 
 const PAGE: usize = 32;
@@ -46,11 +47,11 @@ impl Leaves {
             assert!(self.pages.len() * PAGE < 1 << 27, "a sorted set has less than 2^27 leaves");
             self.pages.push(Vec::new());
         }
-        let is_first = self.pages.len() == 1;
+        let leaves = self.last_page_start();
         let page = self.pages.last_mut().expect("there is a page");
         if page.len() == page.capacity() {
-            // The first page grows by doubling, so that a set of some hundred elements does not take 64 KB.
-            page.reserve_exact(if is_first { page.len().max(1) } else { PAGE });
+            // A set grows by a quarter at most, so that little of its memory is unused.
+            page.reserve_exact(((leaves + page.len()) / 4).clamp(1, PAGE - page.len()));
         }
         page.push(Leaf::EMPTY);
         self.last().expect("just added")
@@ -58,6 +59,7 @@ impl Leaves {
 
     /// Removes the last leaf.
     pub fn pop(&mut self) -> Option<Leaf> {
+        let is_first = self.pages.len() == 1;
         let page = self.pages.last_mut()?;
         let leaf = page.pop();
         if page.is_empty() {
@@ -65,6 +67,8 @@ impl Leaves {
             if self.pages.is_empty() {
                 self.pages = Vec::new();
             }
+        } else if is_first && page.len() < page.capacity() / 2 {
+            page.shrink_to(page.len() + 1);
         }
         leaf
     }
@@ -76,10 +80,13 @@ impl Leaves {
 
     /// Returns the bytes of heap in use.
     pub fn memory(&self) -> usize {
-        let leaves = match self.pages.last() {
-            Some(last) => (self.pages.len() - 1) * self.pages[0].capacity() + last.capacity(),
-            None => 0,
-        };
-        leaves * size_of::<Leaf>() + self.pages.capacity() * size_of::<Vec<Leaf>>()
+        self.last_page_start() * size_of::<Leaf>()
+            + self.pages.last().map_or(0, of_vector)
+            + of_vector(&self.pages)
+    }
+
+    /// Returns how many leaves the pages before the last one have.
+    fn last_page_start(&self) -> usize {
+        self.pages.len().saturating_sub(1) * PAGE
     }
 }

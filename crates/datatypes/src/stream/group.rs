@@ -22,12 +22,10 @@
 use super::id::StreamId;
 use super::id_map::{IdMap, Pairs};
 use super::idle::{Idle, Place};
+use crate::footprint::{of_shared, of_tree};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
-
-/// The bytes that the two maps take for each consumer, about, besides its name and pending ids.
-const CONSUMER_OVERHEAD: usize = 200;
 
 /// The name of the consumer that has the released entries. It stands in files, and must never change.
 pub const RELEASED: &[u8] = b"ringslot:released";
@@ -119,7 +117,7 @@ impl Consumer {
     }
 
     fn heap(&self) -> usize {
-        CONSUMER_OVERHEAD + self.name.len() + self.pending.memory()
+        of_shared(self.name.len()) + self.pending.memory()
     }
 }
 
@@ -336,9 +334,10 @@ impl Group {
         self.assign(id, Pending::new(released, 0, delivery_count));
     }
 
-    /// Returns the bytes of heap that the group takes, itself included.
+    /// Returns the bytes of heap that the group takes.
     pub fn memory(&self) -> usize {
-        size_of::<Group>()
+        of_tree::<ConsumerId, Consumer>(self.consumers.len())
+            + of_tree::<Arc<[u8]>, ConsumerId>(self.names.len())
             + self.pending.memory()
             + self.consumers_heap
             + self.idle.as_ref().map_or(0, Idle::memory)

@@ -12,13 +12,11 @@
 //! 4. Every operation on one id moves at most one chunk, a few KB.
 
 use super::id::StreamId;
+use crate::footprint::{of_tree, of_vector};
 use std::collections::btree_map::{self, BTreeMap};
 
 /// The greatest number of pairs in a chunk: 2.5 KB of the group's pending entries.
 const CHUNK: usize = 64;
-/// The bytes that the tree of chunks takes for each chunk, about: its key, the vector, and unused memory of
-/// the tree.
-const CHUNK_OVERHEAD: usize = 64;
 
 type Chunk<V> = Vec<(StreamId, V)>;
 
@@ -27,7 +25,7 @@ type Chunk<V> = Vec<(StreamId, V)>;
 pub struct IdMap<V> {
     chunks: BTreeMap<StreamId, Chunk<V>>,
     len: usize,
-    /// The bytes of heap in use.
+    /// The bytes of heap of the chunks.
     heap: usize,
 }
 
@@ -45,7 +43,7 @@ impl<V> IdMap<V> {
 
     /// Returns the bytes of heap in use.
     pub fn memory(&self) -> usize {
-        self.heap
+        self.heap + of_tree::<StreamId, Chunk<V>>(self.chunks.len())
     }
 
     /// Returns the value of an id.
@@ -109,9 +107,9 @@ impl<V> IdMap<V> {
     fn insert_new(&mut self, at: usize, id: StreamId, value: V) {
         let (_, chunk) = self.chunks.range_mut(..=id).next_back().expect("the caller found the chunk");
         if chunk.len() < CHUNK {
-            let before = chunk.capacity();
+            let before = of_vector(chunk);
             chunk.insert(at, (id, value));
-            self.heap += (chunk.capacity() - before) * size_of::<(StreamId, V)>();
+            self.heap += of_vector(chunk) - before;
             self.len += 1;
         } else if at == CHUNK {
             self.add_chunk(id, vec![(id, value)]);
@@ -120,7 +118,7 @@ impl<V> IdMap<V> {
             let key = upper[0].0;
             let half = if at <= CHUNK / 2 { &mut *chunk } else { &mut upper };
             half.insert(at - if at <= CHUNK / 2 { 0 } else { CHUNK / 2 }, (id, value));
-            self.heap += upper.capacity() * size_of::<(StreamId, V)>() + CHUNK_OVERHEAD;
+            self.heap += of_vector(&upper);
             self.chunks.insert(key, upper);
             self.len += 1;
         }
@@ -128,7 +126,7 @@ impl<V> IdMap<V> {
 
     /// Adds a chunk of new pairs.
     fn add_chunk(&mut self, key: StreamId, chunk: Chunk<V>) {
-        self.heap += chunk.capacity() * size_of::<(StreamId, V)>() + CHUNK_OVERHEAD;
+        self.heap += of_vector(&chunk);
         self.len += chunk.len();
         self.chunks.insert(key, chunk);
     }
@@ -157,14 +155,12 @@ impl<V> IdMap<V> {
                 chunk.shrink_to_fit();
             }
             len += chunk.len();
-            heap += chunk.capacity() * size_of::<(StreamId, V)>() + CHUNK_OVERHEAD;
-            !chunk.is_empty() || {
-                heap -= CHUNK_OVERHEAD;
-                false
-            }
+            heap += of_vector(chunk);
+            !chunk.is_empty()
         });
         self.len = len;
         self.heap = heap;
+        self.free_empty_tree();
     }
 
     /// Frees about `steps` chunks. Returns whether nothing is left.
@@ -184,7 +180,15 @@ impl<V> IdMap<V> {
 
     fn drop_chunk(&mut self, key: StreamId) {
         let chunk = self.chunks.remove(&key).expect("the caller found the chunk");
-        self.heap -= chunk.capacity() * size_of::<(StreamId, V)>() + CHUNK_OVERHEAD;
+        self.heap -= of_vector(&chunk);
+        self.free_empty_tree();
+    }
+
+    /// Frees the node that an empty tree would keep.
+    fn free_empty_tree(&mut self) {
+        if self.chunks.is_empty() {
+            self.chunks = BTreeMap::new();
+        }
     }
 
     /// Joins a small chunk to a neighbour if both fit into one with room left.
@@ -202,11 +206,11 @@ impl<V> IdMap<V> {
             },
         };
         let moved = self.chunks.remove(&from).expect("just found");
-        self.heap -= moved.capacity() * size_of::<(StreamId, V)>() + CHUNK_OVERHEAD;
+        self.heap -= of_vector(&moved);
         let chunk = self.chunks.get_mut(&into).expect("just found");
-        let before = chunk.capacity();
+        let before = of_vector(chunk);
         chunk.extend(moved);
-        self.heap += (chunk.capacity() - before) * size_of::<(StreamId, V)>();
+        self.heap += of_vector(chunk) - before;
     }
 }
 
@@ -254,9 +258,9 @@ mod tests {
             assert!(!chunk.is_empty() && chunk.len() <= CHUNK && *key <= chunk[0].0);
             assert!(above.is_none_or(|above| above < *key));
             above = chunk.last().map(|pair| pair.0);
-            heap += chunk.capacity() * size_of::<(StreamId, u64)>() + CHUNK_OVERHEAD;
+            heap += of_vector(chunk);
         }
-        assert_eq!(map.memory(), heap);
+        assert_eq!(map.heap, heap);
     }
 
     proptest! {

@@ -5,10 +5,9 @@
 //! 3. A pending entry that is no longer in the stream leaves the index when a read meets it, so no read meets it again.
 
 use super::id::StreamId;
+use crate::footprint::of_tree;
 use std::collections::BTreeSet;
 
-/// The bytes that the tree takes for each entry, about.
-const ENTRY_BYTES: usize = 56;
 /// How many entries are freed in one step.
 const STEP: usize = 64;
 
@@ -28,7 +27,7 @@ pub(super) struct Idle(pub(super) BTreeSet<Place>);
 impl Idle {
     /// Returns the bytes of heap that the index takes.
     pub(super) fn memory(&self) -> usize {
-        self.0.len() * ENTRY_BYTES
+        of_tree::<Place, ()>(self.0.len().max(1))
     }
 
     /// Frees entries, some for each step. Returns whether nothing is left.

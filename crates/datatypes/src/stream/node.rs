@@ -21,6 +21,7 @@
 //! Not here: which node an entry is added to, and when a node is removed as a whole (`stream.rs`, `trim.rs`).
 
 use super::id::StreamId;
+use crate::footprint::of_vector;
 use crate::gather::{gather, IsSparse};
 use crate::listpack::{self, Item, Iter, Listpack, Pos};
 
@@ -204,7 +205,7 @@ impl Node {
 
     /// Returns the bytes of heap that the node takes.
     pub(super) fn heap(&self) -> usize {
-        self.bytes.capacity()
+        of_vector(&self.bytes)
     }
 
     /// Frees memory that was kept for further entries, as none will be added.

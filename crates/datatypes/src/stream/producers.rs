@@ -11,13 +11,11 @@
 //! 4. A message outlives its entry: XDEL and trimming do not change what is here.
 
 use super::id::StreamId;
+use crate::footprint::{allocated, of_shared, of_tree};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Bound, RangeInclusive};
 use std::sync::Arc;
 
-/// The bytes that the collections take for each producer and for each message, about, besides their names.
-const PRODUCER_OVERHEAD: usize = 640;
-const MESSAGE_OVERHEAD: usize = 128;
 /// Messages are remembered for so much longer than the window says. Redis forgets them up to a second late, and as a
 /// replica it drops an entry whose message it still knows.
 const GRACE_MS: u64 = 1_200;
@@ -51,16 +49,31 @@ impl Window {
 }
 
 /// The messages of one producer.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub struct Producer {
     order: VecDeque<(Arc<[u8]>, StreamId)>,
     entries: BTreeMap<Arc<[u8]>, StreamId>,
+}
+
+impl Clone for Producer {
+    /// Returns a copy with the same capacity, so that the sum in a copy of [`Producers`] stays true.
+    fn clone(&self) -> Producer {
+        let mut order = VecDeque::with_capacity(self.order.capacity());
+        order.extend(self.order.iter().cloned());
+        Producer { order, entries: self.entries.clone() }
+    }
 }
 
 impl Producer {
     /// Returns the id of each message with the id of its entry, the oldest first.
     pub fn messages(&self) -> impl ExactSizeIterator<Item = (&[u8], StreamId)> {
         self.order.iter().map(|(message, entry)| (&**message, *entry))
+    }
+
+    /// Returns the bytes of heap that the producer takes, without the ids of its messages.
+    fn heap(&self) -> usize {
+        allocated(self.order.capacity() * size_of::<(Arc<[u8]>, StreamId)>())
+            + of_tree::<Arc<[u8]>, StreamId>(self.entries.len())
     }
 
     fn oldest_ms(&self) -> Option<u64> {
@@ -125,7 +138,9 @@ impl Producers {
 
     /// Returns the bytes of heap that all this takes, itself included.
     pub fn memory(&self) -> usize {
-        size_of::<Producers>() + self.heap
+        let count = self.producers.len().max(1);
+        let trees = of_tree::<Arc<[u8]>, Producer>(count) + of_tree::<(u64, Arc<[u8]>), ()>(count);
+        allocated(size_of::<Producers>()) + trees + self.heap
     }
 
     /// Remembers the entry of a message, in place of the one that the message had before.
@@ -140,15 +155,17 @@ impl Producers {
         }
         if !self.producers.contains_key(name) {
             let name: Arc<[u8]> = name.into();
-            self.heap += PRODUCER_OVERHEAD + name.len();
+            self.heap += of_shared(name.len());
             self.by_age.insert((entry.ms, Arc::clone(&name)));
             self.producers.insert(name, Producer::default());
         }
         let producer = self.producers.get_mut(name).expect("just made");
         let message: Arc<[u8]> = message.into();
-        self.heap += MESSAGE_OVERHEAD + message.len();
+        let before = producer.heap();
+        self.heap += of_shared(message.len());
         producer.entries.insert(Arc::clone(&message), entry);
         producer.order.push_back((message, entry));
+        self.heap += producer.heap() - before;
         self.messages += 1;
         self.added = self.added.wrapping_add(1);
     }
@@ -173,17 +190,21 @@ impl Producers {
         let name = Arc::clone(self.producers.get_key_value(name).expect("the caller has found it").0);
         let producer = self.producers.get_mut(&name).expect("just seen");
         self.by_age.remove(&(producer.oldest_ms().expect("rule 1"), Arc::clone(&name)));
+        self.heap -= producer.heap();
         let (message, _) = producer.order.remove(at).expect("the caller has found it");
         producer.entries.remove(&message);
         if producer.order.len() < producer.order.capacity() / 4 {
             producer.order.shrink_to_fit();
         }
-        self.heap -= MESSAGE_OVERHEAD + message.len();
+        self.heap -= of_shared(message.len());
         self.messages -= 1;
         match producer.oldest_ms() {
-            Some(oldest_ms) => drop(self.by_age.insert((oldest_ms, name))),
+            Some(oldest_ms) => {
+                self.heap += producer.heap();
+                self.by_age.insert((oldest_ms, name));
+            }
             None => {
-                self.heap -= PRODUCER_OVERHEAD + name.len();
+                self.heap -= of_shared(name.len());
                 self.producers.remove(&name);
             }
         }

@@ -156,9 +156,9 @@ fn check(stream: &Stream, model: &Model) {
         .eq(model.live().map(|entry| (&entry.id, &entry.pairs))));
     let keys: Vec<_> = model.nodes.iter().map(|node| node[0].id).collect();
     assert_eq!(stream.nodes().map(|node| node.0).collect::<Vec<_>>(), keys);
-    let heap: usize = stream.nodes.values().map(|node| node.heap() + NODE_OVERHEAD).sum();
+    let heap: usize = stream.nodes.values().map(|node| node.heap()).sum();
     assert_eq!(stream.nodes_heap, heap);
-    let heap: usize = stream.groups.values().map(|group| group.memory() + GROUP_OVERHEAD).sum();
+    let heap: usize = stream.groups.iter().map(|(name, group)| allocated(name.len()) + group.memory()).sum();
     assert_eq!(stream.groups_heap, heap);
     assert_eq!(stream.groups().len(), model.groups.len());
     for ((name, group), (model_name, model)) in stream.groups().zip(&model.groups) {
@@ -250,7 +250,7 @@ fn step(stream: &mut Stream, model: &mut Model, (kind, a, b, flag): (u8, u64, u6
             let mut rest = stream.destroy_group(group).unwrap();
             assert!(stream.destroy_group(group).is_none());
             while !rest.dismantle(1) {}
-            assert_eq!(rest.memory(), size_of::<StreamLarge>());
+            assert_eq!(rest.memory(), Stream::new().memory());
         }
         _ => {
             let model = model.groups.get_mut(group).unwrap();
@@ -448,7 +448,7 @@ proptest! {
         check(&restored, &model);
         // The stream can be dismantled in steps, and no memory stays counted.
         while !stream.dismantle(1) {}
-        prop_assert_eq!(stream.memory(), size_of::<StreamLarge>());
+        prop_assert_eq!(stream.memory(), Stream::new().memory());
     }
 
     /// Whatever is deleted and trimmed, the lag is the number of entries still to be delivered, or unknown.

@@ -11,7 +11,7 @@
 use super::counters::Counters;
 use super::id::StreamId;
 use super::node::NodeView;
-use super::{Stream, StreamLarge, NODE_OVERHEAD};
+use super::{Stream, StreamLarge};
 
 /// Up to this many nodes are freed at once.
 const FEW_NODES: usize = 64;
@@ -121,7 +121,7 @@ impl StreamLarge {
             }
             front.nodes += 1;
             front.entries += node.live();
-            front.heap += NODE_OVERHEAD + node.heap();
+            front.heap += node.heap();
         }
         front.kept = None;
         front

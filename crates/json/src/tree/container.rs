@@ -10,6 +10,7 @@ use super::{Node, Part, ITEM_MAX};
 use crate::edit::Change;
 use crate::text::{name_of, split_item};
 use crate::{Child, Json};
+use datatypes::footprint::{allocated, of_vector};
 use datatypes::gather::{gather, IsSparse};
 use std::ops::Range;
 
@@ -66,8 +67,8 @@ impl Container {
     }
 
     pub fn memory(&self) -> usize {
-        let lists = self.pieces.capacity() * size_of::<Piece>() + self.firsts.capacity() * size_of::<u32>();
-        size_of::<Container>()
+        let lists = of_vector(&self.pieces) + of_vector(&self.firsts);
+        allocated(size_of::<Container>())
             + lists
             + self.pieces_memory
             + self.names.as_ref().map_or(0, |names| names.memory())

@@ -5,6 +5,7 @@
 use super::{Node, ITEM_MAX};
 use crate::text::{self, has_name, name_of, split_item};
 use crate::{Child, Json};
+use datatypes::footprint::{allocated, of_vector};
 use datatypes::gather::{gather, IsSparse};
 use std::ops::Range;
 
@@ -130,10 +131,10 @@ impl Piece {
 
     pub fn memory(&self) -> usize {
         match self {
-            Piece::Run(run) => {
-                size_of::<Run>() + run.text.capacity() + run.starts.capacity() * size_of::<u16>()
+            Piece::Run(run) => allocated(size_of::<Run>()) + of_vector(&run.text) + of_vector(&run.starts),
+            Piece::Large(large) => {
+                allocated(size_of::<Large>()) + of_vector(&large.head) + large.node.memory()
             }
-            Piece::Large(large) => size_of::<Large>() + large.head.capacity() + large.node.memory(),
         }
     }
 

@@ -14,6 +14,7 @@
 use super::{load, Quantization, VectorSet};
 use crate::graph::Near;
 use datatypes::extension::{Field, Format, Kind, Value};
+use datatypes::footprint::{allocated, of_tree, of_vector};
 use datatypes::gather::{gather, IsSparse};
 
 /// The type of vector sets.
@@ -95,8 +96,14 @@ impl Value for VectorSet {
     }
 
     fn memory(&self) -> usize {
-        let matrix = self.projection.as_ref().map_or(0, |projection| projection.matrix.capacity());
-        size_of::<VectorSet>() + matrix + self.graph.memory() + self.members.memory() + self.member_bytes
+        let matrix = self.projection.as_ref().map_or(0, |projection| of_vector(&projection.matrix));
+        let names = of_tree::<std::sync::Arc<[u8]>, u32>(self.positions.len());
+        allocated(size_of::<VectorSet>())
+            + names
+            + matrix
+            + self.graph.memory()
+            + self.members.memory()
+            + self.member_bytes
     }
 
     fn copy(&self) -> Box<dyn Value> {

@@ -4,7 +4,7 @@
 //! With a negative count, fields are drawn one by one and may repeat. Together with their values they are pairs in
 //! RESP3, and a flat array in RESP2.
 
-use super::{field_time, live_len, write_item, Outcome};
+use super::{field_time, write_item, Outcome};
 use crate::error::CommandError;
 use crate::framework::limits::longest_reply;
 use crate::framework::Exec;
@@ -40,21 +40,22 @@ pub(super) fn hrandfield(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
         return Ok(());
     };
     let wanted = count.unsigned_abs() as usize;
-    let there = live_len(hash, now);
     if count < 0 {
-        let draws = if there == 0 { 0 } else { wanted };
-        begin(reply, draws, values);
-        let longest = longest_reply(cx.config, cx.facts, reply, draws)?;
-        for _ in 0..draws {
+        let Some(draws) = hash.draws(wanted, now) else {
+            reply.array(0);
+            return Ok(());
+        };
+        begin(reply, wanted, values);
+        let longest = longest_reply(cx.config, cx.facts, reply, wanted)?;
+        for _ in 0..wanted {
             if reply.len() >= longest {
                 break;
             }
-            let pair = hash.random(now, cx.random).expect("some field is there");
-            write_pair(reply, pair, values);
+            write_pair(reply, draws.next(cx.random), values);
         }
         return Ok(());
     }
-    begin(reply, wanted.min(there), values);
+    begin(reply, hash.live_len(wanted, now), values);
     hash.sample(wanted, now, cx.random, &mut |field, value| write_pair(reply, (field, value), values));
     Ok(())
 }

@@ -8,20 +8,20 @@ fn trimming_many_nodes_hands_them_back() {
     for number in 0..2000 {
         stream.add(NewId::Given(id(number + 1)), slices(&pairs(0)), LIMITS, 0).unwrap();
     }
-    let before = stream.memory();
+    let before = stream.nodes_heap;
     let trimmed = stream.trim(Trim::MaxLen(10), false, 0);
     assert_eq!((trimmed.removed, stream.len()), (1990, 10));
     assert_eq!(stream.iter().next().unwrap().id(), id(1991));
     let mut rest = trimmed.rest.unwrap();
     assert_eq!(rest.nodes().len() + stream.nodes().len(), 500);
-    assert_eq!(rest.memory() + stream.memory(), before + size_of::<StreamLarge>());
+    assert_eq!(rest.nodes_heap + stream.nodes_heap, before);
     let mut steps = 1;
     while !rest.dismantle(100) {
         steps += 1;
     }
-    assert_eq!((steps, rest.memory()), (5, size_of::<StreamLarge>()));
+    assert_eq!((steps, rest.memory()), (5, Stream::new().memory()));
     let trimmed = stream.trim(Trim::MinId(StreamId::MAX), true, 0);
-    assert_eq!((trimmed.removed, stream.memory()), (10, size_of::<StreamLarge>()));
+    assert_eq!((trimmed.removed, stream.memory()), (10, Stream::new().memory()));
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn a_million_pending_entries_come_apart_in_steps() {
         steps += 1;
     }
     assert!((31..34).contains(&steps), "{steps} steps");
-    assert_eq!(destroyed.memory(), size_of::<StreamLarge>());
+    assert_eq!(destroyed.memory(), Stream::new().memory());
 }
 
 /// redis-server 7.0 answers these bytes to DUMP, after XADD 5-1 a 1 b two; 5-2 a -300 b x; 7-0 c
