@@ -67,8 +67,9 @@ impl Engine {
         self.effects.pushes.extend(pushes);
     }
 
-    /// Invalidates tracked keys while there are more than `tracking-table-max-keys`.
+    /// Forgets clients that have left, and invalidates tracked keys while their table is too large.
     pub fn trim_tracked_keys(&mut self) {
+        self.audience.caches.sweep();
         self.audience.caches.trim(self.settings.tracked_keys, &mut self.effects.pushes);
     }
 

@@ -3,6 +3,7 @@
 use acl::{Renames, UserId};
 use commands::command_log::LogKind;
 use commands::dump::value;
+use commands::tracking::TableLimit;
 use commands::{Session, TypeLimits};
 use config::{Config, MaxmemoryPolicy, OutputLimit, OutputLimits};
 use keyspace::{Access, Expired, Keyspace, Touch, Victims, Worth};
@@ -33,8 +34,8 @@ pub struct Settings {
     pub victims: Option<Victims>,
     /// Up to where collections are kept in compact encodings.
     pub types: TypeLimits,
-    /// `tracking-table-max-keys`.
-    pub tracked_keys: usize,
+    /// How large the table of tracked keys may be.
+    pub tracked_keys: TableLimit,
     /// `latency-tracking`.
     pub tracks_latency: bool,
     /// The time from which on a command is of interest to SLOWLOG, LATENCY or CLUSTER SLOT-STATS, in nanoseconds.
@@ -116,7 +117,7 @@ impl Settings {
             maxmemory_clients: config.maxmemory_clients(),
             victims: victims(config).filter(|_| !config.import_mode()),
             types: TypeLimits::of(config, hash_seed),
-            tracked_keys: config.tracking_table_max_keys(),
+            tracked_keys: TableLimit::new(config.tracking_table_max_keys(), config.maxmemory()),
             tracks_latency: config.latency_tracking(),
             slow_from_ns: slow_from_ns(config),
             large_from: LogKind::LargeRequest.threshold(config).min(LogKind::LargeReply.threshold(config))

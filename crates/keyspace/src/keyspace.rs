@@ -17,7 +17,7 @@ use crate::defragment::Defragmenter;
 use crate::entry::Entry;
 use crate::evict::Sample;
 use crate::expire::{ExpiryWalk, Gone};
-use crate::garbage::{Garbage, HUGE};
+use crate::garbage::Garbage;
 use crate::lend::LentSlot;
 use crate::memory::{Memory, NodeMemory};
 use crate::notes::{Noted, Notes};
@@ -360,6 +360,11 @@ impl Keyspace {
         if self.observer.is_on(db) {
             self.observer.note_key(slot, record.key());
         }
+    }
+
+    /// Forgets some watchers whose clients have left, or watch no longer. To be called in each tick.
+    pub fn tidy_watchers(&mut self) {
+        self.watch.tidy();
     }
 
     /// Sets a client's mark once this key changes. Returns `false` if the client watches the key already.
@@ -1035,10 +1040,9 @@ pub fn follow_swap(db: &mut u16, a: u16, b: u16) {
     }
 }
 
-/// Returns the capacity for a growing value: twice its length, but only an eighth more once it is large, because
-/// reserved memory counts as used.
+/// Returns the capacity for a growing value: only an eighth more, because reserved memory counts as used.
 fn with_room(len: usize) -> usize {
-    len + if len < HUGE { len } else { len / 8 }
+    len + len / 8
 }
 
 impl Keyspace {

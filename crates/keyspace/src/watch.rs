@@ -9,7 +9,8 @@
 //! change.
 //!
 //! 1. A client that watches no longer drops its [`Mark`]. Nobody tells the keyspace: watchers without a client are looked
-//!    for whenever there are twice as many watchers as after the last look, and whenever their key changes or is watched.
+//!    for whenever there are twice as many watchers as after the last look, whenever their key changes or is watched, and
+//!    in some slots at each tick.
 //! 2. A watcher whose mark is set has done its work, and is removed in the same way.
 
 use slot::{Slot, SlotSet};
@@ -78,6 +79,16 @@ struct Watchers {
 }
 
 impl Watchers {
+    /// Forgets the watchers that are not needed.
+    fn forget_old(&mut self) {
+        self.by_key.retain(|_, watchers| {
+            watchers.retain(Watcher::is_needed);
+            !watchers.is_empty()
+        });
+        self.by_key.shrink_to(2 * self.by_key.len());
+        self.count = self.by_key.values().map(Vec::len).sum();
+    }
+
     fn append(&mut self, other: Watchers) {
         if self.count == 0 {
             *self = other;
@@ -99,6 +110,8 @@ struct Deferred {
 
 /// Watchers are counted with this many more before the first look for those without a client.
 const FEW: usize = 64;
+/// So many watchers are looked at in a tick, on average.
+const TIDIED: usize = 4096;
 
 /// The slots of a core whose changes somebody wants to hear of.
 #[derive(Debug, Default)]
@@ -113,6 +126,8 @@ pub(crate) struct Watch {
     /// How many watchers there are, and with how many of them the next look for old ones is due.
     watching: usize,
     look_at: usize,
+    /// The index of the slot at which [`Watch::tidy`] goes on, and how many watchers it may look at.
+    tidied: (usize, usize),
     /// The keys that have watchers whose marks are deferred.
     deferred: Vec<(Slot, Box<[u8]>)>,
 }
@@ -234,18 +249,37 @@ impl Watch {
     /// Forgets the watchers that are not needed.
     fn forget_old(&mut self) {
         for of_slot in self.watchers.values_mut() {
-            of_slot.by_key.retain(|_, watchers| {
-                watchers.retain(Watcher::is_needed);
-                !watchers.is_empty()
-            });
-            of_slot.by_key.shrink_to(2 * of_slot.by_key.len());
-            of_slot.count = of_slot.by_key.values().map(Vec::len).sum();
+            of_slot.forget_old();
         }
         let empty: Vec<Slot> =
             self.watchers.extract_if(|_, of_slot| of_slot.count == 0).map(|(slot, _)| slot).collect();
         empty.into_iter().for_each(|slot| self.note_slot(slot));
         self.watching = self.watchers.values().map(|of_slot| of_slot.count).sum();
         self.look_at = FEW.max(2 * self.watching);
+    }
+
+    /// Does the same for the next slots. A slot with many watchers waits until as many ticks have paid for it.
+    pub fn tidy(&mut self) {
+        if self.watchers.is_empty() {
+            return;
+        }
+        let (from, mut credit) = (self.tidied.0, self.tidied.1 + TIDIED);
+        let next: Vec<Slot> = self.slots.iter().skip_while(|slot| slot.index() < from).collect();
+        for slot in next {
+            let Some(of_slot) = self.watchers.get_mut(&slot) else { continue };
+            let before = of_slot.count;
+            if before > credit {
+                self.tidied = (slot.index(), credit);
+                return;
+            }
+            of_slot.forget_old();
+            (credit, self.watching) = (credit - before, self.watching - before + of_slot.count);
+            if of_slot.count == 0 {
+                self.watchers.remove(&slot);
+                self.note_slot(slot);
+            }
+        }
+        (self.tidied, self.look_at) = ((0, 0), self.look_at.min(FEW.max(2 * self.watching)));
     }
 
     /// Does the same for one key.
@@ -389,6 +423,20 @@ mod tests {
             }
         }
         assert!(watch.watching <= FEW, "{}", watch.watching);
+    }
+
+    #[test]
+    #[cfg_attr(miri, ignore = "it takes its many keys, and nothing unsafe")]
+    fn the_watchers_of_a_client_that_has_left_are_forgotten_in_ticks() {
+        let (mut watch, stays, leaves) = (Watch::default(), Mark::default(), Mark::default());
+        watch.add(0, Slot::MAX, b"k", false, &stays);
+        (0..10_000).for_each(|key| _ = watch.add(0, SLOT, key.to_string().as_bytes(), false, &leaves));
+        drop(leaves);
+        let left = [(); 3].map(|()| {
+            watch.tidy();
+            watch.watching
+        });
+        assert_eq!((left, watch.is_on(SLOT), watch.is_on(Slot::MAX)), ([10_001, 10_001, 1], false, true));
     }
 
     #[test]

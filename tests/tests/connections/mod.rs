@@ -2,6 +2,7 @@
 
 mod client_filters;
 mod client_reports;
+mod counts;
 mod every_command;
 mod eviction;
 mod fairness;

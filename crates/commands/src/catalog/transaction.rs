@@ -159,7 +159,7 @@ fn watch(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
         let key = cx.key(args, at);
         // A client that will hear of a change anyway needs to hear of no other.
         if !watched.mark.is_set() && cx.keys.keyspace().watch_key(db, &key, cx.now.unix_ms(), &watched.mark) {
-            watched.keys.push(WatchedKey { db, key: key.bytes.into(), place: key.place });
+            watched.push(WatchedKey { db, key: key.bytes.into(), place: key.place });
         }
     }
     cx.session.watched = Some(watched);

@@ -18,6 +18,9 @@ use resp::Args;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+/// The most bytes of a client's name that an entry keeps.
+const LONGEST_NAME: usize = 1 << 10;
+
 /// One of the logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogKind {
@@ -100,7 +103,7 @@ impl CommandLogs {
         if value < kind.threshold(config) || session.is_own_inquiry() {
             return None;
         }
-        let (client, client_name) = (Arc::clone(&session.peer), session.name.clone());
+        let (client, client_name) = (Arc::clone(&session.peer), name_of(session));
         let (arguments, ended_s) = (shortened(args, config), now_ms / 1000);
         let mut log = self.open(kind, config);
         let id = log.next_id;
@@ -122,10 +125,16 @@ impl CommandLogs {
     pub fn set_slow_client(&self, id: i64, session: &Session, config: &Config) {
         if let Some(entry) = self.open(LogKind::Slow, config).entries.iter_mut().find(|entry| entry.id == id)
         {
-            (entry.client, entry.client_name) = (Arc::clone(&session.peer), session.name.clone());
+            (entry.client, entry.client_name) = (Arc::clone(&session.peer), name_of(session));
             entry.core = session.listed_at();
         }
     }
+}
+
+/// Returns the name of a client as a log keeps it.
+fn name_of(session: &Session) -> Option<Arc<[u8]>> {
+    let name = session.name.as_ref()?;
+    Some(name.get(..LONGEST_NAME).map_or_else(|| Arc::clone(name), Arc::from))
 }
 
 /// Returns the arguments as a log keeps them: not too many, not too long, and without passwords. If some are left out, the last
@@ -168,6 +177,12 @@ mod tests {
         let argument = |bytes: usize| shown(&["set".into(), "x".repeat(bytes)])[1].clone();
         assert_eq!(argument(128), vec![b'x'; 128]);
         assert_eq!(argument(129), [&[b'x'; 128][..], b"... (1 more bytes)"].concat());
+    }
+
+    #[test]
+    fn a_long_name_of_a_client_is_shortened() {
+        let kept = |len: usize| name_of(&Session { name: Some(vec![b'n'; len].into()), ..Session::nobody() });
+        assert_eq!([5, 1 << 20].map(|len| kept(len).map(|name| name.len())), [Some(5), Some(LONGEST_NAME)]);
     }
 
     #[test]

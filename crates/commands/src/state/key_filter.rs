@@ -24,6 +24,11 @@ impl KeyFilter {
         self.0.get().expect("the key was added")[index_of(key)].fetch_sub(1, Ordering::Relaxed);
     }
 
+    /// Returns whether a key was ever counted.
+    pub fn was_used(&self) -> bool {
+        self.0.get().is_some()
+    }
+
     /// Returns false if the key is not counted. May return true for any key.
     #[inline]
     pub fn may_have(&self, key: &[u8]) -> bool {

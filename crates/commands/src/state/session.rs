@@ -135,8 +135,8 @@ pub struct Session {
     pub stream: Option<Box<StreamErrors>>,
 }
 
-/// Bytes of a name that is kept for a client, about, with its places in the tables.
-const NAME_BYTES: usize = 128;
+/// Bytes that a subscription takes in the tables beside its name, about.
+const SUBSCRIPTION_BYTES: usize = 128;
 
 /// Commands of the primary's stream that failed here. Any such failure means that the data sets differ.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -159,10 +159,12 @@ impl Session {
     /// Returns how many bytes the client's state takes, about: its queued commands, and what it watches and subscribes to.
     #[inline]
     pub fn memory(&self) -> usize {
-        let watched = self.watched.as_ref().map_or(0, |watched| watched.keys.len());
-        let subscriptions = self.subscriptions.as_ref().map_or(0, |all| all.counts().iter().sum());
-        let prefixes = self.tracker.as_ref().map_or(0, |tracker| tracker.options().prefixes.len());
-        self.queued_memory() + (watched + subscriptions + prefixes) * NAME_BYTES
+        let watched = self.watched.as_ref().map_or(0, |watched| watched.memory());
+        let (subscriptions, names) = self.subscriptions.as_ref().map_or((0, 0), |all| all.size());
+        let prefixes = self.tracker.as_ref().map_or(0, |tracker| tracker.prefix_memory());
+        let own: usize =
+            [&self.name, &self.lib_name, &self.lib_ver].into_iter().flatten().map(|name| name.len()).sum();
+        self.queued_memory() + watched + subscriptions * SUBSCRIPTION_BYTES + names + prefixes + own
     }
 
     /// Returns how many bytes the commands since MULTI take.

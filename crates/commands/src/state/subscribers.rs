@@ -29,6 +29,8 @@ use std::sync::{
 
 /// Locks over which channels are spread: as many as there may be cores.
 const LOCKS: usize = 64;
+/// The bytes that a channel or a pattern takes beside its name and its subscriptions, about.
+const TOPIC_BYTES: usize = 128;
 
 /// Where a client is: its core, and the name of its connection there.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -542,6 +544,11 @@ impl Audience {
         read(self.shard_channels.part(channel)).get(channel).map_or(Vec::new(), |to| to.on(core).to_vec())
     }
 
+    /// Returns the bytes of the table of tracked keys, and those of channels and patterns that no client is charged for.
+    pub fn memory(&self) -> usize {
+        self.caches.memory() + self.counts().iter().sum::<usize>() * TOPIC_BYTES
+    }
+
     fn topics(&self, kind: Kind, name: &[u8]) -> (&RwLock<Topics>, &AtomicUsize) {
         match kind {
             Kind::Channel => (self.channels.part(name), &self.channels.count),
@@ -576,6 +583,9 @@ impl Audience {
             to.remove(seat);
             if to.is_empty() {
                 topics.remove(name);
+                if topics.len() < topics.capacity() / 8 {
+                    topics.shrink_to_fit();
+                }
                 count.fetch_sub(1, Ordering::Release);
                 self.count_event_topic(kind, name, false);
                 if kind == Kind::Monitor {
@@ -595,6 +605,8 @@ struct Own {
     patterns: BTreeSet<Arc<[u8]>>,
     shard_channels: BTreeSet<Arc<[u8]>>,
     monitors: BTreeSet<Arc<[u8]>>,
+    /// The bytes of all these names.
+    bytes: usize,
 }
 
 impl Own {
@@ -639,6 +651,7 @@ impl Subscriptions {
         let mut own = self.own();
         if !own.of(kind).contains(name) {
             let name = self.audience.add(kind, name, own.seat);
+            own.bytes += name.len();
             own.of(kind).insert(name);
         }
         own.count(kind)
@@ -647,7 +660,10 @@ impl Subscriptions {
     /// Unsubscribes. Returns the number of this change in the order of the audience, if it was one.
     pub fn remove(&self, kind: Kind, name: &[u8]) -> Option<u64> {
         let mut own = self.own();
-        own.of(kind).remove(name).then(|| self.audience.remove(kind, name, own.seat))
+        own.of(kind).remove(name).then(|| {
+            own.bytes -= name.len();
+            self.audience.remove(kind, name, own.seat)
+        })
     }
 
     /// Changes the seat of all subscriptions at one moment: no push for the old seat is made after one for the new seat.
@@ -706,6 +722,12 @@ impl Subscriptions {
     }
 
     /// Whether the client subscribes to this.
+    /// Returns how many subscriptions there are, and the bytes of their names.
+    pub(crate) fn size(&self) -> (usize, usize) {
+        let own = self.own();
+        (own.count(Kind::Channel) + own.count(Kind::Shard), own.bytes)
+    }
+
     fn has(&self, kind: Kind, name: &[u8]) -> bool {
         self.own().of(kind).contains(name)
     }

@@ -9,18 +9,23 @@
 //! All cores share one table, spread over many locks, because a key may be read on another core than its own while its slot
 //! is lent. Cores look here only while some client tracks ([`Audience::attention`]).
 //!
-//! 1. The table has at most `tracking-table-max-keys` keys. A key that has to make room counts as changed.
-//! 2. A client that is gone stays in the table until its keys change. It hears nothing.
+//! 1. The table has at most `tracking-table-max-keys` keys, and takes an eighth of `maxmemory` at most. A key that has to make
+//!    room counts as changed.
+//! 2. A client that is gone hears nothing. It stays in the table until its keys change, or until [`Caches::sweep`] finds it.
 //! 3. A change of a key that no cache has takes no lock, as a rule: see [`Caches::may_concern`].
+
+mod readers;
 
 use crate::state::key_filter::KeyFilter;
 use crate::state::subscribers::{Audience, Notice, Push, Receivers, Seat, TRACKED};
+use datatypes::footprint::allocated;
 use indexmap::IndexMap;
+use readers::Readers;
 use slot::SlotSet;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Included, Unbounded};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 /// Locks over which keys are spread, by slot: when a slot leaves the node, only its part has to be searched.
@@ -28,6 +33,16 @@ const LOCKS: usize = 64;
 
 /// Keys that make room at a time after the limit was lowered, about.
 const TRIMMED: usize = 1024;
+/// Readers that one step of the sweep looks at, about.
+const SWEPT: usize = 8192;
+
+/// The table takes at most one of so many parts of `maxmemory`, but it may take so many bytes.
+const TABLE_PART: usize = 8;
+const LEAST_TABLE: usize = 1 << 20;
+/// The bytes that a prefix takes beside its name, about.
+const PREFIX_BYTES: usize = 256;
+/// The bytes of a key's entry, with its hash and its index, in a table that is two thirds full.
+const ENTRY_BYTES: usize = (size_of::<(Box<[u8]>, Readers)>() + 2 * size_of::<usize>()) * 3 / 2;
 
 /// How a client tracks.
 #[derive(Clone, Debug, Default)]
@@ -63,6 +78,7 @@ pub struct Tracker {
     id: u64,
     seat: Mutex<Seat>,
     options: Mutex<Options>,
+    prefix_bytes: AtomicUsize,
     audience: Arc<Audience>,
 }
 
@@ -73,6 +89,7 @@ impl Tracker {
             id,
             seat: Mutex::new(seat),
             options: Mutex::default(),
+            prefix_bytes: AtomicUsize::new(0),
             audience: Arc::clone(audience),
         })
     }
@@ -85,6 +102,11 @@ impl Tracker {
     /// Returns the client's id.
     pub fn id(&self) -> u64 {
         self.id
+    }
+
+    /// Returns about how many bytes the prefixes of the client take.
+    pub(crate) fn prefix_memory(&self) -> usize {
+        self.prefix_bytes.load(Ordering::Relaxed)
     }
 
     /// Returns where the client is.
@@ -112,6 +134,9 @@ impl Tracker {
             false => drop(table.by_id.remove(&self.id)),
         }
         self.audience.count_trackers(&table);
+        // The client, the node and a core each have a copy of a prefix.
+        let bytes = new.prefixes.iter().map(|prefix| PREFIX_BYTES + 3 * allocated(prefix.len())).sum();
+        self.prefix_bytes.store(bytes, Ordering::Relaxed);
         *options = new;
     }
 }
@@ -122,6 +147,7 @@ impl Drop for Tracker {
         let mut table = lock(&self.audience.caches.trackers);
         table.forget_prefixes(self.id, &options.prefixes);
         table.by_id.remove(&self.id);
+        self.audience.caches.has_lost_tracker.store(true, Ordering::Relaxed);
         table.count -= usize::from(options.is_on);
         self.audience.count_trackers(&table);
     }
@@ -174,9 +200,37 @@ fn prefixes_of<'a, V>(
     })
 }
 
-/// The clients that have read a key.
-type Readers = SmallVec<[Weak<Tracker>; 2]>;
 type Keys = IndexMap<Box<[u8]>, Readers>;
+
+/// How large the table of tracked keys may be.
+#[derive(Clone, Copy, Debug)]
+pub struct TableLimit {
+    keys: usize,
+    bytes: usize,
+}
+
+impl TableLimit {
+    /// Takes `tracking-table-max-keys` and `maxmemory`, of which 0 is no limit.
+    pub fn new(keys: usize, maxmemory: u64) -> TableLimit {
+        let bytes =
+            if maxmemory == 0 { usize::MAX } else { (maxmemory as usize / TABLE_PART).max(LEAST_TABLE) };
+        TableLimit { keys: if keys == 0 { usize::MAX } else { keys }, bytes }
+    }
+}
+
+/// The search for readers that are gone.
+#[derive(Debug, Default)]
+struct Sweep {
+    /// How many parts are left. The last of them is being searched.
+    parts: usize,
+    /// How many keys of that part are left, at most. Removals put the last key in the place of another, so the search goes backwards.
+    keys: usize,
+}
+
+/// Returns the bytes that a key takes with its readers.
+fn bytes_of(key: &[u8], readers: &Readers) -> usize {
+    ENTRY_BYTES + allocated(key.len()) + readers.heap()
+}
 
 /// What all clients of the node may have in their caches.
 #[derive(Debug, Default)]
@@ -189,6 +243,11 @@ pub struct Caches {
     keys: AtomicUsize,
     items: AtomicUsize,
     prefix_count: AtomicUsize,
+    /// The sum of [`bytes_of`].
+    bytes: AtomicUsize,
+    sweep: Mutex<Sweep>,
+    /// Whether a client has gone since the last sweep began.
+    has_lost_tracker: AtomicBool,
     /// Counts the changes of `trackers`.
     prefix_version: AtomicUsize,
 }
@@ -254,35 +313,88 @@ impl Caches {
         self.filter.may_have(key) || prefixes_of(key, &prefixes.all).next().is_some()
     }
 
-    /// Remembers that a client has read a key. If there are more than `most` keys, others make room; 0 is no limit.
-    pub fn remember(&self, key: &[u8], tracker: &Arc<Tracker>, most: usize, pushes: &mut Vec<Arc<Push>>) {
+    /// Returns how many bytes the table takes.
+    pub fn memory(&self) -> usize {
+        self.bytes.load(Ordering::Relaxed)
+    }
+
+    fn is_above(&self, most: TableLimit) -> bool {
+        self.keys.load(Ordering::Relaxed) > most.keys || self.memory() > most.bytes
+    }
+
+    /// Remembers that a client has read a key. If the table is too large then, other keys make room.
+    pub fn remember(
+        &self,
+        key: &[u8],
+        tracker: &Arc<Tracker>,
+        most: TableLimit,
+        pushes: &mut Vec<Arc<Push>>,
+    ) {
         let mut part = lock(self.part(key));
         let readers = match part.get_mut(key) {
             Some(readers) => readers,
             None => {
                 self.keys.fetch_add(1, Ordering::Relaxed);
+                self.bytes.fetch_add(bytes_of(key, &Readers::default()), Ordering::Relaxed);
                 self.filter.add(key);
                 part.entry(key.into()).or_default()
             }
         };
-        if !readers.iter().any(|reader| std::ptr::eq(reader.as_ptr(), Arc::as_ptr(tracker))) {
-            readers.push(Arc::downgrade(tracker));
-            self.items.fetch_add(1, Ordering::Relaxed);
+        if !readers.has(tracker) {
+            self.change(readers, |readers| readers.add(tracker));
         }
-        // The key itself is the last of its part, so it goes only if it is alone there.
-        if most > 0 && self.keys.load(Ordering::Relaxed) > most {
-            if let Some((gone, readers)) = part.swap_remove_index(0) {
-                drop(part);
-                self.count_gone(&gone, &readers);
-                tell(&gone, readers, 0, pushes);
-            }
+        // The key itself is the last of its part, so it goes only if it is alone there. A long name may need the room of several.
+        let (mut freed, mut all_gone) = (0, SmallVec::<[_; 1]>::new());
+        while self.is_above(most) && freed < ENTRY_BYTES + key.len() {
+            let Some((gone, readers)) = part.swap_remove_index(0) else { break };
+            freed += bytes_of(&gone, &readers);
+            self.count_gone(&gone, &readers);
+            all_gone.push((gone, readers));
         }
+        drop(part);
+        all_gone.into_iter().for_each(|(gone, readers)| tell(&gone, readers, 0, pushes));
+    }
+
+    /// Changes the readers of a key, and corrects the sums.
+    fn change(&self, readers: &mut Readers, change: impl FnOnce(&mut Readers)) {
+        let (len, heap) = (readers.len(), readers.heap());
+        change(readers);
+        self.items.fetch_add(readers.len().wrapping_sub(len), Ordering::Relaxed);
+        self.bytes.fetch_add(readers.heap().wrapping_sub(heap), Ordering::Relaxed);
     }
 
     fn count_gone(&self, key: &[u8], readers: &Readers) {
         self.filter.remove(key);
         self.keys.fetch_sub(1, Ordering::Relaxed);
         self.items.fetch_sub(readers.len(), Ordering::Relaxed);
+        self.bytes.fetch_sub(bytes_of(key, readers), Ordering::Relaxed);
+    }
+
+    /// Forgets some readers that are gone, and the keys that have no others. Gives back the unused room of the table.
+    pub fn sweep(&self) {
+        for part in self.parts.0.iter().filter(|_| self.filter.was_used()) {
+            let mut part = lock(part);
+            if part.len() < part.capacity() / 4 {
+                part.shrink_to_fit();
+            }
+        }
+        let (mut sweep, mut steps) = (lock(&self.sweep), 0);
+        if sweep.parts == 0 && self.has_lost_tracker.swap(false, Ordering::Relaxed) {
+            *sweep = Sweep { parts: LOCKS, keys: usize::MAX };
+        }
+        while sweep.parts > 0 && steps < SWEPT {
+            let mut part = lock(&self.parts.0[sweep.parts - 1]);
+            let Some(at) = sweep.keys.min(part.len()).checked_sub(1) else {
+                *sweep = Sweep { parts: sweep.parts - 1, keys: usize::MAX };
+                continue;
+            };
+            (sweep.keys, steps) = (at, steps + part[at].len());
+            self.change(&mut part[at], Readers::forget_gone);
+            if part[at].len() == 0 {
+                let (key, readers) = part.swap_remove_index(at).expect("just seen");
+                self.count_gone(&key, &readers);
+            }
+        }
     }
 
     /// Tells clients that keys have changed; `current` is the id of the client whose command runs.
@@ -348,13 +460,13 @@ impl Caches {
         told.end(pushes);
     }
 
-    /// Makes room in a table that has more than `most` keys, because the limit was lowered. Does no more than a part of the
+    /// Makes room in a table that is too large, because a limit was lowered. Does no more than a part of the
     /// work at a time.
-    pub fn trim(&self, most: usize, pushes: &mut Vec<Arc<Push>>) {
+    pub fn trim(&self, most: TableLimit, pushes: &mut Vec<Arc<Push>>) {
         let Parts(parts) = &self.parts;
         for _ in 0..TRIMMED / LOCKS {
             for part in parts {
-                if most == 0 || self.keys.load(Ordering::Relaxed) <= most {
+                if !self.is_above(most) {
                     return;
                 }
                 let gone = lock(part).swap_remove_index(0);
@@ -407,7 +519,7 @@ impl Caches {
 /// Tells the readers of a key that it has changed.
 fn tell(key: &[u8], readers: Readers, current: u64, pushes: &mut Vec<Arc<Push>>) {
     let mut told = Told::new(current);
-    for tracker in readers.iter().filter_map(Weak::upgrade) {
+    for tracker in readers.iter() {
         let hears = {
             let options = tracker.options();
             // A client that has changed to BCAST hears of this key by its prefixes.
@@ -471,6 +583,8 @@ mod tests {
         prefixes: BTreeSet::new(),
     };
 
+    const ANY: TableLimit = TableLimit { keys: usize::MAX, bytes: usize::MAX };
+
     fn tracker(audience: &Arc<Audience>, id: u64, options: Options) -> Arc<Tracker> {
         let tracker = Tracker::new(audience, id, Seat { core: 0, conn: id });
         tracker.set(options);
@@ -497,7 +611,7 @@ mod tests {
         let (one, two) = (tracker(&audience, 1, ON), tracker(&audience, 2, Options { no_loop: true, ..ON }));
         let mut pushes = Vec::new();
         for reader in [&one, &two, &one] {
-            audience.caches.remember(b"k", reader, 0, &mut pushes);
+            audience.caches.remember(b"k", reader, ANY, &mut pushes);
         }
         assert_eq!((audience.caches.counts(), audience.attention()), ([1, 2, 0], TRACKED));
         audience.caches.invalidate(&changed(&["k", "other"], 2), 2, &mut pushes);
@@ -514,7 +628,7 @@ mod tests {
             || [&b"k"[..], b"user:1"].map(|key| audience.caches.may_concern(key, &mut prefixes));
         let reader = tracker(&audience, 1, ON);
         assert_eq!(concerned(), [false, false]);
-        audience.caches.remember(b"k", &reader, 0, &mut Vec::new());
+        audience.caches.remember(b"k", &reader, ANY, &mut Vec::new());
         assert_eq!(concerned(), [true, false]);
         let of_users = Options { broadcast: true, prefixes: [b"user:".to_vec()].into(), ..ON };
         let listener = tracker(&audience, 2, of_users);
@@ -530,15 +644,56 @@ mod tests {
         let reader = tracker(&audience, 1, ON);
         let mut pushes = Vec::new();
         for number in 0..1000 {
-            audience.caches.remember(format!("k{number}").as_bytes(), &reader, 100, &mut pushes);
+            audience.caches.remember(
+                format!("k{number}").as_bytes(),
+                &reader,
+                TableLimit::new(100, 0),
+                &mut pushes,
+            );
         }
         let [keys, ..] = audience.caches.counts();
         assert!(keys <= 100 && keys + pushes.len() == 1000, "{keys} and {}", pushes.len());
-        audience.caches.trim(10, &mut pushes);
+        audience.caches.trim(TableLimit::new(10, 0), &mut pushes);
         assert_eq!(audience.caches.counts()[0], 10);
         audience.caches.flush(0, &mut pushes);
         assert_eq!(audience.caches.counts()[0], 0);
         assert_eq!(told(pushes).last().expect("the flush"), &(vec![1], "all".to_string()));
+    }
+
+    #[test]
+    fn clients_that_have_left_are_forgotten() {
+        let audience = Arc::new(Audience::default());
+        let (caches, stays, mut pushes) = (&audience.caches, tracker(&audience, 1, ON), Vec::new());
+        caches.remember(b"k", &stays, ANY, &mut pushes);
+        let alone = caches.memory();
+        for id in 2..1000 {
+            let leaves = tracker(&audience, id, ON);
+            caches.remember(b"k", &leaves, ANY, &mut pushes);
+            caches.remember(&id.to_le_bytes(), &leaves, ANY, &mut pushes);
+        }
+        assert!(caches.counts()[1] < 1010, "a key that is read forgets them at once");
+        caches.sweep();
+        assert_eq!((caches.counts(), caches.memory()), ([1, 1, 0], alone));
+        caches.invalidate(&changed(&["k"], 0), 0, &mut pushes);
+        assert_eq!((told(pushes), caches.memory()), (vec![(vec![1], "k".to_string())], 0));
+    }
+
+    #[test]
+    fn the_table_takes_a_part_of_maxmemory() {
+        let audience = Arc::new(Audience::default());
+        let (reader, most, mut pushes) =
+            (tracker(&audience, 1, ON), TableLimit::new(0, 16 << 20), Vec::new());
+        for number in 0..3000 {
+            audience.caches.remember(
+                format!("{number:0$}", 1 + number).as_bytes(),
+                &reader,
+                most,
+                &mut pushes,
+            );
+            assert!(audience.caches.memory() <= (2 << 20) + (32 << 10), "{number}");
+        }
+        assert!(audience.caches.memory() > 1 << 20);
+        assert_eq!(audience.caches.counts()[0] + pushes.len(), 3000);
     }
 
     #[test]

@@ -4,9 +4,13 @@
 
 use crate::spec::flags::Flags;
 use crate::state::Session;
+use datatypes::footprint::allocated;
 use keyspace::{Key, Keyspace, Mark};
 use resp::{Args, OwnedBatch};
 use slot::Slot;
+
+/// The bytes that a watched key takes beside the two copies of its name, about.
+const WATCHED_BYTES: usize = 192;
 
 /// What the commands of a transaction need.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -150,9 +154,21 @@ pub struct Watched {
     pub(crate) mark: Mark,
     /// The keys, each once.
     pub keys: Vec<WatchedKey>,
+    bytes: usize,
 }
 
 impl Watched {
+    /// Adds a key, for which the keyspace has got a watcher.
+    pub(crate) fn push(&mut self, key: WatchedKey) {
+        self.bytes += WATCHED_BYTES + 2 * allocated(key.key.len());
+        self.keys.push(key);
+    }
+
+    /// Returns about how many bytes the keys take, here and in the keyspace.
+    pub fn memory(&self) -> usize {
+        self.bytes
+    }
+
     /// Whether one of the keys has changed. Their slots must be here: a change that another core makes is not seen before
     /// its slot is back.
     pub fn have_changed(&self, keyspace: &Keyspace, now_ms: u64) -> bool {

@@ -184,6 +184,7 @@ impl Core {
             self.engine.facts().node.stalls.note_expiry(self.id);
         }
         self.trim_caches();
+        self.engine.keyspace.tidy_watchers();
         self.engine.keyspace.look_for_big();
         self.upkeep.was_idle = self.defragment(DEFRAGMENT_STEPS) && !self.engine.keyspace.looks_for_big();
     }

@@ -15,7 +15,12 @@ impl Core {
     pub fn used_memory(&self) -> i64 {
         let facts = self.engine.facts();
         let of_search = facts.indexes.memory();
-        self.engine.keyspace.used_memory() + of_search as i64 + self.clients.lasting + startup_memory(self.id)
+        let of_listeners = if self.id == 0 { facts.node.audience.memory() as i64 } else { 0 };
+        self.engine.keyspace.used_memory()
+            + of_search as i64
+            + of_listeners
+            + self.clients.lasting
+            + startup_memory(self.id)
     }
 
     /// Returns this core's part in the node's sum of [`Core::used_memory`]. Keys that move between cores do not change the parts.
