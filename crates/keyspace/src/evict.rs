@@ -166,6 +166,7 @@ impl Keyspace {
         mut f: impl FnMut(u16, &[u8]) -> B,
     ) -> Evicted {
         let mut evicted = Evicted::default();
+        self.tell_growth();
         let used = self.used_memory();
         let has_all = self.slices().count_ones() == u32::from(self.setup().cores);
         let spare = if has_all { SPARE } else { (used / SPARE_PART).clamp(0, SPARE) };
@@ -198,6 +199,7 @@ impl Keyspace {
             }
         }
         self.eviction_sample = sample;
+        self.note_room_made();
         evicted
     }
 }

@@ -3,13 +3,16 @@
 //! ```text
 //!     a hit --> the key's class and tick (uses.rs), and a count of this core --each round--> the node's model (model.rs)
 //!     eviction --> a sample, judged by the core's copy of the model's costs --> traces of the victims (traces.rs)
+//!     a large key --> spared while it is in use, and judged by its own hits (large.rs)
 //!     a sample of all keys --> the misses with other amounts of memory (curve.rs)
 //! ```
 //!
-//! 1. Time is counted in work: a tick passes when the node has inserted 1/256 as many keys as may be evicted.
+//! 1. Time is counted in work: a tick passes when the node has inserted 1/256 as many keys as may be evicted, or when a full
+//!    node has grown by 1/256 of its bytes, whichever comes first.
 //! 2. The cores share the time and the model, so their merits can be compared. A read touches nothing that is shared.
 
 mod curve;
+mod large;
 mod model;
 #[cfg(test)]
 mod tests;
@@ -24,6 +27,7 @@ use crate::place::Place;
 use crate::record::Record;
 use crate::value::AccessClock;
 use curve::{Curve, Facts};
+use large::{Growth, Large};
 use model::{Costs, Model, Round};
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -37,11 +41,6 @@ const FRACTION: u32 = 32;
 /// There are so many traces for each key, but they take at most one of so many parts of the keys' memory.
 const TRACES_A_KEY: usize = 2;
 const TRACES_PART: usize = 64;
-/// The latest value with at least so many bytes is spared for a moment, if it takes at most one of so many parts of the node's room.
-/// Otherwise it would be the best victim for the room that it needs itself.
-const SPARED_BYTES: usize = 16 << 10;
-const SPARED_PART: usize = 8;
-
 /// What the cores of a node share.
 #[derive(Default)]
 pub(crate) struct Shared {
@@ -67,9 +66,8 @@ pub(crate) struct Adaptive {
     /// The id and the class of each victim that has no trace yet.
     victims: Vec<(u64, u32)>,
     has_evicted: bool,
-    /// The address of the record that is spared, which may be gone, and the most bytes of one.
-    spared: u64,
-    most_spared: usize,
+    large: Large,
+    growth: Growth,
     curve: Curve,
 }
 
@@ -120,8 +118,8 @@ impl Adaptive {
             traces: Traces::default(),
             victims: Vec::new(),
             has_evicted: false,
-            spared: 0,
-            most_spared: 0,
+            large: Large::default(),
+            growth: Growth::default(),
             curve: Curve::new(only_volatile),
         }
     }
@@ -131,10 +129,8 @@ impl Adaptive {
     pub fn judge(&mut self, record: Record) -> u64 {
         let (uses, tick) = (Uses::of(record.clock()), self.tick);
         self.round.note_sampled(uses, tick);
-        match record.to_bits() == self.spared && uses.is_fresh(tick) {
-            true => 0,
-            false => self.costs.merit(uses, tick, bytes_of(record)),
-        }
+        let bytes = bytes_of(record);
+        self.large.merit(self.costs.merit(uses, tick, bytes), record, bytes, tick)
     }
 
     #[inline]
@@ -246,6 +242,8 @@ impl Keyspace {
             costs,
             traces,
             has_evicted,
+            large,
+            growth,
             ..
         } = &mut **adaptive;
         let here: usize =
@@ -253,6 +251,8 @@ impl Keyspace {
         let more = here as i64 - std::mem::replace(keys, here) as i64;
         let all = (shared.keys.fetch_add(more, Relaxed) + more).max(TICKS.into()) as u64;
         let passed = (std::mem::take(inserted) << FRACTION) / all * u64::from(TICKS);
+        large.set_keys(here, used);
+        growth.note_passed(passed);
         *tick = (shared.time.fetch_add(passed, Relaxed).wrapping_add(passed) >> FRACTION) as u16;
         *tells_after = (all / u64::from(TICKS) / cores).clamp(8, 1 << 16);
         if round.is_over(*tick) {
@@ -267,6 +267,22 @@ impl Keyspace {
         }
     }
 
+    /// Moves the node's time on by what the keys have grown since the last eviction. To be called before an eviction.
+    pub(crate) fn tell_growth(&mut self) {
+        let (used, cores) = (self.memory.used(), self.equal_cores());
+        let Some(Adaptive { shared, growth, .. }) = self.adaptive.as_deref_mut() else { return };
+        if let passed @ 1.. = growth.poll_passed(used, cores) {
+            shared.time.fetch_add(passed, Relaxed);
+            self.follow_time();
+        }
+    }
+
+    /// Notes that an eviction has ended.
+    pub(crate) fn note_room_made(&mut self) {
+        let used = self.memory.used();
+        self.adaptive.iter_mut().for_each(|adaptive| adaptive.growth.set_used(used));
+    }
+
     /// Counts a use of a key.
     #[inline]
     pub(crate) fn note_use(&mut self, record: Record) {
@@ -275,6 +291,7 @@ impl Keyspace {
         if !adaptive.only_volatile || record.expiry().is_some() {
             adaptive.round.note_hit(uses, tick);
         }
+        large::note_hit(record, uses.age(tick));
         record.set_clock(uses.used(tick, || self.random_number()).clock());
     }
 
@@ -304,12 +321,7 @@ impl Keyspace {
     /// Notes that a key has this record now, or that a client has deleted it.
     #[inline]
     pub(crate) fn note_stored(&mut self, db: u16, place: Place, record: Option<Record>) {
-        let Some(Adaptive { curve, spared, most_spared, .. }) = self.adaptive.as_deref_mut() else { return };
-        if let Some(record) =
-            record.filter(|&record| (SPARED_BYTES..=*most_spared).contains(&bytes_of(record)))
-        {
-            *spared = record.to_bits();
-        }
+        let Some(Adaptive { curve, .. }) = self.adaptive.as_deref_mut() else { return };
         match (id_of(db, place), record) {
             (id, _) if !curve.has(id) => {}
             (id, Some(record)) => curve.note_stored(id, facts_of(record)),
@@ -327,7 +339,7 @@ impl Keyspace {
         let (used, cores) = (self.memory.used(), usize::from(self.equal_cores()));
         let Some(adaptive) = &mut self.adaptive else { return };
         adaptive.curve.set_room(for_keys as f64, in_all as f64);
-        adaptive.most_spared = (for_keys.max(0) as usize / SPARED_PART).saturating_mul(cores);
+        adaptive.large.set_room((for_keys.max(0) as usize).saturating_mul(cores));
         // No round ends while writes are refused.
         adaptive.traces.shrink(most_traces(used.min(for_keys)));
     }

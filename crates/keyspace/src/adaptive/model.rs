@@ -44,6 +44,9 @@ fn start_of(range: usize) -> f32 {
     (if range < 4 { range } else { (2 + range % 2) << (range / 2 - 1) }) as f32
 }
 
+/// Costs are counted in so many parts of a tick.
+pub(super) const PARTS: f32 = 64.0;
+
 /// For how many 64ths of a tick a key has to stay for one hit, on average.
 #[derive(Clone)]
 pub(super) struct Costs(Cells<u32>);
@@ -147,7 +150,7 @@ impl Model {
                     best = (hits, ticks);
                 }
             }
-            *cost = (64.0 * best.1 / best.0) as u32;
+            *cost = (PARTS * best.1 / best.0) as u32;
         }
     }
 }

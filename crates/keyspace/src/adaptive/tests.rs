@@ -202,3 +202,50 @@ fn a_large_value_is_not_evicted_to_make_room_for_itself() {
         assert!(number % 500 != 499 || cache.counter(number).is_some(), "{number}");
     }
 }
+
+/// Keys from this number on have large values.
+const LARGE: u64 = 1 << 30;
+
+/// Returns a full cache of small keys, in which the large ones have so many bytes.
+fn with_large_keys<const BYTES: usize>() -> Cache {
+    let mut cache = Cache::new(ADAPTIVE, LIMIT / 2);
+    cache.size_of = |number| if number >= LARGE { BYTES } else { VALUE / 5 };
+    (0..20_000).for_each(|at| _ = cache.misses(zipf(0.7, at)));
+    cache
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "it takes its many keys, and nothing unsafe")]
+fn a_large_key_stays_while_it_is_busy_and_through_a_pause() {
+    let mut cache = with_large_keys::<{ LIMIT as usize / 10 }>();
+    cache.set(LARGE);
+    for at in 20_000..40_000 {
+        assert!(!cache.misses(LARGE), "{at}");
+        cache.misses(zipf(0.7, at));
+    }
+    cache.set(LARGE);
+    (100_000..100_000 + KEYS).for_each(|number| cache.set(number));
+    assert!(cache.counter(LARGE).is_some());
+    (200_000..200_000 + 20 * KEYS).for_each(|number| cache.set(number));
+    assert!(cache.counter(LARGE).is_none(), "a key that nobody uses goes in the end");
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "it takes its many keys, and nothing unsafe")]
+fn fresh_large_values_stay_until_they_are_read() {
+    for (mut cache, later) in [(with_large_keys::<30_000>(), 4), (with_large_keys::<3_000>(), 20)] {
+        for number in 0..300 {
+            cache.set(LARGE + number);
+            (0..20).for_each(|at| _ = cache.misses(zipf(0.7, number * 20 + at)));
+            assert!(number < later || !cache.misses(LARGE + number - later), "{number}");
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "it takes its many keys, and nothing unsafe")]
+fn large_values_that_nobody_reads_leave_the_keys_in_use() {
+    let mut cache = with_large_keys::<30_000>();
+    (0..300).for_each(|number| cache.set(LARGE + number));
+    assert!((1..=50).filter(|&number| cache.counter(number).is_some()).count() >= 48);
+}

@@ -54,12 +54,6 @@ impl Uses {
         (LFU_CREDIT + if self.class == FOREIGN { 0 } else { self.class }) as u8
     }
 
-    /// Returns whether the key was used a moment ago.
-    #[inline]
-    pub fn is_fresh(self, now: u16) -> bool {
-        self.age(now) < BURST_TICKS
-    }
-
     /// Returns how many ticks ago the key was used. After 65,280 of them, it seems to have been used just now.
     #[inline]
     pub fn age(self, now: u16) -> u16 {
