@@ -68,6 +68,10 @@ impl Cursors {
         if is_new && (all.len() >= MOST || self.bytes.load(Relaxed) + bytes > MOST_BYTES) {
             return Err(CommandError::too_many_cursors());
         }
+        // Cursors may rest for minutes. Unless there is only one, they leave half of the room to running queries and to new keys.
+        if is_new && !all.is_empty() && (self.bytes.load(Relaxed) + bytes) as i64 > passing.allowance() / 2 {
+            return Err(search::Error::no_room().into());
+        }
         self.bytes.fetch_add(bytes, Relaxed);
         let replaced = all.insert(id, Kept { until_ms: now_ms + cursor.idle_ms, cursor, bytes });
         self.bytes.fetch_sub(replaced.map_or(0, |kept| kept.bytes), Relaxed);

@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 /// A query of up to so many bytes may use the overdraft.
 const MODEST: usize = 1 << 20;
+/// Queries leave one of so many parts of the allowance. The free memory is known only roughly, and using all of it would evict keys.
+const MARGIN: i64 = 16;
 
 /// Some bytes of a query. They are released when this is dropped.
 #[derive(Debug, Default)]
@@ -34,6 +36,10 @@ impl Held {
     pub(crate) fn keep(&mut self, passing: &Arc<Passing>, bytes: usize) -> Result<(), CommandError> {
         self.overdraft.hold(passing, Use::Replies, 0);
         let share = self.share.get_or_insert_with(|| passing.claim());
+        let (more, most) = (bytes as i64 - share.bytes() as i64, passing.allowance());
+        if more > 0 && passing.held(Use::Query) + more > most - most / MARGIN {
+            return Err(search::Error::no_room().into());
+        }
         share.resize(bytes).map_err(|_| search::Error::no_room().into())
     }
 }
@@ -47,10 +53,11 @@ mod tests {
         let passing = Arc::new(Passing::default());
         passing.set_limit(160 << 20, 160 << 20);
         let (mut cursors, mut query) = (Held::default(), Held::default());
-        assert!(cursors.keep(&passing, passing.allowance() as usize).is_ok());
+        let most = passing.allowance() - passing.allowance() / MARGIN;
+        assert!(cursors.keep(&passing, most as usize).is_ok());
         assert!(query.fit(&passing, MODEST / 2).is_ok());
-        assert_eq!(passing.total(), passing.allowance() + MODEST as i64 * 3 / 4);
-        assert_eq!(passing.counted(), passing.allowance(), "no key is evicted for it");
+        assert_eq!(passing.total(), most + MODEST as i64 * 3 / 4);
+        assert_eq!(passing.counted(), most, "no key is evicted for it");
         assert!(query.fit(&passing, MODEST).is_err() && query.keep(&passing, 1).is_err());
         drop((cursors, query));
         assert_eq!(passing.total(), 0);
