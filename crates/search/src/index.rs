@@ -97,11 +97,6 @@ impl Column {
     }
 }
 
-/// Returns what the allocator takes for so many bytes. Its sizes rise in steps of 16, and then four times in each doubling.
-fn block(bytes: usize) -> usize {
-    bytes.next_multiple_of(if bytes <= 128 { 16 } else { (1 << ((bytes - 1).ilog2() - 2)).min(4096) })
-}
-
 /// Returns the work of one distance.
 pub(crate) fn distance_cost(store: &Store) -> usize {
     1 + store.space().blob_len() / 512

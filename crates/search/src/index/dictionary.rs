@@ -3,11 +3,11 @@
 //! 1. A term keeps its number as long as a document has it, and is removed with its last document.
 //! 2. A word is a term of its own in each language, since it has another stem there.
 
-use super::block;
 use super::ordered::{abbreviation, Entry, Ordered, Place};
 use super::postings::Postings;
 use super::slab::Slab;
 use crate::text::Language;
+use datatypes::footprint::allocated;
 
 #[derive(Default)]
 pub struct Term {
@@ -99,7 +99,7 @@ impl Dictionary {
         let stem = language.map_or(0, |language| language.indexed_stem(text));
         let term = Term { text: text.into(), documents: Postings::Empty, stem, fields: field_bit, language };
         let number = self.terms.insert(term);
-        self.term_bytes += block(text.len());
+        self.term_bytes += allocated(text.len());
         self.by_text.insert(place, Entry { rank, number });
         if language.is_some() {
             let entry = Entry { rank: stem, number };
@@ -125,7 +125,7 @@ impl Dictionary {
         let term = &self.terms[number];
         self.by_text.remove(self.seek(&term.text, term.language));
         let term = self.terms.remove(number);
-        self.term_bytes -= block(term.text.len());
+        self.term_bytes -= allocated(term.text.len());
         if term.language.is_some() {
             self.by_stem.remove(self.by_stem.place_of(Entry { rank: term.stem, number }));
         }

@@ -3,7 +3,7 @@
 //! An entry has 64 bits to sort by, and the number of a document or a term. For a key or a term these bits are its first eight bytes,
 //! and the caller breaks ties by the whole text, which lies elsewhere. A `BTreeSet` could neither do that nor tell its memory.
 
-use super::block;
+use datatypes::footprint::allocated;
 
 /// The most entries of a chunk.
 const CHUNK: usize = 256;
@@ -54,7 +54,7 @@ fn count_below(entries: &[Entry], rank: u64) -> usize {
 }
 
 fn bytes_of(chunk: &Vec<Entry>) -> usize {
-    block(chunk.capacity() * size_of::<Entry>())
+    allocated(chunk.capacity() * size_of::<Entry>())
 }
 
 impl Ordered {

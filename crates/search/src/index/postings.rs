@@ -1,6 +1,6 @@
 //! A set of document numbers. Most terms are rare, and a bitmap of few numbers would be mostly headers.
 
-use super::block;
+use datatypes::footprint::allocated;
 use roaring::RoaringBitmap;
 
 /// The most numbers in a plain list.
@@ -58,7 +58,7 @@ impl Postings {
     pub fn memory(&self) -> usize {
         match self {
             Postings::Empty | Postings::One(_) => 0,
-            Postings::Few(numbers) => block(numbers.capacity() * 4),
+            Postings::Few(numbers) => allocated(numbers.capacity() * 4),
             Postings::Many(many) => many.bytes,
         }
     }

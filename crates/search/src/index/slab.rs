@@ -1,6 +1,6 @@
 //! Things by number, in small pages. A new thing gets the lowest free number, so numbers stay dense and never run out.
 
-use super::block;
+use datatypes::footprint::allocated;
 use std::collections::BTreeSet;
 
 /// The numbers of a page.
@@ -50,11 +50,11 @@ impl<T: Default> Slab<T> {
         let page = &mut self.pages[first];
         let at = page.used.trailing_ones() as usize;
         if at == page.items.len() {
-            self.page_bytes -= block(page.items.capacity() * size_of::<T>());
+            self.page_bytes -= allocated(page.items.capacity() * size_of::<T>());
             // Only the first page grows by doubling, so that a small index is small.
             page.items.reserve(if first == 0 { 1 } else { PAGE - at });
             page.items.push(item);
-            self.page_bytes += block(page.items.capacity() * size_of::<T>());
+            self.page_bytes += allocated(page.items.capacity() * size_of::<T>());
         } else {
             page.items[at] = item;
         }
@@ -75,7 +75,7 @@ impl<T: Default> Slab<T> {
         page.used &= !(1 << at);
         let item = std::mem::take(&mut page.items[at]);
         if page.used == 0 {
-            self.page_bytes -= block(std::mem::take(&mut page.items).capacity() * size_of::<T>());
+            self.page_bytes -= allocated(std::mem::take(&mut page.items).capacity() * size_of::<T>());
         }
         self.len -= 1;
         item

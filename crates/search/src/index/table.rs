@@ -4,11 +4,11 @@
 //! 2. Every change takes the next version. By it a query that has paused finds the documents that have changed since.
 //! 3. A document is hidden if its slot was removed after its last change, or if it is discarded.
 
-use super::block;
 use super::ordered::{abbreviation, Entry, Ordered, Place};
 use super::postings::Postings;
 use super::record::Record;
 use super::slab::{Slab, PAGE};
+use datatypes::footprint::allocated;
 use slot::{Slot, SlotSet};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -204,7 +204,7 @@ impl Table {
     /// Gives a document that is not hidden another record, which has so many more words.
     pub fn replace(&mut self, number: u32, record: Record<'_>, more_words: i64) {
         let old = std::mem::replace(&mut self.documents[number].record, record.0.into());
-        self.record_bytes = self.record_bytes + block(record.0.len()) - block(old.len());
+        self.record_bytes = self.record_bytes + allocated(record.0.len()) - allocated(old.len());
         if more_words != 0 {
             self.count(number, 0, more_words);
         }
@@ -260,7 +260,7 @@ impl Table {
         self.set_due(number, None);
         self.all.set(number, false);
         self.by_key.remove(self.place_of(self.documents[number].record().key()));
-        self.record_bytes -= block(self.documents.remove(number).record.len());
+        self.record_bytes -= allocated(self.documents.remove(number).record.len());
         self.version += 1;
     }
 
