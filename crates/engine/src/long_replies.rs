@@ -161,12 +161,13 @@ impl Engine {
         })
     }
 
-    /// Rule 3: looks at the replies of a transaction, which had so many bytes `before` its last command. Returns whether they are
-    /// to be dropped, because the client is closed.
+    /// Rule 3: looks at the replies of a transaction, which had so many bytes `before` its last command. Its commands take `queued`
+    /// bytes. Returns whether the replies are to be dropped, because the client is closed.
     #[inline]
-    pub fn has_overrun(&self, session: &mut Session, reply: &Reply, before: usize) -> bool {
+    pub fn has_overrun(&self, session: &mut Session, reply: &Reply, before: usize, queued: usize) -> bool {
         if self.reply_room.is_bounded && reply.copied() > before + SMALL && session.stream.is_none() {
-            let is_full = before >= self.reply_room.most && self.reply_room.whole.is_none();
+            let room = self.reply_room.most - queued.min(self.reply_room.most / 4 * 3);
+            let is_full = before >= room && self.reply_room.whole.is_none();
             if is_full || self.hard_limit(session).is_some_and(|limit| reply.copied() >= limit) {
                 (session.has_overrun, session.close) = (true, true);
             }

@@ -125,7 +125,7 @@ impl Engine {
             let (mark, before) = (reply.mark(), reply.copied());
             let has_run = (!is_trial || self.keep_for_trial(session, queued.1, args))
                 && self.dispatch(session, reply, args, &found, how, core).is_answered();
-            if self.has_overrun(session, reply, before) {
+            if self.has_overrun(session, reply, before, transaction.memory()) {
                 reply.truncate(mark);
             }
             has_run

@@ -201,6 +201,14 @@ impl Reply {
         self.bulk_shared_range(value, 0..value.len());
     }
 
+    /// Writes a string that was made for this reply. A large one is sent by reference, unless the reply may be cut.
+    pub fn bulk_owned(&mut self, value: Vec<u8>) {
+        match self.most {
+            usize::MAX => self.bulk_shared(&Arc::new(value)),
+            _ => self.bulk(&value),
+        }
+    }
+
     /// Writes a part of a string. A large part is sent by reference.
     pub fn bulk_shared_range(&mut self, value: &Arc<Vec<u8>>, range: Range<usize>) {
         if range.len() < SPLICE_FROM {

@@ -64,7 +64,8 @@ impl Transaction {
             return;
         }
         self.commands.push(args);
-        self.bytes += args.iter().map(|arg| arg.len() + ARGUMENT).sum::<usize>();
+        let bytes = args.iter().map(|arg| arg.len() + ARGUMENT).sum::<usize>();
+        (self.bytes, self.longest) = (self.bytes + bytes, self.longest.max(bytes));
         self.any = self.any.or(row.flags);
         self.lacking = self.lacking.or(Flags::ALL.without(row.flags));
         self.reaches |= row.reach.is_some();

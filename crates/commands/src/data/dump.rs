@@ -24,7 +24,6 @@ use crate::spec::key_flags::{ACCESS, OW, RO, UPDATE};
 use keyspace::OwnedRecord;
 use rdb::file::Usage;
 use resp::{parse_integer, Args, Reply};
-use std::sync::Arc;
 
 type Outcome<T = ()> = Result<T, CommandError>;
 
@@ -65,7 +64,7 @@ fn dump(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let entry = cx.keys.peek(&key).expect("it was just found");
     let mut payload = Vec::new();
     rdb::dump(value::to_write(entry.value()), &mut payload);
-    reply.bulk_shared(&Arc::new(payload));
+    reply.bulk_owned(payload);
     Ok(())
 }
 

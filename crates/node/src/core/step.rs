@@ -239,10 +239,9 @@ impl Core {
     fn queue(&mut self, session: &mut Session, reply: &mut Reply, args: Args<'_>, found: &Found) {
         let (_, row) = found.row.expect("a planned command has a row");
         let transaction = session.transaction.as_mut().expect("it is in one");
-        // What a transaction stores may take all of `maxmemory`.
-        let room =
-            self.engine.settings().maxmemory as usize + self.engine.facts().node.passing.most() as usize;
-        if transaction.memory() > self.engine.settings().limits.max_query.min(MOST_QUEUED).min(room) {
+        let has_no_room =
+            transaction.memory_beside_longest() as i64 > self.engine.facts().node.passing.most();
+        if has_no_room || transaction.memory() > self.engine.settings().limits.max_query.min(MOST_QUEUED) {
             **transaction = Transaction::default();
             return self.engine.refuse(session, reply, found.row, &CommandError::transaction_too_long());
         }

@@ -55,7 +55,7 @@ pub(super) fn get(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if layout != Layout::default() {
         text = layout.apply(&text, budget)?;
     }
-    reply.bulk_shared(&text.into());
+    reply.bulk_owned(text);
     Ok(())
 }
 

@@ -23,7 +23,7 @@ pub(super) fn scandump<T: Chunked>(
     reply.array(2);
     reply.integer(next.as_ref().map_or(0, |&(iterator, _)| iterator as i64));
     match next {
-        Some((_, chunk)) => reply.bulk_shared(&chunk.into()),
+        Some((_, chunk)) => reply.bulk_owned(chunk),
         None => end(reply),
     }
     Ok(())

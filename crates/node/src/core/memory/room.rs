@@ -249,7 +249,10 @@ impl Core {
             return;
         }
         let before = std::mem::replace(&mut batch.room.counted, batch.reply.copied());
-        if batch.transaction.is_some() && self.engine.has_overrun(&mut batch.session, &batch.reply, before) {
+        if batch.transaction.is_some()
+            && batch.reply.copied() > SMALL
+            && self.engine.has_overrun(&mut batch.session, &batch.reply, before, batch.commands.memory())
+        {
             batch.reply.truncate(Mark::default());
         }
         if batch.reply.copied() > SMALL {
