@@ -10,14 +10,16 @@
 //! 1. A transaction that only reads is tried, measured and repeated as a whole.
 //! 2. A read that cannot wait, as behind a write in a transaction, has all the room of the node, whatever other clients take. If
 //!    that is too much together, the gate `overdrawn` holds the next such commands back before they begin.
-//! 3. The reply of a write is never cut. If a transaction goes on making long replies when they fill all room, its client is closed.
+//! 3. The reply of a write is never cut. If a transaction goes on repeating long replies when they fill all room, its client is closed.
 //! 4. A read that takes steps reserves as much as its value takes before it begins.
+//! 5. A transaction may show each of its keys once, and all that it removes, however long that is. Only what it repeats is bounded.
 //!
 //! Not here: waiting and reserving (`node`).
 
 use crate::{Engine, Found, How, Outcome};
 use commands::passing::SMALL;
-use commands::{CommandError, Later, Run, Session};
+use commands::table::Categories;
+use commands::{CommandError, Later, LongReplies, Run, Session, Table};
 use resp::{Args, Mark, Reply};
 
 /// A reply that shows each of its values once is at most so many times as long as they are in memory.
@@ -42,9 +44,8 @@ struct WholeTry {
     /// The length of the buffer at its beginning, and the length up to which the buffer may grow.
     from: usize,
     until: usize,
-    /// The bytes of the replies that were cut, and of the longest one that shows each value once.
+    /// The bytes of the replies that were cut.
     missing: usize,
-    longest: usize,
 }
 
 impl ReplyRoom {
@@ -120,13 +121,13 @@ impl Engine {
                 }
                 _ => return outcome,
             };
-            let of_values = self.memory_of_keys(session, args, found).saturating_mul(EXPANSION);
+            let of_values = self.longest_without_repeats(session, args, found);
             if let Some(whole) = &mut self.reply_room.whole {
-                (whole.missing, whole.longest) =
-                    (whole.missing + bytes, whole.longest.max(bytes.min(of_values)));
+                whole.missing += bytes;
+                self.credit(session, args, bytes.min(of_values));
                 return Outcome::Answered;
             }
-            match self.judge(session, reply, how, bytes, of_values) {
+            match self.judge(session, reply, how, (bytes, of_values), Some(args)) {
                 Verdict::Waits => return outcome,
                 Verdict::RunsAgain => room = usize::MAX,
                 Verdict::IsRefused => {
@@ -140,8 +141,7 @@ impl Engine {
     /// Rule 1: lets the reads of a transaction share one try.
     pub(crate) fn begin_whole_reply(&mut self, session: &mut Session, reply: &mut Reply, how: How) {
         let (from, room) = (reply.copied(), self.room_for(session, reply, how));
-        self.reply_room.whole =
-            Some(WholeTry { from, until: from.saturating_add(room), missing: 0, longest: 0 });
+        self.reply_room.whole = Some(WholeTry { from, until: from.saturating_add(room), missing: 0 });
     }
 
     /// Ends that try. If a reply was cut, this removes all since `mark`. It returns then for how many bytes the transaction has to
@@ -155,19 +155,26 @@ impl Engine {
         let whole = self.reply_room.whole.take().filter(|whole| whole.missing > 0)?;
         let bytes = reply.copied() - whole.from + whole.missing;
         reply.discard_from(mark);
-        Some(match self.judge(session, reply, how, bytes, self.reply_room.most + whole.longest) {
+        Some(match self.judge(session, reply, how, (bytes, self.most_for(session)), None) {
             Verdict::Waits => Ok(bytes),
             Verdict::RunsAgain | Verdict::IsRefused => Err(CommandError::reply_too_long()),
         })
     }
 
-    /// Rule 3: looks at the replies of a transaction, which had so many bytes `before` its last command. Its commands take `queued`
-    /// bytes. Returns whether the replies are to be dropped, because the client is closed.
+    /// Rule 3: looks at the replies of a transaction, which had so many bytes `before` the command with these `args`. Its commands
+    /// take `queued` bytes. Returns whether the replies are to be dropped, because the client is closed.
     #[inline]
-    pub fn has_overrun(&self, session: &mut Session, reply: &Reply, before: usize, queued: usize) -> bool {
+    pub fn has_overrun(
+        &self,
+        session: &mut Session,
+        (reply, before): (&Reply, usize),
+        args: Args<'_>,
+        queued: usize,
+    ) -> bool {
         if self.reply_room.is_bounded && reply.copied() > before + SMALL && session.stream.is_none() {
-            let room = self.reply_room.most - queued.min(self.reply_room.most / 4 * 3);
-            let is_full = before >= room && self.reply_room.whole.is_none();
+            let room = self.most_for(session) - queued.min(self.reply_room.most / 4 * 3);
+            let is_new = self.credit(session, args, reply.copied() - before);
+            let is_full = !is_new && before >= room && self.reply_room.whole.is_none();
             if is_full || self.hard_limit(session).is_some_and(|limit| reply.copied() >= limit) {
                 (session.has_overrun, session.close) = (true, true);
             }
@@ -175,10 +182,36 @@ impl Engine {
         session.has_overrun
     }
 
+    /// Rule 5: notes a long reply of so many bytes in a transaction. Returns whether it is the first that shows one of its keys.
+    #[cold]
+    fn credit(&self, session: &mut Session, args: Args<'_>, bytes: usize) -> bool {
+        let memory = self.keyspace.own_memory();
+        let keys = self.hashes_of_keys(session, args);
+        let shown = session.long_replies.get_or_insert_with(|| Box::new(LongReplies::at(memory)));
+        shown.add(keys, bytes)
+    }
+
+    fn hashes_of_keys(&self, session: &Session, args: Args<'_>) -> Vec<u64> {
+        let mut hashes = Vec::new();
+        if let Some((_, row)) = Table::standard().find(args) {
+            let _ = row.for_each_key(args, |at| {
+                hashes.push(self.keyspace.locate(args.get(at)).hash ^ u64::from(session.db))
+            });
+        }
+        hashes
+    }
+
+    /// Rule 5: returns how long the replies of the transaction that runs may get with what it has shown once.
+    #[inline]
+    fn most_for(&self, session: &Session) -> usize {
+        let shown = session.long_replies.as_ref();
+        self.reply_room.most.saturating_add(shown.map_or(0, |shown| shown.credit(self.keyspace.own_memory())))
+    }
+
     /// Returns by how many bytes a command may make its reply grow in this try.
     #[inline]
     fn room_for(&self, session: &mut Session, reply: &mut Reply, how: How) -> usize {
-        let ReplyRoom { first_try, most, whole, .. } = self.reply_room;
+        let ReplyRoom { first_try, whole, .. } = self.reply_room;
         let room = match whole {
             Some(WholeTry { until, missing: 0, .. }) => return until.saturating_sub(reply.copied()),
             Some(_) => return 0,
@@ -190,7 +223,7 @@ impl Engine {
                 first_try.max(std::mem::take(&mut session.reply_room))
             }
             None if how.may_wait_for_room => first_try,
-            None => most.saturating_sub(reply.copied()).max(SMALL),
+            None => self.most_for(session).saturating_sub(reply.copied()).max(SMALL),
         };
         match self.hard_limit(session) {
             Some(limit) if !is_of_share(session) => room.min(limit.saturating_sub(reply.copied())),
@@ -208,7 +241,14 @@ impl Engine {
 
     /// Decides about a reply of so many `bytes`, which would come behind `reply`. Beyond all room, it may have `at_most` bytes.
     #[cold]
-    fn judge(&self, session: &mut Session, reply: &Reply, how: How, bytes: usize, at_most: usize) -> Verdict {
+    fn judge(
+        &self,
+        session: &mut Session,
+        reply: &Reply,
+        how: How,
+        (bytes, at_most): (usize, usize),
+        args: Option<Args<'_>>,
+    ) -> Verdict {
         if is_of_share(session) && how.may_wait_for_room {
             // The core of the client runs the command again, and decides then.
             return Verdict::Waits;
@@ -219,12 +259,30 @@ impl Engine {
             return Verdict::IsRefused;
         }
         let most = self.reply_room.most;
+        let is_new = || {
+            let keys = args.map_or(Vec::new(), |args| self.hashes_of_keys(session, args));
+            session.long_replies.as_ref().is_none_or(|shown| shown.lacks_any(&keys))
+        };
         match how.may_wait_for_room {
             _ if bytes > most.max(at_most) => Verdict::IsRefused,
             true => Verdict::Waits,
-            // One reply of any length is let through, as with the pass.
-            false if bytes > most && reply.copied() < most => Verdict::RunsAgain,
-            false => Verdict::IsRefused,
+            false if session.in_exec && reply.copied() >= self.most_for(session) && !is_new() => {
+                Verdict::IsRefused
+            }
+            false => Verdict::RunsAgain,
+        }
+    }
+
+    /// Returns how long the reply of a command can be if it shows each value once.
+    #[cold]
+    fn longest_without_repeats(&self, session: &Session, args: Args<'_>, found: &Found) -> usize {
+        // The entries of a stream share the names of their fields, and no command repeats an entry.
+        match found
+            .row
+            .is_some_and(|(_, row)| row.categories.has(Categories::STREAM) && row.is_single_key(args))
+        {
+            true => usize::MAX,
+            false => self.memory_of_keys(session, args, found).saturating_mul(EXPANSION),
         }
     }
 

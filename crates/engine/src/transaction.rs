@@ -62,6 +62,7 @@ impl Engine {
                     Some(Outcome::PlanAgain)
                 }
             };
+            session.long_replies = None;
             if let Some(outcome) = again {
                 reply.truncate(mark);
                 (session.transaction, session.watched) = (Some(transaction), watched);
@@ -125,7 +126,7 @@ impl Engine {
             let (mark, before) = (reply.mark(), reply.copied());
             let has_run = (!is_trial || self.keep_for_trial(session, queued.1, args))
                 && self.dispatch(session, reply, args, &found, how, core).is_answered();
-            if self.has_overrun(session, reply, before, transaction.memory()) {
+            if self.has_overrun(session, (reply, before), args, transaction.memory()) {
                 reply.truncate(mark);
             }
             has_run

@@ -18,6 +18,7 @@ use crate::cursor::{Cursor, PREFIX_BITS};
 use crate::keyspace::{follow_swap, Keyspace};
 use crate::place::{hash, Place};
 use crate::record::Record;
+use crate::value::ValueType;
 use slot::{Slot, SLOTS};
 
 /// Keys that take at most so many bytes are never listed.
@@ -166,6 +167,12 @@ impl Keyspace {
             let bytes = entry.memory();
             self.biggest.keeps(bytes).then(|| BigKey { db: listed.db, key: entry.key(), entry, bytes })
         })
+    }
+
+    /// Returns the bytes of the largest value that is no string, as far as it is listed.
+    pub fn largest_collection(&self) -> usize {
+        let collections = self.biggest().filter(|big| big.entry.value_type() != ValueType::String);
+        collections.map(|big| big.bytes).max().unwrap_or(0)
     }
 
     /// Returns whether [`Keyspace::look_for_big`] is in the middle of a walk.

@@ -238,3 +238,55 @@ fn a_client_that_writes_before_it_reads_gets_room_for_its_commands() {
     drop(others);
     assert!(passing(&node).total() < 4 << 20, "the replies would take 2 GB");
 }
+
+#[test]
+fn a_command_with_a_reservation_passes_the_gate_that_this_has_shut() {
+    let (mut node, [a, _]) = with_lists(1, &[]);
+    let (mut others, passing) = (Claim::default(), passing(&node));
+    others.hold(&passing, Use::Replies, 2 * passing.most() as usize);
+    send(&mut node, 0, &format!("DUMP {a}\r\n"));
+    assert!(node.text(0).starts_with('$'));
+}
+
+#[test]
+fn a_transaction_shows_each_of_its_keys_and_all_that_it_removes() {
+    const LISTS: usize = 30;
+    for (cores, read) in
+        [(1, "LRANGE q# 0 -1\r\n"), (2, "LRANGE q# 0 -1\r\nDEL q#\r\n"), (1, "LPOP q# 1\r\nLPOP q# 1\r\n")]
+    {
+        let mut node = Node::started_with(cores, None, &["--maxmemory", "66mb"]);
+        node.shares_memory = true;
+        let element = "x".repeat(1_000_000);
+        (0..2 * LISTS).for_each(|at| {
+            assert!(node.ask(0, &["RPUSH", &format!("q{}", at / 2), &element]).starts_with(':'))
+        });
+        node.play_ticks(1);
+        assert!(passing(&node).most() < 50_000_000);
+        let reads: String = (0..LISTS).map(|list| read.replace('#', &list.to_string())).collect();
+        send(&mut node, 0, &format!("MULTI\r\n{reads}EXEC\r\n"));
+        assert!(node.replies(0).len() > 2 * LISTS * element.len(), "{read}");
+    }
+}
+
+#[test]
+fn a_client_that_reads_large_values_without_a_pause_lets_others_have_the_pass() {
+    let (mut node, [a, _]) = with_lists(1, &[]);
+    let _others = take_all_room(&node);
+    let read = format!("LRANGE {a} 0 -1\r\n");
+    node.receive(0, read.repeat(100).as_bytes());
+    node.receive(1, read.as_bytes());
+    (0..20).for_each(|_| _ = node.step());
+    assert!(node.replies(1).len() > LIST && node.replies(0).len() < 50 * LIST);
+}
+
+#[test]
+fn a_divided_pipeline_counts_its_big_values() {
+    let (mut node, [a, b]) = with_lists(2, &[]);
+    let mut request = Vec::new();
+    for (key, bytes) in [(&a, 200_000), (&b, 1)] {
+        commands::write_command(&mut request, ["SET", key, &"x".repeat(bytes)]);
+    }
+    node.play(0, |core| request.chunks(150_000).for_each(|piece| core.handle_received(ConnId(0), piece)));
+    run(&mut node);
+    assert_eq!((node.text(0).as_str(), passing(&node).total()), ("+OK\r\n+OK\r\n", 0));
+}

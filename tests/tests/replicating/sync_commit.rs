@@ -237,8 +237,8 @@ fn replies_that_wait_for_a_replica_evict_no_key() {
     let pipeline: Vec<&[&str]> = [&["INCR", "n"][..]].into_iter().chain([&["GET", "7"][..]; KEYS]).collect();
     let clients: Vec<Client> = (0..24).map(|_| sent(&primary, &pipeline).with_deadline(AGREE)).collect();
     let mut operator = primary.client();
-    let is_held = || (count(&mut operator, "memory", "mem_not_counted_for_evict") > 20 << 20).then_some(());
-    wait::until(AGREE, is_held).expect("a megabyte of each client waits");
+    let is_held = || (count(&mut operator, "memory", "mem_not_counted_for_evict") > 8 << 20).then_some(());
+    wait::until(AGREE, is_held).expect("the replies of the clients wait");
     let clients: Vec<Client> = clients.into_iter().map(waits).collect();
     let gets = operator.call(&["INFO", "commandstats"]).text();
     let gets =

@@ -322,8 +322,19 @@ impl Command {
         match self.run {
             Run::Script(_) | Run::Transaction(_) => true,
             Run::Keys(_) if self.is_write() => returns_data() && !is_of_strings,
-            Run::Keys(_) => self.steps,
+            // A read that is woken has no way back to its connection.
+            Run::Keys(_) => self.flags.has(Flags::BLOCKING),
             _ => self.flags.has(Flags::READONLY) && !self.flags.has(Flags::FAST),
+        }
+    }
+
+    /// Whether the reply to a call may be long. A quick read of a few things is, only if it shows the values of a hash.
+    #[inline]
+    pub fn may_reply_long(&self, args: Args<'_>) -> bool {
+        const FEW: usize = 32;
+        match self.can_repeat() {
+            true => !self.flags.has(Flags::FAST) || args.len() > FEW || self.categories.has(Categories::HASH),
+            false => self.makes_long_reply_once(),
         }
     }
 

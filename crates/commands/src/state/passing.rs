@@ -68,6 +68,8 @@ pub struct Passing {
     waiting: AtomicI64,
     /// For each core, the unsent bytes of its slowest subscriber.
     backlogs: [AtomicI64; u64::BITS as usize],
+    /// For each core, the bytes of its largest collection.
+    largest: [AtomicI64; u64::BITS as usize],
 }
 
 impl Default for Passing {
@@ -79,6 +81,7 @@ impl Default for Passing {
             is_pass_taken: false.into(),
             waiting: 0.into(),
             backlogs: std::array::from_fn(|_| 0.into()),
+            largest: std::array::from_fn(|_| 0.into()),
         }
     }
 }
@@ -174,7 +177,23 @@ impl Passing {
 
     /// Returns whether a client of any core waits for room.
     pub fn is_awaited(&self) -> bool {
-        self.waiting.load(Relaxed) > 0
+        self.waiting_cores() > 0
+    }
+
+    /// Returns how many cores have clients that wait for room.
+    pub fn waiting_cores(&self) -> i64 {
+        self.waiting.load(Relaxed)
+    }
+
+    /// Returns whether no client has the pass.
+    pub fn is_pass_free(&self) -> bool {
+        !self.is_pass_taken.load(Relaxed)
+    }
+
+    /// Sets the bytes of a core's largest collection, and returns those of the node's.
+    pub fn exchange_largest(&self, core: u8, bytes: usize) -> usize {
+        self.largest[usize::from(core)].store(bytes as i64, Relaxed);
+        self.largest.iter().map(|bytes| bytes.load(Relaxed)).max().unwrap_or(0) as usize
     }
 
     /// Notes that a core has got clients that wait for room, or has none any more.

@@ -2,7 +2,7 @@
 
 use crate::state::subscribers::{Seat, Subscriptions};
 use crate::state::tracking::{Options, Tracker};
-use crate::state::transaction::{Transaction, Watched};
+use crate::state::transaction::{LongReplies, Transaction, Watched};
 use acl::{UserId, Users};
 use replication::sync::Shown;
 use resp::Protocol;
@@ -62,6 +62,8 @@ pub struct Session {
     pub has_overrun: bool,
     /// The bytes that are reserved for the reply to the next command, which has waited for them.
     pub reply_room: usize,
+    /// What the long replies of the transaction that runs have shown, if it has any.
+    pub long_replies: Option<Box<LongReplies>>,
     /// The client's name (CLIENT SETNAME).
     pub name: Option<Arc<[u8]>>,
     /// The name of the client's library (CLIENT SETINFO LIB-NAME).
@@ -215,6 +217,7 @@ impl Session {
             close: false,
             has_overrun: false,
             reply_room: 0,
+            long_replies: None,
             name: None,
             lib_name: None,
             lib_ver: None,

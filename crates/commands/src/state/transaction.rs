@@ -35,6 +35,45 @@ pub enum RunsAt {
     Several,
 }
 
+/// The long replies of a transaction. Those that repeat nothing may exceed the room that `maxmemory` leaves.
+#[derive(Clone, Debug)]
+pub struct LongReplies {
+    /// The hashes of the keys that they have shown.
+    keys: std::collections::BTreeSet<u64>,
+    /// The bytes of those that were the first to show a key.
+    bytes: usize,
+    /// The bytes that the keys of the core took at the first of them.
+    memory: i64,
+}
+
+impl LongReplies {
+    /// A reply that shows what a command has removed is at most so many times as long as that was in memory, as a rule.
+    const OF_REMOVED: usize = 4;
+
+    /// Begins when the keys of the core take so much `memory`.
+    pub fn at(memory: i64) -> LongReplies {
+        LongReplies { keys: Default::default(), bytes: 0, memory }
+    }
+
+    /// Returns whether one of the keys with these hashes was not shown yet.
+    pub fn lacks_any(&self, keys: &[u64]) -> bool {
+        keys.iter().any(|key| !self.keys.contains(key))
+    }
+
+    /// Notes a reply of so many bytes. Returns whether it is the first to show one of these keys.
+    pub fn add(&mut self, keys: Vec<u64>, bytes: usize) -> bool {
+        let is_new = self.lacks_any(&keys);
+        self.keys.extend(keys);
+        self.bytes += if is_new { bytes } else { 0 };
+        is_new
+    }
+
+    /// Returns how many bytes of the replies repeat nothing, if the keys of the core take so much `memory` by now.
+    pub fn credit(&self, memory: i64) -> usize {
+        self.bytes + LongReplies::OF_REMOVED * (self.memory - memory).max(0) as usize
+    }
+}
+
 /// The commands that a client has sent since MULTI.
 #[derive(Clone, Debug, Default)]
 pub struct Transaction {

@@ -495,6 +495,8 @@ impl Engine {
 /// Whether a command waits while replies have overdrawn their room.
 fn waits_for_room(session: &Session, request: &Request<'_>) -> bool {
     match (request.caller, &session.transaction) {
+        // Its reservation is a part of what has overdrawn the room, and ends only with the command.
+        _ if session.reply_room > 0 => false,
         (Caller::Exec, Some(transaction)) => {
             !transaction.only_reads() || transaction.runs_at(None, false) != RunsAt::Keys
         }

@@ -18,8 +18,9 @@
 //!    is told before the rest runs. Monitors get their lines from this core, in the order of the commands.
 //! 5. A confined script with one key is divided like any command. No other script is: it may have to begin again, when later
 //!    commands have run on other cores (rule R8).
-//! 6. Where replies are bounded, only the reads behind the last write can be put off for room (`order.rs`). So unless a client's replies
-//!    have been short for long, no write is divided together with an earlier command that may have a long reply.
+//! 6. Where replies are bounded, only the reads behind the last write can be put off for room (`order.rs`). So a write is divided together
+//!    with only a few earlier commands that may have long replies, by the size of the node's largest collection. For a client whose
+//!    replies were long lately, that is none.
 
 use crate::connection::{Connection, Whereabouts};
 use crate::core::clients::input::Scratch;
@@ -198,18 +199,18 @@ impl Core {
         let is_calm = self.is_calm();
         let has_listeners = self.engine.effects().is_listening() || session.tracker.is_some();
         let (mut homes, mut last_script) = (0, None);
-        let is_careful = self.engine.reply_room().is_bounded()
-            && (self.room.is_tight() || !connection.holdings.expects_short_replies());
-        let mut may_be_long = false;
+        let is_bounded = self.engine.reply_room().is_bounded();
+        let (most_long, mut long) = (self.room.unchecked_commands(&connection.holdings), 0);
         for (i, found) in scratch.found.iter().enumerate().skip(from) {
             let (Some((index, row)), Some((at, place))) = (found.row, found.first) else { return (homes, i) };
-            if is_careful {
-                if may_be_long && (!row.can_repeat() || self.engine.effects().is_monitored()) {
+            let (args, slot) = (scratch.batch.args(bytes, i), place.slot);
+            if is_bounded {
+                if long > most_long && (!row.can_repeat() || self.engine.effects().is_monitored()) {
                     return (homes, i);
                 }
-                may_be_long |= row.can_repeat() || row.makes_long_reply_once();
+                // Short replies add up, too, when many clients find little room.
+                long += usize::from(row.may_reply_long(args) || row.can_repeat() && self.room.is_tight());
             }
-            let (args, slot) = (scratch.batch.args(bytes, i), place.slot);
             let is_single = row.has_always_one_key() || row.is_single_key(args);
             let can_be_divided = at <= usize::from(u16::MAX)
                 && (row.ends_at_once()
@@ -377,7 +378,11 @@ impl Core {
         });
         self.entries.entries[number as usize] = entry;
         connection.whereabouts = Whereabouts::Away;
-        connection.holdings.departed = scratch.batch.args(bytes, from).sent_len_bound();
+        connection.holdings.departed = match scratch.batch.args(bytes, from).sent_len_bound() {
+            // Big values are not among the bytes.
+            usize::MAX => (from..scratch.found.len()).map(|i| scratch.batch.args(bytes, i).sent_len()).sum(),
+            _ => size,
+        };
         connection.session.last_command =
             scratch.found[until - 1].row.map_or(commands::Table::NO_COMMAND, |(index, _)| index);
         None

@@ -12,7 +12,7 @@
 
 use crate::connection::{spare_bytes, Connection, Whereabouts, REPLIES_KEPT};
 use crate::core::Core;
-use crate::holdings::Rest;
+use crate::holdings::{Holdings, Rest};
 use crate::message::{Batch, ConnId};
 use crate::output::Output;
 use crate::wait::Event;
@@ -25,6 +25,8 @@ use std::sync::Arc;
 const LOOK_MS: u64 = 2;
 /// How many waiting clients a turn looks at.
 const SERVED_A_TURN: usize = 16;
+/// How many bytes of values the commands of one client may show at once without a way to wait for room.
+const UNCHECKED_BYTES: usize = 4 << 20;
 /// For so many ticks after input was last short of room, the shell receives sparingly.
 const SPARING_TICKS: u8 = 10;
 
@@ -34,6 +36,11 @@ pub(crate) struct RoomQueue {
     clients: VecDeque<ConnId>,
     /// Whether the node knows that some wait here.
     is_known: bool,
+    /// Whether the clients of the queue are being looked at.
+    is_serving: bool,
+    turn: PassTurn,
+    /// The bytes of the node's largest collection at the last tick.
+    largest_value: usize,
     /// Whether less than half of the room is left, so that clients get less of it.
     is_tight: bool,
     /// Whether the gate `overdrawn` has opened, and its commands are yet to be woken.
@@ -46,11 +53,50 @@ pub(crate) struct RoomQueue {
     small: usize,
 }
 
+/// Whether a core's queue may take the pass. The core that frees it sees that first, and would otherwise keep it from the others.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum PassTurn {
+    #[default]
+    Due,
+    /// The queue has had the pass last.
+    Had,
+    /// The pass is left to other cores until this time, unix milliseconds.
+    LeftUntil(u64),
+}
+
+impl PassTurn {
+    fn is_due(self) -> bool {
+        self == PassTurn::Due
+    }
+
+    fn review(&mut self, is_free: bool, are_others_waiting: bool, now_ms: u64) {
+        *self = match *self {
+            _ if !are_others_waiting => PassTurn::Due,
+            PassTurn::Had if is_free => PassTurn::LeftUntil(now_ms + 2 * LOOK_MS),
+            PassTurn::LeftUntil(at_ms)
+                if !is_free || now_ms.abs_diff(at_ms) > 2 * LOOK_MS || now_ms >= at_ms =>
+            {
+                PassTurn::Due
+            }
+            turn => turn,
+        };
+    }
+}
+
 impl RoomQueue {
     /// Returns whether less than half of the room is left.
     #[inline]
     pub fn is_tight(&self) -> bool {
         self.is_tight
+    }
+
+    /// Returns how many commands that may have long replies a client can run without a way to wait for room.
+    #[inline]
+    pub fn unchecked_commands(&self, holdings: &Holdings) -> usize {
+        match self.is_tight || !holdings.expects_short_replies() {
+            true => 0,
+            false => UNCHECKED_BYTES / self.largest_value.max(1),
+        }
     }
 
     /// Returns whether the next tick ends something.
@@ -69,7 +115,9 @@ impl RoomQueue {
 
     /// Returns whether a client gets so many `bytes` of `room`, or the pass instead.
     fn admits(&self, connection: &mut Connection, passing: &Arc<Passing>, bytes: usize, room: i64) -> bool {
-        let may_take_pass = self.clients.is_empty() && connection.runs_here();
+        let is_first = self.clients.is_empty()
+            && if self.is_serving { self.turn.is_due() } else { !passing.is_awaited() };
+        let may_take_pass = is_first && connection.runs_here();
         connection.holdings.has_pass()
             || bytes as i64 <= room
             || may_take_pass && connection.holdings.take_pass(passing)
@@ -121,8 +169,13 @@ impl Core {
         }
     }
 
-    /// At a tick: ends what holds only for a while.
+    /// At a tick: ends what holds only for a while, and compares the sizes of values with the other cores.
     pub(crate) fn age_room(&mut self) {
+        if self.cores > 1 && self.engine.reply_room().is_bounded() && !self.locks.exclusive() {
+            let passing = &self.engine.facts().node.passing;
+            self.room.largest_value =
+                passing.exchange_largest(self.id, self.engine.keyspace.largest_collection());
+        }
         self.room.of_closed = Claim::default();
         if self.room.sparing_ticks == 1 {
             self.outputs.push_back(Output::ShortOfMemory(false));
@@ -143,6 +196,11 @@ impl Core {
     #[cold]
     fn serve_room_queue(&mut self) {
         // Those that wait on are queued anew, in their order.
+        let passing = Arc::clone(&self.facts().node.passing);
+        let (was_free, are_others_waiting) =
+            (passing.is_pass_free(), passing.waiting_cores() > self.room.is_known.into());
+        self.room.turn.review(was_free, are_others_waiting, self.engine.now().unix_ms());
+        self.room.is_serving = true;
         let mut later = std::mem::take(&mut self.room.clients);
         for conn in later.drain(..later.len().min(SERVED_A_TURN)) {
             let Some(mut connection) = self.connections.remove(&conn) else { continue };
@@ -150,10 +208,13 @@ impl Core {
             self.put_back(connection);
         }
         self.room.clients.drain(..).rev().for_each(|conn| later.push_front(conn));
-        self.room.clients = later;
+        (self.room.clients, self.room.is_serving) = (later, false);
+        if was_free && !passing.is_pass_free() && self.room.turn.is_due() {
+            self.room.turn = PassTurn::Had;
+        }
         let has_some = !self.room.clients.is_empty();
         if std::mem::replace(&mut self.room.is_known, has_some) != has_some {
-            self.facts().node.passing.note_waiting(has_some);
+            passing.note_waiting(has_some);
         }
     }
 
@@ -183,7 +244,7 @@ impl Core {
         connection.holdings.review_pass(input, replies);
         if connection.waits_for_others() {
             connection.holdings.give_pass_back();
-        } else if replies as i64 > passing.most() / 2 {
+        } else if replies as i64 > passing.most() / 2 && !passing.is_awaited() {
             // A reply that could not wait must not take the room of all others.
             connection.holdings.take_pass(passing);
         }
@@ -196,7 +257,13 @@ impl Core {
         } else if !connection.holdings.is_starved && coming > 0 {
             self.receiving_big.push(connection.id);
         }
-        let may_go_on = connection.has_read_enough();
+        let needs_more = matches!(&connection.whereabouts, Whereabouts::Resting(rest) if rest.needs > 0);
+        // The pass is for one reply. Its holder reads that, and then waits behind the others.
+        let may_go_on = connection.has_read_enough()
+            && !(needs_more && connection.holdings.has_pass() && connection.made_memory() > SMALL);
+        if may_go_on && needs_more && passing.is_awaited() {
+            connection.holdings.give_pass_back();
+        }
         if let (true, Whereabouts::Resting(rest)) = (may_go_on, &connection.whereabouts) {
             // The value may grow meanwhile, and its reply was only estimated.
             let bytes = rest.needs + rest.needs / 8 + SMALL;
@@ -249,11 +316,11 @@ impl Core {
             return;
         }
         let before = std::mem::replace(&mut batch.room.counted, batch.reply.copied());
-        if batch.transaction.is_some()
-            && batch.reply.copied() > SMALL
-            && self.engine.has_overrun(&mut batch.session, &batch.reply, before, batch.commands.memory())
-        {
-            batch.reply.truncate(Mark::default());
+        if batch.transaction.is_some() && batch.next > 0 && batch.reply.copied() > SMALL {
+            let (args, queued) = (batch.commands.args(batch.next - 1), batch.commands.memory());
+            if self.engine.has_overrun(&mut batch.session, (&batch.reply, before), args, queued) {
+                batch.reply.truncate(Mark::default());
+            }
         }
         if batch.reply.copied() > SMALL {
             let bytes =

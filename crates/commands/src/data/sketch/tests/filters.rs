@@ -125,7 +125,7 @@ fn the_log_has_the_parameters_and_only_the_items_that_were_taken() {
         (99, "BF.RESERVE r 0.5 5", "BF.RESERVE r 0.5 5 EXPANSION 2"),
         (99, "BF.INSERT f NONSCALING ITEMS a b", "BF.RESERVE f 0.001 1 NONSCALING ; BF.MADD f a"),
         (
-            99,
+            9_999,
             "CF.INSERT c ITEMS a a a a a a a",
             &format!("CF.RESERVE c 4 {cuckoo} ; CF.INSERT c ITEMS a a a a a a a"),
         ),
