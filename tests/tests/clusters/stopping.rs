@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use ringslot_tests::client::Client;
 use ringslot_tests::namespaces::with_own_name_server;
-use ringslot_tests::nodes::{add_replica, await_synchronization, join_halves, moved_to, own_all_slots};
+use ringslot_tests::nodes::{
+    add_replica, agree, await_synchronization, join_halves, moved_to, own_all_slots,
+};
 use ringslot_tests::replicas::{follow, info, wait_in_sync};
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::{process, wait};
@@ -153,6 +155,10 @@ fn a_primary_without_other_voters_asks_nobody() {
     join_halves(&primary, &voter);
     add_replica(&replica, &primary);
     await_synchronization(&replica);
+    // A replica that has not heard of the second shard would win with the vote of its primary alone.
+    wait::until_ok("the replica knows both shards", Duration::from_secs(60), || {
+        agree(&[&primary, &voter, &replica])
+    });
     let _voter = voter.stop();
     process::terminate(primary.pid());
     primary.await_log("Too few primaries are left");
