@@ -184,7 +184,7 @@ fn for_each_command(
     mut each: impl FnMut(u16, &Command, Args<'_>),
 ) {
     match session.transaction.as_ref().filter(|_| row.has(Trait::EndsTransaction)) {
-        Some(transaction) => transaction.for_each(session.db, |db, row, args| each(db, row, args)),
+        Some(transaction) => transaction.for_each(session.db, &mut each),
         None => each(session.db, row, args),
     }
 }

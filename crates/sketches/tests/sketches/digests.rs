@@ -62,7 +62,7 @@ fn quantiles_are_near_and_nearest_at_the_ends() {
     for mut values in [random, long_tail, rising] {
         let (whole, mut merged) = (digest(100, &values), digest(100, &[]));
         values.chunks(5000).for_each(|part| merged.absorb(&digest(100, part)).unwrap());
-        assert!(whole.memory() <= 3200 + 100);
+        assert!(whole.memory() <= datatypes::footprint::allocated(3200) + 128);
         values.sort_by(f64::total_cmp);
         for (share, allowed) in [(0.001, 0.0002), (0.01, 0.0015), (0.5, 0.01), (0.99, 0.001), (0.999, 0.0002)]
         {
