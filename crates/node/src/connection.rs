@@ -417,7 +417,7 @@ impl Connection {
     /// Bytes of its commands that are not answered, with all of a big value that has begun.
     #[inline]
     pub fn input_memory(&self) -> usize {
-        self.query_bytes() + self.unasked_bytes() + self.session.queued_memory() + self.holdings.departed
+        self.query_bytes() + self.unasked_bytes() + self.session.queue_capacity() + self.holdings.departed
     }
 
     /// Bytes of its replies, with those that are reserved for the next one. Pushes that are kept by reference are not among them.

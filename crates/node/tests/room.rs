@@ -24,10 +24,10 @@ fn passing(node: &Node) -> Arc<Passing> {
     Arc::clone(&node.cores[0].facts().node.passing)
 }
 
-/// Takes all room, as other clients would.
+/// Takes all room and the reserve, as other clients would.
 fn take_all_room(node: &Node) -> Claim {
     let (mut claim, passing) = (Claim::default(), passing(node));
-    claim.hold(&passing, Use::Replies, passing.room() as usize);
+    claim.hold(&passing, Use::Replies, (passing.room() + passing.most() / 8) as usize);
     claim
 }
 

@@ -12,7 +12,8 @@
 //! 2. The buffers of clients have an *overdraft* on top, which lies within what the process may take beyond `maxmemory`.
 //! 3. One client at a time has the [`Pass`], and goes on whatever room there is. So a value or a reply of any size gets through, and
 //!    clients cannot wait for each other for ever.
-//! 4. Without `maxmemory` there is always room.
+//! 4. A reserve is left to modest commands, so that a few slow clients with huge values do not hold up everybody.
+//! 5. Without `maxmemory` there is always room.
 //!
 //! Not here: who waits and who is closed (`node`'s `core/memory/buffers.rs`).
 
@@ -28,6 +29,9 @@ const SMALL_SHARE_BYTES: i64 = 8 << 20;
 /// The overdraft is one of so many parts of `maxmemory`, and so many bytes.
 const OVERDRAFT: i64 = 32;
 const OVERDRAFT_BYTES: i64 = 32 << 20;
+/// The reserve, and the most that a modest command takes, are one of so many parts of all room.
+const RESERVE: i64 = 8;
+const MODEST: i64 = 16;
 /// Short replies need no room, so all replies together may take this much more before the node is overdrawn, bytes.
 const SLACK_BYTES: i64 = 4 << 20;
 /// The room of a node without a limit.
@@ -157,7 +161,16 @@ impl Passing {
 
     /// Returns whether replies that could not wait for room have taken more than there is.
     pub fn is_overdrawn(&self) -> bool {
-        self.held(Use::Replies) + self.oversize() > self.most() + SLACK_BYTES
+        self.held(Use::Replies) > self.most() + self.most() / RESERVE + SLACK_BYTES
+    }
+
+    /// Rule 4: returns whether a client that takes `all` bytes for a use gets `more` of them from the reserve.
+    pub fn has_reserve_for(&self, of: Use, all: usize, more: usize) -> bool {
+        let most = self.most();
+        let fits = |held: i64, usual: i64| held + more as i64 <= usual + most / RESERVE;
+        all as i64 <= most / MODEST
+            && fits(self.ordinary(), most)
+            && (of != Use::Input || fits(self.held(of), most / 2))
     }
 
     /// Returns whether so many messages wait for a busy core that their producers have to wait, too.
@@ -341,6 +354,18 @@ mod tests {
         let passing = node(1024, 1024);
         let _claims = [holding(&passing, Use::Unsent, MB), holding(&passing, Use::JudgedUnsent, 100 * MB)];
         assert_eq!((passing.counted(), passing.total()), (1 << 20, 1 << 20));
+    }
+
+    #[test]
+    fn huge_values_leave_the_reserve_to_modest_ones() {
+        let passing = node(100, 100);
+        let most = passing.most() as usize;
+        let _claims = [(Use::Input, most / 2), (Use::Replies, most / 2), (Use::Oversize, most)]
+            .map(|(of, bytes)| holding(&passing, of, bytes));
+        assert!(passing.room() < 0 && !passing.is_overdrawn());
+        for of in [Use::Input, Use::Replies] {
+            assert!(passing.has_reserve_for(of, MB, MB) && !passing.has_reserve_for(of, 5 * MB, MB));
+        }
     }
 
     #[test]

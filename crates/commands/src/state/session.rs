@@ -169,6 +169,12 @@ impl Session {
         self.queued_memory() + watched + subscriptions * SUBSCRIPTION_BYTES + names + prefixes + own
     }
 
+    /// Returns how many bytes the buffers of the commands since MULTI have.
+    #[inline]
+    pub fn queue_capacity(&self) -> usize {
+        self.transaction.as_ref().map_or(0, |transaction| transaction.commands.memory())
+    }
+
     /// Returns how many bytes the commands since MULTI take.
     #[inline]
     pub fn queued_memory(&self) -> usize {

@@ -28,7 +28,7 @@ impl Core {
     /// Makes a batch of the rest of a connection's commands. It may go once the connection is back in its place.
     pub(crate) fn depart(&mut self, connection: &mut Connection, commands: OwnedBatch) -> Box<Batch> {
         connection.whereabouts = Whereabouts::Away;
-        connection.holdings.departed = commands.memory() + connection.session.queued_memory();
+        connection.holdings.departed = commands.memory() + connection.session.queue_capacity();
         // What is queued may be long, and is not copied.
         let transaction = connection.session.transaction.take();
         Box::new(Batch {

@@ -113,13 +113,18 @@ impl RoomQueue {
         }
     }
 
-    /// Returns whether a client gets so many `bytes` of `room`, or the pass instead.
-    fn admits(&self, connection: &mut Connection, passing: &Arc<Passing>, bytes: usize, room: i64) -> bool {
+    /// Returns whether a client gets so many more `bytes` for its input or its replies, or the pass instead.
+    fn admits(&self, connection: &mut Connection, passing: &Arc<Passing>, of: Use, bytes: usize) -> bool {
+        let (room, all) = match of {
+            Use::Input => (passing.room_for_input(), connection.input_memory()),
+            _ => (passing.room(), bytes),
+        };
         let is_first = self.clients.is_empty()
             && if self.is_serving { self.turn.is_due() } else { !passing.is_awaited() };
         let may_take_pass = is_first && connection.runs_here();
         connection.holdings.has_pass()
             || bytes as i64 <= room
+            || passing.has_reserve_for(of, all, bytes)
             || may_take_pass && connection.holdings.take_pass(passing)
     }
 
@@ -250,8 +255,8 @@ impl Core {
         }
         let coming = connection.unasked_bytes();
         connection.holdings.hold(passing, input - coming, replies);
-        connection.holdings.is_starved = connection.grows_input()
-            && !self.room.admits(connection, passing, coming, passing.room_for_input());
+        connection.holdings.is_starved =
+            connection.grows_input() && !self.room.admits(connection, passing, Use::Input, coming);
         if connection.holdings.is_starved && connection.runs_here() {
             self.room.add(connection);
         } else if !connection.holdings.is_starved && coming > 0 {
@@ -269,7 +274,7 @@ impl Core {
             let bytes = rest.needs + rest.needs / 8 + SMALL;
             if rest.needs == 0 {
                 self.make_runnable(connection);
-            } else if self.room.admits(connection, passing, bytes, passing.room()) {
+            } else if self.room.admits(connection, passing, Use::Replies, bytes) {
                 connection.reserve_for_rest(bytes);
                 self.make_runnable(connection);
             } else {

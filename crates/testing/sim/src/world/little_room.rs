@@ -36,7 +36,8 @@ impl World {
         for core in 0..self.cores.len() {
             self.turn(core, |core| core.handle_control(FromControl::Config(0, Arc::clone(&config))));
         }
-        let (mut hoarder, most) = (Claim::default(), passing.most() as usize);
+        // That is all room with the reserve.
+        let (mut hoarder, most) = (Claim::default(), passing.most() as usize / 8 * 9);
         for step in 0..CHANGING_STEPS {
             if step % 20 == 0 {
                 let bytes = [most - (64 << 10), most, most, 2 * most][self.random.below(4) as usize];

@@ -95,7 +95,9 @@ impl Storage {
 
     /// Returns whether a stream from another node has to wait for the disk. An AOF that fails is given up instead, and rewritten.
     pub fn holds_streams(&self) -> bool {
-        self.is_behind() && self.with_appender(|aof| aof.fault().is_none()).unwrap_or(false)
+        self.is_behind()
+            && self.env.config().appendonly()
+            && self.with_appender(|aof| aof.fault().is_none()).unwrap_or(false)
     }
 
     /// Gives the AOF what has happened to the stream. [`Storage::wake_writer`] has it written.
