@@ -12,14 +12,14 @@
 //!    that is too much together, the gate `overdrawn` holds the next such commands back before they begin.
 //! 3. The reply of a write is never cut. If a transaction goes on repeating long replies when they fill all room, its client is closed.
 //! 4. A read that takes steps reserves as much as its value takes before it begins.
-//! 5. A transaction may show each of its keys once, and all that it removes, however long that is. Only what it repeats is bounded.
+//! 5. A transaction may show each of its keys once, whole or in parts, and all that it removes, however long that is. Only what it repeats is bounded.
 //!
 //! Not here: waiting and reserving (`node`).
 
 use crate::{Engine, Found, How, Outcome};
 use commands::passing::SMALL;
 use commands::table::Categories;
-use commands::{CommandError, Later, LongReplies, Run, Session, Table};
+use commands::{CommandError, Later, LongCall, LongReplies, Run, Session};
 use resp::{Args, Mark, Reply};
 
 /// A reply that shows each of its values once is at most so many times as long as they are in memory.
@@ -182,23 +182,23 @@ impl Engine {
         session.has_overrun
     }
 
-    /// Rule 5: notes a long reply of so many bytes in a transaction. Returns whether it is the first that shows one of its keys.
+    /// Rule 5: notes a long reply of so many bytes in a transaction. Returns whether it repeats no earlier one.
     #[cold]
     fn credit(&self, session: &mut Session, args: Args<'_>, bytes: usize) -> bool {
+        let Some(call) = self.long_call(session, args) else { return false };
         let memory = self.keyspace.own_memory();
-        let keys = self.hashes_of_keys(session, args);
-        let shown = session.long_replies.get_or_insert_with(|| Box::new(LongReplies::at(memory)));
-        shown.add(keys, bytes)
+        session.long_replies.get_or_insert_with(|| Box::new(LongReplies::at(memory))).add(call, bytes)
     }
 
-    fn hashes_of_keys(&self, session: &Session, args: Args<'_>) -> Vec<u64> {
-        let mut hashes = Vec::new();
-        if let Some((_, row)) = Table::standard().find(args) {
-            let _ = row.for_each_key(args, |at| {
-                hashes.push(self.keyspace.locate(args.get(at)).hash ^ u64::from(session.db))
-            });
-        }
-        hashes
+    /// Returns what tells a command from others in a transaction, unless it has no key.
+    fn long_call(&self, session: &Session, args: Args<'_>) -> Option<LongCall> {
+        let (found, db) = (self.find(args), u64::from(session.db));
+        let mix = |hash: u64, arg: &[u8]| hash.rotate_left(7) ^ self.keyspace.locate(arg).hash;
+        found.first.map(|(_, place)| LongCall {
+            command: args.iter().fold(db, mix),
+            key: place.hash ^ db,
+            most: self.longest_without_repeats(session, args, &found),
+        })
     }
 
     /// Rule 5: returns how long the replies of the transaction that runs may get with what it has shown once.
@@ -260,8 +260,8 @@ impl Engine {
         }
         let most = self.reply_room.most;
         let is_new = || {
-            let keys = args.map_or(Vec::new(), |args| self.hashes_of_keys(session, args));
-            session.long_replies.as_ref().is_none_or(|shown| shown.lacks_any(&keys))
+            let call = args.and_then(|args| self.long_call(session, args));
+            call.is_some_and(|call| session.long_replies.as_ref().is_none_or(|shown| shown.is_new(call)))
         };
         match how.may_wait_for_room {
             _ if bytes > most.max(at_most) => Verdict::IsRefused,

@@ -290,3 +290,13 @@ fn a_divided_pipeline_counts_its_big_values() {
     run(&mut node);
     assert_eq!((node.text(0).as_str(), passing(&node).total()), ("+OK\r\n+OK\r\n", 0));
 }
+
+#[test]
+fn a_transaction_shows_a_large_key_in_parts_before_it_deletes_it() {
+    const PARTS: usize = 60;
+    let (mut node, element) = (Node::started_with(1, None, &["--maxmemory", "66mb"]), "x".repeat(1_000_000));
+    (0..PARTS).for_each(|_| assert!(node.ask(0, &["RPUSH", "q", &element]).starts_with(':')));
+    let reads: String = (0..PARTS).map(|at| format!("LRANGE q {at} {at}\r\n")).collect();
+    send(&mut node, 0, &format!("MULTI\r\n{reads}DEL q\r\nEXEC\r\n"));
+    assert!(node.replies(0).len() > PARTS * element.len());
+}

@@ -8,6 +8,7 @@ use datatypes::footprint::allocated;
 use keyspace::{Key, Keyspace, Mark};
 use resp::{Args, OwnedBatch};
 use slot::Slot;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The bytes that a watched key takes beside the two copies of its name, about.
 const WATCHED_BYTES: usize = 192;
@@ -38,12 +39,24 @@ pub enum RunsAt {
 /// The long replies of a transaction. Those that repeat nothing may exceed the room that `maxmemory` leaves.
 #[derive(Clone, Debug)]
 pub struct LongReplies {
-    /// The hashes of the keys that they have shown.
-    keys: std::collections::BTreeSet<u64>,
-    /// The bytes of those that were the first to show a key.
+    /// The hashes of their commands.
+    commands: BTreeSet<u64>,
+    /// The bytes of those that have repeated nothing, by the hash of their first key, and all together.
+    by_key: BTreeMap<u64, usize>,
     bytes: usize,
     /// The bytes that the keys of the core took at the first of them.
     memory: i64,
+}
+
+/// A command with a long reply.
+#[derive(Clone, Copy, Debug)]
+pub struct LongCall {
+    /// The hash of all its arguments.
+    pub command: u64,
+    /// The hash of its first key.
+    pub key: u64,
+    /// How many bytes it takes at most to show its keys once.
+    pub most: usize,
 }
 
 impl LongReplies {
@@ -52,19 +65,23 @@ impl LongReplies {
 
     /// Begins when the keys of the core take so much `memory`.
     pub fn at(memory: i64) -> LongReplies {
-        LongReplies { keys: Default::default(), bytes: 0, memory }
+        LongReplies { commands: BTreeSet::new(), by_key: BTreeMap::new(), bytes: 0, memory }
     }
 
-    /// Returns whether one of the keys with these hashes was not shown yet.
-    pub fn lacks_any(&self, keys: &[u64]) -> bool {
-        keys.iter().any(|key| !self.keys.contains(key))
+    /// Returns whether a call may show something new: it is unlike the earlier ones, and these cannot have shown all of its key.
+    pub fn is_new(&self, call: LongCall) -> bool {
+        !self.commands.contains(&call.command)
+            && self.by_key.get(&call.key).is_none_or(|&shown| shown < call.most)
     }
 
-    /// Notes a reply of so many bytes. Returns whether it is the first to show one of these keys.
-    pub fn add(&mut self, keys: Vec<u64>, bytes: usize) -> bool {
-        let is_new = self.lacks_any(&keys);
-        self.keys.extend(keys);
-        self.bytes += if is_new { bytes } else { 0 };
+    /// Notes a reply of so many bytes. Returns whether it [is new](LongReplies::is_new).
+    pub fn add(&mut self, call: LongCall, bytes: usize) -> bool {
+        let is_new = self.is_new(call);
+        if is_new {
+            self.commands.insert(call.command);
+            *self.by_key.entry(call.key).or_default() += bytes;
+            self.bytes += bytes;
+        }
         is_new
     }
 
