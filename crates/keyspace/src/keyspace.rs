@@ -362,7 +362,7 @@ impl Keyspace {
         }
     }
 
-    /// Forgets some watchers whose clients have left, or watch no longer. To be called in each tick.
+    /// Removes some of the watchers whose clients have disconnected or stopped watching. Call this in each tick.
     pub fn tidy_watchers(&mut self) {
         self.watch.tidy();
     }

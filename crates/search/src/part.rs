@@ -92,7 +92,8 @@ impl Part {
         self.row_bytes + self.groups.memory() + self.encoded.len()
     }
 
-    /// Appends some of the part to the bytes for another node, which are empty at first, and frees it. Returns whether they are complete.
+    /// Encodes the next piece of this part into `out` for another node, and frees that piece. `out` must be empty at the
+    /// first call. Returns whether the whole part is encoded.
     pub fn encode_some(&mut self, out: &mut Vec<u8>, budget: usize) -> bool {
         if out.is_empty() {
             out.push(if self.is_whole { 1 } else { 2 });

@@ -15,7 +15,7 @@
 //! 4. A reserve is left to modest commands, so that a few slow clients with huge values do not hold up everybody.
 //! 5. Without `maxmemory` there is always room.
 //!
-//! Not here: who waits and who is closed (`node`'s `core/memory/buffers.rs`).
+//! Not here: who waits and who is closed (`node`'s `core/memory/room.rs` and `core/memory/hoarders.rs`).
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicI64};

@@ -151,9 +151,9 @@ pub enum IndexGate {
     /// None.
     #[default]
     Open,
-    /// Those that may bring documents, because too many vectors wait to be linked.
+    /// Commands that may add documents wait, because too many vectors are not linked yet.
     Documents,
-    /// All that need memory, because too much of it waits to be freed.
+    /// All commands that need memory wait, because too much memory is not freed yet.
     Memory,
 }
 

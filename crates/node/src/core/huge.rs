@@ -123,7 +123,8 @@ impl Core {
 
     /// Has a huge value written that a walk has passed: in steps if it `may_wait`, and else at once.
     fn write_met(&mut self, db: u16, key: &[u8], may_wait: bool) {
-        // Whoever needs all keys waits until no core has a busy key. Among many huge values, that moment would never come.
+        // A command that needs all keys waits until no core has a busy key. If many huge values were written in steps,
+        // one key would always be busy.
         let hurries =
             self.busy.is_in_demand(self.engine.now().unix_ms()) && self.engine.is_soon_written(db, key);
         if hurries || !may_wait || !self.read_huge(db, key) {

@@ -22,7 +22,7 @@ pub(super) struct Queries {
     last_wave: u64,
     /// Each with the end of its rest, and the version of the routing map at the beginning.
     resting: VecDeque<(Running, u64, Option<u64>)>,
-    /// Those that merge, write or encode what the last wave has brought. They take turns.
+    /// Queries that merge, write or encode the results of their last wave. They take turns.
     working: VecDeque<Running>,
     owners: Owners,
 }

@@ -200,7 +200,7 @@ impl Core {
 
     #[cold]
     fn serve_room_queue(&mut self) {
-        // Those that wait on are queued anew, in their order.
+        // Clients that still find no room are queued again, in the same order.
         let passing = Arc::clone(&self.facts().node.passing);
         let (was_free, are_others_waiting) =
             (passing.is_pass_free(), passing.waiting_cores() > self.room.is_known.into());
