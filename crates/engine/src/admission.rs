@@ -14,6 +14,7 @@
 
 mod cluster;
 mod gates;
+mod overdraft;
 mod script;
 
 pub use gates::{BusLoad, Gates, IndexGate, Loading, Pause, PlainGate, SyncGate};

@@ -187,7 +187,7 @@ pub struct Engine {
     guests: Vec<LentCore>,
     /// Scripts, and the one that runs.
     scripts: Scripts,
-    /// The transaction that has run last.
+    /// The transaction that a client of a writable replica has just run, until the core has noted its keys.
     last_transaction: Option<Box<Transaction>>,
     /// Whether all keys of a database were deleted in this turn, and whether those of all databases were.
     flushed: Option<bool>,

@@ -17,13 +17,22 @@
 //! Not here: waiting and reserving (`node`).
 
 use crate::{Engine, Found, How, Outcome};
-use commands::passing::SMALL;
+use commands::passing::{Overdrawn, SMALL};
 use commands::table::Categories;
-use commands::{CommandError, Later, LongCall, LongReplies, Run, Session};
+use commands::{Command, CommandError, Later, LongCall, LongReplies, Run, Session};
 use resp::{Args, Mark, Reply};
 
 /// A reply that shows each of its values once is at most so many times as long as they are in memory.
 const EXPANSION: usize = 16;
+/// Short replies add up. So behind this many bytes of a transaction's replies, only those up to [`TINY`] bytes count as short.
+const MANY: usize = 1 << 20;
+const TINY: usize = 256;
+
+/// Returns whether a reply of so many `bytes` is long, behind so many bytes `before` it in a transaction.
+#[inline]
+pub(crate) fn is_long_part(before: usize, bytes: usize) -> bool {
+    bytes > if before > MANY { TINY } else { SMALL }
+}
 
 /// How long the replies of one core may get.
 #[derive(Debug, Default)]
@@ -32,6 +41,8 @@ pub struct ReplyRoom {
     is_bounded: bool,
     /// The bytes that a reply may take without a reservation.
     first_try: usize,
+    /// The bytes up to which a reply is short.
+    short: usize,
     /// The bytes that all replies of the node may take.
     most: usize,
     /// Rule 1: the try of the transaction that runs.
@@ -60,6 +71,17 @@ impl ReplyRoom {
     pub fn first_try(&self) -> usize {
         self.first_try
     }
+
+    /// Returns up to how many bytes a reply is short.
+    #[inline]
+    pub(crate) fn short(&self) -> usize {
+        self.short
+    }
+
+    /// Rule 1: returns whether a transaction that only reads is being tried.
+    pub(crate) fn is_trying_whole(&self) -> bool {
+        self.whole.is_some()
+    }
 }
 
 /// What becomes of a command whose reply was cut.
@@ -80,12 +102,12 @@ impl Engine {
     #[inline]
     pub fn review_reply_room(&mut self, cores: u8) {
         let is_bounded = self.settings.maxmemory != 0 || self.settings.output_limits.normal.hard_bytes != 0;
-        (self.reply_room.is_bounded, self.gates.overdrawn) = (is_bounded, false);
+        (self.reply_room.is_bounded, self.gates.overdrawn) = (is_bounded, Overdrawn::No);
         if is_bounded {
             let (passing, least) = (&self.facts.node.passing, self.facts.node.scale.of(SMALL));
             self.reply_room.first_try = (passing.room() / i64::from(cores.max(1))).max(least as i64) as usize;
-            self.reply_room.most = passing.most() as usize;
-            self.gates.overdrawn = passing.is_overdrawn();
+            (self.reply_room.short, self.reply_room.most) = (least, passing.most() as usize);
+            self.gates.overdrawn = passing.review_overdraft();
         }
     }
 
@@ -98,7 +120,9 @@ impl Engine {
         found: &Found,
         how: How,
     ) -> Outcome {
-        let Some(Run::Keys(handler)) = found.row.map(|(_, row)| row.run) else { unreachable!("it has keys") };
+        let Some((_, row @ &Command { run: Run::Keys(handler), .. })) = found.row else {
+            unreachable!("it has keys")
+        };
         let has_reserved = session.reply_room > SMALL;
         let mut room = self.room_for(session, reply, how);
         loop {
@@ -116,7 +140,7 @@ impl Engine {
                 Later::Room(bytes) => bytes,
                 Later::Steps(_) if how.may_wait_for_room && !has_reserved && self.settings.maxmemory != 0 => {
                     return Outcome::Later(Box::new(Later::Room(
-                        self.memory_of_keys(session, args, found).max(1),
+                        self.memory_of_keys(session.db, row, args).max(1),
                     )))
                 }
                 _ => return outcome,
@@ -161,7 +185,7 @@ impl Engine {
         })
     }
 
-    /// Rule 3: looks at the replies of a transaction, which had so many bytes `before` the command with these `args`. Its commands
+    /// Rule 3: looks at the replies of a transaction, which [held](Reply::held) so many bytes `before` the command with these `args`. Its commands
     /// take `queued` bytes. Returns whether the replies are to be dropped, because the client is closed.
     #[inline]
     pub fn has_overrun(
@@ -171,9 +195,13 @@ impl Engine {
         args: Args<'_>,
         queued: usize,
     ) -> bool {
-        if self.reply_room.is_bounded && reply.copied() > before + SMALL && session.stream.is_none() {
-            let room = self.most_for(session) - queued.min(self.reply_room.most / 4 * 3);
-            let is_new = self.credit(session, args, reply.copied() - before);
+        let bytes = reply.held().saturating_sub(before);
+        if self.reply_room.is_bounded && is_long_part(before, bytes) && session.stream.is_none() {
+            // A read gets an error at the end of the room, and must not have its client closed before that.
+            let is_read = self.find(args).row.is_some_and(|(_, row)| row.can_repeat());
+            let taken = if is_read { 0 } else { queued.min(self.reply_room.most / 4 * 3) };
+            let room = self.most_for(session) - taken;
+            let is_new = self.credit(session, args, bytes);
             let is_full = !is_new && before >= room && self.reply_room.whole.is_none();
             if is_full || self.hard_limit(session).is_some_and(|limit| reply.copied() >= limit) {
                 (session.has_overrun, session.close) = (true, true);
@@ -223,7 +251,10 @@ impl Engine {
                 first_try.max(std::mem::take(&mut session.reply_room))
             }
             None if how.may_wait_for_room => first_try,
-            None => self.most_for(session).saturating_sub(reply.copied()).max(SMALL),
+            None => {
+                let least = if session.in_exec { TINY } else { SMALL };
+                self.most_for(session).saturating_sub(reply.held()).max(least)
+            }
         };
         match self.hard_limit(session) {
             Some(limit) if !is_of_share(session) => room.min(limit.saturating_sub(reply.copied())),
@@ -266,7 +297,7 @@ impl Engine {
         match how.may_wait_for_room {
             _ if bytes > most.max(at_most) => Verdict::IsRefused,
             true => Verdict::Waits,
-            false if session.in_exec && reply.copied() >= self.most_for(session) && !is_new() => {
+            false if session.in_exec && reply.held() >= self.most_for(session) && !is_new() => {
                 Verdict::IsRefused
             }
             false => Verdict::RunsAgain,
@@ -277,23 +308,21 @@ impl Engine {
     #[cold]
     fn longest_without_repeats(&self, session: &Session, args: Args<'_>, found: &Found) -> usize {
         // The entries of a stream share the names of their fields, and no command repeats an entry.
-        match found
-            .row
-            .is_some_and(|(_, row)| row.categories.has(Categories::STREAM) && row.is_single_key(args))
-        {
-            true => usize::MAX,
-            false => self.memory_of_keys(session, args, found).saturating_mul(EXPANSION),
+        match found.row {
+            Some((_, row)) if row.categories.has(Categories::STREAM) && row.is_single_key(args) => usize::MAX,
+            Some((_, row)) => self.memory_of_keys(session.db, row, args).saturating_mul(EXPANSION),
+            None => 0,
         }
     }
 
     /// Returns how many bytes the different keys of a command take.
     #[cold]
-    fn memory_of_keys(&self, session: &Session, args: Args<'_>, found: &Found) -> usize {
+    pub(crate) fn memory_of_keys(&self, db: u16, row: &Command, args: Args<'_>) -> usize {
         let mut keys = Vec::new();
-        found.row.into_iter().for_each(|(_, row)| _ = row.for_each_key(args, |at| keys.push(args.get(at))));
+        let _ = row.for_each_key(args, |at| keys.push(args.get(at)));
         keys.sort_unstable();
         keys.dedup();
-        let find = |key| self.keyspace.find(session.db, self.keyspace.locate(key), key);
+        let find = |key| self.keyspace.find(db, self.keyspace.locate(key), key);
         keys.into_iter().filter_map(find).map(|entry| entry.memory()).sum()
     }
 }

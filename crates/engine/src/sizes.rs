@@ -1,4 +1,4 @@
-//! How large commands and their replies are, for COMMANDLOG.
+//! How large commands and their replies are, for COMMANDLOG and for the gate `overdrawn`.
 //!
 //! Nothing is measured while both the buffer that has a command and the buffer that has its reply are below the thresholds. That
 //! is one comparison for each command. The commands of a share are measured by the core of their connection, which alone knows
@@ -23,6 +23,9 @@ impl Engine {
     ) {
         if args.sent_len_bound().max(reply.len()) >= self.settings.large_from {
             self.measure(session, row, args, (reply, mark));
+        }
+        if self.reply_room.is_bounded() && reply.len() > self.reply_room.short() {
+            self.note_long_reply(session, row, args, (reply, mark));
         }
     }
 

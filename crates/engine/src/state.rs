@@ -178,7 +178,7 @@ impl Engine {
         self.slow_entry.take()
     }
 
-    /// Takes the transaction that has run last.
+    /// Takes the transaction that a client of a writable replica has just run.
     pub fn take_last_transaction(&mut self) -> Option<Box<Transaction>> {
         self.last_transaction.take()
     }

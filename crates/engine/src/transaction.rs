@@ -82,7 +82,8 @@ impl Engine {
             self.count_whole_for_slot(session, slot, input, reply.len_since(mark));
         }
         after_command(session, reply, mark, mode, row);
-        self.last_transaction = Some(transaction);
+        let is_of_replica = self.facts.role().follows() && !self.gates.read_only && session.stream.is_none();
+        self.last_transaction = is_of_replica.then_some(transaction);
         Outcome::Answered
     }
 
@@ -123,7 +124,7 @@ impl Engine {
                 return true;
             }
             let how = How { at_once: true, ..How::default() };
-            let (mark, before) = (reply.mark(), reply.copied());
+            let (mark, before) = (reply.mark(), reply.held());
             let has_run = (!is_trial || self.keep_for_trial(session, queued.1, args))
                 && self.dispatch(session, reply, args, &found, how, core).is_answered();
             if self.has_overrun(session, (reply, before), args, transaction.memory()) {

@@ -59,6 +59,7 @@ impl Batch {
 pub struct Holdings {
     input: Claim,
     replies: Claim,
+    modest: Claim,
     pass: Option<Pass>,
     /// The bytes of the commands that have left the connection.
     pub departed: usize,
@@ -119,6 +120,8 @@ impl Holdings {
         let of = |usual| if self.pass.is_some() { Use::Oversize } else { usual };
         self.input.hold(passing, of(Use::Input), if input > SMALL { input } else { 0 });
         self.replies.hold(passing, of(Use::Replies), if replies > SMALL { replies } else { 0 });
+        let is_modest = replies > SMALL && self.pass.is_none() && passing.is_modest(replies);
+        self.modest.hold(passing, Use::Modest, if is_modest { replies } else { 0 });
         if replies > LONG {
             self.short_run = 0;
         }

@@ -27,7 +27,7 @@ fn passing(node: &Node) -> Arc<Passing> {
 /// Takes all room and the reserve, as other clients would.
 fn take_all_room(node: &Node) -> Claim {
     let (mut claim, passing) = (Claim::default(), passing(node));
-    claim.hold(&passing, Use::Replies, (passing.room() + passing.most() / 8) as usize);
+    claim.hold(&passing, Use::Travelling, (passing.room() + passing.most() / 8) as usize);
     claim
 }
 
@@ -184,16 +184,91 @@ fn a_client_that_reads_nothing_is_closed_when_another_waits_for_its_memory() {
     assert!(is_closed(&node, 0) && node.replies(1).len() > LIST);
 }
 
+/// Takes twice the room, as slow readers of huge replies would.
+fn overdraw(node: &Node) -> Claim {
+    let (mut claim, passing) = (Claim::default(), passing(node));
+    claim.hold(&passing, Use::Replies, 2 * passing.most() as usize);
+    claim
+}
+
 #[test]
-fn scripts_wait_while_replies_have_overdrawn_their_room() {
+fn only_commands_like_those_with_huge_replies_wait_while_the_room_is_overdrawn() {
+    let huge = "x".repeat(3 << 20);
+    let [text, queue, other] = [key_of(1, "text"), key_of(1, "queue"), key_of(0, "other")];
+    let requests = [
+        format!("EVAL \"return redis.call('GET', KEYS[1])\" 1 {text}\r\n"),
+        format!("GET {text}\r\n"),
+        format!("MGET {other} {text}\r\n"),
+        format!("BLPOP {other} {queue} 0\r\n"),
+        format!("MULTI\r\nDEL {other}\r\nLINDEX {queue} 0\r\nEXEC\r\n"),
+    ];
+    for (cores, request) in [1, 2].into_iter().flat_map(|cores| requests.iter().map(move |it| (cores, it))) {
+        let (mut node, [a, _]) = with_lists(cores, &[]);
+        node.ask(0, &["SET", &text, &huge]);
+        node.ask(0, &["RPUSH", &queue, &huge, &huge]);
+        let others = overdraw(&node);
+        send(&mut node, 0, request);
+        assert!(node.replies(0).len() > huge.len(), "nothing is known of {request}");
+        send(&mut node, 0, request);
+        assert!(node.replies(0).len() < 100, "{cores} cores: {request}");
+
+        let _pass = passing(&node).take_pass();
+        assert_eq!(node.ask(1, &["EVAL", "return 7", "0"]), ":7\r\n");
+        send(&mut node, 1, "MULTI\r\nSET k v\r\nGET k\r\nEXEC\r\n");
+        assert!(node.text(1).ends_with("+OK\r\n$1\r\nv\r\n"));
+        send(&mut node, 1, &format!("LRANGE {a} 0 -1\r\n"));
+        assert!(node.replies(1).len() > LIST, "a modest read has the reserve");
+        send(&mut node, 1, &format!("BLPOP {other} {} 0.1\r\n", key_of(1, "none")));
+        node.pass_ms(200);
+        run(&mut node);
+        assert_eq!(node.text(1), "*-1\r\n");
+
+        drop(others);
+        run(&mut node);
+        assert!(node.replies(0).len() > huge.len(), "{cores} cores: {request}");
+    }
+}
+
+#[test]
+fn slow_readers_are_closed_when_ever_new_scripts_overdraw_the_room() {
+    let (mut node, _) = with_lists(2, &[]);
+    let (_others, _pass) = (take_all_room(&node), passing(&node).take_pass());
+    node.reads = false;
+    for client in 0..2 {
+        send(&mut node, client, &format!("EVAL \"return string.rep('{client}', 15000000)\" 0\r\n"));
+    }
+    node.reads = true;
+    assert_eq!(node.ask(2, &["EVAL", "return 7", "0"]), "");
+    for _ in 0..30 {
+        node.moved.1 += 1;
+        node.play_ticks(1);
+    }
+    assert!(is_closed(&node, 0) && is_closed(&node, 1));
+    assert_eq!(node.text(2), ":7\r\n");
+}
+
+#[test]
+fn a_transaction_with_a_write_repeats_no_short_reply_without_bound() {
     let (mut node, _) = with_lists(1, &[]);
-    let (mut others, passing) = (Claim::default(), passing(&node));
-    others.hold(&passing, Use::Replies, 2 * passing.most() as usize);
-    assert_eq!(node.ask(0, &["EVAL", "return 7", "0"]), "");
-    assert_eq!([node.ask(1, &["SET", "k", "v"]), node.ask(1, &["GET", "k"])], ["+OK\r\n", "$1\r\nv\r\n"]);
-    drop(others);
-    run(&mut node);
-    assert_eq!(node.text(0), ":7\r\n");
+    node.ask(0, &["SET", "page", &"x".repeat(15_000)]);
+    send(&mut node, 0, &format!("MULTI\r\n{}INCR n\r\nEXEC\r\n", "GET page\r\n".repeat(10_000)));
+    let replies = node.text(0);
+    assert!(replies.len() < 60 << 20, "150 MB were asked for");
+    assert!(replies.ends_with("'maxmemory' leaves for replies\r\n:1\r\n"));
+}
+
+#[test]
+fn replies_keep_few_old_versions_of_a_string_alive() {
+    let (mut node, [text, _]) = with_lists(2, &[]);
+    let changes = format!("SETRANGE {text} 0 y\r\nGET {text}\r\n").repeat(30);
+    node.ask(0, &["SET", &text, &"x".repeat(3 << 20)]);
+    node.reads = false;
+    send(&mut node, 0, &changes);
+    assert!(passing(&node).total() < 8 << 20);
+    send(&mut node, 1, &format!("MULTI\r\n{changes}EXEC\r\n"));
+    assert!(is_closed(&node, 1));
+    send(&mut node, 2, &format!("MULTI\r\nINCR n\r\n{}EXEC\r\n", format!("GET {text}\r\n").repeat(30)));
+    assert!(!is_closed(&node, 2), "one version counts once");
 }
 
 #[test]
@@ -242,8 +317,7 @@ fn a_client_that_writes_before_it_reads_gets_room_for_its_commands() {
 #[test]
 fn a_command_with_a_reservation_passes_the_gate_that_this_has_shut() {
     let (mut node, [a, _]) = with_lists(1, &[]);
-    let (mut others, passing) = (Claim::default(), passing(&node));
-    others.hold(&passing, Use::Replies, 2 * passing.most() as usize);
+    let _others = overdraw(&node);
     send(&mut node, 0, &format!("DUMP {a}\r\n"));
     assert!(node.text(0).starts_with('$'));
 }

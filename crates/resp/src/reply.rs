@@ -53,6 +53,15 @@ impl Splice {
         // The one who stored the value counts it, too.
         self.value.len() / (Arc::strong_count(&self.value) - 1).max(1)
     }
+
+    /// Returns the bytes of the value, unless another splice has it, too.
+    fn kept_alive(&self) -> usize {
+        if Arc::strong_count(&self.value) <= 2 {
+            self.value.len()
+        } else {
+            0
+        }
+    }
 }
 
 /// The replies to one or more commands.
@@ -62,6 +71,8 @@ pub struct Reply {
     splices: Vec<Splice>,
     /// How many bytes will be sent that are not in `bytes`: those of all splices, and those that were left out.
     spliced: usize,
+    /// The bytes of the values in `splices` that no reply had before, about.
+    kept_alive: usize,
     /// Strings are left out that would make `bytes` longer than this.
     most: usize,
     /// How many bytes were left out, about.
@@ -92,7 +103,15 @@ pub struct Deferred {
 impl Reply {
     /// Returns an empty reply.
     pub fn new(protocol: Protocol) -> Reply {
-        Reply { bytes: Vec::new(), splices: Vec::new(), spliced: 0, most: usize::MAX, left_out: 0, protocol }
+        Reply {
+            bytes: Vec::new(),
+            splices: Vec::new(),
+            spliced: 0,
+            kept_alive: 0,
+            most: usize::MAX,
+            left_out: 0,
+            protocol,
+        }
     }
 
     /// Returns the client's version of the protocol.
@@ -136,6 +155,12 @@ impl Reply {
     #[inline]
     pub fn copied(&self) -> usize {
         self.bytes.len()
+    }
+
+    /// Returns about how many bytes the reply would hold if the values that it sends by reference were replaced. Each counts once.
+    #[inline]
+    pub fn held(&self) -> usize {
+        self.bytes.len() + self.kept_alive
     }
 
     /// Returns whether nothing has been written.
@@ -209,9 +234,9 @@ impl Reply {
         }
     }
 
-    /// Writes a part of a string. A large part is sent by reference.
+    /// Writes a part of a string. A large part is sent by reference, unless the reply may be cut and would keep much more alive.
     pub fn bulk_shared_range(&mut self, value: &Arc<Vec<u8>>, range: Range<usize>) {
-        if range.len() < SPLICE_FROM {
+        if range.len() < SPLICE_FROM || self.most != usize::MAX && range.len() < value.len() / 2 {
             return self.bulk(&value[range]);
         }
         assert!(range.end <= value.len(), "a part of the value");
@@ -422,6 +447,9 @@ impl Reply {
         self.bytes.truncate(mark.bytes);
         for splice in self.splices.drain(mark.splices..) {
             self.spliced -= splice.range.len();
+            // Other replies may have got the value meanwhile, so only an empty list is exact.
+            self.kept_alive =
+                if mark.splices == 0 { 0 } else { self.kept_alive.saturating_sub(splice.kept_alive()) };
         }
     }
 
@@ -555,7 +583,7 @@ impl Reply {
 
     /// Takes everything that was written, for sending.
     pub fn take_segments(&mut self) -> Segments {
-        self.spliced = 0;
+        (self.spliced, self.kept_alive) = (0, 0);
         Segments { bytes: std::mem::take(&mut self.bytes), splices: std::mem::take(&mut self.splices) }
     }
 
@@ -594,7 +622,9 @@ impl Reply {
 
     fn add_splice(&mut self, value: Arc<Vec<u8>>, range: Range<usize>) {
         self.spliced += range.len();
-        self.splices.push(Splice { at: self.bytes.len(), value, range });
+        let splice = Splice { at: self.bytes.len(), value, range };
+        self.kept_alive += splice.kept_alive();
+        self.splices.push(splice);
     }
 
     #[cold]

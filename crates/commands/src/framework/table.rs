@@ -317,15 +317,24 @@ impl Command {
 
     /// Whether the reply may be long, although the command cannot [repeat](Command::can_repeat). Strings are sent by reference.
     pub fn makes_long_reply_once(&self) -> bool {
-        let returns_data = || self.keys.iter().any(|spec| spec.flags.has(KeyFlags::ACCESS));
-        let is_of_strings = self.categories.has(Categories::STRING.or(Categories::BITMAP));
         match self.run {
             Run::Script(_) | Run::Transaction(_) => true,
-            Run::Keys(_) if self.is_write() => returns_data() && !is_of_strings,
+            Run::Keys(_) if self.is_write() => {
+                self.returns_data() && !self.categories.has(Categories::STRING.or(Categories::BITMAP))
+            }
             // A read that is woken has no way back to its connection.
             Run::Keys(_) => self.flags.has(Flags::BLOCKING),
             _ => self.flags.has(Flags::READONLY) && !self.flags.has(Flags::FAST),
         }
+    }
+
+    /// Whether the reply may send strings by reference.
+    pub fn shows_strings(&self) -> bool {
+        self.categories.has(Categories::STRING) && self.returns_data()
+    }
+
+    fn returns_data(&self) -> bool {
+        self.keys.iter().any(|spec| spec.flags.has(KeyFlags::ACCESS))
     }
 
     /// Whether the reply to a call may be long. A quick read of a few things is, only if it shows the values of a hash.

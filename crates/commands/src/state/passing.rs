@@ -17,6 +17,9 @@
 //!
 //! Not here: who waits and who is closed (`node`'s `core/memory/room.rs` and `core/memory/hoarders.rs`).
 
+mod long_kinds;
+
+pub use long_kinds::LongKinds;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicI64};
 use std::sync::Arc;
@@ -47,16 +50,34 @@ pub enum Use {
     Input,
     /// Replies that are not sent, or are about to be made.
     Replies,
+    /// Replies that have not reached their connection.
+    Travelling,
     /// The input and the replies of the client that has the [`Pass`].
     Oversize,
     /// Messages that some subscriber has not taken. Each counts once.
     Unsent,
     /// Messages on their way to other cores.
     Posted,
+    /// The replies of the clients that hold only modest ones. Other claims hold the same bytes.
+    Modest,
     /// The buffers of clients for which keys may be evicted, as a tick has found them. Other claims hold the same bytes.
     JudgedBuffers,
     /// The same for unsent messages, as if each subscriber had a copy.
     JudgedUnsent,
+}
+
+/// Which commands wait before they begin, because replies that could not wait have taken more than the room.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Overdrawn {
+    /// None.
+    #[default]
+    No,
+    /// Those of [`LongKinds`], unless their keys are modest.
+    Room,
+    /// Those of [`LongKinds`], unless their keys are small: the reserve is used up, too.
+    Reserve,
+    /// Those of any kind, because ever new kinds make long replies. Slow readers are closed, so that this ends.
+    Far,
 }
 
 /// The passing memory of a node.
@@ -68,6 +89,7 @@ pub struct Passing {
     free: AtomicI64,
     held: [AtomicI64; Use::JudgedUnsent as usize + 1],
     is_pass_taken: AtomicBool,
+    long_kinds: LongKinds,
     /// How many cores have clients that wait for room.
     waiting: AtomicI64,
     /// For each core, the unsent bytes of its slowest subscriber.
@@ -83,6 +105,7 @@ impl Default for Passing {
             free: 0.into(),
             held: Default::default(),
             is_pass_taken: false.into(),
+            long_kinds: LongKinds::default(),
             waiting: 0.into(),
             backlogs: std::array::from_fn(|_| 0.into()),
             largest: std::array::from_fn(|_| 0.into()),
@@ -141,7 +164,7 @@ impl Passing {
 
     /// Returns how many bytes passing memory may take with the overdraft.
     pub fn most(&self) -> i64 {
-        self.allowance() + self.limit.load(Relaxed) / OVERDRAFT + OVERDRAFT_BYTES
+        self.allowance() + self.overdraft()
     }
 
     /// Returns how many bytes of changes may wait in one place for a disk or a core, before their producers wait.
@@ -154,23 +177,67 @@ impl Passing {
         self.most() - self.ordinary() - self.oversize()
     }
 
-    /// Returns how many more bytes input may take. Commands may wait for long, so they leave half of the room to replies.
+    /// Returns how many bytes input may take. Commands may wait for long, so they leave half of the room to replies. They also leave
+    /// what is free, which the keys that they bring will take.
+    pub fn most_for_input(&self) -> i64 {
+        match self.limit.load(Relaxed) {
+            0 => ENDLESS / 2,
+            _ => (self.most() / 2).min(self.share() + self.overdraft()),
+        }
+    }
+
+    /// Returns how many more bytes input may take.
     pub fn room_for_input(&self) -> i64 {
-        self.room().min(self.most() / 2 - self.held(Use::Input))
+        self.room().min(self.most_for_input() - self.held(Use::Input))
     }
 
     /// Returns whether replies that could not wait for room have taken more than there is.
     pub fn is_overdrawn(&self) -> bool {
-        self.held(Use::Replies) > self.most() + self.most() / RESERVE + SLACK_BYTES
+        self.held(Use::Replies) + self.held(Use::Travelling)
+            > self.most() + self.most() / RESERVE + SLACK_BYTES
     }
 
-    /// Rule 4: returns whether a client that takes `all` bytes for a use gets `more` of them from the reserve.
+    /// Returns how far replies have overdrawn their room.
+    #[inline]
+    pub fn review_overdraft(&self) -> Overdrawn {
+        if !self.is_overdrawn() {
+            self.long_kinds.handle_repaid();
+            return Overdrawn::No;
+        }
+        let reserve = self.most() / RESERVE;
+        match () {
+            () if self.long_kinds.unexpected() > 2 * reserve => Overdrawn::Far,
+            () if self.held(Use::Modest) + self.held(Use::Travelling) > reserve => Overdrawn::Reserve,
+            () => Overdrawn::Room,
+        }
+    }
+
+    /// Returns the kinds of commands whose replies have been long.
+    pub fn long_kinds(&self) -> &LongKinds {
+        &self.long_kinds
+    }
+
+    /// Notes that a kind of command has made a long reply of so many bytes, which could not wait for room.
+    pub fn note_long(&self, kind: u64, bytes: usize) {
+        if !self.long_kinds.has(kind) {
+            self.long_kinds.add(kind, if self.is_overdrawn() { bytes } else { 0 });
+        }
+    }
+
+    /// Rule 4: returns whether a command that takes so many bytes is modest.
+    pub fn is_modest(&self, bytes: usize) -> bool {
+        bytes <= (self.most() / MODEST) as usize
+    }
+
+    /// Rule 4: returns whether a client that takes `all` bytes for a use gets `more` of them from the reserve. Huge replies do not use
+    /// the reserve up, however far they exceed the room.
     pub fn has_reserve_for(&self, of: Use, all: usize, more: usize) -> bool {
         let most = self.most();
         let fits = |held: i64, usual: i64| held + more as i64 <= usual + most / RESERVE;
-        all as i64 <= most / MODEST
-            && fits(self.ordinary(), most)
-            && (of != Use::Input || fits(self.held(of), most / 2))
+        let huge = self.held(Use::Replies) - self.held(Use::Modest);
+        self.is_modest(all)
+            && fits(self.ordinary(), most.max(huge))
+            && (of != Use::Input || fits(self.held(of), self.most_for_input()))
     }
 
     /// Returns whether so many messages wait for a busy core that their producers have to wait, too.
@@ -232,8 +299,15 @@ impl Passing {
         }
     }
 
+    fn overdraft(&self) -> i64 {
+        self.limit.load(Relaxed) / OVERDRAFT + OVERDRAFT_BYTES
+    }
+
     fn ordinary(&self) -> i64 {
-        [Use::Query, Use::Input, Use::Replies, Use::Unsent, Use::Posted].map(|of| self.held(of)).iter().sum()
+        [Use::Query, Use::Input, Use::Replies, Use::Travelling, Use::Unsent, Use::Posted]
+            .map(|of| self.held(of))
+            .iter()
+            .sum()
     }
 
     /// Returns the room that the client with the pass takes from the others. It always leaves them some.

@@ -4,8 +4,9 @@ use super::{Caller, KeysAre, Request, Shut};
 use crate::shown::has_data;
 use crate::Engine;
 use commands::facts::{DiskFault, FailoverState};
+use commands::passing::Overdrawn;
 use commands::table::{Categories, Flags, Trait};
-use commands::{Command, CommandError, Run, RunsAt, Session};
+use commands::{Command, CommandError, Run, Session};
 use replication::sync::Stage;
 use resp::{Args, Protocol};
 use slot::SlotSet;
@@ -163,7 +164,7 @@ pub struct Gates {
     /// No memory is left for commands that need some.
     pub out_of_memory: bool,
     /// Replies take more memory than there is room for: commands wait that may make long ones, and cannot wait afterwards.
-    pub overdrawn: bool,
+    pub overdrawn: Overdrawn,
     /// What is written could not be kept on the disk: no writes.
     pub disk: Option<DiskFault>,
     /// The disk hangs, and only Sentinel could let a replica take over: PING is refused.
@@ -202,7 +203,7 @@ impl Gates {
     /// All are open.
     pub const OPEN: Gates = Gates {
         out_of_memory: false,
-        overdrawn: false,
+        overdrawn: Overdrawn::No,
         disk: None,
         disk_stalls: false,
         no_replicas: false,
@@ -324,7 +325,7 @@ impl Engine {
             Gate::Pause if gates.indexes != IndexGate::Open && self.waits_for_indexes(session, request) => {
                 return Err(Shut::Paused)
             }
-            Gate::Pause if gates.overdrawn && !session.is_inquiry && waits_for_room(session, request) => {
+            Gate::Pause if gates.overdrawn != Overdrawn::No && self.waits_for_room(session, request) => {
                 return Err(Shut::Paused)
             }
             Gate::InTransaction if flags.has(Flags::NO_MULTI) => CommandError::not_in_transaction(),
@@ -489,18 +490,5 @@ impl Engine {
             may_write |= self.may_replicate(row, args);
         });
         may_write || until_ms != 0 && !writes_only && !session.is_inquiry
-    }
-}
-
-/// Whether a command waits while replies have overdrawn their room.
-fn waits_for_room(session: &Session, request: &Request<'_>) -> bool {
-    match (request.caller, &session.transaction) {
-        // Its reservation is a part of what has overdrawn the room, and ends only with the command.
-        _ if session.reply_room > 0 => false,
-        (Caller::Exec, Some(transaction)) => {
-            !transaction.only_reads() || transaction.runs_at(None, false) != RunsAt::Keys
-        }
-        (Caller::Client, _) => request.row.makes_long_reply_once(),
-        _ => false,
     }
 }

@@ -277,11 +277,11 @@ impl Core {
         self.calm = self.is_calm();
         self.engine.stopwatch.begin();
         let rests_from = match self.engine.reply_room().is_bounded() {
-            true => connection.out.copied() + self.room.replies_kept(),
+            true => connection.out.held() + self.room.replies_kept(),
             false => usize::MAX,
         };
         for i in 0..scratch.found.len() {
-            if connection.out.copied() >= rests_from {
+            if connection.out.held() >= rests_from {
                 self.engine.measure_unread();
                 return self.let_rest(connection, scratch.batch.to_owned(bytes, i), 0);
             }

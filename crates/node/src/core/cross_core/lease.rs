@@ -24,8 +24,10 @@ use crate::core::step::{Holding, Step};
 use crate::core::{table, Core, Found};
 use crate::loans::{Borrowed, Taker, Wanted};
 use crate::message::{Batch, Lent, Message, Returned};
+use crate::plan::Detour;
 use crate::share::{ChangedKey, Loan, Task};
 use crate::wait::{Queue, Wait};
+use commands::passing::Overdrawn;
 use commands::table::Trait;
 use commands::{Command, Run, Session};
 use engine::How;
@@ -304,23 +306,28 @@ impl Core {
         let mut ended = Vec::with_capacity(batches.len());
         for (mut batch, until) in batches {
             // A client that waits for one of these keys is served before the next command.
-            if batch.atomic || !self.engine.keyspace.has_touched() {
-                self.run_covered(&mut batch, until, &loan);
+            let may_run = batch.atomic || !self.engine.keyspace.has_touched();
+            match may_run.then(|| self.run_covered(&mut batch, until, &loan)) {
+                Some(Step::Detour(Detour::Wait(wait @ Wait::In(Queue::Gate)))) if !batch.atomic => {
+                    ended.push((batch, Some(wait)))
+                }
+                _ => ended.push((batch, None)),
             }
-            ended.push(batch);
         }
         let lent = lent.into_iter().map(|slot| (slot, self.engine.keyspace.detach(slot))).collect();
         self.give_back(&loan, lent, has_own);
-        for batch in ended {
-            match batch.wait.as_ref().is_some_and(|wait| wait.is_parked) {
-                true => self.go_home(batch),
-                false => self.departures.push_back(batch),
+        for (batch, gate) in ended {
+            match gate.filter(|_| self.engine.gates().overdrawn != Overdrawn::No) {
+                _ if batch.wait.as_ref().is_some_and(|wait| wait.is_parked) => self.go_home(batch),
+                // Without the keys, the next plan would not see that this gate is shut for the command.
+                Some(gate) => self.park(batch, gate),
+                None => self.departures.push_back(batch),
             }
         }
     }
 
-    /// Runs the commands of a batch that a loan covers.
-    fn run_covered(&mut self, batch: &mut Batch, until: usize, loan: &Loan) {
+    /// Runs the commands of a batch that a loan covers. Returns what has become of the last one.
+    fn run_covered(&mut self, batch: &mut Batch, until: usize, loan: &Loan) -> Step {
         while batch.next < until
             && !batch.session.close
             && batch.room.rests.is_none()
@@ -332,9 +339,10 @@ impl Core {
                 (batch.transaction, batch.session.in_exec) = (None, false);
             }
             if !matches!(step, Step::Answered) || self.engine.keyspace.has_touched() && !batch.atomic {
-                break;
+                return step;
             }
         }
+        Step::Answered
     }
 
     /// Whether a batch's next command is a script that has not begun, and whose keys are all in one slot.

@@ -281,7 +281,11 @@ impl Core {
             return usize::MAX;
         }
         if bytes > commands.claim.bytes().max(SMALL) {
-            commands.claim.hold(&self.engine.facts().node.passing, Use::Replies, commands.reply.capacity());
+            commands.claim.hold(
+                &self.engine.facts().node.passing,
+                Use::Travelling,
+                commands.reply.capacity(),
+            );
             self.review_room();
         }
         bytes + self.room.replies_kept().min(self.engine.reply_room().first_try())

@@ -357,7 +357,7 @@ impl Core {
         // The first core tells what the cores have in common.
         let passing = Some(&self.engine.facts().node.passing).filter(|_| self.id == 0);
         let held = |of: Use| passing.map_or(0, |passing| passing.held(of));
-        let buffers = self.clients.buffers + held(Use::Unsent) + held(Use::Posted);
+        let buffers = self.clients.buffers + held(Use::Travelling) + held(Use::Unsent) + held(Use::Posted);
         let in_passing = buffers + held(Use::Query) + self.engine.keyspace.garbage_memory() as i64;
         let (used, counted) = (self.used_memory(), passing.map_or(0, |passing| passing.counted()));
         let totals = self.engine.totals_mut();

@@ -3,6 +3,7 @@
 //! | the client | is closed |
 //! |---|---|
 //! | leaves long replies unread, or sends only a part of a long command | after two seconds without a byte if others wait for room, and after ten if only the node is above its room |
+//! | reads long replies slowly | after two seconds in which all scripts and pops wait for that ([`Overdrawn::Far`]) |
 //! | is a subscriber that takes nothing | after two seconds, if unsent messages cost keys |
 //! | is the subscriber that is furthest behind | at once, if unsent messages take most of the room and none is left |
 //!
@@ -13,7 +14,7 @@ use crate::core::Core;
 use crate::message::ConnId;
 use crate::output::Output;
 use cluster::LogLevel;
-use commands::passing::{Passing, SMALL};
+use commands::passing::{Overdrawn, Passing, Use, SMALL};
 
 /// For how many ticks a client may stand still while others need its memory, and while nobody waits. A core that is held up has
 /// no ticks, so its clients are not blamed for that.
@@ -71,8 +72,9 @@ impl Core {
             true => before == connection.moved,
             false => before.map(|moved| moved.taken) == connection.moved.map(|moved| moved.taken),
         };
-        let patience = patience(connection, &self.engine.facts().node.passing);
-        match patience.filter(|_| is_still) {
+        let passing = &self.engine.facts().node.passing;
+        let holds_all_up = connection.in_flight > 0 && passing.review_overdraft() == Overdrawn::Far;
+        match patience(connection, passing).filter(|_| is_still || holds_all_up) {
             Some(ticks) if connection.holdings.still_ticks >= ticks => self.close_for_memory(connection),
             Some(_) => {}
             None => connection.holdings.still_ticks = 0,
@@ -118,5 +120,8 @@ fn backlogs(core: &Core) -> impl Iterator<Item = (usize, ConnId)> + '_ {
 }
 
 fn longest_backlog(core: &Core) -> usize {
-    backlogs(core).map(|(bytes, _)| bytes).max().unwrap_or(0)
+    match core.facts().node.passing.held(Use::Unsent) {
+        0 => 0,
+        _ => backlogs(core).map(|(bytes, _)| bytes).max().unwrap_or(0),
+    }
 }

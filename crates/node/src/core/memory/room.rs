@@ -16,7 +16,7 @@ use crate::holdings::{Holdings, Rest};
 use crate::message::{Batch, ConnId};
 use crate::output::Output;
 use crate::wait::Event;
-use commands::passing::{Claim, Passing, Use, SMALL};
+use commands::passing::{Claim, Overdrawn, Passing, Use, SMALL};
 use resp::{Mark, OwnedBatch};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -138,7 +138,9 @@ impl RoomQueue {
 impl Core {
     /// Returns in how many milliseconds the core wants to look for room again.
     pub(crate) fn next_look_for_room_ms(&self) -> Option<u64> {
-        let waits = !self.room.clients.is_empty() || self.room.is_known || self.engine.gates().overdrawn;
+        let waits = !self.room.clients.is_empty()
+            || self.room.is_known
+            || self.engine.gates().overdrawn != Overdrawn::No;
         (waits || self.room.has_opened).then_some(LOOK_MS)
     }
 
@@ -160,13 +162,13 @@ impl Core {
     pub(crate) fn review_room(&mut self) {
         let was_overdrawn = self.engine.gates().overdrawn;
         self.engine.review_reply_room(self.active_cores());
-        self.room.has_opened |= was_overdrawn && !self.engine.gates().overdrawn;
+        self.room.has_opened |= self.engine.gates().overdrawn < was_overdrawn;
         self.room.is_tight = false;
         if self.has_memory_limit() {
             let node = &self.engine.facts().node;
             let (room, most) = (node.passing.room(), node.passing.most());
             (self.room.is_tight, self.room.small) = (room < most / 2, node.scale.of(SMALL));
-            if node.passing.room_for_input() < most / 4
+            if node.passing.room_for_input() < node.passing.most_for_input() / 2
                 && std::mem::replace(&mut self.room.sparing_ticks, SPARING_TICKS) == 0
             {
                 self.outputs.push_back(Output::ShortOfMemory(true));
@@ -180,6 +182,9 @@ impl Core {
             let passing = &self.engine.facts().node.passing;
             self.room.largest_value =
                 passing.exchange_largest(self.id, self.engine.keyspace.largest_collection());
+        }
+        if self.has_memory_limit() && !self.room.is_tight {
+            self.engine.facts().node.passing.long_kinds().clear();
         }
         self.room.of_closed = Claim::default();
         if self.room.sparing_ticks == 1 {
@@ -320,20 +325,19 @@ impl Core {
         if !self.engine.reply_room().is_bounded() {
             return;
         }
-        let before = std::mem::replace(&mut batch.room.counted, batch.reply.copied());
-        if batch.transaction.is_some() && batch.next > 0 && batch.reply.copied() > SMALL {
+        let before = std::mem::replace(&mut batch.room.counted, batch.reply.held());
+        if batch.transaction.is_some() && batch.next > 0 && batch.reply.held() > SMALL {
             let (args, queued) = (batch.commands.args(batch.next - 1), batch.commands.memory());
             if self.engine.has_overrun(&mut batch.session, (&batch.reply, before), args, queued) {
                 batch.reply.truncate(Mark::default());
             }
         }
-        if batch.reply.copied() > SMALL {
-            let bytes =
-                (batch.reply.copied() + spare_bytes(&batch.reply)).saturating_sub(batch.room.reserved);
-            batch.room.claim.hold(&self.engine.facts().node.passing, Use::Replies, bytes);
+        if batch.reply.held() > SMALL {
+            let bytes = (batch.reply.held() + spare_bytes(&batch.reply)).saturating_sub(batch.room.reserved);
+            batch.room.claim.hold(&self.engine.facts().node.passing, Use::Travelling, bytes);
             self.review_room();
         }
-        if batch.reply.copied() >= self.room.replies_kept() && batch.may_rest() {
+        if batch.reply.held() >= self.room.replies_kept() && batch.may_rest() {
             batch.room.rests.get_or_insert(0);
         }
     }

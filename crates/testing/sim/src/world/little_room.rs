@@ -41,12 +41,12 @@ impl World {
         for step in 0..CHANGING_STEPS {
             if step % 20 == 0 {
                 let bytes = [most - (64 << 10), most, most, 2 * most][self.random.below(4) as usize];
-                hoarder.hold(passing, Use::Replies, bytes);
+                hoarder.hold(passing, Use::Travelling, bytes);
             }
             self.count_step()?;
             self.one_step();
         }
-        hoarder.hold(passing, Use::Replies, most);
+        hoarder.hold(passing, Use::Travelling, most);
         self.run_to_rest()?;
         drop(hoarder);
         self.tick_all_cores();

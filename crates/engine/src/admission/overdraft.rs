@@ -1,0 +1,74 @@
+//! Which commands wait before they begin, while replies have overdrawn their room (`commands::passing`).
+//!
+//! 1. Only a command whose reply cannot wait for room is concerned: a script, a write, or a read in a transaction that writes. So is the
+//!    read of a string, whose reply keeps the value alive when it is replaced.
+//! 2. Such a command waits if its kind has made a long reply lately, and its keys are large enough for another one. So a blocking
+//!    command on an empty key keeps its timeout.
+
+use super::{Caller, KeysAre, Request};
+use crate::long_replies::is_long_part;
+use crate::Engine;
+use commands::passing::{Overdrawn, SMALL};
+use commands::{Command, Run, RunsAt, Session};
+use resp::{Args, Mark, Reply};
+
+/// Rule 1: returns whether a command may make a long reply that cannot wait for room. Reads cannot if they run `at_once`.
+fn may_overdraw(row: &Command, at_once: bool) -> bool {
+    row.makes_long_reply_once() || row.shows_strings() || at_once && row.can_repeat()
+}
+
+impl Engine {
+    /// Notes the kind of a command that has just run, if its reply is long. The reply begins at `mark`.
+    #[inline(never)]
+    pub(crate) fn note_long_reply(
+        &self,
+        session: &Session,
+        row: &Command,
+        args: Args<'_>,
+        (reply, mark): (&Reply, Mark),
+    ) {
+        let (node, bytes) = (&self.facts.node, reply.len_since(mark));
+        let is_long =
+            bytes > node.scale.of(SMALL) || session.in_exec && is_long_part(reply.len() - bytes, bytes);
+        let is_sent = !session.in_script && session.stream.is_none();
+        if is_long && is_sent && may_overdraw(row, session.in_exec && !self.reply_room.is_trying_whole()) {
+            node.passing.note_long(self.kind_of(row, args), bytes);
+        }
+    }
+
+    /// Returns whether a request waits while replies have overdrawn their room.
+    #[cold]
+    pub(super) fn waits_for_room(&self, session: &Session, request: &Request<'_>) -> bool {
+        let at_once = match (request.caller, &session.transaction) {
+            // A reservation is a part of what has overdrawn the room, and ends only with its command.
+            _ if session.reply_room > 0 || session.is_inquiry || session.stream.is_some() => return false,
+            (Caller::Exec, Some(transaction)) => {
+                !transaction.only_reads() || transaction.runs_at(None, false) != RunsAt::Keys
+            }
+            (Caller::Client, _) => false,
+            _ => return false,
+        };
+        let (passing, overdrawn) = (&self.facts.node.passing, self.gates.overdrawn);
+        let mut bytes = 0_usize;
+        request.for_each_command(session, |db, row, args| {
+            let is_suspect =
+                || overdrawn == Overdrawn::Far || passing.long_kinds().has(self.kind_of(row, args));
+            if may_overdraw(row, at_once) && is_suspect() {
+                bytes = bytes.saturating_add(match (row.run, request.keys) {
+                    (Run::Keys(_), KeysAre::Here) => self.memory_of_keys(db, row, args),
+                    // The gates are asked again when the keys are there.
+                    (Run::Keys(_), KeysAre::OnOtherCore | KeysAre::Locked) => 0,
+                    _ => usize::MAX,
+                });
+            }
+        });
+        bytes > self.facts.node.scale.of(SMALL) && !(overdrawn == Overdrawn::Room && passing.is_modest(bytes))
+    }
+
+    /// Returns the hash of a command's script or function, or else of its name.
+    fn kind_of(&self, row: &Command, args: Args<'_>) -> u64 {
+        let calls_script = matches!(row.run, Run::Script(_));
+        let name = if calls_script && args.len() > 1 { args.get(1) } else { row.name.as_bytes() };
+        self.keyspace.locate(name).hash
+    }
+}
