@@ -7,8 +7,8 @@
 //!
 //! 1. Only the rows of the present reply are loaded. They are written and freed as they come.
 //! 2. A loaded row shows one version of a document that matches.
-//! 3. A command without a cursor begins again if a document has lost its place between ranking and loading. Its last attempt reads
-//!    the documents while it ranks them, which cannot fail in this way.
+//! 3. A command without a cursor begins again if a document has lost its place between ranking and loading. Further attempts read
+//!    the documents around the page while they rank them. The last one reads all, which cannot fail in this way.
 //! 4. A cursor skips a document that has gone or does not match any more, and fills its batch with the next ones. A document whose
 //!    sort key has changed keeps its place.
 //! 5. A cursor in the order of keys holds one page of them, and asks for those behind its last key. Any other holds all its rows.
@@ -19,9 +19,9 @@ mod merge;
 pub(crate) use layout::{Hits, Layout, Property};
 
 use crate::error::Result;
-use crate::limits::RESULT_BYTES;
-use crate::part::{Part, Round};
-use crate::pipeline::{Groups, Packed, Presence, Row};
+use crate::limits::{RESULT_BYTES, ROWS};
+use crate::part::{Part, Round, Window};
+use crate::pipeline::{Groups, Packed, Presence, Row, Stage};
 use crate::request::{Deferred, Request};
 use crate::BYTES_A_UNIT;
 use merge::Merge;
@@ -34,8 +34,10 @@ use xxhash_rust::xxh3::xxh3_64;
 pub const PAGE_ROWS: usize = 1024;
 /// Pages are larger if there would be more of them, since each may cost a look at all matches.
 const MOST_PAGES: u64 = 128;
-/// How often a deep page is ranked before its last attempt (rule 3), which would hold all documents before the page, too.
-const DEEP_ATTEMPTS: u32 = 4;
+/// How often a page is ranked before its last attempt (rule 3), which would hold all documents before the page, too.
+const ATTEMPTS: u32 = 8;
+/// The first window reaches so many rows beyond the page, and each further one twice as many.
+const MARGIN: usize = 16;
 /// The work for a row that is written or loaded, beside its bytes.
 const ROW_COST: usize = 10;
 
@@ -59,6 +61,8 @@ pub struct Answer {
     merge: Option<Box<Merge>>,
     loading: Option<Loading>,
     attempts: u32,
+    /// What the next attempt would read.
+    window: Window,
     total: u64,
     rows: Rows,
     /// The round for the next page of a cursor, and how many rows the limits leave for that and all later ones.
@@ -137,6 +141,7 @@ impl Answer {
             merge: None,
             loading: None,
             attempts: 1,
+            window: Window::default(),
             total: 0,
             rows: Rows::default(),
             next_page: None,
@@ -185,7 +190,17 @@ impl Answer {
             Some(loading) => loading.parts = parts,
             None => {
                 self.lacks_pages |= parts.iter().any(|part| part.is_whole);
-                self.merge = Some(Box::new(Merge::new(&self.request, &self.round, parts)));
+                let mut merge = Box::new(Merge::new(&self.request, &self.round, parts));
+                match (self.request.cursor(), &*self.round) {
+                    (None, Round::Rank { keep, .. } | Round::Around { keep, .. }) => {
+                        merge.find_window(self.request.page().0.saturating_sub(self.margin()), *keep)
+                    }
+                    (Some(_), _) if !self.lacks_pages && self.request.plan.deferred != Deferred::Nothing => {
+                        merge.keep_read(self.wanted - self.written)
+                    }
+                    _ => {}
+                }
+                self.merge = Some(merge);
             }
         }
     }
@@ -256,6 +271,7 @@ impl Answer {
             self.page_rows.max((self.total / MOST_PAGES) as usize)
         };
         let keep = page.min(self.rows_allowed);
+        self.window = merge.window;
         self.next_page =
             merge.last_key.filter(|_| keep > 0).map(|key| Round::Rank { after: Some(key), keep });
     }
@@ -322,15 +338,28 @@ impl Answer {
         Ok(true)
     }
 
+    fn margin(&self) -> usize {
+        MARGIN << (self.attempts - 1)
+    }
+
     fn begin_again(&mut self) -> Need {
-        let ((skipped, most), attempts) = (self.request.page(), self.attempts);
-        *self = Answer {
-            attempts: attempts + 1,
-            ..Answer::new(Arc::clone(&self.request), self.text.protocol(), self.page_rows)
-        };
-        if skipped <= most || attempts >= DEEP_ATTEMPTS {
-            self.round = Arc::new(Round::Whole);
-        }
+        let fresh = Answer::new(Arc::clone(&self.request), self.text.protocol(), self.page_rows);
+        let Answer { attempts, window, .. } = std::mem::replace(self, fresh);
+        self.attempts = attempts + 1;
+        let ((skipped, most), keep) = (self.request.page(), self.request.plan.keep);
+        let moves_rows = |stage: &Stage| matches!(stage, Stage::Sort(_) | Stage::Filter(_));
+        let is_in_window = !self.request.later_stages().iter().any(moves_rows);
+        self.round = Arc::new(match () {
+            () if attempts >= ATTEMPTS => Round::Whole,
+            () if is_in_window => {
+                Round::Around { window, keep: keep.saturating_add(self.margin()).min(ROWS.most).max(keep) }
+            }
+            // The ranks of the indexes do not tell where the page is. An open window reads as many rows as there is room for.
+            () if skipped <= most || attempts >= ATTEMPTS / 2 => {
+                Round::Around { window: Window::default(), keep }
+            }
+            () => Round::Rank { after: None, keep },
+        });
         Need::Parts
     }
 }

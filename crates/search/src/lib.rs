@@ -40,7 +40,7 @@ pub use definition::{Definition, Source};
 pub use error::Error;
 pub use index::Index;
 pub use info::{write_info, Figures};
-pub use part::{Part, Round};
+pub use part::{Part, Round, Window};
 pub use request::{CursorOptions, Request};
 pub use run::{Corpus, Run, Statistics};
 

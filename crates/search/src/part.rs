@@ -30,8 +30,28 @@ pub enum Round {
         /// So many rows are needed.
         keep: usize,
     },
+    /// To give the best rows, and to read those in a window.
+    Around {
+        /// Where an earlier attempt has found the page.
+        window: Window,
+        /// So many rows are needed. The last ones are behind the page, and serve to place the next window.
+        keep: usize,
+    },
     /// To give the rows of these keys.
     Load(Vec<(Slot, Vec<u8>)>),
+}
+
+/// A range of ranks, with both of its bounds. An empty bound is open.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Window {
+    pub(crate) first: Vec<u8>,
+    pub(crate) last: Vec<u8>,
+}
+
+impl Window {
+    pub(crate) fn has(&self, rank: &[u8]) -> bool {
+        *self.first <= *rank && (self.last.is_empty() || *rank <= *self.last)
+    }
 }
 
 impl Round {
@@ -42,14 +62,21 @@ impl Round {
     pub fn slots(&self) -> SlotSet {
         match self {
             Round::Load(keys) => keys.iter().map(|(slot, _)| *slot).collect(),
-            Round::Whole | Round::Rank { .. } => SlotSet::full(),
+            Round::Whole | Round::Rank { .. } | Round::Around { .. } => SlotSet::full(),
         }
     }
 
     pub(crate) fn after(&self) -> Option<&[u8]> {
         match self {
             Round::Rank { after, .. } => after.as_deref(),
-            Round::Whole | Round::Load(_) => None,
+            Round::Whole | Round::Around { .. } | Round::Load(_) => None,
+        }
+    }
+
+    pub(crate) fn window(&self) -> Option<&Window> {
+        match self {
+            Round::Around { window, .. } => Some(window),
+            Round::Whole | Round::Rank { .. } | Round::Load(_) => None,
         }
     }
 }
@@ -247,6 +274,10 @@ mod tests {
         }
         for (round, sample) in [
             (rank, [&b"\x01R"[..], &number(3), &number(1), &number(1), b"k"].concat()),
+            (
+                Round::Around { window: Window { first: b"a".into(), last: Vec::new() }, keep: 3 },
+                [&b"\x01A"[..], &number(3), &number(1), b"a", &number(0)].concat(),
+            ),
             (Round::Load(load), [&b"\x01L"[..], &number(1), &number(1), b"k"].concat()),
         ] {
             let mut bytes = Vec::new();

@@ -42,7 +42,9 @@ use std::sync::Arc;
 /// The work of beginning with an index, for each clause.
 const CLAUSE_COST: usize = 6;
 /// A run reads its rows while it ranks them, as long as they have at most so many bytes for each unit of its budget.
-const ALLOWANCE: usize = 7;
+pub(crate) const ALLOWANCE: usize = 7;
+/// The runs of a node share so many allowances, however many cores it has.
+const ALLOWANCES: usize = 4;
 /// A run reads no rows while it ranks if the request skips more than so many.
 const FEW_SKIPPED: usize = 100;
 
@@ -64,6 +66,8 @@ pub struct Run {
 pub struct Corpus<'a> {
     /// Returns the index of a slice.
     pub index_of: &'a dyn Fn(u8) -> &'a Index,
+    /// How many slices the node has. Other runs search those that this one does not.
+    pub slices: u8,
     /// The values of the keys.
     pub documents: &'a dyn Documents,
     /// The time, in unix milliseconds.
@@ -100,6 +104,13 @@ struct Chosen {
     version: u64,
 }
 
+impl Corpus<'_> {
+    /// Returns how many runs the node has for a round, if each searches so many indexes.
+    fn runs(&self, indexes: usize) -> usize {
+        usize::from(self.slices).div_ceil(indexes.max(1))
+    }
+}
+
 impl Run {
     /// Begins. A request that needs statistics has to get the sum of all indexes.
     pub fn new(request: Arc<Request>, statistics: Option<&Statistics>, round: Arc<Round>) -> Run {
@@ -121,7 +132,7 @@ impl Run {
     pub fn step(&mut self, corpus: &Corpus<'_>, left: &mut u64, budget: usize) -> Result<()> {
         let (budget, mut work) = (budget.max(1), 0);
         let indexes = self.finished_count + left.count_ones() as usize;
-        let (keep, allowance) = (self.keep(), self.allowance(budget));
+        let (keep, allowance) = (self.keep(), self.allowance(corpus.runs(indexes), budget));
         self.finished.take_some(&self.request, keep, &mut self.unmerged, &mut work, budget)?;
         for slice in slot::ones(*left) {
             if work >= budget || !self.step_in(corpus, slice, indexes, &mut work, budget)? {
@@ -169,16 +180,17 @@ impl Run {
     fn keep(&self) -> usize {
         match *self.round {
             Round::Rank { keep, .. } if self.request.grouping().is_none() => keep.min(self.request.plan.keep),
+            Round::Around { keep, .. } if self.request.grouping().is_none() => keep,
             _ => self.request.plan.keep,
         }
     }
 
-    fn allowance(&self, budget: usize) -> usize {
+    fn allowance(&self, runs: usize, budget: usize) -> usize {
         match *self.round {
-            Round::Whole | Round::Load(_) => usize::MAX,
+            Round::Whole | Round::Around { .. } | Round::Load(_) => usize::MAX,
             Round::Rank { .. } if self.request.plan.deferred == Deferred::Nothing => usize::MAX,
             Round::Rank { after: None, .. } if self.request.page().0 > FEW_SKIPPED => 0,
-            Round::Rank { .. } => ALLOWANCE.saturating_mul(budget),
+            Round::Rank { .. } => (ALLOWANCES * ALLOWANCE).saturating_mul(budget) / runs.max(ALLOWANCES),
         }
     }
 
@@ -192,7 +204,7 @@ impl Run {
         budget: usize,
     ) -> Result<bool> {
         let (request, index) = (&*self.request, (corpus.index_of)(slice));
-        let (keep, allowance) = (self.keep(), self.allowance(budget));
+        let (keep, allowance) = (self.keep(), self.allowance(corpus.runs(indexes), budget));
         self.progress.take_if(|progress| !Arc::ptr_eq(&progress.identity, &index.identity));
         if self.progress.is_none() {
             if !Arc::ptr_eq(&request.definition, index.definition())
@@ -238,6 +250,7 @@ impl Run {
             bound: self.finished.bound(keep),
             keep,
             after: self.round.after(),
+            window: self.round.window(),
             allowance: allowance.saturating_sub(self.finished.memory()),
             indexes,
             work: Cell::new(work),

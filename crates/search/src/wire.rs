@@ -5,7 +5,7 @@
 
 use crate::info::Figures;
 use crate::limits::STAGES;
-use crate::part::Round;
+use crate::part::{Round, Window};
 use crate::pipeline::{Group, Moments, Pairs, Row, State};
 use crate::run::Statistics;
 use crate::value::Value;
@@ -183,6 +183,12 @@ impl Wire for Round {
                 (*keep as u64).put(out);
                 Vec::from_iter(after.clone()).put(out);
             }
+            Round::Around { window, keep } => {
+                out.push(b'A');
+                (*keep as u64).put(out);
+                window.first.put(out);
+                window.last.put(out);
+            }
             Round::Load(keys) => {
                 out.push(b'L');
                 (keys.len() as u64).put(out);
@@ -201,6 +207,10 @@ impl Wire for Round {
                     after: (u64::take(input)? > 0).then(|| Wire::take(input)).flatten(),
                 })
             }
+            b'A' => Some(Round::Around {
+                keep: usize::try_from(u64::take(input)?).ok()?,
+                window: Window { first: Wire::take(input)?, last: Wire::take(input)? },
+            }),
             b'L' => {
                 let count = u64::take(input).filter(|&count| count <= Round::MOST_KEYS as u64)?;
                 let keys = (0..count).map(|_| <Vec<u8>>::take(input).map(|key| (slot_of(&key), key)));

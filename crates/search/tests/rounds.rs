@@ -1,6 +1,6 @@
 //! Rows are ranked first and loaded later, and cursors hold little.
 
-use crate::support::{bytes_of, show, split, Node, Stored};
+use crate::support::{bytes_of, show, split, Node, Random, Stored};
 use resp::{Protocol, Response};
 use search::{Answer, Need, STEP};
 
@@ -69,7 +69,8 @@ fn in_one_round(node: &mut Node, line: &str) -> Vec<u8> {
     node.indexes.iter().for_each(|index| _ = sum.count(&request, index));
     let mut run = search::Run::new(request.clone(), Some(&sum), search::Round::Whole.into());
     let index_of = &|slice: u8| &node.indexes[usize::from(slice)];
-    let corpus = search::Corpus { index_of, documents: &node.keys, now_ms: 0, has_room: &|_| true };
+    let corpus =
+        search::Corpus { index_of, slices: 3, documents: &node.keys, now_ms: 0, has_room: &|_| true };
     while left != 0 {
         run.step(&corpus, &mut left, STEP).unwrap();
     }
@@ -127,16 +128,29 @@ fn a_page_is_whole_whatever_happens_to_its_documents_before_they_are_loaded() {
         assert_eq!(keys(&reply), expected.map(key));
         assert!(reply == node.ask(&command).unwrap());
     }
+}
 
-    // A page that loses a document in every attempt ends, too.
-    let (mut node, mut lost) = (with_documents(300, BODY), 0);
-    let mut between = |node: &mut Node| {
-        while lost < node.rounds.div_ceil(2) {
-            node.delete(key(200 + lost).as_bytes());
-            lost += 1;
+#[test]
+fn a_page_whose_documents_change_before_each_round_holds_only_its_surroundings() {
+    for line in [
+        "FT.SEARCH i * SORTBY n LIMIT 1000 10",
+        "FT.SEARCH i * SORTBY n DESC LIMIT 1195 10",
+        "FT.AGGREGATE i * LOAD * SORTBY 2 @n DESC LIMIT 1000 10",
+    ] {
+        // The long stride takes the page out of every window.
+        for (stride, has_old_node) in [(1, false), (1, true), (5000, false)] {
+            let (mut node, mut seen) = (Node { has_old_node, ..with_documents(1200, BODY) }, 0);
+            let mut between = |node: &mut Node| {
+                if std::mem::replace(&mut seen, node.rounds) != seen {
+                    (0..1200).for_each(|at| put(node, at, at + seen * stride, &"x".repeat(BODY)));
+                }
+            };
+            let reply = node.run(&split(line), STEP, &mut between).unwrap();
+            let is_small = node.most_held < 1200 * BODY / 8;
+            assert!(is_small || has_old_node || stride > 1, "{line}: {}", node.most_held);
+            assert!(reply == in_one_round(&mut node, line), "{line}");
         }
-    };
-    assert_eq!(keys(&node.run(&command, STEP, &mut between).unwrap()), [204, 205, 206].map(key));
+    }
 }
 
 #[test]
@@ -209,4 +223,25 @@ fn groups_are_merged_sorted_and_reduced_in_steps() {
     }
     let list = show(&node.ask(&split("FT.AGGREGATE i * GROUPBY 0 REDUCE TOLIST 1 @n AS l")).unwrap());
     assert_eq!(list, format!("[1 [l [{}]]]", (0..3000).map(|n| n.to_string()).collect::<Vec<_>>().join(" ")));
+}
+
+#[test]
+fn a_narrow_range_of_vectors_takes_no_more_steps_in_a_larger_graph() {
+    let schema = "i SCHEMA v VECTOR HNSW 10 TYPE UINT8 DIM 4 DISTANCE_METRIC L2 M 6 EF_CONSTRUCTION 16";
+    let (mut node, mut random) = (Node::new(&split(schema), 1).unwrap(), Random(1));
+    node.put(b"near", Stored::hash(&["v", "aaab"]), None);
+    let command = split("FT.SEARCH i '@v:[VECTOR_RANGE 2 $v]' PARAMS 2 v aaaa DIALECT 2");
+    let [small, large] = [0..1500, 1500..9000].map(|numbers| {
+        for at in numbers {
+            let vector = [(); 4].map(|()| random.below(256) as u8);
+            node.put(key(at).as_bytes(), Stored::hash(&[&b"v"[..], &vector]), None);
+        }
+        while node.indexes[0].has_work() {
+            node.indexes[0].step(STEP);
+        }
+        let mut steps = 0;
+        assert_eq!(keys(&node.run(&command, 500, &mut |_| steps += 1).unwrap()), ["near"]);
+        steps
+    });
+    assert!(large <= small + 1, "{small} and {large} steps");
 }

@@ -233,6 +233,22 @@ fn queries_and_cursors_evict_no_keys() {
 }
 
 #[test]
+fn a_full_cache_has_room_for_as_many_cursors_on_any_number_of_cores() {
+    let [one, eight] = [1, 8].map(|cores| {
+        let setup = Setup::subject(cores).with("min-active-cores", "all").with("maxmemory", "20mb");
+        let server = setup.with("maxmemory-policy", "allkeys-lru").start();
+        let mut client = server.client();
+        call(&mut client, CREATE).ok();
+        for first in (0..20_000).step_by(100) {
+            client.pipeline(&(first..first + 100).map(|at| thick_book(at, 1000)).collect::<Vec<_>>());
+        }
+        let line = "FT.AGGREGATE books * LOAD * WITHCURSOR COUNT 10";
+        (0..100).take_while(|_| !call(&mut client, line).is_error()).count()
+    });
+    assert!(one >= 20 && eight >= one * 3 / 4, "{one} and {eight} cursors");
+}
+
+#[test]
 fn the_work_of_a_query_is_its_time_and_ends_at_its_timeout() {
     let server = Setup::subject(2).with("slowlog-log-slower-than", "1000").start();
     let mut client = server.client();

@@ -9,16 +9,19 @@
 use super::{stamp_of, Rows};
 use crate::error::Result;
 use crate::limits::ROWS;
-use crate::part::{Part, Round};
+use crate::part::{Part, Round, Window};
 use crate::pipeline::{write_rank, Grouping, Groups, Packed, Presence, Row, Sorter, Stage};
 use crate::request::{Deferred, Request};
+use crate::run::ALLOWANCE;
 use crate::value::Value;
-use crate::BYTES_A_UNIT;
+use crate::{BYTES_A_UNIT, STEP};
 use std::collections::HashSet;
 use xxhash_rust::xxh3::xxh3_128;
 
 /// The work of putting a row into a sorter, or of taking it out.
 const SORT_COST: usize = 8;
+/// A cursor keeps the documents of later batches only if all its rows have at most so many bytes.
+const SMALL_RESULT: usize = ALLOWANCE * STEP;
 
 /// Where rows wait between two passes.
 #[derive(Debug)]
@@ -51,6 +54,13 @@ pub struct Merge {
     /// How many rows the first pass has kept, and the key of the last if they are all that were asked for.
     pub kept: usize,
     pub last_key: Option<Vec<u8>>,
+    /// The ranks of the rows that the first pass has met at the `edges`, and how many rows it has met.
+    pub window: Window,
+    edges: Option<(usize, usize)>,
+    met: usize,
+    /// The rows of the answer behind so many lose what can be loaded later, unless the result is small and has no unread row.
+    most_read: usize,
+    is_small: bool,
 }
 
 #[derive(Debug)]
@@ -85,6 +95,12 @@ fn grouping_at(request: &Request, stage: usize) -> &Grouping {
         unreachable!("the stage has made the groups")
     };
     grouping
+}
+
+/// Returns a row of a cursor without what can be loaded later.
+fn unread(request: &Request, Row { key, values, .. }: Row) -> Packed {
+    let values = if request.plan.deferred == Deferred::Row { Vec::new() } else { values };
+    Packed::new(Row { key, values, presence: Presence::Unread(0), ..Row::default() })
 }
 
 impl Merge {
@@ -126,6 +142,11 @@ impl Merge {
             total,
             kept: 0,
             last_key: None,
+            window: Window::default(),
+            edges: None,
+            met: 0,
+            most_read: usize::MAX,
+            is_small: false,
         };
         match merge.first {
             Some(First { best_score: Some(_), .. }) => {
@@ -134,6 +155,19 @@ impl Merge {
             _ => merge.begin_pass(request, request.plan.resume, merge.first.as_ref().map(|_| best_score)),
         }
         merge
+    }
+
+    /// Has the merge find the window from the `first` row to the `last`, which count from 1.
+    pub fn find_window(&mut self, first: usize, last: usize) {
+        self.edges = Some((first, last));
+    }
+
+    /// Leaves all but the first `count` rows unread, unless the result is small. Each core and each shard has read some ahead.
+    pub fn keep_read(&mut self, count: usize) {
+        let rows = self.parts.iter().map(Part::rows_left).sum::<usize>();
+        let kept = self.first.as_ref().map_or(0, |first| first.keep.min(rows));
+        self.is_small = self.part_bytes / rows.max(1) * kept <= SMALL_RESULT;
+        self.most_read = count;
     }
 
     pub fn memory(&self) -> usize {
@@ -194,6 +228,7 @@ impl Merge {
         match (part.pop_row()?, &mut self.source) {
             (Some(row), Store::Sorted(rows)) => {
                 *work += row.memory() / BYTES_A_UNIT;
+                self.is_small &= row.presence() == Presence::Whole;
                 // A node that knows no pages gives all its rows each time.
                 if round.after().is_none_or(|after| row.key() > after) {
                     rows.push(row);
@@ -221,6 +256,12 @@ impl Merge {
         if first.last.replace(hash) == Some(hash) || first.keys.contains(&hash) {
             self.total = self.total.saturating_sub(1);
             return None;
+        }
+        self.met += 1;
+        match self.edges {
+            Some((_, last)) if self.met == last => self.window.last.clone_from(&row.rank),
+            Some((first, _)) if self.met == first => self.window.first.clone_from(&row.rank),
+            _ => {}
         }
         if self.kept >= first.keep {
             return None;
@@ -280,7 +321,10 @@ impl Merge {
             (Some(Store::Grouped(groups, _)), Some(stage @ Stage::Group(grouping))) => {
                 *work += stage.cost() * weight + groups.add(grouping, &row)?;
             }
-            _ => rows.push(Packed::new(Row { rank: Vec::new(), ..row })),
+            _ if place < self.most_read || self.is_small => {
+                rows.push(Packed::new(Row { rank: Vec::new(), ..row }))
+            }
+            _ => rows.push(unread(request, row)),
         }
         self.counts[self.stages.end] += 1;
         ROWS.check(self.kept)

@@ -7,6 +7,7 @@ use super::Corpus;
 use crate::content::{Documents, Root};
 use crate::definition::Kind;
 use crate::index::{distance_cost, Index, Record, Section, GAP, SCORE};
+use crate::part::Window;
 use crate::query::{Id, Node, Proximity};
 use crate::request::Request;
 use std::cell::{Cell, OnceCell};
@@ -36,6 +37,9 @@ pub struct Matcher<'a> {
     pub keep: usize,
     pub after: Option<&'a [u8]>,
     pub allowance: usize,
+    /// With a window, the sink reads only the rows within it. Each of the node's `slices` may have as many.
+    pub window: Option<&'a Window>,
+    pub slices: u8,
     pub has_room: &'a dyn Fn(usize) -> bool,
     pub work: Cell<usize>,
 }
@@ -85,6 +89,8 @@ impl<'a> Matcher<'a> {
             keep: request.plan.keep,
             after: None,
             allowance: usize::MAX,
+            window: None,
+            slices: corpus.slices,
             has_room: corpus.has_room,
             work: Cell::new(0),
         }

@@ -1,7 +1,7 @@
 //! Takes the documents that match, and keeps the best rows or the groups.
 //!
 //! The rows are read as long as they are small together, which spares most queries a second round. Beyond that allowance, a row has
-//! only its rank and its key, and what the stages behind the merge need.
+//! only its rank and its key, and what the stages behind the merge need. In a round with a window, the rows within it are read.
 
 use super::matcher::{Matcher, Subject};
 use crate::error::Result;
@@ -23,8 +23,10 @@ pub struct Sink {
     /// The worst is on top.
     kept: BinaryHeap<Kept>,
     bytes: usize,
-    /// Whether the allowance is used up.
+    /// Whether the allowance is used up, or the present row is outside of the window.
     defers: bool,
+    /// The bytes of the rows that were read in the window.
+    read_bytes: usize,
     groups: Groups,
     /// The row of the present document.
     row: Row,
@@ -84,6 +86,11 @@ impl Sink {
             self.row.fields = matcher.read_returned(subject)?;
             matcher.spend(self.groups.add(grouping, &self.row)?);
         } else if !self.is_too_late(matcher, &self.row.rank) {
+            if let Some(window) = matcher.window {
+                // A window only saves a round, so it leaves room for the ranks that are still to come.
+                let of_node = 2 * self.read_bytes * usize::from(matcher.slices);
+                self.defers = !(window.has(&self.row.rank) && (matcher.has_room)(of_node));
+            }
             let defers_columns = self.defers && request.plan.deferred == Deferred::Row;
             if !reads_first && !defers_columns {
                 matcher.read_columns(subject, &mut self.row.values)?;
@@ -104,7 +111,8 @@ impl Sink {
         let dropped =
             if self.kept.len() >= matcher.keep { self.kept.pop().map(|worst| worst.row) } else { None };
         self.bytes -= dropped.as_ref().map_or(0, Packed::memory);
-        let (request, key, is_late) = (matcher.request, subject.record.key(), matcher.keep <= READ_LATE_MAX);
+        let (request, key) = (matcher.request, subject.record.key());
+        let is_late = matcher.keep <= READ_LATE_MAX && matcher.window.is_none();
         let mut row = match dropped {
             _ if self.defers && request.plan.deferred == Deferred::Row => {
                 Packed::thin(&self.row.rank, key.len())
@@ -121,6 +129,9 @@ impl Sink {
                 if is_late || self.defers { Pairs::default() } else { matcher.read_returned(subject)? };
         }
         self.count(&mut row, request, matcher.allowance)?;
+        if matcher.window.is_some() && !self.defers {
+            self.read_bytes += row.memory();
+        }
         let unread =
             (is_late && !self.defers).then_some(Unread { slice: matcher.slice, number: subject.number });
         self.kept.push(Kept { row, unread });

@@ -202,8 +202,13 @@ impl Node {
             let mut run = Run::new(request.clone(), statistics.as_ref(), round);
             while left != 0 {
                 let index_of = &|slice: u8| &self.indexes[usize::from(slice)];
-                let corpus =
-                    Corpus { index_of, documents: &self.keys, now_ms: self.keys.now_ms, has_room: &|_| true };
+                let corpus = Corpus {
+                    index_of,
+                    slices: self.indexes.len() as u8,
+                    documents: &self.keys,
+                    now_ms: self.keys.now_ms,
+                    has_room: &|_| true,
+                };
                 run.step(&corpus, &mut left, budget)?;
                 self.most_held = self.most_held.max(run.memory());
                 if left != 0 {

@@ -227,7 +227,9 @@ impl Job {
         if let Work::Run(run) = &mut self.work {
             let documents = &Keys { keyspace: step.keyspace, now_ms, sight };
             let has_room = &|bytes| Held::default().fit(step.passing, bytes).is_ok();
-            let corpus = Corpus { index_of: &|slice| &local(slice).index, documents, now_ms, has_room };
+            let slices = step.keyspace.setup().cores;
+            let corpus =
+                Corpus { index_of: &|slice| &local(slice).index, slices, documents, now_ms, has_room };
             run.step(&corpus, &mut self.left, budget)?;
             return self.held.fit(step.passing, run.memory());
         }
