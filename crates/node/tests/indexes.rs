@@ -160,6 +160,45 @@ fn what_has_fitted_is_built_again_and_what_has_not_leaves_the_node_ready() {
     assert!(answer.starts_with("-OOM") && used < all * 9 / 10, "{answer} with {used} of {all} bytes");
 }
 
+#[test]
+fn a_build_evicts_keys_with_an_expiry_and_pauses_below_the_limit_when_they_run_out() {
+    for (cores, volatile) in [(1, 0), (1, 100), (1, 2_000), (4, 0), (4, 100), (4, 2_000)] {
+        let mut node = started(cores);
+        fill(&mut node, 1_000, "'v', string.rep('a', 4096)");
+        let script =
+            format!("for i = 1, {volatile} do redis.call('SETEX', i, 999, string.rep('a', 4096)) end");
+        assert_eq!(reply(&mut node, &format!("EVAL \"{script}\" 0")), "$-1");
+        node.settle();
+        let most = used(&node) * 12 / 10;
+        limit(&mut node, most, "volatile-lru");
+        assert_eq!(reply(&mut node, LARGE), "+OK");
+        let (answer, expected) = (reply(&mut node, COUNT), if volatile > 100 { "*1 :1000" } else { "-OOM" });
+        node.settle();
+        assert!(answer.starts_with(expected) && used(&node) < most, "{cores}, {volatile}: {answer}");
+        assert_eq!(reply(&mut node, "SETEX lock 999 1"), "+OK");
+        node.play_ticks(3);
+        assert_eq!(reply(&mut node, "GET lock"), "$1 1");
+    }
+}
+
+#[test]
+fn what_has_fitted_on_one_core_is_built_again_on_many() {
+    let loaded = |cores, most, fields: &str| {
+        let mut node = started(cores);
+        fill(&mut node, 4_000, fields);
+        limit(&mut node, most, "noeviction");
+        load_index(&mut node, "FT.CREATE i SCHEMA t TEXT NOSTEM");
+        node.settle();
+        (reply(&mut node, COUNT), used(&node))
+    };
+    let common = WORDS.replace("......", "...");
+    let (_, on_one) = loaded(1, 0, &common);
+    let (answer, on_many) = loaded(16, on_one, &common);
+    assert!(answer == "*1 :4000" && on_many > on_one * 3 / 2, "{answer}: {on_one}, {on_many}");
+    // No two slices have the same word, so the cores are no excuse.
+    assert!(loaded(16, loaded(1, 0, WORDS).1 / 2, WORDS).0.starts_with("-OOM"));
+}
+
 /// Documents whose index is several times as large as they are.
 const WORDS: &str =
     "'t', (redis.sha1hex(i) .. redis.sha1hex(-i) .. redis.sha1hex(i + 0.5)):gsub('......', '%0 ') .. ''";

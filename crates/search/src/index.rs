@@ -32,6 +32,11 @@ use slot::Slot;
 use std::sync::Arc;
 use vectors::{Hnsw, Store};
 
+/// The bytes of a table or a column that hold no document, at most: its own size, and the rest of its last pages.
+const SLACK: usize = 12 << 10;
+/// The same for a column of vectors.
+const VECTOR_SLACK: usize = 64 << 10;
+
 /// The documents of one definition in one slice.
 pub struct Index {
     definition: Arc<Definition>,
@@ -148,6 +153,21 @@ impl Index {
     pub fn memory(&self) -> usize {
         let parts = self.table.memory() + self.words.memory() + self.with_expiring_fields.memory();
         size_of::<Index>() + parts + self.column_bytes + self.discarded.capacity() * size_of::<u32>()
+    }
+
+    /// Returns about how much of [`Index::memory`] the node takes only because it has so many `slices`, and not one. Each slice has
+    /// its own copy of the common terms, and its own half-filled pages.
+    pub fn repeated_memory(&self, slices: u8) -> usize {
+        if slices == 1 {
+            return 0;
+        }
+        let of_column = |column: &Column| match &column.values {
+            Values::Tags(tags) => SLACK + tags.repeated_memory(slices),
+            Values::Vectors(_) => VECTOR_SLACK,
+            Values::Words | Values::Ranks(_) => SLACK,
+        };
+        let of_columns: usize = self.columns.iter().map(of_column).sum();
+        (SLACK + self.words.repeated_memory(slices) + of_columns).min(self.memory())
     }
 
     fn measure(&mut self) {

@@ -34,6 +34,8 @@ pub struct Dictionary {
     term_bytes: usize,
     /// The pairs of a term and a document.
     postings: usize,
+    /// How many terms have one document, and how many have two.
+    rare: [usize; 2],
 }
 
 impl Dictionary {
@@ -47,6 +49,17 @@ impl Dictionary {
 
     pub fn memory(&self) -> usize {
         self.terms.memory() + self.by_text.memory() + self.by_stem.memory() + self.term_bytes
+    }
+
+    /// Returns about how many of these bytes would be saved if so many `slices` with similar documents had one dictionary.
+    ///
+    /// The rare terms tell how many further ones the other slices have. Each slice brings at most as many as stand in one document
+    /// here (Good and Turing), and all together about `once² / (2 twice)` (Chao).
+    pub fn repeated_memory(&self, slices: u8) -> usize {
+        let ([once, twice], slices) = (self.rare.map(|count| count as f64), f64::from(slices));
+        let further = (slices - 1.0) * once * once / (once + 2.0 * (slices - 1.0) * twice).max(1.0);
+        let needed = (1.0 + further / self.len().max(1) as f64) / slices;
+        (self.memory() as f64 * (1.0 - needed)) as usize
     }
 
     #[inline]
@@ -113,7 +126,13 @@ impl Dictionary {
         let documents = &mut self.terms[number].documents;
         self.term_bytes -= documents.memory();
         self.postings -= documents.len();
+        if let count @ 1..=2 = documents.len() {
+            self.rare[count - 1] -= 1;
+        }
         documents.set(document, is_member);
+        if let count @ 1..=2 = documents.len() {
+            self.rare[count - 1] += 1;
+        }
         self.term_bytes += documents.memory();
         self.postings += documents.len();
         if documents.len() == 0 {

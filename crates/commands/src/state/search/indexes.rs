@@ -25,6 +25,7 @@ use crate::error::CommandError;
 use crate::state::facts::Scale;
 use keyspace::{Beside, Change, Entry, Keyspace, ValueRef};
 use local::Local;
+use room::Purpose;
 use search::{Content, Documents, Index};
 use slot::{home_of, ones, Slot, SlotSet};
 use status::Report;
@@ -64,11 +65,10 @@ pub struct Indexes {
     unscanned: u64,
     scanning: u64,
     stalled: u64,
-    /// The slices with something to free; with vectors to link; with so many that writers wait; and with an index that is built again.
+    /// The slices with something to free; with vectors to link, for each purpose; and with so many that writers wait.
     untidy: u64,
-    unlinked: u64,
+    unlinked: [u64; Purpose::ALL.len()],
     behind: u64,
-    rebuilding: u64,
     /// The slice that was tidied last.
     tidied: u8,
     borrowed: u64,
@@ -123,12 +123,11 @@ impl Indexes {
 
     /// Returns the slices whose vectors may be linked at present (rule 5).
     fn linking(&self) -> u64 {
-        match () {
-            () if self.unlinked == 0 || self.is_loading || self.scanning != 0 => 0,
-            () if self.room.allows_links(false) => self.unlinked,
-            () if self.room.allows_links(true) => self.unlinked & self.rebuilding,
-            () => 0,
+        if self.indexed == 0 || self.is_loading || self.scanning != 0 {
+            return 0;
         }
+        let allowed = Purpose::ALL.into_iter().filter(|&purpose| self.room.allows_links(purpose));
+        allowed.fold(0, |slices, purpose| slices | self.unlinked[purpose as usize])
     }
 
     /// Sets what builds may take from here on, and whether the node is loading keys. An index that has to be built during a load
@@ -138,8 +137,8 @@ impl Indexes {
         let concerned = if is_loading && !self.is_loading { self.unscanned } else { self.stalled };
         (self.room, self.is_loading) = (room, is_loading);
         for slice in ones(concerned) {
-            for Local { scan, is_rebuild, .. } in &mut self.slices[usize::from(slice)].all {
-                let (Some(scan), allowance) = (scan, room.for_scan(*is_rebuild)) else { continue };
+            for Local { scan, purpose, .. } in &mut self.slices[usize::from(slice)].all {
+                let (Some(scan), allowance) = (scan, room.allowance(*purpose)) else { continue };
                 scan.is_stalled &= allowance.bytes <= 0 && allowance.is_final == scan.lacks_memory;
             }
             self.review(slice);
@@ -165,7 +164,7 @@ impl Indexes {
                     all.drain(..).map(|local| (local.origin, local)).collect();
                 all.extend(defined.iter().map(|defined| match old.remove(&defined.origin) {
                     Some(local) => local.follow(defined),
-                    None => Local::new(defined, keyspace.setup().hash_seed),
+                    None => Local::new(defined, keyspace.setup()),
                 }));
                 self.dropped.extend(old.into_values().map(|local| local.index).filter(is_large));
             }
@@ -292,14 +291,16 @@ impl Indexes {
         let linking = self.linking();
         let due = if self.behind & linking != 0 { self.behind & linking } else { linking } | self.untidy;
         let Some(slice) = ones(due & (!1 << self.tidied)).chain(ones(due)).next() else { return };
-        let links = linking >> slice & 1 == 1;
-        let work = if links { Index::step } else { Index::sweep };
-        let has_work = if links { Index::has_work } else { Index::has_garbage };
+        let room = self.room;
+        let links = |local: &Local| linking >> slice & 1 == 1 && room.allows_links(local.purpose);
+        let has_work =
+            |local: &Local| if links(local) { local.index.has_work() } else { local.index.has_garbage() };
         let all = &mut self.of_slice(slice).all;
-        let working = all.iter().filter(|local| has_work(&local.index)).count();
-        all.iter_mut()
-            .filter(|local| has_work(&local.index))
-            .for_each(|local| work(&mut local.index, budget.div_ceil(working)));
+        let working = all.iter().filter(|local| has_work(local)).count();
+        for local in all.iter_mut().filter(|local| has_work(local)) {
+            let work = if links(local) { Index::step } else { Index::sweep };
+            work(&mut local.index, budget.div_ceil(working));
+        }
         self.tidied = slice;
         self.review(slice);
     }
@@ -384,11 +385,18 @@ impl Indexes {
         for local in all.iter_mut() {
             if let Some(scan) = &mut local.scan {
                 scan.is_restoring |= self.is_loading;
-                local.is_rebuild |= self.is_loading;
+                if self.is_loading {
+                    local.purpose = Purpose::Rebuild;
+                }
                 report.is_restoring |= scan.is_restoring;
             }
             let to_be_freed = local.index.memory_to_be_freed();
             report.is_unfinished |= local.review_build();
+            if local.purpose == Purpose::FirstBuild {
+                report.has_first_build = true;
+                report.has_first_scan |= local.scan.is_some();
+            }
+            report.repeated += local.index.repeated_memory(local.slices);
             report.is_behind |= local.index.is_behind();
             report.memory += local.index.memory().saturating_sub(to_be_freed);
             report.to_be_freed += to_be_freed;
@@ -404,9 +412,11 @@ impl Indexes {
         note(&mut self.scanning, |local| local.scan.as_ref().is_some_and(|scan| !scan.is_stalled));
         note(&mut self.stalled, |local| local.scan.as_ref().is_some_and(|scan| scan.is_stalled));
         note(&mut self.untidy, |local| local.index.has_garbage());
-        note(&mut self.unlinked, |local| local.index.waiting() > 0);
         note(&mut self.behind, |local| local.index.is_behind());
-        note(&mut self.rebuilding, |local| local.is_rebuild);
+        self.unlinked = self.unlinked.map(|set| set & !(1 << slice));
+        for local in all.iter().filter(|local| local.index.waiting() > 0) {
+            self.unlinked[local.purpose as usize] |= 1 << slice;
+        }
         if !self.is_lent && self.borrowed & 1 << slice == 0 {
             self.memory = self.memory - std::mem::replace(memory, report.memory) + report.memory;
         }

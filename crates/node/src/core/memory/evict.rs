@@ -19,6 +19,9 @@
 //!
 //! A key that goes takes its documents out of the indexes at once, and their bytes count as freed.
 //!
+//! A volatile policy keeps *headroom* below the limit for the build of an index. No command is refused for that. When the victims have
+//! run out, the build pauses and gets no headroom, or each new key with an expiry would be evicted at once.
+//!
 //! What clients are told of evicted keys does not count while it waits to be sent: more keys would go for it, and so on. Nor does what
 //! waits for a slow disk or replica.
 //!
@@ -26,6 +29,7 @@
 
 use super::waste::PROCESS_BYTES;
 use crate::locks::Locks;
+use commands::indexing;
 use engine::Engine;
 use keyspace::{Demand, Victims, Worth};
 
@@ -162,6 +166,23 @@ fn unused(before: i64, resident: i64, limit: i64) -> i64 {
     (before + excess / 4).clamp(0, limit / MOST_UNUSED)
 }
 
+/// Returns the headroom of a node that is `excess` bytes above its limit. Forgets a lack of victims when none are needed.
+fn headroom(engine: &Engine, excess: i64, limit: i64) -> i64 {
+    let status = &engine.facts().node.index_status;
+    let wanted = match engine.settings().victims {
+        Some(Victims { only_volatile: true, .. }) => indexing::Room::headroom(status, limit),
+        _ => 0,
+    };
+    if wanted == 0 || excess + wanted <= 0 {
+        status.set_lacks_victims(false);
+    }
+    if status.lacks_victims() {
+        0
+    } else {
+        wanted
+    }
+}
+
 impl Eviction {
     pub fn elsewhere(&self) -> Elsewhere {
         self.elsewhere
@@ -276,15 +297,32 @@ impl Eviction {
         if self.merit.is_none_or(|(_, then)| of_keys - then > then.abs() / GROWN) {
             self.look_at_victims(&mut step);
         }
-        if excess <= 0 {
+        let headroom = headroom(step.engine, excess, limit);
+        if excess + headroom <= 0 {
             (self.least_used, self.left_at, self.waits_for) = (None, None, None);
             // Keys that come from here on may be such that can go.
             self.has_no_victims = false;
         }
-        match limit != 0 && excess > 0 {
-            true => self.evict(step, excess, limit),
-            false => Room::ACCEPT,
+        if limit == 0 || excess + headroom <= 0 {
+            return Room::ACCEPT;
         }
+        let mut room = self.evict(Step { engine: &mut *step.engine, ..step }, excess + headroom, limit);
+        let status = &step.engine.facts().node.index_status;
+        if room.freed.is_some_and(|freed| freed > 0) {
+            status.set_lacks_victims(false);
+        }
+        if headroom > 0 {
+            if room.freed.is_some()
+                && self.has_no_victims
+                && !self.elsewhere.has_victims
+                && !self.may_miss_victims
+            {
+                status.set_lacks_victims(true);
+            }
+            let tolerated = if self.elsewhere.has_victims { limit / FAR_ABOVE } else { 0 };
+            room.is_full &= excess - room.freed.unwrap_or(0) > tolerated;
+        }
+        room
     }
 
     /// Evicts this core's part of `excess` bytes.

@@ -56,11 +56,17 @@ impl Core {
         let engine = &self.engine;
         let ignores_limit =
             engine.gates().sync == SyncGate::Replica || engine.config().replica_ignore_maxmemory();
+        let (status, process) = (&engine.facts().node.index_status, &engine.facts().process);
+        let known = [process.container_memory, process.system_memory].into_iter().filter(|&bytes| bytes > 0);
         Usage {
             limit,
             used,
-            of_indexes: engine.facts().node.index_status.memory(),
+            of_indexes: status.memory(),
+            repeated: status.repeated(),
+            available: known.min().map_or(i64::MAX, |bytes| bytes as i64),
             evicts: engine.settings().victims.is_some() && !engine.gates().out_of_memory,
+            only_volatile: engine.settings().victims.is_some_and(|victims| victims.only_volatile),
+            lacks_victims: status.lacks_victims(),
             is_copy: self.is_replica() && ignores_limit,
         }
     }

@@ -8,15 +8,16 @@
 //! 1. A query waits for the scan, unless that only adds fields which the query does not read. It never waits for links.
 //! 2. A scan stalls at the first document for which there is no room. So one that needs nothing more ends in a full node, too.
 
-use super::room::Room;
+use super::room::{Purpose, Room};
 use super::{content_of, Defined};
-use keyspace::{Cursor, Entry, Keyspace};
+use keyspace::{Cursor, Entry, Keyspace, Setup};
 use search::{Content, Figures, Index};
 use slot::{Slot, SLOTS, SLOTS_IN_A_ROW};
 use std::sync::Arc;
 
-/// Keys that the scan lists at once.
+/// Keys that the scan lists at once, if a step may take so many bytes.
 const SCANNED: usize = 16;
+const SCANNED_BYTES: i64 = 256 << 10;
 /// The part of a build with graphs that FT.INFO gives to the scan.
 const SCAN_PART: f64 = 0.1;
 /// What FT.INFO says of a scan that lacks memory.
@@ -33,8 +34,9 @@ pub(in crate::state::search) struct Local {
     pub(super) scan: Option<Scan>,
     /// Whether the graphs lack many of the vectors that a scan has brought.
     is_linking: bool,
-    /// Whether the build is of keys that were indexed before, here or on the primary.
-    pub(super) is_rebuild: bool,
+    pub(super) purpose: Purpose,
+    /// How many slices the node has.
+    pub(super) slices: u8,
 }
 
 /// A walk over the keys of a slice.
@@ -60,15 +62,16 @@ impl Scan {
 }
 
 impl Local {
-    pub(super) fn new(defined: &Defined, seed: u64) -> Local {
+    pub(super) fn new(defined: &Defined, setup: Setup) -> Local {
         Local {
             id: defined.id,
             origin: defined.origin,
-            index: Index::new(Arc::clone(&defined.definition), seed),
+            index: Index::new(Arc::clone(&defined.definition), setup.hash_seed),
             generation: 0,
             scan: defined.scans.then_some(Scan::NEW),
             is_linking: false,
-            is_rebuild: false,
+            purpose: Purpose::FirstBuild,
+            slices: setup.cores,
         }
     }
 
@@ -83,7 +86,9 @@ impl Local {
             Some(scan) => Scan { cursor: Cursor::START, is_stalled: false, ..scan },
             None => Scan { whole_fields: (!has_skipped).then_some(before.field_count()), ..Scan::NEW },
         });
-        self.is_rebuild &= self.scan.as_ref().is_some_and(|scan| scan.whole_fields.is_none());
+        if self.scan.as_ref().is_some_and(|scan| scan.whole_fields.is_some()) {
+            self.purpose = Purpose::FirstBuild;
+        }
         self.id = defined.id;
         self.index.extend(Arc::clone(&defined.definition));
         self
@@ -121,7 +126,11 @@ impl Local {
     /// Returns whether the scan or its links are still to do, and forgets a build that has ended.
     pub(super) fn review_build(&mut self) -> bool {
         self.is_linking = self.scan.is_some() || self.is_linking && self.index.linked_part().is_some();
-        self.is_rebuild &= self.is_linking || self.index.waiting() > 0;
+        self.purpose = match self.purpose {
+            _ if !self.is_linking && self.index.waiting() == 0 => Purpose::Writes,
+            Purpose::Writes if self.scan.is_some() => Purpose::FirstBuild,
+            purpose => purpose,
+        };
         self.is_linking
     }
 
@@ -147,7 +156,9 @@ impl Local {
 
     /// Goes on with the scan of a slice's rows, and takes its work from the budget and its memory from the room.
     pub(super) fn scan_some(&mut self, slice: u8, keyspace: &Keyspace, budget: &mut usize, room: &mut Room) {
-        let Local { scan: Some(scan), index, is_rebuild, .. } = self else { return };
+        let Local { scan: Some(scan), index, purpose, slices, .. } = self else { return };
+        let mut for_step = room.for_step(*slices);
+        let listed = if for_step < SCANNED_BYTES { 1 } else { SCANNED };
         let (mut rows, mut is_past_keys) = (slot::rows_of(slice, keyspace.setup().cores), false);
         let has_ended = rows.all(|first| {
             let row = first.get()..first.get() + SLOTS_IN_A_ROW as u16;
@@ -156,28 +167,33 @@ impl Local {
                     return false;
                 }
                 scan.is_stalled = false;
-                let next = keyspace.scan(0, scan.cursor, row.clone(), SCANNED, |entry| {
+                let next = keyspace.scan(0, scan.cursor, row.clone(), listed, |entry| {
                     let key = entry.key();
                     *budget = budget.saturating_sub(1);
                     let Some((content, due_ms)) = document(entry).filter(|_| index.definition().covers(key))
                     else {
                         return;
                     };
-                    if room.for_scan(*is_rebuild).bytes <= 0 {
+                    if room.allowance(*purpose).bytes <= 0 {
                         scan.is_stalled |= index.lacks(key, content);
                         return;
                     }
                     let before = index.memory() as i64;
                     *budget = budget.saturating_sub(index.update(key, slot::slot_of(key), content, due_ms));
-                    room.take((index.memory() as i64 - before).max(0));
+                    let taken = (index.memory() as i64 - before).max(0);
+                    room.take(taken);
+                    for_step -= taken;
                 });
-                scan.lacks_memory = scan.is_stalled && room.for_scan(*is_rebuild).is_final;
+                scan.lacks_memory = scan.is_stalled && room.allowance(*purpose).is_final;
                 // A node that lacks the memory would never be ready.
                 scan.is_restoring &= !scan.lacks_memory;
                 if scan.is_stalled {
                     return false;
                 }
                 (scan.cursor, is_past_keys) = (next, next == Cursor::START);
+                if for_step <= 0 {
+                    *budget = 0;
+                }
             }
             true
         });
