@@ -94,6 +94,8 @@ pub(super) struct Growth {
     used: i64,
     /// The time that has passed for inserted keys, and not yet for their bytes.
     ahead: u64,
+    /// The time that has passed for bytes alone, and that the model has not been told.
+    untold: u64,
 }
 
 impl Growth {
@@ -114,6 +116,12 @@ impl Growth {
         let due = ((part * (u64::from(TICKS) << FRACTION) as f64) as u64).min(LONGEST_STEP);
         let passed = due.saturating_sub(self.ahead);
         self.ahead = self.ahead.saturating_sub(due);
+        self.untold += passed;
         passed
+    }
+
+    /// Returns how many ticks have passed for bytes alone since the last call.
+    pub fn poll_ticks(&mut self) -> f32 {
+        std::mem::take(&mut self.untold) as f32 / (1_u64 << FRACTION) as f32
     }
 }

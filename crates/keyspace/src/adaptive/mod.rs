@@ -258,6 +258,7 @@ impl Keyspace {
         if round.is_over(*tick) {
             let mut of_node = shared.model.lock().unwrap_or_else(PoisonError::into_inner);
             let (model, _) = of_node.as_mut().expect("this core has the policy");
+            model.note_grown(growth.poll_ticks());
             model.learn(round, here, *tick);
             costs.clone_from(&model.costs);
             drop(of_node);

@@ -22,6 +22,8 @@ const ROUND: u16 = 8;
 const LONGEST_ROUND: u16 = 64;
 /// Evidence loses half of its weight in so many ticks. In 256, as many keys are inserted as there are.
 const HALF_LIFE: f32 = 300.0;
+/// A tick that passes for the bytes of a few large values brings little new evidence. So it ages the old one only by this part.
+const GROWN_WEIGHT: f32 = 1.0 / 16.0;
 /// The guess weighs as much as so many hits.
 const GUESSED_HITS: f32 = 3.0;
 /// The guessed rate of hits in a tick is this number for the class, divided by the age and `GUESSED_AGE`.
@@ -99,6 +101,8 @@ pub(super) struct Model {
     stays: Cells<f32>,
     pub costs: Costs,
     learned: u16,
+    /// The ticks since then that have passed for bytes alone.
+    grown: f32,
 }
 
 impl Model {
@@ -108,9 +112,15 @@ impl Model {
             stays: Cells::default(),
             costs: Costs(Cells::default()),
             learned: now,
+            grown: 0.0,
         };
         (0..CLASSES).for_each(|class| model.find_costs(class));
         model
+    }
+
+    /// Notes that so many ticks have passed for the growth of the keys, and not for their number.
+    pub fn note_grown(&mut self, ticks: f32) {
+        self.grown += ticks;
     }
 
     /// Ends a round in which so many `keys` could have gone, and begins the next one.
@@ -125,7 +135,9 @@ impl Model {
         add(&mut self.stays, &sampled, each);
         if let passed @ ROUND.. = (Uses { class: 0, tick: self.learned }).age(now) {
             (0..CLASSES).for_each(|class| self.find_costs(class));
-            let weight = (-f32::from(passed) / HALF_LIFE).exp2();
+            let grown = self.grown.min(passed.into());
+            self.grown = (self.grown - grown).min(LONGEST_ROUND.into());
+            let weight = (-(f32::from(passed) - grown * (1.0 - GROWN_WEIGHT)) / HALF_LIFE).exp2();
             self.hits.iter_mut().chain(&mut self.stays).flatten().for_each(|evidence| *evidence *= weight);
             self.learned = now;
         }

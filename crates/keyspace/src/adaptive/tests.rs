@@ -249,3 +249,19 @@ fn large_values_that_nobody_reads_leave_the_keys_in_use() {
     (0..300).for_each(|number| cache.set(LARGE + number));
     assert!((1..=50).filter(|&number| cache.counter(number).is_some()).count() >= 48);
 }
+
+#[test]
+fn time_that_passes_for_bytes_hardly_ages_what_was_learned() {
+    let [by_keys, by_bytes] = [0.0, 8.0].map(|grown| {
+        let (mut model, mut round) = (Model::new(0), Round::new(0));
+        let busy = Uses { class: 2, tick: 0 };
+        (0..1_000).for_each(|_| round.note_hit(busy, 0));
+        for now in (8..=2_400).step_by(8) {
+            round.note_sampled(Uses { class: 0, tick: now }, now);
+            model.note_grown(grown);
+            model.learn(&mut round, 100, now);
+        }
+        model.costs.merit(busy, 0, 1)
+    });
+    assert!(10 * by_bytes < by_keys, "{by_bytes} and {by_keys}");
+}
