@@ -346,6 +346,33 @@ fn scripts_and_transactions_wait_until_a_huge_value_is_written_in_steps() {
 }
 
 #[test]
+fn a_script_begins_again_when_a_huge_value_that_it_has_not_named_is_written_in_steps() {
+    const PUSH: &str =
+        "local n = redis.call('incr', KEYS[1]) return {n, redis.call('rpush', '{a}huge', 'x')}";
+    let mut random = Random::new(1);
+    let element: String = (0..10_000).map(|_| char::from(33 + random.below(94) as u8)).collect();
+    for (cores, client) in [(1, 0), (2, 0), (2, 1)] {
+        let mut node = Node::started_with(cores, None, &["--rdb-key-save-delay", "1000000000"]);
+        (0..18).for_each(|_| _ = node.ask(0, &[&["RPUSH", "{a}huge"][..], &[&element[..]; 50]].concat()));
+        node.tick_until_settled();
+        node.told.clear();
+        let (at_the_cut, snapshot) = (node.contents(), Some(FORMATS[0]));
+        node.control(0, FromControl::Cut(Cut { id: 9, keep_log: true, snapshot, exported: None }));
+        let reply = node.ask(client, &["EVAL", PUSH, "1", "{a}count"]);
+        node.play_ticks(1_000);
+        assert_eq!(reply + &node.text(client), "*2\r\n:1\r\n:901\r\n");
+        node.tell(|| FromControl::SnapshotTaken { id: 9, bytes: usize::MAX });
+        node.pass_ms(100_000_000);
+        node.play_ticks(100);
+        let snapshot = parts(&mut node);
+        assert!(snapshot.iter().all(|part| part.bytes.len() < 200_000));
+        let mut copy = Node::new(1);
+        load(&mut copy, FORMATS[0], snapshot, cores);
+        assert!(copy.contents() == at_the_cut);
+    }
+}
+
+#[test]
 fn slots_that_are_lent_to_be_read_are_not_written_at_once() {
     for format in FORMATS {
         let mut node = Node::new(2);

@@ -14,9 +14,11 @@
 //!    `busy-reply-threshold` TIME alone shows the clock, so that a loop which waits for it ends.
 //! 5. The script's [`Mode`] says which keys it may use, and whether it may be suspended or rolled back.
 //! 6. A long script on a core with the slices of parked cores is rolled back, too, so that these cores can wake (`waking.rs`).
+//! 7. So is a script that comes to a huge value which a snapshot has to read first (`huge.rs`).
 
 mod begin;
 mod call;
+mod huge;
 mod lua;
 mod mode;
 mod reaching;
@@ -105,6 +107,8 @@ struct Running {
     undo: Option<Undo>,
     /// The one slice that the script has used, as long as it may be rolled back to wake other cores.
     only_slice: Option<u8>,
+    /// Whether the script has all slices, and keeps its undo record in order to wait for a snapshot.
+    records_for_snapshot: bool,
     /// How much the script has done, in the unit of [`STEP_WORK`].
     work: u64,
     /// How many steps have ended because their work or time was used up.
@@ -280,6 +284,7 @@ impl Running {
             busy: Vec::new(),
             undo: None,
             only_slice: None,
+            records_for_snapshot: false,
             work: 0,
             full_steps: 0,
             was_suspended: false,

@@ -13,7 +13,7 @@
 //! 3. What is flushed, evicted or dropped with its slot is written all the same (`removals.rs`), and SWAPDB changes nothing
 //!    (`databases.rs`). Only what has expired since the cut may be missing: whoever reads the snapshot would remove it.
 //! 4. A huge value is read in steps ([`Reading`]): writes of its key wait meanwhile, everybody else goes on. It is
-//!    written at once for a script that changes it without naming it, and up to [`HUGE_IN_DEMAND`] while somebody waits for all keys.
+//!    written at once for a script that cannot wait (`script/huge.rs`), and up to [`HUGE_IN_DEMAND`] while somebody waits for all keys.
 //! 5. The walk stops while the receiver has not taken [`SNAPSHOT_AHEAD`] bytes. Commands do not wait for the receiver: what
 //!    they are about to change is written all the same, also a huge value. By rule 1 that is at most one copy of each
 //!    changed key. Only with [`MOST_AHEAD`] bytes on their way, no further huge value is begun.
@@ -368,6 +368,12 @@ impl Engine {
         let snapshot =
             self.snapshot_of(key.place.slot).filter(|(snapshot, keys)| snapshot.lacks_huge(keys, db, key));
         snapshot.map(|(snapshot, _)| snapshot.output.wanted.push((db, key.bytes.to_vec()))).is_some()
+    }
+
+    /// Returns whether there is such a note for this core, or for one whose keys are here.
+    pub fn has_wanted_huge(&mut self) -> bool {
+        let guests = self.guests.iter_mut().filter_map(LentCore::snapshot);
+        guests.chain(self.snapshots.open.as_deref_mut()).any(|snapshot| !snapshot.output.wanted.is_empty())
     }
 
     /// Takes the notes of [`Engine::want_huge`] for this core.

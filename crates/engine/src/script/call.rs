@@ -17,6 +17,8 @@ pub(super) enum Stop {
     Refused(Vec<u8>),
     /// The script needs all keys of the node.
     NeedsAllKeys(Why),
+    /// The command would change a huge value that a snapshot has to read first.
+    AwaitsSnapshot,
     /// The command needs the counters of all cores, or the state of the cluster.
     Gathers,
 }
@@ -71,12 +73,20 @@ impl Engine {
             return Err(Stop::NeedsAllKeys(Why::OtherKeys));
         }
         self.review_waking(running, row, args, slot);
+        if (running.records_for_snapshot || self.writes_snapshot())
+            && self.must_wait_for_huge(running, row, args)
+        {
+            return Err(Stop::AwaitsSnapshot);
+        }
         if let Some(undo) = running.undo.as_mut().filter(|_| may_change(row)) {
             let (now_ms, is_copy) = (self.now.unix_ms(), running.session.stream.is_some());
             let call = Call { args, now_ms, is_copy, limits: &self.settings.types };
             match undo.keep(&mut self.keyspace, running.session.db, row, &call) {
                 Ok(()) => {}
-                Err(_) if running.mode == Mode::AllKeys => self.forgo_waking(running),
+                Err(_) if running.mode == Mode::AllKeys => {
+                    running.records_for_snapshot = false;
+                    self.forgo_waking(running)
+                }
                 Err(why) => return Err(Stop::NeedsAllKeys(why)),
             }
         }

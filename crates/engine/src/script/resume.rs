@@ -146,6 +146,10 @@ impl Engine {
                             command.push(args);
                             Next::Gathering(command, false)
                         }
+                        Err(Stop::AwaitsSnapshot) => {
+                            self.roll_script_back(scripting, &mut running);
+                            break Some(ScriptStop::NeedsAllKeys);
+                        }
                         Err(Stop::NeedsAllKeys(why)) => {
                             self.begin_again_with_all_keys(scripting, &mut running, why);
                             break Some(ScriptStop::NeedsAllKeys);

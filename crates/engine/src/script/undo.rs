@@ -51,6 +51,16 @@ impl Undo {
         self.keys.is_empty()
     }
 
+    /// Returns how many keys have recorded changes.
+    pub fn keys(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// Lets no further large value be copied.
+    pub fn end_allowance(&mut self) {
+        self.allowance = 0;
+    }
+
     /// Returns how many bytes of large values were copied.
     pub fn copied(&self) -> usize {
         self.copied

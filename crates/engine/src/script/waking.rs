@@ -130,10 +130,10 @@ impl Engine {
         }
     }
 
-    /// Lets a script run to its end without waking a core. With all keys it needs no undo record then.
+    /// Lets a script run to its end without waking a core. With all keys it needs no undo record then, except for a snapshot.
     pub(super) fn forgo_waking(&mut self, running: &mut Running) {
         running.only_slice = None;
-        if running.mode != Mode::AllKeys {
+        if running.mode != Mode::AllKeys || running.records_for_snapshot {
             return;
         }
         let copied = self.commit_script(running);

@@ -90,7 +90,8 @@ impl Core {
         let Some((_, row)) = table().find(args).filter(|_| self.engine.has_any_snapshot()) else {
             return false;
         };
-        let mut waits = false;
+        // A script may have been rolled back at a value whose key it does not name.
+        let mut waits = self.engine.has_wanted_huge();
         for_each_command(&batch.session, row, args, |db, row, args| {
             if self.engine.may_write(row, args) {
                 let _ = row
