@@ -209,7 +209,11 @@ async fn run(cx: Ctx, parts: Parts) {
     while let Some(message) = inbox.recv().await {
         match message {
             ToAdmin::Core { core, message: node::ToAdmin::Request(request) } => {
-                admin.request(&cx, core, *request).await
+                admin.request(&cx, core, *request).await;
+                // Many clients can keep the inbox full. The hub shares this thread, and each configuration waits in its mailbox.
+                if admin.waiting.len() > 1 {
+                    cx.yield_now().await;
+                }
             }
             ToAdmin::Core { message: node::ToAdmin::Ship(shipment), .. } => {
                 carrier.carry(*shipment, Dialer::new(Purpose::Migrate, &cx, &admin.config, &admin.tls))
