@@ -29,7 +29,13 @@ pub(crate) fn zeroed(len: usize, room: Room<'_>) -> Result<Vec<u8>, Refused> {
     // Safe Rust has no way to ask for zeroed memory that can fail. So a trial shows first that the system has the memory.
     let mut trial = Vec::<u8>::new();
     trial.try_reserve_exact(len).map_err(|_| Refused::NoMemory)?;
-    drop(std::hint::black_box(trial));
+    let mut trial = std::hint::black_box(trial);
+    if len <= MOST_MOVED {
+        // The allocator would clear all of a block of the next size, and so touch pages that nobody counts.
+        trial.resize(len, 0);
+        return Ok(trial);
+    }
+    drop(trial);
     Ok(vec![0; len])
 }
 
