@@ -6,6 +6,7 @@
 //! Not here: any single command, and the table that lists them all (`catalog.rs`).
 
 pub mod blocking;
+mod burst;
 pub(crate) mod control;
 pub mod dump;
 pub mod event;

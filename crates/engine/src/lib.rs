@@ -394,6 +394,9 @@ impl Engine {
         if self.effects.is_monitored() && !how.is_shown && commands::monitor::is_shown(row) {
             self.show(db, session, args);
         }
+        if !self.effects.pushes.is_empty() && (session.in_script || session.in_exec) {
+            self.effects.bound_pushes(self.facts.node.passing.most() as usize);
+        }
         // The AOF may lack a part of a change until a long script has ended, so BUSY must not wait for it.
         match self.notes_shown() && !matches!(result, Err(CommandError::BusyScript { .. })) {
             true => self.log_and_note_shown(session, db, args, found),

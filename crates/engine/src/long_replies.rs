@@ -107,6 +107,7 @@ impl Engine {
             let (passing, least) = (&self.facts.node.passing, self.facts.node.scale.of(SMALL));
             self.reply_room.first_try = (passing.room() / i64::from(cores.max(1))).max(least as i64) as usize;
             (self.reply_room.short, self.reply_room.most) = (least, passing.most() as usize);
+            passing.long_kinds().handle_orphaned(self.keyspace.take_orphaned());
             self.gates.overdrawn = passing.review_overdraft();
         }
     }
@@ -218,14 +219,21 @@ impl Engine {
         session.long_replies.get_or_insert_with(|| Box::new(LongReplies::at(memory))).add(call, bytes)
     }
 
-    /// Returns what tells a command from others in a transaction, unless it has no key.
+    /// Returns what tells a command from others in a transaction, unless it can show no key.
     fn long_call(&self, session: &Session, args: Args<'_>) -> Option<LongCall> {
         let (found, db) = (self.find(args), u64::from(session.db));
         let mix = |hash: u64, arg: &[u8]| hash.rotate_left(7) ^ self.keyspace.locate(arg).hash;
-        found.first.map(|(_, place)| LongCall {
-            command: args.iter().fold(db, mix),
+        let ((_, row), command) = (found.row?, args.iter().fold(db, mix));
+        let Some((_, place)) = found.first else {
+            // Such a script may show any key.
+            let call = LongCall { command, key: db, most: self.settings.maxmemory as usize, moving: 0 };
+            return matches!(row.run, Run::Script(_)).then_some(call);
+        };
+        Some(LongCall {
+            command,
             key: place.hash ^ db,
             most: self.longest_without_repeats(session, args, &found),
+            moving: if row.may_write() { self.memory_of_keys(session.db, row, args) } else { 0 },
         })
     }
 
@@ -310,7 +318,11 @@ impl Engine {
         // The entries of a stream share the names of their fields, and no command repeats an entry.
         match found.row {
             Some((_, row)) if row.categories.has(Categories::STREAM) && row.is_single_key(args) => usize::MAX,
-            Some((_, row)) => self.memory_of_keys(session.db, row, args).saturating_mul(EXPANSION),
+            Some((_, row)) => {
+                // The patterns of SORT may name any key.
+                let reached = row.reach.map_or(0, |_| self.settings.maxmemory as usize);
+                self.memory_of_keys(session.db, row, args).saturating_mul(EXPANSION).max(reached)
+            }
             None => 0,
         }
     }

@@ -90,7 +90,7 @@ impl Engine {
 
     /// Takes the pushes for clients of this node.
     pub fn take_pushes(&mut self) -> Vec<Arc<Push>> {
-        std::mem::take(&mut self.effects.pushes)
+        self.effects.take_pushes()
     }
 
     /// Takes the messages that were published for other nodes.

@@ -77,6 +77,12 @@ impl Keyspace {
         self.garbage.bytes
     }
 
+    /// Returns the bytes of the strings that were changed or removed since the last call while others had them, such as unsent replies.
+    #[inline]
+    pub fn take_orphaned(&mut self) -> usize {
+        std::mem::take(&mut self.memory.orphaned)
+    }
+
     /// Frees as many bytes as keys and garbage have grown by together.
     #[cold]
     fn free_growth(&mut self) {

@@ -103,6 +103,8 @@ pub(crate) struct Memory {
     pub(crate) moved: i64,
     /// The most of these bytes that one value or record has taken since [`Keyspace`](crate::Keyspace) has looked.
     pub(crate) grown: i64,
+    /// See [`Keyspace::take_orphaned`](crate::Keyspace::take_orphaned).
+    pub(crate) orphaned: usize,
     /// A populated chunk for the next need.
     spare: Option<Chunk>,
     /// A chunk has been asked for, and has not come yet.
@@ -152,6 +154,7 @@ impl Memory {
             large: [0; ROWS],
             moved: 0,
             grown: 0,
+            orphaned: 0,
             spare: None,
             is_chunk_asked: false,
             foreign: Vec::new(),
@@ -293,6 +296,13 @@ impl Memory {
     pub(crate) fn count_large(&mut self, bytes: i64) {
         self.large[row_of(self.slot)] += bytes;
         self.used += bytes;
+    }
+
+    /// Notes that a record gives up the buffer of its string.
+    pub(crate) fn note_given_up(&mut self, buffer: &std::sync::Arc<Vec<u8>>) {
+        if std::sync::Arc::strong_count(buffer) > 1 {
+            self.orphaned = self.orphaned.saturating_add(buffer.len());
+        }
     }
 
     /// Takes out that count for the row of a slot, so that another core can go on with it (rule 4).

@@ -536,6 +536,7 @@ impl Record {
         // SAFETY: as in `Entry::string`; nobody else refers to the field while the caller edits.
         let buffer = unsafe { &mut *self.0.as_ptr().add(8).cast::<Arc<Vec<u8>>>() };
         memory.count_large(-(buffer_memory(buffer) as i64));
+        memory.note_given_up(buffer);
         edit(Arc::make_mut(buffer));
         memory.add_large(buffer_memory(buffer) as i64);
         // SAFETY: the head of a live record.
@@ -572,6 +573,9 @@ impl Record {
             boxed
         };
         memory.count_large(-boxed.memory());
+        if let Boxed::Buffer(buffer) = &boxed {
+            memory.note_given_up(buffer);
+        }
         Some(boxed)
     }
 

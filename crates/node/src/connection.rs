@@ -359,6 +359,11 @@ impl Connection {
         has_commands && !self.has_read_enough()
     }
 
+    /// Whether it has more to send, and reads nothing meanwhile.
+    pub fn writes_before_reading(&self) -> bool {
+        self.receive_paused && !self.holdings.is_starved && self.waits_for_reader()
+    }
+
     /// Whether so few replies are unsent that its commands may run.
     #[inline]
     pub fn has_read_enough(&self) -> bool {
@@ -414,10 +419,11 @@ impl Connection {
         self.big.as_ref().filter(|big| !big.asked).map_or(0, |big| big.whole - big.buffer.len())
     }
 
-    /// Bytes of its commands that are not answered, with all of a big value that has begun.
+    /// Bytes of its commands that are not answered, with all of a big value that has begun, and of the keys that it watches.
     #[inline]
     pub fn input_memory(&self) -> usize {
-        self.query_bytes() + self.unasked_bytes() + self.session.queue_capacity() + self.holdings.departed
+        let of_transaction = self.session.queue_capacity() + self.session.watched_memory();
+        self.query_bytes() + self.unasked_bytes() + of_transaction + self.holdings.departed
     }
 
     /// Bytes of its replies, with those that are reserved for the next one. Pushes that are kept by reference are not among them.

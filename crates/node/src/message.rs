@@ -17,11 +17,13 @@ use crate::share::Commands;
 use crate::waiters::{Ticket, WaitId, WaitedKey};
 use commands::facts::MoveCheck;
 use commands::later::{Dumping, Restored, Restoring};
+use commands::passing::{self, NoRoom, Passing, SMALL};
 use commands::{Gathered, Session, Steps};
 use engine::{LentCore, Reading, SnapshotFormat};
 use keyspace::{FreeChain, LentSlot};
 use resp::{OwnedBatch, Reply};
 use slot::{Slot, SlotSet};
+use std::sync::Arc;
 
 /// A connection's name in the node: unique while the process runs. The low half is the shell's.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Debug)]
@@ -140,6 +142,18 @@ pub struct KeyWait {
     pub retry_ms: Option<u64>,
     /// The command has been tried and waits. Otherwise it is about to be tried.
     pub is_parked: bool,
+    /// The memory of its tickets, if they are many.
+    pub memory: Option<passing::Claim>,
+}
+
+impl KeyWait {
+    /// Claims the memory of the tickets. Fails if they are many, and there is no room.
+    pub fn claim_memory(&mut self, passing: &Arc<Passing>) -> Result<(), NoRoom> {
+        match self.keys.iter().map(|(_, key)| key.memory()).sum::<usize>() {
+            ..=SMALL => Ok(()),
+            bytes => self.memory.get_or_insert_with(|| passing.claim()).resize(bytes),
+        }
+    }
 }
 
 impl Message {

@@ -13,10 +13,13 @@
 //!
 //! Not here: claiming and serving (`core/clients/blocked.rs`). Pure: no time, no messages.
 
+mod queue;
+
 use crate::message::ConnId;
 use keyspace::ValueType;
+use queue::Queue;
 use slot::Slot;
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
 /// One client's wait, unique in the node.
@@ -52,13 +55,11 @@ pub struct WaitedKey {
     pub key: Vec<u8>,
 }
 
-/// The clients that wait for one key, oldest first.
-#[derive(Debug, Default)]
-struct Queue {
-    tickets: BTreeMap<u64, Ticket>,
-    places: HashMap<WaitId, u64>,
-    /// How many of them want to know when the key is gone.
-    on_deletion: usize,
+impl WaitedKey {
+    /// Returns about how many bytes the wait of one client for this key takes, here and in its batch.
+    pub fn memory(&self) -> usize {
+        2 * (size_of::<(WaitedKey, Queue)>() + self.key.len()) + 2 * size_of::<(Slot, WaitedKey)>()
+    }
 }
 
 /// The waiters of one core's slots.
@@ -87,23 +88,15 @@ impl Waiters {
     /// Puts a ticket at the end of a key's queue. One that has a place there keeps it.
     pub fn register(&mut self, slot: Slot, key: WaitedKey, ticket: Ticket) {
         let queue = self.slots.entry(slot).or_default().entry(key).or_default();
-        if let std::collections::hash_map::Entry::Vacant(vacant) = queue.places.entry(ticket.wait) {
-            vacant.insert(self.next_place);
-            queue.on_deletion += usize::from(ticket.on_deletion);
-            queue.tickets.insert(self.next_place, ticket);
-            self.next_place += 1;
-        }
+        self.next_place += u64::from(queue.add(self.next_place, ticket));
     }
 
     /// Takes a client out of a key's queue. Whether the slot has no waiters any more.
     pub fn unregister(&mut self, slot: Slot, key: &WaitedKey, wait: WaitId) -> bool {
         let Some(keys) = self.slots.get_mut(&slot) else { return true };
         if let Some(queue) = keys.get_mut(key) {
-            if let Some(place) = queue.places.remove(&wait) {
-                let ticket = queue.tickets.remove(&place).expect("both know it");
-                queue.on_deletion -= usize::from(ticket.on_deletion);
-            }
-            if queue.tickets.is_empty() {
+            queue.remove(wait);
+            if queue.first_from(0).is_none() {
                 keys.remove(key);
             }
         }
@@ -139,12 +132,12 @@ impl Waiters {
     pub fn after(&self, slot: Slot, key: &WaitedKey, place: Option<u64>) -> Option<(u64, Ticket)> {
         let queue = self.slots.get(&slot)?.get(key)?;
         let from = place.map_or(0, |place| place + 1);
-        queue.tickets.range(from..).next().map(|(place, ticket)| (*place, ticket.clone()))
+        queue.first_from(from).map(|(place, ticket)| (place, ticket.clone()))
     }
 
     /// Whether somebody wants to know when this key is gone.
     pub fn wants_deletion(&self, slot: Slot, key: &WaitedKey) -> bool {
-        self.slots.get(&slot).and_then(|keys| keys.get(key)).is_some_and(|queue| queue.on_deletion > 0)
+        self.slots.get(&slot).and_then(|keys| keys.get(key)).is_some_and(Queue::wants_deletion)
     }
 
     /// Takes out the waiters of the slots that leave for another core.
@@ -170,7 +163,7 @@ impl Waiters {
     /// Keys with waiters, and those among them of which somebody wants to know when they go.
     pub fn count_keys(&self) -> (u64, u64) {
         let queues = self.slots.values().flat_map(HashMap::values);
-        queues.fold((0, 0), |(all, some), queue| (all + 1, some + u64::from(queue.on_deletion > 0)))
+        queues.fold((0, 0), |(all, some), queue| (all + 1, some + u64::from(queue.wants_deletion())))
     }
 
     /// Touches all keys, those of the oldest waiters first, if FLUSHALL, SWAPDB or the like have raised the keyspace's count.
@@ -180,7 +173,7 @@ impl Waiters {
         }
         let mut all: Vec<(u64, Slot, WaitedKey)> = Vec::new();
         for (slot, keys) in &self.slots {
-            let oldest = |queue: &Queue| queue.tickets.keys().next().copied().unwrap_or(0);
+            let oldest = |queue: &Queue| queue.first_from(0).map_or(0, |(place, _)| place);
             all.extend(keys.iter().map(|(key, queue)| (oldest(queue), *slot, key.clone())));
         }
         all.sort_unstable();

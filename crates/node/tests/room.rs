@@ -207,6 +207,7 @@ fn only_commands_like_those_with_huge_replies_wait_while_the_room_is_overdrawn()
         node.ask(0, &["SET", &text, &huge]);
         node.ask(0, &["RPUSH", &queue, &huge, &huge]);
         let others = overdraw(&node);
+        passing(&node).long_kinds().handle_orphaned(50 << 20);
         send(&mut node, 0, request);
         assert!(node.replies(0).len() > huge.len(), "nothing is known of {request}");
         send(&mut node, 0, request);
@@ -373,4 +374,113 @@ fn a_transaction_shows_a_large_key_in_parts_before_it_deletes_it() {
     let reads: String = (0..PARTS).map(|at| format!("LRANGE q {at} {at}\r\n")).collect();
     send(&mut node, 0, &format!("MULTI\r\n{reads}DEL q\r\nEXEC\r\n"));
     assert!(node.replies(0).len() > PARTS * element.len());
+}
+
+#[test]
+fn a_transaction_shows_all_that_it_moves_and_a_sort_all_that_it_reaches() {
+    const JOBS: usize = 4_000;
+    let job = "x".repeat(15_000);
+    let mut node = Node::started_with(1, None, &["--maxmemory", "72mb"]);
+    (0..JOBS).for_each(|_| assert!(node.ask(0, &["RPUSH", "q", &job]).starts_with(':')));
+    assert!(passing(&node).most() < 50_000_000);
+    send(&mut node, 0, &format!("MULTI\r\n{}EXEC\r\nDEL r\r\n", "LMOVE q r LEFT RIGHT\r\n".repeat(JOBS)));
+    assert!(node.replies(0).len() > JOBS * job.len());
+    for id in (0..JOBS).map(|id| id.to_string()) {
+        node.ask(0, &["SET", &id, &job]);
+        node.ask(0, &["RPUSH", "ids", &id]);
+    }
+    let scripts: String =
+        (0..JOBS).map(|id| format!("EVAL \"return redis.call('GET', ARGV[1])\" 0 {id}\r\n")).collect();
+    for request in ["SORT_RO ids GET *\r\n".into(), format!("MULTI\r\n{scripts}EXEC\r\n")] {
+        send(&mut node, 0, &request);
+        assert!(node.replies(0).len() > JOBS * job.len());
+    }
+}
+
+#[test]
+fn watched_keys_cost_no_keys_and_are_bounded() {
+    let (mut node, _) = with_lists(1, &[]);
+    let watch = |node: &mut Node, prefix: &str| {
+        let keys: Vec<String> = (0..2_000).map(|at| format!("{prefix}{at:08000}")).collect();
+        node.ask(0, &["WATCH"].into_iter().chain(keys.iter().map(String::as_str)).collect::<Vec<_>>())
+    };
+    assert_eq!(watch(&mut node, "a"), "+OK\r\n");
+    node.play_ticks(3);
+    assert_eq!(node.cores[0].keys(), 2);
+    assert_eq!(watch(&mut node, "b"), "-ERR the transaction is too long\r\n");
+    send(&mut node, 0, "MULTI\r\nINCR n\r\nEXEC\r\n");
+    assert_eq!((node.text(0).as_str(), passing(&node).total()), ("+OK\r\n+QUEUED\r\n*-1\r\n", 0));
+}
+
+#[test]
+fn a_script_that_publishes_more_than_the_room_ends_well_and_closes_who_misses_a_message() {
+    let (mut node, _) = with_lists(2, &["--client-output-buffer-limit", "pubsub 0 0 0"]);
+    for (client, channel) in [(1, "flood"), (2, "late"), (3, "early")] {
+        node.ask(client, &["SUBSCRIBE", channel]);
+    }
+    let script = "local text = string.rep('x', 1000000) redis.call('PUBLISH', 'early', 'hello') \
+        for i = 1, 100 do redis.call('PUBLISH', 'flood', text) end return redis.call('PUBLISH', 'late', 'hello')";
+    send(&mut node, 0, &format!("EVAL \"{script}\" 0\r\n"));
+    assert_eq!(node.text(0), ":1\r\n");
+    assert_eq!([1, 2, 3].map(|client| is_closed(&node, client)), [true, true, false]);
+    assert!(node.text(3).ends_with("hello\r\n"));
+}
+
+#[test]
+fn reads_of_a_huge_string_wait_only_when_replies_keep_replaced_ones_alive() {
+    let (mut node, huge) = (with_lists(1, &[]).0, "x".repeat(4 << 20));
+    node.ask(0, &["SET", "text", &huge]);
+    let _others = overdraw(&node);
+    (0..3).for_each(|_| assert!(node.ask(1, &["GET", "text"]).len() > huge.len()));
+    (0..2).for_each(|_| assert!(node.ask(0, &["GETSET", "text", &huge]).len() > huge.len()));
+    assert_eq!([0, 1].map(|client| node.ask(client, &["GET", "text"]).is_empty()), [false, true]);
+}
+
+#[test]
+fn a_wait_for_many_keys_is_counted_and_bounded() {
+    let (mut node, _) = with_lists(2, &[]);
+    let keys: Vec<String> = (0..30_000).map(|at| at.to_string()).collect();
+    let pop: Vec<&str> = ["BLPOP"].into_iter().chain(keys.iter().map(String::as_str)).chain(["0"]).collect();
+    assert_eq!(node.ask(0, &pop), "");
+    assert!(passing(&node).counted() > 6 << 20);
+    assert!(node.ask(1, &pop).starts_with("-OOM"));
+    send(&mut node, 1, "RPUSH 7 job\r\n");
+    assert!(node.text(0).ends_with("job\r\n") && passing(&node).total() == 0);
+}
+
+#[test]
+fn pipelines_that_are_written_whole_take_turns_when_they_do_not_fit_together() {
+    let (mut node, [a, _]) = with_lists(1, &[]);
+    let (_others, pass) = (take_all_room(&node), passing(&node).take_pass());
+    node.reads = false;
+    send(&mut node, 0, &format!("LINDEX {a} 0\r\n").repeat(10_000));
+    let is_resumed_within = |node: &mut Node, ticks| {
+        for _ in 0..ticks {
+            node.pass_ms(100);
+            node.play_ticks(1);
+        }
+        node.outputs.iter().any(|output| matches!(output, Output::ResumeReceive(_)))
+    };
+    assert!(!is_resumed_within(&mut node, 150) && !is_closed(&node, 0));
+    drop(pass);
+    assert!(is_resumed_within(&mut node, 5));
+}
+
+#[test]
+fn a_modest_read_does_not_wait_behind_many_huge_ones() {
+    const CLIENTS: u64 = 40;
+    let (mut node, [a, b]) = with_lists(1, &[]);
+    node.ask(0, &["RPUSH", &b, &"x".repeat(4 << 20)]);
+    let (mut others, _pass) = (take_all_room(&node), passing(&node).take_pass());
+    for conn in (2..CLIENTS).map(ConnId) {
+        node.play(0, |core| {
+            core.handle_accepted(conn, "test:1".into(), "test:1".into(), true, None);
+            core.handle_received(conn, format!("LRANGE {b} 0 -1\r\n").as_bytes());
+        });
+    }
+    send(&mut node, 0, &format!("LRANGE {a} 0 -1\r\n"));
+    assert!(node.replies(0).is_empty());
+    others.hold(&passing(&node), Use::Travelling, passing(&node).most() as usize);
+    run(&mut node);
+    assert!(node.replies(0).len() > LIST && node.replies(2).is_empty());
 }

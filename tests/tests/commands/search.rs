@@ -6,6 +6,8 @@ use ringslot_tests::replicas::{count, follow, wait_in_sync};
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::Setup;
 use ringslot_tests::values::args;
+use ringslot_tests::wait;
+use std::time::Duration;
 
 pub const CREATE: &str = "FT.CREATE books PREFIX 1 book: SCHEMA title TEXT shelf TAG year NUMERIC";
 
@@ -246,6 +248,26 @@ fn a_full_cache_has_room_for_as_many_cursors_on_any_number_of_cores() {
         (0..100).take_while(|_| !call(&mut client, line).is_error()).count()
     });
     assert!(one >= 20 && eight >= one * 3 / 4, "{one} and {eight} cursors");
+}
+
+#[test]
+fn cursors_end_when_the_keys_need_their_memory() {
+    let server = Setup::subject(2).with("maxmemory", "100mb").start();
+    let mut client = server.client();
+    call(&mut client, CREATE).ok();
+    add_books(&mut client, 0..10_000);
+    let of_keys = count(&mut client, "memory", "used_memory");
+    let line = "FT.AGGREGATE books * LOAD * SORTBY 1 @year MAX 10000 WITHCURSOR COUNT 1";
+    let cursors: Vec<i64> = (0..20).map(|_| call(&mut client, line).items()[1].integer()).collect();
+    let limit = (of_keys + count(&mut client, "memory", "used_memory")) / 2;
+    call(&mut client, &format!("CONFIG SET maxmemory {limit}")).ok();
+    wait::until_ok("a write finds room", Duration::from_secs(30), || match call(&mut client, "SET k v") {
+        reply if reply.is_error() => Err(format!("{reply:?}")),
+        _ => Ok(()),
+    });
+    let left =
+        cursors.iter().filter(|id| !call(&mut client, &format!("FT.CURSOR DEL books {id}")).is_error());
+    assert!((1..20).contains(&left.count()));
 }
 
 #[test]

@@ -157,6 +157,11 @@ fn watch(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let db = cx.session.db;
     let mut watched = cx.session.watched.take().unwrap_or_default();
     for at in 1..args.len() {
+        if watched.memory() as i64 > cx.facts.node.passing.most() {
+            // An EXEC that is on its way must not run without its watches.
+            cx.session.watched.insert(Box::default()).give_up();
+            return Err(CommandError::transaction_too_long());
+        }
         let key = cx.key(args, at);
         // A client that will hear of a change anyway needs to hear of no other.
         if !watched.mark.is_set() && cx.keys.keyspace().watch_key(db, &key, cx.now.unix_ms(), &watched.mark) {

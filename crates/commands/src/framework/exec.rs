@@ -19,11 +19,12 @@
 //! Not here: how effects become a log entry (`engine`); on which core a command runs (`table::Run`);
 //! commands that visit every core (`visit.rs`) or run on the control plane (`control.rs`).
 
+use crate::framework::burst::Burst;
 use crate::framework::event::NOT_FOR_CACHES;
 use crate::framework::{Event, Happened, Removal};
 use crate::state::event_topics::Heard;
 use crate::state::subscribers::{Published, Push, MONITORED, TRACKED};
-use crate::state::tracking::{Changed, Prefixes};
+use crate::state::tracking::{Changes, Prefixes};
 use crate::state::Session;
 use keyspace::{Entry, Key, Keyspace, Note, Place, View};
 use resp::{write_command, Args};
@@ -70,7 +71,9 @@ pub struct Effects {
     /// What [`Audience::attention`](crate::state::subscribers::Audience::attention) has told last.
     pub(crate) attention: u32,
     /// Keys that have changed, for clients that track by prefixes.
-    pub(crate) changed: Vec<Changed>,
+    pub(crate) changed: Changes,
+    /// The count of `pushes` while a script or a transaction keeps them.
+    burst: Burst,
     /// What clients are to be told, oldest first, until `node` takes it.
     pub pushes: Vec<Arc<Push>>,
     /// Messages for the other nodes of the cluster, until `node` takes them.
@@ -298,9 +301,22 @@ impl Effects {
     pub fn take_back(&mut self, told: Told, keyspace: &mut Keyspace) {
         self.collect(keyspace);
         self.happened.retain(|happened| happened.event == Event::EXPIRED);
-        let later = self.pushes.split_off(told.pushes);
+        self.burst = Burst::default();
+        let later = self.pushes.split_off(told.pushes.min(self.pushes.len()));
         self.pushes.extend(later.into_iter().filter(|push| push.is_invalidation()));
         self.published.truncate(told.published);
+    }
+
+    /// Keeps the messages of a script or a transaction within so many bytes.
+    #[cold]
+    pub fn bound_pushes(&mut self, most: usize) {
+        self.burst.bound(&mut self.pushes, most);
+    }
+
+    /// Takes the pushes for clients of this node.
+    pub fn take_pushes(&mut self) -> Vec<Arc<Push>> {
+        self.burst = Burst::default();
+        std::mem::take(&mut self.pushes)
     }
 
     /// Resets the changes and the log for the next command, and keeps the allocated memory. Events, pushes and

@@ -38,7 +38,7 @@ impl Effects {
                 changes.map(|Happened { event, key, .. }| Changed { key, by: of(event) }).collect();
             node.audience.caches.invalidate(&changed, by, &mut self.pushes);
             if node.audience.caches.has_prefixes() {
-                self.changed.extend(changed);
+                self.changed.extend(changed.into_iter().map(|Changed { key, by }| (key, by)));
             }
         }
     }

@@ -43,7 +43,7 @@ const ENDLESS: i64 = 1 << 60;
 /// What a claim holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Use {
-    /// The results of a query, or a cursor.
+    /// The results of a query, a cursor, or the wait of a blocked client for very many keys.
     #[default]
     Query,
     /// Commands that are being received, or have not run.
@@ -89,6 +89,8 @@ pub struct Passing {
     free: AtomicI64,
     held: [AtomicI64; Use::JudgedUnsent as usize + 1],
     is_pass_taken: AtomicBool,
+    /// Whether a client has asked for the pass in vain since it was taken.
+    is_pass_wanted: AtomicBool,
     long_kinds: LongKinds,
     /// How many cores have clients that wait for room.
     waiting: AtomicI64,
@@ -105,6 +107,7 @@ impl Default for Passing {
             free: 0.into(),
             held: Default::default(),
             is_pass_taken: false.into(),
+            is_pass_wanted: false.into(),
             long_kinds: LongKinds::default(),
             waiting: 0.into(),
             backlogs: std::array::from_fn(|_| 0.into()),
@@ -135,7 +138,14 @@ impl Passing {
 
     /// Returns the pass, unless another client has it.
     pub fn take_pass(self: &Arc<Passing>) -> Option<Pass> {
-        (!self.is_pass_taken.swap(true, Relaxed)).then(|| Pass(Arc::clone(self)))
+        let is_taken = self.is_pass_taken.swap(true, Relaxed);
+        self.is_pass_wanted.store(is_taken, Relaxed);
+        (!is_taken).then(|| Pass(Arc::clone(self)))
+    }
+
+    /// Returns whether another client has asked for the pass since it was taken last.
+    pub fn is_pass_wanted(&self) -> bool {
+        self.is_pass_wanted.load(Relaxed) && !self.is_pass_free()
     }
 
     /// Returns how many bytes the claims of one use hold.
@@ -177,18 +187,14 @@ impl Passing {
         self.most() - self.ordinary() - self.oversize()
     }
 
-    /// Returns how many bytes input may take. Commands may wait for long, so they leave half of the room to replies. They also leave
-    /// what is free, which the keys that they bring will take.
-    pub fn most_for_input(&self) -> i64 {
-        match self.limit.load(Relaxed) {
-            0 => ENDLESS / 2,
-            _ => (self.most() / 2).min(self.share() + self.overdraft()),
-        }
+    /// Returns how many more bytes input may take. Commands may wait for long, so they leave half of the room to replies.
+    pub fn room_for_input(&self) -> i64 {
+        self.room().min(self.most() / 2 - self.held(Use::Input))
     }
 
-    /// Returns how many more bytes input may take.
-    pub fn room_for_input(&self) -> i64 {
-        self.room().min(self.most_for_input() - self.held(Use::Input))
+    /// Returns the same for the commands of transactions. These also leave what is free, which copies of their values will take.
+    pub fn room_for_queues(&self) -> i64 {
+        self.room_for_input().min(self.share() + self.overdraft() - self.held(Use::Input))
     }
 
     /// Returns whether replies that could not wait for room have taken more than there is.
@@ -224,6 +230,11 @@ impl Passing {
         }
     }
 
+    /// Returns whether replies that send strings by reference take memory of their own, because many of these were replaced.
+    pub fn has_orphans(&self) -> bool {
+        self.long_kinds.orphaned() > self.most() / RESERVE
+    }
+
     /// Rule 4: returns whether a command that takes so many bytes is modest.
     pub fn is_modest(&self, bytes: usize) -> bool {
         bytes <= (self.most() / MODEST) as usize
@@ -237,7 +248,7 @@ impl Passing {
         let huge = self.held(Use::Replies) - self.held(Use::Modest);
         self.is_modest(all)
             && fits(self.ordinary(), most.max(huge))
-            && (of != Use::Input || fits(self.held(of), self.most_for_input()))
+            && (of != Use::Input || fits(self.held(of), most / 2))
     }
 
     /// Returns whether so many messages wait for a busy core that their producers have to wait, too.
@@ -291,8 +302,9 @@ impl Passing {
         self.backlogs.iter().map(|bytes| bytes.load(Relaxed)).max().unwrap_or(0) as usize
     }
 
+    /// Rule 1: returns how many bytes passing memory may take of a full cache.
     #[inline]
-    fn share(&self) -> i64 {
+    pub(crate) fn share(&self) -> i64 {
         match self.limit.load(Relaxed) {
             0 => ENDLESS,
             limit => (limit / SHARE).max((2 * limit / SHARE).min(SMALL_SHARE_BYTES)),

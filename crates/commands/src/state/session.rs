@@ -161,12 +161,22 @@ impl Session {
     /// Returns how many bytes the client's state takes, about: its queued commands, and what it watches and subscribes to.
     #[inline]
     pub fn memory(&self) -> usize {
-        let watched = self.watched.as_ref().map_or(0, |watched| watched.memory());
         let (subscriptions, names) = self.subscriptions.as_ref().map_or((0, 0), |all| all.size());
         let prefixes = self.tracker.as_ref().map_or(0, |tracker| tracker.prefix_memory());
         let own: usize =
             [&self.name, &self.lib_name, &self.lib_ver].into_iter().flatten().map(|name| name.len()).sum();
-        self.queued_memory() + watched + subscriptions * SUBSCRIPTION_BYTES + names + prefixes + own
+        self.queued_memory()
+            + self.watched_memory()
+            + subscriptions * SUBSCRIPTION_BYTES
+            + names
+            + prefixes
+            + own
+    }
+
+    /// Returns about how many bytes the watched keys take.
+    #[inline]
+    pub fn watched_memory(&self) -> usize {
+        self.watched.as_ref().map_or(0, |watched| watched.memory())
     }
 
     /// Returns how many bytes the buffers of the commands since MULTI have.

@@ -84,6 +84,11 @@ impl Receivers {
         self.0.iter().find(|(of, _)| *of == core).map_or(&[], |(_, conns)| conns)
     }
 
+    /// Returns all connections.
+    pub fn seats(&self) -> impl Iterator<Item = Seat> + '_ {
+        self.0.iter().flat_map(|(core, conns)| conns.iter().map(|&conn| Seat { core: *core, conn }))
+    }
+
     /// Whether two pushes have the same receivers on a core, as messages on one channel mostly do.
     pub fn are_same_on(core: u8, a: &Receivers, b: &Receivers) -> bool {
         let on =
@@ -226,6 +231,8 @@ pub enum Notice {
     SlotsMove(Arc<SlotNotice>, ClientKind, bool),
     /// The receiver has moved to this seat, and no push for its old seat follows. The client does not see this notice.
     Moved(Seat),
+    /// A message for the receivers was dropped for lack of memory. They are closed, and do not see this notice.
+    Lost,
 }
 
 impl Notice {
@@ -273,7 +280,7 @@ impl Notice {
                 reply.integer(*id as i64);
             }
             Notice::Monitored(line) => reply.raw(line),
-            Notice::Moved(_) => {}
+            Notice::Moved(_) | Notice::Lost => {}
             Notice::SlotsMove(notice, client, knows_cores) => {
                 write_moves(notice, *client, *knows_cores, reply)
             }
@@ -292,7 +299,7 @@ impl Notice {
             Notice::Invalidated { keys, .. } => {
                 HEADERS + keys.iter().flatten().map(|key| key.len() + HEADERS / 4).sum::<usize>()
             }
-            Notice::RedirectBroken(_) | Notice::Moved(_) => HEADERS,
+            Notice::RedirectBroken(_) | Notice::Moved(_) | Notice::Lost => HEADERS,
             Notice::Monitored(line) => line.len(),
             Notice::SlotsMove(notice, ..) => HEADERS + notice.moves.len() * HEADERS,
         }
@@ -309,6 +316,7 @@ impl Notice {
             | Notice::Invalidated { .. }
             | Notice::RedirectBroken(_)
             | Notice::Moved(_)
+            | Notice::Lost
             | Notice::SlotsMove(..) => None,
         }
     }

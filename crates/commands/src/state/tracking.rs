@@ -282,6 +282,9 @@ pub struct Changed {
     pub by: u64,
 }
 
+/// The keys that have changed, each with the id of the client that did it last.
+pub type Changes = BTreeMap<Vec<u8>, u64>;
+
 impl Caches {
     /// Returns how many clients track.
     pub fn clients(&self) -> usize {
@@ -414,10 +417,7 @@ impl Caches {
     }
 
     /// Tells the clients of each prefix which of its keys have changed. The keys of a whole transaction come together.
-    pub fn broadcast(&self, changed: &[Changed], current: u64, pushes: &mut Vec<Arc<Push>>) {
-        // The last change of a key decides whose it is.
-        let changed: BTreeMap<&[u8], u64> =
-            changed.iter().map(|Changed { key, by }| (&key[..], *by)).collect();
+    pub fn broadcast(&self, changed: &Changes, current: u64, pushes: &mut Vec<Arc<Push>>) {
         // A client that ends locks the list, so none may end before the list is free again.
         let mut concerned = BTreeMap::<&[u8], Vec<Arc<Tracker>>>::new();
         let trackers = lock(&self.trackers);
@@ -429,8 +429,10 @@ impl Caches {
         }
         drop(trackers);
         for (prefix, clients) in concerned {
-            let matching: Vec<_> =
-                changed.range(prefix..).take_while(|(key, _)| key.starts_with(prefix)).collect();
+            let matching: Vec<_> = changed
+                .range::<[u8], _>((Included(prefix), Unbounded))
+                .take_while(|(key, _)| key.starts_with(prefix))
+                .collect();
             let mut told = Told::new(current);
             for tracker in clients {
                 let keeps = |by: u64| !(tracker.options().no_loop && by == tracker.id);
@@ -723,8 +725,7 @@ mod tests {
             tracker(&audience, 3, of("", false)),
         ];
         let mut pushes = Vec::new();
-        let mut keys = changed(&["a2", "a1", "b"], 2);
-        keys[0].by = 5;
+        let keys = Changes::from([("a2", 5), ("a1", 2), ("b", 2)].map(|(key, by)| (key.into(), by)));
         audience.caches.broadcast(&keys, 9, &mut pushes);
         let expected = [(vec![3], "a1 a2 b"), (vec![1], "a1 a2"), (vec![2], "a2")];
         assert_eq!(told(pushes), expected.map(|(to, keys)| (to, keys.to_string())));

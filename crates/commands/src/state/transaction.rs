@@ -57,6 +57,8 @@ pub struct LongCall {
     pub key: u64,
     /// How many bytes it takes at most to show its keys once.
     pub most: usize,
+    /// How many bytes equal calls can show without a repetition, as those of LMOVE do.
+    pub moving: usize,
 }
 
 impl LongReplies {
@@ -68,10 +70,10 @@ impl LongReplies {
         LongReplies { commands: BTreeSet::new(), by_key: BTreeMap::new(), bytes: 0, memory }
     }
 
-    /// Returns whether a call may show something new: it is unlike the earlier ones, and these cannot have shown all of its key.
+    /// Returns whether a call may show something new: the earlier ones cannot have shown all that it can show of its key.
     pub fn is_new(&self, call: LongCall) -> bool {
-        !self.commands.contains(&call.command)
-            && self.by_key.get(&call.key).is_none_or(|&shown| shown < call.most)
+        let most = if self.commands.contains(&call.command) { call.moving } else { call.most };
+        self.by_key.get(&call.key).is_none_or(|&shown| shown < most)
     }
 
     /// Notes a reply of so many bytes. Returns whether it [is new](LongReplies::is_new).

@@ -1,7 +1,7 @@
 //! Which commands wait before they begin, while replies have overdrawn their room (`commands::passing`).
 //!
 //! 1. Only a command whose reply cannot wait for room is concerned: a script, a write, or a read in a transaction that writes. So is the
-//!    read of a string, whose reply keeps the value alive when it is replaced.
+//!    read of a string, while replies keep many replaced strings alive.
 //! 2. Such a command waits if its kind has made a long reply lately, and its keys are large enough for another one. So a blocking
 //!    command on an empty key keeps its timeout.
 
@@ -12,12 +12,14 @@ use commands::passing::{Overdrawn, SMALL};
 use commands::{Command, Run, RunsAt, Session};
 use resp::{Args, Mark, Reply};
 
-/// Rule 1: returns whether a command may make a long reply that cannot wait for room. Reads cannot if they run `at_once`.
-fn may_overdraw(row: &Command, at_once: bool) -> bool {
-    row.makes_long_reply_once() || row.shows_strings() || at_once && row.can_repeat()
-}
-
 impl Engine {
+    /// Rule 1: returns whether a command may make a long reply that cannot wait for room. Reads cannot if they run `at_once`.
+    fn may_overdraw(&self, row: &Command, at_once: bool) -> bool {
+        row.makes_long_reply_once()
+            || at_once && row.can_repeat()
+            || row.shows_strings() && self.facts.node.passing.has_orphans()
+    }
+
     /// Notes the kind of a command that has just run, if its reply is long. The reply begins at `mark`.
     #[inline(never)]
     pub(crate) fn note_long_reply(
@@ -31,7 +33,8 @@ impl Engine {
         let is_long =
             bytes > node.scale.of(SMALL) || session.in_exec && is_long_part(reply.len() - bytes, bytes);
         let is_sent = !session.in_script && session.stream.is_none();
-        if is_long && is_sent && may_overdraw(row, session.in_exec && !self.reply_room.is_trying_whole()) {
+        if is_long && is_sent && self.may_overdraw(row, session.in_exec && !self.reply_room.is_trying_whole())
+        {
             node.passing.note_long(self.kind_of(row, args), bytes);
         }
     }
@@ -53,7 +56,7 @@ impl Engine {
         request.for_each_command(session, |db, row, args| {
             let is_suspect =
                 || overdrawn == Overdrawn::Far || passing.long_kinds().has(self.kind_of(row, args));
-            if may_overdraw(row, at_once) && is_suspect() {
+            if self.may_overdraw(row, at_once) && is_suspect() {
                 bytes = bytes.saturating_add(match (row.run, request.keys) {
                     (Run::Keys(_), KeysAre::Here) => self.memory_of_keys(db, row, args),
                     // The gates are asked again when the keys are there.

@@ -15,6 +15,8 @@ pub struct LongKinds {
     bits: [AtomicU64; WORDS],
     /// The bytes of the long replies that unknown kinds have made since the room is overdrawn.
     unexpected: AtomicI64,
+    /// The bytes of the strings that were replaced lately while replies had them.
+    orphaned: AtomicI64,
 }
 
 impl LongKinds {
@@ -44,8 +46,22 @@ impl LongKinds {
         }
     }
 
-    /// Forgets all kinds.
+    /// Returns how many bytes of replaced strings replies may keep alive.
+    pub(super) fn orphaned(&self) -> i64 {
+        self.orphaned.load(Relaxed)
+    }
+
+    /// Notes that strings of so many bytes were replaced while replies had them.
+    #[inline]
+    pub fn handle_orphaned(&self, bytes: usize) {
+        if bytes > 0 {
+            self.orphaned.fetch_add(bytes as i64, Relaxed);
+        }
+    }
+
+    /// Forgets all kinds and strings.
     pub fn clear(&self) {
+        self.orphaned.store(0, Relaxed);
         self.bits.iter().filter(|word| word.load(Relaxed) != 0).for_each(|word| word.store(0, Relaxed));
     }
 

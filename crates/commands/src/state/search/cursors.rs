@@ -54,6 +54,23 @@ impl Cursors {
         }
     }
 
+    /// Ends the largest cursors while they take more than the keys leave them. They were opened when more was free.
+    pub fn make_room_for_keys(&self, passing: &Passing) {
+        let held = || self.bytes.load(Relaxed) as i64;
+        let allowance = passing.allowance();
+        // Eviction keeps the keys just below what the cursors leave, so this has to begin a little earlier.
+        if held() <= allowance - allowance / 16 {
+            return;
+        }
+        while held() > passing.share().max(allowance / 2) {
+            let mut all = self.lock();
+            let largest = all.iter().max_by_key(|(id, kept)| (kept.bytes, **id)).map(|(id, _)| *id);
+            let Some(ended) = largest.and_then(|id| all.remove(&id)) else { return };
+            drop(all);
+            self.bytes.fetch_sub(ended.bytes, Relaxed);
+        }
+    }
+
     /// Keeps a cursor until its next read. Fails if there is no room for it. One that `is_new` has to be within the node's limits.
     pub(crate) fn keep(
         &self,

@@ -254,7 +254,7 @@ impl Indexes {
                 let scan = indexes.get(slice, ask.index)?.scan.as_ref()?;
                 scan.whole_fields.is_none_or(|whole| whole < needed).then_some(scan.lacks_memory)
             };
-            let has_tried = budget > 0;
+            let has_tried = budget > 0 && self.dropped.is_empty();
             if awaited(self).is_some() {
                 self.scan_slice(slice, ask.index, keyspace, &mut budget);
             }
@@ -268,6 +268,11 @@ impl Indexes {
     }
 
     fn scan_slice(&mut self, slice: u8, id: u64, keyspace: &Keyspace, budget: &mut usize) {
+        // Otherwise clients could build and drop indexes faster than turns free them.
+        while *budget > 0 && !self.dropped.is_empty() {
+            self.free_some();
+            *budget = budget.saturating_sub(FREE_STEPS);
+        }
         let local = self.slices[usize::from(slice)].all.iter_mut().find(|local| local.id == id);
         if let Some(local) = local.filter(|_| *budget > 0) {
             local.scan_some(slice, keyspace, budget, &mut self.room);
@@ -285,9 +290,7 @@ impl Indexes {
 
     /// Frees and links, for about this budget. The slices take turns, and those for which writers wait go first.
     pub fn tidy(&mut self, budget: usize) {
-        if self.dropped.last_mut().is_some_and(|index| index.dismantle(FREE_STEPS)) {
-            self.dropped.pop();
-        }
+        self.free_some();
         let linking = self.linking();
         let due = if self.behind & linking != 0 { self.behind & linking } else { linking } | self.untidy;
         let Some(slice) = ones(due & (!1 << self.tidied)).chain(ones(due)).next() else { return };
@@ -303,6 +306,11 @@ impl Indexes {
         }
         self.tidied = slice;
         self.review(slice);
+    }
+
+    /// Frees some pieces of a dropped index.
+    fn free_some(&mut self) {
+        self.dropped.pop_if(|index| index.dismantle(FREE_STEPS));
     }
 
     /// Takes out the indexes of a slice, before its keys move to another core.

@@ -17,6 +17,7 @@
 //! 4. A client that waits for the node gets no room: that wait ends without it (`stall.rs`).
 //! 5. With `maxmemory`, room grows by quarters, and only within that of the node (`commands::passing`). When that gets tight, a client
 //!    that has to write on gets room for its commands instead, if these are shorter than their replies.
+//! 6. Such clients share half of the room. Beyond that they take turns with the pass: if all grew together, none might finish.
 
 use crate::connection::{Connection, Moved, Whereabouts, REPLIES_KEPT};
 use crate::core::{table, Core};
@@ -182,18 +183,32 @@ impl Core {
     fn make_room_within_limit(&mut self, connection: &mut Connection) {
         let passing = &self.engine.facts().node.passing;
         let (unsent, input) = (connection.output_bytes(), connection.input.len());
-        let fits = |bytes: usize, left: i64| (bytes / 4) as i64 <= passing.room() - left;
-        let (half, eighth) = (passing.most() / 2, passing.most() / 8);
         let Moved { received, taken } = connection.moved.unwrap_or_default();
         let are_replies_shorter = taken + (unsent as u64) < received.saturating_sub(input as u64);
-        let left_by_replies = if are_replies_shorter { eighth } else { half };
-        let has_room_for_input = match connection.waits_for_reader() {
-            true => fits(input, eighth),
-            false => (input / 4) as i64 <= passing.room_for_input(),
-        };
+        let shared = passing.room() - passing.most() / 2;
+        let fits = |bytes: usize, room: i64| (bytes / 4) as i64 <= room;
+        let shorter = if are_replies_shorter { connection.made_memory() } else { input };
+        let mut room = shared;
+        if connection.writes_before_reading() && !fits(shorter, shared) {
+            let held = connection.holdings.bytes();
+            if connection.holdings.has_pass()
+                || !passing.is_awaited() && connection.holdings.take_pass(passing)
+            {
+                room = passing.most() - passing.most() / 8 - held as i64;
+            } else if passing.is_modest(held) && fits(shorter, passing.room() - passing.most() / 8) {
+                room = passing.room();
+            } else {
+                // The client waits for its turn.
+                connection.last_us = self.engine.now().unix_us;
+                return;
+            }
+        }
+        let room_for_replies = if are_replies_shorter { room } else { shared };
+        let has_room_for_input =
+            fits(input, if connection.waits_for_reader() { room } else { passing.room_for_input() });
         if connection.waits_for_reader()
             && unsent < REPLIES_MOST
-            && fits(connection.made_memory(), left_by_replies)
+            && fits(connection.made_memory(), room_for_replies)
         {
             (connection.replies_room, connection.has_more_room) = (unsent + unsent / 4, true);
             self.make_runnable(connection);

@@ -91,6 +91,7 @@ impl Core {
             timeout: wait.timeout,
             retry_ms: wait.retry_ms,
             is_parked: true,
+            memory: None,
         }));
     }
 
@@ -121,7 +122,8 @@ impl Core {
 
     /// A parked batch is at its connection's core.
     pub(crate) fn parked_is_home(&mut self, mut batch: Box<Batch>) {
-        let Some(wait) = &batch.wait else { unreachable!("a parked batch waits") };
+        let Some(wait) = &mut batch.wait else { unreachable!("a parked batch waits") };
+        let has_room = wait.claim_memory(&self.engine.facts().node.passing).is_ok();
         let KeyWait { number, until_ms, retry_ms, .. } = **wait;
         let Some(mut connection) = self.connections.remove(&batch.conn) else {
             return self.leave_queues(batch.conn, &batch.wait.take().expect("just seen"));
@@ -138,6 +140,7 @@ impl Core {
         let args = batch.commands.args(batch.next);
         let refused = match self.look_closely(&batch.session, args, &self.engine.find(args)) {
             Plan::Refuse(error) => Some(error),
+            _ if !has_room => Some(CommandError::OutOfMemory),
             _ => self.why_not_wait(&batch),
         };
         if let Some(error) = refused {

@@ -120,6 +120,8 @@ impl Core {
     /// Gives pushes to the clients of this core that are among their receivers.
     pub(crate) fn deliver(&mut self, via: Via, pushes: &[Arc<Push>]) {
         let core = self.id;
+        // Later, closing a subscriber would free nothing: the caller still has the new pushes.
+        self.close_slowest_subscribers();
         self.pushes.note_delivery();
         for group in pushes.chunk_by(|a, b| Receivers::are_same_on(core, &a.to, &b.to)) {
             self.deliver_together(via, group, group[0].to.on(core));
@@ -135,6 +137,7 @@ impl Core {
         // The term may have ended while the pushes came from another core.
         pushes.iter().filter(|push| push.period != 0).for_each(|push| shown.add(Shown::news(push.period)));
         let is_far = of_eviction > 0 && self.is_far_above_limit();
+        let has_lost = pushes.iter().any(|push| matches!(push.notice, Notice::Lost));
         let has_moves = !self.missed_pushes.is_empty();
         for &conn in conns {
             let conn = ConnId(conn);
@@ -146,6 +149,11 @@ impl Core {
                 continue;
             };
             if connection.gone || connection.close_after_replies {
+                continue;
+            }
+            if has_lost {
+                connection.session.has_overrun = true;
+                too_slow.push(conn);
                 continue;
             }
             connection.of_eviction += of_eviction;
@@ -181,7 +189,6 @@ impl Core {
             // A client that is above a limit for long enough is closed.
             self.connections.remove(&conn).into_iter().for_each(|connection| self.put_back(connection));
         }
-        self.close_slowest_subscribers();
     }
 
     /// Delivers what this core alone has to. To be called before a client that may get some of it is told anything else.
@@ -209,6 +216,7 @@ impl Core {
     fn give_kept_pushes(&mut self, connection: &mut Connection) {
         let is_far = self.is_far_above_limit();
         for push in self.pushes.take_for_running(connection.id) {
+            connection.session.has_overrun |= matches!(push.notice, Notice::Lost);
             connection.unsent.add(&push, &self.engine.facts().node.passing);
             if !connection.is_idle() && !connection.gone {
                 tell_ahead(connection, &push, is_far);

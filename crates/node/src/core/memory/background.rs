@@ -121,6 +121,7 @@ impl Core {
         if self.id == 0 {
             let node = &self.engine.facts().node;
             node.cursors.end_idle(&node.definitions, now_ms);
+            node.cursors.make_room_for_keys(&node.passing);
         }
         self.eviction.handle_tick();
         self.count_operations(now_ms);

@@ -103,8 +103,10 @@ impl Core {
             clients.count(connection);
             let (unsent, excused) =
                 (connection.unsent.bytes(), connection.excused_memory(clients.may_be_held));
-            let own =
-                connection.query_bytes() + connection.session.queued_memory() + connection.made_memory();
+            let own = connection.query_bytes()
+                + connection.session.queued_memory()
+                + connection.session.watched_memory()
+                + connection.made_memory();
             let own_excused = excused.saturating_sub(unsent).min(own);
             clients.lasting += connection.counted - (own + unsent) as i64;
             clients.buffers += own as i64;

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | leaves long replies unread, or sends only a part of a long command | after two seconds without a byte if others wait for room, and after ten if only the node is above its room |
 //! | reads long replies slowly | after two seconds in which all scripts and pops wait for that ([`Overdrawn::Far`]) |
-//! | is a subscriber that takes nothing | after two seconds, if unsent messages cost keys |
+//! | is a subscriber that takes nothing | after ten seconds if unsent messages cost keys, and after two if others also wait for room |
 //! | is the subscriber that is furthest behind | at once, if unsent messages take most of the room and none is left |
 //!
 //! A client that waits for the node is never closed for that, and neither is one with CLIENT NO-EVICT.
@@ -27,17 +27,19 @@ fn patience(connection: &Connection, passing: &Passing) -> Option<u32> {
         return None;
     }
     if connection.unsent.bytes() > SMALL && connection.in_flight > 0 && passing.has_many_unsent() {
-        return Some(SHORT_PATIENCE);
+        return Some(if passing.is_awaited() { SHORT_PATIENCE } else { LONG_PATIENCE });
     }
     let sends = connection.receives_apart() || connection.grows_input() && !connection.holdings.is_starved;
     if connection.holdings.bytes() == 0 || connection.in_flight == 0 && !sends {
         return None;
     }
-    // Such a client may read as soon as it has written everything.
-    let wants_to_write = connection.receive_paused;
-    match passing.is_overdrawn() || passing.is_awaited() && !wants_to_write {
-        true => Some(SHORT_PATIENCE),
-        false => is_short(passing).then_some(LONG_PATIENCE),
+    // Such a client may read as soon as it has had the pass, and has written everything.
+    let has_pass = connection.holdings.has_pass();
+    let wants_to_write = connection.receive_paused && !has_pass;
+    match () {
+        () if passing.is_overdrawn() || passing.is_awaited() && !wants_to_write => Some(SHORT_PATIENCE),
+        () if connection.writes_before_reading() && !has_pass && !passing.is_awaited() => None,
+        () => (is_short(passing) || has_pass && passing.is_pass_wanted()).then_some(LONG_PATIENCE),
     }
 }
 
@@ -51,7 +53,7 @@ impl Core {
         self.pushes.set_backlog(&self.engine.facts().node.passing, self.id, longest_backlog(self));
         self.close_slowest_subscribers();
         let passing = &self.engine.facts().node.passing;
-        if !is_short(passing) {
+        if !is_short(passing) && !passing.is_pass_wanted() {
             return;
         }
         for connection in self.connections.values_mut() {

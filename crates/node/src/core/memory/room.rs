@@ -38,6 +38,8 @@ pub(crate) struct RoomQueue {
     is_known: bool,
     /// Whether the clients of the queue are being looked at.
     is_serving: bool,
+    /// Counts the looks at the clients behind the first ones.
+    later_looks: usize,
     turn: PassTurn,
     /// The bytes of the node's largest collection at the last tick.
     largest_value: usize,
@@ -116,6 +118,9 @@ impl RoomQueue {
     /// Returns whether a client gets so many more `bytes` for its input or its replies, or the pass instead.
     fn admits(&self, connection: &mut Connection, passing: &Arc<Passing>, of: Use, bytes: usize) -> bool {
         let (room, all) = match of {
+            Use::Input if connection.session.queue_capacity() > SMALL => {
+                (passing.room_for_queues(), connection.input_memory())
+            }
             Use::Input => (passing.room_for_input(), connection.input_memory()),
             _ => (passing.room(), bytes),
         };
@@ -168,7 +173,7 @@ impl Core {
             let node = &self.engine.facts().node;
             let (room, most) = (node.passing.room(), node.passing.most());
             (self.room.is_tight, self.room.small) = (room < most / 2, node.scale.of(SMALL));
-            if node.passing.room_for_input() < node.passing.most_for_input() / 2
+            if node.passing.room_for_input() < most / 4
                 && std::mem::replace(&mut self.room.sparing_ticks, SPARING_TICKS) == 0
             {
                 self.outputs.push_back(Output::ShortOfMemory(true));
@@ -221,6 +226,13 @@ impl Core {
         (self.room.clients, self.room.is_serving) = (later, false);
         if was_free && !passing.is_pass_free() && self.room.turn.is_due() {
             self.room.turn = PassTurn::Had;
+        }
+        // The others keep their places, and are looked at in turn: there may be room for their smaller needs.
+        let behind = self.room.clients.len().saturating_sub(SERVED_A_TURN);
+        for _ in 0..behind.min(SERVED_A_TURN) {
+            self.room.later_looks += 1;
+            let conn = self.room.clients[SERVED_A_TURN + self.room.later_looks % behind];
+            self.connections.remove(&conn).into_iter().for_each(|connection| self.put_back(connection));
         }
         let has_some = !self.room.clients.is_empty();
         if std::mem::replace(&mut self.room.is_known, has_some) != has_some {
