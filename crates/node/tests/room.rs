@@ -198,6 +198,8 @@ fn only_commands_like_those_with_huge_replies_wait_while_the_room_is_overdrawn()
     let requests = [
         format!("EVAL \"return redis.call('GET', KEYS[1])\" 1 {text}\r\n"),
         format!("GET {text}\r\n"),
+        format!("MULTI\r\nCOPY {queue} t\r\nLINDEX t 0\r\nDEL t\r\nEXEC\r\n"),
+        format!("MULTI\r\nSADD s {}\r\nSRANDMEMBER s -4000\r\nEXEC\r\n", "m".repeat(1000)),
         format!("MGET {other} {text}\r\n"),
         format!("BLPOP {other} {queue} 0\r\n"),
         format!("MULTI\r\nDEL {other}\r\nLINDEX {queue} 0\r\nEXEC\r\n"),
@@ -483,4 +485,18 @@ fn a_modest_read_does_not_wait_behind_many_huge_ones() {
     others.hold(&passing(&node), Use::Travelling, passing(&node).most() as usize);
     run(&mut node);
     assert!(node.replies(0).len() > LIST && node.replies(2).is_empty());
+}
+
+#[test]
+fn a_client_that_has_waited_for_room_is_not_idle() {
+    let (mut node, _) = with_lists(1, &["--timeout", "5"]);
+    let (others, _pass) = (take_all_room(&node), passing(&node).take_pass());
+    send(&mut node, 0, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\nx");
+    node.pass_ms(1_000);
+    run(&mut node);
+    node.pass_ms(10_000);
+    drop(others);
+    run(&mut node);
+    node.play_ticks(20);
+    assert!(!is_closed(&node, 0));
 }

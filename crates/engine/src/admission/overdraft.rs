@@ -12,6 +12,11 @@ use commands::passing::{Overdrawn, SMALL};
 use commands::{Command, Run, RunsAt, Session};
 use resp::{Args, Mark, Reply};
 
+/// Returns the mark of a kind whose reply was far longer than its keys, as that of SORT with GET can be.
+fn beyond_keys(kind: u64) -> u64 {
+    !kind
+}
+
 impl Engine {
     /// Rule 1: returns whether a command may make a long reply that cannot wait for room. Reads cannot if they run `at_once`.
     fn may_overdraw(&self, row: &Command, at_once: bool) -> bool {
@@ -35,7 +40,13 @@ impl Engine {
         let is_sent = !session.in_script && session.stream.is_none();
         if is_long && is_sent && self.may_overdraw(row, session.in_exec && !self.reply_room.is_trying_whole())
         {
-            node.passing.note_long(self.kind_of(row, args), bytes);
+            let kind = self.kind_of(row, args);
+            node.passing.note_long(kind, bytes);
+            if row.reach.is_some()
+                || row.can_repeat() && bytes / 2 > self.memory_of_keys(session.db, row, args)
+            {
+                node.passing.note_long(beyond_keys(kind), 0);
+            }
         }
     }
 
@@ -52,20 +63,25 @@ impl Engine {
             _ => return false,
         };
         let (passing, overdrawn) = (&self.facts.node.passing, self.gates.overdrawn);
-        let mut bytes = 0_usize;
+        let (mut is_suspect, mut bytes) = (false, 0_usize);
         request.for_each_command(session, |db, row, args| {
-            let is_suspect =
-                || overdrawn == Overdrawn::Far || passing.long_kinds().has(self.kind_of(row, args));
-            if self.may_overdraw(row, at_once) && is_suspect() {
-                bytes = bytes.saturating_add(match (row.run, request.keys) {
-                    (Run::Keys(_), KeysAre::Here) => self.memory_of_keys(db, row, args),
-                    // The gates are asked again when the keys are there.
-                    (Run::Keys(_), KeysAre::OnOtherCore | KeysAre::Locked) => 0,
-                    _ => usize::MAX,
-                });
-            }
+            let kind = self.kind_of(row, args);
+            let is_known = |kind| passing.long_kinds().has(kind);
+            let may_be_long =
+                self.may_overdraw(row, at_once) && (overdrawn == Overdrawn::Far || is_known(kind));
+            is_suspect |= may_be_long;
+            // All keys of a transaction count: one command may show what an earlier one makes of other keys.
+            bytes = bytes.saturating_add(match (row.run, request.keys) {
+                _ if may_be_long && is_known(beyond_keys(kind)) => usize::MAX,
+                (Run::Keys(_), KeysAre::Here) => self.memory_of_keys(db, row, args),
+                // The gates are asked again when the keys are there.
+                (Run::Keys(_), KeysAre::OnOtherCore | KeysAre::Locked) => 0,
+                _ if may_be_long => usize::MAX,
+                _ => 0,
+            });
         });
-        bytes > self.facts.node.scale.of(SMALL) && !(overdrawn == Overdrawn::Room && passing.is_modest(bytes))
+        let has_reserve = overdrawn == Overdrawn::Room && passing.is_modest(bytes);
+        is_suspect && bytes > self.facts.node.scale.of(SMALL) && !has_reserve
     }
 
     /// Returns the hash of a command's script or function, or else of its name.

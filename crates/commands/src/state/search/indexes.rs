@@ -32,8 +32,9 @@ use status::Report;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Pieces of a dropped index that a turn frees.
+/// Pieces of a dropped index that a turn frees, and their cost in the budget of a scan.
 const FREE_STEPS: usize = 512;
+const FREE_COST: usize = search::STEP / 4;
 /// An index with fewer bytes is freed at once. A flush drops one for each slice, and a turn frees only one in steps.
 const SMALL: usize = 32 << 10;
 
@@ -271,7 +272,7 @@ impl Indexes {
         // Otherwise clients could build and drop indexes faster than turns free them.
         while *budget > 0 && !self.dropped.is_empty() {
             self.free_some();
-            *budget = budget.saturating_sub(FREE_STEPS);
+            *budget = budget.saturating_sub(FREE_COST);
         }
         let local = self.slices[usize::from(slice)].all.iter_mut().find(|local| local.id == id);
         if let Some(local) = local.filter(|_| *budget > 0) {

@@ -272,6 +272,10 @@ impl Core {
         }
         let coming = connection.unasked_bytes();
         connection.holdings.hold(passing, input - coming, replies);
+        if connection.holdings.is_starved {
+            // The client has waited for the node, and was neither idle nor slow.
+            connection.last_us = self.engine.now().unix_us;
+        }
         connection.holdings.is_starved =
             connection.grows_input() && !self.room.admits(connection, passing, Use::Input, coming);
         if connection.holdings.is_starved && connection.runs_here() {
