@@ -500,3 +500,25 @@ fn a_client_that_has_waited_for_room_is_not_idle() {
     node.play_ticks(20);
     assert!(!is_closed(&node, 0));
 }
+
+#[test]
+fn tours_that_are_admitted_together_wait_for_room_one_by_one() {
+    const CLIENTS: u64 = 30;
+    for cores in [1, 2] {
+        let (mut node, _) = with_lists(cores, &[]);
+        (0..100).for_each(|at| drop(node.ask(0, &["SET", &format!("{at:010000}"), "v"])));
+        let others = overdraw(&node);
+        node.turn(0, |core| {
+            for conn in (4..CLIENTS).map(ConnId) {
+                core.handle_accepted(conn, "test:1".into(), "test:1".into(), true, None);
+                core.handle_received(conn, b"KEYS *\r\n");
+            }
+        });
+        run(&mut node);
+        assert!(node.sends.len() <= 3, "{} replies on {cores} cores", node.sends.len());
+        drop(others);
+        node.play_ticks(50);
+        run(&mut node);
+        assert!((4..CLIENTS).all(|client| node.replies(client as u8).len() > 1_000_000));
+    }
+}

@@ -23,6 +23,7 @@ use crate::message::{Batch, CalledOff, Closed, ConnId, Cut, Message, Purpose, To
 use crate::plan::{Detour, Plan};
 use crate::share::{Closing, Share, Task};
 use crate::wait::{Event, Queue, Wait};
+use commands::passing::Overdrawn;
 use commands::table::{EveryCore, Flags, Trait};
 use commands::{CommandError, Exec, Gathered, Onward, Run};
 use cross_core::order::{Place, Stamp};
@@ -188,6 +189,18 @@ impl Core {
         are_away && tour.called_off.is_none() && is_free && looks()
     }
 
+    /// Whether a tour has to wait for room, which the replies of earlier tours have taken since it was admitted.
+    fn has_lost_room(&self, tour: &Tour) -> bool {
+        let Batch { commands, session, next, .. } = &*tour.batch;
+        let waits = || {
+            let args = commands.args(*next);
+            let plan = self.look_closely(session, args, &self.engine.find(args));
+            matches!(plan, Plan::Detour(Detour::Wait(Wait::In(Queue::Gate))))
+        };
+        let is_overdrawn = self.engine.gates().overdrawn != Overdrawn::No;
+        is_overdrawn && tour.locked && matches!(tour.purpose, Purpose::Command) && waits()
+    }
+
     /// Visits this core.
     pub(crate) fn visit(&mut self, mut tour: Box<Tour>) {
         if self.lacks_keys(&tour) {
@@ -195,6 +208,9 @@ impl Core {
                 Some(is_function) => tour.called_off = Some(CalledOff::BusyScript(is_function)),
                 None => return self.tours.hold_up(tour),
             }
+        }
+        if self.id == 0 && tour.called_off.is_none() && self.has_lost_room(&tour) {
+            tour.called_off = Some(CalledOff::ForAMoment);
         }
         if tour.locked {
             // Changes of this core from here on follow what the first core has logged.
