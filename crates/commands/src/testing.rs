@@ -52,12 +52,14 @@ impl TestNode {
 
     /// Makes a node without keys.
     pub fn new() -> TestNode {
+        let mut effects = Effects::default();
+        effects.wanted = true;
         TestNode {
             keyspace: Keyspace::new(Setup { core: 0, cores: 1, databases: 16, hash_seed: 7 }),
             session: session(),
             config: Arc::new(Config::default()),
             facts: CoreFacts::default(),
-            effects: Effects { wanted: true, ..Effects::default() },
+            effects,
             now: Now { unix_us: NOW_MS * 1000 },
             random: 1,
             later: None,
