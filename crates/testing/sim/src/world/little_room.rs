@@ -48,6 +48,12 @@ impl World {
         }
         hoarder.hold(passing, Use::Travelling, most);
         self.run_to_rest()?;
+        // Behind commands that have rested, a client that is gone may have more. No answer shows that, but its core asks for a turn.
+        while self.cores.iter().any(|core| core.next_wait_ms().is_some_and(|at| at <= core.now().unix_ms())) {
+            self.count_step()?;
+            self.run_all_cores();
+            self.run_to_rest()?;
+        }
         drop(hoarder);
         self.tick_all_cores();
         match (passing.total(), passing.take_pass()) {
