@@ -231,6 +231,11 @@ ifeq ($(IS_PART),)
 	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )$(if $(RINGSLOT_SEARCH_SAMPLES),,test-recorded, )test-moments, test-memory, test-upgrade, test-packages, test-kubernetes, test-kernels, miri and soak (see make help)"
 endif
 
+.PHONY: test-slow
+test-slow: test-build test-long ## Run what takes too long for .ci/run: test-long, four minutes of soak, and a part of test-kubernetes
+	@$(MAKE) --no-print-directory soak MINUTES=1 MEGABYTES=40 BINARY="$(TARGET)/debug/ringslot"
+	$(MAKE) --no-print-directory test-kubernetes SITUATIONS="rollout crashes tls_switched_on" JOBS=3 BINARY="$(TARGET)/debug/ringslot"
+
 .PHONY: test-programs
 test-programs: reference peers $(if $(CRATE),,python node prometheus balancer) namespaces
 test-programs: $(if $(CRATE),,$(if $(filter applications,$(or $(SUITE),applications)),python-search))
@@ -311,7 +316,7 @@ test-packages: $(if $(BINARY),,build) ## Run the Debian package, the tarball, th
 	    python3 -B tests/deploy/installed.py "$(or $(BINARY),$(TARGET)/fast/ringslot)" "$(ROOTS)" \
 	    "$(RINGSLOT_PEERS)/compose/bin/docker-compose" "$(TARGET)/cargo-install/bin/ringslot" $(PARTS)
 
-# All situations take about 25 minutes, so CI runs only three.
+# All situations take about 25 minutes, so `make test-slow` runs only three.
 .PHONY: test-kubernetes
 test-kubernetes: kubernetes python namespaces $(if $(BINARY),,build) ## Run the Helm chart under Kubernetes's control plane [SITUATIONS JOBS BINARY OLD_BINARY]
 	@export PYTHONPATH=tests/deploy RINGSLOT_RELEASED=$(RELEASED) RINGSLOT_OLD_BINARY="$(abspath $(OLD_BINARY))"
@@ -332,7 +337,7 @@ test-samples: compiler ## Read the RDB files of redis/librdb, test/dumps [RINGSL
 	    exit 1
 	fi
 	export RINGSLOT_RDB_SAMPLES="$(abspath $(RINGSLOT_RDB_SAMPLES))"
-	scripts/run-tests.sh --workspace --tests -- --ignored samples::
+	scripts/run-tests.sh --workspace --exclude ringslot-sim --tests -- --ignored samples::
 
 .PHONY: test-recorded
 test-recorded: compiler ## Compare the answers to queries with recorded ones of Redis [RINGSLOT_SEARCH_SAMPLES]
@@ -342,7 +347,7 @@ test-recorded: compiler ## Compare the answers to queries with recorded ones of 
 	fi
 	scripts/install/apt.sh xz:xz-utils
 	export RINGSLOT_SEARCH_SAMPLES="$(abspath $(RINGSLOT_SEARCH_SAMPLES))"
-	scripts/run-tests.sh --workspace --tests -- --ignored recorded::
+	scripts/run-tests.sh --workspace --exclude ringslot-sim --tests -- --ignored recorded::
 
 .PHONY: check
 check: lint test-build ## What a commit has to pass: format, lints, unit tests

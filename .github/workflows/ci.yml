@@ -45,6 +45,10 @@ jobs:
         with:
           tool: cargo-nextest
       - run: .ci/run
+      - run: make test-slow
+        env:
+          PROPTEST_RNG_SEED: 1
+          RINGSLOT_TEST_ENGINE: uring
 
   arm64:
     name: make test on arm64
