@@ -383,6 +383,15 @@ impl Driver {
         bus.set_lease(self.cluster.lease_ms().map(|ms| now_us.saturating_add(ms.saturating_mul(1_000))));
     }
 
+    /// Begins a lease if the node has none and needs one. With its first replica it can be replaced before its next tick.
+    fn begin_lease(&mut self) {
+        let has_lease = self.facts.bus.is_lease_over(u64::MAX);
+        if !has_lease {
+            let now_ms = self.clock.now_ms();
+            self.renew_lease(now_ms);
+        }
+    }
+
     async fn handle(&mut self, event: ToBus) {
         let now_ms = self.clock.now_ms();
         // After a standstill, messages may come before the next tick.
@@ -514,6 +523,7 @@ impl Driver {
         while let Some(output) = self.later.pop_front().or_else(|| self.cluster.poll_output()) {
             if matches!(output, Output::Save { .. } | Output::Routing(_)) {
                 self.facts.bus.note_map_change();
+                self.begin_lease();
             }
             match output {
                 Output::Save { version, text, fsync } => self.save(version, text, fsync),
