@@ -359,7 +359,7 @@ impl Connection {
         has_commands && !self.has_read_enough()
     }
 
-    /// Whether it has more to send, and reads nothing meanwhile.
+    /// Whether the client has more to send, and reads nothing meanwhile.
     pub fn writes_before_reading(&self) -> bool {
         self.receive_paused && !self.holdings.is_starved && self.waits_for_reader()
     }

@@ -69,14 +69,14 @@ pub enum Use {
 /// Which commands wait before they begin, because replies that could not wait have taken more than the room.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Overdrawn {
-    /// None.
+    /// No command waits.
     #[default]
     No,
-    /// Those of [`LongKinds`], unless their keys are modest.
+    /// Commands of [`LongKinds`] wait, unless their keys are modest.
     Room,
-    /// Those of [`LongKinds`], unless their keys are small: the reserve is used up, too.
+    /// Commands of [`LongKinds`] wait, unless their keys are small: the reserve is used up, too.
     Reserve,
-    /// Those of any kind, because ever new kinds make long replies. Slow readers are closed, so that this ends.
+    /// Commands of any kind wait, because new kinds keep making long replies. Slow readers are closed to end the wait.
     Far,
 }
 
