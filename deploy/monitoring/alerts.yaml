@@ -54,6 +54,7 @@ groups:
           redis_connected_slaves{job=~".*ringslot.*"} == 0
           and on (job, instance) redis_instance_info{role="master", redis_mode="cluster"}
           and on (job, instance) ringslot_ready == 1
+          unless on (job, instance) ringslot_witness == 1
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -23,8 +23,8 @@ RULES = SOURCE / "deploy/monitoring/alerts.yaml"
 DASHBOARD = SOURCE / "deploy/monitoring/dashboard.json"
 MANUAL = SOURCE / "docs/manual/monitoring.md"
 PROMETHEUS = "127.0.0.1:9090"
-# Three primaries, and a replica of the first. The admin port of each node is 1000 higher.
-PORTS = [7000, 7001, 7002, 7003]
+# Three primaries, a replica of the first, and a witness. The admin port of each node is 1000 higher.
+PORTS = [7000, 7001, 7002, 7003, 7004]
 PASSWORD = "secret"
 # The values that Grafana gives its variables.
 VARIABLES = {"$job": "ringslot", "$instance": ".*", "$__rate_interval": "1m", "$__range": "1h"}
@@ -71,7 +71,9 @@ PLAIN = {
 }
 # By so much a metric may differ from INFO, which rounds.
 ROUNDED = {"memory_fragmentation_ratio": 0.005, "mem_fragmentation_ratio": 0.005, "start_time_seconds": 1}
-OF_INSTANCE = "role redis_version redis_build_id redis_mode os maxmemory_policy tcp_port run_id process_id master_replid"
+OF_INSTANCE = (
+    "role redis_version redis_build_id redis_mode os maxmemory_policy tcp_port run_id process_id master_replid"
+)
 
 Series = tuple[str, frozenset[tuple[str, str]]]
 
@@ -174,7 +176,7 @@ def start_cluster(program: Path) -> list[subprocess.Popen[bytes]]:
     for port in PORTS:
         (WORK / str(port)).mkdir()
         lines = [f"port {port}", f"admin-port {port + 1000}", "cores 2", "cluster-enabled yes", "appendonly yes"]
-        lines.append("min-active-cores all")
+        lines += ["min-active-cores all", f"cluster-witness {'yes' if port == PORTS[4] else 'no'}"]
         lines += [f"requirepass {PASSWORD}", f"masterauth {PASSWORD}", "repl-diskless-sync-delay 0", user]
         (WORK / f"{port}.conf").write_text("\n".join([*lines, "maxmemory 1gb", "slowlog-log-slower-than -1"]))
         processes.append(start(str(port), program, WORK / f"{port}.conf", cwd=WORK / str(port)))
@@ -183,8 +185,11 @@ def start_cluster(program: Path) -> list[subprocess.Popen[bytes]]:
     for node, slots in zip(nodes, [(0, 5460), (5461, 10922), (10923, 16383)], strict=False):
         node.execute_command("CLUSTER", "ADDSLOTSRANGE", *slots)
         node.execute_command("CLUSTER", "MEET", "127.0.0.1", PORTS[3])
+    nodes[4].execute_command("CLUSTER", "MEET", "127.0.0.1", PORTS[3])
     primary = nodes[0].execute_command("CLUSTER", "MYID")
-    until("the replica follows", lambda: obstacle(lambda: not nodes[3].execute_command("CLUSTER", "REPLICATE", primary)))
+    until(
+        "the replica follows", lambda: obstacle(lambda: not nodes[3].execute_command("CLUSTER", "REPLICATE", primary))
+    )
     until("all are ready", lambda: [port for port in PORTS if "\nringslot_ready 1" not in scrape(port + 1000)])
     return processes
 
@@ -256,7 +261,7 @@ def test(program: Path) -> None:
     assert not [name for name in own if f"`{name}`" not in MANUAL.read_text()], "the manual has all our metrics"
 
     alone = {("RingslotShardWithoutReplica", port) for port in PORTS[1:3]}
-    until("the alerts name the shards without a replica", lambda: alerts() ^ alone)
+    until("the alerts name the shards without a replica, and not the witness", lambda: alerts() ^ alone)
     processes[0].kill()
     replica.execute_command("CLUSTER", "FAILOVER", "TAKEOVER")
     failed = {("RingslotDown", PORTS[0]), ("RingslotFailover", PORTS[3]), ("RingslotShardWithoutReplica", PORTS[3])}

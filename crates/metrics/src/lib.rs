@@ -48,6 +48,8 @@ pub struct Scrape<'a> {
     pub report: Option<&'a Report>,
     /// Whether the node is ready for clients.
     pub is_ready: bool,
+    /// Whether the node is a witness, which otherwise looks like a primary without a replica.
+    pub is_witness: bool,
     /// The reply to CLUSTER INFO, or nothing.
     pub cluster_info: &'a str,
     /// Whether the user may see the length of the slow log.
@@ -65,6 +67,8 @@ impl Scrape<'_> {
             .add(&[], flag(self.report.is_some()));
         text.family("ringslot_ready", Kind::Gauge, "Whether the node is ready for clients.")
             .add(&[], flag(self.is_ready));
+        text.family("ringslot_witness", Kind::Gauge, "Whether the node is a witness.")
+            .add(&[], flag(self.is_witness));
         cluster(&mut text, self.cluster_info);
         let Some(report) = self.report else { return text.0 };
         identity(&mut text, report);
