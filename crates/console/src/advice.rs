@@ -6,6 +6,8 @@
 mod outage;
 mod problems;
 
+pub(crate) use problems::Severity;
+
 use crate::directives::Directives;
 use crate::figures::{Core, Figures};
 use crate::nodes::{Health, Link, Node};
@@ -26,8 +28,8 @@ const LONGEST_GAP_MS: u64 = 20_000;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
     #[serde(flatten)]
-    problem: Problem,
-    places: Vec<String>,
+    pub(crate) problem: Problem,
+    pub(crate) places: Vec<String>,
 }
 
 /// Remembers since when each problem has lasted.
@@ -35,12 +37,29 @@ pub struct Finding {
 pub struct Adviser {
     since_ms: BTreeMap<(Problem, String), u64>,
     looked_ms: u64,
+    tells_at_once: bool,
 }
 
 /// The problems of one look, by their places. Each has a remark, which may change while the problem lasts.
 type Seen = BTreeMap<(Problem, String), Option<String>>;
 
 impl Adviser {
+    /// Returns an adviser that tells of each state at the first look.
+    pub fn without_patience() -> Adviser {
+        Adviser { tells_at_once: true, ..Adviser::default() }
+    }
+
+    /// Returns whether a state has lasted from the look at `look_ms` to the last one, and is too young to be told.
+    pub fn has_doubts_from(&self, look_ms: u64) -> bool {
+        self.since_ms
+            .iter()
+            .any(|((problem, _), &since_ms)| since_ms <= look_ms && !self.is_due(problem, since_ms))
+    }
+
+    fn is_due(&self, problem: &Problem, since_ms: u64) -> bool {
+        self.tells_at_once || self.looked_ms.saturating_sub(since_ms) >= problem.patience_ms
+    }
+
     /// Takes the nodes as they are at `now_ms`. Returns what is wrong, beginning with the worst.
     pub fn handle_nodes(
         &mut self,
@@ -64,7 +83,7 @@ impl Adviser {
         let mut findings: BTreeMap<Problem, Vec<String>> = BTreeMap::new();
         for ((problem, place), remark) in seen {
             let since_ms = *self.since_ms.entry((problem, place.clone())).or_insert(now_ms);
-            if now_ms.saturating_sub(since_ms) >= problem.patience_ms {
+            if self.is_due(&problem, since_ms) {
                 let remark = remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
                 findings.entry(problem).or_default().push(place + &remark);
             }

@@ -25,14 +25,14 @@ pub(crate) struct Difference {
     pub name: &'static str,
     /// Whether the nodes may have the same percentage.
     pub may_be_relative: bool,
-    values: Vec<Value>,
+    pub values: Vec<Value>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-struct Value {
-    value: String,
+pub(crate) struct Value {
+    pub value: String,
     /// The addresses of the nodes that have it.
-    nodes: Vec<String>,
+    pub nodes: Vec<String>,
 }
 
 /// Returns the command by which a node tells the directives with these names.

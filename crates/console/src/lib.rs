@@ -8,7 +8,8 @@
 //!
 //! Each subject of the page has a module that names the commands to send to a node, and makes figures of the replies:
 //! [`nodes`], [`history`], [`slots`], [`keys`], [`browser`], [`clients`] and [`directives`]. [`service`], [`rates`],
-//! [`advice`] and [`timeline`] draw conclusions from the nodes. [`page`] has the files of the page.
+//! [`advice`] and [`timeline`] draw conclusions from the nodes. [`page`] has the files of the page, and [`summary`] the
+//! output of `ringslot status`.
 //!
 //! 1. Replies may be anything. What cannot be read is left out or reported as a [`Gap`], and never causes a panic.
 //! 2. Text that users have stored passes `text::printable`. The page puts it into text nodes only.
@@ -30,6 +31,7 @@ mod replies;
 pub mod service;
 pub mod slots;
 mod standing;
+pub mod summary;
 #[cfg(test)]
 mod testing;
 mod text;

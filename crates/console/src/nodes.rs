@@ -155,6 +155,23 @@ pub(crate) enum Link {
     Stopped,
 }
 
+/// The command by which a client finds out whether a node is in a cluster.
+pub const MODE_QUESTION: Command = &["INFO"];
+
+/// Reads the answer to [`MODE_QUESTION`]. Fails if it is a refusal, or comes from a port that does not show the nodes.
+pub fn is_cluster(answer: &Answer) -> Result<bool, String> {
+    let info = Info::parse(text_reply(answer, 0)?);
+    match info.text("cluster_enabled") {
+        "1" => Ok(true),
+        _ if info.text("health") == "serves_slots" => Err(format!(
+            "it is a plain port or its load balancer, which hides the cluster. Name the nodes with their own port, such as {}",
+            info.number::<u16>("tcp_port")
+        )),
+        _ if info.text("role").is_empty() => Err("it is neither a primary nor a replica".into()),
+        _ => Ok(false),
+    }
+}
+
 /// Returns the command by which a node tells which nodes there are.
 pub fn first_question(is_cluster: bool) -> Command {
     match is_cluster {

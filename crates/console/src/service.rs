@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Service {
     pub(crate) state: State,
-    slots_served: usize,
+    pub(crate) slots_served: usize,
     /// The owners that do not serve their slots, by their ids.
     pub(crate) unserved: BTreeMap<String, Obstacle>,
 }

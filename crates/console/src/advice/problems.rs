@@ -105,8 +105,8 @@ pub const SUSPECTED: Problem = problem(
 pub const SILENT: Problem = problem(
     Warning,
     0,
-    "The console gets no figures from a node",
-    "Check that the node runs, that this node reaches its client port, and that it has your user with the right to INFO.",
+    "A node gives no figures",
+    "Check that the node runs, that its client port can be reached, and that it has your user with the right to INFO.",
 );
 pub const NO_REPLICA: Problem = problem(
     Warning,
@@ -138,13 +138,13 @@ pub const DIRECTIVES_DIFFER: Problem = problem(
     Warning,
     0,
     "Directives differ between nodes",
-    "A failover or a move of slots changes what clients get. Look under Nodes for the values, and set the same on all nodes.",
+    "A failover or a move of slots changes what clients get. Look under Nodes in the console for the values, and set the same on all nodes.",
 );
 pub const LIMITS_DIFFER: Problem = problem(
     Note,
     0,
     "The nodes have different memory limits",
-    "That is expected if maxmemory is a percentage and their machines differ. Look under Nodes for the values.",
+    "That is expected if maxmemory is a percentage and their machines differ. Look under Nodes in the console for the values.",
 );
 pub const OPEN_SLOT: Problem = problem(
     Warning,
@@ -258,25 +258,25 @@ pub const NEAR_MAXCLIENTS: Problem = problem(
     Warning,
     0,
     "Connections are near maxclients",
-    "At the limit, new clients are refused. Look under Clients for who has them, or raise maxclients.",
+    "At the limit, new clients are refused. Look under Clients in the console for who has them, or raise maxclients.",
 );
 pub const HOT_CORE: Problem = problem(
     Warning,
     5,
     "One core is busy while the others have time",
-    "Look under Keys for a hot key, which more cores do not help. Without one, open more connections.",
+    "Look under Keys in the console for a hot key, which more cores do not help. Without one, open more connections.",
 );
 pub const ALL_CORES: Problem = problem(
     Warning,
     5,
     "All cores of a node are busy",
-    "Look under Keys for slow commands. Otherwise give the node more cores, or add a shard.",
+    "Look under Keys in the console for slow commands. Otherwise give the node more cores, or add a shard.",
 );
 pub const ACTIVE_CORES: Problem = problem(
     Warning,
     5,
     "The active cores are busy, and waking more has not helped",
-    "Look under Keys for a hot key or slow commands. Otherwise free processors on the machine, or add a shard.",
+    "Look under Keys in the console for a hot key or slow commands. Otherwise free processors on the machine, or add a shard.",
 );
 pub const STARVED: Problem = problem(
     Warning,

@@ -1,0 +1,78 @@
+//! A summary as text: a headline, a table of the nodes, and the problems with their remedies.
+
+use super::{Condition, Row, Summary};
+use crate::advice::Severity;
+use slot::SLOT_COUNT;
+use std::fmt;
+
+const COLUMNS: [&str; 10] =
+    ["SHARD", "NODE", "ROLE", "STATE", "SLOTS", "KEYS", "MEMORY", "LAG", "OPS/S", "VERSION"];
+
+impl fmt::Display for Summary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let state = match self.state {
+            Condition::Ok => "OK",
+            Condition::Warning => "WARNING",
+            Condition::Critical => "CRITICAL",
+        };
+        match self.slots_served {
+            Some(slots) => writeln!(f, "{state}: {slots} of {SLOT_COUNT} slots are served\n")?,
+            None => writeln!(f, "{state}: a standalone node\n")?,
+        }
+        write_table(f, &self.nodes)?;
+        for finding in &self.problems {
+            let severity = match finding.problem.severity {
+                Severity::Outage | Severity::Critical => "Critical",
+                Severity::Warning => "Warning",
+                Severity::Note => "Note",
+            };
+            writeln!(f, "\n{severity}: {}", finding.problem.title)?;
+            finding.places.iter().try_for_each(|place| writeln!(f, "  - {place}"))?;
+            writeln!(f, "  {}", finding.problem.advice)?;
+        }
+        for difference in &self.directives.differences {
+            writeln!(f, "\nValues of {}:", difference.name)?;
+            difference
+                .values
+                .iter()
+                .try_for_each(|it| writeln!(f, "  - \"{}\" on {}", it.value, it.nodes.join(", ")))?;
+        }
+        Ok(())
+    }
+}
+
+fn write_table(f: &mut fmt::Formatter<'_>, rows: &[Row]) -> fmt::Result {
+    let lines: Vec<_> = [COLUMNS.map(String::from)].into_iter().chain(rows.iter().map(cells)).collect();
+    let widths: [usize; COLUMNS.len()] = std::array::from_fn(|column| {
+        lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0)
+    });
+    lines.iter().try_for_each(|line| {
+        let padded: Vec<String> =
+            line.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")).collect();
+        writeln!(f, "{}", padded.join("  ").trim_end())
+    })
+}
+
+fn cells(row: &Row) -> [String; COLUMNS.len()] {
+    let limit = row.maxmemory.filter(|&limit| limit > 0).map(|limit| format!(" of {}", size(limit)));
+    let cells = [
+        row.shard.map(|shard| shard.to_string()),
+        Some(row.address.clone()),
+        Some(row.role.into()),
+        Some(row.state.into()),
+        (row.slots > 0).then(|| row.slots.to_string()),
+        row.keys.map(|keys| keys.to_string()),
+        row.used_memory.map(|used| size(used) + &limit.unwrap_or_default()),
+        row.lag_bytes.map(size),
+        row.ops_per_second.map(|rate| rate.to_string()),
+        row.version.clone(),
+    ];
+    cells.map(|cell| cell.unwrap_or_else(|| "-".into()))
+}
+
+fn size(bytes: u64) -> String {
+    match [(30, "GiB"), (20, "MiB"), (10, "KiB")].into_iter().find(|(bits, _)| bytes >> bits > 0) {
+        Some((bits, unit)) => format!("{:.1} {unit}", bytes as f64 / (1_u64 << bits) as f64),
+        None => format!("{bytes} B"),
+    }
+}
