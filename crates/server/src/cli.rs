@@ -10,7 +10,7 @@
 //!
 //! Not here: what directives mean (`config`), and reading any other file than those of the configuration.
 
-use crate::{doctor_report, health, local_cluster, logging, start};
+use crate::{config_check, doctor_report, health, local_cluster, logging, start};
 use clap::{Parser, Subcommand};
 use commands::reason;
 use config::{glob, Launch, Sources};
@@ -20,7 +20,7 @@ use std::io::Read;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tools::{backup, check, export, kubernetes_zone, rebalance, restore};
+use tools::{backup, check, export, init, kubernetes_zone, rebalance, restore, status};
 
 const HELP: &str = "\
 Ringslot: a Redis-compatible cluster node.
@@ -28,12 +28,14 @@ Ringslot: a Redis-compatible cluster node.
 Usage: ringslot [/path/to/ringslot.conf] [--directive value ...] [-]
        ringslot -                    (read the configuration from standard input)
        ringslot cluster [options]    (run a test cluster on this machine)
+       ringslot init [options]       (write the configuration, users and certificates for production)
+       ringslot status [options]     (show the shards of a cluster, and its problems with their remedies)
        ringslot doctor [options]     (check the kernel, io_uring and limits of this machine)
        ringslot health [--ready]     (ask a node of this machine whether it is alive, or ready)
        ringslot backup [options]     (back up a cluster or a node to a directory)
        ringslot restore [options]    (restore a backup or an RDB file to a cluster or a node)
        ringslot export [options]     (export a node to an RDB file for Redis or Valkey)
-       ringslot check file           (verify or repair a backup, an RDB file or an AOF)
+       ringslot check file           (verify a configuration; verify or repair a backup, an RDB file or an AOF)
        ringslot rebalance [options]  (give each shard of a cluster its part of the slots)
        ringslot drain node ...       (move all slots of a primary to the other shards)
        ringslot kubernetes-zone ...  (print the zone of a pod as a line of configuration)
@@ -50,7 +52,7 @@ Examples:
 ";
 
 /// The subcommands that `redis-server` does not have.
-const OWN: [&str; 10] = [
+const OWN: [&str; 12] = [
     "backup",
     "check",
     "cluster",
@@ -58,9 +60,11 @@ const OWN: [&str; 10] = [
     "drain",
     "export",
     "health",
+    "init",
     "kubernetes-zone",
     "rebalance",
     "restore",
+    "status",
 ];
 /// The exit code for arguments that a subcommand does not understand.
 const USAGE: u8 = 2;
@@ -171,6 +175,10 @@ struct OwnCommands {
 enum OwnCommand {
     /// Run a test cluster on this machine, in the foreground
     Cluster(local_cluster::Options),
+    /// Write a folder for each host of a production set-up, with configuration, users and certificates
+    Init(init::Options),
+    /// Show the shards, lag and memory of a cluster or a node, and each problem with its remedy
+    Status(status::Options),
     /// Check the kernel, io_uring and limits of this machine, and print the fix for each problem
     Doctor(doctor_report::Options),
     /// Exit with 0 if a node of this machine is alive, or with --ready if it is ready for clients
@@ -181,7 +189,7 @@ enum OwnCommand {
     Restore(restore::Options),
     /// Export a running node to an RDB file that Redis or Valkey can load
     Export(export::Options),
-    /// Verify a backup, an RDB file or an AOF, show its contents, and repair it if asked
+    /// Verify a backup, an RDB file or an AOF, show its contents, and repair it if asked; or verify a configuration file
     Check(check::Options),
     /// Give each shard of a cluster its part of the slots, by atomic migration
     Rebalance(rebalance::RebalanceOptions),
@@ -205,12 +213,17 @@ fn own(mut args: Vec<OsString>) -> Result<ExitCode, Box<dyn Error>> {
     };
     match parsed.command {
         OwnCommand::Cluster(options) => local_cluster::run(&options),
+        OwnCommand::Init(options) => init::run(&options),
+        OwnCommand::Status(options) => Ok(status::run(&options)),
         OwnCommand::Doctor(options) => doctor_report::run(&options),
         OwnCommand::Health(options) => Ok(health::command::run(&options)),
         OwnCommand::Backup(options) => backup::run(&options),
         OwnCommand::Restore(options) => restore::run(&options),
         OwnCommand::Export(options) => export::run(&options),
-        OwnCommand::Check(options) => check::run(&options),
+        OwnCommand::Check(options) => match options.configuration() {
+            Some(file) => Ok(config_check::run(file, &mut Machine)),
+            None => check::run(&options),
+        },
         OwnCommand::Rebalance(options) => rebalance::rebalance(&options),
         OwnCommand::Drain(options) => rebalance::drain(&options),
         OwnCommand::KubernetesZone(options) => kubernetes_zone::run(&options),

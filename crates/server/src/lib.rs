@@ -13,6 +13,7 @@
 //!     control        runs beside the cores: the cluster bus, configuration, the log, replication, storage, MIGRATE
 //!     messages       has the messages between the cores and the parts of the control plane
 //!     logging        writes the log on a thread of its own
+//!     config_check   is `ringslot check` of a configuration file
 //!     doctor_report  reports what the machine lacks to run a node
 //!     local_cluster  is `ringslot cluster`: several nodes on one machine
 //!
@@ -22,6 +23,7 @@
 mod admin_port;
 pub mod assembly;
 pub mod cli;
+mod config_check;
 mod control;
 pub mod core;
 mod data_directory;

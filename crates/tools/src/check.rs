@@ -11,6 +11,7 @@
 
 mod backup;
 mod commands;
+pub mod configuration;
 mod contents;
 mod damage;
 mod examined;
@@ -23,14 +24,14 @@ use crate::progress::Progress;
 use examined::Examined;
 use repair::RepairOptions;
 use std::error::Error;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use targets::Target;
 
 /// Options of `ringslot check`.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// An RDB file or native snapshot, an AOF, its manifest or directory, a backup, or the working directory of a node
+    /// An RDB file or native snapshot, an AOF, its manifest or directory, a backup, the working directory of a node, or a configuration file
     path: PathBuf,
     /// Repair damaged files after confirmation, and keep a copy of each changed file
     #[arg(long)]
@@ -41,6 +42,13 @@ pub struct Options {
     /// Truncate a damaged AOF where the damage begins, even if commands after it are valid
     #[arg(long, requires = "repair")]
     cut: bool,
+}
+
+impl Options {
+    /// Returns the path if it is that of a configuration file, which [`run`] does not check.
+    pub fn configuration(&self) -> Option<&Path> {
+        configuration::is_at(&self.path).then_some(&self.path)
+    }
 }
 
 /// The exit code for a path that has nothing to check.

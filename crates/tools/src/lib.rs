@@ -1,6 +1,8 @@
 //! The tools of operators: `ringslot check`, `export`, `backup`, `restore`, `rebalance`, `drain` and `kubernetes-zone`.
 //!
 //! ```text
+//!     init      hosts and a shape --> configuration files, secrets and certificates
+//!     status    nodes --> the judgement of `console` --> text or JSON
 //!     check     files --> key_reader, aof --> what they have, what is damaged --> repaired files
 //!     export    node  --> snapshot --> an RDB file --> rdb_writer, if it has to be of another version
 //!     backup    nodes --> snapshot --> an RDB file for each primary, and a manifest
@@ -17,6 +19,7 @@ pub mod backup;
 pub mod check;
 mod client;
 pub mod export;
+pub mod init;
 mod key_reader;
 pub mod kubernetes_zone;
 mod members;
@@ -27,4 +30,5 @@ mod rdb_writer;
 pub mod rebalance;
 pub mod restore;
 mod snapshot;
+pub mod status;
 pub mod transport;

@@ -105,6 +105,12 @@ fn a_service_starts_with_its_data_or_says_why_not() {
 }
 
 #[test]
+#[ignore = "needs HAProxy: make test-all"]
+fn the_set_ups_of_init_and_the_recipe_for_one_address_run_on_hosts() {
+    run_isolated("set_ups.py");
+}
+
+#[test]
 #[ignore = "needs Prometheus: make test-all"]
 fn prometheus_scrapes_a_cluster_and_our_dashboard_and_rules_have_data() {
     for program in ["prometheus", "promtool"] {

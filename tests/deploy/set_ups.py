@@ -1,0 +1,98 @@
+"""Runs set-ups on hosts with addresses of their own: those of `ringslot init`, by its printed steps, and the manual's recipe for one address."""
+
+import base64
+import json
+import re
+import secrets
+import ssl
+import urllib.request
+from pathlib import Path
+
+import redis
+from hosts import Host, make_hosts
+from sandbox import SOURCE, WORK, failure_of, main, run, until
+
+
+def commands(steps: str, text: str) -> str:
+    """Returns the commands of the printed step that has a text."""
+    (step,) = [step for step in re.split(r"(?m)^\d\. ", steps) if text in step]
+    return "\n".join(re.findall(r"(?m)^ {7}(.*)", step))
+
+
+def set_up(hosts: dict[str, Host], folder: Path, options: str, roles: list[str]) -> str:
+    """Starts the nodes, and waits until all is well with these roles. Returns the printed steps."""
+    steps = run("ringslot", "init", "--hosts", ",".join(hosts), "--to", folder, *options.split())
+    for name, host in hosts.items():
+        host.reset()
+        assert "warning" not in host.run(commands(steps, "hosts/HOST"), folder / "hosts" / name)
+    status = host.shell(commands(steps, "ringslot status") + " --no-wait --json | tee status; exit $PIPESTATUS", folder)
+
+    def other_nodes() -> object:
+        nodes = [(node["role"], node["state"]) for node in json.loads((folder / "status").read_text())["nodes"]]
+        return nodes != [(role, "online") for role in roles] and nodes
+
+    until(f"all is well with {options}", lambda: failure_of(*status) or other_nodes())
+    return steps
+
+
+def a_witness_and_a_balancer_on_a_host(hosts: list[Host]) -> None:
+    folder, options = WORK / "witness", "--replicas 1 --one-address 10.0.0.2 --tls"
+    steps = set_up({host.address: host for host in hosts}, folder, options, ["primary", "replica", "witness"])
+    hosts[1].run(commands(steps, "HAProxy"), folder / "balancer")
+    url, ca = (folder / "secrets/app.url").read_text().strip(), str(folder / "ca.crt")
+    until("the balancer serves", lambda: failure_of("redis-cli", "-e", "-u", url, "--cacert", ca, "set", "count", "0"))
+    for count in range(1, 4):
+        assert redis.Redis.from_url(url, ssl_ca_certs=ca).incr("count") == count
+    for refused in ["flushall", "config get masterauth", "acl setuser app +@all"]:
+        assert "NOPERM" in failure_of("redis-cli", "-e", "-u", url, "--cacert", ca, *refused.split())
+    assert "NOAUTH" in failure_of("redis-cli", "-e", "-u", "rediss://10.0.0.2", "--cacert", ca, "get", "count")
+
+    strict = ssl.create_default_context(cafile=ca)
+    strict.verify_flags |= ssl.VERIFY_X509_STRICT
+    browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=strict))
+    login = b"monitor:" + (folder / "secrets/monitor.password").read_bytes().strip()
+    browser.addheaders = [("Authorization", "Basic " + base64.b64encode(login).decode())]
+    assert len(json.load(browser.open("https://10.0.0.1:9121/api/nodes"))["nodes"]) == 3
+    assert b"\nringslot_witness 1" in browser.open("https://10.0.0.3:9121/metrics").read()
+
+
+def three_shards_with_names_outlast_a_host(hosts: list[Host]) -> None:
+    folder = WORK / "shards"
+    named = {f"host{number}.example": host for number, host in enumerate(hosts, 1)}
+    set_up(named, folder, "--shards 3", ["primary", "replica"] * 3)
+    each_shard = 'for key in a b c; do test "$(redis-cli -c -u "$(cat secrets/app.url)" {})" = {}; done'
+    until("all shards serve", lambda: failure_of(*hosts[0].shell(each_shard.format("set $key 1", "OK"), folder)))
+    in_sync = """export REDISCLI_AUTH=$(cat secrets/monitor.password)
+        for node in '-h 10.0.0.'{1,2,3}' -p '{6379,6380}; do redis-cli --user monitor $node info | grep sync_commit_members:2; done"""
+    until("all replicas are in sync", lambda: failure_of(*hosts[0].shell(in_sync, folder)))
+    hosts[2].crash()
+    until("all keys are back", lambda: failure_of(*hosts[0].shell(each_shard.format("get $key", "1"), folder)))
+
+
+def the_recipe_for_one_address_works(hosts: list[Host]) -> None:
+    page = (SOURCE / "docs/manual/one-address.md").read_text()
+    of_node, of_balancer = re.findall(r"\n\n(    (?:port|bind) .*?\n)\n", page, re.DOTALL)
+    for host in hosts:
+        host.reset()
+    of_node = of_node.replace("SECRET", secrets.token_hex(32))
+    for host in hosts:
+        (host.root / "etc/ringslot/ringslot.conf").write_text(of_node)
+        host.start_unit("ringslot")
+    example = (SOURCE / "deploy/haproxy.cfg").read_text().splitlines(keepends=True)
+    (hosts[1].root / "etc/haproxy/haproxy.cfg").write_text("".join(example[:-4]) + of_balancer)
+    hosts[1].start_unit("haproxy")
+    ask = hosts[0].shell("redis-cli -h 10.0.0.2 -a PASSWORD info | grep sync_commit_members:3")
+    until("the recipe has three copies behind one address", lambda: failure_of(*ask))
+    assert redis.Redis("10.0.0.2", password="PASSWORD", db=3).mset({"a": "1", "b": "2"})
+
+
+def test(program: Path) -> None:
+    hosts = make_hosts(program)[:3]
+    set_up({hosts[1].address: hosts[1]}, WORK / "single", "--tls", ["primary"])
+    a_witness_and_a_balancer_on_a_host(hosts)
+    three_shards_with_names_outlast_a_host(hosts)
+    the_recipe_for_one_address_works(hosts)
+
+
+if __name__ == "__main__":
+    main(test)

@@ -1,0 +1,131 @@
+//! The files of `ringslot init`. tests/deploy/production.py and set_ups.py run them on hosts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use ringslot_tests::server::TempDir;
+use ringslot_tests::tools::{self, Answer};
+
+const PAGE: &str = include_str!("../../../docs/manual/production.md");
+
+fn init(options: &str, dir: &TempDir) -> Answer {
+    let to = dir.path().join("new").display().to_string();
+    tools::run(&["init", "--to", &to].into_iter().chain(options.split(' ')).collect::<Vec<_>>())
+}
+
+/// Returns the texts of all files below a directory.
+fn files(dir: &Path) -> BTreeMap<PathBuf, String> {
+    let mut found = BTreeMap::new();
+    for path in dir.read_dir().expect("a directory").flatten().map(|entry| entry.path()) {
+        match fs::read_to_string(&path) {
+            Ok(text) => found.extend([(path, text)]),
+            Err(_) => found.extend(files(&path)),
+        }
+    }
+    found
+}
+
+fn secrets(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|character: char| !character.is_ascii_hexdigit()).filter(|word| word.len() == 64)
+}
+
+#[test]
+fn the_manual_has_the_whole_file_and_the_printed_commands() {
+    let dir = TempDir::new("init");
+    let options = PAGE.lines().find_map(|line| line.strip_prefix("ringslot init ")).expect("the command");
+    let printed = init(options, &dir).text;
+    let file = &files(dir.path())[&dir.path().join("new/hosts/10.0.0.1/ringslot.conf")];
+    let shown = secrets(file).fold(file.clone(), |text, secret| text.replace(secret, "SECRET"));
+    assert!(PAGE.contains(&format!("```text\n{shown}```")), "{shown}");
+    let is_command =
+        |line: &&str| ["install ", "systemctl ", "ringslot "].iter().any(|it| line.starts_with(it));
+    let commands: Vec<&str> = printed.lines().map(str::trim).filter(is_command).collect();
+    assert_eq!(commands.len(), 10, "{printed}");
+    for command in commands {
+        // The page has another source for the mirror.
+        assert!(
+            PAGE.contains(command.split_once(" --to ").map_or(command, |(_, target)| target)),
+            "{command}"
+        );
+    }
+}
+
+#[test]
+fn secrets_are_fresh_private_and_never_overwritten() {
+    let (options, mut seen) = ("--hosts a,b,c --tls --one-address d", BTreeSet::new());
+    for dir in [TempDir::new("init"), TempDir::new("init")] {
+        let Answer { code, text } = init(options, &dir);
+        assert_eq!((code, secrets(&text).count()), (0, 0), "{text}");
+        let (new, written) = (dir.path().join("new"), files(dir.path()));
+        for path in written.keys().chain([&new]) {
+            assert_eq!(path.metadata().expect("it is there").permissions().mode() & 0o077, 0, "{path:?}");
+        }
+        let on_hosts: String = files(&new.join("hosts")).into_values().collect();
+        for (path, secret) in files(&new.join("secrets")) {
+            assert!(!on_hosts.contains(secret.trim()) && seen.insert(secret), "{path:?}");
+        }
+        assert!(
+            secrets(&written[&new.join("hosts/a/ringslot.conf")]).all(|secret| seen.insert(secret.into()))
+        );
+        let again = init(options, &dir);
+        assert!(again.code == 1 && again.text.contains("exists"), "{again:?}");
+        assert_eq!(files(dir.path()), written);
+    }
+}
+
+#[test]
+fn the_files_of_each_shape_pass_the_check_without_a_warning() {
+    for (options, nodes, witnesses, line) in [
+        ("--hosts a --tls --maxmemory 2gb", 1, 0, "maxmemory 2gb"),
+        ("--hosts a,b,c --replicas 1 --one-address a", 3, 1, "plain-port 6380"),
+        ("--hosts a,b,c --shards 3 --no-sync-commit", 6, 0, "maxmemory 35%"),
+        ("--hosts a,b,c,d,e --shards 2", 5, 1, "sync-commit yes"),
+        ("--hosts fd00::1,fd00::2,[fd00::3] --tls --one-address [fd00::4]:1", 3, 0, "[fd00::3]:7000"),
+    ] {
+        let dir = TempDir::new("init");
+        assert_eq!(init(options, &dir).code, 0, "{options}");
+        let mut written = files(dir.path());
+        written.retain(|path, _| path.extension().is_some_and(|ending| ending == "conf"));
+        let found = written.values().filter(|text| text.contains("cluster-witness yes")).count();
+        assert_eq!((written.len(), found), (nodes, witnesses), "{options}");
+        for (path, text) in written {
+            assert!(text.contains(line), "{text}");
+            let folder = path.parent().expect("a host's folder").to_string_lossy();
+            fs::write(&path, text.replace("/etc/ringslot", &folder)).expect("our own file");
+            let report = tools::run_ok(&["check", &path.to_string_lossy()]);
+            assert!(report.ends_with("is valid\n"), "{options}: {report}");
+        }
+    }
+}
+
+#[test]
+fn what_would_not_work_is_refused_and_leaves_nothing() {
+    for (options, reason) in [
+        ("a,b", "three hosts"),
+        ("a --shards 3", "three hosts"),
+        ("a,b,A", "twice"),
+        ("a,b,10.0.0.1", "either"),
+        ("a,b,c --shards 3 --replicas 0", "cannot fail over"),
+        ("a,b,c --replicas 3", "host of its own"),
+        ("a,b,c,d --shards 3", "evenly"),
+        ("a,b,c --shards 4 --replicas 2", "half of the primaries"),
+        ("a,b,c --shards 33", "at most"),
+        ("a,b,c --shards 3 --one-address d", "one shard"),
+        ("a,b,c --one-address a:6380", "port 6380 twice"),
+        ("a,b,c --port 60000", "no port 70000"),
+        ("a,b,c --shards 3 --admin-port 65535", "no port 65536"),
+        ("../a", "a host is like"),
+        ("a:6379", "a host is like"),
+        ("10.0.0.256", "a host is like"),
+        ("0.0.0.0", "others reach"),
+        ("a --maxmemory 4", "4gb"),
+        ("a --backup-to /backups", "remote of rclone"),
+    ] {
+        let dir = TempDir::new("init");
+        let Answer { code, text } = init(&format!("--hosts {options}"), &dir);
+        assert!(code != 0 && text.contains(reason), "{options}: {text}");
+        assert!(!dir.path().join("new").exists());
+    }
+}

@@ -1,0 +1,76 @@
+//! `ringslot status`. The crate `console` has the tests of the judgement.
+
+use ringslot_tests::nodes::AGREE;
+use ringslot_tests::one_address::Shard;
+use ringslot_tests::server::{free_port, Setup};
+use ringslot_tests::tools::{self, Answer};
+use ringslot_tests::{process, wait};
+use serde_json::{json, Value};
+
+fn status(ports: &[u16], options: &[&str]) -> Answer {
+    let seeds: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
+    tools::run(&[&["status", "--cluster", &seeds.join(",")], options].concat())
+}
+
+/// Waits for this exit code with this text, and returns the JSON.
+#[track_caller]
+fn await_status(ports: &[u16], wanted: i32, part: &str) -> Value {
+    wait::until_ok(part, 4 * AGREE, || {
+        let Answer { code, text } = status(ports, &["--json", "--no-wait"]);
+        (code == wanted && text.contains(part))
+            .then(|| serde_json::from_str(&text).expect("JSON"))
+            .ok_or(text)
+    })
+}
+
+#[test]
+fn the_exit_code_follows_a_cluster_down() {
+    let Shard { mut servers, ports: plain } =
+        Shard::start(&Setup::subject(1).with("cluster-node-timeout", "2000"), 3);
+    let ports: Vec<u16> = servers.iter().rev().map(|server| server.port()).collect();
+    servers[0].client().call(&["SET", "key", "value"]).ok();
+    let found = await_status(&ports, 0, "\"lag_bytes\": 0");
+    assert_eq!((&found["state"], &found["slots_served"]), (&json!("ok"), &json!(16384)));
+    let column = |name: &str| json!([0, 1, 2].map(|row| &found["nodes"][row][name]));
+    assert_eq!(column("role"), json!(["primary", "replica", "replica"]));
+    assert_eq!((column("shard"), &column("keys")[0]), (json!([1, 1, 1]), &json!(1)));
+    let page = include_str!("../../../docs/manual/status.md");
+    for name in [&found, &found["nodes"][0]].iter().flat_map(|it| it.as_object().expect("an object").keys()) {
+        assert!(page.contains(&format!("`{name}`")), "the manual lacks {name}");
+    }
+    await_status(&plain, 3, "hides the cluster");
+
+    servers[1].client().call(&["CONFIG", "SET", "timeout", "777"]).ok();
+    let Answer { code, text } = status(&ports, &[]);
+    assert!(code == 1 && text.contains(&format!("\"777\" on 127.0.0.1:{}", ports[1])), "{text}");
+    servers[1].client().call(&["CONFIG", "SET", "timeout", "0"]).ok();
+
+    servers.remove(2).crash();
+    let found = await_status(&ports, 1, "A node has failed");
+    assert_eq!(found["problems"][0]["places"], json!([format!("127.0.0.1:{}", ports[0])]));
+    servers.remove(1).crash();
+    await_status(&ports, 2, "no majority");
+    servers.remove(0).crash();
+    assert_eq!(await_status(&ports, 3, "cannot connect")["state"], "unknown");
+}
+
+#[test]
+fn a_state_that_may_pass_is_watched_until_it_is_a_problem() {
+    let server = Setup::subject(1).start();
+    let Answer { code, text } = status(&[server.port()], &[]);
+    assert!(code == 0 && text.contains(&format!("127.0.0.1:{}  primary  online", server.port())), "{text}");
+    server.client().call(&["REPLICAOF", "127.0.0.1", &free_port().to_string()]).ok();
+    let Answer { code, text } = status(&[server.port()], &[]);
+    assert!(code == 1 && text.contains("no link to its primary") && text.contains("masterauth"), "{text}");
+}
+
+#[test]
+fn a_node_that_refuses_or_is_frozen_has_an_unknown_state() {
+    let server = Setup::subject(1).start();
+    server.client().call(&["CONFIG", "SET", "requirepass", "secret"]).ok();
+    await_status(&[server.port()], 3, "NOAUTH");
+    process::freeze(server.pid());
+    let Answer { code, text } = status(&[server.port()], &[]);
+    process::thaw(server.pid());
+    assert!(code == 3 && text.contains("has not answered"), "{text}");
+}
