@@ -24,6 +24,8 @@ PINNED_PYTHON := python:python=3.11
 PINNED_NODE := node:nodejs=22
 REFERENCE := reference:redis-server=7.0.12
 PEERS := valkey:valkey-server=9.1 redis_8:redis-server=8.8 redis_7:redis-server=7.2 helm:kubernetes-helm=4.2
+# For backups to S3: a server, and the program that copies them.
+S3 := seaweedfs:seaweedfs=4.18 rclone:rclone=1.73
 # For `make test-kubernetes`.
 KUBERNETES := kubernetes:kubernetes-server=1.34 kubectl:kubernetes-client=1.34 etcd:etcd=3.4 $(filter helm:%,$(PEERS))
 # For `make test-packages`: the release of Debian in its machines and its image, and the package of conda-forge with Compose.
@@ -237,7 +239,7 @@ test-slow: test-build test-long ## Run what takes too long for .ci/run: test-lon
 	$(MAKE) --no-print-directory test-kubernetes SITUATIONS="rollout crashes tls_switched_on" JOBS=3 BINARY="$(TARGET)/debug/ringslot"
 
 .PHONY: test-programs
-test-programs: reference peers $(if $(CRATE),,python node prometheus balancer) namespaces
+test-programs: reference peers $(if $(CRATE),,python node prometheus balancer s3) namespaces
 test-programs: $(if $(CRATE),,$(if $(filter applications,$(or $(SUITE),applications)),python-search))
 test-programs: $(if $(CRATE),,$(if $(filter console operations,$(or $(SUITE),console)),browser)) test-build
 	@scripts/run-tests.sh $(TESTS) -- --ignored $(ELSEWHERE) $(FILTERS)
@@ -440,6 +442,10 @@ prometheus:
 .PHONY: peers
 peers:
 	@scripts/install/peers.sh "$(RINGSLOT_PEERS)" $(PEERS)
+
+.PHONY: s3
+s3:
+	@scripts/install/peers.sh "$(RINGSLOT_PEERS)" $(S3)
 
 .PHONY: kubernetes
 kubernetes:

@@ -53,6 +53,7 @@ pub mod proxy;
 pub mod random;
 pub mod replicas;
 pub mod reply;
+pub mod s3;
 pub mod script;
 pub mod scripts;
 pub mod server;

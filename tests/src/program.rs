@@ -110,11 +110,16 @@ pub(crate) fn reference_path() -> PathBuf {
 }
 
 fn peer_path(name: &str) -> PathBuf {
+    // Valkey has this name, too.
+    installed_program(name, "redis-server")
+}
+
+/// Returns the path of a program in the package that the Makefile installs under `name`.
+pub(crate) fn installed_program(name: &str, program: &str) -> PathBuf {
     needs::beyond_the_build(name);
     let default = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/peers");
     let folder = env::var_os("RINGSLOT_PEERS").map_or_else(default, PathBuf::from);
-    // Valkey has this name, too.
-    let path = folder.join(name).join("bin/redis-server");
+    let path = folder.join(name).join("bin").join(program);
     existing(path, "this test needs it: run `make test-all`, which installs it")
 }
 
